@@ -5,14 +5,14 @@
  */
 import { cpus, loadavg } from "node:os";
 import { getHeapStatistics, type HeapInfo } from "node:v8";
-import { describeFlags, integer, parseFlags } from "../src/config/flags.ts";
 import { assert, must } from "../src/lib/assert.ts";
 import { UsageError } from "../src/lib/errors.ts";
-import { EMPTY_CONF_STATE } from "../src/raft/conf.ts";
-import { MemoryStorage } from "../src/raft/memory-storage.ts";
-import { EntryType, NO_BYTES } from "../src/raft/message.ts";
-import { SILENT } from "../src/raft/raft-logger.ts";
-import { RawNode } from "../src/raft/raw-node.ts";
+import { describeFlags, integer, parseFlags } from "../src/lib/flags/flags.ts";
+import { EMPTY_CONF_STATE } from "../src/node/raft/conf.ts";
+import { MemoryStorage } from "../src/node/raft/memory-storage.ts";
+import { EntryType, NO_BYTES } from "../src/node/raft/message.ts";
+import { SILENT } from "../src/node/raft/raft-logger.ts";
+import { RawNode } from "../src/node/raft/raw-node.ts";
 
 const IDS = [1n, 2n, 3n];
 /** Entries that a member keeps for those who lag: as etcd does, older ones go when there are twice as many. */

@@ -4,8 +4,9 @@
  * etcd 3.5 (test/interop/v3-differential), where a difference is cut down to the requests it takes. Exit code 1 where an
  * answer differs.
  */
-import { describeFlags, integer, parseFlags, text } from "../src/config/flags.ts";
+
 import { UsageError } from "../src/lib/errors.ts";
+import { describeFlags, integer, parseFlags, text } from "../src/lib/flags/flags.ts";
 import {
   type EtcdBinaries,
   etcd34,

@@ -1,5 +1,5 @@
 /**
- * Writes `src/proto/gen/*.ts` from `src/proto/*.proto`. Run it after a change to a `.proto` file:
+ * Writes `src/wire/proto/gen/*.ts` from `src/wire/proto/*.proto`. Run it after a change to a `.proto` file:
  * `node scripts/with-node.cjs scripts/generate-proto.ts`. A house test says when its output is out of date.
  */
 import { writeFileSync } from "node:fs";

@@ -4,8 +4,8 @@
  * one world, event by event. Exit code 1 if a seed fails; it is replayed at once, and the end of it printed.
  */
 import { spawnSync } from "node:child_process";
-import { boolean, describeFlags, integer, list, parseFlags } from "../src/config/flags.ts";
 import { UsageError } from "../src/lib/errors.ts";
+import { boolean, describeFlags, integer, list, parseFlags } from "../src/lib/flags/flags.ts";
 import { STATES } from "../test/sim/coverage.ts";
 import { NODE_STATES } from "../test/sim/node/coverage.ts";
 import { runNodeSeed } from "../test/sim/node/run.ts";

@@ -4,8 +4,8 @@
  * happened.
  */
 import { join } from "node:path";
-import { describeFlags, integer, list, parseFlags, text } from "../src/config/flags.ts";
 import { UsageError } from "../src/lib/errors.ts";
+import { describeFlags, integer, list, parseFlags, text } from "../src/lib/flags/flags.ts";
 import { seededRandom } from "../test/discovery/torture/random.ts";
 import { Faults } from "../test/interop/node-faults/faults.ts";
 import { type FaultReport, runFaults } from "../test/interop/node-faults/run.ts";

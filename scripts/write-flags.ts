@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describeDiscoverFlags } from "../src/cli/discover.ts";
 import { describeNewFlags } from "../src/cli/new.ts";
-import { describeServeFlags } from "../src/config/serve.ts";
+import { describeServeFlags } from "../src/discovery/serve-flags.ts";
 import { root } from "./tools.ts";
 
 const BEGIN = "<!-- flags: written by scripts/write-flags.ts -->";

@@ -5,7 +5,8 @@
  */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import { HpackDecoder } from "../../src/grpc/hpack-decoder.ts";
+import { EnvironmentError } from "../../src/lib/errors.ts";
+import { HpackDecoder } from "../../src/wire/grpc/hpack-decoder.ts";
 import {
   Flag,
   FRAME_HEAD_BYTES,
@@ -14,8 +15,7 @@ import {
   PREFACE,
   Setting,
   WINDOW_MAX,
-} from "../../src/grpc/http2.ts";
-import { EnvironmentError } from "../../src/lib/errors.ts";
+} from "../../src/wire/grpc/http2.ts";
 
 /** Of what servers send, before they are told that it was read. */
 const REPLENISH_BYTES = 2 ** 29;

@@ -23,7 +23,7 @@ import {
   newTxnRequest,
   newWatchCreateRequest,
   newWatchRequest,
-} from "../../src/proto/gen/rpc.ts";
+} from "../../src/wire/proto/gen/rpc.ts";
 import { quantileOf } from "../rounds.ts";
 import { callOnce, GrpcConnection, type LoadStream } from "./grpc-connection.ts";
 

@@ -4,9 +4,9 @@
  */
 import { createServer } from "node:net";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
-import { createGrpcServer } from "../../src/grpc/server.ts";
-import { unary } from "../../src/grpc/service.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
+import { createGrpcServer } from "../../src/wire/grpc/server.ts";
+import { unary } from "../../src/wire/grpc/service.ts";
 
 const EMPTY = Buffer.alloc(0);
 const SERVICE = "bench.Empty";

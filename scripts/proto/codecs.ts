@@ -1,4 +1,4 @@
-/** For each message its type, its default, a constructor, and its codec as plain code on `src/proto/wire.ts`. */
+/** For each message its type, its default, a constructor, and its codec as plain code on `src/wire/proto/wire.ts`. */
 import protobuf from "protobufjs";
 import { camel, enumName, generatedName, isCount, type ProtoFile, upper } from "./files.ts";
 
@@ -243,7 +243,7 @@ function importsText(
     "Reader",
     "type Writer",
   ].filter((name) => uses(name.replace("type ", "")));
-  return `import { Slab } from "../../lib/slab.ts";\nimport { ${wire.join(", ")} } from "../wire.ts";\n${lines.join("")}`;
+  return `import { Slab } from "../slab.ts";\nimport { ${wire.join(", ")} } from "../wire.ts";\n${lines.join("")}`;
 }
 
 /** The generated code of one .proto file. @param protoOf Files by the full names of what they declare. */

@@ -1,9 +1,9 @@
-/** The .proto files of `src/proto`, parsed, and the rules of names (src/proto/README.md). */
+/** The .proto files of `src/wire/proto`, parsed, and the rules of names (src/wire/proto/README.md). */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import protobuf from "protobufjs";
 
-export const PROTO: string = join(import.meta.dirname, "../../src/proto");
+export const PROTO: string = join(import.meta.dirname, "../../src/wire/proto");
 
 /** In the order of what imports what. */
 export const PROTO_FILES: readonly string[] = [

@@ -1,9 +1,9 @@
 /** `quorate backup`: a copy of the discovery service's registry, also while it runs. */
 import { join } from "node:path";
-import { text } from "../config/flags.ts";
-import { REGISTRY_FILE } from "../config/serve.ts";
+import { REGISTRY_FILE } from "../discovery/serve-flags.ts";
 import { copyRegistry } from "../discovery/stores/registry-copy.ts";
 import { UsageError } from "../lib/errors.ts";
+import { text } from "../lib/flags/flags.ts";
 import type { Command } from "./run.ts";
 import { toolCommand } from "./tool.ts";
 

@@ -1,7 +1,8 @@
 /** Flags of the commands that ask a discovery service over HTTP. */
-import type { ClientTls } from "../bootstrap/http-client.ts";
-import { type Flag, text } from "../config/flags.ts";
+
 import { UsageError } from "../lib/errors.ts";
+import { type Flag, text } from "../lib/flags/flags.ts";
+import type { ClientTls } from "../wire/net/http-client.ts";
 
 export const TLS_FLAGS: Readonly<Record<"ca-file" | "cert-file" | "key-file", Flag<string>>> = {
   "ca-file": text(

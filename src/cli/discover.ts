@@ -3,9 +3,9 @@
  * without that flag (3.7 has none) boots from a token too. The cluster token printed is the discovery URL, as it is
  * with `--discovery`: members started in either way compute the same ids and may be mixed in one cluster.
  */
-import type { InitialCluster } from "../bootstrap/initial-cluster.ts";
-import { joinByToken, parseTokenUrl } from "../bootstrap/token.ts";
-import type { JoinRequest, Progress } from "../bootstrap/token-join.ts";
+
+import { parseMemberValue } from "../discovery/member-value.ts";
+import { EnvironmentError, RefusedError, UsageError } from "../lib/errors.ts";
 import {
   choice,
   describeFlags,
@@ -15,10 +15,11 @@ import {
   parseFlags,
   refuseArguments,
   text,
-} from "../config/flags.ts";
-import { parseMemberValue } from "../discovery/member-value.ts";
-import { EnvironmentError, RefusedError, UsageError } from "../lib/errors.ts";
+} from "../lib/flags/flags.ts";
 import { createProgressLine, type ProgressLine } from "../lib/progress-line.ts";
+import type { InitialCluster } from "../node/bootstrap/initial-cluster.ts";
+import { joinByToken, parseTokenUrl } from "../node/bootstrap/token.ts";
+import type { JoinRequest, Progress } from "../node/bootstrap/token-join.ts";
 import { clientTls, TLS_FLAGS, tellWarnings } from "./client-flags.ts";
 import { FORMATS, formatEnvironment } from "./environment-format.ts";
 import type { Command } from "./run.ts";

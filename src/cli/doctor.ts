@@ -1,8 +1,8 @@
 /** `quorate doctor`: says in sentences why a cluster does not form or is unwell, and what to do. */
-import { boolean, describeFlags, duration, parseFlags, text } from "../config/flags.ts";
-import { diagnose } from "../doctor/diagnose.ts";
-import type { Finding, Section } from "../doctor/finding.ts";
-import { readSubject } from "../doctor/subject.ts";
+import { boolean, describeFlags, duration, parseFlags, text } from "../lib/flags/flags.ts";
+import { diagnose } from "../tools/doctor/diagnose.ts";
+import type { Finding, Section } from "../tools/doctor/finding.ts";
+import { readSubject } from "../tools/doctor/subject.ts";
 import { clientTls, tellWarnings } from "./client-flags.ts";
 import type { Command } from "./run.ts";
 

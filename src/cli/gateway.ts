@@ -1,8 +1,9 @@
 /** `quorate gateway start`: etcd's L4 gateway. Source: etcd `server/etcdmain/gateway.go`. */
-import { GATEWAY_FLAGS, readGatewayOptions } from "../config/gateway.ts";
+
 import { createLogger } from "../lib/logger.ts";
-import { startGateway } from "../proxy/gateway.ts";
-import { srvEndpoints } from "../proxy/srv-endpoints.ts";
+import { startGateway } from "../tools/proxy/gateway.ts";
+import { GATEWAY_FLAGS, readGatewayOptions } from "../tools/proxy/gateway-flags.ts";
+import { srvEndpoints } from "../tools/proxy/srv-endpoints.ts";
 import type { Command } from "./run.ts";
 import { startCommand } from "./start-command.ts";
 

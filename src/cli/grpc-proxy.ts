@@ -1,7 +1,8 @@
 /** `quorate grpc-proxy start`: etcd's gRPC proxy. Source: etcd `server/etcdmain/grpc_proxy.go`. */
-import { GRPC_PROXY_FLAGS, readGrpcProxyOptions } from "../config/grpc-proxy.ts";
+
 import { createLogger } from "../lib/logger.ts";
-import { startGrpcProxy } from "../proxy/grpc-proxy/start.ts";
+import { GRPC_PROXY_FLAGS, readGrpcProxyOptions } from "../tools/proxy/grpc-proxy/flags.ts";
+import { startGrpcProxy } from "../tools/proxy/grpc-proxy/start.ts";
 import type { Command } from "./run.ts";
 import { startCommand } from "./start-command.ts";
 

@@ -1,6 +1,6 @@
 /** `quorate new`: gets a token and prints its discovery URL, alone on standard output. */
-import { HttpClient } from "../bootstrap/http-client.ts";
-import { excerpt } from "../bootstrap/token-answer.ts";
+
+import { RefusedError } from "../lib/errors.ts";
 import {
   describeFlags,
   duration,
@@ -9,8 +9,9 @@ import {
   parseFlags,
   refuseArguments,
   text,
-} from "../config/flags.ts";
-import { RefusedError } from "../lib/errors.ts";
+} from "../lib/flags/flags.ts";
+import { excerpt } from "../node/bootstrap/token-answer.ts";
+import { HttpClient } from "../wire/net/http-client.ts";
 import { clientTls, TLS_FLAGS, tellWarnings } from "./client-flags.ts";
 import type { Command } from "./run.ts";
 

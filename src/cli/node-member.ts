@@ -2,33 +2,39 @@
  * A member of a cluster, from its flags to its last answer: doors, bootstrap, node, API, and all of them closed in
  * order. Source: etcd `server/embed/etcd.go` (StartEtcd, Close), `serve.go`.
  */
-import { createLazyUi, type LazyUi } from "../api/ui/lazy-ui.ts";
-import { createV2Api, type V2Api } from "../api/v2/api.ts";
-import { createNodeMetrics } from "../api/v2/node-metrics.ts";
-import { createV3Api, GRPC_OVERHEAD_BYTES, type V3Api } from "../api/v3/api.ts";
-import { createGateway, type Gateway } from "../api/v3/gateway/gateway.ts";
-import { type AuthTokens, openAuthTokens } from "../auth/auth-tokens.ts";
-import type { AskCluster } from "../bootstrap/ask-cluster.ts";
-import { type Bootstrap, bootstrap } from "../bootstrap/bootstrap.ts";
-import { systemResolver } from "../bootstrap/resolver.ts";
-import type { NodeConfig } from "../config/node-config.ts";
-import { createGrpcServer, type GrpcServer } from "../grpc/server.ts";
-import { ETCD_VERSION } from "../lib/etcd-version.ts";
+
 import type { Logger } from "../lib/logger.ts";
-import type { NodeLog } from "../lib/node-log.ts";
 import { Registry } from "../lib/prom-client.ts";
 import { VERSION } from "../lib/version.ts";
-import { formatId } from "../membership/identity.ts";
-import type { Door } from "../net/door.ts";
-import { openClientDoors, openMetricsDoors, openPeerDoors, warnOfIgnoredTls } from "../net/node-doors.ts";
-import { isEmpty, openTlsSide } from "../net/tls-side.ts";
-import { hasMemberData, type RunningNode, startNode } from "../node/start.ts";
-import type { StopReason } from "../node/stop-reason.ts";
-import { getDowngradeEnabled, getMembers, getVersion } from "../peer/cluster-http.ts";
-import type { ConnectTls } from "../peer/ports.ts";
-import type { TlsSide } from "../pki/tls.ts";
+import { createLazyUi, type LazyUi } from "../node/api/ui/lazy-ui.ts";
+import { createV2Api, type V2Api } from "../node/api/v2/api.ts";
+import { createNodeMetrics } from "../node/api/v2/node-metrics.ts";
+import { createV3Api, GRPC_OVERHEAD_BYTES, type V3Api } from "../node/api/v3/api.ts";
+import { createGateway, type Gateway } from "../node/api/v3/gateway/gateway.ts";
+import type { AskCluster } from "../node/bootstrap/ask-cluster.ts";
+import { type Bootstrap, bootstrap } from "../node/bootstrap/bootstrap.ts";
+import type { NodeConfig } from "../node/config/node-config.ts";
+import {
+  openClientDoors,
+  openMetricsDoors,
+  openPeerDoors,
+  warnOfIgnoredTls,
+} from "../node/member/listeners.ts";
+import { hasMemberData, type RunningNode, startNode } from "../node/member/start.ts";
+import type { StopReason } from "../node/member/stop-reason.ts";
+import { isEmpty, openTlsSide } from "../node/member/tls-side.ts";
+import { getDowngradeEnabled, getMembers, getVersion } from "../node/peer/cluster-http.ts";
+import { type AuthTokens, openAuthTokens } from "../node/state/auth/auth-tokens.ts";
+import { createGrpcServer, type GrpcServer } from "../wire/grpc/server.ts";
+import type { ConnectTls } from "../wire/net/dial.ts";
+import type { Door } from "../wire/net/door.ts";
+import { systemResolver } from "../wire/net/resolver.ts";
+import type { TlsSide } from "../wire/pki/tls.ts";
+import { ETCD_VERSION } from "../wire/proto/etcd-version.ts";
+import { formatId } from "../wire/proto/member-id.ts";
 import { type HeldConnections, holdConnections } from "./held-connections.ts";
 import { holdRequests } from "./held-requests.ts";
+import type { NodeLog } from "./node-log.ts";
 import { acceptingDomain } from "./srv-identity.ts";
 
 /** What clients have in flight when the member is told to stop has this long to end. */

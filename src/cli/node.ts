@@ -4,20 +4,20 @@
  */
 
 import { flushCompileCache } from "node:module";
-import { type BootstrapTools, proxyPeerUrls } from "../bootstrap/bootstrap.ts";
-import { systemResolver } from "../bootstrap/resolver.ts";
-import { describeNodeFlags, readNodeConfig } from "../config/node.ts";
-import type { NodeConfig } from "../config/node-config.ts";
 import { EnvironmentError, RefusedError, UsageError } from "../lib/errors.ts";
-import { ETCD_VERSION } from "../lib/etcd-version.ts";
 import { createLogger, type Logger } from "../lib/logger.ts";
-import { type NodeLog, openNodeLog } from "../lib/node-log.ts";
 import { VERSION } from "../lib/version.ts";
-import type { StopReason } from "../node/stop-reason.ts";
+import { type BootstrapTools, proxyPeerUrls } from "../node/bootstrap/bootstrap.ts";
+import { describeNodeFlags, readNodeConfig } from "../node/config/node.ts";
+import type { NodeConfig } from "../node/config/node-config.ts";
+import type { StopReason } from "../node/member/stop-reason.ts";
+import { systemResolver } from "../wire/net/resolver.ts";
+import { ETCD_VERSION } from "../wire/proto/etcd-version.ts";
 import { openDataDir } from "./data-dir.ts";
 import { endBySignal } from "./end-by-signal.ts";
 import { initDaemon } from "./init-daemon.ts";
 import { NAME_SERVER_FLAGS, useNameServers } from "./name-servers.ts";
+import { type NodeLog, openNodeLog } from "./node-log.ts";
 import { startMember } from "./node-member.ts";
 import type { Command } from "./run.ts";
 import { tellStartFailure } from "./start-failure.ts";
@@ -180,7 +180,7 @@ async function asProxy(
   log: NodeLog,
 ): Promise<Serving> {
   // Of a member's memory it is no part.
-  const { startProxy } = await import("../proxy/start.ts");
+  const { startProxy } = await import("../tools/proxy/start.ts");
   const proxy = await startProxy(config, findPeers, log.logger.named(CALLER));
   log.logger.named(CALLER).info("ready to proxy client requests", { "client-urls": proxy.clientUrls });
   return { stopped: new Promise(() => {}), stop: () => proxy.close(PROXY_DEADLINE_MS) };

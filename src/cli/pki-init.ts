@@ -1,7 +1,7 @@
 /** `quorate pki init`: makes an authority. */
-import { duration, text } from "../config/flags.ts";
-import { createAuthority } from "../pki/authority.ts";
-import { dayOf } from "../pki/certificate-faults.ts";
+import { duration, text } from "../lib/flags/flags.ts";
+import { createAuthority } from "../wire/pki/authority.ts";
+import { dayOf } from "../wire/pki/certificate-faults.ts";
 import { DIR, tellPerson } from "./pki-issue.ts";
 import type { Command } from "./run.ts";
 import { toolCommand } from "./tool.ts";

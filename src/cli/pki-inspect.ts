@@ -1,8 +1,8 @@
 /** `quorate pki inspect`: what certificates say, and what is wrong with them. */
-import { boolean } from "../config/flags.ts";
-import { certificateFiles } from "../pki/authority.ts";
-import { dayOf, daysUntil } from "../pki/certificate-faults.ts";
-import { type Inspected, inspectFile } from "../pki/inspect.ts";
+import { boolean } from "../lib/flags/flags.ts";
+import { certificateFiles } from "../wire/pki/authority.ts";
+import { dayOf, daysUntil } from "../wire/pki/certificate-faults.ts";
+import { type Inspected, inspectFile } from "../wire/pki/inspect.ts";
 import { DIR } from "./pki-issue.ts";
 import type { Command } from "./run.ts";
 import { toolCommand } from "./tool.ts";

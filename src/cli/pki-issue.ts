@@ -1,11 +1,17 @@
 /** `quorate pki server`, `peer` and `client`: make a certificate and print the flags that use it. */
 import { existsSync } from "node:fs";
 import { isIP } from "node:net";
-import { duration, type Flag, list, text } from "../config/flags.ts";
 import { UsageError } from "../lib/errors.ts";
-import { type Authority, filesOf, issuePair, openAuthority, readCertificates } from "../pki/authority.ts";
-import { dayOf } from "../pki/certificate-faults.ts";
-import type { KeyPairFiles } from "../pki/key-pair.ts";
+import { duration, type Flag, list, text } from "../lib/flags/flags.ts";
+import {
+  type Authority,
+  filesOf,
+  issuePair,
+  openAuthority,
+  readCertificates,
+} from "../wire/pki/authority.ts";
+import { dayOf } from "../wire/pki/certificate-faults.ts";
+import type { KeyPairFiles } from "../wire/pki/key-pair.ts";
 import type { Command } from "./run.ts";
 import { toolCommand } from "./tool.ts";
 

@@ -1,14 +1,14 @@
 /** `quorate pki renew`: the same certificates with later dates. */
-import { duration } from "../config/flags.ts";
+import { duration } from "../lib/flags/flags.ts";
 import {
   certificateFiles,
   isRevoked,
   openAuthority,
   readCertificates,
   renewCertificate,
-} from "../pki/authority.ts";
-import { dayOf, EXPIRES_SOON_DAYS } from "../pki/certificate-faults.ts";
-import { isSignedBy } from "../pki/key-pair.ts";
+} from "../wire/pki/authority.ts";
+import { dayOf, EXPIRES_SOON_DAYS } from "../wire/pki/certificate-faults.ts";
+import { isSignedBy } from "../wire/pki/key-pair.ts";
 import { DIR, tellPerson } from "./pki-issue.ts";
 import type { Command } from "./run.ts";
 import { toolCommand } from "./tool.ts";

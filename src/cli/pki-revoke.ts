@@ -1,6 +1,6 @@
 /** `quorate pki revoke`: puts certificates on the list that members look at. */
 import { UsageError } from "../lib/errors.ts";
-import { openAuthority, readCertificates, revoke } from "../pki/authority.ts";
+import { openAuthority, readCertificates, revoke } from "../wire/pki/authority.ts";
 import { DIR, tellPerson } from "./pki-issue.ts";
 import type { Command } from "./run.ts";
 import { toolCommand } from "./tool.ts";

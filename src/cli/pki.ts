@@ -1,6 +1,7 @@
 /** `quorate pki`: certificates for a cluster, one file a tool. */
-import type { FlagGroups } from "../config/flags.ts";
+
 import { UsageError } from "../lib/errors.ts";
+import type { FlagGroups } from "../lib/flags/flags.ts";
 import { pkiInit } from "./pki-init.ts";
 import { pkiInspect } from "./pki-inspect.ts";
 import { pkiClient, pkiPeer, pkiServer } from "./pki-issue.ts";

@@ -2,9 +2,10 @@
  * Every command is a file here: flags in, exit code out. This one finds the command that was asked for and turns
  * what went wrong into one clear line: exit 2 for bad usage, 1 for everything else.
  */
-import { type FlagGroups, suggestion } from "../config/flags.ts";
-import { unknownVariables, unknownVariableWarning } from "../config/unknown-variables.ts";
+
 import { EnvironmentError, RefusedError, UsageError } from "../lib/errors.ts";
+import { type FlagGroups, suggestion } from "../lib/flags/flags.ts";
+import { unknownVariables, unknownVariableWarning } from "../lib/flags/unknown-variables.ts";
 
 export interface Command {
   /** Their variables are known. */

@@ -1,13 +1,7 @@
 /** `quorate serve`: the discovery service. Joins registry, HTTP and DNS, and stops them in order. */
 import { join } from "node:path";
-import {
-  describeServeFlags,
-  REGISTRY_FILE,
-  readServeOptions,
-  SERVE_FLAGS,
-  type ServeOptions,
-} from "../config/serve.ts";
 import type { Discovery } from "../discovery/discovery.ts";
+import { type DnsServer, startDns } from "../discovery/dns/start.ts";
 import { createAccessLog } from "../discovery/http/access-log.ts";
 import { createApp } from "../discovery/http/app.ts";
 import { createClientAddresses } from "../discovery/http/client-address.ts";
@@ -17,17 +11,23 @@ import { createHttpMetrics } from "../discovery/http/metrics.ts";
 import { createOpenPolls } from "../discovery/http/open-polls.ts";
 import { createPublicUrls } from "../discovery/http/public-url.ts";
 import { type HttpServer, startHttp } from "../discovery/http/server.ts";
+import {
+  describeServeFlags,
+  REGISTRY_FILE,
+  readServeOptions,
+  SERVE_FLAGS,
+  type ServeOptions,
+} from "../discovery/serve-flags.ts";
 import { createDiscovery } from "../discovery/service.ts";
 import type { Store } from "../discovery/store.ts";
 import { openBackupDoor } from "../discovery/stores/backup-door.ts";
 import { openSqliteStore } from "../discovery/stores/sqlite.ts";
 import { createV3Face } from "../discovery/v3/service.ts";
-import { type DnsServer, startDns } from "../dns/start.ts";
 import { createLogger, type Logger } from "../lib/logger.ts";
 import { VERSION } from "../lib/version.ts";
-import { hostText } from "../net/host-text.ts";
-import { openServerTls } from "../pki/server-tls.ts";
-import type { ServerTls } from "../pki/tls.ts";
+import { hostText } from "../wire/net/host-text.ts";
+import { openServerTls } from "../wire/pki/server-tls.ts";
+import type { ServerTls } from "../wire/pki/tls.ts";
 import { initDaemon } from "./init-daemon.ts";
 import type { Command } from "./run.ts";
 import { stopSignal } from "./stop-signal.ts";

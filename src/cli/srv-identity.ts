@@ -3,8 +3,8 @@
  * unless it was given an authority, so certificates may have nothing else. Here either counts, the host or the domain.
  * Source: etcd `server/embed/config.go` (PeerURLsMapAndToken).
  */
-import type { NodeConfig } from "../config/node-config.ts";
-import type { ClientTls } from "../pki/tls.ts";
+import type { NodeConfig } from "../node/config/node-config.ts";
+import type { ClientTls } from "../wire/pki/tls.ts";
 
 type PeerOptions = ReturnType<ClientTls["options"]>;
 

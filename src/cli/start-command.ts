@@ -1,6 +1,7 @@
 /** Commands of the form `quorate NAME start [FLAGS]`, as etcd has them: they serve until a signal ends them. */
-import { describeFlags, type FlagGroups } from "../config/flags.ts";
+
 import { UsageError } from "../lib/errors.ts";
+import { describeFlags, type FlagGroups } from "../lib/flags/flags.ts";
 import type { Logger } from "../lib/logger.ts";
 import { endBySignal } from "./end-by-signal.ts";
 import { initDaemon } from "./init-daemon.ts";

@@ -1,7 +1,8 @@
 /** What the log says of a node that could not start, as etcd does. Source: etcd `server/etcdmain/etcd.go`. */
-import type { NodeConfig } from "../config/node-config.ts";
+
 import { RefusedError } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
+import type { NodeConfig } from "../node/config/node-config.ts";
 
 /** The last line is the reason. */
 export function tellStartFailure(error: Error, config: NodeConfig, logger: Logger): void {

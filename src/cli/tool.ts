@@ -1,5 +1,11 @@
 /** What the tools of `quorate ctl` and `quorate pki` begin with: flags, help, and what they are to work on. */
-import { describeFlags, type FlagGroups, type Parsed, parseFlags, refuseArguments } from "../config/flags.ts";
+import {
+  describeFlags,
+  type FlagGroups,
+  type Parsed,
+  parseFlags,
+  refuseArguments,
+} from "../lib/flags/flags.ts";
 import { tellWarnings } from "./client-flags.ts";
 import type { Command } from "./run.ts";
 

@@ -1,6 +1,6 @@
-import { formatId, memberId } from "../membership/identity.ts";
+import { formatId, memberId } from "../wire/proto/member-id.ts";
 import type { Member, MemberId, Protocol, Token } from "./cluster.ts";
-import { v3NameOf } from "./v3/name.ts";
+import { v3NameOf } from "./v3-name.ts";
 
 /** The id an etcd member computes for itself when it is started with exactly this discovery URL. */
 export function memberIdOf(peerUrls: readonly string[], discoveryUrl: string): MemberId {

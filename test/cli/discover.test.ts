@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Serving, startServing } from "../../src/cli/serve.ts";
-import { readServeOptions } from "../../src/config/serve.ts";
+import { readServeOptions } from "../../src/discovery/serve-flags.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
 import { type Outcome, quorate, type RunOptions, serveHttp } from "./support/command.ts";
 

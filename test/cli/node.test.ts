@@ -7,7 +7,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { startTokenService } from "../bootstrap/token-service.ts";
+import { startTokenService } from "../node/bootstrap/token-service.ts";
 import { freePort } from "../support/ports.ts";
 import { quorate, ROOT, run } from "./support/command.ts";
 

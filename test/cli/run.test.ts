@@ -53,7 +53,7 @@ test.each(Object.keys(COMMANDS).filter((name) => !["ctl", "pki"].includes(name))
     const unknown = await quorate([...words, "--no-such-flag"]);
     expect(unknown).toMatchObject({ code: 2, stdout: "" });
     expect(unknown.stderr).toMatch(/^quorate: unknown flag --no-such-flag[^\n]*\n$/);
-    // It is asked about whatever stands there: test/doctor/subject.test.ts.
+    // It is asked about whatever stands there: test/tools/doctor/subject.test.ts.
     if (name === "doctor") return;
     // One is the file that it writes.
     if (name === "backup") words.push("copy.db");

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { startServing } from "../../src/cli/serve.ts";
-import { readServeOptions } from "../../src/config/serve.ts";
 import type { Token } from "../../src/discovery/cluster.ts";
+import { readServeOptions } from "../../src/discovery/serve-flags.ts";
 import { tokenHash } from "../../src/discovery/token-hash.ts";
 import { createLogger } from "../../src/lib/logger.ts";
 

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { tellStartFailure } from "../../src/cli/start-failure.ts";
-import { readNodeConfig } from "../../src/config/node.ts";
 import { EnvironmentError, RefusedError } from "../../src/lib/errors.ts";
 import { createLogger } from "../../src/lib/logger.ts";
+import { readNodeConfig } from "../../src/node/config/node.ts";
 
 function tell(error: Error, ...argv: string[]): readonly string[] {
   const command = readNodeConfig(argv, {}, createLogger("fatal"), () => undefined);

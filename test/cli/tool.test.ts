@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { toolCommand } from "../../src/cli/tool.ts";
-import { text } from "../../src/config/flags.ts";
 import { UsageError } from "../../src/lib/errors.ts";
+import { text } from "../../src/lib/flags/flags.ts";
 
 /** Of the last run: what it was given. */
 let seen: readonly unknown[] = [];

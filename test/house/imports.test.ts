@@ -1,4 +1,4 @@
-/** Imports go one way (docs/architecture.md): a room may import only from rooms below it, or from itself. */
+/** Imports point downwards only (docs/architecture.md): a module may import itself and the modules below it. */
 import { globSync, readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { expect, test } from "vitest";
@@ -6,56 +6,72 @@ import { importsOf } from "./support/files.ts";
 
 const root = join(import.meta.dirname, "../../src");
 
-/** From top to bottom. A room imports from lower rows only. */
-const ROWS: readonly (readonly string[])[] = [
-  ["main.ts"],
-  ["cli"],
-  ["doctor", "up"],
-  ["discovery", "node", "proxy", "ctl"],
-  ["api", "dns", "bootstrap", "peer"],
-  ["membership"],
-  ["apply"],
-  ["mvcc", "v2store", "lease", "auth", "alarm"],
-  ["backend"],
-  ["wal", "snap", "bbolt"],
-  ["raft"],
-  ["net"],
-  ["grpc"],
-  ["proto", "pki", "config", "web"],
-  ["lib"],
-];
-
-/**
- * Single steps against or across the rows, each with its reason.
- * `dns` and `discovery` are two faces of one registry: dns reads its values, its interface and its rule for which
- * label stands for a token, and mounts nothing.
- */
-const ALLOWED: Readonly<Record<string, readonly string[]>> = {
-  dns: ["discovery/cluster.ts", "discovery/discovery.ts", "discovery/domain-name.ts"],
+/** The modules of a folder from top to bottom, `.` for its own files. A module imports from lower rows only. */
+const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
+  ".": [["."], ["cli"], ["tools"], ["discovery", "node"], ["wire"], ["lib"]],
+  tools: [
+    ["doctor", "up"],
+    ["ctl", "proxy"],
+  ],
+  node: [
+    ["member"],
+    ["api"],
+    ["bootstrap", "peer", "replica"],
+    ["membership"],
+    ["state"],
+    ["storage"],
+    ["raft", "config"],
+  ],
+  "node/state": [["."], ["auth", "lease", "mvcc", "v2store"]],
+  "node/storage": [["backend"], ["bbolt", "snap", "wal"]],
+  wire: [["net"], ["grpc"], ["pki", "proto", "web"]],
 };
 
-const rowOf = (room: string): number => ROWS.findIndex((row) => row.includes(room));
-const roomOf = (file: string): string => file.split("/")[0] ?? "";
+/** The module of `folder` that contains a file. */
+function moduleIn(folder: string, file: string): string {
+  const [first = "", ...rest] = relative(folder, file).split("/");
+  return rest.length === 0 ? "." : first;
+}
+
+/** The deepest folder that contains both files. */
+function commonOf(a: string, b: string): string {
+  let folder = dirname(a);
+  while (relative(folder, b).startsWith("..")) folder = dirname(folder);
+  return folder;
+}
 
 function violations(file: string, source: string): string[] {
-  const from = roomOf(file);
   return importsOf(source)
-    .map((specifier) => relative(root, join(root, dirname(file), specifier)))
+    .map((specifier) => join(dirname(file), specifier))
     .filter((target) => {
-      const to = roomOf(target);
-      if (to === from || ALLOWED[from]?.includes(target)) return false;
-      return rowOf(to) <= rowOf(from);
+      const folder = commonOf(file, target);
+      const rows = ROWS[folder];
+      if (rows === undefined) return false;
+      const [from, to] = [file, target].map((one) =>
+        rows.findIndex((row) => row.includes(moduleIn(folder, one))),
+      );
+      return (
+        from === undefined ||
+        to === undefined ||
+        (moduleIn(folder, file) !== moduleIn(folder, target) && to <= from)
+      );
     })
     .map(
       (target) =>
-        `${file} imports ${target}: ${from} stands beside or below ${roomOf(target)}; move what is shared to a lower room`,
+        `${file} imports ${target}, which is beside or above it; move the shared code to a lower module`,
     );
 }
 
 const files = globSync("**/*.ts", { cwd: root });
 
-test("every room has its place in the order", () => {
-  expect(files.map(roomOf).filter((room) => rowOf(room) === -1)).toEqual([]);
+test("every module has its place in the order", () => {
+  const modules = Object.entries(ROWS).flatMap(([folder, rows]) =>
+    files
+      .filter((file) => folder === "." || file.startsWith(`${folder}/`))
+      .map((file) => moduleIn(folder, file))
+      .filter((room) => !rows.some((row) => row.includes(room))),
+  );
+  expect(modules).toEqual([]);
 });
 
 test("imports go one way", () => {
@@ -64,7 +80,8 @@ test("imports go one way", () => {
 
 test("an import that goes the wrong way is found", () => {
   expect(violations("lib/x.ts", 'import { a } from "../discovery/cluster.ts";')).toHaveLength(1);
-  expect(violations("dns/x.ts", 'import { a } from "../discovery/service.ts";')).toHaveLength(1);
-  expect(violations("dns/x.ts", 'const m = await import("../cli/run.ts");')).toHaveLength(1);
+  expect(violations("discovery/x.ts", 'import { a } from "../node/raft/raft.ts";')).toHaveLength(1);
+  expect(violations("discovery/dns/x.ts", 'const m = await import("../../cli/run.ts");')).toHaveLength(1);
+  expect(violations("node/raft/x.ts", 'import { a } from "../state/quota.ts";')).toHaveLength(1);
   expect(violations("discovery/http/x.ts", 'import { a } from "../../lib/errors.ts";')).toEqual([]);
 });

@@ -5,9 +5,9 @@ import { read, tracked } from "./support/files.ts";
 // Where this fails, run: node scripts/with-node.cjs scripts/generate-proto.ts
 test("generated code is what its .proto files say", () => {
   const generated = generate();
-  expect(tracked.filter((file) => file.startsWith("src/proto/gen/")).toSorted()).toEqual(
-    [...generated.keys()].map((file) => `src/proto/gen/${file}`).toSorted(),
+  expect(tracked.filter((file) => file.startsWith("src/wire/proto/gen/")).toSorted()).toEqual(
+    [...generated.keys()].map((file) => `src/wire/proto/gen/${file}`).toSorted(),
   );
-  const stale = [...generated].filter(([file, text]) => read(`src/proto/gen/${file}`) !== text);
+  const stale = [...generated].filter(([file, text]) => read(`src/wire/proto/gen/${file}`) !== text);
   expect(stale.map(([file]) => file)).toEqual([]);
 });

@@ -53,7 +53,9 @@ test("text files end with one newline and have no blanks at the end of a line", 
 test("a file is one idea: beyond 400 lines it deserves a split, beyond 500 it needs one", () => {
   const long = code.filter(
     (file) =>
-      file.startsWith("src/") && !file.startsWith("src/proto/gen/") && read(file).split("\n").length > 500,
+      file.startsWith("src/") &&
+      !file.startsWith("src/wire/proto/gen/") &&
+      read(file).split("\n").length > 500,
   );
   expect(long).toEqual([]);
 });

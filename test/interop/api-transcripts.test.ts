@@ -2,12 +2,12 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { replay } from "../api/v2/support/transcript.ts";
+import { replay } from "../node/api/v2/support/transcript.ts";
 import { etcd34 } from "./support/binaries.ts";
 import { openLab } from "./support/lab.ts";
 import { startServer } from "./v2-differential/servers.ts";
 
-const folder = join(import.meta.dirname, "../api/v2/transcripts");
+const folder = join(import.meta.dirname, "../node/api/v2/transcripts");
 
 test.for(readdirSync(folder))("etcd 3.4 answers as in %s", async (name, context) => {
   const [lab, etcd] = openLab(context, etcd34);

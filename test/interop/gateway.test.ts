@@ -8,13 +8,13 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { replay } from "../api/v2/support/transcript.ts";
-import { gatewayPlace } from "../api/v3/gateway/support/place.ts";
+import { replay } from "../node/api/v2/support/transcript.ts";
+import { gatewayPlace } from "../node/api/v3/gateway/support/place.ts";
 import { both, type EtcdBinaries, etcd35, quorateNode } from "./support/binaries.ts";
 import { startLoner } from "./support/etcd.ts";
 import { type Lab, openLab } from "./support/lab.ts";
 
-const folder = join(import.meta.dirname, "../api/v3/gateway/transcripts");
+const folder = join(import.meta.dirname, "../node/api/v3/gateway/transcripts");
 
 async function answersOf(lab: Lab, binaries: EtcdBinaries, transcript: string): Promise<string> {
   const { clientUrl, peerUrl, clientPort } = await startLoner(lab, binaries, "m");

@@ -8,13 +8,13 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { join } from "node:path";
 import { type ChannelCredentials, Client, credentials } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
-import { type Methods, unary } from "../../src/grpc/service.ts";
 import { bytesOfLatin1 } from "../../src/lib/latin1.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
-import { type DoorLimits, openDoor } from "../../src/net/door.ts";
-import { openServerTls } from "../../src/pki/server-tls.ts";
-import { RECEIVE_BYTES_MAX, serve } from "../grpc/support/serving.ts";
+import { type Methods, unary } from "../../src/wire/grpc/service.ts";
+import { type DoorLimits, openDoor } from "../../src/wire/net/door.ts";
+import { openServerTls } from "../../src/wire/pki/server-tls.ts";
 import { HAS_OPENSSL, makeAuthority } from "../support/certificates.ts";
+import { RECEIVE_BYTES_MAX, serve } from "../wire/grpc/support/serving.ts";
 import { both, type Found, findProgram } from "./support/binaries.ts";
 import { type Lab, openLab } from "./support/lab.ts";
 

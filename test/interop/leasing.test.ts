@@ -17,8 +17,8 @@ import {
   type PutResponse,
   type RangeResponse,
   type TxnResponse,
-} from "../../src/proto/gen/rpc.ts";
-import { decoded } from "../../src/proto/wire.ts";
+} from "../../src/wire/proto/gen/rpc.ts";
+import { decoded } from "../../src/wire/proto/wire.ts";
 import { type Random, seededRandom } from "../discovery/torture/random.ts";
 import { checkHistory } from "../linearizability/history.ts";
 import { Recorder } from "../linearizability/recorder.ts";

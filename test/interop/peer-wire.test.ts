@@ -1,10 +1,10 @@
 /** Our wire and core as the third member of a cluster of real etcds, before there is a node around them. */
 import { rmSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { formatId } from "../../src/membership/identity.ts";
-import { getMembers, getVersion } from "../../src/peer/cluster-http.ts";
-import { MessageType } from "../../src/raft/message.ts";
-import { RaftMember } from "../peer/support/raft-member.ts";
+import { getMembers, getVersion } from "../../src/node/peer/cluster-http.ts";
+import { MessageType } from "../../src/node/raft/message.ts";
+import { formatId } from "../../src/wire/proto/member-id.ts";
+import { RaftMember } from "../node/peer/support/raft-member.ts";
 import { freePort } from "../support/ports.ts";
 import { ETCDS, type EtcdBinaries } from "./support/binaries.ts";
 import { etcdctl, type Member, READY, startAgain, startMember } from "./support/etcd.ts";

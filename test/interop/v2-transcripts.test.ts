@@ -1,13 +1,13 @@
 /**
- * The transcripts that our v2 store is held to (`test/v2store/transcripts`) are what a real etcd 3.4 answers. With UPDATE=1
+ * The transcripts that our v2 store is held to (`test/node/state/v2store/transcripts`) are what a real etcd 3.4 answers. With UPDATE=1
  * they are written anew from its answers.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { expect, test } from "vitest";
-import { parseScript, runScript } from "../raft/datadriven.ts";
-import { LiveStore } from "../v2store/support/live.ts";
-import { TRANSCRIPTS } from "../v2store/support/transcript-files.ts";
+import { parseScript, runScript } from "../node/raft/datadriven.ts";
+import { LiveStore } from "../node/state/v2store/support/live.ts";
+import { TRANSCRIPTS } from "../node/state/v2store/support/transcript-files.ts";
 import { etcd34 } from "./support/binaries.ts";
 import { startLoner } from "./support/etcd.ts";
 import { openLab } from "./support/lab.ts";

@@ -2,11 +2,11 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { generationPath } from "../../src/backend/generations.ts";
-import { importBbolt } from "../../src/backend/import-bbolt.ts";
-import { openBackend } from "../../src/backend/open-backend.ts";
-import { SqliteBackend } from "../../src/backend/sqlite-backend.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
+import { generationPath } from "../../src/node/storage/backend/generations.ts";
+import { importBbolt } from "../../src/node/storage/backend/import-bbolt.ts";
+import { openBackend } from "../../src/node/storage/backend/open-backend.ts";
+import { SqliteBackend } from "../../src/node/storage/backend/sqlite-backend.ts";
 import { freePort } from "../support/ports.ts";
 import { both, ETCDS, type EtcdBinaries, etcd35, etcdutl, quorateNode } from "./support/binaries.ts";
 import { etcdctl, type Member, READY, startAgain, startLoner, startMember } from "./support/etcd.ts";
@@ -302,7 +302,7 @@ test("etcd 3.5 finds the revision that we bumped, compacted", async (context) =>
 test("a full disk stops the database, and takes nothing of what was durable", async (context) => {
   const [lab] = openLab(context, smallDisks);
   const disk = await openSmallDisk(lab, "100m");
-  const program = join(import.meta.dirname, "../backend/support/window-program.ts");
+  const program = join(import.meta.dirname, "../node/storage/backend/support/window-program.ts");
   const start = (): Program =>
     lab.start("window", process.execPath, [program, join(disk.dir, "snap"), "100000"], { place: disk.place });
   const first = start();

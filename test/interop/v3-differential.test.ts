@@ -3,7 +3,7 @@
  * of the whole history. First the comparison itself is put to the test.
  */
 import { expect, test } from "vitest";
-import { encodePutRequest, newPutRequest } from "../../src/proto/gen/rpc.ts";
+import { encodePutRequest, newPutRequest } from "../../src/wire/proto/gen/rpc.ts";
 import { both, etcd35, quorateNode } from "./support/binaries.ts";
 import { openLab } from "./support/lab.ts";
 import { ask } from "./v3-differential/rpcs.ts";

@@ -8,7 +8,7 @@ import {
   confChangeV2,
   describeConfChange,
   LEAVE_JOINT,
-} from "../../src/raft/conf.ts";
+} from "../../src/node/raft/conf.ts";
 import type { Member, Surroundings } from "./member.ts";
 import { payload } from "./payload.ts";
 

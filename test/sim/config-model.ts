@@ -2,7 +2,7 @@
  * Membership as the thesis tells it (4.1 to 4.3), written anew with sets: what the core makes of a change is held
  * against this, and majorities are counted by it.
  */
-import { asV2, type ConfChange, type ConfState } from "../../src/raft/conf.ts";
+import { asV2, type ConfChange, type ConfState } from "../../src/node/raft/conf.ts";
 
 export interface Membership {
   readonly incoming: ReadonlySet<bigint>;

@@ -3,9 +3,9 @@
  * synced, and of the rest as much as the log's reader can use: the log is a sequence of records with checksums, so
  * that it ends at the first one that is torn or missing, whatever may have reached the platter behind it.
  */
-import type { ConfState } from "../../src/raft/conf.ts";
-import { MemoryStorage } from "../../src/raft/memory-storage.ts";
-import type { Entry, HardState, Snapshot } from "../../src/raft/message.ts";
+import type { ConfState } from "../../src/node/raft/conf.ts";
+import { MemoryStorage } from "../../src/node/raft/memory-storage.ts";
+import type { Entry, HardState, Snapshot } from "../../src/node/raft/message.ts";
 import type { Random } from "./random.ts";
 
 /** What is written as one record: whole, or not at all. */

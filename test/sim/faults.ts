@@ -1,6 +1,6 @@
 /** Makes things go wrong, as often as the weather of the run says; and puts them right again. */
 
-import type { NodeId } from "../../src/raft/message.ts";
+import type { NodeId } from "../../src/node/raft/message.ts";
 import { Tally } from "./coverage.ts";
 import type { Random } from "./random.ts";
 import type { Trace } from "./trace.ts";

@@ -1,5 +1,5 @@
 /** What the group has agreed on so far, as an outsider who sees everything writes it down. */
-import type { Entry } from "../../src/raft/message.ts";
+import type { Entry } from "../../src/node/raft/message.ts";
 import type { Membership } from "./config-model.ts";
 
 /** Where the group's log begins: its first members have a snapshot of this index, blank ones have nothing. */

@@ -4,19 +4,19 @@
  */
 import { must } from "../../src/lib/assert.ts";
 import { RefusedError } from "../../src/lib/errors.ts";
-import { describeConfChange, describeConfig, EMPTY_CONF_STATE } from "../../src/raft/conf.ts";
-import { confChangeIn } from "../../src/raft/conf-entry.ts";
+import { describeConfChange, describeConfig, EMPTY_CONF_STATE } from "../../src/node/raft/conf.ts";
+import { confChangeIn } from "../../src/node/raft/conf-entry.ts";
 import {
   APPEND_THREAD,
   type Entry,
   isLocalThread,
   type Message,
   type NodeId,
-} from "../../src/raft/message.ts";
-import type { Raft } from "../../src/raft/raft.ts";
-import { SILENT } from "../../src/raft/raft-logger.ts";
-import { RawNode } from "../../src/raft/raw-node.ts";
-import type { Ready } from "../../src/raft/ready.ts";
+} from "../../src/node/raft/message.ts";
+import type { Raft } from "../../src/node/raft/raft.ts";
+import { SILENT } from "../../src/node/raft/raft-logger.ts";
+import { RawNode } from "../../src/node/raft/raw-node.ts";
+import type { Ready } from "../../src/node/raft/ready.ts";
 import type { Violation } from "./checkers/checker.ts";
 import { changed, confStateOf, type Membership, membershipOf, sameMembership } from "./config-model.ts";
 import { Disk, type DiskWrite } from "./disk.ts";

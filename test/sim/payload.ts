@@ -1,5 +1,5 @@
 /** Numbers of proposals and reads, as the bytes that the core carries around. */
-import { type Entry, EntryType } from "../../src/raft/message.ts";
+import { type Entry, EntryType } from "../../src/node/raft/message.ts";
 
 /** @param padding Bytes beyond the number: entries have different sizes. */
 export function payload(number: number, padding = 0): Uint8Array {

@@ -2,9 +2,9 @@
  * A group of members in a world where one seed decides everything. First faults, with everything checked as it
  * happens; then the faults end, and the group has to come to rest within a bounded time.
  */
-import { LEAVE_JOINT } from "../../src/raft/conf.ts";
-import { describeMessage } from "../../src/raft/describe.ts";
-import { type Message, MessageType } from "../../src/raft/message.ts";
+import { LEAVE_JOINT } from "../../src/node/raft/conf.ts";
+import { describeMessage } from "../../src/node/raft/describe.ts";
+import { type Message, MessageType } from "../../src/node/raft/message.ts";
 import { Violation } from "./checkers/checker.ts";
 import { Clients } from "./clients.ts";
 import { isIn, isMajority, type Membership } from "./config-model.ts";

@@ -2,11 +2,12 @@
  * A cluster of one member without log, disk or peers: a real tree behind the port that the API asks. What is proposed
  * is applied at once, and expirations happen when the test says so.
  */
-import { ApiError, type NodePort, type RaftStatus } from "../../src/api/v2/node-port.ts";
-import type { Member } from "../../src/membership/member.ts";
-import { applyRequest } from "../../src/v2store/apply.ts";
-import type { V2Store } from "../../src/v2store/store.ts";
-import { TreeStore } from "../../src/v2store/tree-store.ts";
+import { type NodePort, type RaftStatus } from "../../src/node/api/v2/node-port.ts";
+import type { Member } from "../../src/node/membership/member.ts";
+import { ApiError } from "../../src/node/replica/api-error.ts";
+import { applyRequest } from "../../src/node/state/v2store/apply.ts";
+import type { V2Store } from "../../src/node/state/v2store/store.ts";
+import { TreeStore } from "../../src/node/state/v2store/tree-store.ts";
 
 export interface OneMemberNode extends NodePort {
   members: Member[];

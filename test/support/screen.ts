@@ -1,4 +1,4 @@
-/** What a person sees on a terminal, of what `src/lib/live-lines.ts` wrote to it. */
+/** What a person sees on a terminal, of what `src/cli/live-lines.ts` wrote to it. */
 
 const ERASE = "\u001b[J";
 

@@ -1,8 +1,9 @@
 /** State machines of the v3 API in memory, and copies of what they keep. */
-import { V3Machine, type V3Options } from "../../src/apply/v3-machine.ts";
-import { type Backend, BUCKETS } from "../../src/backend/backend.ts";
-import { MemoryBackend } from "../../src/backend/memory-backend.ts";
-import type { LessorOptions } from "../../src/lease/lessor.ts";
+
+import type { LessorOptions } from "../../src/node/state/lease/lessor.ts";
+import { V3Machine, type V3Options } from "../../src/node/state/v3-machine.ts";
+import { type Backend, BUCKETS } from "../../src/node/storage/backend/backend.ts";
+import { MemoryBackend } from "../../src/node/storage/backend/memory-backend.ts";
 
 const NO_CHECKPOINTS = { checkpointMs: undefined, isCheckpointKept: false };
 

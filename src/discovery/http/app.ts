@@ -1,6 +1,6 @@
 /** Joins the routes into one application. It knows no socket: `app.request("/new")` works in a test. */
 import { Hono } from "hono";
-import { wantedBy } from "../../web/ask.ts";
+import { wantedBy } from "../../wire/web/ask.ts";
 import type { AccessLog } from "./access-log.ts";
 import { asset, document } from "./browser/files.ts";
 import { createBrowserPages } from "./browser/pages.ts";

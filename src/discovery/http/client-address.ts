@@ -5,8 +5,8 @@
 import type { Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 import ipaddr from "ipaddr.js";
-import type { Call } from "../../grpc/service.ts";
 import { createNetworks } from "../../lib/networks.ts";
+import type { Call } from "../../wire/grpc/service.ts";
 import { type Connection, connectionOf, type HttpContext } from "./context.ts";
 
 /** Proxies in one chain that are looked at; what lies further left is not believed. */

@@ -1,10 +1,10 @@
 /** What every route is given: the service behind it, and the request with its connection. */
 import type { Http2Bindings, HttpBindings } from "@hono/node-server";
 import type { Context } from "hono";
-import type { RRset } from "../../dns/records.ts";
 import type { Logger } from "../../lib/logger.ts";
 import type { Cluster } from "../cluster.ts";
 import type { Discovery } from "../discovery.ts";
+import type { RRset } from "../dns/records.ts";
 import type { Offer } from "./browser/home-page.ts";
 import type { ClientAddresses } from "./client-address.ts";
 import type { ChangeLimiter } from "./limits.ts";

@@ -1,6 +1,7 @@
 /** What the DNS server has counted, as Prometheus metrics: read when they are asked for. */
-import type { DnsStats } from "../../dns/start.ts";
+
 import { Counter, Gauge, type Registry } from "../../lib/prom-client.ts";
+import type { DnsStats } from "../dns/start.ts";
 
 export function registerDnsMetrics(registry: Registry, stats: () => DnsStats): void {
   const total = (

@@ -2,7 +2,7 @@
  * DNS over HTTPS (RFC 8484): the DNS server's answers, one a request, by GET with `?dns=` in base64url or by POST.
  * A DNS error (NXDOMAIN, REFUSED …) is a 200 like any answer; HTTP errors are for what is not a DNS query at all.
  */
-import { cacheableSeconds } from "../../dns/message.ts";
+import { cacheableSeconds } from "../dns/message.ts";
 import { connectionOf, type HttpContext, type HttpHandler } from "./context.ts";
 import { endAfterAnswer } from "./delivery.ts";
 import { queryOf } from "./form.ts";

@@ -2,9 +2,10 @@
  * What Prometheus reads. The three `endpoint_*` counters are discovery.etcd.io's, name and labels, so that its
  * dashboards keep working; everything else begins with `quorate_`.
  */
-import type { DnsStats } from "../../dns/start.ts";
+
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "../../lib/prom-client.ts";
 import type { Discovery } from "../discovery.ts";
+import type { DnsStats } from "../dns/start.ts";
 import { registerDnsMetrics } from "./dns-metrics.ts";
 
 export type Endpoint = "new" | "token" | "health";

@@ -4,7 +4,7 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { RefusedError } from "../../lib/errors.ts";
-import { wantedBy } from "../../web/ask.ts";
+import { wantedBy } from "../../wire/web/ask.ts";
 import type { Cluster } from "../cluster.ts";
 import type { Found } from "../discovery.ts";
 import { refuseGone } from "../registry.ts";

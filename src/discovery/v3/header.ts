@@ -1,5 +1,5 @@
 /** The header of every answer in the v3 protocol. Pure. */
-import type { ResponseHeader } from "../../proto/gen/rpc.ts";
+import type { ResponseHeader } from "../../wire/proto/gen/rpc.ts";
 
 /** The service is no cluster; the ids are "quorate" in ASCII, so that a person who meets them can tell. */
 const SERVICE_ID = 0x71_75_6f_72_61_74_65n;

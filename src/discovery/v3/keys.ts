@@ -5,10 +5,10 @@
  */
 import { bytesOfLatin1, latin1Of } from "../../lib/latin1.ts";
 import { utf8Decode, utf8Encode } from "../../lib/utf8.ts";
-import { type KeyRange, keyRangeOf } from "../../mvcc/key-range.ts";
+import { type KeyRange, keyRangeOf } from "../../wire/proto/key-range.ts";
 import type { Cluster, MemberId, Token } from "../cluster.ts";
 import { idIn } from "../member-id.ts";
-import { tokenOfV3Name } from "./name.ts";
+import { tokenOfV3Name } from "../v3-name.ts";
 
 const ROOT = "/_etcd/registry/";
 const SIZE = "_config/size";

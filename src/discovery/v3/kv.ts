@@ -1,10 +1,10 @@
 /** Range and Put of etcd's KV service, over the registry. What a Put means is the rules' to say. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Call } from "../../grpc/service.ts";
 import { latin1Of } from "../../lib/latin1.ts";
 import { utf8Decode } from "../../lib/utf8.ts";
-import type { PutRequest, PutResponse, RangeRequest, RangeResponse } from "../../proto/gen/rpc.ts";
-import { Code, RPC_ERRORS, RpcError } from "../../proto/rpc-error.ts";
+import type { Call } from "../../wire/grpc/service.ts";
+import type { PutRequest, PutResponse, RangeRequest, RangeResponse } from "../../wire/proto/gen/rpc.ts";
+import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
 import type { Cluster, MemberId, Token } from "../cluster.ts";
 import type { Discovery, Found } from "../discovery.ts";
 import { isMintedToken } from "../domain-name.ts";
@@ -13,10 +13,10 @@ import type { ChangeLimiter } from "../http/limits.ts";
 import type { HttpMetrics } from "../http/metrics.ts";
 import { refuse } from "../refusal.ts";
 import { refuseGone } from "../registry.ts";
+import { v3NameOf } from "../v3-name.ts";
 import { FirstAsk } from "./first-ask.ts";
 import { headerAt } from "./header.ts";
 import { keyNameOf, keyValueOf, pairsIn, tokenRangeOf } from "./keys.ts";
-import { v3NameOf } from "./name.ts";
 import { answerRange } from "./range.ts";
 import { NOT_WRITABLE, OUTSIDE, rpcErrorOf } from "./refusals.ts";
 

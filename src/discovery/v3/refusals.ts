@@ -3,7 +3,7 @@
  * text says what to do. Pure.
  */
 import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
-import { Code, RpcError } from "../../proto/rpc-error.ts";
+import { Code, RpcError } from "../../wire/proto/rpc-error.ts";
 import { isRefusalCode, type RefusalCode } from "../refusal.ts";
 
 /** Every refusal of the rules to its status; a new one does not compile until it has its row. */

@@ -2,13 +2,13 @@
  * The registry as etcd 3.6 and later ask for it (`--discovery-token`): the few methods of etcd's API that its discovery
  * client calls, over the same rules as the v2 keys. Who asks for any other method is told so.
  */
-import { bidiStream, type Method, type Methods, unary } from "../../grpc/service.ts";
+import { bidiStream, type Method, type Methods, unary } from "../../wire/grpc/service.ts";
 import {
   decodeHealthCheckRequest,
   encodeHealthCheckResponse,
   newHealthCheckResponse,
   ServingStatus,
-} from "../../proto/gen/health.ts";
+} from "../../wire/proto/gen/health.ts";
 import {
   decodePutRequest,
   decodeRangeRequest,
@@ -16,8 +16,8 @@ import {
   encodePutResponse,
   encodeRangeResponse,
   encodeWatchResponse,
-} from "../../proto/gen/rpc.ts";
-import { Code, RPC_ERRORS, RpcError } from "../../proto/rpc-error.ts";
+} from "../../wire/proto/gen/rpc.ts";
+import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
 import { TOO_MANY_WAIT } from "../http/limits.ts";
 import type { OpenPolls } from "../http/open-polls.ts";
 import { RegistryKv, type RegistryKvServices } from "./kv.ts";

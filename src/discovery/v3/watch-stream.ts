@@ -2,17 +2,18 @@
  * One Watch stream of a client, and the watches on it. Events are read from the token itself, so a slow reader costs
  * nothing: what it has not taken is read again when it has.
  */
-import type { ServerStream } from "../../grpc/service.ts";
+
 import { bytesOfLatin1 } from "../../lib/latin1.ts";
-import { type Event, EventType, newKeyValue } from "../../proto/gen/kv.ts";
+import type { ServerStream } from "../../wire/grpc/service.ts";
+import { type Event, EventType, newKeyValue } from "../../wire/proto/gen/kv.ts";
 import {
   FilterType,
   newWatchResponse,
   type WatchCreateRequest,
   type WatchRequest,
   type WatchResponse,
-} from "../../proto/gen/rpc.ts";
-import type { RpcError } from "../../proto/rpc-error.ts";
+} from "../../wire/proto/gen/rpc.ts";
+import type { RpcError } from "../../wire/proto/rpc-error.ts";
 import type { Cluster, Token } from "../cluster.ts";
 import type { Discovery } from "../discovery.ts";
 import { headerAt } from "./header.ts";

@@ -3,7 +3,7 @@
  * members themselves, complete as long as it lives: no watch of it can come too late, after a restart of the service
  * neither. That matters: a member whose watch is cancelled starts it anew in a hot loop, for ever.
  */
-import { RPC_ERRORS, type RpcError } from "../../proto/rpc-error.ts";
+import { RPC_ERRORS, type RpcError } from "../../wire/proto/rpc-error.ts";
 import type { Cluster, Token } from "../cluster.ts";
 import type { ClusterChange, Discovery } from "../discovery.ts";
 

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startServing } from "../../../src/cli/serve.ts";
-import { readServeOptions } from "../../../src/config/serve.ts";
+import { readServeOptions } from "../../../src/discovery/serve-flags.ts";
 import { must } from "../../../src/lib/assert.ts";
 import { silentLogger } from "../../../src/lib/logger.ts";
 

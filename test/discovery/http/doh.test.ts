@@ -1,10 +1,10 @@
 /** RFC 8484, without a socket: what goes in and what comes out over HTTP. */
 import { Hono } from "hono";
 import { describe, expect, test } from "vitest";
+import { createResponder } from "../../../src/discovery/dns/responder.ts";
 import { createDnsQuery } from "../../../src/discovery/http/doh.ts";
-import { createResponder } from "../../../src/dns/responder.ts";
-import { decode, queryFor, rcodeOf } from "../../dns/support/ask.ts";
-import { MemoryRegistry } from "../../dns/support/memory-registry.ts";
+import { decode, queryFor, rcodeOf } from "../dns/support/ask.ts";
+import { MemoryRegistry } from "../dns/support/memory-registry.ts";
 
 const TYPE = "application/dns-message";
 

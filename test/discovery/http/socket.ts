@@ -6,7 +6,7 @@ import type { Connection } from "../../../src/discovery/http/context.ts";
 import { type HttpServer, startHttp } from "../../../src/discovery/http/server.ts";
 import { must } from "../../../src/lib/assert.ts";
 import { createLogger } from "../../../src/lib/logger.ts";
-import type { ServerTls } from "../../../src/pki/tls.ts";
+import type { ServerTls } from "../../../src/wire/pki/tls.ts";
 import { type Harness, type HarnessOptions, openHarness } from "./harness.ts";
 
 export interface ServerHarness extends Harness {

@@ -5,8 +5,8 @@ import type { TLSSocket } from "node:tls";
 import { describe, expect, test } from "vitest";
 import { EnvironmentError } from "../../../src/lib/errors.ts";
 import { createLogger } from "../../../src/lib/logger.ts";
-import { openServerTls } from "../../../src/pki/server-tls.ts";
-import type { ServerTls } from "../../../src/pki/tls.ts";
+import { openServerTls } from "../../../src/wire/pki/server-tls.ts";
+import type { ServerTls } from "../../../src/wire/pki/tls.ts";
 import { HAS_OPENSSL, type Issued, makeAuthority, type TestAuthority } from "../../support/certificates.ts";
 import { openServer, type ServerHarness } from "./socket.ts";
 

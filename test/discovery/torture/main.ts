@@ -1,5 +1,5 @@
 /** `npm run torture -- --rounds N [--seed N] [--over direct|http]` */
-import { choice, integer, parseFlags } from "../../../src/config/flags.ts";
+import { choice, integer, parseFlags } from "../../../src/lib/flags/flags.ts";
 import { startDirect } from "./direct.ts";
 import { startOverHttp } from "./over-http.ts";
 import { torture } from "./torture.ts";

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import type { MemberId, Token } from "../../../src/discovery/cluster.ts";
 import { memberIdOf } from "../../../src/discovery/member-id.ts";
 import { Watches } from "../../../src/discovery/v3/watches.ts";
-import type { KeyValue } from "../../../src/proto/gen/kv.ts";
+import type { KeyValue } from "../../../src/wire/proto/gen/kv.ts";
 import {
   newWatchCreateRequest,
   type RangeResponse,
@@ -10,7 +10,7 @@ import {
   SortTarget,
   type WatchCreateRequest,
   type WatchResponse,
-} from "../../../src/proto/gen/rpc.ts";
+} from "../../../src/wire/proto/gen/rpc.ts";
 import { openServer, type ServerHarness } from "../http/socket.ts";
 import { FaceClient, utf8, type Watching } from "./client.ts";
 

@@ -3,9 +3,9 @@ import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { EnvironmentError } from "../../../src/lib/errors.ts";
 import { silentLogger } from "../../../src/lib/logger.ts";
-import { SnapshotFolder } from "../../../src/snap/snapshot-folder.ts";
-import { readContents } from "../../../src/wal/contents.ts";
-import { createWal } from "../../../src/wal/wal.ts";
+import { SnapshotFolder } from "../../../src/node/storage/snap/snapshot-folder.ts";
+import { readContents } from "../../../src/node/storage/wal/contents.ts";
+import { createWal } from "../../../src/node/storage/wal/wal.ts";
 
 const disk = process.argv[2] ?? "";
 const directory = join(disk, "wal");

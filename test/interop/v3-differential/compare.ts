@@ -1,5 +1,5 @@
 /** Takes out of answers what two clusters cannot have in common: who they are, terms, and the seconds that leases have left. */
-import type { WatchResponse } from "../../../src/proto/gen/rpc.ts";
+import type { WatchResponse } from "../../../src/wire/proto/gen/rpc.ts";
 import { shown } from "./rpcs.ts";
 import type { Answer } from "./server.ts";
 

@@ -1,8 +1,8 @@
 /** Makes v3 requests of every kind, valid ones and not, from one seed and from what the reference has answered. */
 
-import { newPermission, newUserAddOptions } from "../../../src/proto/gen/auth.ts";
-import * as rpc from "../../../src/proto/gen/rpc.ts";
-import { FilterType, type RangeRequest, type WatchCreateRequest } from "../../../src/proto/gen/rpc.ts";
+import { newPermission, newUserAddOptions } from "../../../src/wire/proto/gen/auth.ts";
+import * as rpc from "../../../src/wire/proto/gen/rpc.ts";
+import { FilterType, type RangeRequest, type WatchCreateRequest } from "../../../src/wire/proto/gen/rpc.ts";
 import { type Random, seededRandom } from "../../discovery/torture/random.ts";
 import { type Ask, ask } from "./rpcs.ts";
 

@@ -4,7 +4,7 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { unreachable } from "../../../src/lib/assert.ts";
-import { encodeHashKVRequest, newWatchRequest } from "../../../src/proto/gen/rpc.ts";
+import { encodeHashKVRequest, newWatchRequest } from "../../../src/wire/proto/gen/rpc.ts";
 import { comparable, revisionOf, told } from "./compare.ts";
 import { Generator, type Step } from "./generator.ts";
 import { ask, shown } from "./rpcs.ts";

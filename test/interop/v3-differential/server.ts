@@ -11,7 +11,7 @@ import {
   newAuthenticateRequest,
   type WatchRequest,
   type WatchResponse,
-} from "../../../src/proto/gen/rpc.ts";
+} from "../../../src/wire/proto/gen/rpc.ts";
 import { type Ask, RPCS } from "./rpcs.ts";
 
 /** An answer takes 7 s at the longest: more is none. */

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { type CallOptions, Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import protobuf from "protobufjs";
 
-const PROTOS = join(import.meta.dirname, "../../../src/proto");
+const PROTOS = join(import.meta.dirname, "../../../src/wire/proto");
 const FILES = ["rpc.proto", "lock.proto", "election.proto"];
 const ANSWER_MS = 10_000;
 

@@ -9,7 +9,7 @@ import {
   encodeAuthUserRevokeRoleRequest,
   encodeRangeRequest,
   newRangeRequest,
-} from "../../../src/proto/gen/rpc.ts";
+} from "../../../src/wire/proto/gen/rpc.ts";
 import { type Random, seededRandom } from "../../discovery/torture/random.ts";
 import { bytesOf } from "../../linearizability/v3/requests.ts";
 import { administer, type Heard, ROOT, type Season, type Step } from "../../linearizability/v3/seasons.ts";

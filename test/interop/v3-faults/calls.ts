@@ -4,7 +4,7 @@ import {
   encodePutRequest,
   encodeRangeRequest,
   encodeTxnRequest,
-} from "../../../src/proto/gen/rpc.ts";
+} from "../../../src/wire/proto/gen/rpc.ts";
 import type { Outcome } from "../../linearizability/v3/check.ts";
 import type { Call } from "../../linearizability/v3/keyspace.ts";
 import { type Message, messageOf, outcomeOf } from "../../linearizability/v3/requests.ts";

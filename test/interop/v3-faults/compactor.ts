@@ -1,5 +1,5 @@
 /** Forgets the past while it is watched, but for what the log of all changes is still to be told of. */
-import { encodeCompactionRequest, newCompactionRequest } from "../../../src/proto/gen/rpc.ts";
+import { encodeCompactionRequest, newCompactionRequest } from "../../../src/wire/proto/gen/rpc.ts";
 import { type Random, seededRandom } from "../../discovery/torture/random.ts";
 import { ROOT } from "../../linearizability/v3/seasons.ts";
 import { pause } from "../node-faults/pause.ts";

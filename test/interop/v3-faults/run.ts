@@ -7,7 +7,7 @@ import {
   encodeAuthUserGetRequest,
   encodeHashKVRequest,
   encodeLeaseLeasesRequest,
-} from "../../../src/proto/gen/rpc.ts";
+} from "../../../src/wire/proto/gen/rpc.ts";
 import { FOLDERS } from "../../linearizability/v3/calls.ts";
 import { checkOperations, checkWatch, FIRST_REVISION, type Log } from "../../linearizability/v3/check.ts";
 import type { Change } from "../../linearizability/v3/keyspace.ts";

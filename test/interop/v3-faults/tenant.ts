@@ -3,7 +3,7 @@ import {
   encodeLeaseGrantRequest,
   type LeaseGrantResponse,
   newLeaseGrantRequest,
-} from "../../../src/proto/gen/rpc.ts";
+} from "../../../src/wire/proto/gen/rpc.ts";
 import { type Random, seededRandom } from "../../discovery/torture/random.ts";
 import { ROOT } from "../../linearizability/v3/seasons.ts";
 import { pause } from "../node-faults/pause.ts";

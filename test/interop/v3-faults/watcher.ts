@@ -2,8 +2,12 @@
  * A watch as client libraries keep it: when its stream breaks it goes on at another member, from where it was. If that is
  * compacted by then, it goes on behind what was, and has missed what was before.
  */
-import { EventType } from "../../../src/proto/gen/kv.ts";
-import { newWatchCreateRequest, newWatchRequest, type WatchResponse } from "../../../src/proto/gen/rpc.ts";
+import { EventType } from "../../../src/wire/proto/gen/kv.ts";
+import {
+  newWatchCreateRequest,
+  newWatchRequest,
+  type WatchResponse,
+} from "../../../src/wire/proto/gen/rpc.ts";
 import { type Random, seededRandom } from "../../discovery/torture/random.ts";
 import { endOf } from "../../linearizability/v3/calls.ts";
 import type { Watched } from "../../linearizability/v3/check.ts";

@@ -1,6 +1,6 @@
 /** Calls of the model as requests of the v3 API, and its answers as outcomes. Pure. */
 import { must } from "../../../src/lib/assert.ts";
-import { decodeKeyValue } from "../../../src/proto/gen/kv.ts";
+import { decodeKeyValue } from "../../../src/wire/proto/gen/kv.ts";
 import {
   CompareTarget,
   type DeleteRangeRequest,
@@ -18,7 +18,7 @@ import {
   type ResponseHeader,
   type TxnRequest,
   type TxnResponse,
-} from "../../../src/proto/gen/rpc.ts";
+} from "../../../src/wire/proto/gen/rpc.ts";
 import type { Outcome } from "./check.ts";
 import type { Act, Call, Result, Stored } from "./keyspace.ts";
 

@@ -4,9 +4,9 @@
  *
  * Each season has a role of its own: a request that was thought lost, and is carried out late, gives nothing back.
  */
-import { type Permission, PermissionType } from "../../../src/proto/gen/auth.ts";
-import { newAuthUserAddRequest } from "../../../src/proto/gen/rpc.ts";
-import type { V3Requests } from "../../../src/proto/v3-requests.ts";
+import { type Permission, PermissionType } from "../../../src/wire/proto/gen/auth.ts";
+import { newAuthUserAddRequest } from "../../../src/wire/proto/gen/rpc.ts";
+import type { V3Requests } from "../../../src/wire/proto/v3-requests.ts";
 import { FIRST_REVISION, type Log } from "./check.ts";
 import { bytesOf } from "./requests.ts";
 

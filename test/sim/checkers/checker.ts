@@ -1,6 +1,6 @@
 /** What a checker sees of the world, and how it says that something must not be. */
-import type { Entry, HardState, Message, Snapshot } from "../../../src/raft/message.ts";
-import type { ReadState } from "../../../src/raft/raft.ts";
+import type { Entry, HardState, Message, Snapshot } from "../../../src/node/raft/message.ts";
+import type { ReadState } from "../../../src/node/raft/raft.ts";
 import type { History } from "../history.ts";
 import type { Member } from "../member.ts";
 

@@ -3,9 +3,9 @@
  * and not in their words (thesis 4.3). Majorities and configurations are counted by `config-model.ts`.
  */
 
-import { describeConfig } from "../../../src/raft/conf.ts";
-import { type HardState, type Message, MessageType } from "../../../src/raft/message.ts";
-import { COMPACTED } from "../../../src/raft/storage.ts";
+import { describeConfig } from "../../../src/node/raft/conf.ts";
+import { type HardState, type Message, MessageType } from "../../../src/node/raft/message.ts";
+import { COMPACTED } from "../../../src/node/raft/storage.ts";
 import { confStateOf, isMajority } from "../config-model.ts";
 import type { Member } from "../member.ts";
 import { type Checker, type Scene, Violation } from "./checker.ts";

@@ -3,7 +3,7 @@
  * By induction: each (index, term) is written down with what it holds and the term of the entry before it, and
  * whoever writes that entry again must agree on both.
  */
-import { type Entry, EntryType } from "../../../src/raft/message.ts";
+import { type Entry, EntryType } from "../../../src/node/raft/message.ts";
 import { sameEntry } from "../history.ts";
 import type { Member } from "../member.ts";
 import { type Checker, Violation } from "./checker.ts";

@@ -1,5 +1,5 @@
 /** A linearizable read sees everything that was committed, by whomever, before it was asked for (thesis 6.4). */
-import type { ReadState } from "../../../src/raft/raft.ts";
+import type { ReadState } from "../../../src/node/raft/raft.ts";
 import type { Member } from "../member.ts";
 import { type Checker, type Scene, Violation } from "./checker.ts";
 

@@ -2,7 +2,7 @@
  * State machine safety (paper, figure 3): what anybody commits or applies at an index, everybody does; in order, once,
  * and over snapshots too.
  */
-import type { Entry, Snapshot } from "../../../src/raft/message.ts";
+import type { Entry, Snapshot } from "../../../src/node/raft/message.ts";
 import { sameMembership } from "../config-model.ts";
 import { sameEntry } from "../history.ts";
 import type { Member } from "../member.ts";

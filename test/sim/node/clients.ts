@@ -1,14 +1,14 @@
 /** What is asked of the nodes: keys to be read, written and swapped, other things in the tree, members, transfers. */
 
 import { unreachable } from "../../../src/lib/assert.ts";
-import { addedMember } from "../../../src/membership/founding.ts";
-import type { Member } from "../../../src/membership/member.ts";
-import { encodeMemberContext } from "../../../src/membership/member-json.ts";
-import type { Outcome } from "../../../src/node/effects.ts";
-import { EMPTY_REQUEST, type Request } from "../../../src/proto/request.ts";
-import { NO_BYTES } from "../../../src/raft/message.ts";
-import type { Event } from "../../../src/v2store/event.ts";
-import { V2Error } from "../../../src/v2store/v2-error.ts";
+import { addedMember } from "../../../src/node/membership/founding.ts";
+import type { Member } from "../../../src/node/membership/member.ts";
+import { encodeMemberContext } from "../../../src/node/membership/member-json.ts";
+import { NO_BYTES } from "../../../src/node/raft/message.ts";
+import type { Outcome } from "../../../src/node/replica/effects.ts";
+import type { Event } from "../../../src/node/state/v2store/event.ts";
+import { V2Error } from "../../../src/node/state/v2store/v2-error.ts";
+import { EMPTY_REQUEST, type Request } from "../../../src/wire/proto/request.ts";
 import type { Operation } from "../../linearizability/history.ts";
 import type { Call, Outcome as Heard } from "../../linearizability/register.ts";
 import { Violation } from "../checkers/checker.ts";

@@ -1,24 +1,24 @@
 /**
- * A node's disk: the bytes of its log, as `src/wal` writes them, and its snapshots. What was written and not synced is
+ * A node's disk: the bytes of its log, as `src/node/storage/wal` writes them, and its snapshots. What was written and not synced is
  * lost sector by sector when power is, in any pattern; recovery is the real one, on files made of what is left.
  */
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { MemoryBackend } from "../../../src/backend/memory-backend.ts";
 import { must } from "../../../src/lib/assert.ts";
-import type { StoredState } from "../../../src/node/replica-options.ts";
-import { encodeMetadata } from "../../../src/proto/metadata.ts";
 import {
   EMPTY_HARD_STATE,
   type HardState,
   isEmptyHardState,
   type Snapshot,
-} from "../../../src/raft/message.ts";
-import { readContents } from "../../../src/wal/contents.ts";
-import { RecordEncoder } from "../../../src/wal/encoder.ts";
-import type { SnapshotMark, WalMetadata, WalWrite } from "../../../src/wal/ports.ts";
-import { formatSegmentName, type SegmentName } from "../../../src/wal/segment-name.ts";
-import { validMarks } from "../../../src/wal/wal.ts";
+} from "../../../src/node/raft/message.ts";
+import type { StoredState } from "../../../src/node/replica/replica-options.ts";
+import { MemoryBackend } from "../../../src/node/storage/backend/memory-backend.ts";
+import { readContents } from "../../../src/node/storage/wal/contents.ts";
+import { RecordEncoder } from "../../../src/node/storage/wal/encoder.ts";
+import type { SnapshotMark, WalMetadata, WalWrite } from "../../../src/node/storage/wal/ports.ts";
+import { formatSegmentName, type SegmentName } from "../../../src/node/storage/wal/segment-name.ts";
+import { validMarks } from "../../../src/node/storage/wal/wal.ts";
+import { encodeMetadata } from "../../../src/wire/proto/metadata.ts";
 import type { Random } from "../random.ts";
 
 /** What reaches the platter wholly or not at all. */

@@ -1,18 +1,23 @@
 /**
  * One member: a replica, its disk, its clocks and its connections, and the loop around them that the shell has
- * (`src/node/engine.ts`, `src/node/disk.ts`). Things take time, and it can crash between any two of them.
+ * (`src/node/member/engine.ts`, `src/node/member/disk.ts`). Things take time, and it can crash between any two of them.
  */
 
-import type { V3Machine } from "../../../src/apply/v3-machine.ts";
 import { must } from "../../../src/lib/assert.ts";
-import { foundingEntries } from "../../../src/membership/founding.ts";
-import type { Member } from "../../../src/membership/member.ts";
-import type { Answer, DiskOrder, Effect, Outcome } from "../../../src/node/effects.ts";
-import { Replica } from "../../../src/node/replica.ts";
-import type { Connections, Now, StoredState } from "../../../src/node/replica-options.ts";
-import { describeMessage } from "../../../src/raft/describe.ts";
-import { EMPTY_HARD_STATE, type Message, type NodeId, type Snapshot } from "../../../src/raft/message.ts";
-import { SILENT } from "../../../src/raft/raft-logger.ts";
+import { foundingEntries } from "../../../src/node/membership/founding.ts";
+import type { Member } from "../../../src/node/membership/member.ts";
+import { describeMessage } from "../../../src/node/raft/describe.ts";
+import {
+  EMPTY_HARD_STATE,
+  type Message,
+  type NodeId,
+  type Snapshot,
+} from "../../../src/node/raft/message.ts";
+import { SILENT } from "../../../src/node/raft/raft-logger.ts";
+import type { Answer, DiskOrder, Effect, Outcome } from "../../../src/node/replica/effects.ts";
+import { Replica } from "../../../src/node/replica/replica.ts";
+import type { Connections, Now, StoredState } from "../../../src/node/replica/replica-options.ts";
+import type { V3Machine } from "../../../src/node/state/v3-machine.ts";
 import { copyOf, openV3 } from "../../support/v3-state.ts";
 import { Violation } from "../checkers/checker.ts";
 import type { Crash, Sufferer } from "../faults.ts";

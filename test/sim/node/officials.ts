@@ -1,6 +1,6 @@
 /** An administrator who turns auth on, gives a right and takes it away again; and the guest who has it at times. */
-import type { Outcome } from "../../../src/node/effects.ts";
-import { RPC_ERRORS, type RpcError } from "../../../src/proto/rpc-error.ts";
+import type { Outcome } from "../../../src/node/replica/effects.ts";
+import { RPC_ERRORS, type RpcError } from "../../../src/wire/proto/rpc-error.ts";
 import type { Log } from "../../linearizability/v3/check.ts";
 import {
   administer,

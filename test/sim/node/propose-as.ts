@@ -1,13 +1,14 @@
 /**
  * What the v3 API does with a request before it is proposed, in the simulated node's way of waiting: who asks, and may
- * they? See `src/api/v3/proposer.ts`.
+ * they? See `src/node/api/v3/proposer.ts`.
  */
-import type { V3Command } from "../../../src/apply/command.ts";
-import { checkProposal, isBeyondApplied } from "../../../src/apply/permissions.ts";
-import { type Caller, NOBODY } from "../../../src/auth/caller.ts";
-import type { Outcome } from "../../../src/node/effects.ts";
-import { RpcError } from "../../../src/proto/rpc-error.ts";
-import type { V3Kind, V3Requests } from "../../../src/proto/v3-requests.ts";
+
+import type { Outcome } from "../../../src/node/replica/effects.ts";
+import { type Caller, NOBODY } from "../../../src/node/state/auth/caller.ts";
+import type { V3Command } from "../../../src/node/state/command.ts";
+import { checkProposal, isBeyondApplied } from "../../../src/node/state/permissions.ts";
+import { RpcError } from "../../../src/wire/proto/rpc-error.ts";
+import type { V3Kind, V3Requests } from "../../../src/wire/proto/v3-requests.ts";
 import type { SimNode } from "./node.ts";
 
 export function proposeAs<K extends V3Kind>(

@@ -1,8 +1,8 @@
 /**
  * Who takes leases, keeps them alive for a while, and lets them go. A lease ends, and not before the time that its holder
- * was told; renewals go the way that they have in `src/node/lease-service.ts`.
+ * was told; renewals go the way that they have in `src/node/member/lease-service.ts`.
  */
-import { newLeaseGrantRequest } from "../../../src/proto/gen/rpc.ts";
+import { newLeaseGrantRequest } from "../../../src/wire/proto/gen/rpc.ts";
 import { Violation } from "../checkers/checker.ts";
 import { type SimNode, UNIT_MS } from "./node.ts";
 import type { NodeSurroundings } from "./surroundings.ts";

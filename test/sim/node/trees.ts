@@ -2,10 +2,11 @@
  * Two members that have applied the same entries have the same tree, with the same history, and the same members; the
  * same leases, with the same keys; and the same users, who may do the same.
  */
-import type { V3Machine } from "../../../src/apply/v3-machine.ts";
-import { formatId } from "../../../src/membership/identity.ts";
-import { renderMembers } from "../../../src/membership/member-json.ts";
-import type { Replica } from "../../../src/node/replica.ts";
+
+import { renderMembers } from "../../../src/node/membership/member-json.ts";
+import type { Replica } from "../../../src/node/replica/replica.ts";
+import type { V3Machine } from "../../../src/node/state/v3-machine.ts";
+import { formatId } from "../../../src/wire/proto/member-id.ts";
 import { Violation } from "../checkers/checker.ts";
 
 /** Applied entries from one comparison to the next: putting a tree into bytes takes a while. */

@@ -3,13 +3,13 @@
  * crashes. The log of all changes is what the first node to apply them says; all others must come to the same.
  */
 
-import { hashKvOf } from "../../../src/backend/hashes.ts";
-import { type Watch, type WatchBatch, WatchHub } from "../../../src/mvcc/watch-hub.ts";
-import type { Outcome as NodeOutcome } from "../../../src/node/effects.ts";
-import type { Replica } from "../../../src/node/replica.ts";
-import { decodeKeyValue, EventType } from "../../../src/proto/gen/kv.ts";
-import { decodeWatchResponse, newCompactionRequest } from "../../../src/proto/gen/rpc.ts";
-import { RPC_ERRORS } from "../../../src/proto/rpc-error.ts";
+import type { Outcome as NodeOutcome } from "../../../src/node/replica/effects.ts";
+import type { Replica } from "../../../src/node/replica/replica.ts";
+import { type Watch, type WatchBatch, WatchHub } from "../../../src/node/state/mvcc/watch-hub.ts";
+import { hashKvOf } from "../../../src/node/storage/backend/hashes.ts";
+import { decodeKeyValue, EventType } from "../../../src/wire/proto/gen/kv.ts";
+import { decodeWatchResponse, newCompactionRequest } from "../../../src/wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "../../../src/wire/proto/rpc-error.ts";
 import { anyCall, endOf, FOLDERS, isRead } from "../../linearizability/v3/calls.ts";
 import {
   checkOperations,

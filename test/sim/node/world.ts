@@ -4,12 +4,12 @@
  */
 
 import { join } from "node:path";
-import type { MemoryBackend } from "../../../src/backend/memory-backend.ts";
 import { must } from "../../../src/lib/assert.ts";
-import { foundCluster } from "../../../src/membership/founding.ts";
-import type { Member } from "../../../src/membership/member.ts";
-import { describeMessage } from "../../../src/raft/describe.ts";
-import { type Message, MessageType, type NodeId } from "../../../src/raft/message.ts";
+import { foundCluster } from "../../../src/node/membership/founding.ts";
+import type { Member } from "../../../src/node/membership/member.ts";
+import { describeMessage } from "../../../src/node/raft/describe.ts";
+import { type Message, MessageType, type NodeId } from "../../../src/node/raft/message.ts";
+import type { MemoryBackend } from "../../../src/node/storage/backend/memory-backend.ts";
 import { checkHistory } from "../../linearizability/history.ts";
 import { Violation } from "../checkers/checker.ts";
 import { Tally } from "../coverage.ts";

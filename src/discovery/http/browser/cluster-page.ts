@@ -1,9 +1,9 @@
 /** A cluster as a person sees it: who is here, who is missing, what is unwise, and what to do next. */
 import { html } from "hono/html";
-import type { RRset } from "../../../dns/records.ts";
-import { copyable } from "../../../web/copyable.ts";
-import type { Markup } from "../../../web/page.ts";
+import { copyable } from "../../../wire/web/copyable.ts";
+import type { Markup } from "../../../wire/web/page.ts";
 import { type Cluster, hasCome, isSealed, type Member, votersOf } from "../../cluster.ts";
+import type { RRset } from "../../dns/records.ts";
 import { warningsOf } from "../../warnings.ts";
 import { type Status, statusOf } from "../status.ts";
 import { spanText } from "./ago.ts";

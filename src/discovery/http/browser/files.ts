@@ -1,6 +1,6 @@
 /** What pages load and link to: `/assets/NAME` and `/docs/NAME.md`. */
-import { findAsset } from "../../../web/assets.ts";
-import { findDocument } from "../../../web/documents.ts";
+import { findAsset } from "../../../wire/web/assets.ts";
+import { findDocument } from "../../../wire/web/documents.ts";
 import type { HttpContext, HttpHandler } from "../context.ts";
 import { pathOf } from "../key-path.ts";
 import { plainError } from "../v2-error.ts";

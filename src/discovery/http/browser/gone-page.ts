@@ -1,6 +1,6 @@
 /** What a browser is shown in the place of a cluster that is not there: why, whether that is bad, and the way out. */
 import { html } from "hono/html";
-import type { Markup } from "../../../web/page.ts";
+import type { Markup } from "../../../wire/web/page.ts";
 import type { Tombstone } from "../../store.ts";
 import { newClusterForm, type Offer } from "./home-page.ts";
 

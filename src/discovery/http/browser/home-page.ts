@@ -1,7 +1,7 @@
 /** The front page: what this is, and a form that makes a token. */
 import { html } from "hono/html";
-import { copyable } from "../../../web/copyable.ts";
-import type { Markup } from "../../../web/page.ts";
+import { copyable } from "../../../wire/web/copyable.ts";
+import type { Markup } from "../../../wire/web/page.ts";
 
 /** What the operator allows. */
 export interface Offer {

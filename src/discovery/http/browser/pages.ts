@@ -1,9 +1,9 @@
 /** What browsers get: the front page, clusters that keep themselves up to date, and refusals with the way out. */
 import { html } from "hono/html";
 import { InvariantError } from "../../../lib/errors.ts";
-import { wantedBy } from "../../../web/ask.ts";
-import { EventStreams, type View } from "../../../web/event-stream.ts";
-import { type Link, type Markup, pageResponse } from "../../../web/page.ts";
+import { wantedBy } from "../../../wire/web/ask.ts";
+import { EventStreams, type View } from "../../../wire/web/event-stream.ts";
+import { type Link, type Markup, pageResponse } from "../../../wire/web/page.ts";
 import type { Found } from "../../discovery.ts";
 import type { HttpContext, HttpHandler, HttpServices } from "../context.ts";
 import type { KeyName } from "../key-path.ts";

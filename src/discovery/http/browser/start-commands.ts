@@ -2,9 +2,10 @@
  * The commands that start a cluster's next members, for each program that can join it. Pure. They are meant to be pasted as
  * they are: a machine that was not declared takes its own name and address.
  */
-import type { RRset } from "../../../dns/records.ts";
+
 import { type Cluster, hasCome, isSealed, type Member, type Scheme, votersOf } from "../../cluster.ts";
-import { v3NameOf } from "../../v3/name.ts";
+import type { RRset } from "../../dns/records.ts";
+import { v3NameOf } from "../../v3-name.ts";
 
 export interface StartCommand {
   /** `etcd 3.6 and newer`. */

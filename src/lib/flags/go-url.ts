@@ -1,0 +1,112 @@
+/**
+ * URLs as etcd reads them: by Go's `net/url`, which keeps a host as it was written, and by its own rules. The text of a
+ * URL is hashed into ids, so it must come out as etcd's does. Pure. Source: etcd `client/pkg/types/{urls,urlsmap}.go`.
+ */
+import { rawOfText } from "../raw-text.ts";
+
+/** A URL to listen on or to advertise, as etcd reads it. */
+export interface ListenUrl {
+  readonly scheme: "http" | "https" | "unix" | "unixs";
+  /** Address or `localhost` or name, IPv6 without brackets; for unix schemes the path of the socket file. */
+  readonly host: string;
+  /** 0 for unix schemes, and for "any free port". */
+  readonly port: number;
+  /** As it was given, normalised as Go's net/url prints it. */
+  readonly text: string;
+}
+
+/**
+ * Comma-separated URLs, sorted by their text, each once.
+ * @throws Error in etcd's words.
+ */
+export function parseUrls(list: string): readonly ListenUrl[] {
+  const urls = new Map(list.split(",").map((text) => [parseUrl(text.trim()).text, parseUrl(text.trim())]));
+  return [...urls.values()].toSorted((a, b) => (a.text < b.text ? -1 : a.text > b.text ? 1 : 0));
+}
+
+/** @throws Error in etcd's words. */
+export function parseUrl(given: string): ListenUrl {
+  const { scheme, host, path, text } = split(given);
+  if (scheme === "unix" || scheme === "unixs") return { scheme, host: `${host}${path}`, port: 0, text };
+  if (scheme !== "http" && scheme !== "https")
+    throw new Error(`URL scheme must be http, https, unix, or unixs: ${given}`);
+  const address = splitHostPort(host);
+  if (address === undefined) throw new Error(`URL address does not have the form "host:port": ${given}`);
+  if (path !== "") throw new Error(`URL must not contain a path: ${given}`);
+  return { scheme, ...address, text };
+}
+
+interface Pieces {
+  readonly scheme: string;
+  readonly host: string;
+  readonly path: string;
+  /** The whole, with the scheme in lower case and what is not ASCII in host and path as `%XX`. */
+  readonly text: string;
+}
+
+/** What `url.Parse` tells apart, as far as it matters here. */
+function split(given: string): Pieces {
+  const fail = (why: string): never => {
+    throw new Error(`parse ${JSON.stringify(given)}: ${why}`);
+  };
+  if (given.split("").some((each) => each < " " || each === "\u007f"))
+    fail("net/url: invalid control character in URL");
+  if (given.startsWith(":")) fail("missing protocol scheme");
+  const match = /^([a-z][a-z0-9+.-]*):(.*)$/is.exec(given);
+  if (match === null) {
+    if (/^[^/?#]*:/.test(given)) fail("first path segment in URL cannot contain colon");
+    return { scheme: "", host: "", path: given, text: given };
+  }
+  const [, scheme = "", rest = ""] = match;
+  const text = `${scheme.toLowerCase()}:${rest.replace(/^[^?#]*/, escaped)}`;
+  const authority = /^\/\/([^/?#]*)([^?#]*)/.exec(rest);
+  if (authority === null) return { scheme: scheme.toLowerCase(), host: "", path: rest, text };
+  const [, user = "", host = ""] = /^(.*@)?(.*)$/s.exec(authority[1] ?? "") ?? [];
+  if (user !== "") fail("a user name has no place in it");
+  if (/^\[[^\]]*$/.test(host)) fail("missing ']' in host");
+  const port = host.startsWith("[")
+    ? host.slice(host.lastIndexOf("]") + 1)
+    : (/:[^:]*$/.exec(host)?.[0] ?? "");
+  if (!/^(?::\d*)?$/.test(port)) fail(`invalid port ${JSON.stringify(port)} after host`);
+  const bad = /[ "<>^`{|}\\]/.exec(host);
+  if (bad !== null) fail(`invalid character ${JSON.stringify(bad[0])} in host name`);
+  return { scheme: scheme.toLowerCase(), host, path: authority[2] ?? "", text };
+}
+
+function escaped(text: string): string {
+  return text.replaceAll(/[^\0-\u007f]+/g, (some) =>
+    Array.from(rawOfText(some), (byte) => `%${byte.toString(16).toUpperCase()}`).join(""),
+  );
+}
+
+/** `net.SplitHostPort`: undefined where it fails. Without digits the port is 0, any free one. */
+function splitHostPort(host: string): { readonly host: string; readonly port: number } | undefined {
+  const match = /^(?:\[([^\]]*)\]|([^[\]:]*)):(\d*)$/.exec(host);
+  const port = Number(match?.[3] ?? 0);
+  if (match === null || port > 65_535) return undefined;
+  return { host: match[1] ?? match[2] ?? "", port };
+}
+
+/**
+ * `NAME=URL,NAME=URL…` (`--initial-cluster`): names to their URLs, sorted by text. A name that is repeated has several.
+ * @throws Error in etcd's words.
+ */
+export function parseUrlsMap(text: string): ReadonlyMap<string, readonly string[]> {
+  const given = new Map<string, string[]>();
+  for (const piece of text.split(",").filter((part) => part !== "")) {
+    const at = piece.indexOf("=");
+    const [name, url] = at === -1 ? [piece, ""] : [piece.slice(0, at), piece.slice(at + 1)];
+    given.set(name, [...(given.get(name) ?? []), url]);
+  }
+  return new Map(
+    [...given].map(([name, urls]) => [name, urls.map((url) => parseUrl(url.trim()).text).toSorted()]),
+  );
+}
+
+/** The reverse, as etcd prints it: sorted pairs. */
+export function formatUrlsMap(map: ReadonlyMap<string, readonly string[]>): string {
+  return [...map]
+    .flatMap(([name, urls]) => urls.map((url) => `${name}=${url}`))
+    .toSorted()
+    .join(",");
+}

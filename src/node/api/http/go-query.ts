@@ -1,0 +1,208 @@
+/**
+ * Parameters as Go's `net/url`, `net/http`, `mime` and `strconv` read them, with their words for what is wrong: v2
+ * clients are shown those. Pure. Source: Go `net/url/url.go` parseQuery, `net/http/request.go` parsePostForm.
+ */
+import { utf8Encode } from "../../../lib/utf8.ts";
+
+/** Names to their first values; `error` is in Go's words. */
+export interface Parameters {
+  readonly values: ReadonlyMap<string, string>;
+  readonly error: string | undefined;
+}
+
+const NONE: Parameters = { values: new Map(), error: undefined };
+
+/** `a=1&b=2`, as in a query or an urlencoded body. */
+export function parseParameters(text: string): Parameters {
+  if (text === "") return NONE;
+  const values = new Map<string, string>();
+  let error: string | undefined;
+  for (const piece of text.split("&")) {
+    if (piece.includes(";")) {
+      error = "invalid semicolon separator in query";
+      continue;
+    }
+    if (piece === "") continue;
+    const at = piece.indexOf("=");
+    const name = unescapeQuery(at === -1 ? piece : piece.slice(0, at));
+    const value = unescapeQuery(at === -1 ? "" : piece.slice(at + 1));
+    const broken = typeof name !== "string" ? name : value;
+    if (typeof name !== "string" || typeof value !== "string") error ??= (broken as BrokenEscape).message;
+    else if (!values.has(name)) values.set(name, value);
+  }
+  return { values, error };
+}
+
+/** All values of one name in a query, as far as it can be read. */
+export function parameterValues(query: string, name: string): readonly string[] {
+  return query
+    .split("&")
+    .map((piece) => parseParameters(piece).values.get(name))
+    .filter((value) => value !== undefined);
+}
+
+/** The body's parameters come before the query's, and so does what is wrong with them. */
+export function joinParameters(body: Parameters, query: Parameters): Parameters {
+  if (body.values.size === 0 && body.error === undefined) return query;
+  if (query.values.size === 0 && query.error === undefined) return body;
+  return { values: new Map([...query.values, ...body.values]), error: body.error ?? query.error };
+}
+
+/** A `%` that is not followed by two hex digits. */
+export interface BrokenEscape {
+  readonly message: string;
+}
+
+const BROKEN_ESCAPE = /%(?![0-9a-f]{2})/i;
+
+/** A part of a query: `+` is a space. */
+function unescapeQuery(text: string): string | BrokenEscape {
+  return unescapePercent(text.includes("+") ? text.replaceAll("+", " ") : text, text);
+}
+
+/** @param shown What a broken escape is quoted from. Bytes that are no UTF-8 become U+FFFD. */
+export function unescapePercent(text: string, shown: string = text): string | BrokenEscape {
+  if (!text.includes("%")) return text;
+  const broken = BROKEN_ESCAPE.exec(text);
+  if (broken !== null) {
+    return {
+      message: `invalid URL escape ${quoteBytes(utf8Encode(shown.slice(broken.index)).subarray(0, 3))}`,
+    };
+  }
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return decodeLikeGo(bytesOf(text));
+  }
+}
+
+function bytesOf(text: string): Uint8Array {
+  const source = utf8Encode(text);
+  const bytes = new Uint8Array(source.length);
+  let length = 0;
+  for (let at = 0; at < source.length; at++) {
+    const byte = source[at] ?? 0;
+    if (byte === PERCENT) {
+      bytes[length++] = Number.parseInt(String.fromCharCode(source[at + 1] ?? 0, source[at + 2] ?? 0), 16);
+      at += 2;
+    } else bytes[length++] = byte;
+  }
+  return bytes.subarray(0, length);
+}
+
+const PERCENT = 0x25;
+
+/** Every byte that is no part of a character becomes one U+FFFD, where the web platform makes one of several. */
+function decodeLikeGo(bytes: Uint8Array): string {
+  let text = "";
+  for (let at = 0; at < bytes.length; ) {
+    const [character, length] = characterAt(bytes, at);
+    text += character;
+    at += length;
+  }
+  return text;
+}
+
+/** Go `unicode/utf8` DecodeRune. */
+function characterAt(bytes: Uint8Array, at: number): readonly [character: string, length: number] {
+  const first = bytes[at] ?? 0;
+  if (first < 0x80) return [String.fromCharCode(first), 1];
+  const length = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
+  let code = first & (0xff >> (length + 1));
+  for (let next = at + 1; next < at + length; next++) {
+    const byte = bytes[next] ?? 0;
+    if ((byte & 0xc0) !== 0x80) return ["\ufffd", 1];
+    code = (code << 6) | (byte & 0x3f);
+  }
+  const least = length === 2 ? 0x80 : length === 3 ? 0x800 : 0x1_0000;
+  const isCharacter =
+    first >= 0xc0 && first < 0xf8 && code >= least && code <= 0x10_ffff && (code < 0xd800 || code > 0xdfff);
+  return isCharacter ? [String.fromCodePoint(code), length] : ["\ufffd", 1];
+}
+
+/** Go `strconv.Quote`, for the few bytes of a broken escape. */
+function quoteBytes(bytes: Uint8Array): string {
+  let text = "";
+  for (let at = 0; at < bytes.length; ) {
+    const [character, length] = characterAt(bytes, at);
+    const byte = bytes[at] ?? 0;
+    if (character === "\ufffd" || byte < 0x20 || byte === 0x7f)
+      text += `\\x${byte.toString(16).padStart(2, "0")}`;
+    else text += character === '"' || character === "\\" ? `\\${character}` : character;
+    at += length;
+  }
+  return `"${text}"`;
+}
+
+/** `strconv.ParseBool`; undefined where it fails. */
+export function parseBool(text: string): boolean | undefined {
+  switch (text) {
+    case "1":
+    case "t":
+    case "T":
+    case "TRUE":
+    case "true":
+    case "True":
+      return true;
+    case "0":
+    case "f":
+    case "F":
+    case "FALSE":
+    case "false":
+    case "False":
+      return false;
+    default:
+      return undefined;
+  }
+}
+
+const UINT64_MAX = 2n ** 64n - 1n;
+
+/** `strconv.ParseUint(text, 10, 64)`; undefined where it fails. */
+export function parseUint(text: string): bigint | undefined {
+  if (!/^\d+$/.test(text)) return undefined;
+  const value = BigInt(text.length > 32 ? text.replace(/^0+(?=\d)/, "").slice(0, 32) : text);
+  return value > UINT64_MAX ? undefined : value;
+}
+
+const TOKEN = "[!#$%&'*+\\-.^_`|~0-9A-Za-z]+";
+const MEDIA_TYPE = new RegExp(`^\\s*(${TOKEN})?`);
+const MEDIA_SUBTYPE = new RegExp(`^/(${TOKEN})?`);
+const MEDIA_PARAMETER = new RegExp(`^\\s*;\\s*(${TOKEN})\\s*=\\s*(?:${TOKEN}|"(?:[^"\\\\\\r\\n]|\\\\.)*")`);
+
+/** The type without its parameters, in lower case, of a `Content-Type`; `error` is in the words of Go's `mime`. */
+export function parseMediaType(header: string): {
+  readonly type: string;
+  readonly error: string | undefined;
+} {
+  const end = header.indexOf(";");
+  const base = (end === -1 ? header : header.slice(0, end)).trim().toLowerCase();
+  const error = mediaTypeError(base) ?? (end === -1 ? undefined : parametersError(header.slice(end)));
+  return { type: base, error };
+}
+
+function mediaTypeError(base: string): string | undefined {
+  const type = MEDIA_TYPE.exec(base)?.[1];
+  if (type === undefined) return "mime: no media type";
+  const rest = base.slice(type.length);
+  if (rest === "") return undefined;
+  if (!rest.startsWith("/")) return "mime: expected slash after first token";
+  const subtype = MEDIA_SUBTYPE.exec(rest)?.[1];
+  if (subtype === undefined) return "mime: expected token after slash";
+  return rest.length > subtype.length + 1 ? "mime: unexpected content after media subtype" : undefined;
+}
+
+function parametersError(given: string): string | undefined {
+  const seen = new Set<string>();
+  let rest = given;
+  while (rest !== "") {
+    const match = MEDIA_PARAMETER.exec(rest);
+    // A last semicolon with nothing behind it is let pass.
+    if (match === null) return /^\s*;?\s*$/.test(rest) ? undefined : "mime: invalid media parameter";
+    const name = (match[1] ?? "").toLowerCase();
+    if (seen.has(name)) return "mime: duplicate parameter name";
+    seen.add(name);
+    rest = rest.slice(match[0].length);
+  }
+  return undefined;
+}

@@ -1,0 +1,170 @@
+/** Puts answers on the wire as Go's server does: which headers there are besides those that handlers set. */
+import type { ServerResponse } from "node:http";
+import type { Http2ServerResponse } from "node:http2";
+import type { Writable } from "node:stream";
+import { http } from "../../../lib/node-http.ts";
+import type { TimeShare } from "../../../lib/time-share.ts";
+import type { Answer, Headers, LongAnswer, StreamAnswer } from "./answer.ts";
+
+export type Outgoing = ServerResponse | Http2ServerResponse;
+
+/** Told without the class, for which each member would load all of node:http2. */
+const isHttp2 = (outgoing: Outgoing): outgoing is Http2ServerResponse => "stream" in outgoing;
+
+/** Go's server knows the length of an answer that fits its buffer; a longer one is chunked. */
+const KNOWN_LENGTH_MAX = 2048;
+
+/** @param extra Headers that every answer has. */
+export function sendAnswer(outgoing: Outgoing, answer: Answer, extra: Headers): void {
+  const { status, headers, body } = answer;
+  const bytes = Buffer.byteLength(body);
+  if (answer.isOurs === true && bytes <= KNOWN_LENGTH_MAX && staysOpen(outgoing)) {
+    sendAtOnce(outgoing, answer, bytes, extra);
+    return;
+  }
+  const isHead = outgoing.req.method === "HEAD";
+  const all = [...extra, ...headers];
+  // Go's HEAD has no length where its GET's handler wrote nothing.
+  if (status !== 204 && bytes <= KNOWN_LENGTH_MAX && !(isHead && bytes === 0)) {
+    all.push("Content-Length", String(bytes));
+  }
+  writeHead(outgoing, status, all);
+  if (bytes === 0 || isHead) outgoing.end();
+  else outgoing.end(body);
+}
+
+/** What node keeps the head of a response in, once `writeHead` has made it; null before. */
+interface WithHead extends ServerResponse {
+  _header: string | null;
+}
+
+/**
+ * An answer over HTTP/1.1 after which the connection stays. Where a node keeps its heads somewhere else, no answer is
+ * one: all take the longer way.
+ */
+function staysOpen(outgoing: Outgoing): outgoing is WithHead {
+  if (isHttp2(outgoing)) return false;
+  const { method, httpVersionMinor } = outgoing.req;
+  return (
+    outgoing.shouldKeepAlive &&
+    httpVersionMinor === 1 &&
+    method !== "HEAD" &&
+    "_header" in outgoing &&
+    outgoing._header === null
+  );
+}
+
+/**
+ * The same bytes as `writeHead` and `end` would send, at a third of the cost: node looks at every name and value, for the
+ * characters in it and for what it might mean, and these were made here.
+ */
+function sendAtOnce(outgoing: WithHead, answer: Answer, bytes: number, extra: Headers): void {
+  const { status, headers, body } = answer;
+  let head = `HTTP/1.1 ${status} ${http.STATUS_CODES[status]}\r\n${linesOf(extra)}`;
+  for (let at = 0; at < headers.length; at += 2) head += `${headers[at]}: ${headers[at + 1]}\r\n`;
+  head += `Content-Length: ${bytes}\r\nDate: ${httpDate()}\r\n\r\n`;
+  outgoing.statusCode = status;
+  outgoing._header = head;
+  outgoing.end(body, bytes === body.length ? "latin1" : "utf8");
+}
+
+let linesFor: Headers = [];
+let lines = "";
+
+/** Remembers the last one, which is mostly the next. */
+function linesOf(headers: Headers): string {
+  if (headers === linesFor) return lines;
+  linesFor = headers;
+  lines = "";
+  for (let at = 0; at < headers.length; at += 2) lines += `${headers[at]}: ${headers[at + 1]}\r\n`;
+  return lines;
+}
+
+let second = 0;
+let date = "";
+
+/** Of `Date`, made once a second. */
+function httpDate(): string {
+  const now = Date.now();
+  if (now < second || now >= second + 1000) {
+    second = now - (now % 1000);
+    date = new Date(now).toUTCString();
+  }
+  return date;
+}
+
+/** Sends piece after piece, as there is time to make them and as the client takes them. */
+export function sendLong(outgoing: Outgoing, answer: LongAnswer, extra: Headers, share: TimeShare): void {
+  writeHead(outgoing, answer.status, [...extra, ...answer.headers]);
+  const body: Writable = outgoing;
+  if (outgoing.req.method === "HEAD") {
+    body.end();
+    return;
+  }
+  let isGone = false;
+  body.once("close", () => {
+    isGone = true;
+  });
+  const next = (): void => share.whenTime(step);
+  const step = (): void => {
+    if (isGone) return;
+    const piece = answer.pieces.next();
+    if (piece.done === true) body.end();
+    else if (body.write(piece.value)) next();
+    else body.once("drain", next);
+  };
+  next();
+}
+
+/** Sends the headers at once, and what the answer gives from then on. */
+export function sendStream(outgoing: Outgoing, answer: StreamAnswer, extra: Headers): void {
+  writeHead(outgoing, 200, [...extra, ...answer.headers]);
+  // Over HTTP/2 they have left already.
+  if (!isHttp2(outgoing)) outgoing.flushHeaders();
+  const body: Writable = outgoing;
+  const stop = answer.start({
+    write: (text) => body.write(text),
+    end: (text) => {
+      body.end(text);
+    },
+    onDrained: (drained) => {
+      body.on("drain", drained);
+    },
+  });
+  whenClosed(outgoing, stop);
+}
+
+/** Once it is answered or its client is gone: at once where that was before, as while a password was being checked. */
+export function whenClosed(outgoing: Outgoing, then: () => void): void {
+  if (isHttp2(outgoing) ? outgoing.stream.destroyed : outgoing.destroyed) then();
+  else outgoing.once("close", then);
+}
+
+/** As Go writes it. @param headers Names and values in turns. */
+export function writeHead(outgoing: Outgoing, status: number, headers: readonly string[]): void {
+  if (isHttp2(outgoing)) {
+    // HTTP/2 has no such header: what is said by it is HTTP/1.1's (RFC 9113 §8.2.2).
+    const at = headers.indexOf("Connection");
+    const allowed = at === -1 ? headers : headers.toSpliced(at, 2);
+    outgoing.writeHead(status, allowed as unknown as string[]);
+    return;
+  }
+  // Go says nothing of a connection that stays, and HTTP/1.0 clients must be told.
+  if (outgoing.shouldKeepAlive && outgoing.req.httpVersionMinor === 1) outgoing.removeHeader("Connection");
+  outgoing.writeHead(status, headers as unknown as string[]);
+}
+
+/** What Go's server says to a request that it cannot read, before any handler sees it. */
+export function sendBadRequest(outgoing: Outgoing): void {
+  if (isHttp2(outgoing)) {
+    outgoing.writeHead(400);
+    outgoing.end();
+    return;
+  }
+  const body = "400 Bad Request";
+  outgoing.sendDate = false;
+  // It ends where the connection ends.
+  outgoing.removeHeader("Transfer-Encoding");
+  outgoing.writeHead(400, ["Content-Type", "text/plain; charset=utf-8", "Connection", "close"]);
+  outgoing.end(body);
+}

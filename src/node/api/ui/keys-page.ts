@@ -1,0 +1,85 @@
+/** Keys, level by level, and one with its value; for either API. */
+import { html } from "hono/html";
+import { humanBytes } from "../../../lib/human-bytes.ts";
+import type { Markup } from "../../../wire/web/page.ts";
+import type { KeyView, Level } from "./keys.ts";
+
+export interface Content {
+  readonly title: string;
+  readonly main: Markup;
+}
+
+/** Characters of a value that are shown; only what is shown whole can be changed here. */
+const SHOWN_MAX = 16_000;
+
+export function levelPage(folder: string, { entries, next }: Level, mayWrite: boolean): Content {
+  const title = folder === "" || folder === "/" ? "Keys" : folder;
+  return {
+    title,
+    main: html`${crumbs(folder)}<h1>${title}</h1>
+${finder(folder)}
+${entries.length === 0 ? html`<p>There is nothing here.</p>` : ""}
+<ul class="keys">${entries.map(
+      ({ key, isFolder }) =>
+        html`<li><a href="${addressOf(isFolder ? { folder: key } : { key })}">${key.slice(folder.length) || key}</a></li>`,
+    )}</ul>
+${next === undefined ? "" : html`<p><a href="${addressOf({ folder, from: next })}">More</a></p>`}
+${mayWrite ? newKey(folder) : ""}`,
+  };
+}
+
+/** @param note What has become of a change. */
+export function keyPage(view: KeyView, mayWrite: boolean, note?: string): Content {
+  const { key, text, bytes, facts, revision } = view;
+  const shown = text?.slice(0, SHOWN_MAX);
+  const isWhole = shown !== undefined && shown.length === text?.length;
+  const size = html`<div><dt>Size</dt><dd>${humanBytes(bytes)}</dd></div>`;
+  // A form sends every end of a line as two characters: a value that has such itself cannot be told from one.
+  const value =
+    mayWrite && isWhole && !shown.includes("\r")
+      ? changeForms(key, shown, revision)
+      : html`<pre class="value">${shown ?? "This value is no text."}</pre>`;
+  return {
+    title: key,
+    main: html`${crumbs(key)}<h1>${key}</h1>
+${note === undefined ? "" : html`<p class="refusal" role="alert">${note}</p>`}
+${value}
+${shown !== undefined && !isWhole ? html`<p>That was the beginning of it.</p>` : ""}
+<dl class="pairs">${facts.map(([name, fact]) => html`<div><dt>${name}</dt><dd>${fact}</dd></div>`)}${size}</dl>`,
+  };
+}
+
+export function missingPage(key: string, mayWrite: boolean): Content {
+  const title = "There is no such key";
+  return {
+    title,
+    main: html`${crumbs(key)}<h1>${title}</h1><p><code>${key}</code></p>${mayWrite ? newKey(key) : ""}`,
+  };
+}
+
+/** Each folder above, as a way back. */
+function crumbs(key: string): Markup {
+  const above = [...key.slice(0, -1).matchAll(/(?<=.)\//g)].map(({ index }) => key.slice(0, index + 1));
+  return html`<nav class="crumbs" aria-label="Above"><a href="?">Keys</a>${above.map((folder, at) => html` <a href="${addressOf({ folder })}">${folder.slice(above[at - 1]?.length ?? 0)}</a>`)}</nav>`;
+}
+
+function finder(folder: string): Markup {
+  return html`<form class="finder"><label>Keys that begin with <input name="folder" value="${folder}" autocapitalize="off" spellcheck="false"></label><button>Show</button></form>`;
+}
+
+function changeForms(key: string, text: string, revision: number): Markup {
+  const hidden = html`<input type="hidden" name="key" value="${key}"><input type="hidden" name="revision" value="${revision}">`;
+  // A browser takes the first newline of a text area for its own.
+  return html`<form method="post" class="fields">${hidden}<label>Value<textarea name="value" rows="8" spellcheck="false">
+${text}</textarea></label><button>Save</button></form>
+<form method="post"><details id="deletion"><summary>Delete this key</summary>${hidden}<button name="delete" value="yes">Delete it for good</button></details></form>`;
+}
+
+function newKey(folder: string): Markup {
+  return html`<details id="new"><summary>New key</summary><form method="post" class="fields"><input type="hidden" name="revision" value="0"><label>Key<input name="key" value="${folder}" required autocapitalize="off" spellcheck="false"></label><label>Value<textarea name="value" rows="4" spellcheck="false"></textarea></label><button>Save</button></form></details>`;
+}
+
+/** Within the page of the same API. */
+export function addressOf(parameters: Readonly<Record<string, string>>): string {
+  return `?${new URLSearchParams(parameters).toString()}`;
+}

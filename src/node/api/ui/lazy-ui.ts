@@ -1,0 +1,42 @@
+/** The pages as the client listener holds them: loaded for the first browser that asks, and nothing to a node before. */
+import type { IncomingMessage } from "node:http";
+import type { Http2ServerRequest } from "node:http2";
+import type { Headers } from "../http/answer.ts";
+import type { Outgoing } from "../http/send.ts";
+import type { Ui, UiOptions, V2Access } from "./ui.ts";
+
+/** All pages are below it. */
+export const UI_PREFIX = "/ui/";
+
+export interface LazyUi {
+  /** @param v2 Undefined: the v2 API is not served. @param extra Headers that every answer has. */
+  handle(
+    incoming: IncomingMessage | Http2ServerRequest,
+    outgoing: Outgoing,
+    v2: V2Access | undefined,
+    extra: Headers,
+  ): void;
+  /** Ends what keeps open pages up to date. */
+  close(): void;
+}
+
+export function createLazyUi(options: UiOptions): LazyUi {
+  let loading: Promise<Ui> | undefined;
+  let loaded: Ui | undefined;
+  let isClosed = false;
+  return {
+    handle(incoming, outgoing, v2, extra) {
+      loading ??= import("./ui.ts").then(({ createUi }) => {
+        loaded = createUi(options, v2);
+        if (isClosed) loaded.close();
+        return loaded;
+      });
+      for (let at = 0; at < extra.length; at += 2) outgoing.setHeader(extra[at] ?? "", extra[at + 1] ?? "");
+      void loading.then((ui) => ui.handle(incoming, outgoing));
+    },
+    close() {
+      isClosed = true;
+      loaded?.close();
+    },
+  };
+}

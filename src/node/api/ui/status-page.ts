@@ -1,0 +1,137 @@
+/** A member as it sees itself and its cluster: who leads, who is behind, what is wrong, how much there is to do. */
+import { html } from "hono/html";
+import { humanBytes } from "../../../lib/human-bytes.ts";
+import { formatId } from "../../../wire/proto/member-id.ts";
+import { copyable } from "../../../wire/web/copyable.ts";
+import type { Markup } from "../../../wire/web/page.ts";
+import type { Member } from "../../membership/member.ts";
+import type { NodePort } from "../v2/node-port.ts";
+import type { V3NodePort } from "../v3/node-port.ts";
+import { chart } from "./chart.ts";
+import type { Rates } from "./history.ts";
+
+export interface StatusView {
+  readonly node: NodePort;
+  readonly v3: V3NodePort;
+  /** Bytes; infinite: as many as there are. */
+  readonly quotaBytes: number;
+  readonly rates: Rates;
+}
+
+/** Entries that any member may lack for a moment, while others are written. */
+const BEHIND_MIN = 100;
+
+const ALARMS: Readonly<Record<string, { readonly title: string; readonly cure: Markup }>> = {
+  NOSPACE: {
+    title: "The database is full: writes are refused",
+    cure: html`<p>Delete what is not needed, then make room, on each member, and let writes in again:</p>${copyable(
+      `REVISION=$(etcdctl endpoint status -w json | grep -o '"revision":[0-9]*' | head -1 | cut -d: -f2)
+etcdctl compaction $REVISION
+etcdctl defrag --cluster
+etcdctl alarm disarm`,
+      "Copy the commands that make room",
+    )}`,
+  },
+  CORRUPT: {
+    title: "The data of a member differ from the others’",
+    cure: html`<p>Find out which one it is (<code>etcdctl alarm list</code>), replace that member, then <code>etcdctl alarm disarm</code>.</p>`,
+  },
+};
+
+/** @returns the headline, which is the page's title too, and what stands in `main`. */
+export function statusPage(view: StatusView): { readonly title: string; readonly main: Markup } {
+  const { node, v3, quotaBytes, rates } = view;
+  const title = titleOf(node);
+  const { term, commit, applied } = node.raftStatus();
+  const quota = Number.isFinite(quotaBytes) ? humanBytes(quotaBytes) : "as much as there is";
+  const trouble = troubleOf(node);
+  return {
+    title,
+    main: html`<h1>${title}</h1>
+<section id="alarms"${node.alarms.length === 0 ? html` hidden` : ""}>${[...new Set(node.alarms)].map((alarm) => ALARMS[alarm]?.cure ?? alarm)}</section>
+<section id="members" aria-label="Members"><ol class="members">${membersOf(node).map((member) => rowOf(member, node))}</ol></section>
+<section id="trouble" aria-label="What to do"${trouble === undefined ? html` hidden` : ""}>${trouble}</section>
+<section id="load" aria-label="Load of this member"><div id="charts">
+${chart("Database", rates.size, (bytes) => humanBytes(bytes))}
+${chart("Changes", rates.changes, perSecond)}
+${chart("Reads", rates.reads, perSecond)}
+</div><p class="more">What this member did while the page was open, for up to three minutes.</p></section>
+<section id="numbers" aria-label="Numbers"><dl class="pairs">
+${pair("Keys", String(v3.machine.kv.keyCount))}${pair("Revision", String(v3.machine.kv.revision))}
+${pair("Space in use", humanBytes(v3.dbSizeInUse))}${pair("Space allowed", quota)}
+${pair("Term", String(term))}${pair("Log", `applied ${applied} of ${commit}`)}
+${pair("Version", node.clusterVersion ?? "not decided yet")}
+${pair("Member", formatId(node.memberId))}${pair("Cluster", formatId(node.clusterId))}
+</dl></section>`,
+  };
+}
+
+function titleOf(node: NodePort): string {
+  const [alarm] = node.alarms;
+  if (node.leader === 0n) return "There is no leader: nothing can be written";
+  if (alarm !== undefined) return ALARMS[alarm]?.title ?? `Alarm ${alarm}`;
+  const away = node.members.filter(({ id, name }) => name !== "" && !node.isConnected(id));
+  if (away.length > 0) return `${away.map(({ name }) => name).join(", ")} cannot be reached`;
+  const own = nameOf(node, node.memberId);
+  if (node.leader !== node.memberId) return `${own} follows ${nameOf(node, node.leader)}`;
+  const { length } = node.members;
+  return length === 1 ? `${own} is the only member` : `${own} leads ${length} members`;
+}
+
+/** What it means that members are missing, and what to do; undefined while all are here. */
+function troubleOf(node: NodePort): Markup | undefined {
+  const voters = node.members.filter(({ isLearner }) => !isLearner);
+  const here = voters.filter(({ id }) => node.isConnected(id)).length;
+  const needed = Math.floor(voters.length / 2) + 1;
+  if (here === voters.length && node.leader !== 0n) return undefined;
+  const guide = (section: string): Markup => html`“${section}” in <a href="docs/operating.md">the guide</a>`;
+  const [own] = node.members.find(({ id }) => id === node.memberId)?.clientUrls ?? [];
+  const command =
+    own === undefined
+      ? ""
+      : html`<p>This looks for the reason:</p>${copyable(`quorate doctor ${own}`, "Copy the command that looks for the reason")}`;
+  if (here < needed)
+    return html`<p>${here} of ${voters.length} members ${here === 1 ? "is" : "are"} here, and ${needed} are needed. Start others again. If they are gone for good: ${guide("The majority is lost")}.</p>${command}`;
+  if (node.leader === 0n)
+    return html`<p>Enough members are here: they elect a leader within seconds, or something is in their way.</p>${command}`;
+  const spare = here - needed;
+  return html`<p>The others go on, and ${spare === 0 ? "none" : spare} of them may fail. Start again what is missing. If it is gone for good: ${guide("Replace a dead member")}.</p>${command}`;
+}
+
+function nameOf(node: NodePort, id: bigint): string {
+  const name = node.members.find((member) => member.id === id)?.name ?? "";
+  return name === "" ? formatId(id) : name;
+}
+
+function membersOf(node: NodePort): readonly Member[] {
+  return node.members.toSorted((a, b) => a.name.localeCompare(b.name));
+}
+
+function rowOf({ id, name, clientUrls, isLearner }: Member, node: NodePort): Markup {
+  const lag = lagOf(id, node);
+  const [url] = clientUrls;
+  const isOwn = id === node.memberId;
+  const isHere = node.isConnected(id);
+  const isBehind = lag !== undefined && lag >= BEHIND_MIN;
+  const what = [
+    ...(id === node.leader ? ["leader"] : []),
+    ...(isLearner ? ["learner"] : []),
+    ...(isHere ? [] : [name === "" ? "has not started yet" : "cannot be reached"]),
+    ...(isBehind ? [`${lag} entries behind`] : []),
+  ].join(", ");
+  const shown = name === "" ? formatId(id) : name;
+  return html`<li class="${isHere && !isBehind ? "here" : "missing"}"><b>${isOwn || url?.startsWith("http") !== true ? shown : html`<a href="${url}/ui/">${shown}</a>`}</b><span class="url">${clientUrls.join(" ")}</span><span class="when">${what}</span></li>`;
+}
+
+/** Entries; undefined where this member cannot know. */
+function lagOf(id: bigint, node: NodePort): number | undefined {
+  const { commit, applied, progress } = node.raftStatus();
+  if (id === node.memberId) return commit - applied;
+  const match = progress.get(id)?.match;
+  return node.leader !== node.memberId || match === undefined ? undefined : Math.max(0, commit - match);
+}
+
+const perSecond = (value: number): string =>
+  `${value > 0 && value < 10 ? value.toFixed(1) : Math.round(value)}/s`;
+
+const pair = (name: string, value: string): Markup => html`<div><dt>${name}</dt><dd>${value}</dd></div>`;

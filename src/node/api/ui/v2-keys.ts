@@ -1,0 +1,114 @@
+/** The keys of the v2 API, for pages. Who may see them is asked of the same gate, by password or certificate. */
+
+import type { TimeShare } from "../../../lib/time-share.ts";
+import type { Event } from "../../state/v2store/event.ts";
+import { V2_ERRORS, V2Error } from "../../state/v2store/v2-error.ts";
+import type { Exchange } from "../http/exchange.ts";
+import { muxPath } from "../http/go-path.ts";
+import type { Gate } from "../v2/auth/gate.ts";
+import { KEYS_PREFIX, type KeysHandler } from "../v2/keys.ts";
+import type { NodePort } from "../v2/node-port.ts";
+import { nowNanoseconds } from "../v2/now.ts";
+import { textOfValue } from "./key-text.ts";
+import { type Keys, KeysRefusal, LEVEL_MAX } from "./keys.ts";
+
+export interface V2Access {
+  readonly gate: Gate;
+  readonly keys: KeysHandler;
+  readonly share: TimeShare;
+}
+
+const USERS_ROOT = "/1";
+
+/**
+ * Keys are cleaned before anybody is asked about them, as the API's paths are: with `..` in it one would lead out of what its
+ * reader may see, or out of the users' keys.
+ * @param exchange The request of the page: who asks is in it.
+ */
+export function v2Keys(node: NodePort, { gate, keys, share }: V2Access, exchange: Exchange): Keys {
+  const read = async (given: string): Promise<Event | undefined> => {
+    const key = muxPath(given);
+    if (!(await gate.mayAccessKey(as(exchange, "GET"), key, false))) throw unauthorized(exchange);
+    const found = await new Promise<Event | V2Error>((resolve) =>
+      share.whenTime(() => resolve(node.store.get(USERS_ROOT + key, false, true, nowNanoseconds()))),
+    );
+    if (!(found instanceof V2Error)) return found;
+    if (found.name === "keyNotFound") return undefined;
+    throw new KeysRefusal("failed", V2_ERRORS[found.name].message);
+  };
+  return {
+    async level(folder, from) {
+      const { nodes = [] } = (await read(folder))?.node ?? {};
+      const entries = nodes.map(({ key, dir }) => ({
+        key: key.slice(USERS_ROOT.length) + (dir ? "/" : ""),
+        isFolder: dir,
+      }));
+      const rest = entries.filter(({ key }) => key >= from);
+      return { entries: rest.slice(0, LEVEL_MAX), next: rest[LEVEL_MAX]?.key };
+    },
+    async find(key) {
+      const found = (await read(key))?.node;
+      if (found?.value === undefined) return undefined;
+      const bytes = Buffer.from(found.value);
+      return {
+        key,
+        text: textOfValue(bytes),
+        bytes: bytes.length,
+        revision: found.modifiedIndex,
+        facts: [
+          ["Changed at index", String(found.modifiedIndex)],
+          ["Made at index", String(found.createdIndex)],
+          ...(found.ttl === 0 ? [] : [["Ends in", `${found.ttl} s`] as const]),
+        ],
+      };
+    },
+    async change(key, revision, value) {
+      const ttl = revision === 0 ? 0 : ((await read(key))?.node.ttl ?? 0);
+      const query = new URLSearchParams({
+        ...(value === undefined ? {} : { value }),
+        ...(revision === 0 ? { prevExist: "false" } : { prevIndex: String(revision) }),
+        // A write without one would make it stay.
+        ...(ttl === 0 || value === undefined ? {} : { ttl: String(ttl) }),
+      });
+      const method = value === undefined ? "DELETE" : "PUT";
+      const path = KEYS_PREFIX + muxPath(key);
+      const { status, body } = await answerTo(keys, as(exchange, method, path, String(query)));
+      if (status === 401) throw unauthorized(exchange);
+      // Compare failed, key already exists; or it has gone meanwhile.
+      if (status === 412 || status === 404) return false;
+      if (status >= 400) throw new KeysRefusal("failed", body);
+      return true;
+    },
+  };
+}
+
+/** The page's request as one of the API. */
+function as(exchange: Exchange, method: string, path = "", query = ""): Exchange {
+  return {
+    method,
+    path,
+    query,
+    header: (name) => (name === "content-type" ? "" : exchange.header(name)),
+    readBody: (_bytesMax, done) => done(Buffer.alloc(0)),
+    certificateNames: () => exchange.certificateNames(),
+  };
+}
+
+function answerTo(keys: KeysHandler, exchange: Exchange): Promise<{ status: number; body: string }> {
+  return new Promise((resolve, reject) => {
+    keys(
+      exchange,
+      (answer) => {
+        if ("body" in answer) resolve(answer);
+        else reject(new Error("a change was answered by a listing"));
+      },
+      () => reject(new Error("a body that is there was lost")),
+    );
+  });
+}
+
+function unauthorized(exchange: Exchange): KeysRefusal {
+  return exchange.header("authorization") === ""
+    ? new KeysRefusal("signIn", "The v2 API has users of its own.")
+    : new KeysRefusal("denied", "This user may not, or the password is wrong.");
+}

@@ -1,0 +1,276 @@
+/**
+ * What the API counts, and what `/metrics` tells of the node by just looking at it, by etcd's names. Source: etcd
+ * `server/etcdserver/api/v2http/metrics.go`, `etcdhttp/health.go`, `v2store/metrics.go`, `etcdserver/metrics.go`.
+ */
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import {
+  Counter,
+  collectDefaultMetrics,
+  exponentialBuckets,
+  Gauge,
+  Histogram,
+  type Registry,
+} from "../../../lib/prom-client.ts";
+import { ETCD_VERSION } from "../../../wire/proto/etcd-version.ts";
+import type { OperationCount, StoreMetrics } from "../../state/v2store/store.ts";
+import { isLearner, type NodePort } from "./node-port.ts";
+
+export interface ApiMetrics {
+  /** A request on keys that is well-formed and allowed. @param method Or `QGET`. */
+  received(method: string): void;
+  completed(method: string, seconds: number): void;
+  failed(method: string, status: number): void;
+  healthChecked(isHealthy: boolean): void;
+  healthCheckDone(type: string, name: string, isGood: boolean): void;
+}
+
+export function createApiMetrics(registry: Registry, node: NodePort): ApiMetrics {
+  const registers = [registry];
+  collectDefaultMetrics(registry);
+  registerNodeGauges(registers, node);
+  registerStoreMetrics(registers, node);
+  registerFiles(registers);
+
+  const received = new Counter({
+    name: "etcd_http_received_total",
+    help: "Counter of requests received into the system (successfully parsed and authd).",
+    labelNames: ["method"],
+    registers,
+  });
+  const failed = new Counter({
+    name: "etcd_http_failed_total",
+    help: "Counter of handle failures of requests (non-watches), by method (GET/PUT etc.) and code (400, 500 etc.).",
+    labelNames: ["code", "method"],
+    registers,
+  });
+  const durations = new Histogram({
+    name: "etcd_http_successful_duration_seconds",
+    help: "Bucketed histogram of processing time (s) of successfully handled requests (non-watches), by method (GET/PUT etc.).",
+    labelNames: ["method"],
+    buckets: exponentialBuckets(0.0005, 2, 13),
+    registers,
+  });
+  const healthy = new Counter({
+    name: "etcd_server_health_success",
+    help: "The total number of successful health checks",
+    registers,
+  });
+  const unhealthy = new Counter({
+    name: "etcd_server_health_failures",
+    help: "The total number of failed health checks",
+    registers,
+  });
+  const check = new Gauge({
+    name: "etcd_server_healthcheck",
+    help: "The result of each kind of healthcheck.",
+    labelNames: ["name", "type"],
+    registers,
+  });
+  const checks = new Counter({
+    name: "etcd_server_healthchecks_total",
+    help: "The total number of each kind of healthcheck.",
+    labelNames: ["name", "status", "type"],
+    registers,
+  });
+
+  // Looking labels up costs more than counting: methods are few, so what was looked up is kept.
+  const receivedBy = kept((method: string) => received.labels(method));
+  const durationsBy = kept((method: string) => durations.labels(method));
+
+  return {
+    received: (method) => receivedBy(method).inc(),
+    completed: (method, seconds) => durationsBy(method).observe(seconds),
+    failed: (method, status) => failed.labels(String(status), method).inc(),
+    healthChecked: (isHealthy) => (isHealthy ? healthy : unhealthy).inc(),
+    healthCheckDone(type, name, isGood) {
+      check.labels(name, type).set(isGood ? 1 : 0);
+      checks.labels(name, isGood ? "success" : "error", type).inc();
+    },
+  };
+}
+
+function kept<T>(make: (name: string) => T): (name: string) => T {
+  const made = new Map<string, T>();
+  return (name) => {
+    let found = made.get(name);
+    if (found === undefined) {
+      found = make(name);
+      made.set(name, found);
+    }
+    return found;
+  };
+}
+
+/** A gauge that is computed when it is asked for. */
+function gauge(registers: Registry[], name: string, help: string, value: () => number): void {
+  void new Gauge({
+    name,
+    help,
+    registers,
+    collect() {
+      this.set(value());
+    },
+  });
+}
+
+/** A gauge that is 1 for the text that its label has. */
+function label(
+  registers: Registry[],
+  name: string,
+  help: string,
+  labelName: string,
+  text: () => string | undefined,
+): void {
+  void new Gauge({
+    name,
+    help,
+    labelNames: [labelName],
+    registers,
+    collect() {
+      this.reset();
+      const shown = text();
+      if (shown !== undefined) this.set({ [labelName]: shown }, 1);
+    },
+  });
+}
+
+function registerNodeGauges(registers: Registry[], node: NodePort): void {
+  const { memberId } = node;
+  gauge(
+    registers,
+    "etcd_server_has_leader",
+    "Whether or not a leader exists. 1 is existence, 0 is not.",
+    () => (node.leader === 0n ? 0 : 1),
+  );
+  gauge(
+    registers,
+    "etcd_server_is_leader",
+    "Whether or not this member is a leader. 1 if is, 0 otherwise.",
+    () => (node.leader === memberId ? 1 : 0),
+  );
+  gauge(
+    registers,
+    "etcd_server_is_learner",
+    "Whether or not this member is a learner. 1 if is, 0 otherwise.",
+    () => Number(isLearner(node)),
+  );
+  gauge(
+    registers,
+    "etcd_server_proposals_committed_total",
+    "The total number of consensus proposals committed.",
+    () => node.raftStatus().commit,
+  );
+  gauge(
+    registers,
+    "etcd_server_proposals_applied_total",
+    "The total number of consensus proposals applied.",
+    () => node.raftStatus().applied,
+  );
+  label(
+    registers,
+    "etcd_server_version",
+    "Which version is running. 1 for 'server_version' label with current version.",
+    "server_version",
+    () => ETCD_VERSION,
+  );
+  label(
+    registers,
+    "etcd_server_id",
+    "Server or member ID in hexadecimal format. 1 for 'server_id' label with current ID.",
+    "server_id",
+    () => memberId.toString(16),
+  );
+  label(
+    registers,
+    "etcd_cluster_version",
+    "Which version is running. 1 for 'cluster_version' label with current cluster version",
+    "cluster_version",
+    () => node.clusterVersion?.split(".").slice(0, 2).join("."),
+  );
+}
+
+function registerStoreMetrics(registers: Registry[], node: NodePort): void {
+  const metrics = (): StoreMetrics => node.store.metrics;
+  const counter = (name: string, help: string, value: () => number): void => {
+    void new Counter({
+      name: `etcd_debugging_store_${name}`,
+      help,
+      registers,
+      collect() {
+        this.reset();
+        this.inc(value());
+      },
+    });
+  };
+  const byAction = (
+    name: string,
+    help: string,
+    counts: () => Readonly<Record<string, OperationCount>>,
+    value: (count: OperationCount) => number,
+  ): void => {
+    void new Counter({
+      name: `etcd_debugging_store_${name}`,
+      help,
+      labelNames: ["action"],
+      registers,
+      collect() {
+        this.reset();
+        for (const [action, count] of Object.entries(counts())) this.inc({ action }, value(count));
+      },
+    });
+  };
+  const all = ({ succeeded, failed: refused }: OperationCount): number => succeeded + refused;
+  const failures = ({ failed: refused }: OperationCount): number => refused;
+  const reads = (): StoreMetrics["reads"] => metrics().reads;
+  const writes = (): StoreMetrics["writes"] => metrics().writes;
+
+  byAction(
+    "reads_total",
+    "Total number of reads action by (get/getRecursive), local to this member.",
+    reads,
+    all,
+  );
+  byAction(
+    "reads_failed_total",
+    "Failed read actions by (get/getRecursive), local to this member.",
+    reads,
+    failures,
+  );
+  byAction(
+    "writes_total",
+    "Total number of writes (e.g. set/compareAndDelete) seen by this member.",
+    writes,
+    all,
+  );
+  byAction(
+    "writes_failed_total",
+    "Failed write actions (e.g. set/compareAndDelete), seen by this member.",
+    writes,
+    failures,
+  );
+  counter("expires_total", "Total number of expired keys.", () => metrics().expires);
+  counter(
+    "watch_requests_total",
+    "Total number of incoming watch requests (new or reestablished).",
+    () => metrics().watchRequests,
+  );
+  gauge(
+    registers,
+    "etcd_debugging_store_watchers",
+    "Count of currently active watchers.",
+    () => metrics().watchers,
+  );
+}
+
+/** Of this process, where there is a /proc. Source: etcd `pkg/runtime/fds_linux.go`. */
+function registerFiles(registers: Registry[]): void {
+  if (!existsSync("/proc/self/fd")) return;
+  gauge(
+    registers,
+    "os_fd_used",
+    "The number of used file descriptors.",
+    () => readdirSync("/proc/self/fd").length,
+  );
+  const limit = Number(/^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "latin1"))?.[1] ?? 0);
+  gauge(registers, "os_fd_limit", "The file descriptor limit.", () => limit);
+}

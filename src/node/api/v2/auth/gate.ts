@@ -1,0 +1,108 @@
+/**
+ * Who may do what, once auth is on: by password, by certificate, or as a guest. Source: etcd
+ * `server/etcdserver/api/v2http/client_auth.go`.
+ */
+import type { Logger } from "../../../../lib/logger.ts";
+import { textOfRaw } from "../../../../lib/raw-text.ts";
+import { throttledLog } from "../../../../lib/throttled-log.ts";
+import type { Exchange } from "../../http/exchange.ts";
+import type { Passwords } from "../../passwords.ts";
+import type { AuthStore } from "./auth-store.ts";
+import { GUEST, ROOT, roleAllows, type User } from "./permissions.ts";
+
+/** An answer at once wherever no password has to be checked. The promises: @throws ApiError tooManyRequests, stopped. */
+export interface Gate {
+  /** @param key Below `/v2/keys`, as it was asked for. */
+  mayAccessKey(exchange: Exchange, key: string, isRecursive: boolean): boolean | Promise<boolean>;
+  /** For everything but keys. */
+  isRoot(exchange: Exchange): boolean | Promise<boolean>;
+}
+
+/** @param clientCertAuth `--client-cert-auth`. */
+export function createGate(
+  store: AuthStore,
+  passwords: Passwords,
+  clientCertAuth: boolean,
+  logger: Logger,
+): Gate {
+  const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
+
+  const fromPassword = (header: string): User | undefined | Promise<User | undefined> => {
+    const given = basicAuthOf(header);
+    if (given === undefined) {
+      warn("malformed basic auth encoding");
+      return undefined;
+    }
+    const user = store.user(given.name);
+    if (user === undefined) return undefined;
+    const settle = (matches: boolean): User | undefined => {
+      if (!matches) warn("incorrect password", { "user-name": given.name });
+      return matches ? user : undefined;
+    };
+    const matches = passwords.matches(given.password, user.password);
+    return typeof matches === "boolean" ? settle(matches) : matches.then(settle);
+  };
+
+  const fromCertificate = (exchange: Exchange): User | undefined => {
+    for (const name of exchange.certificateNames()) {
+      const user = name === "" ? undefined : store.user(name);
+      if (user !== undefined) return user;
+    }
+    return undefined;
+  };
+
+  return {
+    mayAccessKey(exchange, key, isRecursive) {
+      if (!store.enabled) return true;
+      const isWrite = exchange.method !== "GET" && exchange.method !== "HEAD";
+      const header = exchange.header("authorization");
+      const certified = header === "" && clientCertAuth ? fromCertificate(exchange) : undefined;
+      if (header === "" && certified === undefined) {
+        const guest = store.role(GUEST);
+        // Of a guest's patterns none has to cover what is below the key.
+        const is = guest !== undefined && roleAllows(guest, key, isWrite, false);
+        if (!is) warn("invalid access for a guest role on key", { "role-name": GUEST, key });
+        return is;
+      }
+      const decide = (user: User | undefined): boolean => {
+        if (user === undefined) return false;
+        const is = (user.roles ?? []).some((name) => {
+          const role = store.role(name);
+          return role !== undefined && roleAllows(role, key, isWrite, isRecursive);
+        });
+        if (!is) warn("invalid access for user on key", { "user-name": user.user, key });
+        return is;
+      };
+      const user = certified ?? fromPassword(header);
+      return user instanceof Promise ? user.then(decide) : decide(user);
+    },
+    isRoot(exchange) {
+      if (!store.enabled) return true;
+      const header = exchange.header("authorization");
+      const decide = (found: User | undefined): boolean => {
+        if (found === undefined) return false;
+        const is = found.roles?.includes(ROOT) === true;
+        if (!is) {
+          warn("a user does not have root role for resource", {
+            "root-user": found.user,
+            "root-role-name": ROOT,
+            "resource-path": exchange.path,
+          });
+        }
+        return is;
+      };
+      const user = header === "" && clientCertAuth ? fromCertificate(exchange) : fromPassword(header);
+      return user instanceof Promise ? user.then(decide) : decide(user);
+    },
+  };
+}
+
+const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
+
+function basicAuthOf(header: string): { readonly name: string; readonly password: string } | undefined {
+  const encoded = /^basic (.*)$/i.exec(header)?.[1];
+  if (encoded === undefined || !BASE64.test(encoded)) return undefined;
+  const text = textOfRaw(Buffer.from(encoded, "base64"));
+  const at = text.indexOf(":");
+  return at === -1 ? undefined : { name: text.slice(0, at), password: text.slice(at + 1) };
+}

@@ -1,0 +1,198 @@
+/**
+ * Users, roles and their patterns as values, and how they change. Pure. What is null in etcd's JSON (Go's nil) is kept
+ * apart from an empty list: it decides what counts as a change. Source: etcd `server/etcdserver/api/v2auth/auth.go`.
+ */
+import { goString } from "../../../../lib/go-json.ts";
+import { compareAsBytes } from "../../../state/v2store/path.ts";
+import { fieldOf, isObject, type Json } from "../go-json-scan.ts";
+
+export type Names = readonly string[] | null;
+
+export interface KeyPatterns {
+  readonly read: Names;
+  readonly write: Names;
+}
+
+export interface Role {
+  readonly role: string;
+  readonly permissions: KeyPatterns;
+  readonly grant: KeyPatterns | undefined;
+  readonly revoke: KeyPatterns | undefined;
+}
+
+export interface User {
+  readonly user: string;
+  /** In the tree it is the hash of it; empty: not given. */
+  readonly password: string;
+  readonly roles: Names;
+  readonly grant: Names;
+  readonly revoke: Names;
+}
+
+/** What is wrong with a change to users or roles, in etcd's words. */
+export class AuthRefusal extends Error {
+  readonly status: number;
+  constructor(status: number, what: string) {
+    super(`auth: ${what}`);
+    this.name = "AuthRefusal";
+    this.status = status;
+  }
+}
+
+export const ROOT = "root";
+export const GUEST = "guest";
+
+const EVERYTHING: KeyPatterns = { read: ["/*"], write: ["/*"] };
+export const ROOT_ROLE: Role = { role: ROOT, permissions: EVERYTHING, grant: undefined, revoke: undefined };
+export const GUEST_ROLE: Role = { ...ROOT_ROLE, role: GUEST };
+
+/** The user `root` has the role `root`, whatever was asked for. */
+export function withRootRole(user: User): User {
+  if (user.user !== ROOT || user.roles?.includes(ROOT) === true) return user;
+  return { ...user, roles: [...(user.roles ?? []), ROOT] };
+}
+
+// ---- access
+
+/** @param isRecursive The pattern then has to cover all below the key, too. */
+export function roleAllows(role: Role, key: string, isWrite: boolean, isRecursive: boolean): boolean {
+  if (role.role === ROOT) return true;
+  const patterns = (isWrite ? role.permissions.write : role.permissions.read) ?? [];
+  return patterns.some((pattern) =>
+    pattern.endsWith("*")
+      ? key.startsWith(pattern.slice(0, -1))
+      : !isRecursive && pattern !== "" && key === pattern,
+  );
+}
+
+// ---- changes
+
+/** @param passwordHash Of the new password; empty: it stays. @throws AuthRefusal */
+export function mergeUser(old: User, change: User, passwordHash: string): User {
+  const roles = new Set(old.roles ?? []);
+  for (const role of change.grant ?? []) {
+    if (roles.has(role))
+      throw new AuthRefusal(409, `Granting duplicate role ${role} for user ${change.user}`);
+    roles.add(role);
+  }
+  for (const role of change.revoke ?? []) {
+    if (!roles.delete(role))
+      throw new AuthRefusal(409, `Revoking ungranted role ${role} for user ${change.user}`);
+  }
+  return {
+    user: old.user,
+    password: passwordHash === "" ? old.password : passwordHash,
+    roles: [...roles].toSorted(compareAsBytes),
+    grant: null,
+    revoke: null,
+  };
+}
+
+/** @throws AuthRefusal */
+export function mergeRole(old: Role, change: Role): Role {
+  const granted = change.grant === undefined ? old.permissions : grant(old.permissions, change.grant);
+  const permissions = change.revoke === undefined ? granted : revoke(granted, change.revoke);
+  return { role: old.role, permissions, grant: undefined, revoke: undefined };
+}
+
+function grant(old: KeyPatterns, added: KeyPatterns): KeyPatterns {
+  const add = (kind: "read" | "write"): Names => {
+    const patterns = new Set(old[kind] ?? []);
+    for (const pattern of added[kind] ?? []) {
+      if (patterns.has(pattern))
+        throw new AuthRefusal(409, `Granting duplicate ${kind} permission ${pattern}`);
+      patterns.add(pattern);
+    }
+    return [...patterns].toSorted(compareAsBytes);
+  };
+  return { read: add("read"), write: add("write") };
+}
+
+/** What was not granted is not revoked, and nobody is told. */
+function revoke(old: KeyPatterns, taken: KeyPatterns): KeyPatterns {
+  const take = (kind: "read" | "write"): Names =>
+    [...new Set(old[kind] ?? [])]
+      .filter((pattern) => taken[kind]?.includes(pattern) !== true)
+      .toSorted(compareAsBytes);
+  return { read: take("read"), write: take("write") };
+}
+
+export function isEmpty(patterns: KeyPatterns | undefined): boolean {
+  return (patterns?.read?.length ?? 0) === 0 && (patterns?.write?.length ?? 0) === 0;
+}
+
+// ---- JSON
+
+export function encodeUser({ user, password, roles, grant: granted, revoke: revoked }: User): string {
+  let text = `{"user":${goString(user)}`;
+  if (password !== "") text += `,"password":${goString(password)}`;
+  text += `,"roles":${encodeNames(roles)}`;
+  if (granted !== null && granted.length > 0) text += `,"grant":${encodeNames(granted)}`;
+  if (revoked !== null && revoked.length > 0) text += `,"revoke":${encodeNames(revoked)}`;
+  return `${text}}`;
+}
+
+export function encodeRole({ role, permissions, grant: granted, revoke: revoked }: Role): string {
+  let text = `{"role":${goString(role)},"permissions":${encodePatterns(permissions)}`;
+  if (granted !== undefined) text += `,"grant":${encodePatterns(granted)}`;
+  if (revoked !== undefined) text += `,"revoke":${encodePatterns(revoked)}`;
+  return `${text}}`;
+}
+
+function encodePatterns({ read, write }: KeyPatterns): string {
+  return `{"kv":{"read":${encodeNames(read)},"write":${encodeNames(write)}}}`;
+}
+
+export function encodeNames(names: Names): string {
+  return names === null ? "null" : `[${names.map(goString).join(",")}]`;
+}
+
+/** @returns undefined for what Go would not read into a user. */
+export function decodeUser(json: Json): User | undefined {
+  if (json !== null && !isObject(json)) return undefined;
+  const user = textOf(fieldOf(json, "user"));
+  const password = textOf(fieldOf(json, "password"));
+  const roles = namesOf(fieldOf(json, "roles"));
+  const granted = namesOf(fieldOf(json, "grant"));
+  const revoked = namesOf(fieldOf(json, "revoke"));
+  if (user === undefined || password === undefined || roles === undefined) return undefined;
+  if (granted === undefined || revoked === undefined) return undefined;
+  return { user, password, roles, grant: granted, revoke: revoked };
+}
+
+/** @returns undefined for what Go would not read into a role. */
+export function decodeRole(json: Json): Role | undefined {
+  if (json !== null && !isObject(json)) return undefined;
+  const role = textOf(fieldOf(json, "role"));
+  const permissions = patternsOf(fieldOf(json, "permissions") ?? {});
+  const given = fieldOf(json, "grant") ?? null;
+  const taken = fieldOf(json, "revoke") ?? null;
+  const granted = given === null ? undefined : patternsOf(given);
+  const revoked = taken === null ? undefined : patternsOf(taken);
+  if (role === undefined || permissions === undefined) return undefined;
+  if ((given !== null && granted === undefined) || (taken !== null && revoked === undefined))
+    return undefined;
+  return { role, permissions, grant: granted, revoke: revoked };
+}
+
+/** Go reads null as nothing, whatever is expected. */
+function textOf(json: Json | undefined): string | undefined {
+  if (json === undefined || json === null) return "";
+  return typeof json === "string" ? json : undefined;
+}
+
+function namesOf(json: Json | undefined): Names | undefined {
+  if (json === undefined || json === null) return null;
+  if (!Array.isArray(json)) return undefined;
+  const names = json.map((name: Json) => textOf(name));
+  return names.every((name) => name !== undefined) ? names : undefined;
+}
+
+function patternsOf(json: Json): KeyPatterns | undefined {
+  if (!isObject(json)) return undefined;
+  const kv = fieldOf(json, "kv") ?? {};
+  if (!isObject(kv)) return undefined;
+  const read = namesOf(fieldOf(kv, "read"));
+  const write = namesOf(fieldOf(kv, "write"));
+  return read === undefined || write === undefined ? undefined : { read, write };
+}

@@ -1,0 +1,136 @@
+/**
+ * `/health` in the form of etcd 3.5, and `/livez` and `/readyz` where it has them: without the v2 API. Source: etcd
+ * `server/etcdserver/api/etcdhttp/health.go`.
+ */
+import { goString } from "../../../lib/go-json.ts";
+import type { Logger } from "../../../lib/logger.ts";
+import { EMPTY_REQUEST } from "../../../wire/proto/request.ts";
+import { ApiError } from "../../replica/api-error.ts";
+import { type Answer, methodNotAllowed, plainError, textAnswer } from "../http/answer.ts";
+import type { Handler } from "../http/exchange.ts";
+import { parameterValues } from "../http/go-query.ts";
+import type { ApiMetrics } from "./api-metrics.ts";
+import { isLearner, type NodePort } from "./node-port.ts";
+
+/** How long the probe of the v2 API may take. */
+const PROBE_MS = 1000;
+
+/** @returns why the node is not healthy; undefined where it is. */
+type Probe = (serializable: boolean) => Promise<string | undefined>;
+
+export interface HealthOptions {
+  readonly node: NodePort;
+  readonly metrics: ApiMetrics;
+  readonly logger: Logger;
+}
+
+/** @param probe Of the API that is served: v2, or v3 alone. */
+export function createHealth(probe: Probe, { node, metrics, logger }: HealthOptions): Handler {
+  const check = async (query: string): Promise<string | undefined> => {
+    const excluded = parameterValues(query, "exclude");
+    const alarm = node.alarms.find((name) => !excluded.includes(name));
+    if (alarm !== undefined) return `ALARM ${alarm}`;
+    const serializable = parameterValues(query, "serializable")[0] === "true";
+    if (!serializable && node.leader === 0n) return "RAFT NO LEADER";
+    return probe(serializable);
+  };
+  return async ({ method, query }) => {
+    if (method !== "GET") {
+      logger.warn("/health error", { "status-code": 405 });
+      return methodNotAllowed("GET");
+    }
+    const reason = await check(query);
+    metrics.healthChecked(reason === undefined);
+    if (reason === undefined) return textAnswer('{"health":"true","reason":""}');
+    const output = `{"health":"false","reason":${goString(reason)}}`;
+    logger.warn("/health error", { output, "status-code": 503 });
+    return plainError(503, output);
+  };
+}
+
+/** A read through the log; a linearizable one where the log may have none of v2. */
+export function v2Probe(node: NodePort): Probe {
+  const read = async (): Promise<unknown> => {
+    try {
+      return await node.propose({ ...EMPTY_REQUEST, method: "QGET", path: "" }, PROBE_MS);
+    } catch (error) {
+      if (!(error instanceof ApiError && error.reason === "endsMembers")) throw error;
+      return node.linearize(PROBE_MS);
+    }
+  };
+  return () => reasonOf("QGET", read());
+}
+
+/** A linearizable read, or with `serializable` what this member can say alone. */
+export function rangeProbe(node: NodePort): Probe {
+  return async (serializable) => (serializable ? undefined : reasonOf("RANGE", node.linearize()));
+}
+
+async function reasonOf(what: string, reading: Promise<unknown>): Promise<string | undefined> {
+  try {
+    await reading;
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    return `${what} ERROR:${error.message}`;
+  }
+}
+
+// ---- /livez, /readyz
+
+/** @returns what is wrong. */
+type Check = () => Promise<string | undefined>;
+
+const CHECKS = {
+  livez: ["serializable_read"],
+  readyz: ["data_corruption", "serializable_read", "linearizable_read", "non_learner"],
+} as const;
+type CheckName = (typeof CHECKS)[keyof typeof CHECKS][number];
+
+/** @returns the handlers by their paths. */
+export function createHealthChecks({ node, metrics, logger }: HealthOptions): ReadonlyMap<string, Handler> {
+  const checks: Readonly<Record<CheckName, Check>> = {
+    data_corruption: () =>
+      Promise.resolve(node.alarms.includes("CORRUPT") ? "alarm activated: CORRUPT" : undefined),
+    serializable_read: () => Promise.resolve(undefined),
+    linearizable_read: async () => {
+      try {
+        await node.linearize();
+        return undefined;
+      } catch (error) {
+        if (!(error instanceof ApiError)) throw error;
+        return error.message;
+      }
+    },
+    non_learner: () => Promise.resolve(isLearner(node) ? "not supported for learner" : undefined),
+  };
+
+  const serve =
+    (path: string, type: string, names: readonly CheckName[], isRoot: boolean): Handler =>
+    async ({ method, query }): Promise<Answer> => {
+      if (method !== "GET") return methodNotAllowed("GET");
+      const excluded = isRoot ? parameterValues(query, "exclude") : [];
+      let reason = "";
+      let isFailed = false;
+      for (const name of names.filter((each) => !excluded.includes(each))) {
+        const wrong = await checks[name]();
+        metrics.healthCheckDone(type, name, wrong === undefined);
+        reason += wrong === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${wrong}\n`;
+        isFailed ||= wrong !== undefined;
+      }
+      if (isFailed) {
+        logger.error("Health check error", { path, reason, "status-code": 503 });
+        return plainError(503, reason);
+      }
+      const shown = parameterValues(query, "verbose").length > 0 ? reason : "";
+      return { ...plainError(200, ""), body: `${shown}ok\n` };
+    };
+
+  const handlers = new Map<string, Handler>();
+  for (const [type, names] of Object.entries(CHECKS)) {
+    handlers.set(`/${type}`, serve(`/${type}`, type, names, true));
+    for (const name of names)
+      handlers.set(`/${type}/${name}`, serve(`/${type}/${name}`, type, [name], false));
+  }
+  return handlers;
+}

@@ -1,0 +1,149 @@
+/**
+ * From the parameters of a request on `/v2/keys` to the request that goes through the log or to the tree; what is
+ * wrong with them is looked for in etcd's order. Pure. Source: etcd `server/etcdserver/api/v2http/client.go`
+ * parseKeyRequest.
+ */
+import type { Request, RequestMethod } from "../../../wire/proto/request.ts";
+import { EMPTY_REQUEST } from "../../../wire/proto/request.ts";
+import { V2Error, type V2ErrorName } from "../../state/v2store/v2-error.ts";
+import { type Parameters, parseBool, parseUint } from "../http/go-query.ts";
+
+export type KeyMethod = "GET" | "HEAD" | "PUT" | "POST" | "DELETE";
+
+export interface KeyRequest {
+  /** A quorum read is a `QGET`; a HEAD is a GET whose body nobody sees. */
+  readonly request: Omit<Request, "id">;
+  /** Of a change, answer with what was done only, without the node. */
+  readonly noValueOnSuccess: boolean;
+}
+
+/** The tree counts nanoseconds in 64 bits, as Go does, and so does what is computed here. */
+const NANOSECONDS = 1_000_000_000n;
+const MAX_SAFE = BigInt(Number.MAX_SAFE_INTEGER);
+
+/**
+ * @param path Below the users' root: `/1/foo`.
+ * @param now Nanoseconds since 1970; asked for only where there is a time to live.
+ */
+export function parseKeyRequest(
+  method: KeyMethod,
+  path: string,
+  parameters: Parameters,
+  now: () => bigint,
+): KeyRequest | V2Error {
+  if (parameters.error !== undefined) return refuse("invalidForm", parameters.error);
+  if (parameters.values.size === 0)
+    return { request: { ...EMPTY_REQUEST, method: methodOf(method, false), path }, noValueOnSuccess: false };
+  const reader = new Reader(parameters.values);
+
+  const prevIndex = reader.index("prevIndex");
+  const since = reader.index("waitIndex");
+  const recursive = reader.flag("recursive");
+  const sorted = reader.flag("sorted");
+  const wait = reader.flag("wait");
+  const dir = reader.flag("dir");
+  const quorum = reader.flag("quorum");
+  const stream = reader.flag("stream");
+  if (wait && method !== "GET") reader.refuse("invalidField", '"wait" can only be used with GET requests');
+  const prevValue = reader.text("prevValue");
+  if (reader.has("prevValue") && prevValue === "")
+    reader.refuse("prevValueRequired", '"prevValue" cannot be empty');
+  const noValueOnSuccess = reader.flag("noValueOnSuccess");
+  const expiration = reader.expiration(now);
+  const prevExist = reader.optionalFlag("prevExist");
+  const refresh = reader.optionalFlag("refresh");
+  const val = reader.text("value");
+  if (refresh === true) {
+    if (val !== "") reader.refuse("refreshValue", "A value was provided on a refresh");
+    if (expiration === undefined) reader.refuse("refreshTtlRequired", "No TTL value set");
+  }
+  if (reader.refused !== undefined) return reader.refused;
+  const request: Omit<Request, "id"> = {
+    method: methodOf(method, quorum),
+    path,
+    val,
+    dir,
+    prevValue,
+    prevIndex,
+    prevExist,
+    expiration: expiration ?? 0n,
+    wait,
+    since,
+    recursive,
+    sorted,
+    quorum,
+    time: 0n,
+    stream,
+    refresh,
+  };
+  return { request, noValueOnSuccess };
+}
+
+function methodOf(method: KeyMethod, quorum: boolean): RequestMethod {
+  if (method === "HEAD") return "GET";
+  return method === "GET" && quorum ? "QGET" : method;
+}
+
+function refuse(name: V2ErrorName, cause: string): V2Error {
+  return new V2Error(name, cause, 0);
+}
+
+/** Reads parameters one after the other, and keeps the first refusal. */
+class Reader {
+  refused: V2Error | undefined;
+  readonly #values: ReadonlyMap<string, string>;
+
+  constructor(values: ReadonlyMap<string, string>) {
+    this.#values = values;
+  }
+
+  has(name: string): boolean {
+    return this.#values.has(name);
+  }
+
+  text(name: string): string {
+    return this.#values.get(name) ?? "";
+  }
+
+  refuse(name: V2ErrorName, cause: string): void {
+    this.refused ??= refuse(name, cause);
+  }
+
+  /** Beyond what a number holds exactly it is the greatest such number: no index ever gets there. */
+  index(name: string): number {
+    const given = this.#values.get(name);
+    if (given === undefined) return 0;
+    const value = parseUint(given);
+    if (value === undefined) this.refuse("indexNotANumber", `invalid value for "${name}"`);
+    return value === undefined ? 0 : Number(value > MAX_SAFE ? MAX_SAFE : value);
+  }
+
+  flag(name: string): boolean {
+    const given = this.#values.get(name);
+    if (given === undefined) return false;
+    const value = parseBool(given);
+    if (value === undefined) this.refuse("invalidField", `invalid value for "${name}"`);
+    return value ?? false;
+  }
+
+  /** etcd does not quote the names of these. */
+  optionalFlag(name: string): boolean | undefined {
+    const given = this.#values.get(name);
+    if (given === undefined) return undefined;
+    const value = parseBool(given);
+    if (value === undefined) this.refuse("invalidField", `invalid value for ${name}`);
+    return value;
+  }
+
+  /** An empty `ttl` is none. 64 bits overflow as they do in Go; the tree takes what lies before 2000 for never. */
+  expiration(now: () => bigint): bigint | undefined {
+    const given = this.text("ttl");
+    if (given === "") return undefined;
+    const seconds = parseUint(given);
+    if (seconds === undefined) {
+      this.refuse("ttlNotANumber", 'invalid value for "ttl"');
+      return undefined;
+    }
+    return BigInt.asIntN(64, now() + BigInt.asIntN(64, seconds * NANOSECONDS));
+  }
+}

@@ -1,0 +1,225 @@
+/**
+ * `/v2/keys`: the path that matters most, so what a plain read or write does not need is not done for it. Source: etcd
+ * `server/etcdserver/api/v2http/client.go` keysHandler.
+ */
+import type { Logger } from "../../../lib/logger.ts";
+import { throttledLog } from "../../../lib/throttled-log.ts";
+import type { TimeShare } from "../../../lib/time-share.ts";
+import { ApiError } from "../../replica/api-error.ts";
+import { type Event, isCreated } from "../../state/v2store/event.ts";
+import { cleanPath } from "../../state/v2store/path.ts";
+import { PIECE_CHARACTERS, renderEvent, renderPieces } from "../../state/v2store/render.ts";
+import { V2Error } from "../../state/v2store/v2-error.ts";
+import {
+  type Answer,
+  type Headers,
+  type LongAnswer,
+  methodNotAllowed,
+  type StreamAnswer,
+  v2ErrorAnswer,
+} from "../http/answer.ts";
+import { type BodyBudget, FORM_BYTES_MAX } from "../http/body-budget.ts";
+import type { Exchange } from "../http/exchange.ts";
+import { joinParameters, type Parameters, parseMediaType, parseParameters } from "../http/go-query.ts";
+import type { ApiMetrics } from "./api-metrics.ts";
+import type { Gate } from "./auth/gate.ts";
+import { type KeyMethod, type KeyRequest, parseKeyRequest } from "./key-request.ts";
+import { watchKey } from "./key-watch.ts";
+import { type NodePort } from "./node-port.ts";
+import { nowNanoseconds } from "./now.ts";
+
+export const KEYS_PREFIX = "/v2/keys";
+const USERS_ROOT = "/1";
+const FORM_TYPE = "application/x-www-form-urlencoded";
+const METHODS: ReadonlySet<string> = new Set(["HEAD", "GET", "PUT", "POST", "DELETE"]);
+const ALLOW = [...METHODS].join(",");
+
+export interface KeysOptions {
+  readonly node: NodePort;
+  readonly gate: Gate;
+  readonly bodies: BodyBudget;
+  readonly metrics: ApiMetrics;
+  /** For reading directories: the tree does not know beforehand how long it takes. */
+  readonly share: TimeShare;
+  readonly logger: Logger;
+}
+
+type KeysAnswer = Answer | LongAnswer | StreamAnswer;
+type Send = (answer: KeysAnswer) => void;
+
+/** Answers once, or says that the client has gone: with promises for every step it would take longer. */
+export type KeysHandler = (exchange: Exchange, send: Send, lost: () => void) => void;
+
+export function createKeys({ node, gate, bodies, metrics, share, logger }: KeysOptions): KeysHandler {
+  const clusterHeaders: Headers = ["X-Etcd-Cluster-Id", node.clusterId.toString(16)];
+
+  const refuse = (error: V2Error): Answer => v2ErrorAnswer(error, clusterHeaders);
+
+  const handle: KeysHandler = (exchange, send, lost) => {
+    const { method } = exchange;
+    if (!isKeyMethod(method)) {
+      send(methodNotAllowed(ALLOW));
+      return;
+    }
+    if (method !== "PUT" && method !== "POST") {
+      proceed(exchange, method, undefined, send);
+      return;
+    }
+    const { type, error } = mediaTypeOf(exchange.header("content-type"));
+    if (type !== FORM_TYPE) {
+      proceed(exchange, method, { values: new Map(), error }, send);
+      return;
+    }
+    const take = (body: Buffer | undefined | "busy"): void => {
+      if (body === "busy") send(internal(new ApiError("tooManyRequests", TOO_MANY_REQUESTS)));
+      else if (body === undefined) {
+        send(v2ErrorAnswer(TOO_LARGE, [...clusterHeaders, "Connection", "close"]));
+      } else {
+        const form = parseParameters(body.toString());
+        proceed(exchange, method, error === undefined ? form : { ...form, error }, send);
+      }
+    };
+    bodies.take(exchange, FORM_BYTES_MAX, take, lost);
+  };
+
+  const proceed = (exchange: Exchange, method: KeyMethod, form: Parameters | undefined, send: Send): void => {
+    const query = parseParameters(exchange.query);
+    const key = exchange.path.slice(KEYS_PREFIX.length);
+    const parsed = parseKeyRequest(
+      method,
+      cleanPath(USERS_ROOT + key),
+      form === undefined ? query : joinParameters(form, query),
+      nowNanoseconds,
+    );
+    if (parsed instanceof V2Error) {
+      send(refuse(parsed));
+      return;
+    }
+    const label = parsed.request.method === "QGET" ? "QGET" : method;
+    const allowed = gate.mayAccessKey(exchange, key, parsed.request.recursive);
+    const decide = (is: boolean): void => {
+      if (is) perform(parsed, label, send);
+      else send(refuse(UNAUTHORIZED));
+    };
+    if (typeof allowed === "boolean") decide(allowed);
+    else allowed.then(decide, (error: unknown) => send(internal(error)));
+  };
+
+  const perform = (parsed: KeyRequest, label: string, send: Send): void => {
+    const { request } = parsed;
+    if (request.method !== "GET") {
+      const startedAt = performance.now();
+      metrics.received(label);
+      node.propose(request).then(
+        (result) => send(finish(parsed, label, startedAt, result)),
+        (error: unknown) => {
+          metrics.failed(label, 500);
+          send(internal(error));
+        },
+      );
+      return;
+    }
+    if (request.wait) {
+      const answer = watchKey(node, request, eventHeaders);
+      send(answer instanceof V2Error ? failed(label, answer) : answer);
+      return;
+    }
+    metrics.received(label);
+    if (share.hasTime) send(read(parsed, label));
+    else share.whenTime(() => send(read(parsed, label)));
+  };
+
+  const read = (parsed: KeyRequest, label: string): Answer | LongAnswer => {
+    const startedAt = performance.now();
+    const { path, recursive, sorted } = parsed.request;
+    const result = node.store.get(path, recursive, sorted, nowNanoseconds());
+    const answer = finish(parsed, label, startedAt, result);
+    share.spent(performance.now() - startedAt);
+    return answer;
+  };
+
+  const finish = (
+    { noValueOnSuccess }: KeyRequest,
+    label: string,
+    startedAt: number,
+    result: Event | V2Error,
+  ): Answer | LongAnswer => {
+    if (result instanceof V2Error) return failed(label, result);
+    metrics.completed(label, (performance.now() - startedAt) / 1000);
+    const headers = eventHeaders(result.etcdIndex);
+    if ((result.node.nodes?.length ?? 0) > 0) return listing(result, headers);
+    const isShort = noValueOnSuccess && WITHOUT_VALUE.has(result.action);
+    return {
+      status: isCreated(result) ? 201 : 200,
+      headers,
+      isOurs: true,
+      body: isShort ? `{"action":"${result.action}"}\n` : `${renderEvent(result)}\n`,
+    };
+  };
+
+  const failed = (label: string, error: V2Error): Answer => {
+    const answer = refuse(error);
+    metrics.failed(label, answer.status);
+    return answer;
+  };
+
+  const warn = {
+    expected: throttledLog((msg, fields) => logger.warn(msg, fields)),
+    unexpected: throttledLog((msg, fields) => logger.warn(msg, fields)),
+  };
+
+  /** @throws whatever is no refusal of the node's: our own bug. */
+  const internal = (error: unknown): Answer => {
+    if (!(error instanceof ApiError)) throw error;
+    const isExpected = error.reason === "timeout" && error.message.includes("possibly due to");
+    const fields = { "internal-server-error": error.message };
+    if (isExpected) warn.expected("v2 response error", fields);
+    else warn.unexpected("unexpected v2 response error", fields);
+    return refuse(new V2Error("raftInternal", error.message, 0));
+  };
+
+  const eventHeaders = (index: number): Headers => [
+    "Content-Type",
+    "application/json",
+    ...clusterHeaders,
+    "X-Etcd-Index",
+    String(index),
+    "X-Raft-Index",
+    String(node.raftIndex),
+    "X-Raft-Term",
+    String(node.raftTerm),
+  ];
+
+  return handle;
+}
+
+/** What was found in a directory: in one piece, where that is short. */
+function listing(found: Event, headers: Headers): Answer | LongAnswer {
+  const pieces = renderPieces(found);
+  const first = pieces.next().value ?? "";
+  if (first.length < PIECE_CHARACTERS) return { status: 200, headers, body: `${first}\n` };
+  return { status: 200, headers, pieces: rest(first, pieces) };
+}
+
+function* rest(first: string, pieces: Iterable<string>): Generator<string, void, void> {
+  yield first;
+  yield* pieces;
+  yield "\n";
+}
+
+export const TOO_MANY_REQUESTS = "etcdserver: too many requests";
+const UNAUTHORIZED = new V2Error("unauthorized", "Insufficient credentials", 0);
+const TOO_LARGE = new V2Error("invalidForm", "http: POST too large", 0);
+const WITHOUT_VALUE: ReadonlySet<string> = new Set(["set", "create", "update", "compareAndSwap"]);
+
+function isKeyMethod(method: string): method is KeyMethod {
+  return METHODS.has(method);
+}
+
+const FORM: ReturnType<typeof parseMediaType> = { type: FORM_TYPE, error: undefined };
+
+/** Go takes a body without a type for bytes. */
+function mediaTypeOf(header: string): ReturnType<typeof parseMediaType> {
+  if (header === FORM_TYPE) return FORM;
+  return parseMediaType(header === "" ? "application/octet-stream" : header);
+}

@@ -1,0 +1,51 @@
+/** `PUT /config/local/log`, as etcd 3.4 has it. Source: etcd `etcdserver/api/etcdhttp/base.go` logHandleFunc. */
+import type { Logger, LogLevel } from "../../../lib/logger.ts";
+import { emptyAnswer, messageError, methodNotAllowed } from "../http/answer.ts";
+import { type BodyBudget, JSON_BYTES_MAX } from "../http/body-budget.ts";
+import type { Handler } from "../http/exchange.ts";
+import { fieldOf, isObject, scanJson } from "./go-json-scan.ts";
+
+/** Names, letters and numbers of capnslog's levels, and ours in their place. */
+const LEVELS: ReadonlyMap<string, LogLevel> = new Map<string, LogLevel>([
+  ["CRITICAL", "error"],
+  ["C", "error"],
+  ["ERROR", "error"],
+  ["E", "error"],
+  ["0", "error"],
+  ["WARNING", "warn"],
+  ["W", "warn"],
+  ["1", "warn"],
+  ["NOTICE", "info"],
+  ["N", "info"],
+  ["2", "info"],
+  ["INFO", "info"],
+  ["I", "info"],
+  ["3", "info"],
+  ["DEBUG", "debug"],
+  ["D", "debug"],
+  ["4", "debug"],
+  ["TRACE", "debug"],
+  ["T", "debug"],
+  ["5", "debug"],
+]);
+
+export function createLogLevel(
+  setLogLevel: (level: LogLevel) => void,
+  bodies: BodyBudget,
+  logger: Logger,
+): Handler {
+  return async (exchange) => {
+    if (exchange.method !== "PUT") return methodNotAllowed("PUT");
+    const body = await bodies.read(exchange, JSON_BYTES_MAX);
+    const json = body instanceof Buffer ? scanJson(body.toString()) : undefined;
+    if (json?.type !== "value" || (json.value !== null && !isObject(json.value)))
+      return messageError(400, "Invalid json body");
+    const given = fieldOf(json.value, "Level") ?? "";
+    if (typeof given !== "string") return messageError(400, "Invalid json body");
+    const level = LEVELS.get(given.toUpperCase());
+    if (level === undefined) return messageError(400, `Invalid log level ${given}`);
+    setLogLevel(level);
+    logger.info("set the log level", { "log-level": level });
+    return emptyAnswer(204);
+  };
+}

@@ -1,0 +1,259 @@
+/**
+ * What a node counts and measures, by etcd's names. The node calls these as things happen; `/metrics` prints them.
+ * Source: etcd `server/etcdserver/metrics.go`, `server/wal/metrics.go`, `server/mvcc/metrics.go`,
+ * `server/etcdserver/api/snap/metrics.go`.
+ */
+import { Counter, exponentialBuckets, Gauge, Histogram, type Registry } from "../../../lib/prom-client.ts";
+import { growingBounds, Tally } from "../../../lib/tally.ts";
+import { type Labelled, registerTallies } from "./tally-metric.ts";
+
+export interface NodeMetrics {
+  /** A leader was seen that was not the last one (`etcd_server_leader_changes_seen_total`). */
+  leaderChanged(): void;
+  /** `etcd_server_proposals_pending`. */
+  proposalStarted(): void;
+  proposalEnded(): void;
+  /** `etcd_server_proposals_failed_total`: it timed out or was dropped. */
+  proposalFailed(): void;
+  /** `etcd_server_slow_apply_total`. */
+  slowApply(): void;
+  /** `etcd_server_heartbeat_send_failures_total`: the leader was too late with its heartbeats. */
+  heartbeatSendFailed(): void;
+  /** `etcd_disk_wal_fsync_duration_seconds`. */
+  walSynced(seconds: number): void;
+  /** `etcd_disk_wal_write_bytes_total`, `etcd_disk_wal_write_duration_seconds`: a write and its sync are one here. */
+  walWritten(bytes: number, seconds: number): void;
+  /** `etcd_disk_backend_commit_duration_seconds`. */
+  backendCommitted(seconds: number): void;
+  /** `etcd_snap_fsync_duration_seconds`: a snapshot file was written and synced. */
+  snapshotSynced(seconds: number): void;
+  /** `etcd_debugging_snap_save_marshalling_duration_seconds`. */
+  snapshotMarshalled(seconds: number): void;
+  /** `etcd_debugging_snap_save_total_duration_seconds`. */
+  snapshotSaved(seconds: number): void;
+  /** `etcd_snap_db_fsync_duration_seconds`: of a database that was received. */
+  databaseSynced(seconds: number): void;
+  /** `etcd_snap_db_save_total_duration_seconds`. */
+  databaseSaved(seconds: number): void;
+  /** `etcd_server_snapshot_apply_in_progress_total`. */
+  snapshotApplying(isApplying: boolean): void;
+  /** `etcd_server_slow_read_indexes_total`: nobody vouched for a read in its time. */
+  readIndexSlow(): void;
+  /** `etcd_server_read_indexes_failed_total`: for another reason. */
+  readIndexFailed(): void;
+  /** `etcd_server_learner_promote_successes`, by this member as the leader. */
+  learnerPromoted(): void;
+  /** `etcd_server_learner_promote_failures`. @param reason The error's text. */
+  learnerNotPromoted(reason: string): void;
+  /** `etcd_debugging_mvcc_{db,index}_compaction_pause_duration_milliseconds`. */
+  compactionPaused(what: "database" | "index", ms: number): void;
+  /** `etcd_debugging_mvcc_db_compaction_{total_duration_milliseconds,last}`. */
+  compactionFinished(ms: number): void;
+  /** `etcd_server_apply_duration_seconds`: something is applied now. */
+  applyBegins(): void;
+  /** @param operation `PUT` of the v2 API, `Put` of v3. */
+  applyEnds(version: "v2" | "v3", operation: string, isGood: boolean): void;
+}
+
+export function createNodeMetrics(registry: Registry): NodeMetrics {
+  const registers = [registry];
+  const counter = <T extends string>(name: string, help: string, labelNames: readonly T[] = []): Counter<T> =>
+    new Counter({ name, help, labelNames, registers });
+  const gauge = <T extends string>(name: string, help: string, labelNames: readonly T[] = []): Gauge<T> =>
+    new Gauge({ name, help, labelNames, registers });
+
+  const leaderChanges = counter(
+    "etcd_server_leader_changes_seen_total",
+    "The number of leader changes seen.",
+  );
+  let pending = 0;
+  void new Gauge({
+    name: "etcd_server_proposals_pending",
+    help: "The current number of pending proposals to commit.",
+    registers,
+    collect() {
+      this.set(pending);
+    },
+  });
+  const failed = counter("etcd_server_proposals_failed_total", "The total number of failed proposals seen.");
+  const slowApplies = counter(
+    "etcd_server_slow_apply_total",
+    "The total number of slow apply requests (likely overloaded from slow disk).",
+  );
+  const heartbeatFailures = counter(
+    "etcd_server_heartbeat_send_failures_total",
+    "The total number of leader heartbeat send failures (likely overloaded from slow disk).",
+  );
+  const walSyncs = new Histogram({
+    name: "etcd_disk_wal_fsync_duration_seconds",
+    help: "The latency distributions of fsync called by WAL.",
+    buckets: exponentialBuckets(0.001, 2, 14),
+    registers,
+  });
+  // A gauge in etcd, too.
+  const walBytes = gauge("etcd_disk_wal_write_bytes_total", "Total number of bytes written in WAL.");
+  const backendCommits = new Histogram({
+    name: "etcd_disk_backend_commit_duration_seconds",
+    help: "The latency distributions of commit called by backend.",
+    buckets: exponentialBuckets(0.001, 2, 14),
+    registers,
+  });
+  const snapshotSyncs = new Histogram({
+    name: "etcd_snap_fsync_duration_seconds",
+    help: "The latency distributions of fsync called by snap.",
+    buckets: exponentialBuckets(0.001, 2, 14),
+    registers,
+  });
+  const histogram = (name: string, help: string, buckets: number[]): Histogram =>
+    new Histogram({ name, help, buckets, registers });
+  const walWrites = histogram(
+    "etcd_disk_wal_write_duration_seconds",
+    "The latency distributions of write called by WAL.",
+    exponentialBuckets(0.001, 2, 14),
+  );
+  const applying = gauge(
+    "etcd_server_snapshot_apply_in_progress_total",
+    "1 if the server is applying the incoming snapshot. 0 if none.",
+  );
+  const slowReads = counter(
+    "etcd_server_slow_read_indexes_total",
+    "The total number of pending read indexes not in sync with leader's or timed out read index requests.",
+  );
+  const failedReads = counter(
+    "etcd_server_read_indexes_failed_total",
+    "The total number of failed read indexes seen.",
+  );
+  const promoted = counter(
+    "etcd_server_learner_promote_successes",
+    "The total number of successful learner promotions while this member is leader.",
+  );
+  const notPromoted = counter(
+    "etcd_server_learner_promote_failures",
+    "The total number of failed learner promotions (likely learner not ready) while this member is leader.",
+    ["Reason"],
+  );
+  return {
+    ...snapshotMetrics(histogram),
+    ...compactionMetrics(registry, histogram),
+    ...applyMeter(registry),
+    snapshotApplying: (isApplying) => applying.set(isApplying ? 1 : 0),
+    readIndexSlow: () => slowReads.inc(),
+    readIndexFailed: () => failedReads.inc(),
+    learnerPromoted: () => promoted.inc(),
+    learnerNotPromoted: (reason) => notPromoted.inc({ Reason: reason }),
+    leaderChanged: () => leaderChanges.inc(),
+    proposalStarted() {
+      pending += 1;
+    },
+    proposalEnded() {
+      pending -= 1;
+    },
+    proposalFailed: () => failed.inc(),
+    slowApply: () => slowApplies.inc(),
+    heartbeatSendFailed: () => heartbeatFailures.inc(),
+    walSynced: (seconds) => walSyncs.observe(seconds),
+    walWritten(bytes, seconds) {
+      walBytes.inc(bytes);
+      walWrites.observe(seconds);
+    },
+    backendCommitted: (seconds) => backendCommits.observe(seconds),
+    snapshotSynced: (seconds) => snapshotSyncs.observe(seconds),
+  };
+}
+
+type MakeHistogram = (name: string, help: string, buckets: number[]) => Histogram;
+
+function snapshotMetrics(
+  histogram: MakeHistogram,
+): Pick<NodeMetrics, "snapshotMarshalled" | "snapshotSaved" | "databaseSynced" | "databaseSaved"> {
+  const marshalled = histogram(
+    "etcd_debugging_snap_save_marshalling_duration_seconds",
+    "The marshalling cost distributions of save called by snapshot.",
+    exponentialBuckets(0.001, 2, 14),
+  );
+  const saved = histogram(
+    "etcd_debugging_snap_save_total_duration_seconds",
+    "The total latency distributions of save called by snapshot.",
+    exponentialBuckets(0.001, 2, 14),
+  );
+  const databaseSynced = histogram(
+    "etcd_snap_db_fsync_duration_seconds",
+    "The latency distributions of fsyncing .snap.db file",
+    exponentialBuckets(0.001, 2, 14),
+  );
+  const databaseSaved = histogram(
+    "etcd_snap_db_save_total_duration_seconds",
+    "The total latency distributions of v3 snapshot save",
+    exponentialBuckets(0.1, 2, 10),
+  );
+  return {
+    snapshotMarshalled: (seconds) => marshalled.observe(seconds),
+    snapshotSaved: (seconds) => saved.observe(seconds),
+    databaseSynced: (seconds) => databaseSynced.observe(seconds),
+    databaseSaved: (seconds) => databaseSaved.observe(seconds),
+  };
+}
+
+function compactionMetrics(
+  registry: Registry,
+  histogram: MakeHistogram,
+): Pick<NodeMetrics, "compactionPaused" | "compactionFinished"> {
+  const pauses = {
+    database: histogram(
+      "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds",
+      "Bucketed histogram of db compaction pause duration.",
+      exponentialBuckets(1, 2, 13),
+    ),
+    index: histogram(
+      "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds",
+      "Bucketed histogram of index compaction pause duration.",
+      exponentialBuckets(0.5, 2, 14),
+    ),
+  };
+  const totals = histogram(
+    "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
+    "Bucketed histogram of db compaction total duration.",
+    exponentialBuckets(100, 2, 14),
+  );
+  const last = new Gauge({
+    name: "etcd_debugging_mvcc_db_compaction_last",
+    help: "The unix time of the last db compaction. Resets to 0 on start.",
+    registers: [registry],
+  });
+  return {
+    compactionPaused: (what, ms) => pauses[what].observe(ms),
+    compactionFinished(ms) {
+      totals.observe(ms);
+      last.set(Math.floor(Date.now() / 1000));
+    },
+  };
+}
+
+/** Every write comes by here: so plain numbers, by operation. */
+function applyMeter(registry: Registry): Pick<NodeMetrics, "applyBegins" | "applyEnds"> {
+  const all: Labelled[] = [];
+  const makeMap = (): Map<string, Tally> => new Map();
+  const good = { v2: makeMap(), v3: makeMap() };
+  const bad = { v2: makeMap(), v3: makeMap() };
+  let startedAt = 0;
+  registerTallies(registry, {
+    name: "etcd_server_apply_duration_seconds",
+    help: "The latency distributions of v2 apply called by backend.",
+    tallies: () => all,
+  });
+  return {
+    applyBegins() {
+      startedAt = performance.now();
+    },
+    applyEnds(version, operation, isGood) {
+      const byOperation = (isGood ? good : bad)[version];
+      let tally = byOperation.get(operation);
+      if (tally === undefined) {
+        tally = new Tally(growingBounds(0.0001, 2, 20));
+        byOperation.set(operation, tally);
+        all.push({ labels: { op: operation, success: String(isGood), version }, tally });
+      }
+      tally.add((performance.now() - startedAt) / 1000);
+    },
+  };
+}

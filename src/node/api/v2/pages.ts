@@ -1,0 +1,31 @@
+/** The small pages: `/version`, `/v2/machines`, `/v2/stats/*`. Source: etcd `v2http/client.go`, `etcdhttp/version.go`. */
+import { ETCD_VERSION } from "../../../wire/proto/etcd-version.ts";
+import { jsonAnswer, messageError, methodNotAllowed, textAnswer } from "../http/answer.ts";
+import type { Handler } from "../http/exchange.ts";
+import type { NodePort } from "./node-port.ts";
+
+export function createVersion(node: NodePort): Handler {
+  return ({ method }) => {
+    if (method !== "GET") return methodNotAllowed("GET");
+    const cluster = node.clusterVersion ?? "not_decided";
+    return jsonAnswer(200, `{"etcdserver":"${ETCD_VERSION}","etcdcluster":"${cluster}"}`);
+  };
+}
+
+/** All members' client URLs, sorted. */
+export function createMachines(node: NodePort): Handler {
+  return ({ method }) => {
+    if (method !== "GET" && method !== "HEAD") return methodNotAllowed("GET,HEAD");
+    const urls = node.members.flatMap(({ clientUrls }) => clientUrls);
+    return textAnswer(urls.toSorted().join(", "));
+  };
+}
+
+/** @param read Undefined is for the leader to say, and this is another member. */
+export function createStats(read: () => string | undefined): Handler {
+  return ({ method }) => {
+    if (method !== "GET") return methodNotAllowed("GET");
+    const body = read();
+    return body === undefined ? messageError(403, "not current leader") : jsonAnswer(200, body);
+  };
+}

@@ -1,0 +1,58 @@
+/** Prints tallies (`src/lib/tally.ts`) as a histogram of Prometheus. */
+import type { MetricObjectWithValues, MetricValueWithName } from "prom-client";
+import { Histogram, type Registry } from "../../../lib/prom-client.ts";
+import type { Tally } from "../../../lib/tally.ts";
+
+export interface Labelled {
+  readonly labels: Readonly<Record<string, string>>;
+  readonly tally: Tally;
+}
+
+export interface TallyMetric {
+  readonly name: string;
+  readonly help: string;
+  /** As they are when somebody asks. */
+  readonly tallies: () => Iterable<Labelled>;
+}
+
+export function registerTallies(registry: Registry, metric: TallyMetric): void {
+  registry.registerMetric(new TallyHistogram(metric));
+}
+
+type Values = MetricObjectWithValues<MetricValueWithName<string>>;
+
+class TallyHistogram extends Histogram {
+  readonly #metric: TallyMetric;
+
+  constructor(metric: TallyMetric) {
+    super({ name: metric.name, help: metric.help, registers: [] });
+    this.#metric = metric;
+  }
+
+  override get(): Promise<Values> {
+    const values = [...this.#metric.tallies()].flatMap((each) => lines(this.#metric.name, each));
+    const { name, help } = this.#metric;
+    // The type of the library is an enum of its declarations, which is not there when it runs.
+    const type = "histogram" as unknown as Values["type"];
+    return Promise.resolve({ name, help, type, values, aggregator: "sum", collect: () => undefined });
+  }
+
+  /** What a registry asks for in place of `get`, where it is there. */
+  getForPromString(): Promise<Values> {
+    return this.get();
+  }
+}
+
+function lines(name: string, { labels, tally }: Labelled): MetricValueWithName<string>[] {
+  let below = 0;
+  const buckets = tally.bounds.map((le, at) => {
+    below += tally.counts[at] ?? 0;
+    return { metricName: `${name}_bucket`, labels: { ...labels, le }, value: below };
+  });
+  return [
+    ...buckets,
+    { metricName: `${name}_bucket`, labels: { ...labels, le: "+Inf" }, value: tally.count },
+    { metricName: `${name}_sum`, labels, value: tally.sum },
+    { metricName: `${name}_count`, labels, value: tally.count },
+  ];
+}

@@ -1,0 +1,130 @@
+/**
+ * The v3 API: the table of its methods, for the gRPC server and the JSON gateway. Source: etcd
+ * `server/etcdserver/api/v3rpc/grpc.go`, `server/embed/serve.go`.
+ */
+
+import type { Logger } from "../../../lib/logger.ts";
+import type { Registry } from "../../../lib/prom-client.ts";
+import type { Methods } from "../../../wire/grpc/service.ts";
+import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
+import type { AuthTokens } from "../../state/auth/auth-tokens.ts";
+import { createPasswords } from "../passwords.ts";
+import { Admins } from "./admins.ts";
+import { Auth } from "./auth.ts";
+import { Callers } from "./callers.ts";
+import { Cluster } from "./cluster.ts";
+import { Election } from "./election.ts";
+import { Gate } from "./gate.ts";
+import { createGrpcMetrics, type GrpcMetrics } from "./grpc-metrics.ts";
+import { Headers } from "./headers.ts";
+import { Health } from "./health.ts";
+import { Kv } from "./kv.ts";
+import { Leases } from "./lease.ts";
+import { Lock } from "./lock.ts";
+import { Maintenance } from "./maintenance.ts";
+import { MethodTable } from "./method-table.ts";
+import { addServices } from "./methods.ts";
+import type { V3NodePort } from "./node-port.ts";
+import { OpenStreams } from "./open-streams.ts";
+import { OwnClient } from "./own-client.ts";
+import { Proposer } from "./proposer.ts";
+import { reflectionMethods } from "./reflection.ts";
+import { registerDurations, registerV3Metrics } from "./v3-metrics.ts";
+import { PROGRESS_MS_MIN, WatchService } from "./watch.ts";
+
+/** What gRPC takes beyond `--max-request-bytes` (etcd `grpcOverheadBytes`). */
+export const GRPC_OVERHEAD_BYTES: number = 512 * 1024;
+
+export interface V3ApiOptions {
+  readonly node: V3NodePort;
+  readonly tokens: AuthTokens;
+  /** `--client-cert-auth`: who gives no token is who the certificate names. */
+  readonly clientCertAuth: boolean;
+  /** `--bcrypt-cost`. */
+  readonly bcryptCost: number;
+  /** `--max-txn-ops`. */
+  readonly maxTxnOps: number;
+  /** `--max-request-bytes`. */
+  readonly maxRequestBytes: number;
+  /** `--experimental-watch-progress-notify-interval`. */
+  readonly watchProgressMs: number;
+  /** Bytes; infinite: as many as there are. */
+  readonly quotaBytes: number;
+  /** `--experimental-stop-grpc-service-on-defrag`. */
+  readonly stopsOnDefragment: boolean;
+  /** `--metrics extensive`. */
+  readonly isExtensive: boolean;
+  readonly registry: Registry;
+  readonly logger: Logger;
+}
+
+export interface V3Api {
+  readonly methods: Methods;
+  /** For the gRPC server. */
+  readonly ofMethod: GrpcMetrics["ofMethod"];
+  /** Ends all streams and what waits for a password; other calls go on. */
+  close(): Promise<void>;
+}
+
+export function createV3Api(options: V3ApiOptions): V3Api {
+  const { node, tokens, clientCertAuth, maxTxnOps, registry, quotaBytes } = options;
+  const logger = options.logger.named("v3rpc");
+  const metrics = createGrpcMetrics(
+    registry,
+    options.isExtensive,
+    options.logger.named("v3rpc/interceptor.go"),
+  );
+  const passwords = createPasswords(options.bcryptCost, {
+    tooMany: () => RPC_ERRORS.tooManyRequests,
+    stopped: () => RPC_ERRORS.stopped,
+  });
+  const streams = new OpenStreams(node);
+  const headers = new Headers(node);
+  const callers = new Callers({ node, tokens, clientCertAuth, logger });
+  const proposer = new Proposer(node, callers);
+  const admins = new Admins(node, callers);
+  const kv = new Kv({ node, callers, proposer, maxTxnOps });
+  const watch = new WatchService(
+    {
+      node,
+      callers,
+      headers,
+      progressMs: Math.max(options.watchProgressMs, PROGRESS_MS_MIN),
+      fragmentBytes: options.maxRequestBytes + GRPC_OVERHEAD_BYTES,
+    },
+    streams,
+  );
+  const leases = new Leases({ node, callers, proposer, headers, streams });
+  const durations = registerDurations(registry);
+  const maintenance = new Maintenance({ node, proposer, admins, headers, streams, durations, logger });
+  const client = new OwnClient({ node, kv, leases, headers, streams });
+  registerV3Metrics(registry, {
+    node,
+    watchStreams: () => watch.streamCount,
+    watchEvents: () => watch.eventCount,
+    quotaBytes,
+  });
+
+  const table = new MethodTable(new Gate(node, metrics));
+  addServices(table, {
+    kv,
+    watch,
+    leases,
+    auth: new Auth({ node, proposer, admins, passwords, tokens, logger }),
+    proposer,
+    cluster: new Cluster(node, admins, headers),
+    maintenance,
+    locks: new Lock(client),
+    elections: new Election(client, headers, streams),
+    health: new Health({ node, stopsOnDefragment: options.stopsOnDefragment, streams }),
+    headers,
+  });
+  return {
+    methods: new Map([...table.methods, ...reflectionMethods(table.methods)]),
+    ofMethod: metrics.ofMethod,
+    async close() {
+      streams.close();
+      await passwords.close();
+    },
+  };
+}

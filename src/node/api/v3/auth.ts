@@ -1,0 +1,110 @@
+/**
+ * `etcdserverpb.Auth`. Whatever it answers comes out of the log, so that all members say the same; passwords are hashed
+ * and compared before, on a thread. Source: etcd `server/etcdserver/api/v3rpc/auth.go`, `server/etcdserver/v3_server.go`.
+ */
+
+import type { Logger } from "../../../lib/logger.ts";
+import { rawOfText } from "../../../lib/raw-text.ts";
+import type { Call } from "../../../wire/grpc/service.ts";
+import type {
+  AuthenticateRequest,
+  AuthenticateResponse,
+  AuthStatusResponse,
+  AuthUserAddRequest,
+  AuthUserAddResponse,
+  AuthUserChangePasswordRequest,
+  AuthUserChangePasswordResponse,
+} from "../../../wire/proto/gen/rpc.ts";
+import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
+import type { AuthTokens } from "../../state/auth/auth-tokens.ts";
+import { newTokenPrefix } from "../../state/auth/token-prefix.ts";
+import { canBeProposed, passwordFields } from "../../state/old-members.ts";
+import type { Passwords } from "../passwords.ts";
+import type { Admins } from "./admins.ts";
+import type { V3NodePort } from "./node-port.ts";
+import type { Proposer } from "./proposer.ts";
+
+/** Go's bcrypt refuses to hash more, in these words. */
+const PASSWORD_BYTES_MAX = 72;
+const PASSWORD_TOO_LONG = new RpcError(Code.unknown, "bcrypt: password length exceeds 72 bytes");
+
+export interface AuthOptions {
+  readonly node: V3NodePort;
+  readonly proposer: Proposer;
+  readonly admins: Admins;
+  readonly passwords: Passwords;
+  readonly tokens: AuthTokens;
+  readonly logger: Logger;
+}
+
+/** Headers of the answers have at most the revision. */
+export class Auth {
+  readonly #options: AuthOptions;
+
+  constructor(options: AuthOptions) {
+    this.#options = options;
+  }
+
+  async authenticate({ name, password }: AuthenticateRequest): Promise<AuthenticateResponse> {
+    const { node, tokens } = this.#options;
+    await node.linearize();
+    for (;;) {
+      const revision = await this.#checkPassword(name, password);
+      if (tokens.simple === undefined && tokens.jwt === undefined) throw RPC_ERRORS.authFailed;
+      const request = { name, password: "", simpleToken: newTokenPrefix() };
+      const response = await node.propose("authenticate", request);
+      // Else the password, or what the user may, has changed since: the token would be of the old one.
+      if (node.machine.auth.revision !== revision) continue;
+      return tokens.jwt === undefined
+        ? response
+        : { ...response, token: await tokens.jwt.sign(name, revision) };
+    }
+  }
+
+  async status(call: Call): Promise<AuthStatusResponse> {
+    const { node, proposer, admins } = this.#options;
+    if (canBeProposed("authStatus", node.clusterVersion)) return proposer.propose("authStatus", {}, call);
+    // One in the log is the end of every etcd 3.4.
+    await node.linearize();
+    await admins.check(call);
+    const { isEnabled, revision } = node.machine.auth;
+    return { header: undefined, enabled: isEnabled, authRevision: revision };
+  }
+
+  async addUser(request: AuthUserAddRequest, call: Call): Promise<AuthUserAddResponse> {
+    const noPassword = request.options?.noPassword ?? false;
+    const fields = noPassword ? {} : await this.#passwordFields(request.password);
+    return this.#options.proposer.propose("authUserAdd", { ...request, ...fields }, call);
+  }
+
+  async changePassword(
+    request: AuthUserChangePasswordRequest,
+    call: Call,
+  ): Promise<AuthUserChangePasswordResponse> {
+    const fields = request.password === "" ? {} : await this.#passwordFields(request.password);
+    return this.#options.proposer.propose("authUserChangePassword", { ...request, ...fields }, call);
+  }
+
+  /** @returns The revision of the auth store that says so. @throws RpcError authNotEnabled, authFailed, noPasswordUser */
+  async #checkPassword(name: string, password: string): Promise<number> {
+    const { node, passwords, logger } = this.#options;
+    try {
+      const { hash, revision } = node.machine.auth.passwordHash(name);
+      if (!(await passwords.matches(password, hash))) throw RPC_ERRORS.authFailed;
+      return revision;
+    } catch (error) {
+      if (error instanceof RpcError && error !== RPC_ERRORS.authNotEnabled)
+        logger.warn("invalid authentication was requested", { user: name, error });
+      throw error;
+    }
+  }
+
+  async #passwordFields(
+    password: string,
+  ): Promise<{ readonly password: string; readonly hashedPassword: string }> {
+    const { node, passwords } = this.#options;
+    if (rawOfText(password).length > PASSWORD_BYTES_MAX) throw PASSWORD_TOO_LONG;
+    const hash = await passwords.hash(password);
+    return passwordFields(password, Buffer.from(hash).toString("base64"), node.clusterVersion);
+  }
+}

@@ -1,0 +1,87 @@
+/** `etcdserverpb.Cluster`. Source: etcd `server/etcdserver/api/v3rpc/member.go`, `client/pkg/types/urls.go`. */
+import { parseUrl } from "../../../lib/flags/go-url.ts";
+import type { Call } from "../../../wire/grpc/service.ts";
+import type {
+  Member,
+  MemberAddRequest,
+  MemberAddResponse,
+  MemberListRequest,
+  MemberListResponse,
+  MemberPromoteRequest,
+  MemberPromoteResponse,
+  MemberRemoveRequest,
+  MemberRemoveResponse,
+  MemberUpdateRequest,
+  MemberUpdateResponse,
+} from "../../../wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
+import type { Member as ClusterMember } from "../../membership/member.ts";
+import type { Admins } from "./admins.ts";
+import { tokenOf } from "./callers.ts";
+import type { Headers } from "./headers.ts";
+import type { V3NodePort } from "./node-port.ts";
+
+/** Headers of the answers are whole, without a revision. */
+export class Cluster {
+  readonly #node: V3NodePort;
+  readonly #admins: Admins;
+  readonly #headers: Headers;
+
+  constructor(node: V3NodePort, admins: Admins, headers: Headers) {
+    this.#node = node;
+    this.#admins = admins;
+    this.#headers = headers;
+  }
+
+  async add({ peerUrls, isLearner }: MemberAddRequest, call: Call): Promise<MemberAddResponse> {
+    const urls = checkedUrls(peerUrls);
+    await this.#admins.check(call);
+    const { id, peerUrls: kept } = await this.#node.addMember(urls, isLearner);
+    const member = { id, name: "", peerUrls: kept, clientUrls: [], isLearner };
+    return { ...this.#answer(), member };
+  }
+
+  async remove({ id }: MemberRemoveRequest, call: Call): Promise<MemberRemoveResponse> {
+    await this.#admins.check(call);
+    await this.#node.removeMember(id);
+    return this.#answer();
+  }
+
+  async update({ id, peerUrls }: MemberUpdateRequest, call: Call): Promise<MemberUpdateResponse> {
+    // etcd takes anything here, and its members stop at what they cannot parse.
+    const urls = checkedUrls(peerUrls);
+    await this.#admins.check(call);
+    await this.#node.updateMember(id, urls);
+    return this.#answer();
+  }
+
+  list({ linearizable }: MemberListRequest): MemberListResponse | Promise<MemberListResponse> {
+    return linearizable ? this.#node.linearize().then(() => this.#answer()) : this.#answer();
+  }
+
+  async promote({ id }: MemberPromoteRequest, call: Call): Promise<MemberPromoteResponse> {
+    await this.#admins.check(call);
+    await this.#node.promoteMember(id, tokenOf(call));
+    return this.#answer();
+  }
+
+  #answer(): MemberListResponse {
+    const members = this.#node.members.toSorted((a, b) => (a.id < b.id ? -1 : 1)).map(shown);
+    return { header: this.#headers.at(0), members };
+  }
+}
+
+function shown({ id, name, peerUrls, clientUrls, isLearner }: ClusterMember): Member {
+  return { id, name, peerUrls, clientUrls, isLearner };
+}
+
+/** @throws RpcError memberBadUrls */
+function checkedUrls(texts: readonly string[]): readonly string[] {
+  if (texts.length === 0) throw RPC_ERRORS.memberBadUrls;
+  try {
+    return texts.map((text) => parseUrl(text.trim()).text).toSorted();
+  } catch (error) {
+    if (!(error instanceof Error)) throw error;
+    throw RPC_ERRORS.memberBadUrls;
+  }
+}

@@ -1,0 +1,121 @@
+/**
+ * `v3electionpb.Election`. Source: etcd `server/etcdserver/api/v3election/election.go`,
+ * `client/v3/concurrency/election.go`.
+ */
+
+import { bytesOfLatin1, latin1Of } from "../../../lib/latin1.ts";
+import type { Call, ServerStream } from "../../../wire/grpc/service.ts";
+import type {
+  CampaignRequest,
+  CampaignResponse,
+  LeaderKey,
+  LeaderRequest,
+  LeaderResponse,
+  ProclaimRequest,
+  ProclaimResponse,
+  ResignRequest,
+  ResignResponse,
+} from "../../../wire/proto/gen/election.ts";
+import type { KeyValue } from "../../../wire/proto/gen/kv.ts";
+import {
+  newDeleteRangeRequest,
+  newPutRequest,
+  newRequestOp,
+  type ResponseHeader,
+} from "../../../wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
+import { candidacy, createRevisionOf, ifCreatedAt } from "./candidacy.ts";
+import type { Headers } from "./headers.ts";
+import { Observation } from "./observation.ts";
+import type { OpenStreams } from "./open-streams.ts";
+import { firstCreated, isOver, type OwnClient, plain } from "./own-client.ts";
+
+export class Election {
+  readonly #client: OwnClient;
+  readonly #headers: Headers;
+  readonly #streams: OpenStreams;
+
+  constructor(client: OwnClient, headers: Headers, streams: OpenStreams) {
+    this.#client = client;
+    this.#headers = headers;
+    this.#streams = streams;
+  }
+
+  campaign({ name, lease, value }: CampaignRequest, call: Call): Promise<CampaignResponse> {
+    return this.#client.withLease(lease, call, (held) => this.#campaignBy(name, held, value, call));
+  }
+
+  proclaim({ leader, value }: ProclaimRequest, call: Call): Promise<ProclaimResponse> {
+    if (leader === undefined) throw RPC_ERRORS.leaderFieldMissing;
+    return this.#client.withLease(leader.lease, call, async (lease) => ({
+      header: await this.#proclaim({ ...leader, lease }, value, call),
+    }));
+  }
+
+  async leader({ name }: LeaderRequest, call: Call): Promise<LeaderResponse> {
+    const { header, found } = await this.#client.first(firstCreated(prefixOf(name)), call);
+    if (found === undefined) throw RPC_ERRORS.electionNoLeader;
+    return { header, kv: found };
+  }
+
+  observe({ name }: LeaderRequest, stream: ServerStream<never, LeaderResponse>): void {
+    const observation = new Observation(prefixOf(name), stream, this.#client, this.#headers, this.#streams);
+    void observation.run();
+  }
+
+  async resign({ leader }: ResignRequest, call: Call): Promise<ResignResponse> {
+    if (leader === undefined) throw RPC_ERRORS.leaderFieldMissing;
+    return { header: await this.#resign(leader, call) };
+  }
+
+  async #campaignBy(
+    name: Uint8Array,
+    lease: bigint,
+    value: Uint8Array,
+    call: Call,
+  ): Promise<CampaignResponse> {
+    const client = this.#client;
+    const prefix = prefixOf(name);
+    const key = bytesOfLatin1(`${prefix}${lease.toString(16)}`);
+    const { header, found } = await client.txn(candidacy(key, value, lease), call);
+    const leader = { name, key, rev: createRevisionOf(found, header), lease };
+    const kept = found.succeeded ? undefined : found.responses[0]?.responseRange?.kvs[0];
+    let isNamed = kept === undefined || hasValue(plain(kept), value);
+    try {
+      if (!isNamed) await this.#proclaim(leader, value, call);
+      isNamed = true;
+      await client.waitDeletes(prefix, leader.rev - 1, call);
+    } catch (error) {
+      if (!isNamed || isOver(error)) await this.#giveUp(leader, call);
+      throw error;
+    }
+    return { header, leader };
+  }
+
+  async #proclaim(leader: LeaderKey, value: Uint8Array, call: Call): Promise<ResponseHeader> {
+    const { key, rev, lease } = leader;
+    const put = newRequestOp({ requestPut: newPutRequest({ key, value, lease }) });
+    const { header, found } = await this.#client.txn(ifCreatedAt(key, rev, put), call);
+    if (!found.succeeded) throw RPC_ERRORS.electionNotLeader;
+    return header;
+  }
+
+  async #resign({ key, rev }: LeaderKey, call: Call): Promise<ResponseHeader> {
+    const deletion = newRequestOp({ requestDeleteRange: newDeleteRangeRequest({ key }) });
+    const { header } = await this.#client.txn(ifCreatedAt(key, rev, deletion), call);
+    return header;
+  }
+
+  /** So that those behind need not wait for the lease of one who does not wait any more. */
+  async #giveUp(leader: LeaderKey, call: Call): Promise<void> {
+    try {
+      await this.#resign(leader, call);
+    } catch (error) {
+      if (!(error instanceof RpcError)) throw error;
+    }
+  }
+}
+
+const prefixOf = (name: Uint8Array): string => `${latin1Of(name)}/`;
+
+const hasValue = (kv: KeyValue, value: Uint8Array): boolean => Buffer.compare(kv.value, value) === 0;

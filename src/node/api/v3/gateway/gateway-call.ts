@@ -1,0 +1,133 @@
+/** A call that came as JSON, or by a page, as handlers see it: the same for one answer and for a stream of them. */
+
+import { timerMs } from "../../../../lib/timer-ms.ts";
+import { decodeBinary } from "../../../../wire/grpc/binary-metadata.ts";
+import type { MethodMetrics } from "../../../../wire/grpc/metrics.ts";
+import type { Call } from "../../../../wire/grpc/service.ts";
+import { Code, RPC_ERRORS, RpcError } from "../../../../wire/proto/rpc-error.ts";
+import type { CallPlaces } from "./call-places.ts";
+import type { Metadata } from "./gateway-metadata.ts";
+
+const CANCELED = new RpcError(Code.canceled, "context canceled");
+
+export interface GatewayCallOptions {
+  /** Of the method: `/etcdserverpb.KV/Range`. */
+  readonly path: string;
+  readonly metadata: Metadata;
+  /** With its port. */
+  readonly remoteAddress: string;
+  /** As in `Call`. None for JSON: etcd's gateway calls under its own certificate. */
+  readonly commonName?: string | undefined;
+  /** Milliseconds; 0: as long as it takes. */
+  readonly timeoutMs: number;
+  readonly metrics: MethodMetrics;
+  readonly places: CallPlaces;
+}
+
+export class GatewayCall implements Call {
+  readonly path: string;
+  readonly deadline: number | undefined;
+  readonly remoteAddress: string;
+  readonly commonName: string | undefined;
+  /** For the HTTP answer: names and values in turns. */
+  readonly headers: string[] = [];
+  readonly metrics: MethodMetrics;
+  readonly #metadata: Metadata;
+  readonly #places: CallPlaces;
+  readonly #startedAt: number = performance.now();
+  readonly #timer: NodeJS.Timeout | undefined;
+  readonly #onCancel: ((reason: RpcError) => void)[] = [];
+  #run: (() => void) | undefined;
+  #isOver = false;
+  #loss: RpcError | undefined;
+  #aborter: AbortController | undefined;
+
+  /** @param expired The deadline has passed: the call is over, and is to be answered with this. */
+  constructor(options: GatewayCallOptions, expired: (error: RpcError) => void) {
+    this.path = options.path;
+    this.remoteAddress = options.remoteAddress;
+    this.commonName = options.commonName;
+    this.metrics = options.metrics;
+    this.#metadata = options.metadata;
+    this.#places = options.places;
+    this.metrics.started();
+    if (options.timeoutMs === 0) return;
+    this.deadline = this.#startedAt + options.timeoutMs;
+    this.#timer = setTimeout(() => {
+      if (!this.over(RPC_ERRORS.deadlineExceeded.code)) return;
+      expired(RPC_ERRORS.deadlineExceeded);
+      this.#lose(RPC_ERRORS.deadlineExceeded);
+    }, timerMs(options.timeoutMs));
+  }
+
+  get isCanceled(): boolean {
+    return this.#loss !== undefined;
+  }
+
+  get signal(): AbortSignal {
+    if (this.#aborter === undefined) {
+      this.#aborter = new AbortController();
+      if (this.#loss !== undefined) this.#aborter.abort(this.#loss);
+    }
+    return this.#aborter.signal;
+  }
+
+  metadata(name: string): string | undefined {
+    return this.#metadata.get(name)?.[0];
+  }
+
+  metadataAll(name: string): readonly string[] {
+    return this.#metadata.get(name) ?? [];
+  }
+
+  metadataBytes(name: string): Uint8Array | undefined {
+    const value = this.metadata(name);
+    return value === undefined ? undefined : decodeBinary(value);
+  }
+
+  onCancel(listener: (reason: RpcError) => void): void {
+    if (this.#loss === undefined) this.#onCancel.push(listener);
+    else listener(this.#loss);
+  }
+
+  setHeader(name: string, value: string): void {
+    this.headers.push(`Grpc-Metadata-${name}`, value);
+  }
+
+  setTrailer(): void {
+    // HTTP clients see none, unless they ask for trailers, which those of etcd do not.
+  }
+
+  /** Has the method run as soon as the gateway has a place for it; never, where the call is over by then. */
+  start(run: () => void): void {
+    this.#run = () => {
+      if (!this.#isOver) run();
+    };
+    this.#places.enter(this.#run);
+  }
+
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  /** It has its status. @returns false where it had one before. */
+  over(code: Code): boolean {
+    if (this.#isOver) return false;
+    this.#isOver = true;
+    clearTimeout(this.#timer);
+    if (this.#run !== undefined) this.#places.leave(this.#run);
+    this.metrics.handled(code, (performance.now() - this.#startedAt) / 1000);
+    return true;
+  }
+
+  /** Nobody waits for the answer any more. */
+  lost(): void {
+    if (this.over(CANCELED.code)) this.#lose(CANCELED);
+  }
+
+  #lose(reason: RpcError): void {
+    this.#loss = reason;
+    this.#aborter?.abort(reason);
+    for (const listener of this.#onCancel.splice(0)) listener(reason);
+  }
+}

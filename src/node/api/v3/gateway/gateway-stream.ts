@@ -1,0 +1,237 @@
+/**
+ * A stream of messages as JSON: values one after the other in the body of the request, a line for each answer. Source:
+ * grpc-gateway `runtime/handler.go` (ForwardResponseStream).
+ */
+import type { Readable, Writable } from "node:stream";
+import type { Call, ServerStream } from "../../../../wire/grpc/service.ts";
+import type { MessageDescriptor } from "../../../../wire/proto/descriptor.ts";
+import { Code, RpcError } from "../../../../wire/proto/rpc-error.ts";
+import type { Headers } from "../../http/answer.ts";
+import { GoJsonError, GoJsonScanner } from "../../http/go-json-scanner.ts";
+import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
+import { httpStatusOf } from "./http-status.ts";
+import { fieldsOfJson } from "./json-message.ts";
+import { errorChunk, resultLine } from "./message-json.ts";
+
+/** Unsent bytes of one stream at which a client that reads too slowly is left. */
+const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
+
+const RESULT_HEADERS: Headers = [
+  "Content-Type",
+  "application/json",
+  "Grpc-Metadata-Content-Type",
+  "application/grpc",
+];
+const ERROR_HEADERS: Headers = ["Content-Type", "application/json"];
+
+export interface GatewayStreamOptions extends GatewayCallOptions {
+  readonly request: MessageDescriptor;
+  readonly response: MessageDescriptor;
+  /** Of one value in the body. */
+  readonly jsonBytesMax: number;
+  /** Before the first line. */
+  readonly sendHead: (status: number, headers: Headers) => void;
+}
+
+export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
+  readonly call: GatewayCall;
+  readonly #options: GatewayStreamOptions;
+  readonly #body: Writable;
+  readonly #incoming: Readable;
+  readonly #scanner = new GoJsonScanner();
+  /** Of the value that has begun. */
+  #pieces: Uint8Array[] = [];
+  #pieceBytes = 0;
+  /** What came and was not looked at. */
+  #rest: Uint8Array = new Uint8Array(0);
+  #hasHead = false;
+  #hasMessages = false;
+  #isEnded = false;
+  #isEndTold = false;
+  #isPaused = false;
+  #isReading = false;
+  #onMessage: ((message: Uint8Array) => void) | undefined;
+  #onEnd: (() => void) | undefined;
+  #onDrain: (() => void) | undefined;
+
+  constructor(incoming: Readable, body: Writable, options: GatewayStreamOptions) {
+    this.#options = options;
+    this.#incoming = incoming;
+    this.#body = body;
+    this.call = new GatewayCall(options, (error) => this.#sendError(error));
+    this.#body.once("close", () => this.call.lost());
+    this.#body.on("drain", () => this.#onDrain?.());
+    incoming.pause();
+    incoming.on("data", (chunk: Uint8Array) => {
+      incoming.pause();
+      this.#rest = chunk;
+      this.#read();
+    });
+    incoming.on("end", () => {
+      this.#isEnded = true;
+      this.#read();
+    });
+    // What it means for the call is told by the answer's end.
+    incoming.on("error", () => undefined);
+  }
+
+  onMessage(listener: (message: Uint8Array) => void): void {
+    this.#onMessage = listener;
+    this.#read();
+  }
+
+  onEnd(listener: () => void): void {
+    this.#onEnd = listener;
+    this.#read();
+  }
+
+  pause(): void {
+    this.#isPaused = true;
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    this.#read();
+  }
+
+  onDrain(listener: () => void): void {
+    this.#onDrain = listener;
+  }
+
+  write(message: Uint8Array): boolean {
+    return this.writeEncoded(message);
+  }
+
+  writeEncoded(message: Uint8Array): boolean {
+    const { call } = this;
+    if (call.isOver) return true;
+    if (this.#body.writableLength > UNSENT_BYTES_MAX) {
+      this.fail(new RpcError(Code.resourceExhausted, "grpc: too much was not read by the client"));
+      this.#body.destroy();
+      return true;
+    }
+    call.metrics.sent(message.length);
+    this.#hasMessages = true;
+    this.#writeHead(200, [...RESULT_HEADERS, ...call.headers]);
+    const { response } = this.#options;
+    return this.#body.write(resultLine(response.decode(message), response));
+  }
+
+  sendHeaders(): void {
+    // They leave with the first line, as etcd's do.
+  }
+
+  end(): void {
+    if (!this.call.over(Code.ok)) return;
+    this.#writeHead(200, []);
+    this.#body.end();
+  }
+
+  fail(error: RpcError): void {
+    if (this.call.over(error.code)) this.#sendError(error);
+  }
+
+  #sendError(error: RpcError): void {
+    this.#writeHead(httpStatusOf(error.code), ERROR_HEADERS);
+    this.#body.end(errorChunk(error));
+  }
+
+  #writeHead(status: number, headers: Headers): void {
+    if (!this.#hasHead) this.#options.sendHead(status, headers);
+    this.#hasHead = true;
+  }
+
+  /** Hands on what has come, as long as it is wanted, and asks for more. */
+  #read(): void {
+    if (this.#isReading || this.#onMessage === undefined) return;
+    this.#isReading = true;
+    while (!this.#isPaused && !this.call.isOver && this.#rest.length > 0) this.#readValue();
+    this.#isReading = false;
+    if (this.#isPaused || this.call.isOver) return;
+    if (!this.#isEnded) this.#incoming.resume();
+    else if (this.#pieces.length > 0) {
+      const value = Buffer.concat(this.#pieces.splice(0));
+      if (isWhole(this.#scanner)) this.#deliver(value);
+      else this.#stopReading(UNEXPECTED_END);
+      this.#read();
+    } else if (!this.#isEndTold && this.#onEnd !== undefined) {
+      this.#isEndTold = true;
+      this.#onEnd();
+    }
+  }
+
+  #readValue(): void {
+    const rest = this.#rest;
+    let end: number;
+    try {
+      end = this.#scanner.scan(rest, 0);
+    } catch (error) {
+      if (!(error instanceof GoJsonError)) throw error;
+      this.#stopReading(new RpcError(Code.invalidArgument, error.message));
+      return;
+    }
+    const piece = end === -1 ? rest : rest.subarray(0, end);
+    this.#rest = rest.subarray(piece.length);
+    this.#pieceBytes += piece.length;
+    if (this.#pieceBytes > this.#options.jsonBytesMax) {
+      const text = `grpc: received message larger than max (${this.#pieceBytes} vs. ${this.#options.jsonBytesMax})`;
+      this.#stopReading(new RpcError(Code.resourceExhausted, text));
+      return;
+    }
+    if (end === -1) {
+      if (!this.#scanner.isBetween) this.#pieces.push(piece);
+      else this.#pieceBytes = 0;
+      return;
+    }
+    const value = this.#pieces.length === 0 ? piece : Buffer.concat([...this.#pieces, piece]);
+    this.#pieces = [];
+    this.#pieceBytes = 0;
+    this.#deliver(value);
+  }
+
+  #deliver(value: Uint8Array): void {
+    const { request } = this.#options;
+    let message: Uint8Array;
+    try {
+      message = request.encode(fieldsOfJson(value, request));
+    } catch (error) {
+      if (!(error instanceof RpcError)) throw error;
+      this.#stopReading(error);
+      return;
+    }
+    this.call.metrics.received(message.length);
+    this.#hasMessages = true;
+    guarded(this, () => this.#onMessage?.(message));
+  }
+
+  /** As etcd, which hears no more; but who has said nothing else is told what is wrong. */
+  #stopReading(error: RpcError): void {
+    this.#rest = new Uint8Array(0);
+    this.#isEnded = true;
+    this.#incoming.removeAllListeners("data");
+    this.#incoming.resume();
+    if (!this.#hasMessages) this.fail(error);
+  }
+}
+
+export const UNEXPECTED_END: RpcError = new RpcError(Code.invalidArgument, "unexpected EOF");
+
+/** Whether what a scanner has been given is a value though nothing comes behind it: a number. */
+export function isWhole(scanner: GoJsonScanner): boolean {
+  try {
+    return scanner.finish();
+  } catch (error) {
+    if (error instanceof GoJsonError) return false;
+    throw error;
+  }
+}
+
+/** Runs a part of a handler: what it throws ends the stream. */
+export function guarded(stream: { fail(error: RpcError): void; readonly call: Call }, run: () => void): void {
+  try {
+    run();
+  } catch (error) {
+    if (!(error instanceof RpcError)) throw error;
+    stream.fail(error);
+  }
+}

@@ -1,0 +1,276 @@
+/**
+ * JSON as messages, as etcd's gateway reads it: fields by either name, numbers as text, too, bytes in base64, enums by name or
+ * number; what is not known is passed over, and of two the last one counts. What is wrong is said in Go's words, since clients
+ * are shown those. Source: github.com/golang/protobuf `jsonpb/decode.go`; Go `encoding/json/decode.go`, `encoding/base64`.
+ */
+import { must } from "../../../../lib/assert.ts";
+import { utf8Encode } from "../../../../lib/utf8.ts";
+import type { FieldDescriptor, MessageDescriptor } from "../../../../wire/proto/descriptor.ts";
+import { ENUMS, MESSAGES } from "../../../../wire/proto/gen/descriptors.ts";
+import { Code, RpcError } from "../../../../wire/proto/rpc-error.ts";
+import { GoJsonError, GoJsonScanner, quoteByte } from "../../http/go-json-scanner.ts";
+
+/** Messages within messages; as deep as bytes of messages are read (src/wire/proto/wire.ts). */
+const DEPTH_MAX = 600;
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/**
+ * @param bytes One value of JSON, known to be one (GoJsonScanner).
+ * @returns Its fields, by the properties of our type.
+ * @throws RpcError invalidArgument
+ */
+export function fieldsOfJson(bytes: Uint8Array, descriptor: MessageDescriptor): Fields {
+  const { buffer, byteOffset, byteLength } = bytes;
+  return new JsonMessage(Buffer.from(buffer, byteOffset, byteLength).toString()).read(descriptor);
+}
+
+class JsonMessage {
+  readonly #text: string;
+  #at = 0;
+
+  constructor(text: string) {
+    this.#text = text;
+  }
+
+  read(descriptor: MessageDescriptor): Fields {
+    this.#space();
+    return this.#message(descriptor, 0);
+  }
+
+  #message({ byName }: MessageDescriptor, depth: number): Fields {
+    if (depth === DEPTH_MAX) throw refused("exceeded max depth");
+    if (this.#isNull) {
+      this.#skip();
+      return {};
+    }
+    this.#enter("{", "map[string]json.RawMessage");
+    /** By property, and one for each oneof. */
+    const fields = new Map<string, readonly [property: string, value: unknown]>();
+    while (this.#next("}")) {
+      const field = byName.get(textOf(this.#string()));
+      this.#space();
+      this.#at += 1;
+      this.#space();
+      if (field === undefined || this.#isNull) this.#skip();
+      else
+        fields.set(field.oneof ?? field.property, [
+          field.property,
+          field.isRepeated === true ? this.#list(field, depth) : this.#value(field, depth),
+        ]);
+    }
+    return Object.fromEntries(fields.values());
+  }
+
+  #list(field: FieldDescriptor, depth: number): unknown[] {
+    this.#enter("[", "[]json.RawMessage");
+    const list: unknown[] = [];
+    while (this.#next("]")) list.push(this.#value(field, depth));
+    return list;
+  }
+
+  #value(field: FieldDescriptor, depth: number): unknown {
+    if (field.kind !== "message") return scalarOf(this.#scalar(), field);
+    const descriptor = must(MESSAGES[field.type ?? ""], () => `${field.name} has no type`);
+    return descriptor.create(this.#message(descriptor, depth + 1));
+  }
+
+  /** As it is written; of an object or an array, how it begins. */
+  #scalar(): string {
+    const first = this.#text.charAt(this.#at);
+    if (first === '"') return this.#string();
+    if (first === "{" || first === "[") return first;
+    WORD.lastIndex = this.#at;
+    const [raw = ""] = WORD.exec(this.#text) ?? [];
+    this.#at += raw.length;
+    return raw;
+  }
+
+  /** Passes over a value, however deep it is. */
+  #skip(): void {
+    let depth = 0;
+    do {
+      this.#space();
+      const first = this.#text.charAt(this.#at);
+      if (first === "{" || first === "[") depth += 1;
+      else if (first === "}" || first === "]") depth -= 1;
+      if ("{}[],:".includes(first)) this.#at += 1;
+      else this.#scalar();
+    } while (depth > 0);
+  }
+
+  get #isNull(): boolean {
+    return this.#text[this.#at] === "n";
+  }
+
+  /** @param goType What etcd reads such a thing into. */
+  #enter(start: string, goType: string): void {
+    if (this.#text[this.#at] !== start) throw mismatch(this.#scalar(), goType);
+    this.#at += 1;
+  }
+
+  /** To the next member or element. @returns false at the end. */
+  #next(end: string): boolean {
+    this.#space();
+    if (this.#text[this.#at] === ",") {
+      this.#at += 1;
+      this.#space();
+    }
+    if (this.#text[this.#at] !== end) return true;
+    this.#at += 1;
+    return false;
+  }
+
+  /** With its quotes, as it is written. */
+  #string(): string {
+    const start = this.#at;
+    let end = start;
+    let slashes: number;
+    do {
+      end = this.#text.indexOf('"', end + 1);
+      slashes = 0;
+      while (this.#text[end - 1 - slashes] === "\\") slashes += 1;
+    } while (slashes % 2 === 1);
+    this.#at = end + 1;
+    return this.#text.slice(start, this.#at);
+  }
+
+  #space(): void {
+    while (" \t\r\n".includes(this.#text[this.#at] ?? "x")) this.#at += 1;
+  }
+}
+
+/** A number, or a word. */
+const WORD = /[-+.\w]+/y;
+
+/** What a string says. @param raw With its quotes. */
+const textOf = (raw: string): string =>
+  raw.includes("\\") ? (JSON.parse(raw) as string).toWellFormed() : raw.slice(1, -1);
+
+/** Go's types, which are in what it says. */
+const GO_TYPES = {
+  bool: "bool",
+  string: "string",
+  bytes: "[]uint8",
+  int32: "int32",
+  uint32: "uint32",
+  int64: "int64",
+  uint64: "uint64",
+  enum: "protoreflect.EnumNumber",
+} as const;
+
+/** The lowest and the highest number. */
+const RANGES = {
+  int32: [-(2n ** 31n), 2n ** 31n - 1n],
+  enum: [-(2n ** 31n), 2n ** 31n - 1n],
+  uint32: [0n, 2n ** 32n - 1n],
+  int64: [-(2n ** 63n), 2n ** 63n - 1n],
+  uint64: [0n, 2n ** 64n - 1n],
+} as const;
+
+/** @param raw As it is written. */
+function scalarOf(raw: string, field: FieldDescriptor): unknown {
+  const kind = field.kind === "message" ? "bytes" : field.kind;
+  const isText = raw.startsWith('"');
+  switch (kind) {
+    case "bool":
+      if (!/^[tfn]/.test(raw)) throw mismatch(raw, GO_TYPES.bool);
+      return raw === "true";
+    case "string":
+    case "bytes": {
+      if (!isText && raw !== "null") throw mismatch(raw, GO_TYPES[kind]);
+      const text = isText ? textOf(raw) : "";
+      return kind === "string" ? text : bytesOfBase64(text);
+    }
+    case "enum":
+      return isText ? numberOfName(raw, field.type) : Number(integerOf(raw, kind));
+    case "int32":
+    case "uint32":
+      return Number(integerOf(raw, kind));
+    default: {
+      const value = integerOf(raw, kind);
+      return field.isCount === true ? saturated(value) : value;
+    }
+  }
+}
+
+function numberOfName(raw: string, type = ""): number {
+  const numbers = ENUMS[type] ?? {};
+  const name = raw.slice(1, -1);
+  const number = Object.hasOwn(numbers, name) ? numbers[name] : undefined;
+  if (number === undefined) throw refused(`unknown value ${JSON.stringify(raw)} for enum ${type}`);
+  return number;
+}
+
+/** What is in quotes is read as if it were not. */
+function integerOf(raw: string, kind: keyof typeof RANGES): bigint {
+  const json = raw.startsWith('"') ? valueOf(raw.slice(1, -1)) : raw;
+  if (json === "null") return 0n;
+  if (!/^[-\d]/.test(json)) throw mismatch(json, GO_TYPES[kind]);
+  const [min, max] = RANGES[kind];
+  const value = /^-?\d+$/.test(json) ? BigInt(json) : undefined;
+  if (value === undefined || value < min || value > max) throw mismatch(json, GO_TYPES[kind], ` ${json}`);
+  return value;
+}
+
+/** The one value in a text, without the blanks around it. @throws RpcError invalidArgument */
+function valueOf(text: string): string {
+  const bytes = utf8Encode(text);
+  const scanner = new GoJsonScanner();
+  try {
+    const end = scanner.scan(bytes, 0);
+    if (end === -1 && !scanner.finish()) throw new GoJsonError("unexpected end of JSON input");
+    const behind = text.slice(end === -1 ? text.length : end).trimStart();
+    if (behind !== "")
+      throw new GoJsonError(`invalid character ${quoteByte(behind.charCodeAt(0))} after top-level value`);
+  } catch (error) {
+    if (error instanceof GoJsonError) throw refused(error.message);
+    throw error;
+  }
+  return text.trim();
+}
+
+function saturated(value: bigint): number {
+  const { MAX_SAFE_INTEGER: max, MIN_SAFE_INTEGER: min } = Number;
+  return Math.max(min, Math.min(max, Number(value)));
+}
+
+/** Line breaks are passed over. */
+function bytesOfBase64(text: string): Uint8Array {
+  const digits = text.replaceAll(/[\r\n]/g, "");
+  const padding = /^[A-Za-z0-9+/]*(={0,2})$/.exec(digits)?.[1]?.length;
+  const isWhole = digits.length % 4 === 0 && padding !== undefined;
+  if (!isWhole) throw refused(`illegal base64 data at input byte ${faultOfBase64(text)}`);
+  return new Uint8Array(Buffer.from(digits, "base64"));
+}
+
+/** Where Go finds that it is none. */
+function faultOfBase64(text: string): number {
+  const behindBreaks = (from: number): number => {
+    let at = from;
+    while (text[at] === "\n" || text[at] === "\r") at += 1;
+    return at;
+  };
+  let digits = 0;
+  for (let at = behindBreaks(0); at < text.length; at = behindBreaks(at + 1)) {
+    if (/[A-Za-z0-9+/]/.test(text.charAt(at))) {
+      digits += 1;
+      continue;
+    }
+    if (text[at] !== "=" || digits % 4 < 2) return at;
+    const next = behindBreaks(at + 1);
+    if (digits % 4 === 3) return next;
+    if (next === text.length) return next;
+    return text[next] === "=" ? behindBreaks(next + 1) : next - 1;
+  }
+  return text.length - (digits % 4);
+}
+
+/** @param raw As it is written. @param detail Behind the word for it. */
+function mismatch(raw: string, goType: string, detail = ""): RpcError {
+  const what =
+    { "{": "object", "[": "array", '"': "string", t: "bool", f: "bool" }[raw.charAt(0)] ?? "number";
+  return refused(`json: cannot unmarshal ${what}${detail} into Go value of type ${goType}`);
+}
+
+const refused = (message: string): RpcError => new RpcError(Code.invalidArgument, message);

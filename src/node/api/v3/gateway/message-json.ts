@@ -1,0 +1,83 @@
+/**
+ * Messages as JSON, as etcd's gateway writes them: proto names, what is zero or empty left out, 64 bits as text, bytes in
+ * base64. Source: protobuf.dev/programming-guides/json; github.com/golang/protobuf `jsonpb/encode.go`; grpc-gateway 1.16
+ * `runtime/errors.go`, `runtime/handler.go`, `internal/errors.proto`.
+ */
+import { must } from "../../../../lib/assert.ts";
+import { goString } from "../../../../lib/go-json.ts";
+import { http } from "../../../../lib/node-http.ts";
+import type { FieldDescriptor, MessageDescriptor } from "../../../../wire/proto/descriptor.ts";
+import { ENUMS, MESSAGES } from "../../../../wire/proto/gen/descriptors.ts";
+import type { RpcError } from "../../../../wire/proto/rpc-error.ts";
+import { httpStatusOf } from "./http-status.ts";
+
+/** As the gateway answers a call that was refused. */
+export function errorJson({ code, message }: RpcError): string {
+  const text = goString(message);
+  return message === "" ? `{"code":${code}}` : `{"error":${text},"code":${code},"message":${text}}`;
+}
+
+/** One line of a stream, with its newline. */
+export function resultLine(message: object, descriptor: MessageDescriptor): string {
+  return `{"result":${messageJson(message, descriptor)}}\n`;
+}
+
+/** The end of a stream that was refused; no line end comes behind it. */
+export function errorChunk({ code, message }: RpcError): string {
+  const status = httpStatusOf(code);
+  const text = message === "" ? "" : `"message":${goString(message)},`;
+  return `{"error":{"grpc_code":${code},"http_code":${status},${text}"http_status":"${http.STATUS_CODES[status]}"}}`;
+}
+
+export function messageJson(message: object, { fields }: MessageDescriptor): string {
+  let text = "";
+  for (const field of fields) {
+    const value: unknown = Reflect.get(message, field.property);
+    if (!isSet(value, field)) continue;
+    text += `${text === "" ? "" : ","}"${field.name}":${
+      Array.isArray(value)
+        ? `[${value.map((item: unknown) => valueText(item, field)).join(",")}]`
+        : valueText(value, field)
+    }`;
+  }
+  return `{${text}}`;
+}
+
+function isSet(value: unknown, { oneof }: FieldDescriptor): boolean {
+  if (value === undefined) return false;
+  if (Array.isArray(value)) return value.length > 0;
+  if (oneof !== undefined) return true;
+  if (value instanceof Uint8Array) return value.length > 0;
+  return value !== 0 && value !== 0n && value !== "" && value !== false;
+}
+
+function valueText(value: unknown, { kind, type = "" }: FieldDescriptor): string {
+  switch (kind) {
+    case "message":
+      return messageJson(
+        value as object,
+        must(MESSAGES[type], () => `no message ${type}`),
+      );
+    case "enum":
+      return enumText(
+        value as number,
+        must(ENUMS[type], () => `no enum ${type}`),
+      );
+    case "bytes": {
+      const { buffer, byteOffset, byteLength } = value as Uint8Array;
+      return `"${Buffer.from(buffer, byteOffset, byteLength).toString("base64")}"`;
+    }
+    case "int64":
+    case "uint64":
+      return `"${String(value)}"`;
+    case "string":
+      return goString(value as string);
+    default:
+      return JSON.stringify(value);
+  }
+}
+
+function enumText(value: number, numbers: Readonly<Record<string, number>>): string {
+  const found = Object.entries(numbers).find(([, number]) => number === value);
+  return found === undefined ? String(value) : `"${found[0]}"`;
+}

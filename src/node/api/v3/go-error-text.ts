@@ -1,0 +1,15 @@
+/** A refusal as Go's gRPC prints it: some answers have it as a text. Source: google.golang.org/grpc `internal/status`. */
+import { Code, type RpcError } from "../../../wire/proto/rpc-error.ts";
+
+/** `invalidArgument` → `InvalidArgument`: Go's names of the codes. */
+const NAMES: ReadonlyMap<Code, string> = new Map(
+  Object.entries(Code).map(([name, code]) => [code, `${name.charAt(0).toUpperCase()}${name.slice(1)}`]),
+);
+
+export function goCodeName(code: Code): string {
+  return code === Code.ok ? "OK" : (NAMES.get(code) ?? `Code(${code})`);
+}
+
+export function goErrorText({ code, message }: RpcError): string {
+  return `rpc error: code = ${goCodeName(code)} desc = ${message}`;
+}

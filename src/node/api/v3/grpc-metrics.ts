@@ -1,0 +1,160 @@
+/**
+ * What is counted of calls, by the names of etcd and of what it counts them with. Counted on plain numbers, which are
+ * looked at when somebody asks. Source: github.com/grpc-ecosystem/go-grpc-prometheus `server_metrics.go`, etcd
+ * `server/etcdserver/api/v3rpc/metrics.go`, `interceptor.go`.
+ */
+
+import type { Logger } from "../../../lib/logger.ts";
+import { Counter, Histogram, type Registry } from "../../../lib/prom-client.ts";
+import type { MethodMetrics } from "../../../wire/grpc/metrics.ts";
+import type { MethodType } from "../../../wire/grpc/service.ts";
+import { Code } from "../../../wire/proto/rpc-error.ts";
+import type { ClientRequests } from "./gate.ts";
+import { goCodeName } from "./go-error-text.ts";
+
+/** A call of a client that takes this long is worth a line. */
+const SLOW_SECONDS = 0.3;
+/** Versions that clients say they are of are told apart up to so many: they may say anything. */
+const VERSIONS_MAX = 100;
+const CODES = Object.values(Code);
+
+export interface GrpcMetrics extends ClientRequests {
+  /** For the gRPC server. */
+  readonly ofMethod: (path: string, type: MethodType) => MethodMetrics;
+}
+
+interface Counts {
+  readonly labels: Readonly<Record<"grpc_method" | "grpc_service" | "grpc_type", string>>;
+  started: number;
+  received: number;
+  sent: number;
+  /** By code. */
+  readonly handled: number[];
+}
+
+/** @param isExtensive `--metrics extensive`: how long calls take, too. */
+export function createGrpcMetrics(registry: Registry, isExtensive: boolean, logger: Logger): GrpcMetrics {
+  const methods: Counts[] = [];
+  const bytes = { received: 0, sent: 0 };
+  registerCalls(registry, methods);
+  registerBytes(registry, bytes);
+  const durations = isExtensive ? durationHistogram(registry) : undefined;
+  return {
+    countRequest: requestCounter(registry),
+    ofMethod(path, type) {
+      const [service = "", method = ""] = path.slice(1).split("/");
+      const labels = { grpc_method: method, grpc_service: service, grpc_type: type };
+      const counts: Counts = { labels, started: 0, received: 0, sent: 0, handled: CODES.map(() => 0) };
+      methods.push(counts);
+      const duration = durations?.labels(labels);
+      return {
+        started() {
+          counts.started += 1;
+        },
+        received(length) {
+          counts.received += 1;
+          bytes.received += length;
+        },
+        sent(length) {
+          counts.sent += 1;
+          bytes.sent += length;
+        },
+        handled(code, seconds) {
+          counts.handled[code] = (counts.handled[code] ?? 0) + 1;
+          duration?.observe(seconds);
+          if (seconds > SLOW_SECONDS && type === "unary")
+            logger.warn("request stats", {
+              "time spent": `${seconds.toFixed(3)}s`,
+              "response type": path,
+              code: goCodeName(code),
+            });
+        },
+      };
+    },
+  };
+}
+
+function registerCalls(registry: Registry, methods: readonly Counts[]): void {
+  const counter = (name: string, help: string, count: (counts: Counts) => number): void => {
+    void new Counter({
+      name: `grpc_server_${name}`,
+      help,
+      labelNames: ["grpc_method", "grpc_service", "grpc_type"],
+      registers: [registry],
+      collect() {
+        this.reset();
+        for (const counts of methods) this.inc(counts.labels, count(counts));
+      },
+    });
+  };
+  counter("started_total", "Total number of RPCs started on the server.", ({ started }) => started);
+  counter(
+    "msg_received_total",
+    "Total number of RPC stream messages received on the server.",
+    ({ received }) => received,
+  );
+  counter("msg_sent_total", "Total number of gRPC stream messages sent by the server.", ({ sent }) => sent);
+  void new Counter({
+    name: "grpc_server_handled_total",
+    help: "Total number of RPCs completed on the server, regardless of success or failure.",
+    labelNames: ["grpc_code", "grpc_method", "grpc_service", "grpc_type"],
+    registers: [registry],
+    collect() {
+      this.reset();
+      for (const { labels, handled } of methods)
+        for (const code of CODES) this.inc({ grpc_code: goCodeName(code), ...labels }, handled[code] ?? 0);
+    },
+  });
+}
+
+function registerBytes(
+  registry: Registry,
+  bytes: { readonly received: number; readonly sent: number },
+): void {
+  const counter = (name: string, help: string, value: () => number): void => {
+    void new Counter({
+      name: `etcd_network_client_grpc_${name}`,
+      help,
+      registers: [registry],
+      collect() {
+        this.reset();
+        this.inc(value());
+      },
+    });
+  };
+  counter(
+    "received_bytes_total",
+    "The total number of bytes received from grpc clients.",
+    () => bytes.received,
+  );
+  counter("sent_bytes_total", "The total number of bytes sent to grpc clients.", () => bytes.sent);
+}
+
+function durationHistogram(registry: Registry): Histogram<"grpc_method" | "grpc_service" | "grpc_type"> {
+  return new Histogram({
+    name: "grpc_server_handling_seconds",
+    help: "Histogram of response latency (seconds) of gRPC that had been application-level handled by the server.",
+    labelNames: ["grpc_method", "grpc_service", "grpc_type"],
+    registers: [registry],
+  });
+}
+
+function requestCounter(registry: Registry): ClientRequests["countRequest"] {
+  const counts = { unary: new Map<string, number>(), stream: new Map<string, number>() };
+  void new Counter({
+    name: "etcd_server_client_requests_total",
+    help: "The total number of client requests per client version.",
+    labelNames: ["client_api_version", "type"],
+    registers: [registry],
+    collect() {
+      this.reset();
+      for (const [type, versions] of Object.entries(counts))
+        for (const [version, count] of versions) this.inc({ client_api_version: version, type }, count);
+    },
+  });
+  return (type, version = "unknown") => {
+    const versions = counts[type];
+    const shown = versions.has(version) || versions.size < VERSIONS_MAX ? version : "other";
+    versions.set(shown, (versions.get(shown) ?? 0) + 1);
+  };
+}

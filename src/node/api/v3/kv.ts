@@ -1,0 +1,170 @@
+/** `etcdserverpb.KV`. Source: etcd `server/etcdserver/api/v3rpc/key.go`, `server/etcdserver/v3_server.go`. */
+
+import { TimeShare } from "../../../lib/time-share.ts";
+import type { Call } from "../../../wire/grpc/service.ts";
+import type {
+  CompactionRequest,
+  CompactionResponse,
+  DeleteRangeRequest,
+  DeleteRangeResponse,
+  PutRequest,
+  PutResponse,
+  RangeRequest,
+  RangeResponse,
+  RequestOp,
+  TxnRequest,
+  TxnResponse,
+} from "../../../wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
+import type { Caller } from "../../state/auth/caller.ts";
+import {
+  checkDeleteRequest,
+  checkPutRequest,
+  checkRangeRequest,
+  checkTxn,
+  isReadOnlyTxn,
+} from "../../state/mvcc/txn-check.ts";
+import { checkProposal } from "../../state/permissions.ts";
+import type { Callers } from "./callers.ts";
+import type { V3NodePort } from "./node-port.ts";
+import type { Proposer } from "./proposer.ts";
+import { whenKnown } from "./settled.ts";
+
+/** A range of more keys than this may take longer than others should have to wait: it is read in slices. */
+const SHORT_RANGE_KEYS = 1000;
+
+export interface KvOptions {
+  readonly node: V3NodePort;
+  readonly callers: Callers;
+  readonly proposer: Proposer;
+  /** `--max-txn-ops`. */
+  readonly maxTxnOps: number;
+}
+
+/** Headers of the answers have at most the revision. */
+export class Kv {
+  readonly #node: V3NodePort;
+  readonly #callers: Callers;
+  readonly #proposer: Proposer;
+  readonly #maxTxnOps: number;
+  /** For long ranges: who waits for little waits for one answer, not for all that were asked for together. */
+  readonly #share = new TimeShare();
+
+  constructor({ node, callers, proposer, maxTxnOps }: KvOptions) {
+    this.#node = node;
+    this.#callers = callers;
+    this.#proposer = proposer;
+    this.#maxTxnOps = maxTxnOps;
+  }
+
+  /** @param answer Is given what was found. Of a long range that takes time, too, so it is done within its share. */
+  range<T>(request: RangeRequest, call: Call, answer: (found: RangeResponse) => T): T | Promise<T> {
+    checkRangeRequest(request);
+    if (request.serializable) return this.#readRange(request, call, answer);
+    return this.#node.linearize().then(() => this.#readRange(request, call, answer));
+  }
+
+  put(request: PutRequest, call: Call): Promise<PutResponse> {
+    checkPutRequest(request);
+    return this.#proposer.propose("put", request, call);
+  }
+
+  deleteRange(request: DeleteRangeRequest, call: Call): Promise<DeleteRangeResponse> {
+    checkDeleteRequest(request);
+    return this.#proposer.propose("deleteRange", request, call);
+  }
+
+  txn(request: TxnRequest, call: Call): TxnResponse | Promise<TxnResponse> {
+    checkTxn(request, this.#maxTxnOps);
+    if (!isReadOnlyTxn(request)) return this.#proposer.propose("txn", request, call);
+    if (isSerializable(request)) return this.#readTxn(request, call);
+    return this.#node.linearize().then(() => this.#readTxn(request, call));
+  }
+
+  async compact(request: CompactionRequest, call: Call): Promise<CompactionResponse> {
+    const { header } = await this.#proposer.propose("compaction", request, call);
+    if (request.physical) await this.#node.waitCompacted(request.revision);
+    // The revision at the end of it, not of its start.
+    return { header: header && { ...header, revision: 0 } };
+  }
+
+  #readRange<T>(request: RangeRequest, call: Call, answer: (found: RangeResponse) => T): T | Promise<T> {
+    return whenKnown(this.#callers.of(call), (caller) => {
+      const { machine } = this.#node;
+      if (machine.auth.isEnabled) checkProposal(machine, caller, { kind: "range", request });
+      if (isShort(request)) return answer(machine.kv.range(request));
+      return this.#readSlices(request, caller, call, answer);
+    });
+  }
+
+  /** Without a wait, if the first slice is all. */
+  #readSlices<T>(
+    request: RangeRequest,
+    caller: Caller,
+    call: Call,
+    answer: (found: RangeResponse) => T,
+  ): T | Promise<T> {
+    const { kv } = this.#node.machine;
+    const slices = kv.rangeInSlices(request);
+    const first = slices.next();
+    if (first.done === true) return answer(first.value);
+    return new Promise((resolve, reject) => {
+      const goOn = (): void => {
+        try {
+          if (call.isCanceled) {
+            slices.return(NOBODY_READS);
+            resolve(answer(NOBODY_READS));
+            return;
+          }
+          if (this.#node.machine.kv !== kv) {
+            // A snapshot has taken its place: what is there now was asked for, too.
+            slices.return(NOBODY_READS);
+            resolve(this.#readSlices(request, caller, call, answer));
+            return;
+          }
+          const step = slices.next();
+          if (step.done !== true) this.#share.whenTime(goOn);
+          else {
+            this.#checkUnchanged(caller);
+            this.#share.endTurn();
+            resolve(answer(step.value));
+          }
+        } catch (error) {
+          reject(error);
+        }
+      };
+      this.#share.whenTime(goOn);
+    });
+  }
+
+  #readTxn(request: TxnRequest, call: Call): TxnResponse | Promise<TxnResponse> {
+    return whenKnown(this.#callers.of(call), (caller) => {
+      const { machine } = this.#node;
+      if (machine.auth.isEnabled) checkProposal(machine, caller, { kind: "txn", request });
+      return machine.kv.readTxn(request);
+    });
+  }
+
+  /** Who may read what may have changed while it was read. @throws RpcError authOldRevision */
+  #checkUnchanged({ authRevision }: Caller): void {
+    if (authRevision !== 0 && authRevision !== this.#node.machine.auth.revision)
+      throw RPC_ERRORS.authOldRevision;
+  }
+}
+
+const NOBODY_READS: RangeResponse = { header: undefined, kvs: [], more: false, count: 0 };
+
+/** One key, or a few in the order of the index. */
+function isShort(request: RangeRequest): boolean {
+  if (request.rangeEnd.length === 0 || request.countOnly) return true;
+  if (request.limit <= 0 || request.limit > SHORT_RANGE_KEYS) return false;
+  const isPlain = request.sortOrder === 0 && request.sortTarget === 0;
+  const isModFiltered = request.minModRevision !== 0 || request.maxModRevision !== 0;
+  return isPlain && !isModFiltered && request.minCreateRevision === 0 && request.maxCreateRevision === 0;
+}
+
+/** One without operations is, too. */
+function isSerializable({ success, failure }: TxnRequest): boolean {
+  const reads = ({ requestRange }: RequestOp): boolean => requestRange?.serializable === true;
+  return success.every(reads) && failure.every(reads);
+}

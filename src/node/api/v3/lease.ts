@@ -1,0 +1,116 @@
+/** `etcdserverpb.Lease`. Source: etcd `server/etcdserver/api/v3rpc/lease.go`, `server/etcdserver/v3_server.go`. */
+
+import type { Call, ServerStream } from "../../../wire/grpc/service.ts";
+import type {
+  LeaseGrantRequest,
+  LeaseGrantResponse,
+  LeaseKeepAliveRequest,
+  LeaseKeepAliveResponse,
+  LeaseLeasesResponse,
+  LeaseRevokeRequest,
+  LeaseRevokeResponse,
+  LeaseTimeToLiveRequest,
+  LeaseTimeToLiveResponse,
+} from "../../../wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
+import type { Caller } from "../../state/auth/caller.ts";
+import { checkRenewal } from "../../state/permissions.ts";
+import type { Callers } from "./callers.ts";
+import { needsLeader } from "./gate.ts";
+import type { Headers } from "./headers.ts";
+import { KeepAliveStream } from "./keep-alive-stream.ts";
+import type { V3NodePort } from "./node-port.ts";
+import type { OpenStreams } from "./open-streams.ts";
+import type { Proposer } from "./proposer.ts";
+
+export interface LeasesOptions {
+  readonly node: V3NodePort;
+  readonly callers: Callers;
+  readonly proposer: Proposer;
+  readonly headers: Headers;
+  readonly streams: OpenStreams;
+}
+
+/** Headers of the answers have at most the revision, but for those to keep-alives. */
+export class Leases {
+  readonly #options: LeasesOptions;
+
+  constructor(options: LeasesOptions) {
+    this.#options = options;
+  }
+
+  grant(request: LeaseGrantRequest, call: Call): Promise<LeaseGrantResponse> {
+    return this.#options.proposer.propose(
+      "leaseGrant",
+      { ...request, id: request.id || this.#newId() },
+      call,
+    );
+  }
+
+  revoke(request: LeaseRevokeRequest, call: Call): Promise<LeaseRevokeResponse> {
+    return this.#options.proposer.propose("leaseRevoke", request, call);
+  }
+
+  async timeToLive(request: LeaseTimeToLiveRequest, call: Call): Promise<LeaseTimeToLiveResponse> {
+    const { node } = this.#options;
+    const before = node.machine.auth.revision;
+    const caller = await this.#userOf(call);
+    // Whoever is told the keys of a lease must be allowed to read each.
+    if (request.keys) this.#checkKeys(caller, request.id);
+    const { ttl, grantedTtl, keys } = await node.leaseTimeToLive(request.id, request.keys);
+    const { auth } = node.machine;
+    if (request.keys && auth.isEnabled && auth.revision !== before) throw RPC_ERRORS.authOldRevision;
+    return { header: undefined, id: request.id, ttl, grantedTtl, keys };
+  }
+
+  /** In the order in which they expire. */
+  async list(call: Call): Promise<LeaseLeasesResponse> {
+    const caller = await this.#userOf(call);
+    const ids = this.#options.node.machine.lessor.list();
+    for (const id of ids) this.#checkKeys(caller, id);
+    return { header: undefined, leases: ids.map((id) => ({ id })) };
+  }
+
+  keepAlive(stream: ServerStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>): void {
+    const { headers, streams } = this.#options;
+    const opened = new KeepAliveStream(stream, {
+      headers,
+      renew: (id) => this.#renew(id, stream.call),
+      onClose: (closed) => streams.delete(closed),
+    });
+    streams.add(opened, needsLeader(stream.call));
+    opened.start();
+  }
+
+  #renew(id: bigint, call: Call): Promise<number> {
+    const { node } = this.#options;
+    return node.machine.auth.isEnabled ? this.#renewAs(id, call) : node.leaseKeepAlive(id);
+  }
+
+  async #renewAs(id: bigint, call: Call): Promise<number> {
+    const { node, callers } = this.#options;
+    checkRenewal(node.machine, await callers.of(call), id);
+    return node.leaseKeepAlive(id);
+  }
+
+  /** @throws RpcError userEmpty, invalidAuthToken */
+  async #userOf(call: Call): Promise<Caller> {
+    const { node, callers } = this.#options;
+    const caller = await callers.of(call);
+    node.machine.auth.checkUser(caller);
+    return caller;
+  }
+
+  #checkKeys(caller: Caller, id: bigint): void {
+    const { auth, lessor } = this.#options.node.machine;
+    if (!auth.isEnabled) return;
+    for (const key of lessor.keysOf(id) ?? []) auth.checkKey(caller, "read", key);
+  }
+
+  /** Not 0, and positive as a signed number. */
+  #newId(): bigint {
+    let id = 0n;
+    while (id === 0n) id = BigInt.asUintN(63, this.#options.node.nextRequestId());
+    return id;
+  }
+}

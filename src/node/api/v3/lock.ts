@@ -1,0 +1,61 @@
+/** `v3lockpb.Lock`. Source: etcd `server/etcdserver/api/v3lock/lock.go`, `client/v3/concurrency/mutex.go`. */
+
+import { bytesOfLatin1, latin1Of } from "../../../lib/latin1.ts";
+import type { Call } from "../../../wire/grpc/service.ts";
+import type {
+  LockRequest,
+  LockResponse,
+  UnlockRequest,
+  UnlockResponse,
+} from "../../../wire/proto/gen/lock.ts";
+import { newRangeRequest } from "../../../wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
+import { EMPTY_BYTES } from "../../../wire/proto/wire.ts";
+import { candidacy, createRevisionOf } from "./candidacy.ts";
+import { firstCreated, type OwnClient, plain } from "./own-client.ts";
+
+export class Lock {
+  readonly #client: OwnClient;
+
+  constructor(client: OwnClient) {
+    this.#client = client;
+  }
+
+  lock({ name, lease }: LockRequest, call: Call): Promise<LockResponse> {
+    return this.#client.withLease(lease, call, (held) => this.#lockBy(`${latin1Of(name)}/`, held, call));
+  }
+
+  async unlock({ key }: UnlockRequest, call: Call): Promise<UnlockResponse> {
+    return { header: await this.#client.delete(key, call) };
+  }
+
+  async #lockBy(prefix: string, lease: bigint, call: Call): Promise<LockResponse> {
+    const client = this.#client;
+    const key = bytesOfLatin1(`${prefix}${lease.toString(16)}`);
+    const { header, found } = await client.txn(
+      candidacy(key, EMPTY_BYTES, lease, firstCreated(prefix)),
+      call,
+    );
+    const revision = createRevisionOf(found, header);
+    const owner = found.responses[1]?.responseRange?.kvs[0];
+    if (owner === undefined || plain(owner).createRevision === revision) return { header, key };
+    try {
+      await client.waitDeletes(prefix, revision - 1, call);
+      const own = await client.first(newRangeRequest({ key }), call);
+      if (own.found === undefined) throw RPC_ERRORS.sessionExpired;
+      return { header: own.header, key };
+    } catch (error) {
+      if (error !== RPC_ERRORS.sessionExpired) await this.#giveUp(key, call);
+      throw error;
+    }
+  }
+
+  /** So that those behind need not wait for the lease of one who does not wait any more. */
+  async #giveUp(key: Uint8Array, call: Call): Promise<void> {
+    try {
+      await this.#client.delete(key, call);
+    } catch (error) {
+      if (!(error instanceof RpcError)) throw error;
+    }
+  }
+}

@@ -1,0 +1,149 @@
+/** `etcdserverpb.Maintenance`. Source: etcd `server/etcdserver/api/v3rpc/maintenance.go`. */
+
+import type { Logger } from "../../../lib/logger.ts";
+import type { Call, ServerStream } from "../../../wire/grpc/service.ts";
+import { ETCD_VERSION } from "../../../wire/proto/etcd-version.ts";
+import {
+  AlarmAction,
+  type AlarmMember,
+  type AlarmRequest,
+  type AlarmResponse,
+  AlarmType,
+  type DefragmentResponse,
+  type DowngradeRequest,
+  type DowngradeResponse,
+  type HashKVRequest,
+  type HashKVResponse,
+  type HashResponse,
+  type MoveLeaderRequest,
+  type MoveLeaderResponse,
+  type SnapshotResponse,
+  type StatusResponse,
+} from "../../../wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
+import type { Admins } from "./admins.ts";
+import type { Headers } from "./headers.ts";
+import type { V3NodePort } from "./node-port.ts";
+import type { OpenStreams } from "./open-streams.ts";
+import type { Proposer } from "./proposer.ts";
+import { sendSnapshot } from "./snapshot-stream.ts";
+import type { Durations } from "./v3-metrics.ts";
+
+export interface MaintenanceOptions {
+  readonly node: V3NodePort;
+  readonly proposer: Proposer;
+  readonly admins: Admins;
+  readonly headers: Headers;
+  readonly streams: OpenStreams;
+  readonly durations: Durations;
+  readonly logger: Logger;
+}
+
+/** Headers of the answers are whole, or missing where etcd has none. */
+export class Maintenance {
+  readonly #options: MaintenanceOptions;
+
+  constructor(options: MaintenanceOptions) {
+    this.#options = options;
+  }
+
+  async alarm(request: AlarmRequest, call: Call): Promise<AlarmResponse> {
+    const { proposer, headers } = this.#options;
+    checkAlarmRequest(request);
+    const { header, alarms } = await proposer.propose("alarm", request, call);
+    return { header: headers.filled(header), alarms };
+  }
+
+  status(): StatusResponse {
+    const { node, headers } = this.#options;
+    const { leader, machine } = node;
+    return {
+      header: headers.filled(),
+      version: ETCD_VERSION,
+      dbSize: node.dbSize,
+      leader,
+      raftIndex: node.committed,
+      raftTerm: node.term,
+      raftAppliedIndex: node.applied,
+      errors: [
+        ...(leader === 0n ? [RPC_ERRORS.noLeader.message] : []),
+        ...machine.alarms.get(AlarmType.none).map(goText),
+      ],
+      dbSizeInUse: node.dbSizeInUse,
+      isLearner: node.isLearner,
+    };
+  }
+
+  async defragment(call: Call): Promise<DefragmentResponse> {
+    const { node, admins, durations, logger } = this.#options;
+    await admins.checkForMaintenance(call);
+    logger.info("starting defragment");
+    await measured(durations.defragment, () => node.defragment());
+    logger.info("finished defragment");
+    return { header: undefined };
+  }
+
+  async hash(call: Call): Promise<HashResponse> {
+    const { node, admins, headers, durations } = this.#options;
+    await admins.checkForMaintenance(call);
+    const hash = await measured(durations.hash, () => node.hash(call.signal));
+    return { header: headers.filled(), hash };
+  }
+
+  async hashKv({ revision }: HashKVRequest, call: Call): Promise<HashKVResponse> {
+    const { node, admins, headers, durations } = this.#options;
+    await admins.checkForMaintenance(call);
+    const hashed = await measured(durations.hashKv, () => node.hashKv(revision, call.signal));
+    const { hash, compactRevision, revision: current } = hashed;
+    return { header: headers.at(current), hash, compactRevision };
+  }
+
+  snapshot(stream: ServerStream<never, SnapshotResponse>): void {
+    const { node, admins, streams, durations, logger } = this.#options;
+    const mayRead = (): Promise<void> => admins.checkForMaintenance(stream.call);
+    void measured(durations.snapshot, () => sendSnapshot({ node, stream, streams, mayRead, logger }));
+  }
+
+  async moveLeader({ targetId }: MoveLeaderRequest, call: Call): Promise<MoveLeaderResponse> {
+    const { node, admins } = this.#options;
+    await admins.check(call);
+    if (!node.isLeader) throw RPC_ERRORS.notLeader;
+    await node.transferLeadership(targetId, call.signal);
+    return { header: undefined };
+  }
+
+  async downgrade({ action, version }: DowngradeRequest, call: Call): Promise<DowngradeResponse> {
+    const { node, admins, headers } = this.#options;
+    await admins.check(call);
+    const clusterVersion = await node.downgrade(action, version);
+    return { header: headers.filled(), version: clusterVersion };
+  }
+}
+
+/** What fails is not measured. */
+async function measured<T>(observe: (seconds: number) => void, run: () => Promise<T>): Promise<T> {
+  const start = performance.now();
+  const result = await run();
+  observe((performance.now() - start) / 1000);
+  return result;
+}
+
+/**
+ * In the log a kind of alarm that it does not know ends every etcd, and again whenever it starts; an action that it does
+ * not know ends the one that is asked.
+ *
+ * @throws RpcError invalidAlarm
+ */
+function checkAlarmRequest({ action, alarm }: AlarmRequest): void {
+  const isKnown = alarm >= AlarmType.none && alarm <= AlarmType.corrupt;
+  if (action < AlarmAction.get || action > AlarmAction.deactivate) throw RPC_ERRORS.invalidAlarm;
+  if (action === AlarmAction.activate && !isKnown) throw RPC_ERRORS.invalidAlarm;
+}
+
+/** As gogo/protobuf prints it: what is not set is left out, and each field ends in a space. */
+function goText({ memberId, alarm }: AlarmMember): string {
+  const id = memberId === 0n ? "" : `memberID:${memberId} `;
+  const name =
+    alarm === AlarmType.nospace ? "NOSPACE" : alarm === AlarmType.corrupt ? "CORRUPT" : String(alarm);
+  return `${id}alarm:${name} `;
+}

@@ -1,0 +1,59 @@
+/**
+ * The streams that clients have open: all end with the server, and those whose client wants a leader (metadata
+ * `hasleader`) when there has been none for a while. Source: etcd `server/etcdserver/api/v3rpc/interceptor.go`
+ * (monitorLeader).
+ */
+import { RPC_ERRORS, type RpcError } from "../../../wire/proto/rpc-error.ts";
+import type { V3NodePort } from "./node-port.ts";
+
+/** Election timeouts without a leader. To connect again costs more than to wait, so not one only. */
+const LEADERLESS_MAX = 3;
+
+export interface OpenStream {
+  /** Ends it; not called again. */
+  fail(error: RpcError): void;
+}
+
+export class OpenStreams {
+  readonly #node: Pick<V3NodePort, "leader">;
+  readonly #timer: NodeJS.Timeout;
+  /** By whether they need a leader. */
+  readonly #streams = new Map<OpenStream, boolean>();
+  #leaderless = 0;
+  #isClosed = false;
+
+  constructor(node: Pick<V3NodePort, "leader" | "electionTimeoutMs">) {
+    this.#node = node;
+    this.#timer = setInterval(() => this.#look(), node.electionTimeoutMs);
+    this.#timer.unref();
+  }
+
+  /** After `close` the stream is ended at once. */
+  add(stream: OpenStream, needsLeader: boolean): void {
+    if (this.#isClosed) stream.fail(RPC_ERRORS.stopped);
+    else this.#streams.set(stream, needsLeader);
+  }
+
+  delete(stream: OpenStream): void {
+    this.#streams.delete(stream);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    clearInterval(this.#timer);
+    this.#failAll(RPC_ERRORS.stopped, false);
+  }
+
+  #look(): void {
+    this.#leaderless = this.#node.leader === 0n ? this.#leaderless + 1 : 0;
+    if (this.#leaderless >= LEADERLESS_MAX) this.#failAll(RPC_ERRORS.noLeader, true);
+  }
+
+  #failAll(error: RpcError, onlyLeaders: boolean): void {
+    for (const [stream, needsLeader] of this.#streams) {
+      if (onlyLeaders && !needsLeader) continue;
+      this.#streams.delete(stream);
+      stream.fail(error);
+    }
+  }
+}

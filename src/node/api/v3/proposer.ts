@@ -1,0 +1,118 @@
+/**
+ * What changes something, on its way into the log: is there room, who asks, may they, and can it fail on this member
+ * alone? Whatever gets into the log is done by all members, so what they could see differently is refused before. Source:
+ * etcd `server/etcdserver/v3_server.go` (processInternalRaftRequestOnce), `server/etcdserver/api/v3rpc/quota.go`.
+ */
+
+import type { Call } from "../../../wire/grpc/service.ts";
+import { AlarmAction, AlarmType, type RequestOp, type TxnRequest } from "../../../wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
+import type { V3Kind, V3Requests, V3Responses } from "../../../wire/proto/v3-requests.ts";
+import { type Caller, NOBODY } from "../../state/auth/caller.ts";
+import type { V3Command } from "../../state/command.ts";
+import { checkProposal, isBeyondApplied } from "../../state/permissions.ts";
+import type { Callers } from "./callers.ts";
+import type { V3NodePort } from "./node-port.ts";
+
+export class Proposer {
+  readonly #node: V3NodePort;
+  readonly #callers: Callers;
+
+  constructor(node: V3NodePort, callers: Callers) {
+    this.#node = node;
+    this.#callers = callers;
+  }
+
+  /** @throws RpcError, by the promise, too. */
+  propose<K extends V3Kind>(kind: K, request: V3Requests[K], call: Call): Promise<V3Responses[K]> {
+    const { machine } = this.#node;
+    // The pair is one of the union, which the compiler cannot know of two type parameters.
+    const command = { kind, request } as unknown as V3Command;
+    if (!machine.isWithinQuota(command)) return this.#refuseForSpace();
+    if (machine.auth.isEnabled) return this.#proposeAs(command, kind, request, call);
+    if (command.kind === "txn" && readsRevisions(command.request))
+      return this.#proposeChecked(command, kind, request);
+    return this.#node.propose(kind, request);
+  }
+
+  async #proposeAs<K extends V3Kind>(
+    command: V3Command,
+    kind: K,
+    request: V3Requests[K],
+    call: Call,
+  ): Promise<V3Responses[K]> {
+    let caller = await this.#callers.of(call);
+    const isChecked = !isBeyondApplied(command) && passes(() => this.#check(command, caller));
+    if (!isChecked) {
+      // This member may be behind: what was granted or taken away elsewhere is not to be missed.
+      await this.#catchUp();
+      caller = await this.#callers.of(call);
+      this.#check(command, caller);
+    }
+    return this.#node.propose(kind, request, caller === NOBODY ? undefined : caller);
+  }
+
+  async #proposeChecked<K extends V3Kind>(
+    command: V3Command,
+    kind: K,
+    request: V3Requests[K],
+  ): Promise<V3Responses[K]> {
+    if (!passes(() => this.#check(command, NOBODY))) {
+      await this.#catchUp();
+      this.#check(command, NOBODY);
+    }
+    return this.#node.propose(kind, request);
+  }
+
+  /** A read ends with its leader; what waits to be proposed waits for the next one. */
+  async #catchUp(): Promise<void> {
+    for (;;) {
+      try {
+        return await this.#node.linearize();
+      } catch (error) {
+        if (error !== RPC_ERRORS.leaderChanged) throw error;
+      }
+    }
+  }
+
+  /** @throws RpcError what would be thrown when it is applied, if nothing changed until then. */
+  #check(command: V3Command, caller: Caller): void {
+    const { machine } = this.#node;
+    checkProposal(machine, caller, command);
+    if (command.kind !== "txn" || !readsRevisions(command.request)) return;
+    machine.kv.checkTxnNow(command.request);
+  }
+
+  /** All members are told that there is no space, before the client is. */
+  async #refuseForSpace(): Promise<never> {
+    try {
+      await this.#node.propose("alarm", {
+        action: AlarmAction.activate,
+        memberId: this.#node.memberId,
+        alarm: AlarmType.nospace,
+      });
+    } catch (error) {
+      // The next one who is refused tells them.
+      if (!(error instanceof RpcError)) throw error;
+    }
+    throw RPC_ERRORS.noSpace;
+  }
+}
+
+function passes(check: () => void): boolean {
+  try {
+    check();
+    return true;
+  } catch (error) {
+    if (error instanceof RpcError) return false;
+    throw error;
+  }
+}
+
+/** Whether a range of the outermost level may fail: only those are left out by the members who do not answer. */
+function readsRevisions({ success, failure }: TxnRequest): boolean {
+  return success.some(readsRevision) || failure.some(readsRevision);
+}
+
+const readsRevision = ({ requestRange }: RequestOp): boolean =>
+  requestRange !== undefined && requestRange.revision !== 0;

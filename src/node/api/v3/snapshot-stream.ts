@@ -1,0 +1,121 @@
+/**
+ * A snapshot on its way to a client: the database in blobs, then its SHA-256. Source: etcd
+ * `server/etcdserver/api/v3rpc/maintenance.go` (Snapshot).
+ */
+import { createHash } from "node:crypto";
+import type { Logger } from "../../../lib/logger.ts";
+import type { ServerStream } from "../../../wire/grpc/service.ts";
+import type { SnapshotResponse } from "../../../wire/proto/gen/rpc.ts";
+import { Code, RpcError } from "../../../wire/proto/rpc-error.ts";
+import { needsLeader } from "./gate.ts";
+import type { V3NodePort } from "./node-port.ts";
+import type { OpenStream, OpenStreams } from "./open-streams.ts";
+
+/** Bytes of all blobs but the last one. */
+const BLOB_BYTES = 32 * 1024;
+
+export interface SnapshotOptions {
+  readonly node: Pick<V3NodePort, "snapshot">;
+  readonly stream: ServerStream<never, SnapshotResponse>;
+  readonly streams: OpenStreams;
+  /** @throws RpcError */
+  readonly mayRead: () => Promise<void>;
+  readonly logger: Logger;
+}
+
+/** Resolves when the stream has ended, however it did. */
+export async function sendSnapshot({
+  node,
+  stream,
+  streams,
+  mayRead,
+  logger,
+}: SnapshotOptions): Promise<void> {
+  const sending = new Sending(stream);
+  streams.add(sending, needsLeader(stream.call));
+  try {
+    await mayRead();
+    const { size, chunks } = await node.snapshot(stream.call.signal);
+    logger.info("sending database snapshot to client", { "total-bytes": size });
+    const hash = createHash("sha256");
+    let sent = 0;
+    for await (const blob of blobsOf(chunks)) {
+      sent += blob.length;
+      hash.update(blob);
+      if (!(await sending.send({ header: undefined, remainingBytes: size - sent, blob }))) return;
+    }
+    const digest = hash.digest();
+    logger.info("sending database sha256 checksum to client", {
+      "total-bytes": size,
+      "checksum-size": digest.length,
+    });
+    if (!(await sending.send({ header: undefined, remainingBytes: 0, blob: digest }))) return;
+    stream.end();
+    logger.info("successfully sent database snapshot to client", { "total-bytes": size });
+  } catch (error) {
+    logger.warn("failed to send database snapshot to client", { error });
+    stream.fail(error instanceof RpcError ? error : new RpcError(Code.unknown, (error as Error).message));
+  } finally {
+    streams.delete(sending);
+  }
+}
+
+/** What is sent as fast as the client reads. */
+class Sending implements OpenStream {
+  readonly #stream: ServerStream<never, SnapshotResponse>;
+  #isOver = false;
+  #goOn: (() => void) | undefined = undefined;
+
+  constructor(stream: ServerStream<never, SnapshotResponse>) {
+    this.#stream = stream;
+    stream.onDrain(() => this.#wake());
+    stream.call.onCancel(() => {
+      this.#isOver = true;
+      this.#wake();
+    });
+  }
+
+  /** @returns false when nobody takes it any more. */
+  async send(response: SnapshotResponse): Promise<boolean> {
+    if (this.#isOver) return false;
+    if (!this.#stream.write(response)) {
+      await new Promise<void>((resolve) => {
+        this.#goOn = resolve;
+      });
+    }
+    return !this.#isOver;
+  }
+
+  fail(error: RpcError): void {
+    this.#isOver = true;
+    this.#stream.fail(error);
+    this.#wake();
+  }
+
+  #wake(): void {
+    this.#goOn?.();
+    this.#goOn = undefined;
+  }
+}
+
+/** The same bytes in pieces of one size, but for the last. */
+async function* blobsOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
+  let rest = new Uint8Array(0);
+  for await (const chunk of chunks) {
+    let from = 0;
+    if (rest.length > 0) {
+      const taken = Math.min(BLOB_BYTES - rest.length, chunk.length);
+      const joined = new Uint8Array(rest.length + taken);
+      joined.set(rest);
+      joined.set(chunk.subarray(0, taken), rest.length);
+      rest = joined;
+      from = taken;
+      if (rest.length < BLOB_BYTES) continue;
+      yield rest;
+    }
+    for (; chunk.length - from >= BLOB_BYTES; from += BLOB_BYTES)
+      yield chunk.subarray(from, from + BLOB_BYTES);
+    rest = chunk.slice(from);
+  }
+  if (rest.length > 0) yield rest;
+}

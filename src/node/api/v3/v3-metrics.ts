@@ -1,0 +1,175 @@
+/**
+ * What `/metrics` tells of keyspace, database, leases, watches and users, by etcd's names: most of it by just looking when
+ * it is asked. Source: etcd `server/mvcc/metrics.go`, `server/lease/metrics.go`, `server/auth/metrics.go`,
+ * `server/etcdserver/metrics.go`, `server/mvcc/backend/metrics.go`.
+ */
+import { Counter, exponentialBuckets, Gauge, Histogram, type Registry } from "../../../lib/prom-client.ts";
+import { registerTallies } from "../v2/tally-metric.ts";
+import type { V3NodePort } from "./node-port.ts";
+
+export interface Looked {
+  readonly node: V3NodePort;
+  /** Watch streams that are open. */
+  readonly watchStreams: () => number;
+  /** Events that were sent to clients. */
+  readonly watchEvents: () => number;
+  /** Bytes; infinite: as many as there are. */
+  readonly quotaBytes: number;
+}
+
+/** What takes so long that it is measured. In seconds. */
+export interface Durations {
+  readonly hash: (seconds: number) => void;
+  readonly hashKv: (seconds: number) => void;
+  readonly defragment: (seconds: number) => void;
+  readonly snapshot: (seconds: number) => void;
+}
+
+export function registerDurations(registry: Registry): Durations {
+  const histogram = (name: string, help: string, buckets: number[]): ((seconds: number) => void) => {
+    const made = new Histogram({ name: `etcd_${name}`, help, buckets, registers: [registry] });
+    return (seconds) => made.observe(seconds);
+  };
+  return {
+    hash: histogram(
+      "mvcc_hash_duration_seconds",
+      "The latency distribution of storage hash operation.",
+      exponentialBuckets(0.01, 2, 15),
+    ),
+    hashKv: histogram(
+      "mvcc_hash_rev_duration_seconds",
+      "The latency distribution of storage hash by revision operation.",
+      exponentialBuckets(0.01, 2, 15),
+    ),
+    defragment: histogram(
+      "disk_backend_defrag_duration_seconds",
+      "The latency distribution of backend defragmentation.",
+      exponentialBuckets(0.1, 2, 13),
+    ),
+    snapshot: histogram(
+      "disk_backend_snapshot_duration_seconds",
+      "The latency distribution of backend snapshots.",
+      exponentialBuckets(0.01, 2, 17),
+    ),
+  };
+}
+
+export function registerV3Metrics(registry: Registry, looked: Looked): void {
+  registerGauges(registry, looked);
+  registerCounters(registry, looked);
+  registerTallies(registry, {
+    name: "etcd_debugging_lease_ttl_total",
+    help: "Bucketed histogram of lease TTLs.",
+    tallies: () => [{ labels: {}, tally: looked.node.machine.lessor.ttls }],
+  });
+}
+
+function registerGauges(registry: Registry, { node, watchStreams, quotaBytes }: Looked): void {
+  const gauge = (name: string, help: string, value: () => number): void => {
+    void new Gauge({
+      name: `etcd_${name}`,
+      help,
+      registers: [registry],
+      collect() {
+        this.set(value());
+      },
+    });
+  };
+  const { watches } = node;
+  gauge(
+    "mvcc_db_total_size_in_bytes",
+    "Total size of the underlying database physically allocated in bytes.",
+    () => node.dbSize,
+  );
+  gauge(
+    "mvcc_db_total_size_in_use_in_bytes",
+    "Total size of the underlying database logically in use in bytes.",
+    () => node.dbSizeInUse,
+  );
+  gauge("server_quota_backend_bytes", "Current backend storage quota size in bytes.", () =>
+    Number.isFinite(quotaBytes) ? quotaBytes : 0,
+  );
+  gauge(
+    "disk_defrag_inflight",
+    "Whether or not defrag is active on the member. 1 means active, 0 means not.",
+    () => Number(node.isDefragmenting),
+  );
+  gauge("debugging_mvcc_keys_total", "Total number of keys.", () => node.machine.kv.keyCount);
+  gauge("debugging_mvcc_current_revision", "The current revision of store.", () => node.machine.kv.revision);
+  gauge("debugging_mvcc_compact_revision", "The revision of the last compaction in store.", () =>
+    Math.max(0, node.machine.kv.compactRevision),
+  );
+  gauge(
+    "debugging_mvcc_total_put_size_in_bytes",
+    "The total size of put kv pairs seen by this member.",
+    () => node.machine.kv.counts.putBytes,
+  );
+  gauge("debugging_mvcc_watch_stream_total", "Total number of watch streams.", watchStreams);
+  gauge("debugging_mvcc_watcher_total", "Total number of watchers.", () => watches.watchCount);
+  gauge(
+    "debugging_mvcc_slow_watcher_total",
+    "Total number of unsynced slow watchers.",
+    () => watches.unsyncedCount,
+  );
+  gauge(
+    "debugging_mvcc_pending_events_total",
+    "Total number of pending events to be sent.",
+    () => watches.pendingCount,
+  );
+  gauge(
+    "mvcc_db_open_read_transactions",
+    "The number of currently open read transactions",
+    () => node.machine.backend.viewCount,
+  );
+  gauge("debugging_auth_revision", "The current revision of auth store.", () => node.machine.auth.revision);
+}
+
+function registerCounters(registry: Registry, { node, watchEvents }: Looked): void {
+  const counter = (name: string, help: string, value: () => number): void => {
+    void new Counter({
+      name: `etcd_${name}`,
+      help,
+      registers: [registry],
+      collect() {
+        this.reset();
+        this.inc(value());
+      },
+    });
+  };
+  const ranges = (): number => node.machine.kv.counts.ranges;
+  counter("mvcc_range_total", "Total number of ranges seen by this member.", ranges);
+  counter("debugging_mvcc_range_total", "Total number of ranges seen by this member.", ranges);
+  counter(
+    "debugging_mvcc_db_compaction_keys_total",
+    "Total number of db keys compacted.",
+    () => node.machine.kv.compactedCount,
+  );
+  counter("mvcc_put_total", "Total number of puts seen by this member.", () => node.machine.kv.counts.puts);
+  counter(
+    "mvcc_delete_total",
+    "Total number of deletes seen by this member.",
+    () => node.machine.kv.counts.deletes,
+  );
+  counter("mvcc_txn_total", "Total number of txns seen by this member.", () => node.machine.kv.counts.txns);
+  counter("debugging_mvcc_events_total", "Total number of events sent by this member.", watchEvents);
+  counter(
+    "debugging_lease_granted_total",
+    "The total number of granted leases.",
+    () => node.machine.lessor.counts.granted,
+  );
+  counter(
+    "debugging_lease_revoked_total",
+    "The total number of revoked leases.",
+    () => node.machine.lessor.counts.revoked,
+  );
+  counter(
+    "debugging_lease_renewed_total",
+    "The number of renewed leases seen by the leader.",
+    () => node.machine.lessor.counts.renewed,
+  );
+  counter(
+    "debugging_server_lease_expired_total",
+    "The total number of expired leases.",
+    () => node.machine.lessor.counts.expired,
+  );
+}

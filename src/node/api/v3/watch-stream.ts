@@ -1,0 +1,286 @@
+/**
+ * One stream of a client and the watches on it. What the hub tells goes out as it comes while the client reads; when it
+ * reads slowly, the hub is told to wait, and so is the client. Source: etcd `server/etcdserver/api/v3rpc/watch.go`
+ * (serverWatchStream), `server/mvcc/watcher.go`.
+ */
+
+import { latin1Of } from "../../../lib/latin1.ts";
+import { timerMs } from "../../../lib/timer-ms.ts";
+import type { ServerStream } from "../../../wire/grpc/service.ts";
+import {
+  FilterType,
+  type WatchCreateRequest,
+  type WatchRequest,
+  type WatchResponse,
+} from "../../../wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
+import type { Caller } from "../../state/auth/caller.ts";
+import type { Watch, WatchBatch, WatchReceiver } from "../../state/mvcc/watch-hub.ts";
+import type { Callers } from "./callers.ts";
+import { goErrorText } from "./go-error-text.ts";
+import type { Headers } from "./headers.ts";
+import type { V3NodePort } from "./node-port.ts";
+import type { OpenStream } from "./open-streams.ts";
+import {
+  canceledAnswer,
+  compactedAnswer,
+  createdAnswer,
+  eventsAnswer,
+  eventsFragments,
+  NO_WATCH_ID,
+  progressAnswer,
+  refusedAnswer,
+} from "./watch-answers.ts";
+
+/** The next one that is free. */
+const AUTO_ID = 0;
+const SMALLEST_KEY = new Uint8Array(1);
+
+const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
+const EMPTY_RANGE = "mvcc: watcher range is empty";
+/** All else that keeps somebody from watching is told as a want of permission. */
+const TOLD_REASONS: readonly RpcError[] = [
+  RPC_ERRORS.invalidAuthToken,
+  RPC_ERRORS.authOldRevision,
+  RPC_ERRORS.userEmpty,
+];
+
+export interface WatchStreamOptions {
+  readonly node: V3NodePort;
+  readonly callers: Callers;
+  readonly headers: Headers;
+  /** Between two notes of progress to who has asked for them. */
+  readonly progressMs: number;
+  /** An answer of as many bytes is sent in fragments, to who has asked for that. */
+  readonly fragmentBytes: number;
+  /** The stream is over, whoever ended it. */
+  readonly onClose: (stream: WatchStream) => void;
+  /** So many events were sent. */
+  readonly onEvents: (count: number) => void;
+}
+
+interface OpenWatch {
+  readonly id: number;
+  readonly watch: Watch;
+  readonly isFragmented: boolean;
+  /** Undefined: progress was not asked for. False: a note would say nothing new, events were sent since the last look. */
+  isQuiet: boolean | undefined;
+  /** Told already that what it needs is compacted: it is only a name that is taken. */
+  isCompacted: boolean;
+  /** As it was asked for; 0: what comes next. */
+  readonly startRevision: number;
+}
+
+export class WatchStream implements WatchReceiver, OpenStream {
+  readonly #options: WatchStreamOptions;
+  readonly #stream: ServerStream<WatchRequest, WatchResponse>;
+  readonly #byId = new Map<number, OpenWatch>();
+  readonly #byWatch = new Map<Watch, OpenWatch>();
+  #nextId = 0;
+  /** The client reads what it is sent. */
+  #isReading = true;
+  /** A request waits until it is known who asks; those after it wait, too. */
+  #isChecking = false;
+  #isClosed = false;
+  #progressTimer: NodeJS.Timeout | undefined = undefined;
+
+  constructor(stream: ServerStream<WatchRequest, WatchResponse>, options: WatchStreamOptions) {
+    this.#stream = stream;
+    this.#options = options;
+  }
+
+  /** Begins to serve; the client may be gone already. */
+  start(): void {
+    const stream = this.#stream;
+    stream.onMessage((request) => this.#request(request));
+    stream.onDrain(() => this.#drained());
+    stream.call.onCancel(() => this.#close());
+  }
+
+  get isReady(): boolean {
+    return this.#isReading;
+  }
+
+  events(watch: Watch, batch: WatchBatch): void {
+    const open = this.#byWatch.get(watch);
+    if (open === undefined) return;
+    const header = this.#options.headers.at(batch.revision);
+    if (open.isFragmented) {
+      for (const part of eventsFragments(header, open.id, batch, this.#options.fragmentBytes))
+        this.#send(part);
+    } else this.#send(eventsAnswer(header, open.id, batch));
+    if (open.isQuiet !== undefined) open.isQuiet = false;
+    this.#options.onEvents(batch.events.length);
+  }
+
+  compacted(watch: Watch, compactRevision: number): void {
+    const open = this.#byWatch.get(watch);
+    if (open === undefined) return;
+    open.isCompacted = true;
+    this.#send(compactedAnswer(this.#options.headers.at(0), open.id, compactRevision));
+  }
+
+  fail(error: RpcError): void {
+    this.#stream.fail(error);
+    this.#close();
+  }
+
+  #request({ createRequest, cancelRequest, progressRequest }: WatchRequest): void {
+    if (createRequest !== undefined) this.#create(createRequest);
+    else if (cancelRequest !== undefined) this.#cancel(cancelRequest.watchId);
+    else if (progressRequest !== undefined) this.#tellProgressOfAll();
+  }
+
+  #create(request: WatchCreateRequest): void {
+    if (request.startRevision < 0) {
+      this.#send(refusedAnswer(this.#options.headers.filled(), RPC_ERRORS.compacted.message));
+      return;
+    }
+    try {
+      const caller = this.#options.callers.of(this.#stream.call);
+      if (caller instanceof Promise) this.#createLater(request, caller);
+      else this.#createAs(request, caller);
+    } catch (error) {
+      this.#refuse(error);
+    }
+  }
+
+  #createLater(request: WatchCreateRequest, asked: Promise<Caller>): void {
+    this.#isChecking = true;
+    this.#regulate();
+    const settled = (then: () => void): void => {
+      this.#isChecking = false;
+      if (this.#isClosed) return;
+      then();
+      this.#regulate();
+    };
+    asked.then(
+      (caller) => settled(() => this.#createAs(request, caller)),
+      (error: unknown) => settled(() => this.#refuse(error)),
+    );
+  }
+
+  #createAs(request: WatchCreateRequest, caller: Caller): void {
+    const { node, headers } = this.#options;
+    const key = request.key.length === 0 ? SMALLEST_KEY : request.key;
+    try {
+      node.machine.auth.checkRead(caller, key, request.rangeEnd);
+    } catch (error) {
+      this.#refuse(error);
+      return;
+    }
+    const range = { key: latin1Of(key), rangeEnd: latin1Of(request.rangeEnd) };
+    if (range.rangeEnd !== "" && range.rangeEnd !== "\0" && range.rangeEnd <= range.key)
+      this.#send(refusedAnswer(headers.filled(), EMPTY_RANGE));
+    else if (request.watchId !== AUTO_ID && this.#byId.has(request.watchId))
+      this.#send(refusedAnswer(headers.filled(), DUPLICATE_ID));
+    else this.#open(request, range);
+  }
+
+  #open(request: WatchCreateRequest, range: { readonly key: string; readonly rangeEnd: string }): void {
+    const { node, headers } = this.#options;
+    const { startRevision } = request;
+    const watch = node.watches.watch(
+      {
+        ...range,
+        startRevision,
+        noPut: request.filters.includes(FilterType.noput),
+        noDelete: request.filters.includes(FilterType.nodelete),
+        prevKv: request.prevKv,
+      },
+      this,
+    );
+    const id = request.watchId === AUTO_ID ? this.#freeId() : request.watchId;
+    const isQuiet = request.progressNotify ? true : undefined;
+    const open = { id, watch, isFragmented: request.fragment, isQuiet, isCompacted: false, startRevision };
+    this.#byId.set(id, open);
+    this.#byWatch.set(watch, open);
+    if (request.progressNotify) this.#startTimer();
+    this.#send(createdAnswer(headers.filled(), id));
+  }
+
+  #freeId(): number {
+    while (this.#byId.has(this.#nextId)) this.#nextId += 1;
+    const id = this.#nextId;
+    this.#nextId += 1;
+    return id;
+  }
+
+  /** @throws whatever is no refusal. */
+  #refuse(error: unknown): void {
+    if (!(error instanceof RpcError)) throw error;
+    const told = TOLD_REASONS.includes(error) ? error : RPC_ERRORS.permissionDenied;
+    this.#send(refusedAnswer(this.#options.headers.filled(), goErrorText(told)));
+  }
+
+  /** One that is not there is not worth an answer. */
+  #cancel(id: number): void {
+    const open = this.#byId.get(id);
+    if (open === undefined) return;
+    this.#byId.delete(id);
+    this.#byWatch.delete(open.watch);
+    if (!open.isCompacted) this.#options.node.watches.cancel(open.watch);
+    this.#send(canceledAnswer(this.#options.headers.filled(), id));
+  }
+
+  /** Nothing is said where one of them is behind: the client is to have seen all that was up to the revision. */
+  #tellProgressOfAll(): void {
+    if (this.#byId.size === 0) return;
+    for (const open of this.#byId.values()) if (!this.#isUpToDate(open)) return;
+    this.#send(progressAnswer(this.#options.headers.filled(), NO_WATCH_ID));
+  }
+
+  /** Whether it has been told all that it wants up to now. One of a later revision knows nothing of the present one. */
+  #isUpToDate({ watch, isCompacted, startRevision }: OpenWatch): boolean {
+    return !isCompacted && watch.isSynced && startRevision <= this.#options.node.machine.kv.revision;
+  }
+
+  #startTimer(): void {
+    if (this.#progressTimer !== undefined) return;
+    const { progressMs } = this.#options;
+    // So that not all streams are told at one time, who may have come back together.
+    const everyMs = timerMs(progressMs * (1 + Math.random() / 10));
+    this.#progressTimer = setInterval(() => this.#tellProgress(), everyMs);
+    this.#progressTimer.unref();
+  }
+
+  #tellProgress(): void {
+    for (const open of this.#byId.values()) {
+      if (open.isQuiet === undefined) continue;
+      // A slow client need not hear of it now; it is not quiet, either.
+      if (open.isQuiet && this.#isReading && this.#isUpToDate(open))
+        this.#send(progressAnswer(this.#options.headers.filled(), open.id));
+      open.isQuiet = true;
+    }
+  }
+
+  #send(answer: Uint8Array): void {
+    if (this.#isClosed || this.#stream.writeEncoded(answer)) return;
+    this.#isReading = false;
+    this.#regulate();
+  }
+
+  #drained(): void {
+    if (this.#isClosed) return;
+    this.#isReading = true;
+    this.#regulate();
+    this.#options.node.watches.resume(this);
+  }
+
+  /** Each request has its answer, so a client that does not read is not asked for more of them. */
+  #regulate(): void {
+    if (this.#isReading && !this.#isChecking) this.#stream.resume();
+    else this.#stream.pause();
+  }
+
+  #close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    clearInterval(this.#progressTimer);
+    for (const { watch, isCompacted } of this.#byId.values())
+      if (!isCompacted) this.#options.node.watches.cancel(watch);
+    this.#byId.clear();
+    this.#byWatch.clear();
+    this.#options.onClose(this);
+  }
+}

@@ -1,0 +1,191 @@
+/**
+ * What a node that starts for the first time becomes, however it found the others. Chooses between the ways: members by
+ * a token, by DNS, or as given, who found a cluster; or one that joins a running cluster; or a proxy.
+ * Source: etcd `server/etcdserver/server.go` (NewServer), `server/etcdmain/etcd.go`.
+ */
+
+import { RefusedError } from "../../lib/errors.ts";
+import type { Logger } from "../../lib/logger.ts";
+import { createPatientResolver, type PatientResolver } from "../../wire/net/patient-resolver.ts";
+import type { NameResolver } from "../../wire/net/resolver.ts";
+import { formatId, memberId } from "../../wire/proto/member-id.ts";
+import type { DiscoveryV3Config } from "../config/discovery-v3.ts";
+import type { NodeConfig } from "../config/node-config.ts";
+import { foundCluster } from "../membership/founding.ts";
+import type { Member } from "../membership/member.ts";
+import type { AskCluster } from "./ask-cluster.ts";
+import { joinExisting } from "./existing.ts";
+import { checkAdvertised, checkUnique, ownUrls, staticCluster } from "./first-cluster.ts";
+import { type InitialCluster, initialCluster } from "./initial-cluster.ts";
+import { type RegistrationMark, registrationMark, removeRegistrationMark } from "./registration-mark.ts";
+import { srvCluster } from "./srv.ts";
+import { ClusterFullError } from "./token-join.ts";
+
+export type Bootstrap =
+  | {
+      readonly type: "member";
+      readonly memberId: bigint;
+      readonly clusterId: bigint;
+      /** A founding member writes the founding entries; one that joins a running cluster starts with an empty log. */
+      readonly isNew: boolean;
+      /** All members, this one too. Their ids are those of the running cluster where this one joins it. */
+      readonly members: readonly Member[];
+    }
+  /** The cluster of the discovery token has all its members: serve as a proxy to them (`--discovery-fallback`). */
+  | { readonly type: "proxy"; readonly peerUrls: readonly string[] };
+
+export interface BootstrapTools {
+  readonly names: NameResolver;
+  readonly ask: AskCluster;
+  readonly logger: Logger;
+  /** Ends the waiting, for as long as it may be. */
+  readonly signal: AbortSignal;
+}
+
+/** Founding members are asked whether they run already, for so long. Source: etcd `config.go` (BootstrapTimeout). */
+const FOUNDED_TIMEOUT_MS = 1000;
+
+/** @throws RefusedError, in etcd's words and with what to do; whatever `signal` was aborted with. */
+export async function bootstrap(config: NodeConfig, tools: BootstrapTools): Promise<Bootstrap> {
+  const addresses = createPatientResolver(tools.names, tools.logger, tools.signal);
+  if (config.initialClusterState === "existing") {
+    if (discoveryToken(config) !== "") {
+      throw new RefusedError(
+        "discovery_existing",
+        `discovery ${config.discovery === "" ? "token" : "URL"} should not be set when joining existing initial cluster; ` +
+          "use --initial-cluster as `etcdctl member add` printed it",
+      );
+    }
+    const cluster = await givenCluster(config, "member", addresses, tools);
+    const joined = await joinExisting(cluster, config.name, { ...tools, resolver: addresses });
+    return { type: "member", isNew: false, ...joined };
+  }
+  const own: InitialCluster = {
+    text: config.name,
+    token: discoveryToken(config),
+    members: new Map([[config.name, config.advertisePeerUrls.toSorted()]]),
+  };
+  const isGiven = discoveryToken(config) === "";
+  const given = isGiven ? await givenCluster(config, "member", addresses, tools) : own;
+  await checkAdvertised(given, config.name, config.advertisePeerUrls, addresses);
+  checkUnique(given);
+  await checkNotFounded(given, config.name, tools);
+  if (isGiven) return founded(given, config.name);
+  return config.discoveryV3 === undefined
+    ? byToken(config, tools)
+    : byTokenV3(config, config.discoveryV3, tools);
+}
+
+/** What is hashed into every id where discovery finds the members: the whole URL, or the token; empty without discovery. */
+function discoveryToken({ discovery, discoveryV3 }: NodeConfig): string {
+  return discoveryV3?.token ?? discovery;
+}
+
+/** Of this node, under the token that it is told of. */
+export function registrationOf(config: NodeConfig): RegistrationMark {
+  const token = discoveryToken(config);
+  return registrationMark(config.dataDir, token, memberId(config.advertisePeerUrls, token));
+}
+
+/** Where a proxy finds members for the first time: peer URLs. @throws As `bootstrap`. */
+export async function proxyPeerUrls(config: NodeConfig, tools: BootstrapTools): Promise<readonly string[]> {
+  const addresses = createPatientResolver(tools.names, tools.logger, tools.signal);
+  const cluster =
+    config.discovery === ""
+      ? await givenCluster(config, "proxy", addresses, tools)
+      : await (await byTokenModule()).observeToken(
+          { tokenUrl: config.discovery, proxy: config.discoveryProxy },
+          tools.logger,
+          tools.signal,
+        );
+  return urlsOf(cluster);
+}
+
+/** Its HTTP client is large, and only some members need it, once. */
+const byTokenModule = (): Promise<typeof import("./by-token.ts")> => import("./by-token.ts");
+
+function givenCluster(
+  config: NodeConfig,
+  role: "member" | "proxy",
+  addresses: PatientResolver,
+  { names, logger }: BootstrapTools,
+): Promise<InitialCluster> | InitialCluster {
+  const token = config.initialClusterToken;
+  if (config.discoverySrv === "") return staticCluster(config.initialCluster, token);
+  return srvCluster(
+    {
+      domain: config.discoverySrv,
+      suffix: config.discoverySrvName,
+      name: config.name,
+      advertisePeerUrls: config.advertisePeerUrls,
+      token,
+      role,
+    },
+    { names, addresses, logger },
+  );
+}
+
+async function byToken(config: NodeConfig, { logger, signal }: BootstrapTools): Promise<Bootstrap> {
+  const { discovery: tokenUrl, discoveryProxy: proxy, name, advertisePeerUrls: peerUrls } = config;
+  const { clusterByToken } = await byTokenModule();
+  try {
+    const request = { tokenUrl, proxy, name, peerUrls };
+    return founded(await clusterByToken(request, registrationOf(config), logger, signal), name);
+  } catch (error) {
+    if (!(error instanceof ClusterFullError) || config.discoveryFallback !== "proxy") throw error;
+    removeRegistrationMark(config.dataDir);
+    logger.warn("discovery cluster is full, falling back to proxy", { "fallback-proxy": "proxy", error });
+    return { type: "proxy", peerUrls: urlsOf(initialCluster(error.values, tokenUrl)) };
+  }
+}
+
+/** A node that comes too late does not become a proxy: etcd 3.6, whose these flags are, has none. */
+async function byTokenV3(
+  config: NodeConfig,
+  discovery: DiscoveryV3Config,
+  { logger, signal }: BootstrapTools,
+): Promise<Bootstrap> {
+  const { name, advertisePeerUrls: peerUrls } = config;
+  const { clusterByTokenV3 } = await import("./by-token-v3.ts");
+  const request = { token: discovery.token, name, peerUrls };
+  return founded(await clusterByTokenV3(request, discovery, registrationOf(config), logger, signal), name);
+}
+
+function founded(cluster: InitialCluster, name: string): Bootstrap {
+  const { id, members } = foundCluster(cluster.members, cluster.token);
+  const self = members.find((member) => member.name === name);
+  // Cannot be: it was looked for among the names. Says so where it would matter most.
+  if (self === undefined) ownUrls(cluster, name);
+  return {
+    type: "member",
+    memberId: self?.id ?? 0n,
+    clusterId: id,
+    isNew: true,
+    members,
+  };
+}
+
+/** A member that has started once, and comes without its data, would break what the cluster has agreed on. */
+async function checkNotFounded(
+  cluster: InitialCluster,
+  name: string,
+  { ask }: BootstrapTools,
+): Promise<void> {
+  const self = memberId(ownUrls(cluster, name), cluster.token);
+  const others = [...cluster.members].filter(([each]) => each !== name).flatMap(([, urls]) => urls);
+  for (const url of others.toSorted()) {
+    const remote = await ask.members(url, FOUNDED_TIMEOUT_MS).catch(() => undefined);
+    if (remote === undefined) continue;
+    const known = remote.members.find(({ id }) => id === self);
+    if (known === undefined || known.clientUrls.length === 0) return;
+    throw new RefusedError(
+      "already_bootstrapped",
+      `member ${formatId(self)} has already been bootstrapped; ${url} knows it as ${JSON.stringify(known.name)}. If its ` +
+        `data are lost: \`etcdctl member remove ${formatId(self)}\`, \`etcdctl member add\`, and start with --initial-cluster-state=existing`,
+    );
+  }
+}
+
+function urlsOf({ members }: InitialCluster): readonly string[] {
+  return [...members.values()].flat().toSorted();
+}

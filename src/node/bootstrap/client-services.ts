@@ -1,0 +1,56 @@
+/**
+ * Where a cluster's clients reach it, by DNS: `_etcd-client-ssl._tcp.DOMAIN` names members with TLS, `_etcd-client._tcp.DOMAIN`
+ * those without. Source: etcd `client/pkg/srv/srv.go` (GetClient).
+ */
+import { resolveSrv } from "node:dns/promises";
+import { EnvironmentError } from "../../lib/errors.ts";
+import { hostText } from "../../wire/net/host-text.ts";
+import { lookupFailure } from "../../wire/net/resolver.ts";
+
+export interface SrvRecord {
+  readonly name: string;
+  readonly port: number;
+  readonly priority: number;
+  readonly weight: number;
+}
+
+export interface ClientService {
+  readonly host: string;
+  readonly port: number;
+  readonly priority: number;
+  readonly weight: number;
+  /** `https://host:port` */
+  readonly url: string;
+}
+
+const SERVICES = [
+  ["https", "etcd-client-ssl"],
+  ["http", "etcd-client"],
+] as const;
+
+/**
+ * @param suffix Of the service's name; empty for none.
+ * @throws EnvironmentError srv_lookup: the domain has no such records.
+ */
+export async function clientServices(
+  domain: string,
+  suffix: string,
+  lookup: (name: string) => Promise<readonly SrvRecord[]> = resolveSrv,
+): Promise<readonly ClientService[]> {
+  const found: ClientService[] = [];
+  const failures: string[] = [];
+  for (const [scheme, base] of SERVICES) {
+    const owner = `_${base}${suffix === "" ? "" : `-${suffix}`}._tcp.${domain}`;
+    try {
+      const records = await lookup(owner);
+      for (const { name, port, priority, weight } of records) {
+        const host = name.replace(/\.$/, "");
+        found.push({ host, port, priority, weight, url: `${scheme}://${hostText(host)}:${port}` });
+      }
+    } catch (error) {
+      failures.push(lookupFailure(owner, error));
+    }
+  }
+  if (failures.length < SERVICES.length) return found;
+  throw new EnvironmentError("srv_lookup", `dns lookup errors: ${failures.join(" and ")}`);
+}

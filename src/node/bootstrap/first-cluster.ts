@@ -1,0 +1,84 @@
+/**
+ * What must be so of the members that a node is told of, before it founds a cluster with them or joins it.
+ * Source: etcd `server/config/config.go` (VerifyBootstrap, VerifyJoinExisting).
+ */
+
+import { messageOf, RefusedError } from "../../lib/errors.ts";
+import { formatUrlsMap, parseUrlsMap } from "../../lib/flags/go-url.ts";
+import type { PatientResolver } from "../../wire/net/patient-resolver.ts";
+import type { InitialCluster } from "./initial-cluster.ts";
+import { differenceOfUrls } from "./same-urls.ts";
+
+/** `--initial-cluster`. @throws RefusedError initial_cluster, in etcd's words. */
+export function staticCluster(text: string, token: string): InitialCluster {
+  try {
+    const members = parseUrlsMap(text);
+    return { text: formatUrlsMap(members), token, members };
+  } catch (error) {
+    const why = messageOf(error);
+    throw new RefusedError(
+      "initial_cluster",
+      `error setting up initial cluster: ${why}; --initial-cluster is NAME=URL,NAME=URL…, and it was ${JSON.stringify(text)}`,
+      { cause: error },
+    );
+  }
+}
+
+/** @throws RefusedError local_name. @returns its peer URLs. */
+export function ownUrls({ members }: InitialCluster, name: string): readonly string[] {
+  const urls = members.get(name);
+  if (urls !== undefined) return urls;
+  throw new RefusedError(
+    "local_name",
+    `couldn't find local name ${JSON.stringify(name)} in the initial cluster configuration; it has ` +
+      `${members.size === 0 ? "no names" : [...members.keys()].join(", ")} (--name, --initial-cluster)`,
+  );
+}
+
+/** @throws RefusedError duplicate_url. */
+export function checkUnique({ members, text }: InitialCluster): void {
+  const owners = new Map<string, string>();
+  for (const [name, urls] of members) {
+    for (const url of urls) {
+      const owner = owners.get(url);
+      if (owner !== undefined) {
+        throw new RefusedError(
+          "duplicate_url",
+          `initial cluster ${text} has duplicate url: ${url} of ${owner} and of ${name}; give each member the URL at ` +
+            "which the others reach it",
+        );
+      }
+      owners.set(url, name);
+    }
+  }
+}
+
+/** The others look for this member where the cluster says it is, so this is where it must say it is. @throws RefusedError advertise_mismatch. */
+export async function checkAdvertised(
+  cluster: InitialCluster,
+  name: string,
+  advertised: readonly string[],
+  resolver: PatientResolver,
+): Promise<void> {
+  const listed = ownUrls(cluster, name);
+  const difference = await differenceOfUrls(advertised.toSorted(), listed, resolver);
+  if (difference === undefined) return;
+  const refuse = (message: string): never => {
+    throw new RefusedError("advertise_mismatch", message);
+  };
+  const named = (own: readonly string[]): string => own.map((url) => `${name}=${url}`).join(",");
+  const notAdvertised = listed.filter((url) => !advertised.includes(url));
+  const shown = advertised.toSorted().join(",");
+  if (notAdvertised.length > 0) {
+    refuse(
+      `--initial-cluster has ${named(notAdvertised)} but missing from --initial-advertise-peer-urls=${shown} (${difference})`,
+    );
+  }
+  const notListed = advertised.filter((url) => !listed.includes(url));
+  if (notListed.length > 0) {
+    refuse(
+      `--initial-advertise-peer-urls has ${notListed.join(",")} but missing from --initial-cluster=${named(advertised)}`,
+    );
+  }
+  refuse(`failed to resolve ${shown} to match --initial-cluster=${named(advertised)} (${difference})`);
+}

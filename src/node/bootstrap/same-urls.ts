@@ -1,0 +1,63 @@
+/**
+ * Whether two lists of peer URLs name the same places: by their text, or by the addresses that their hosts resolve to.
+ * Source: etcd `pkg/netutil/netutil.go` (URLStringsEqual).
+ */
+
+import { messageOf } from "../../lib/errors.ts";
+import { parseUrl } from "../../lib/flags/go-url.ts";
+import type { PatientResolver } from "../../wire/net/patient-resolver.ts";
+
+/**
+ * @returns undefined when they are the same, or why they are not, in etcd's words; also when a name has no address.
+ * @throws Whatever the resolver's waiting was ended with.
+ */
+export async function differenceOfUrls(
+  some: readonly string[],
+  others: readonly string[],
+  resolver: PatientResolver,
+): Promise<string | undefined> {
+  if (some.length !== others.length) return `len(${quoted(some)}) != len(${quoted(others)})`;
+  if (firstDifference(some, others) === undefined) return undefined;
+  const resolve = async (urls: readonly string[]): Promise<readonly string[]> => {
+    const found: string[] = [];
+    for (const url of urls) found.push(await resolveUrl(url, resolver));
+    return found;
+  };
+  try {
+    return firstDifference(await resolve(some), await resolve(others));
+  } catch (error) {
+    if (error instanceof Error && error.name === "AbortError") throw error;
+    return messageOf(error);
+  }
+}
+
+/** In any order. */
+export function sameTexts(some: readonly string[], others: readonly string[]): boolean {
+  return some.length === others.length && firstDifference(some, others) === undefined;
+}
+
+function firstDifference(some: readonly string[], others: readonly string[]): string | undefined {
+  const sorted = others.toSorted();
+  for (const [at, url] of some.toSorted().entries()) {
+    if (url !== sorted[at]) return `resolved urls: ${JSON.stringify(url)} != ${JSON.stringify(sorted[at])}`;
+  }
+  return undefined;
+}
+
+/** `http://NAME:PORT` as `http://ADDRESS:PORT`. */
+async function resolveUrl(text: string, resolver: PatientResolver): Promise<string> {
+  const { scheme, host, port } = parseUrl(text);
+  if (scheme === "unix" || scheme === "unixs" || host === "localhost") return text;
+  try {
+    const [address = ""] = await resolver.addresses(host);
+    return `${scheme}://${address.includes(":") ? `[${address}]` : address}:${port}`;
+  } catch (error) {
+    if (error instanceof Error && error.name === "AbortError") throw error;
+    const why = messageOf(error);
+    throw new Error(`failed to resolve ${JSON.stringify(text)} (${why})`, { cause: error });
+  }
+}
+
+function quoted(urls: readonly string[]): string {
+  return `[${urls.map((url) => JSON.stringify(url)).join(" ")}]`;
+}

@@ -1,0 +1,250 @@
+/**
+ * Finds a cluster's first members by `--discovery-token`: registers, and waits for the others. The order of calls is
+ * etcd's, and what fails is tried again for ever, in its back-off. Where etcd would go on with what it believes (a watch
+ * that was cancelled, a member that was deleted), the list is read anew.
+ * Source: etcd `server/etcdserver/api/v3discovery/discovery.go@release-3.6`.
+ */
+import { join } from "node:path/posix";
+import { RefusedError } from "../../lib/errors.ts";
+import { formatId, memberId } from "../../wire/proto/member-id.ts";
+import { Code } from "../../wire/proto/rpc-error.ts";
+import {
+  duplicateName,
+  duplicateUrl,
+  type InitialCluster,
+  initialCluster,
+  memberValue,
+  readMemberValue,
+} from "./initial-cluster.ts";
+import type { RegistrationMark } from "./registration-mark.ts";
+import { ClusterFullError, type Progress } from "./token-join.ts";
+import { type DiscoveryRpc, type RegistryPair, RpcFailure } from "./token-v3-rpc.ts";
+
+export interface TokenV3Request {
+  /** Exactly as given: it is hashed into every id. */
+  readonly token: string;
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+}
+
+export interface TokenV3Tools {
+  readonly rpc: DiscoveryRpc;
+  readonly mark: RegistrationMark;
+  /** Rejects with the reason of `signal` when that is aborted. */
+  readonly sleep: (ms: number) => Promise<void>;
+  readonly signal: AbortSignal;
+  readonly progress: (progress: Progress) => void;
+  readonly retry: (during: "cluster status check" | "register member", reason: string, ms: number) => void;
+}
+
+/** 2 s, 4 s … 256 s, and so on; a call that succeeds begins anew. */
+const BACKOFF_EXPONENT_MAX = 8;
+const SIZE_MAX = 2 ** 31 - 1;
+/** Codes with which a discovery service refuses for good: a registration by its rules, or a token that is not there. */
+const FINAL: readonly number[] = [
+  Code.invalidArgument,
+  Code.alreadyExists,
+  Code.failedPrecondition,
+  Code.notFound,
+];
+/** Before the text of an etcd's own errors: rights that are missing may be granted yet. */
+const ETCD_TEXT = /^(?:etcdserver|auth): /;
+
+/**
+ * @throws ClusterFullError; RefusedError size_missing, size_bad, duplicate_id, duplicate_name, duplicate_url,
+ * refused_by_service, member_removed; the reason of `signal`.
+ */
+export function joinByTokenV3(request: TokenV3Request, tools: TokenV3Tools): Promise<InitialCluster> {
+  return new TokenV3Join(request, tools).run();
+}
+
+interface List {
+  readonly size: number;
+  readonly revision: number;
+  /** By creation. */
+  readonly members: readonly RegistryPair[];
+}
+
+/** What is registered with a token. @returns undefined: nobody has prepared it. @throws RpcFailure */
+export async function readRegistry(
+  rpc: Pick<DiscoveryRpc, "range">,
+  token: string,
+): Promise<(Omit<List, "size"> & { readonly size: string }) | undefined> {
+  const folder = folderOf(token);
+  const [size] = (await rpc.range(`${folder}/_config/size`)).pairs;
+  if (size === undefined) return undefined;
+  const { revision, pairs } = await rpc.range(`${folder}/members`, `${folder}/membert`);
+  const members = pairs
+    .filter((pair) => isMember(folder, pair))
+    .toSorted((a, b) => a.createRevision - b.createRevision);
+  return { size: size.value, revision, members };
+}
+
+const folderOf = (token: string): string => join("/_etcd/registry", token);
+
+const isMember = (folder: string, { key, value }: RegistryPair): boolean =>
+  key.startsWith(`${folder}/members/`) && value.includes("=");
+
+class TokenV3Join {
+  readonly #request: TokenV3Request;
+  readonly #tools: TokenV3Tools;
+  readonly #folder: string;
+  readonly #ownKey: string;
+  readonly #ownValue: string;
+  #failures = 0;
+  #hasRegistered = false;
+
+  constructor(request: TokenV3Request, tools: TokenV3Tools) {
+    const { token, name, peerUrls } = request;
+    this.#request = request;
+    this.#tools = tools;
+    this.#folder = folderOf(token);
+    this.#ownKey = `${this.#folder}/members/${formatId(memberId(peerUrls, token))}`;
+    this.#ownValue = memberValue(name, peerUrls);
+  }
+
+  async run(): Promise<InitialCluster> {
+    for (;;) {
+      const list = await this.#check();
+      if (!this.#hasRegistered && (await this.#register(list))) continue;
+      const own = list.members.some(({ key }) => key === this.#ownKey);
+      if (!own) {
+        throw new RefusedError(
+          "member_removed",
+          `the registration of ${JSON.stringify(this.#request.name)} was deleted from the token; start again to register anew`,
+        );
+      }
+      const complete = list.members.length >= list.size ? list.members : await this.#wait(list);
+      if (complete !== undefined) {
+        const values = complete.slice(0, list.size).map(({ value }) => value);
+        return initialCluster(values, this.#request.token);
+      }
+    }
+  }
+
+  /** The size and the members, however long it takes. */
+  async #check(): Promise<List> {
+    for (;;) {
+      try {
+        const list = await this.#list();
+        this.#failures = 0;
+        this.#tools.progress({ size: list.size, names: list.members.slice(0, list.size).map(nameOf) });
+        this.#refuseFull(list);
+        return list;
+      } catch (error) {
+        await this.#backOff("cluster status check", error);
+      }
+    }
+  }
+
+  async #list(): Promise<List> {
+    const found = await readRegistry(this.#tools.rpc, this.#request.token);
+    if (found === undefined) {
+      throw new RefusedError(
+        "size_missing",
+        `discovery: size key not found: nobody has prepared the token ${JSON.stringify(this.#request.token)}, or it has ` +
+          'expired; get one with `curl "SERVICE/new?size=3"`, or prepare it: ' +
+          `\`etcdctl put ${this.#folder}/_config/size 3\``,
+      );
+    }
+    return { ...found, size: readSize(found.size) };
+  }
+
+  #refuseFull({ size, members }: List): void {
+    const voters = members.slice(0, size);
+    if (voters.length < size || voters.some(({ key }) => key === this.#ownKey)) return;
+    throw new ClusterFullError(
+      size,
+      voters.map(({ value }) => value),
+    );
+  }
+
+  /** @returns false where that was done before this process, and must not be done again. */
+  async #register({ size, members }: List): Promise<boolean> {
+    const { rpc, mark } = this.#tools;
+    this.#hasRegistered = true;
+    const own = members.find(({ key }) => key === this.#ownKey);
+    if (own === undefined) this.#checkFree(members.slice(0, size));
+    else if (own.value !== this.#ownValue) throw this.#duplicate(`${own.value} holds it`);
+    else if (mark.isThere()) return false;
+    // In a complete cluster it has voted, and forgotten what.
+    else if (members.length >= size) throw this.#duplicate(`${own.value} registered before`);
+    mark.put();
+    for (;;) {
+      try {
+        await rpc.put(this.#ownKey, this.#ownValue);
+        this.#failures = 0;
+        return true;
+      } catch (error) {
+        await this.#backOff("register member", error);
+      }
+    }
+  }
+
+  /** @returns the members, when all are there; undefined: read the list anew. */
+  async #wait({ size, revision, members }: List): Promise<readonly RegistryPair[] | undefined> {
+    const { rpc, signal, progress } = this.#tools;
+    const known = new Map(members.map((pair) => [pair.key, pair]));
+    try {
+      const key = `${this.#folder}/members`;
+      for await (const events of rpc.watch(key, `${this.#folder}/membert`, revision + 1, signal)) {
+        for (const event of events) {
+          if (event.type === "delete" && known.has(event.key)) return undefined;
+          if (isMember(this.#folder, event) && !known.has(event.key)) known.set(event.key, event);
+        }
+        const found = [...known.values()];
+        if (found.length > members.length) progress({ size, names: found.slice(0, size).map(nameOf) });
+        if (found.length >= size) return found;
+      }
+    } catch (error) {
+      await this.#backOff("cluster status check", error);
+    }
+    return undefined;
+  }
+
+  async #backOff(during: Parameters<TokenV3Tools["retry"]>[0], error: unknown): Promise<void> {
+    const { signal, retry, sleep } = this.#tools;
+    signal.throwIfAborted();
+    if (!(error instanceof RpcFailure)) throw error;
+    if (FINAL.includes(error.code) && !ETCD_TEXT.test(error.message))
+      throw new RefusedError("refused_by_service", `discovery: ${error.message}`, { cause: error });
+    this.#failures = Math.min(this.#failures + 1, BACKOFF_EXPONENT_MAX);
+    const ms = 1000 * 2 ** this.#failures;
+    retry(during, error.message, ms);
+    await sleep(ms);
+  }
+
+  /** To register what another member has would spoil the token for everyone. */
+  #checkFree(voters: readonly RegistryPair[]): void {
+    const { name, peerUrls } = this.#request;
+    for (const voter of voters) {
+      for (const { name: other, url } of readMemberValue(voter.value)) {
+        if (other === name) throw duplicateName(name, [url], peerUrls);
+        if (peerUrls.includes(url)) throw duplicateUrl(url, other, name);
+      }
+    }
+  }
+
+  #duplicate(cause: string): RefusedError {
+    return new RefusedError(
+      "duplicate_id",
+      `discovery: found duplicate id: ${this.#ownKey.slice(this.#ownKey.lastIndexOf("/") + 1)} is registered already: ` +
+        `${cause}; a member that lost its data comes back with \`etcdctl member remove\` and \`member add\`, and every ` +
+        "machine needs peer URLs of its own",
+    );
+  }
+}
+
+function nameOf({ value }: RegistryPair): string {
+  return value.slice(0, value.indexOf("="));
+}
+
+/** As Go reads it: `+2` is two. @throws RefusedError size_bad. */
+function readSize(text: string): number {
+  const size = /^[+-]?\d+$/.test(text) ? Number(text) : 0;
+  if (size > 0 && size <= SIZE_MAX) return size;
+  throw new RefusedError(
+    "size_bad",
+    `discovery: size key is bad: ${JSON.stringify(text)}, expected the number of members; prepare another token`,
+  );
+}

@@ -1,0 +1,178 @@
+/** What a node's settings must fulfil together, checked in etcd's order and refused in its words. */
+import { isIP } from "node:net";
+import { messageOf, RefusedError } from "../../lib/errors.ts";
+import type { ListenUrl } from "../../lib/flags/go-url.ts";
+import { formatGoDuration, goDurationMs } from "../../lib/flags/go-values.ts";
+import { checkDiscoveryV3 } from "./discovery-v3.ts";
+import { parseLogRotation } from "./log-rotation.ts";
+import { DEFAULT_LOG_OUTPUT, type NodeSettings } from "./node-flags.ts";
+
+const ELECTION_MAX_MS = 50_000;
+const TLS_VERSIONS = ["TLS1.2", "TLS1.3"];
+const LOG_LEVELS = ["debug", "info", "warn", "error", "dpanic", "panic", "fatal", ""];
+const JOURNAL = "systemd/journal";
+
+/** @throws RefusedError, all of them with exit code 1. Source: etcd `server/embed/config.go` (Validate). */
+export function checkNodeSettings(settings: NodeSettings): void {
+  checkLog(settings);
+  checkListen(settings.listenPeerUrls);
+  checkListen(settings.listenClientUrls);
+  checkListen(settings.listenClientHttpUrls);
+  checkListen(settings.listenMetricsUrls);
+  checkAdvertise("initial-advertise-peer-urls", settings.initialAdvertisePeerUrls);
+  checkAdvertise("advertise-client-urls", settings.advertiseClientUrls);
+  checkBootstrap(settings);
+  checkTimes(settings);
+  checkCompaction(settings);
+  checkExperimental(settings);
+  checkTls(settings);
+  if (settings.enableV2 && settings.v2Deprecation !== "not-yet")
+    refuse(`--enable-v2 and --v2-deprecation=${settings.v2Deprecation} are mutually exclusive`);
+  if (settings.metrics !== "basic" && settings.metrics !== "extensive")
+    refuse(`unknown --metrics ${JSON.stringify(settings.metrics)}; expected basic or extensive`);
+}
+
+function refuse(message: string): never {
+  throw new RefusedError("flags", message);
+}
+
+function checkLog(settings: NodeSettings): void {
+  const { logger, logOutputs: outputs, logLevel } = settings;
+  if (logger === "capnslog") refuse("--logger=capnslog is removed in v3.5");
+  if (logger !== "zap") refuse(`unknown logger option ${JSON.stringify(logger)}`);
+  if (outputs.length > 1 && outputs.includes(DEFAULT_LOG_OUTPUT))
+    refuse(`multi logoutput for "${DEFAULT_LOG_OUTPUT}" is not supported yet`);
+  if (settings.enableLogRotation) {
+    const files = outputs.filter(
+      (output) => ![DEFAULT_LOG_OUTPUT, "stderr", "stdout", JOURNAL].includes(output),
+    );
+    if (files.length > 1 || (outputs.length <= 1 && files.length === 0))
+      refuse("--log-outputs requires a single file path when --log-rotate-config-json is defined");
+    parseLogRotation(settings.logRotationConfigJson);
+  }
+  if (outputs.includes(JOURNAL) && outputs.length > 1) {
+    refuse(
+      `running with systemd/journal but other '--log-outputs' values (${JSON.stringify(outputs)}) are configured with ` +
+        "'default'; override 'default' value with something else",
+    );
+  }
+  if (!LOG_LEVELS.includes(logLevel.toLowerCase()))
+    refuse(
+      `unrecognized level: ${JSON.stringify(logLevel)}; expected debug, info, warn, error, panic or fatal`,
+    );
+}
+
+/** A name could resolve to anything, today this and tomorrow that. */
+function checkListen(urls: readonly ListenUrl[]): void {
+  for (const { scheme, host, text } of urls) {
+    if (scheme === "unix" || scheme === "unixs" || host === "localhost") continue;
+    if (isIP(host) === 0) refuse(`expected IP in URL for binding (${text})`);
+  }
+}
+
+function checkAdvertise(flag: string, urls: readonly ListenUrl[]): void {
+  const empty = urls.find(({ host }) => host === "");
+  if (empty !== undefined) {
+    const all = urls.map(({ text }) => text).join(",");
+    refuse(`--${flag} ${JSON.stringify(all)} must be "host:port" (unexpected empty host (${empty.text}))`);
+  }
+}
+
+function checkBootstrap(settings: NodeSettings): void {
+  const { discovery, initialCluster, discoverySrv, discoveryEndpoints } = settings;
+  const isByEndpoints = discoveryEndpoints.length > 0;
+  const ways = [discovery, initialCluster, discoverySrv].filter((text) => text !== "").length;
+  if (ways + (isByEndpoints ? 1 : 0) > 1) {
+    // etcd 3.5 does not know the third, and 3.6 names it always.
+    const third = isByEndpoints ? ', "discovery-endpoints"' : "";
+    refuse(
+      `multiple discovery or bootstrap flags are set. Choose one of "initial-cluster", "discovery"${third} or "discovery-srv"`,
+    );
+  }
+  checkDiscoveryV3(settings);
+}
+
+function checkTimes({ heartbeatInterval: heartbeat, electionTimeout: election }: NodeSettings): void {
+  if (heartbeat === 0) refuse("--heartbeat-interval must be >0 (set to 0ms)");
+  if (election === 0) refuse("--election-timeout must be >0 (set to 0ms)");
+  if (5 * heartbeat > election) {
+    refuse(
+      `--election-timeout[${election}ms] should be at least as 5 times as --heartbeat-interval[${heartbeat}ms]`,
+    );
+  }
+  if (election > ELECTION_MAX_MS)
+    refuse(`--election-timeout[${election}ms] is too long, and should be set less than ${ELECTION_MAX_MS}ms`);
+}
+
+function checkCompaction({
+  autoCompactionMode: mode,
+  autoCompactionRetention: retention,
+}: NodeSettings): void {
+  if (!["", "periodic", "revision"].includes(mode))
+    refuse(`unknown auto-compaction-mode ${JSON.stringify(mode)}`);
+  if (retention === "" || /^\+?\d+$/.test(retention)) return;
+  try {
+    goDurationMs(retention);
+  } catch (error) {
+    refuse(`error parsing CompactionRetention: ${messageOf(error)}`);
+  }
+}
+
+function checkExperimental(settings: NodeSettings): void {
+  if (settings.experimentalEnableLeaseCheckpointPersist && !settings.experimentalEnableLeaseCheckpoint)
+    refuse(
+      "setting experimental-enable-lease-checkpoint-persist requires experimental-enable-lease-checkpoint",
+    );
+  const compactHash = settings.experimentalCompactHashCheckTime;
+  if (compactHash <= 0)
+    refuse(`--experimental-compact-hash-check-time must be >0 (set to ${formatGoDuration(compactHash)})`);
+}
+
+function checkTls(settings: NodeSettings): void {
+  const { tlsMinVersion: least, tlsMaxVersion: most } = settings;
+  for (const version of [least, most]) {
+    if (version !== "" && !TLS_VERSIONS.includes(version))
+      refuse(`unexpected TLS version ${JSON.stringify(version)} (must be one of: TLS1.2, TLS1.3)`);
+  }
+  if (most !== "" && least > most) refuse(`min version (${least}) is greater than max version (${most})`);
+  if (least === "TLS1.3" && settings.cipherSuites.length > 0)
+    refuse("cipher suites cannot be configured when only TLS1.3 is enabled");
+  if (settings.experimentalEnableDistributedTracing) {
+    const rate = settings.experimentalDistributedTracingSamplingRate;
+    if (rate < 0)
+      refuse("distributed tracing configurition is not valid: (tracing sampling rate must be positive)");
+    if (rate > 1_000_000)
+      refuse(
+        "distributed tracing configurition is not valid: (tracing sampling rate must be less than 1000000)",
+      );
+  }
+  checkHttps(settings);
+}
+
+/** With https to serve there must be a certificate to show. */
+function checkHttps(settings: NodeSettings): void {
+  const https = ({ scheme }: ListenUrl): boolean => scheme === "https" || scheme === "unixs";
+  const clientCert = settings.autoTls || (settings.certFile !== "" && settings.keyFile !== "");
+  const client = [...settings.listenClientUrls, ...settings.listenClientHttpUrls].find(https);
+  if (client !== undefined && !clientCert) {
+    refuse(
+      `TLS key/cert (--cert-file, --key-file) must be provided for client url ${client.text} with HTTPS scheme`,
+    );
+  }
+  if (settings.listenMetricsUrls.some(https) && !clientCert)
+    refuse("client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url");
+  const peer = settings.listenPeerUrls.find(https);
+  const peerCert = settings.peerAutoTls || (settings.peerCertFile !== "" && settings.peerKeyFile !== "");
+  if (peer !== undefined && !peerCert && settings.proxy === "off") {
+    refuse(
+      `cannot listen on TLS for ${peer.text}: KeyFile and CertFile are not presented (--peer-cert-file, --peer-key-file)`,
+    );
+  }
+  const shared = settings.listenClientUrls.find(({ text }) =>
+    settings.listenClientHttpUrls.some((other) => other.text === text),
+  );
+  if (shared !== undefined)
+    refuse(
+      `cannot bind both --client-listen-urls and --client-listen-http-urls on the same url ${shared.text}`,
+    );
+}

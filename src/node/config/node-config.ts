@@ -1,0 +1,104 @@
+/**
+ * What a node is told by its flags, its environment or its file: checked, and with all defaults in place. One object,
+ * built once (`node.ts`), and never changed.
+ */
+import type { ListenUrl } from "../../lib/flags/go-url.ts";
+import type { DiscoveryV3Config } from "./discovery-v3.ts";
+import type { V3Config } from "./v3-config.ts";
+
+/** One side's TLS: `--cert-file` and its family, or `--peer-cert-file` and its. Paths; empty for none. */
+export interface TlsFlags {
+  readonly certFile: string;
+  readonly keyFile: string;
+  /** Used in place of the pair above where this side is a client. */
+  readonly clientCertFile: string;
+  readonly clientKeyFile: string;
+  readonly clientCertAuth: boolean;
+  readonly trustedCaFile: string;
+  readonly crlFile: string;
+  readonly autoTls: boolean;
+  readonly allowedCommonNames: readonly string[];
+  readonly allowedHostnames: readonly string[];
+  /** Peers only: `--experimental-peer-skip-client-san-verification`. */
+  readonly skipClientSanVerification: boolean;
+}
+
+export interface NodeConfig {
+  readonly name: string;
+  readonly dataDir: string;
+  /** Empty: `<dataDir>/member/wal`. */
+  readonly walDir: string;
+  readonly snapshotCount: number;
+  readonly snapshotCatchUpEntries: number;
+  readonly maxSnapshots: number;
+  readonly maxWals: number;
+  readonly heartbeatMs: number;
+  readonly electionMs: number;
+  readonly initialElectionTickAdvance: boolean;
+  readonly preVote: boolean;
+  readonly strictReconfigCheck: boolean;
+  readonly maxRequestBytes: number;
+  readonly unsafeNoFsync: boolean;
+  readonly forceNewCluster: boolean;
+
+  readonly listenPeerUrls: readonly ListenUrl[];
+  readonly listenClientUrls: readonly ListenUrl[];
+  readonly listenClientHttpUrls: readonly ListenUrl[];
+  readonly listenMetricsUrls: readonly ListenUrl[];
+  readonly advertisePeerUrls: readonly string[];
+  readonly advertiseClientUrls: readonly string[];
+
+  /** `NAME=URL,…`; empty with discovery. */
+  readonly initialCluster: string;
+  readonly initialClusterState: "new" | "existing";
+  readonly initialClusterToken: string;
+  readonly discovery: string;
+  readonly discoveryProxy: string;
+  readonly discoveryFallback: "proxy" | "exit";
+  readonly discoverySrv: string;
+  readonly discoverySrvName: string;
+  /** undefined without `--discovery-token`. */
+  readonly discoveryV3: DiscoveryV3Config | undefined;
+
+  readonly v3: V3Config;
+
+  readonly enableV2: boolean;
+  /** Keys can be changed on the node's pages. */
+  readonly uiWrite: boolean;
+  readonly v2Deprecation: "not-yet" | "write-only" | "write-only-drop-data" | "gone";
+  readonly cors: readonly string[];
+  readonly hostWhitelist: readonly string[];
+  readonly metrics: "basic" | "extensive";
+  readonly enablePprof: boolean;
+
+  readonly clientTls: TlsFlags;
+  readonly peerTls: TlsFlags;
+  readonly selfSignedCertValidityYears: number;
+  /** Go's names; empty: the runtime's defaults. */
+  readonly cipherSuites: readonly string[];
+  readonly tlsMinVersion: "TLSv1.2" | "TLSv1.3";
+  readonly tlsMaxVersion: "TLSv1.2" | "TLSv1.3" | undefined;
+  readonly socketReusePort: boolean;
+  readonly raftReadTimeoutMs: number;
+  readonly raftWriteTimeoutMs: number;
+
+  readonly proxy: "off" | "on" | "readonly";
+  readonly proxyFailureWaitMs: number;
+  readonly proxyRefreshIntervalMs: number;
+  readonly proxyDialTimeoutMs: number;
+  readonly proxyWriteTimeoutMs: number;
+  readonly proxyReadTimeoutMs: number;
+
+  readonly logLevel: "debug" | "info" | "warn" | "error" | "panic" | "fatal";
+  /** `stderr`, `stdout`, `systemd/journal`, or paths; `default` is stderr. */
+  readonly logOutputs: readonly string[];
+  readonly logRotation:
+    | {
+        readonly maxSizeMb: number;
+        readonly maxAgeDays: number;
+        readonly maxBackups: number;
+        readonly localTime: boolean;
+        readonly compress: boolean;
+      }
+    | undefined;
+}

@@ -1,0 +1,330 @@
+/**
+ * What `quorate node` is told: command line, variables and file, read, completed and checked as etcd does, into one
+ * `NodeConfig`. Source: etcd `server/etcdmain/config.go`, `server/embed/config.go` (Validate).
+ */
+import { readFileSync } from "node:fs";
+import { RefusedError } from "../../lib/errors.ts";
+import { describeFlags } from "../../lib/flags/flags.ts";
+import {
+  ETCD_PREFIX,
+  type Found,
+  flagsOf,
+  type Note,
+  parseCommandLine,
+  withVariables,
+} from "../../lib/flags/go-flags.ts";
+import type { ListenUrl } from "../../lib/flags/go-url.ts";
+import type { Logger } from "../../lib/logger.ts";
+import { findDefaultHost } from "./default-host.ts";
+import { discoveryV3Config } from "./discovery-v3.ts";
+import { parseLogRotation } from "./log-rotation.ts";
+import { checkNodeSettings } from "./node-checks.ts";
+import type { NodeConfig, TlsFlags } from "./node-config.ts";
+import { type FileOnly, NO_FILE, readNodeFile } from "./node-file.ts";
+import {
+  DEFAULT_CLIENT_URL,
+  DEFAULT_LOG_OUTPUT,
+  DEFAULT_NAME,
+  DEFAULT_PEER_URL,
+  NODE_FLAGS,
+  type NodeSettings,
+  nodeSettings,
+} from "./node-flags.ts";
+import { v3Config } from "./v3-config.ts";
+
+export type NodeCommand =
+  | { readonly type: "help" }
+  | { readonly type: "version" }
+  | { readonly type: "run"; readonly config: NodeConfig };
+
+/** A shorter deadline on peers' connections would end them between two heartbeats. */
+const RAFT_TIMEOUT_LEAST_MS = 5000;
+
+/** The flags by group, for `--help`. */
+export function describeNodeFlags(): string {
+  return describeFlags(NODE_FLAGS, ETCD_PREFIX);
+}
+
+/**
+ * @param early Takes lines while the log of one's own is not known yet.
+ * @param defaultHost What stands for `localhost` where the node listens everywhere.
+ * @throws UsageError (exit 2) for what is no flag or no value; RefusedError (exit 1) for all else, in etcd's words.
+ */
+export function readNodeConfig(
+  argv: readonly string[],
+  environment: Readonly<Record<string, string | undefined>>,
+  early: Logger,
+  defaultHost: () => string | undefined = findDefaultHost,
+): NodeCommand {
+  const commandLine = parseCommandLine(NODE_FLAGS, argv);
+  if (commandLine === "help") return { type: "help" };
+  const asked = nodeSettings(commandLine);
+  if (asked.version) return { type: "version" };
+  const file = asked.configFile === "" ? (environment["ETCD_CONFIG_FILE"] ?? "") : asked.configFile;
+  const tell = ({ level, msg, fields }: Note): void => early[level](msg, fields);
+
+  if (file !== "") {
+    const { found, fileOnly, notes } = readNodeFile(readConfigFile(file));
+    early.info(
+      "loaded server configuration, other configuration command line flags and environment variables will be ignored " +
+        "if provided",
+      { path: file },
+    );
+    for (const note of notes) tell(note);
+    const settings = checked(clearedForDiscovery(nodeSettings(found), false), found, early);
+    return { type: "run", config: complete(settings, fileOnly, early, defaultHost) };
+  }
+  const { found, notes } = withVariables(NODE_FLAGS, commandLine, environment);
+  for (const note of notes) tell(note);
+  const cleared = clearedForDiscovery(nodeSettings(found), found.has("initial-cluster"));
+  const settings = checked(withLongTimeouts(cleared, early), found, early);
+  checkAdvertised(settings, found);
+  return { type: "run", config: complete(settings, NO_FILE, early, defaultHost) };
+}
+
+function readConfigFile(file: string): string {
+  try {
+    return readFileSync(file, "utf8");
+  } catch (error) {
+    const missing = error instanceof Error && "code" in error && error.code === "ENOENT";
+    const why = missing
+      ? "no such file or directory"
+      : error instanceof Error
+        ? error.message
+        : String(error);
+    throw new RefusedError("config_file", `open ${file}: ${why}`, { cause: error });
+  }
+}
+
+function checked(settings: NodeSettings, found: Found, early: Logger): NodeSettings {
+  checkNodeSettings(settings);
+  tellStandings(found, early);
+  return settings;
+}
+
+/** Discovery says who the first members are: the default of `--initial-cluster` would contradict it. */
+function clearedForDiscovery(settings: NodeSettings, initialClusterGiven: boolean): NodeSettings {
+  const { discovery, discoverySrv, discoverySrvName } = settings;
+  const discovers =
+    discovery !== "" ||
+    settings.discoveryEndpoints.length > 0 ||
+    discoverySrv !== "" ||
+    discoverySrvName !== "";
+  const isDefault = settings.initialCluster === `${DEFAULT_NAME}=${DEFAULT_PEER_URL}`;
+  return discovers && !initialClusterGiven && isDefault ? { ...settings, initialCluster: "" } : settings;
+}
+
+function checkAdvertised(settings: NodeSettings, found: Found): void {
+  const mayBeProxy =
+    settings.proxy !== "off" || (settings.discovery !== "" && settings.discoveryFallback === "proxy");
+  if (found.has("listen-client-urls") && !found.has("advertise-client-urls") && !mayBeProxy) {
+    throw new RefusedError(
+      "advertise_client_urls",
+      "--advertise-client-urls is required when --listen-client-urls is set explicitly",
+    );
+  }
+}
+
+function withLongTimeouts(settings: NodeSettings, early: Logger): NodeSettings {
+  const least = (name: "raft-read-timeout" | "raft-write-timeout", ms: number): number => {
+    if (ms < RAFT_TIMEOUT_LEAST_MS) early.info(`${name} increased to minimum value: 5s`);
+    return Math.max(ms, RAFT_TIMEOUT_LEAST_MS);
+  };
+  return {
+    ...settings,
+    raftReadTimeout: least("raft-read-timeout", settings.raftReadTimeout),
+    raftWriteTimeout: least("raft-write-timeout", settings.raftWriteTimeout),
+  };
+}
+
+/** Nothing that was asked for is left out in silence. */
+function tellStandings(found: Found, early: Logger): void {
+  for (const [name, flag] of flagsOf(NODE_FLAGS)) {
+    const value = found.get(name);
+    if (
+      value === undefined ||
+      (flag.standing !== "old" && JSON.stringify(value) === JSON.stringify(flag.fallback))
+    )
+      continue;
+    switch (flag.standing) {
+      case "own":
+        break;
+      case "does":
+        if (flag.note.startsWith("deprecated")) early.warn(`--${name} is ${flag.note}`);
+        break;
+      case "idle":
+        early.warn(`--${name} has no effect: ${flag.note}`);
+        break;
+      case "refused":
+        throw new RefusedError("not_supported", `--${name} is not supported: ${flag.note}`);
+      case "old":
+        early.warn("flag is no longer supported - ignoring", { "flag-name": name });
+        break;
+    }
+  }
+}
+
+function complete(
+  settings: NodeSettings,
+  fileOnly: FileOnly,
+  early: Logger,
+  defaultHost: () => string | undefined,
+): NodeConfig {
+  const advertised = advertisedUrls(settings, early, defaultHost);
+  const dataDir = settings.dataDir === "" ? `${settings.name}.etcd` : settings.dataDir;
+  if (settings.dataDir === "") early.warn("'data-dir' was empty; using default", { "data-dir": dataDir });
+  return {
+    name: settings.name,
+    dataDir,
+    walDir: settings.walDir,
+    snapshotCount: settings.snapshotCount,
+    snapshotCatchUpEntries: settings.experimentalSnapshotCatchupEntries,
+    maxSnapshots: settings.maxSnapshots,
+    maxWals: settings.maxWals,
+    heartbeatMs: settings.heartbeatInterval,
+    electionMs: settings.electionTimeout,
+    initialElectionTickAdvance: settings.initialElectionTickAdvance,
+    preVote: settings.preVote,
+    strictReconfigCheck: settings.strictReconfigCheck,
+    maxRequestBytes: settings.maxRequestBytes,
+    unsafeNoFsync: settings.unsafeNoFsync,
+    forceNewCluster: settings.forceNewCluster,
+
+    listenPeerUrls: settings.listenPeerUrls,
+    listenClientUrls: settings.listenClientUrls,
+    listenClientHttpUrls: settings.listenClientHttpUrls,
+    listenMetricsUrls: settings.listenMetricsUrls,
+    advertisePeerUrls: advertised.peers,
+    advertiseClientUrls: advertised.clients,
+
+    initialCluster: initialCluster(settings, advertised.peers),
+    initialClusterState: settings.initialClusterState,
+    initialClusterToken: settings.initialClusterToken,
+    discovery: settings.discovery,
+    discoveryProxy: settings.discoveryProxy,
+    discoveryFallback: settings.discoveryFallback,
+    discoverySrv: settings.discoverySrv,
+    discoverySrvName: settings.discoverySrvName,
+    discoveryV3: discoveryV3Config(settings, fileOnly.discoveryServerName),
+
+    v3: v3Config(settings),
+
+    enableV2: settings.enableV2,
+    uiWrite: settings.uiWrite,
+    v2Deprecation: settings.v2Deprecation,
+    cors: settings.cors,
+    hostWhitelist: settings.hostWhitelist,
+    metrics: settings.metrics === "extensive" ? "extensive" : "basic",
+    enablePprof: settings.enablePprof,
+
+    clientTls: clientTls(settings, fileOnly.clientAllowedCommonNames),
+    peerTls: peerTls(settings),
+    selfSignedCertValidityYears: settings.selfSignedCertValidity,
+    cipherSuites: settings.cipherSuites,
+    tlsMinVersion: tlsVersion(settings.tlsMinVersion) ?? "TLSv1.2",
+    tlsMaxVersion: tlsVersion(settings.tlsMaxVersion),
+    socketReusePort: settings.socketReusePort,
+    raftReadTimeoutMs: settings.raftReadTimeout,
+    raftWriteTimeoutMs: settings.raftWriteTimeout,
+
+    proxy: settings.proxy,
+    proxyFailureWaitMs: settings.proxyFailureWait,
+    proxyRefreshIntervalMs: settings.proxyRefreshInterval,
+    proxyDialTimeoutMs: settings.proxyDialTimeout,
+    proxyWriteTimeoutMs: settings.proxyWriteTimeout,
+    proxyReadTimeoutMs: settings.proxyReadTimeout,
+
+    logLevel: logLevel(settings),
+    logOutputs: logOutputs(settings),
+    logRotation: settings.enableLogRotation ? parseLogRotation(settings.logRotationConfigJson) : undefined,
+  };
+}
+
+/** While it listens everywhere, a node is told to others by the machine's address, where nobody said otherwise. */
+function advertisedUrls(
+  settings: NodeSettings,
+  early: Logger,
+  defaultHost: () => string | undefined,
+): { readonly peers: readonly string[]; readonly clients: readonly string[] } {
+  const texts = (urls: readonly ListenUrl[]): readonly string[] => urls.map(({ text }) => text);
+  const everywhere = (
+    listen: readonly ListenUrl[],
+    advertised: readonly string[],
+    fallback: string,
+  ): boolean => listen[0]?.host === "0.0.0.0" && advertised.length === 1 && advertised[0] === fallback;
+  const peers = texts(settings.initialAdvertisePeerUrls);
+  const clients = texts(settings.advertiseClientUrls);
+  const peersMove = everywhere(settings.listenPeerUrls, peers, DEFAULT_PEER_URL);
+  const clientsMove = everywhere(settings.listenClientUrls, clients, DEFAULT_CLIENT_URL);
+  const host = peersMove || clientsMove ? defaultHost() : undefined;
+  if (host === undefined) {
+    if (peersMove || clientsMove)
+      early.info("failed to detect default host", { error: "could not find default route" });
+    return { peers, clients };
+  }
+  early.info("detected default host for advertise", { host });
+  const at = (listen: ListenUrl | undefined): string =>
+    `http://${host.includes(":") ? `[${host}]` : host}:${listen?.port ?? 0}`;
+  return {
+    peers: peersMove ? [at(settings.listenPeerUrls[0])] : peers,
+    clients: clientsMove ? [at(settings.listenClientUrls[0])] : clients,
+  };
+}
+
+/** A node that was given only a name is the one member of its cluster, by that name. */
+function initialCluster(settings: NodeSettings, peerUrls: readonly string[]): string {
+  const { name } = settings;
+  if (name === DEFAULT_NAME || settings.initialCluster !== `${DEFAULT_NAME}=${DEFAULT_PEER_URL}`)
+    return settings.initialCluster;
+  return peerUrls.map((url) => `${name === "" ? DEFAULT_NAME : name}=${url}`).join(",");
+}
+
+function clientTls(settings: NodeSettings, allowedCommonNames: readonly string[]): TlsFlags {
+  return {
+    certFile: settings.certFile,
+    keyFile: settings.keyFile,
+    clientCertFile: settings.clientCertFile,
+    clientKeyFile: settings.clientKeyFile,
+    clientCertAuth: settings.clientCertAuth,
+    trustedCaFile: settings.trustedCaFile,
+    crlFile: settings.clientCrlFile,
+    autoTls: settings.autoTls,
+    allowedCommonNames,
+    allowedHostnames: settings.clientCertAllowedHostname,
+    skipClientSanVerification: false,
+  };
+}
+
+function peerTls(settings: NodeSettings): TlsFlags {
+  return {
+    certFile: settings.peerCertFile,
+    keyFile: settings.peerKeyFile,
+    clientCertFile: settings.peerClientCertFile,
+    clientKeyFile: settings.peerClientKeyFile,
+    clientCertAuth: settings.peerClientCertAuth,
+    trustedCaFile: settings.peerTrustedCaFile,
+    crlFile: settings.peerCrlFile,
+    autoTls: settings.peerAutoTls,
+    allowedCommonNames: settings.peerCertAllowedCn,
+    allowedHostnames: settings.peerCertAllowedHostname,
+    skipClientSanVerification: settings.experimentalPeerSkipClientSanVerification,
+  };
+}
+
+function tlsVersion(given: string): "TLSv1.2" | "TLSv1.3" | undefined {
+  return given === "TLS1.3" ? "TLSv1.3" : given === "TLS1.2" ? "TLSv1.2" : undefined;
+}
+
+const LEVELS: readonly NodeConfig["logLevel"][] = ["debug", "info", "warn", "error", "panic", "fatal"];
+
+/** zap takes its levels in upper case, too, `dpanic` beside `panic`, and nothing for `info`. */
+function logLevel({ logLevel: given, debug }: NodeSettings): NodeConfig["logLevel"] {
+  if (debug) return "debug";
+  const level = given.toLowerCase().replace("dpanic", "panic");
+  return LEVELS.find((each) => each === level) ?? "info";
+}
+
+function logOutputs({ logOutputs: given, logOutput }: NodeSettings): readonly string[] {
+  const outputs = logOutput === DEFAULT_LOG_OUTPUT ? given : [logOutput];
+  return [...new Set(outputs.map((output) => (output === DEFAULT_LOG_OUTPUT ? "stderr" : output)))];
+}

@@ -1,0 +1,102 @@
+/** What a node is told about the v3 API and its keyspace: part of `NodeConfig`. Pure. */
+
+import { goDurationMs } from "../../lib/flags/go-values.ts";
+import { timerMs } from "../../lib/timer-ms.ts";
+import type { NodeSettings } from "./node-flags.ts";
+
+const QUOTA_DEFAULT_BYTES = 2 * 1024 ** 3;
+const BATCH_INTERVAL_DEFAULT_MS = 100;
+const BATCH_LIMIT_DEFAULT = 10_000;
+const COMPACTION_BATCH_DEFAULT = 1_000;
+const COMPACTION_SLEEP_DEFAULT_MS = 10;
+const HOUR_MS = 3_600_000;
+
+/** What history goes by itself: what is older than a time, or all but so many revisions. */
+export type AutoCompaction =
+  | { readonly mode: "periodic"; readonly periodMs: number }
+  | { readonly mode: "revision"; readonly revisions: number };
+
+export interface V3Config {
+  /** Size of the database at which writes are refused; infinite for none. */
+  readonly quotaBytes: number;
+  /** Longest time until the backend commits, and changes after which it does. */
+  readonly batchIntervalMs: number;
+  readonly batchLimit: number;
+  readonly maxTxnOps: number;
+  readonly autoCompaction: AutoCompaction | undefined;
+  readonly compactionBatchLimit: number;
+  readonly compactionSleepMs: number;
+  readonly enableGrpcGateway: boolean;
+  /** Infinite for none. */
+  readonly maxConcurrentStreams: number;
+  readonly grpcKeepaliveMinTimeMs: number;
+  /** 0: none. */
+  readonly grpcKeepaliveIntervalMs: number;
+  readonly grpcKeepaliveTimeoutMs: number;
+  /** `simple`, or `jwt,` and its options. */
+  readonly authToken: string;
+  readonly authTokenTtlSeconds: number;
+  readonly bcryptCost: number;
+  readonly initialCorruptCheck: boolean;
+  /** Between two comparisons with the other members; 0: none. */
+  readonly corruptCheckMs: number;
+  /** Between two comparisons of what compactions have hashed; 0: none. */
+  readonly compactHashCheckMs: number;
+  readonly leaseCheckpoint: boolean;
+  readonly leaseCheckpointPersist: boolean;
+  readonly watchProgressMs: number;
+  readonly downgradeCheckMs: number;
+  readonly warningApplyMs: number;
+  /** 0: never. */
+  readonly bootstrapDefragThresholdMb: number;
+  readonly stopGrpcOnDefrag: boolean;
+}
+
+export function v3Config(settings: NodeSettings): V3Config {
+  const quota = settings.quotaBackendBytes;
+  const isHashChecked = settings.experimentalCompactHashCheckEnabled;
+  return {
+    quotaBytes: quota < 0 ? Number.POSITIVE_INFINITY : quota || QUOTA_DEFAULT_BYTES,
+    batchIntervalMs: timerMs(positive(settings.backendBatchInterval, BATCH_INTERVAL_DEFAULT_MS)),
+    batchLimit: positive(settings.backendBatchLimit, BATCH_LIMIT_DEFAULT),
+    maxTxnOps: settings.maxTxnOps,
+    autoCompaction: autoCompaction(settings),
+    compactionBatchLimit: positive(settings.experimentalCompactionBatchLimit, COMPACTION_BATCH_DEFAULT),
+    compactionSleepMs: timerMs(
+      positive(settings.experimentalCompactionSleepInterval, COMPACTION_SLEEP_DEFAULT_MS),
+    ),
+    enableGrpcGateway: settings.enableGrpcGateway,
+    maxConcurrentStreams: settings.maxConcurrentStreams || Number.POSITIVE_INFINITY,
+    grpcKeepaliveMinTimeMs: settings.grpcKeepaliveMinTime,
+    grpcKeepaliveIntervalMs: settings.grpcKeepaliveInterval,
+    grpcKeepaliveTimeoutMs: settings.grpcKeepaliveTimeout,
+    authToken: settings.authToken,
+    authTokenTtlSeconds: settings.authTokenTtl,
+    bcryptCost: settings.bcryptCost,
+    initialCorruptCheck: settings.experimentalInitialCorruptCheck,
+    corruptCheckMs: timerMs(settings.experimentalCorruptCheckTime),
+    compactHashCheckMs: isHashChecked ? timerMs(settings.experimentalCompactHashCheckTime) : 0,
+    leaseCheckpoint: settings.experimentalEnableLeaseCheckpoint,
+    leaseCheckpointPersist: settings.experimentalEnableLeaseCheckpointPersist,
+    watchProgressMs: settings.experimentalWatchProgressNotifyInterval,
+    downgradeCheckMs: timerMs(settings.experimentalDowngradeCheckTime),
+    warningApplyMs: settings.experimentalWarningApplyDuration,
+    bootstrapDefragThresholdMb: settings.experimentalBootstrapDefragThresholdMegabytes,
+    stopGrpcOnDefrag: settings.experimentalStopGrpcServiceOnDefrag,
+  };
+}
+
+/** A plain number is hours, or revisions. Source: etcd `server/embed/etcd.go` (parseCompactionRetention). */
+function autoCompaction(settings: NodeSettings): AutoCompaction | undefined {
+  const { autoCompactionMode: mode, autoCompactionRetention: retention } = settings;
+  const count = /^\+?\d+$/.test(retention) ? Number(retention) : undefined;
+  if (mode === "revision") {
+    // Of a time, too, the number of its nanoseconds counts.
+    const revisions = count ?? goDurationMs(retention === "" ? "0" : retention) * 1e6;
+    return revisions > 0 ? { mode, revisions } : undefined;
+  }
+  const periodMs = count === undefined ? goDurationMs(retention === "" ? "0" : retention) : count * HOUR_MS;
+  return periodMs > 0 ? { mode: "periodic", periodMs } : undefined;
+}
+
+const positive = (given: number, fallback: number): number => (given > 0 ? given : fallback);

@@ -1,0 +1,75 @@
+/** Compacts by a plan, through the log, while this member leads. */
+
+import type { Logger } from "../../lib/logger.ts";
+import { RPC_ERRORS } from "../../wire/proto/rpc-error.ts";
+import type { AutoCompaction } from "../config/v3-config.ts";
+import { type CompactionPlan, compactionPlan } from "../replica/auto-compaction.ts";
+
+export interface AutoCompactorOptions {
+  readonly mode: AutoCompaction;
+  readonly isLeader: () => boolean;
+  readonly revision: () => number;
+  /** @throws RpcError */
+  readonly compact: (revision: number) => Promise<unknown>;
+  readonly logger: Logger;
+}
+
+export class AutoCompactor {
+  private readonly options: AutoCompactorOptions;
+  private readonly plan: CompactionPlan;
+  private readonly log: Logger;
+  private readonly timer: NodeJS.Timeout;
+  private isBusy = false;
+
+  constructor(options: AutoCompactorOptions) {
+    const { mode, logger, revision } = options;
+    this.options = options;
+    this.plan = compactionPlan(mode, performance.now(), revision());
+    this.log = logger.named(`v3compactor/${mode.mode}.go`);
+    this.timer = setInterval(() => void this.look(), this.plan.intervalMs);
+  }
+
+  stop(): void {
+    clearInterval(this.timer);
+  }
+
+  /** Never rejects. */
+  private async look(): Promise<void> {
+    const { mode, isLeader, revision: current, compact } = this.options;
+    if (this.isBusy) return;
+    const startedAt = performance.now();
+    const revision = this.plan.look(startedAt, current(), isLeader());
+    if (revision === undefined) return;
+    const kept =
+      mode.mode === "periodic"
+        ? { "compact-period": `${mode.periodMs / 1_000}s` }
+        : { "revision-compaction-retention": mode.revisions };
+    this.isBusy = true;
+    this.log.info(`starting auto ${mode.mode} compaction`, { revision, ...kept });
+    try {
+      await unlessCompacted(compact(revision));
+      this.plan.done(performance.now(), revision);
+      const took = `${(performance.now() - startedAt).toFixed(3)}ms`;
+      this.log.info(`completed auto ${mode.mode} compaction`, { revision, ...kept, took });
+    } catch (error) {
+      const retry = `${this.plan.intervalMs / 1_000}s`;
+      this.log.warn(`failed auto ${mode.mode} compaction`, {
+        revision,
+        ...kept,
+        "retry-interval": retry,
+        error,
+      });
+    } finally {
+      this.isBusy = false;
+    }
+  }
+}
+
+/** Somebody else did it: as good. */
+async function unlessCompacted(compacting: Promise<unknown>): Promise<void> {
+  try {
+    await compacting;
+  } catch (error) {
+    if (error !== RPC_ERRORS.compacted) throw error;
+  }
+}

@@ -1,0 +1,110 @@
+/** Those who wait in this process for what becomes of a ticket. */
+
+import { must } from "../../lib/assert.ts";
+import { RPC_ERRORS, type RpcError } from "../../wire/proto/rpc-error.ts";
+import type { V3Response } from "../../wire/proto/v3-requests.ts";
+import type { NodeMetrics } from "../api/v2/node-metrics.ts";
+import { ApiError } from "../replica/api-error.ts";
+import type { Answer, Outcome } from "../replica/effects.ts";
+import type { Event } from "../state/v2store/event.ts";
+import type { V2Error } from "../state/v2store/v2-error.ts";
+import { rpcRefusal } from "./refusals.ts";
+
+type Settled = Exclude<Outcome, { readonly type: "failed" }>;
+type Failed = Extract<Outcome, { readonly type: "failed" }>;
+type Metrics = Pick<NodeMetrics, "proposalStarted" | "proposalEnded" | "proposalFailed">;
+
+interface Waiting {
+  readonly settle: (outcome: Settled) => void;
+  readonly fail: (outcome: Failed) => void;
+}
+
+export class Callers {
+  private readonly waiting = new Map<number, Waiting>();
+  private readonly metrics: Metrics;
+
+  constructor(metrics: Metrics) {
+    this.metrics = metrics;
+  }
+
+  /** What the tree said. @throws ApiError, by the promise. */
+  applied(ticket: number): Promise<Event | V2Error> {
+    return new Promise((resolve, reject) => {
+      this.wait(ticket, {
+        settle: (outcome) => resolve(resultOf(outcome)),
+        fail: (outcome) => reject(apiError(outcome)),
+      });
+    });
+  }
+
+  /** What the state machines of the v3 API said. @throws RpcError, by the promise. */
+  responded(ticket: number): Promise<V3Response> {
+    return new Promise((resolve, reject) => {
+      this.wait(ticket, {
+        settle: (outcome) => {
+          if (outcome.type === "refused") reject(outcome.error);
+          else resolve(responseOf(outcome));
+        },
+        fail: (outcome) => reject(rpcError(outcome)),
+      });
+    });
+  }
+
+  /** @throws ApiError, by the promise. */
+  done(ticket: number): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.wait(ticket, { settle: () => resolve(), fail: (outcome) => reject(apiError(outcome)) });
+    });
+  }
+
+  answer(answers: readonly Answer[]): void {
+    for (const { ticket, outcome } of answers) {
+      const waiting = this.waiting.get(ticket);
+      if (waiting === undefined) continue;
+      this.waiting.delete(ticket);
+      this.metrics.proposalEnded();
+      if (outcome.type === "failed") this.fail(waiting, outcome);
+      else waiting.settle(outcome);
+    }
+  }
+
+  /** No answer will come any more. */
+  stop(): void {
+    const waiting = [...this.waiting.values()];
+    this.waiting.clear();
+    for (const each of waiting) {
+      this.metrics.proposalEnded();
+      this.fail(each, STOPPED);
+    }
+  }
+
+  private wait(ticket: number, waiting: Waiting): void {
+    this.metrics.proposalStarted();
+    this.waiting.set(ticket, waiting);
+  }
+
+  private fail(waiting: Waiting, outcome: Failed): void {
+    this.metrics.proposalFailed();
+    waiting.fail(outcome);
+  }
+}
+
+const STOPPED: Failed = { type: "failed", reason: "stopped", message: RPC_ERRORS.stopped.message };
+
+function resultOf(outcome: Settled): Event | V2Error {
+  const result = outcome.type === "applied" ? outcome.result : undefined;
+  return must(result, () => "a request was answered without a result: it is none of a client's");
+}
+
+function responseOf(outcome: Settled): V3Response {
+  const response = outcome.type === "responded" ? outcome.response : undefined;
+  return must(response, () => "a request of the v3 API was answered as if it were another");
+}
+
+const apiError = ({ reason, message }: Failed): ApiError => new ApiError(reason, message);
+
+const rpcError = ({ reason, message }: Failed): RpcError => rpcRefusal(reason, message);
+
+export function stoppedError(): ApiError {
+  return apiError(STOPPED);
+}

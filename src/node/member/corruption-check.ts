@@ -1,0 +1,240 @@
+/**
+ * Whether the members' keyspaces are the same, by their hashes: before this member serves, and from time to time while it
+ * leads. Source: etcd `server/etcdserver/corrupt.go`.
+ */
+import { EnvironmentError } from "../../lib/errors.ts";
+import type { Logger } from "../../lib/logger.ts";
+import { reasonOf } from "../../wire/net/reason.ts";
+import { formatId } from "../../wire/proto/member-id.ts";
+import type { Member } from "../membership/member.ts";
+import type { KeyspaceHash } from "../peer/ports.ts";
+import type { KeptHash, KeyspaceHashes } from "./keyspace-hashes.ts";
+
+export interface CorruptionCheckOptions {
+  readonly memberId: bigint;
+  readonly members: () => readonly Member[];
+  readonly hashes: Pick<KeyspaceHashes, "at" | "ofCompactions">;
+  /** What a member says at one of its peer URLs. @throws EnvironmentError */
+  readonly ask: (peerUrl: string, revision: number) => Promise<KeyspaceHash>;
+  readonly linearize: () => Promise<void>;
+  /** Tells all members that something is wrong, nobody knows where. */
+  readonly raiseAlarm: () => void;
+  readonly timeoutMs: number;
+  readonly logger: Logger;
+}
+
+type Hash = Extract<KeyspaceHash, { type: "hash" }>;
+
+/** Undefined: it did not answer. */
+interface PeerHash {
+  readonly id: bigint;
+  readonly urls: readonly string[];
+  readonly said: KeyspaceHash | undefined;
+}
+
+export class CorruptionCheck {
+  private readonly options: CorruptionCheckOptions;
+  private readonly log: Logger;
+  private checkedRevision = 0;
+
+  constructor(options: CorruptionCheckOptions) {
+    this.options = options;
+    this.log = options.logger.named("etcdserver/corrupt.go");
+  }
+
+  /**
+   * Before anything is served: what cannot be compared is passed over.
+   * @param members As far as they are known before the log is read.
+   * @throws EnvironmentError corrupt: others have other data at the same revision.
+   */
+  async initial(members: readonly Member[]): Promise<void> {
+    const self = formatId(this.options.memberId);
+    this.log.info("starting initial corruption check", {
+      "local-member-id": self,
+      timeout: `${this.options.timeoutMs / 1_000}s`,
+    });
+    const own = await this.own();
+    let mismatches = 0;
+    for (const { id, urls, said } of await this.peers(own.revision, members)) {
+      if (said === undefined) continue;
+      const fields = {
+        "local-member-id": self,
+        "local-member-revision": own.revision,
+        "local-member-compact-revision": own.compactRevision,
+        "local-member-hash": own.hash,
+        "remote-peer-id": formatId(id),
+        "remote-peer-endpoints": urls,
+      };
+      if (said.type !== "hash") {
+        this.log.warn(UNCOMPARED[said.type], fields);
+        continue;
+      }
+      if (said.hash === own.hash) continue;
+      const isComparable = said.compactRevision === own.compactRevision;
+      if (isComparable) mismatches += 1;
+      this.log.warn(
+        isComparable
+          ? "found different hash values from remote peer"
+          : "found different compact revision values from remote peer",
+        {
+          ...fields,
+          "remote-peer-revision": said.revision,
+          "remote-peer-compact-revision": said.compactRevision,
+          "remote-peer-hash": said.hash,
+        },
+      );
+    }
+    if (mismatches > 0) {
+      throw new EnvironmentError(
+        "corrupt",
+        `${self} found data inconsistency with peers: ${mismatches} of them have other data at revision ${own.revision}; ` +
+          "find out by `etcdctl endpoint hashkv --cluster` who differs from most, remove that member and add it again " +
+          "with an empty data directory",
+      );
+    }
+    this.log.info("initial corruption checking passed; no corruption", { "local-member-id": self });
+  }
+
+  /** Of a leader, with what all members have now. @throws RpcError, EnvironmentError */
+  async periodic(): Promise<void> {
+    const first = await this.own();
+    const peers = await this.peers(first.revision);
+    await this.options.linearize();
+    const second = await this.own();
+    const found: string[] = [];
+    if (
+      second.hash !== first.hash &&
+      second.revision === first.revision &&
+      second.compactRevision === first.compactRevision
+    ) {
+      this.log.warn("found hash mismatch", {
+        "revision-1": first.revision,
+        "hash-1": first.hash,
+        "hash-2": second.hash,
+      });
+      found.push("own");
+    }
+    let checked = 0;
+    for (const { id, said } of peers) {
+      if (said?.type !== "hash") continue;
+      checked += 1;
+      const what = difference(said, first, second);
+      if (what === undefined) continue;
+      this.log.warn(what, {
+        "leader-revision": second.revision,
+        "leader-compact-revision": second.compactRevision,
+        "leader-hash": first.hash,
+        "follower-revision": said.revision,
+        "follower-compact-revision": said.compactRevision,
+        "follower-hash": said.hash,
+        "follower-peer-id": formatId(id),
+      });
+      found.push(what);
+    }
+    if (found.length > 0) this.options.raiseAlarm();
+    this.log.info("finished peer corruption check", { "number-of-peers-checked": checked });
+  }
+
+  /** Of a leader, with what was hashed at compactions. Never rejects. */
+  async ofCompactions(): Promise<void> {
+    this.log.info("starting compact hash check", {
+      "local-member-id": formatId(this.options.memberId),
+      timeout: `${this.options.timeoutMs / 1_000}s`,
+    });
+    const hashes = this.options.hashes.ofCompactions
+      .filter(({ revision }) => revision > this.checkedRevision)
+      .toReversed();
+    let checked = 0;
+    for (const hash of hashes) {
+      checked += 1;
+      if (await this.isSettled(hash)) break;
+    }
+    this.log.info("finished compaction hash check", { "number-of-hashes-checked": checked });
+  }
+
+  /** Whether older ones need not be looked at. */
+  private async isSettled(hash: KeptHash): Promise<boolean> {
+    const { revision } = hash;
+    const peers = await this.peers(revision);
+    if (peers.length === 0) return false;
+    let equal = 0;
+    for (const { id, said } of peers) {
+      if (said?.type !== "hash" || said.compactRevision !== hash.compactRevision) continue;
+      if (said.hash !== hash.hash) {
+        this.options.raiseAlarm();
+        this.log.error("failed compaction hash check", {
+          revision,
+          "leader-compact-revision": hash.compactRevision,
+          "leader-hash": hash.hash,
+          "follower-compact-revision": said.compactRevision,
+          "follower-hash": said.hash,
+          "follower-peer-id": formatId(id),
+        });
+        return true;
+      }
+      equal += 1;
+      this.log.info("successfully checked hash on follower", { revision, "peer-id": formatId(id) });
+    }
+    const fields = { "number-of-peers-checked": equal, "number-of-peers": peers.length, revision };
+    if (equal === peers.length) {
+      this.log.info("successfully checked hash on whole cluster", fields);
+      this.checkedRevision = Math.max(this.checkedRevision, revision);
+      return true;
+    }
+    this.log.warn("skipped revision in compaction hash check; was not able to check all peers", fields);
+    return false;
+  }
+
+  private async own(): Promise<Hash> {
+    const hash = await this.options.hashes.at(0);
+    if (hash.type === "hash") return hash;
+    throw new EnvironmentError("corrupt", `the own keyspace has no current revision: ${hash.type}`);
+  }
+
+  /** What the others say, by their first peer URL that answers. */
+  private peers(
+    revision: number,
+    members: readonly Member[] = this.options.members(),
+  ): Promise<readonly PeerHash[]> {
+    const { memberId } = this.options;
+    const others = members.filter(({ id, peerUrls }) => id !== memberId && peerUrls.length > 0);
+    return Promise.all(
+      others.map(async ({ id, peerUrls }) => ({
+        id,
+        urls: peerUrls,
+        said: await this.askOne(peerUrls, revision),
+      })),
+    );
+  }
+
+  private async askOne(peerUrls: readonly string[], revision: number): Promise<KeyspaceHash | undefined> {
+    for (const url of peerUrls) {
+      try {
+        return await this.options.ask(url, revision);
+      } catch (error) {
+        this.log.warn("failed hash kv request", {
+          "local-member-id": formatId(this.options.memberId),
+          "requested-revision": revision,
+          "remote-peer-endpoint": url,
+          error: reasonOf(error),
+        });
+      }
+    }
+    return undefined;
+  }
+}
+
+const UNCOMPARED = {
+  futureRevision: "cannot fetch hash from slow remote peer",
+  compacted: "cannot fetch hash from remote peer; local member is behind",
+} as const;
+
+/** What cannot be if the data are the same. A leader is never behind. */
+function difference(said: Hash, first: Hash, second: Hash): string | undefined {
+  if (said.revision > second.revision) return "revision from follower must be less than or equal to leader's";
+  if (said.compactRevision > second.compactRevision)
+    return "compact revision from follower must be less than or equal to leader's";
+  if (said.compactRevision === first.compactRevision && said.hash !== first.hash)
+    return "same compact revision then hashes must match";
+  return undefined;
+}

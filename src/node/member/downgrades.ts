@@ -1,0 +1,125 @@
+/**
+ * A downgrade of the whole cluster to the minor version before: checked, begun and ended (etcd 3.5). Source: etcd
+ * `server/etcdserver/v3_server.go` (downgradeValidate, downgradeEnable, downgradeCancel), `server.go` (monitorDowngrade).
+ */
+
+import type { Logger } from "../../lib/logger.ts";
+import { DowngradeAction } from "../../wire/proto/gen/rpc.ts";
+import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
+import type { Member } from "../membership/member.ts";
+import { compareVersions, formatVersion, parseVersion, type Version } from "../membership/version.ts";
+import { mayHaveOldMembers } from "../state/old-members.ts";
+import type { Engine } from "./engine.ts";
+
+export interface DowngradesOptions {
+  readonly engine: Engine;
+  readonly memberId: bigint;
+  /** Version of the cluster as each of these members knows it; undefined for one that does not answer. Never rejects. */
+  readonly askVersions: (members: readonly Member[]) => Promise<ReadonlyMap<bigint, string | undefined>>;
+  readonly logger: Logger;
+}
+
+export class Downgrades {
+  private readonly options: DowngradesOptions;
+  private readonly log: Logger;
+  private isLooking = false;
+
+  constructor(options: DowngradesOptions) {
+    this.options = options;
+    this.log = options.logger.named("etcdserver/server.go");
+  }
+
+  /** @returns The version of the cluster. @throws RpcError */
+  async carryOut(action: number, version: string): Promise<string> {
+    switch (action) {
+      case DowngradeAction.validate:
+        await this.validate(version);
+        break;
+      case DowngradeAction.enable:
+        await this.enable(version);
+        break;
+      case DowngradeAction.cancel:
+        await this.cancel();
+        break;
+      default:
+        throw new RpcError(Code.unknown, "etcdserver: unknown method");
+    }
+    return this.clusterVersion();
+  }
+
+  /** Says so where one is under way: an etcd would not have started. */
+  tell(): void {
+    const { isEnabled, targetVersion } = this.options.engine.replica.downgrade;
+    if (!isEnabled) return;
+    this.log.warn(
+      "a downgrade of the cluster is enabled: no etcd 3.5 starts until it is cancelled (Maintenance.Downgrade)",
+      { "target-cluster-version": targetVersion },
+    );
+  }
+
+  /** Of a leader, from time to time: ends a downgrade that every member has carried out. Never rejects. */
+  async look(): Promise<void> {
+    const { engine, memberId, askVersions } = this.options;
+    const { downgrade, cluster, leader } = engine.replica;
+    if (this.isLooking || leader !== memberId || !downgrade.isEnabled) return;
+    this.isLooking = true;
+    try {
+      const others = cluster.members.filter(({ id }) => id !== memberId);
+      const versions = [cluster.version, ...(await askVersions(others)).values()];
+      if (versions.some((version) => version !== downgrade.targetVersion)) return;
+      this.log.info("the cluster has been downgraded", { "cluster-version": downgrade.targetVersion });
+      await this.cancel();
+    } catch (error) {
+      this.log.warn("failed to cancel downgrade", { error });
+    } finally {
+      this.isLooking = false;
+    }
+  }
+
+  /** @returns To what. @throws RpcError */
+  private async validate(text: string): Promise<Version> {
+    const { engine } = this.options;
+    const target = parseVersion(text) ?? parseVersion(`${text}.0`);
+    if (target === undefined) throw RPC_ERRORS.wrongDowngradeVersionFormat;
+    await engine.linearizeTogether();
+    const current = parseVersion(this.clusterVersion());
+    const allowed = current && { ...current, minor: current.minor - 1 };
+    const minor = { ...target, patch: 0, preRelease: "", metadata: "" };
+    if (allowed === undefined || compareVersions(minor, allowed) !== 0)
+      throw RPC_ERRORS.invalidDowngradeTargetVersion;
+    if (engine.replica.downgrade.isEnabled) throw RPC_ERRORS.downgradeInProcess;
+    return minor;
+  }
+
+  private async enable(text: string): Promise<void> {
+    const { engine } = this.options;
+    try {
+      const target = await this.validate(text);
+      this.refuseWithOldMembers();
+      await engine.proposeV3("downgradeInfoSet", { enabled: true, ver: formatVersion(target) });
+    } catch (error) {
+      this.log.warn("reject downgrade request", { error });
+      throw error;
+    }
+  }
+
+  private async cancel(): Promise<void> {
+    const { engine } = this.options;
+    await engine.linearizeTogether();
+    if (!engine.replica.downgrade.isEnabled) throw RPC_ERRORS.noInflightDowngrade;
+    this.refuseWithOldMembers();
+    await engine.proposeV3("downgradeInfoSet", { enabled: false, ver: "" });
+  }
+
+  /** An etcd 3.4 stops for good at what it does not know. */
+  private refuseWithOldMembers(): void {
+    if (mayHaveOldMembers(this.options.engine.replica.cluster.version)) throw RPC_ERRORS.notCapable;
+  }
+
+  /** @throws RpcError clusterVersionUnavailable */
+  private clusterVersion(): string {
+    const { version } = this.options.engine.replica.cluster;
+    if (version === undefined) throw RPC_ERRORS.clusterVersionUnavailable;
+    return version;
+  }
+}

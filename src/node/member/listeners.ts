@@ -1,0 +1,272 @@
+/**
+ * The doors of a node by its listen URLs, with etcd's rules for what may stand together, and etcd's limits. Source:
+ * etcd `server/embed/etcd.go` (`configureClientListeners`, `configurePeerListeners`, `createMetricsListener`) and
+ * `serve.go`.
+ */
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
+import { UsageError } from "../../lib/errors.ts";
+import type { ListenUrl } from "../../lib/flags/go-url.ts";
+import type { Logger } from "../../lib/logger.ts";
+import { throttledLog } from "../../lib/throttled-log.ts";
+import { connectionLimit } from "../../wire/net/connection-limit.ts";
+import { type Door, type DoorLimits, type DoorOptions, openDoor } from "../../wire/net/door.ts";
+import type { DoorAddress } from "../../wire/net/listen.ts";
+import type { Refusal, RefusalReason } from "../../wire/net/refusal.ts";
+import type { TlsSide } from "../../wire/pki/tls.ts";
+import type { NodeConfig } from "../config/node-config.ts";
+
+/** As Go's server: its default, and what it adds for luck. */
+const HEADER_BYTES_MAX = 1024 * 1024 + 4096;
+const HEADER_COUNT_MAX = 2000;
+
+/** Go's server has none of these times; a client that takes longer is broken, or means harm. */
+const CLIENT_LIMITS: Omit<DoorLimits, "connectionsMax"> = {
+  headerBytesMax: HEADER_BYTES_MAX,
+  headerCountMax: HEADER_COUNT_MAX,
+  headersMs: 10_000,
+  requestMs: 300_000,
+  checkMs: 2_000,
+  // Longer than any pool or load balancer keeps one, so that it is the client who closes.
+  keepAliveMs: 600_000,
+  // Watches may be quiet for ever.
+  stalledMs: 0,
+  readMs: 0,
+  writeMs: 0,
+};
+
+/** The whole of a request between members, a snapshot for one (etcd `ReadTimeout`). */
+const PEER_REQUEST_MS = 300_000;
+
+export interface Serving {
+  readonly onRequest: (incoming: IncomingMessage, outgoing: ServerResponse) => void;
+  /** Takes raw HTTP/2 connections: gRPC, and under TLS any HTTP/2. undefined: HTTP/1.1 only. */
+  readonly onHttp2: ((socket: Socket) => void) | undefined;
+  /** See `DoorOptions`. */
+  readonly endsEmptyBodies?: boolean;
+  readonly preferHttp1?: boolean;
+  readonly refusal?: (reason: RefusalReason) => Refusal;
+}
+
+type DoorsConfig = Pick<
+  NodeConfig,
+  | "listenClientUrls"
+  | "listenClientHttpUrls"
+  | "listenPeerUrls"
+  | "listenMetricsUrls"
+  | "socketReusePort"
+  | "raftReadTimeoutMs"
+  | "raftWriteTimeoutMs"
+>;
+
+/** What is listened on at one address, before it is opened. */
+export interface DoorPlan {
+  readonly address: DoorAddress;
+  readonly namedBy: string;
+  readonly plain: boolean;
+  readonly secure: boolean;
+  /** Of `--listen-client-http-urls`. */
+  readonly httpOnly: boolean;
+}
+
+/**
+ * The addresses that clients come to: http and https URLs of one address share it.
+ * @throws UsageError for an https URL without a certificate, or one address in both of the flags.
+ */
+export function planClientDoors(
+  config: Pick<DoorsConfig, "listenClientUrls" | "listenClientHttpUrls">,
+  hasCertificate: boolean,
+): DoorPlan[] {
+  const plans = new Map<string, DoorPlan>();
+  const add = (url: ListenUrl, httpOnly: boolean): void => {
+    const secure = isSecure(url);
+    if (secure && !hasCertificate) {
+      throw new UsageError(
+        `TLS key/cert (--cert-file, --key-file) must be provided for client url ${url.text} with HTTPS scheme`,
+      );
+    }
+    const address = addressOf(url);
+    const key = JSON.stringify(address);
+    const before = plans.get(key);
+    if (before !== undefined && before.httpOnly !== httpOnly) {
+      throw new UsageError(
+        `cannot bind both --client-listen-urls and --client-listen-http-urls on the same url ${url.text}`,
+      );
+    }
+    plans.set(key, {
+      address,
+      namedBy: before === undefined ? `--${flagOf(httpOnly)} ${url.text}` : `${before.namedBy},${url.text}`,
+      plain: before?.plain === true || !secure,
+      secure: before?.secure === true || secure,
+      httpOnly,
+    });
+  };
+  for (const url of config.listenClientUrls) add(url, false);
+  for (const url of config.listenClientHttpUrls) add(url, true);
+  return [...plans.values()];
+}
+
+const flagOf = (httpOnly: boolean): string => (httpOnly ? "listen-client-http-urls" : "listen-client-urls");
+
+/**
+ * Opens all of `--listen-client-urls` and `--listen-client-http-urls`, or none. With the latter, the former serve gRPC
+ * only.
+ * @throws UsageError as `planClientDoors`; EnvironmentError for an address that cannot be listened on.
+ */
+export async function openClientDoors(
+  config: DoorsConfig,
+  tls: TlsSide,
+  serving: Serving,
+  logger: Logger,
+): Promise<Door[]> {
+  const plans = planClientDoors(config, tls.server !== undefined);
+  const isSplit = plans.some(({ httpOnly }) => httpOnly);
+  const limits = { ...CLIENT_LIMITS, connectionsMax: connectionLimit() };
+  const onRejected = logRejected("rejected connection on client endpoint", logger);
+  return openAll(
+    plans.map(({ address, namedBy, plain, secure, httpOnly }) => ({
+      ...serving,
+      webSockets: true,
+      address,
+      namedBy,
+      plain,
+      tls: secure ? tls.server : undefined,
+      reusePort: config.socketReusePort,
+      limits,
+      onRequest: isSplit && !httpOnly ? undefined : serving.onRequest,
+      onHttp2: httpOnly ? undefined : serving.onHttp2,
+      onRejected,
+      logger,
+    })),
+  );
+}
+
+/**
+ * Opens all of `--listen-peer-urls`, or none; each read and each write has its deadline.
+ * @throws UsageError for an https URL without a certificate; EnvironmentError as above.
+ */
+export async function openPeerDoors(
+  config: DoorsConfig,
+  tls: TlsSide,
+  serving: Serving,
+  logger: Logger,
+): Promise<Door[]> {
+  const { raftReadTimeoutMs: readMs, raftWriteTimeoutMs: writeMs } = config;
+  const limits: DoorLimits = {
+    ...CLIENT_LIMITS,
+    connectionsMax: connectionLimit(),
+    headersMs: readMs,
+    requestMs: PEER_REQUEST_MS,
+    keepAliveMs: readMs,
+    readMs,
+    writeMs,
+  };
+  const onRejected = logRejected("rejected connection on peer endpoint", logger);
+  return openAll(
+    config.listenPeerUrls.map((url) => {
+      const secure = isSecure(url);
+      if (secure && tls.server === undefined) {
+        throw new UsageError(
+          `cannot listen on TLS for ${url.text}: KeyFile and CertFile are not presented; give --peer-cert-file and --peer-key-file, or --peer-auto-tls`,
+        );
+      }
+      return {
+        ...serving,
+        address: addressOf(url),
+        namedBy: `--listen-peer-urls ${url.text}`,
+        plain: !secure,
+        tls: secure ? tls.server : undefined,
+        reusePort: config.socketReusePort,
+        limits,
+        onRejected,
+        logger,
+      };
+    }),
+  );
+}
+
+/**
+ * Opens all of `--listen-metrics-urls`, or none.
+ * @throws UsageError for an https URL without a certificate; EnvironmentError as above.
+ */
+export async function openMetricsDoors(
+  config: DoorsConfig,
+  tls: TlsSide,
+  onRequest: Serving["onRequest"],
+  logger: Logger,
+): Promise<Door[]> {
+  const limits = { ...CLIENT_LIMITS, connectionsMax: connectionLimit() };
+  const onRejected = logRejected("rejected connection on client endpoint", logger);
+  return openAll(
+    config.listenMetricsUrls.map((url) => {
+      const secure = isSecure(url);
+      if (secure && tls.server === undefined) {
+        throw new UsageError(
+          "client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url",
+        );
+      }
+      return {
+        address: addressOf(url),
+        namedBy: `--listen-metrics-urls ${url.text}`,
+        plain: !secure,
+        tls: secure ? tls.server : undefined,
+        reusePort: config.socketReusePort,
+        limits,
+        onRequest,
+        onHttp2: undefined,
+        onRejected,
+        logger,
+      };
+    }),
+  );
+}
+
+async function openAll(options: readonly DoorOptions[]): Promise<Door[]> {
+  const doors: Door[] = [];
+  try {
+    for (const each of options) doors.push(await openDoor(each));
+    return doors;
+  } catch (error) {
+    await Promise.all(doors.map((door) => door.close(0)));
+    throw error;
+  }
+}
+
+/** Warns of what is given but does not count, as etcd does. @param urls Of `--listen-client-urls` or of peers. */
+export function warnOfIgnoredTls(
+  which: "client" | "peer",
+  urls: readonly ListenUrl[],
+  given: { readonly certificate: boolean; readonly clientCertAuth: boolean },
+  logger: Logger,
+): void {
+  const [scheme, flag] =
+    which === "client" ? ["http or unix", "--client-cert-auth"] : ["HTTP", "--peer-client-cert-auth"];
+  for (const url of urls.filter((each) => !isSecure(each))) {
+    const field = { [`${which}-url`]: url.text };
+    if (given.certificate) {
+      logger.warn(
+        `scheme is ${scheme} while key and cert files are present; ignoring key and cert files`,
+        field,
+      );
+    }
+    if (given.clientCertAuth) {
+      logger.warn(
+        `scheme is ${scheme} while ${flag} is enabled; ignoring client cert auth for this URL`,
+        field,
+      );
+    }
+  }
+}
+
+function logRejected(text: string, logger: Logger): DoorOptions["onRejected"] {
+  const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
+  return (fields) => warn(text, fields);
+}
+
+function isSecure({ scheme }: ListenUrl): boolean {
+  return scheme === "https" || scheme === "unixs";
+}
+
+function addressOf({ scheme, host, port }: ListenUrl): DoorAddress {
+  return scheme === "unix" || scheme === "unixs" ? { path: host } : { host, port };
+}

@@ -1,0 +1,185 @@
+/**
+ * Changes of the membership, as a member is asked for them: checked so that they do not cost the cluster its quorum
+ * (`--strict-reconfig-check`), then proposed. Source: etcd `server/etcdserver/server.go` (AddMember, RemoveMember,
+ * UpdateMember, PromoteMember).
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { unreachable } from "../../lib/assert.ts";
+import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
+import type { NodeMetrics } from "../api/v2/node-metrics.ts";
+import { addedMember } from "../membership/founding.ts";
+import type { Member } from "../membership/member.ts";
+import { encodeMemberContext, encodePromoteContext } from "../membership/member-json.ts";
+import { type ClusterHealth, checkAdd, checkPromote, checkRemove } from "../membership/reconfig-check.ts";
+import { CHECK_REFUSALS, type CheckRefusal } from "../membership/refusal.ts";
+import type { PeerTransport, PromoteResult } from "../peer/ports.ts";
+import { NO_BYTES, type NodeId } from "../raft/message.ts";
+import { ApiError, type ApiErrorReason } from "../replica/api-error.ts";
+import type { Engine } from "./engine.ts";
+
+const REASONS: Readonly<Record<CheckRefusal, ApiErrorReason>> = {
+  notEnoughStarted: "notEnoughStarted",
+  unhealthy: "unhealthy",
+  learnerNotReady: "learnerNotReady",
+  idNotFound: "idNotFound",
+};
+
+/** Between two questions while the leader does not answer. */
+const RETRY_MS = 50;
+
+export interface MemberChangesOptions {
+  readonly engine: Engine;
+  readonly transport: Pick<PeerTransport, "activeSince">;
+  readonly memberId: NodeId;
+  readonly isStrict: boolean;
+  readonly requestTimeoutMs: number;
+  readonly metrics: Pick<NodeMetrics, "learnerPromoted" | "learnerNotPromoted">;
+  readonly electionMs: number;
+  /** What becomes of a promotion that the leader is asked for, at one of its peer URLs. Never rejects. */
+  readonly askPromote: (peerUrl: string, id: NodeId, token: string | undefined) => Promise<PromoteResult>;
+}
+
+export class MemberChanges {
+  private readonly options: MemberChangesOptions;
+  private readonly engine: Engine;
+  private readonly transport: Pick<PeerTransport, "activeSince">;
+  private readonly memberId: NodeId;
+  private readonly isStrict: boolean;
+
+  constructor(options: MemberChangesOptions) {
+    this.options = options;
+    this.engine = options.engine;
+    this.transport = options.transport;
+    this.memberId = options.memberId;
+    this.isStrict = options.isStrict;
+  }
+
+  /** @throws ApiError */
+  async add(peerUrls: readonly string[], isLearner: boolean): Promise<Member> {
+    if (this.isStrict) refuse(checkAdd(this.health(), isLearner));
+    const member = addedMember(peerUrls.toSorted(), isLearner, Math.floor(Date.now() / 1000));
+    await this.engine.changeMembers({
+      type: isLearner ? "addLearnerNode" : "addNode",
+      nodeId: member.id,
+      context: encodeMemberContext(member),
+    });
+    return member;
+  }
+
+  /** @throws ApiError */
+  async remove(id: NodeId): Promise<void> {
+    if (this.isStrict) refuse(checkRemove(this.health(), id));
+    await this.engine.changeMembers({ type: "removeNode", nodeId: id, context: NO_BYTES });
+  }
+
+  /** @throws ApiError */
+  async update(id: NodeId, peerUrls: readonly string[]): Promise<void> {
+    // Members of an older etcd take a learner for a voter unless they are told.
+    const isLearner = this.engine.replica.cluster.member(id)?.isLearner ?? false;
+    const member = { id, peerUrls: peerUrls.toSorted(), isLearner, name: "", clientUrls: [] };
+    const context = encodeMemberContext(member);
+    await this.engine.changeMembers({ type: "updateNode", nodeId: id, context });
+  }
+
+  /** What another member asks of this one, because it leads: only the leader knows how far a learner is. */
+  async promote(id: NodeId): Promise<PromoteResult> {
+    const status = this.engine.replica.status();
+    if (status.softState.role !== "leader") return { type: "failed", message: RPC_ERRORS.notLeader.message };
+    const result = await this.promoteHere(id, status);
+    const { metrics } = this.options;
+    if (result.type === "promoted") metrics.learnerPromoted();
+    else metrics.learnerNotPromoted(refusalOf(result).message);
+    return result;
+  }
+
+  private async promoteHere(
+    id: NodeId,
+    status: ReturnType<Engine["replica"]["status"]>,
+  ): Promise<PromoteResult> {
+    const { replica } = this.engine;
+    const { members } = replica.cluster;
+    const member = replica.cluster.member(id);
+    if (member === undefined) return { type: "idNotFound" };
+    if (!member.isLearner) return { type: "notLearner" };
+    const matchOf = (wanted: NodeId): number | undefined =>
+      status.members.find((each) => each.id === wanted)?.match;
+    const refusal = checkPromote(members, matchOf(id), matchOf(this.memberId) ?? 0, this.isStrict);
+    if (refusal === "idNotFound" || refusal === "learnerNotReady") return { type: refusal };
+    if (refusal !== undefined) return { type: "failed", message: CHECK_REFUSALS[refusal] };
+    try {
+      await this.engine.changeMembers({ type: "addNode", nodeId: id, context: encodePromoteContext(id) });
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      if (error.reason === "idNotFound" || error.reason === "notLearner") return { type: error.reason };
+      return { type: "failed", message: error.message };
+    }
+    return { type: "promoted", members: replica.cluster.members };
+  }
+
+  /** By the leader, wherever it is. @throws RpcError */
+  async promoteAnywhere(id: NodeId, token?: string): Promise<void> {
+    const { engine, memberId } = this;
+    const { requestTimeoutMs, electionMs, askPromote } = this.options;
+    const deadline = performance.now() + requestTimeoutMs;
+    while (performance.now() < deadline) {
+      if (!engine.isUp) throw RPC_ERRORS.stopped;
+      const { replica } = engine;
+      const leader = replica.cluster.member(replica.leader);
+      if (leader === undefined) {
+        await engine.leaderChangeOr(electionMs);
+      } else if (leader.id === memberId) {
+        const result = await this.promote(id);
+        if (result.type !== "failed" || result.message !== RPC_ERRORS.notLeader.message) {
+          settle(result);
+          return;
+        }
+      } else {
+        for (const url of leader.peerUrls) {
+          const result = await askPromote(url, id, token);
+          if (result.type === "failed") continue;
+          settle(result);
+          return;
+        }
+        await sleep(RETRY_MS);
+      }
+    }
+    throw RPC_ERRORS.timeout;
+  }
+
+  private health(): ClusterHealth {
+    return {
+      self: this.memberId,
+      nowMs: performance.now(),
+      members: this.engine.replica.cluster.members,
+      activeSince: (id) => this.transport.activeSince(id),
+    };
+  }
+}
+
+/** @throws RpcError */
+function settle(result: PromoteResult): void {
+  if (result.type !== "promoted") throw refusalOf(result);
+}
+
+function refusalOf(result: Exclude<PromoteResult, { type: "promoted" }>): RpcError {
+  switch (result.type) {
+    case "idNotFound":
+      return RPC_ERRORS.memberNotFound;
+    case "notLearner":
+      return RPC_ERRORS.memberNotLearner;
+    case "learnerNotReady":
+      return RPC_ERRORS.learnerNotReady;
+    case "failed":
+      return (
+        Object.values(RPC_ERRORS).find(({ message }) => message === result.message) ?? unknown(result.message)
+      );
+    default:
+      return unreachable(result);
+  }
+}
+
+const unknown = (message: string): RpcError => new RpcError(Code.unknown, message);
+
+function refuse(refusal: CheckRefusal | undefined): void {
+  if (refusal !== undefined) throw new ApiError(REASONS[refusal], CHECK_REFUSALS[refusal]);
+}

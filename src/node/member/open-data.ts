@@ -1,0 +1,183 @@
+/**
+ * The data directory at the start of a member: who it belongs to and what it holds. Sources: etcd
+ * `server/etcdserver/{bootstrap,raft}.go`.
+ */
+import { mkdir } from "node:fs/promises";
+import { EnvironmentError, messageOf } from "../../lib/errors.ts";
+import type { Logger } from "../../lib/logger.ts";
+import { formatId } from "../../wire/proto/member-id.ts";
+import type { NodeMetrics } from "../api/v2/node-metrics.ts";
+import type { Bootstrap } from "../bootstrap/bootstrap.ts";
+import { removeRegistrationMark } from "../bootstrap/registration-mark.ts";
+import type { NodeConfig } from "../config/node-config.ts";
+import { standaloneLog } from "../membership/force-new-cluster.ts";
+import { foundingEntries } from "../membership/founding.ts";
+import type { Member } from "../membership/member.ts";
+import { EMPTY_HARD_STATE } from "../raft/message.ts";
+import type { StoredState } from "../replica/replica-options.ts";
+import { refuseV2Content } from "../replica/v2-content.ts";
+import type { V3Machine, V3Options } from "../state/v3-machine.ts";
+import { type DataDirLock, lockDataDir } from "../storage/snap/data-dir-lock.ts";
+import { SnapshotFolder, type SnapshotMetrics } from "../storage/snap/snapshot-folder.ts";
+import type { WalOptions } from "../storage/wal/file-wal.ts";
+import type { Wal } from "../storage/wal/ports.ts";
+import { createWal, openWal, validMarks, walExists } from "../storage/wal/wal.ts";
+import { type DataPaths, dataPaths } from "./data-paths.ts";
+import { Databases } from "./databases.ts";
+
+export type MemberBootstrap = Extract<Bootstrap, { readonly type: "member" }>;
+
+export interface MemberData {
+  readonly memberId: bigint;
+  readonly clusterId: bigint;
+  readonly stored: StoredState;
+  /** Known before the log says so: of a member that starts for the first time. */
+  readonly initialMembers: readonly Member[];
+  /** The others of a running cluster that is joined: they are to be answered before they are members in our log. */
+  readonly isJoining: boolean;
+  readonly isRestart: boolean;
+  readonly wal: Wal;
+  readonly snapshots: SnapshotFolder;
+  readonly databases: Databases;
+  readonly v3: V3Machine;
+  readonly lock: DataDirLock;
+}
+
+export interface OpenDataOptions {
+  readonly config: NodeConfig;
+  readonly bootstrap: () => Promise<MemberBootstrap>;
+  readonly v3: V3Options;
+  readonly logger: Logger;
+  readonly metrics: Pick<NodeMetrics, "walSynced" | "walWritten" | "backendCommitted"> & SnapshotMetrics;
+}
+
+/** @throws EnvironmentError, RefusedError: the message says what to do. */
+export async function openData(options: OpenDataOptions): Promise<MemberData> {
+  const { config, logger, metrics } = options;
+  const paths = dataPaths(config);
+  try {
+    await mkdir(paths.member, { recursive: true, mode: 0o700 });
+  } catch (error) {
+    const text = messageOf(error);
+    throw new EnvironmentError("data_dir", `cannot make the data directory ${paths.member}: ${text}`, {
+      cause: error,
+    });
+  }
+  const lock = lockDataDir(config.dataDir, paths.wal);
+  const files = {
+    folder: paths.snapshots,
+    logger,
+    unsafeNoFsync: config.unsafeNoFsync,
+    onCommit: (seconds: number) => metrics.backendCommitted(seconds),
+  };
+  const databases = new Databases(files, options.v3);
+  try {
+    const snapshots = await SnapshotFolder.open(paths.snapshots, logger, metrics);
+    const walOptions: WalOptions = {
+      directory: paths.wal,
+      logger,
+      unsafeNoFsync: config.unsafeNoFsync,
+      onSync: (seconds) => metrics.walSynced(seconds),
+      onWrite: (bytes, seconds) => metrics.walWritten(bytes, seconds),
+    };
+    const isRestart = walExists(paths.wal);
+    const openV3: OpenV3 = (snapshotIndex) =>
+      databases.open({ isNew: !isRestart, snapshotIndex }, config.v3.bootstrapDefragThresholdMb);
+    const opened = isRestart
+      ? await reopen(config, paths, walOptions, snapshots, openV3)
+      : await begin(await options.bootstrap(), walOptions, openV3);
+    removeRegistrationMark(config.dataDir);
+    return { ...opened, isRestart, snapshots, databases, lock };
+  } catch (error) {
+    await databases.close();
+    lock.release();
+    throw error;
+  }
+}
+
+type Opened = Omit<MemberData, "isRestart" | "snapshots" | "databases" | "lock">;
+
+/** @param snapshotIndex Of the snapshot that the log goes on from; 0 without one. @throws EnvironmentError */
+type OpenV3 = (snapshotIndex: number) => Promise<V3Machine>;
+
+/** A member that was started before: who it is stands in its log, and what it was told at first is of no account. */
+async function reopen(
+  config: NodeConfig,
+  paths: DataPaths,
+  options: WalOptions,
+  snapshots: SnapshotFolder,
+  openV3: OpenV3,
+): Promise<Opened> {
+  const log = options.logger.named("etcdserver/bootstrap.go");
+  const snapshot = await snapshots.loadNewest(validMarks(paths.wal));
+  if (snapshot !== undefined && config.v2Deprecation !== "not-yet")
+    refuseV2Content(snapshot.data, config.v2Deprecation);
+  const start = { index: snapshot?.index ?? 0, term: snapshot?.term ?? 0 };
+  const { wal, contents } = await openWal(options, start);
+  const { nodeId: memberId, clusterId } = contents.metadata;
+  const { hardState, entries } = contents;
+  if (!config.forceNewCluster)
+    log.info("restarting local member", {
+      "cluster-id": formatId(clusterId),
+      "local-member-id": formatId(memberId),
+      "commit-index": hardState.commit,
+      "snapshot-index": start.index,
+    });
+  const data = { memberId, clusterId, stored: { snapshot, hardState, entries }, wal };
+  try {
+    const v3 = await openV3(start.index);
+    const stored = config.forceNewCluster
+      ? await goOnAlone(data, v3.backend.consistentIndex, options.logger)
+      : data.stored;
+    return { ...data, stored, initialMembers: [], isJoining: false, v3 };
+  } catch (error) {
+    await wal.close();
+    throw error;
+  }
+}
+
+/** `--force-new-cluster`. @param databaseIndex Up to which the v3 database has what the log says. */
+async function goOnAlone(
+  { memberId, clusterId, wal, stored }: Pick<Opened, "memberId" | "clusterId" | "wal" | "stored">,
+  databaseIndex: number,
+  logger: Logger,
+): Promise<StoredState> {
+  const { snapshot, hardState, entries } = stored;
+  const { committed, commit, appended } = standaloneLog({
+    memberId,
+    confState: snapshot?.confState,
+    hardState,
+    entries,
+    stored: databaseIndex,
+  });
+  logger.named("etcdserver/bootstrap.go").info("forcing restart member", {
+    "cluster-id": formatId(clusterId),
+    "local-member-id": formatId(memberId),
+    "commit-index": commit,
+    "discarded-uncommitted-entries": entries.length - committed.length,
+  });
+  if (appended.length > 0) await wal.append([{ entries: appended, hardState: undefined }], true);
+  return {
+    snapshot,
+    hardState: { ...hardState, commit: commit + appended.length },
+    entries: [...committed, ...appended],
+  };
+}
+
+async function begin(bootstrap: MemberBootstrap, options: WalOptions, openV3: OpenV3): Promise<Opened> {
+  const { memberId, clusterId, isNew, members } = bootstrap;
+  const log = options.logger.named("etcdserver/raft.go");
+  log.info("starting local member", {
+    "local-member-id": formatId(memberId),
+    "cluster-id": formatId(clusterId),
+  });
+  const entries = isNew ? foundingEntries(members) : [];
+  const last = entries.at(-1);
+  const hardState = last === undefined ? EMPTY_HARD_STATE : { term: last.term, vote: 0n, commit: last.index };
+  // Before the log: a database that is refused here, as that of a log which is gone, would be taken for this one's at the
+  // next start.
+  const v3 = await openV3(0);
+  const wal = await createWal(options, { nodeId: memberId, clusterId }, { entries, hardState });
+  const stored = { snapshot: undefined, hardState, entries };
+  return { memberId, clusterId, stored, initialMembers: members, isJoining: !isNew, wal, v3 };
+}

@@ -1,0 +1,65 @@
+/**
+ * The v3 part of snapshots for other members: views of the backend, each of the very index of the snapshot that it goes
+ * with. A view is kept while its snapshot may be sent, and while it is being sent.
+ */
+
+import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
+import type { Logger } from "../../lib/logger.ts";
+import type { Backend, BackendView } from "../storage/backend/backend.ts";
+
+interface Held {
+  readonly view: BackendView;
+  readers: number;
+  isDropped: boolean;
+}
+
+export class PeerDatabases {
+  private readonly log: Logger;
+  private readonly held = new Map<number, Held>();
+
+  constructor(logger: Logger) {
+    this.log = logger.named("etcdserver/snapshot_merge.go");
+  }
+
+  /** What the backend has now goes with the snapshot of `index`. */
+  take(index: number, backend: Backend): void {
+    this.drop(index);
+    try {
+      this.held.set(index, { view: backend.takeView(), readers: 0, isDropped: false });
+    } catch (error) {
+      // Too much is read from it at a time: the member asks again.
+      if (!(error instanceof RefusedError)) throw error;
+      this.log.warn("cannot keep a database for a snapshot", { "snapshot-index": index, error });
+    }
+  }
+
+  /** The snapshot of `index` is not sent again. */
+  drop(index: number): void {
+    const held = this.held.get(index);
+    if (held === undefined) return;
+    this.held.delete(index);
+    held.isDropped = true;
+    if (held.readers === 0) held.view.close();
+  }
+
+  /** The file that goes with the snapshot of `index`, in pieces. @throws EnvironmentError */
+  async *read(index: number): AsyncGenerator<Uint8Array> {
+    const held = this.held.get(index);
+    if (held === undefined) {
+      throw new EnvironmentError("database_gone", `the database for the snapshot of ${index} was let go`);
+    }
+    held.readers += 1;
+    try {
+      const { chunks } = await held.view.bboltFile();
+      yield* chunks;
+    } finally {
+      held.readers -= 1;
+      if (held.isDropped && held.readers === 0) held.view.close();
+    }
+  }
+
+  /** None is sent again; what is on its way ends with its backend. */
+  clear(): void {
+    for (const index of this.held.keys()) this.drop(index);
+  }
+}

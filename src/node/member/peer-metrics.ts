@@ -1,0 +1,207 @@
+/**
+ * What is counted for each peer (`src/node/peer/counters.ts`), in Prometheus's form: looked at when somebody asks, so that it
+ * costs the wire nothing. Source: etcd `server/etcdserver/api/rafthttp/metrics.go`.
+ */
+import { Counter, Gauge, Histogram, type Registry } from "../../lib/prom-client.ts";
+import { formatId } from "../../wire/proto/member-id.ts";
+import type { PeerCounters } from "../peer/counters.ts";
+import type { HistogramReading } from "../peer/histogram.ts";
+import { NONE, type NodeId } from "../raft/message.ts";
+
+export interface CountedPeers {
+  allCounters(): ReadonlyMap<NodeId, PeerCounters>;
+}
+
+/** A metric, where it has its value, and the label by which peers are told apart. */
+interface Row<T> {
+  readonly name: string;
+  readonly help: string;
+  readonly label: "To" | "From";
+  readonly read: (counters: PeerCounters) => T;
+}
+
+const to = <T>(name: string, help: string, read: Row<T>["read"]): Row<T> => ({
+  name,
+  help,
+  label: "To",
+  read,
+});
+const from = <T>(name: string, help: string, read: Row<T>["read"]): Row<T> => ({
+  name,
+  help,
+  label: "From",
+  read,
+});
+
+const PREFIX = "etcd_network_";
+
+const COUNTERS: readonly Row<number>[] = [
+  to("peer_sent_bytes_total", "The total number of bytes sent to peers.", ({ sentBytes }) => sentBytes),
+  from(
+    "peer_received_bytes_total",
+    "The total number of bytes received from peers.",
+    ({ receivedBytes }) => receivedBytes,
+  ),
+  to(
+    "peer_sent_failures_total",
+    "The total number of send failures from peers.",
+    ({ sentFailures }) => sentFailures,
+  ),
+  from(
+    "peer_received_failures_total",
+    "The total number of receive failures from peers.",
+    ({ receivedFailures }) => receivedFailures,
+  ),
+  to(
+    "snapshot_send_success",
+    "Total number of successful snapshot sends",
+    ({ snapshotSendSuccess }) => snapshotSendSuccess,
+  ),
+  to(
+    "snapshot_send_failures",
+    "Total number of snapshot send failures",
+    ({ snapshotSendFailures }) => snapshotSendFailures,
+  ),
+  from(
+    "snapshot_receive_success",
+    "Total number of successful snapshot receives",
+    ({ snapshotReceiveSuccess }) => snapshotReceiveSuccess,
+  ),
+  from(
+    "snapshot_receive_failures",
+    "Total number of snapshot receive failures",
+    ({ snapshotReceiveFailures }) => snapshotReceiveFailures,
+  ),
+];
+
+const GAUGES: readonly Row<number>[] = [
+  to(
+    "snapshot_send_inflights_total",
+    "Total number of inflight snapshot sends",
+    ({ snapshotSendInflights }) => snapshotSendInflights,
+  ),
+  from(
+    "snapshot_receive_inflights_total",
+    "Total number of inflight snapshot receives",
+    ({ snapshotReceiveInflights }) => snapshotReceiveInflights,
+  ),
+];
+
+const DISTRIBUTIONS: readonly Row<HistogramReading>[] = [
+  to("peer_round_trip_time_seconds", "Round-Trip-Time histogram between peers", ({ roundTripSeconds }) =>
+    roundTripSeconds.read(),
+  ),
+  to(
+    "snapshot_send_total_duration_seconds",
+    "Total latency distributions of v3 snapshot sends",
+    ({ snapshotSendSeconds }) => snapshotSendSeconds.read(),
+  ),
+  from(
+    "snapshot_receive_total_duration_seconds",
+    "Total latency distributions of v3 snapshot receives",
+    ({ snapshotReceiveSeconds }) => snapshotReceiveSeconds.read(),
+  ),
+];
+
+export function registerPeerMetrics(registry: Registry, memberId: NodeId, peers: CountedPeers): void {
+  // Registered by hand: prom-client would take its global registry for none.
+  const registers: Registry[] = [];
+  const all = (): readonly (readonly [string, PeerCounters])[] =>
+    [...peers.allCounters()].map(([id, counters]) => [formatId(id), counters]);
+  for (const { name, help, label, read } of COUNTERS) {
+    registry.registerMetric(
+      new Counter({
+        name: `${PREFIX}${name}`,
+        help,
+        labelNames: [label],
+        registers,
+        collect() {
+          this.reset();
+          for (const [id, counters] of all()) this.inc({ [label]: id }, read(counters));
+        },
+      }),
+    );
+  }
+  for (const { name, help, label, read } of GAUGES) {
+    registry.registerMetric(
+      new Gauge({
+        name: `${PREFIX}${name}`,
+        help,
+        labelNames: [label],
+        registers,
+        collect() {
+          this.reset();
+          for (const [id, counters] of all()) this.set({ [label]: id }, read(counters));
+        },
+      }),
+    );
+  }
+  const Local = formatId(memberId);
+  const strangers = formatId(NONE);
+  const known = (): ReturnType<typeof all> => all().filter(([id]) => id !== strangers);
+  registry.registerMetric(
+    new Gauge({
+      name: `${PREFIX}active_peers`,
+      help: "The current number of active peer connections.",
+      labelNames: ["Local", "Remote"],
+      registers,
+      collect() {
+        this.reset();
+        for (const [Remote, { active }] of known()) this.set({ Local, Remote }, active ? 1 : 0);
+      },
+    }),
+  );
+  registry.registerMetric(
+    new Counter({
+      name: `${PREFIX}disconnected_peers_total`,
+      help: "The total number of disconnected peers.",
+      labelNames: ["Local", "Remote"],
+      registers,
+      collect() {
+        this.reset();
+        for (const [Remote, { disconnected }] of known()) this.inc({ Local, Remote }, disconnected);
+      },
+    }),
+  );
+  for (const distribution of DISTRIBUTIONS) registry.registerMetric(new PeerHistogram(distribution, all));
+}
+
+/**
+ * A histogram that others have counted. prom-client's own has no way to be told its buckets, so this is a gauge, whose
+ * values are asked for each time, and which describes itself as a histogram.
+ */
+class PeerHistogram extends Gauge<"To" | "From" | "le"> {
+  private readonly description: Histogram;
+  private readonly distribution: Row<HistogramReading>;
+  private readonly all: () => readonly (readonly [string, PeerCounters])[];
+
+  constructor(distribution: Row<HistogramReading>, all: () => readonly (readonly [string, PeerCounters])[]) {
+    const name = `${PREFIX}${distribution.name}`;
+    const { help } = distribution;
+    super({ name, help, registers: [] });
+    this.description = new Histogram({ name, help, registers: [] });
+    this.distribution = distribution;
+    this.all = all;
+  }
+
+  override async get(): ReturnType<Gauge<"To" | "From" | "le">["get"]> {
+    const { label, read } = this.distribution;
+    const described = await this.description.get();
+    const { name } = described;
+    const values = this.all().flatMap(([id, counters]) => {
+      const { buckets, sum, count } = read(counters);
+      const labels = { [label]: id };
+      const rows = [...buckets, { bound: "+Inf" as const, count }];
+      return [
+        ...rows.map((row) => ({
+          metricName: `${name}_bucket`,
+          labels: { le: row.bound, ...labels },
+          value: row.count,
+        })),
+        { metricName: `${name}_sum`, labels, value: sum },
+        { metricName: `${name}_count`, labels, value: count },
+      ];
+    });
+    return { ...described, values };
+  }
+}

@@ -1,0 +1,47 @@
+/** What the node refuses, in the v3 API's words where it was asked by that. Source: etcd `api/v3rpc/util.go`. */
+
+import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
+import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
+import { ApiError, type ApiErrorReason } from "../replica/api-error.ts";
+
+/** Those whose text depends on more than the reason are found by their text. */
+const BY_REASON: Readonly<Partial<Record<ApiErrorReason, RpcError>>> = {
+  stopped: RPC_ERRORS.stopped,
+  noLeader: RPC_ERRORS.noLeader,
+  leaderChanged: RPC_ERRORS.leaderChanged,
+  tooLarge: RPC_ERRORS.requestTooLarge,
+  tooManyRequests: RPC_ERRORS.tooManyRequests,
+  notEnoughStarted: RPC_ERRORS.notEnoughStarted,
+  unhealthy: RPC_ERRORS.unhealthy,
+  idExists: RPC_ERRORS.memberExists,
+  idNotFound: RPC_ERRORS.memberNotFound,
+  idRemoved: RPC_ERRORS.memberNotFound,
+  peerUrlExists: RPC_ERRORS.peerUrlExists,
+  tooManyLearners: RPC_ERRORS.tooManyLearners,
+  notLearner: RPC_ERRORS.memberNotLearner,
+  learnerNotReady: RPC_ERRORS.learnerNotReady,
+};
+
+const TIMEOUTS = [
+  RPC_ERRORS.deadlineExceeded,
+  RPC_ERRORS.timeout,
+  RPC_ERRORS.timeoutLeaderFailure,
+  RPC_ERRORS.timeoutConnectionLost,
+] as const;
+
+export function rpcRefusal(reason: ApiErrorReason, message: string): RpcError {
+  const timeout = reason === "timeout" ? TIMEOUTS.find((one) => one.message === message) : undefined;
+  return timeout ?? BY_REASON[reason] ?? new RpcError(Code.unknown, message);
+}
+
+/** @throws RpcError what was an ApiError, or ails the machine; anything else, as a bug of ours, as it is. */
+export async function asRpc<T>(asked: Promise<T>): Promise<T> {
+  try {
+    return await asked;
+  } catch (error) {
+    if (error instanceof ApiError) throw rpcRefusal(error.reason, error.message);
+    if (error instanceof EnvironmentError || error instanceof RefusedError)
+      throw new RpcError(Code.unknown, error.message, { cause: error });
+    throw error;
+  }
+}

@@ -1,0 +1,149 @@
+/**
+ * A node's flags become its TLS: `--cert-file` and its family towards clients, `--peer-cert-file` and its towards the
+ * other members. Source: etcd `server/embed/config.go` (`ClientSelfCert`, `PeerSelfCert`, `updateCipherSuites`).
+ */
+import { join } from "node:path";
+import { UsageError } from "../../lib/errors.ts";
+import type { Logger } from "../../lib/logger.ts";
+import { opensslCiphers } from "../../wire/pki/cipher-suites.ts";
+import { openClientTls } from "../../wire/pki/client-tls.ts";
+import type { KeyPairFiles } from "../../wire/pki/key-pair.ts";
+import { selfSigned } from "../../wire/pki/self-signed.ts";
+import { openServerTls, type Protocol } from "../../wire/pki/server-tls.ts";
+import type { TlsSide } from "../../wire/pki/tls.ts";
+import type { NodeConfig, TlsFlags } from "../config/node-config.ts";
+
+type SideConfig = Pick<
+  NodeConfig,
+  | "dataDir"
+  | "clientTls"
+  | "peerTls"
+  | "listenPeerUrls"
+  | "listenClientUrls"
+  | "listenClientHttpUrls"
+  | "selfSignedCertValidityYears"
+  | "cipherSuites"
+  | "tlsMinVersion"
+  | "tlsMaxVersion"
+>;
+
+/** Nothing but a pair that nobody trusts, which is all that is left of the flags with `--auto-tls` (as in etcd). */
+const UNTRUSTED: Omit<TlsFlags, "certFile" | "keyFile" | "autoTls"> = {
+  clientCertFile: "",
+  clientKeyFile: "",
+  clientCertAuth: false,
+  trustedCaFile: "",
+  crlFile: "",
+  allowedCommonNames: [],
+  allowedHostnames: [],
+  skipClientSanVerification: false,
+};
+
+export interface SideOptions {
+  /** Where the automatic certificate is kept; without it, where a member keeps it. */
+  readonly autoTlsFolder?: string;
+  /** As a client, take whatever a server shows. */
+  readonly skipVerification?: boolean;
+}
+
+/**
+ * @throws UsageError for flags that do not go together, EnvironmentError for files that cannot be used.
+ */
+export async function openTlsSide(
+  which: "client" | "peer",
+  config: SideConfig,
+  logger: Logger,
+  options: SideOptions = {},
+): Promise<TlsSide> {
+  const protocol: Protocol = {
+    minVersion: config.tlsMinVersion,
+    maxVersion: config.tlsMaxVersion,
+    ciphers: opensslCiphers(config.cipherSuites),
+  };
+  const given = which === "client" ? config.clientTls : config.peerTls;
+  const automatic = given.autoTls && isEmpty(given);
+  if (given.autoTls && !automatic) logger.warn(`ignoring ${which} auto TLS since certs given`);
+  const folder = options.autoTlsFolder ?? join(config.dataDir, "fixtures", which);
+  const flags = automatic ? await automaticFlags(which, given, folder, config, logger) : given;
+
+  const pair = pairOf(flags.certFile, flags.keyFile, "KeyFile and CertFile must both be present", which);
+  const clientPair = pairOf(
+    flags.clientCertFile,
+    flags.clientKeyFile,
+    "ClientKeyFile and ClientCertFile must both be present or both absent",
+    which,
+  );
+  const allowed = { commonNames: flags.allowedCommonNames, hostnames: flags.allowedHostnames };
+  const trustedCaFile = fileOf(flags.trustedCaFile);
+  const server =
+    pair === undefined
+      ? undefined
+      : await openServerTls(
+          {
+            files: pair,
+            trustedCaFile,
+            clientCertAuth: flags.clientCertAuth,
+            crlFile: fileOf(flags.crlFile),
+            allowed,
+            checkRemoteHost: which === "peer" && !flags.skipClientSanVerification,
+            protocol,
+          },
+          logger,
+        );
+  const client = openClientTls(
+    {
+      files: clientPair ?? pair,
+      trustedCaFile,
+      skipVerification: automatic || options.skipVerification === true,
+      allowed,
+      protocol,
+    },
+    logger,
+  );
+  return { server, client };
+}
+
+/** True when no certificate is given. */
+export function isEmpty({ certFile, keyFile }: TlsFlags): boolean {
+  return certFile === "" && keyFile === "";
+}
+
+async function automaticFlags(
+  which: "client" | "peer",
+  given: TlsFlags,
+  folder: string,
+  config: SideConfig,
+  logger: Logger,
+): Promise<TlsFlags> {
+  if (given.clientCertAuth || given.trustedCaFile !== "" || given.crlFile !== "") {
+    logger.warn(
+      `${which} auto TLS asks nobody for a certificate; give certificate files to have clients checked`,
+      { folder },
+    );
+  }
+  const urls =
+    which === "peer" ? config.listenPeerUrls : [...config.listenClientUrls, ...config.listenClientHttpUrls];
+  const hosts = urls.filter(({ scheme }) => scheme === "http" || scheme === "https").map(({ host }) => host);
+  const files = await selfSigned(folder, hosts, config.selfSignedCertValidityYears, logger);
+  return { ...UNTRUSTED, ...files, autoTls: true };
+}
+
+function pairOf(
+  certFile: string,
+  keyFile: string,
+  problem: string,
+  which: "client" | "peer",
+): KeyPairFiles | undefined {
+  if (certFile === "" && keyFile === "") return undefined;
+  if (certFile === "" || keyFile === "") {
+    const missing = certFile === "" ? "certificate" : "key";
+    throw new UsageError(
+      `${problem}[key: ${keyFile}, cert: ${certFile}]: the ${missing} of the ${which} side is missing`,
+    );
+  }
+  return { certFile, keyFile };
+}
+
+function fileOf(path: string): string | undefined {
+  return path === "" ? undefined : path;
+}

@@ -1,0 +1,146 @@
+/**
+ * Members in the JSON of etcd: in the context of a membership change, in the v2 store, in `/members` on the peer port.
+ * Ids are bare numbers up to 2^64. Pure. Source: etcd `server/etcdserver/api/membership/{member,cluster}.go`.
+ */
+import { RefusedError } from "../../lib/errors.ts";
+import { goString } from "../../lib/go-json.ts";
+import { JsonReader } from "../../lib/json-reader.ts";
+import { utf8Encode } from "../../lib/utf8.ts";
+import type { Attributes, Member } from "./member.ts";
+
+const ID_MAX = 0xffff_ffff_ffff_ffffn;
+
+/** What a membership change says of the member that it is about (etcd `ConfigChangeContext`). */
+export interface ChangeContext {
+  readonly member: Member;
+  /** A learner becomes a voter; nothing else of it changes. */
+  readonly isPromote: boolean;
+}
+
+/** What the cluster itself decides about a member (`/0/members/<id>/raftAttributes`). */
+export type RaftAttributes = Pick<Member, "peerUrls" | "isLearner">;
+
+/** `[{"id":10501334649042878790,"peerURLs":["http://a:2380"],"name":"m1","clientURLs":["http://a:2379"]}]`, by id. */
+export function renderMembers(members: readonly Member[]): string {
+  return `[${members.toSorted(compareMembers).map(renderMember).join(",")}]`;
+}
+
+/** The order in which members are listed everywhere. */
+export function compareMembers(a: Member, b: Member): number {
+  if (a.id === b.id) return 0;
+  return a.id < b.id ? -1 : 1;
+}
+
+function renderMember(member: Member): string {
+  const own = attributeFields(member);
+  return `{"id":${member.id},${raftAttributeFields(member)}${own === "" ? "" : `,${own}`}}`;
+}
+
+/** The context of a change that adds a member, or gives it other peer URLs (without its name and client URLs). */
+export function encodeMemberContext(member: Member): Uint8Array {
+  return utf8Encode(renderMember(member));
+}
+
+/** The context of a change that makes a learner a voter. */
+export function encodePromoteContext(id: bigint): Uint8Array {
+  return utf8Encode(`{"id":${id},"peerURLs":null,"isPromote":true}`);
+}
+
+export function renderRaftAttributes(attributes: RaftAttributes): string {
+  return `{${raftAttributeFields(attributes)}}`;
+}
+
+/** Also the value with which a member publishes itself (`/0/members/<id>/attributes`). */
+export function renderAttributes(attributes: Attributes): string {
+  return `{${attributeFields(attributes)}}`;
+}
+
+function raftAttributeFields({ peerUrls, isLearner }: RaftAttributes): string {
+  return `"peerURLs":${renderStrings(peerUrls)}${isLearner ? ',"isLearner":true' : ""}`;
+}
+
+function attributeFields({ name, clientUrls }: Attributes): string {
+  const fields: string[] = [];
+  if (name !== "") fields.push(`"name":${goString(name)}`);
+  if (clientUrls.length > 0) fields.push(`"clientURLs":${renderStrings(clientUrls)}`);
+  return fields.join(",");
+}
+
+const renderStrings = (texts: readonly string[]): string => `[${texts.map(goString).join(",")}]`;
+
+/** Undefined for what is no list of members. */
+export function parseMembers(text: string): Member[] | undefined {
+  return unlessRefused(() => {
+    const json = new JsonReader(utf8Encode(text));
+    const members: Member[] = [];
+    json.enterArray();
+    while (json.element()) members.push(readContext(json).member);
+    json.end();
+    return members;
+  });
+}
+
+/** Undefined for bytes that are no context: etcd stops at such a change, on every member. */
+export function decodeContext(context: Uint8Array): ChangeContext | undefined {
+  return unlessRefused(() => {
+    const json = new JsonReader(context);
+    const read = readContext(json);
+    json.end();
+    return read;
+  });
+}
+
+/** Undefined where it is not what `renderRaftAttributes` makes. */
+export function parseRaftAttributes(text: string): RaftAttributes | undefined {
+  return decodeContext(utf8Encode(text))?.member;
+}
+
+/** Undefined where it is not what `renderAttributes` makes. */
+export function parseAttributes(text: string): Attributes | undefined {
+  return decodeContext(utf8Encode(text))?.member;
+}
+
+function unlessRefused<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof RefusedError) return undefined;
+    throw error;
+  }
+}
+
+/** Fields in any order; unknown ones are passed over, and null is as good as absent. */
+function readContext(json: JsonReader): ChangeContext {
+  let id = 0n;
+  let peerUrls: string[] = [];
+  let isLearner = false;
+  let name = "";
+  let clientUrls: string[] = [];
+  let isPromote = false;
+  json.enterObject();
+  for (let key = json.key(); key !== undefined; key = json.key()) {
+    if (json.skipNull()) continue;
+    if (key === "id") id = readId(json);
+    else if (key === "peerURLs") peerUrls = readStrings(json);
+    else if (key === "isLearner") isLearner = json.boolean();
+    else if (key === "name") name = json.string();
+    else if (key === "clientURLs") clientUrls = readStrings(json);
+    else if (key === "isPromote") isPromote = json.boolean();
+    else json.skip();
+  }
+  return { member: { id, peerUrls, isLearner, name, clientUrls }, isPromote };
+}
+
+function readId(json: JsonReader): bigint {
+  const id = json.integer();
+  if (id < 0n || id > ID_MAX)
+    throw new RefusedError("json", `${id} is no member id: it has to fit into 64 bits`);
+  return id;
+}
+
+function readStrings(json: JsonReader): string[] {
+  const texts: string[] = [];
+  json.enterArray();
+  while (json.element()) texts.push(json.string());
+  return texts;
+}

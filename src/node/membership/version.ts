@@ -1,0 +1,104 @@
+/**
+ * Versions of etcd, and which one a cluster of several speaks. Pure.
+ * Source: coreos/go-semver (parsing and order), etcd `server/etcdserver/{cluster_util,server}.go` (monitorVersions),
+ * `api/membership/{cluster,downgrade}.go`.
+ */
+import { MIN_CLUSTER_VERSION } from "../../wire/proto/etcd-version.ts";
+
+export interface Version {
+  readonly major: number;
+  readonly minor: number;
+  readonly patch: number;
+  /** `rc.0`; empty without. */
+  readonly preRelease: string;
+  /** After a `+`; empty without. Of no weight in comparisons. */
+  readonly metadata: string;
+}
+
+const IDENTIFIERS = /^[\w.-]+$/;
+
+/** Undefined for what go-semver refuses: three whole numbers, then `-` and `+` parts. */
+export function parseVersion(text: string): Version | undefined {
+  const [core = "", metadata = ""] = splitOnce(text, "+");
+  const [numbers, preRelease = ""] = splitOnce(core, "-");
+  const parts = /^(\d+)\.(\d+)\.(\d+)$/.exec(numbers ?? "");
+  if (parts === null) return undefined;
+  if ([preRelease, metadata].some((part) => part !== "" && !IDENTIFIERS.test(part))) return undefined;
+  const [major = 0, minor = 0, patch = 0] = parts.slice(1).map(Number);
+  if (![major, minor, patch].every(Number.isSafeInteger)) return undefined;
+  return { major, minor, patch, preRelease, metadata };
+}
+
+function splitOnce(text: string, separator: string): string[] {
+  const at = text.indexOf(separator);
+  return at === -1 ? [text] : [text.slice(0, at), text.slice(at + 1)];
+}
+
+export function formatVersion({ major, minor, patch, preRelease, metadata }: Version): string {
+  const tail = `${preRelease === "" ? "" : `-${preRelease}`}${metadata === "" ? "" : `+${metadata}`}`;
+  return `${major}.${minor}.${patch}${tail}`;
+}
+
+/** Below, at or above 0, as in `sort`. A pre-release comes before its release. */
+export function compareVersions(a: Version, b: Version): number {
+  const difference = a.major - b.major || a.minor - b.minor || a.patch - b.patch;
+  if (difference !== 0 || a.preRelease === b.preRelease) return difference;
+  if (a.preRelease === "" || b.preRelease === "") return a.preRelease === "" ? 1 : -1;
+  return comparePreReleases(a.preRelease.split("."), b.preRelease.split("."));
+}
+
+/** Numbers by value and before words; of two that begin alike the shorter one first (semver §11). */
+function comparePreReleases(a: readonly string[], b: readonly string[]): number {
+  for (const [at, x] of a.entries()) {
+    const y = b[at];
+    if (y === undefined) return 1;
+    if (x === y) continue;
+    const [isXNumber, isYNumber] = [/^\d+$/.test(x), /^\d+$/.test(y)];
+    if (isXNumber && isYNumber) return Number(x) - Number(y);
+    if (isXNumber !== isYNumber) return isXNumber ? -1 : 1;
+    return x < y ? -1 : 1;
+  }
+  return a.length - b.length;
+}
+
+/** The version of a cluster is one of a minor release: `3.5.0`. */
+function minorOf({ major, minor }: Version): Version {
+  return { major, minor, patch: 0, preRelease: "", metadata: "" };
+}
+
+/**
+ * The cluster version that a leader proposes, as 3.5.16 does; undefined: it stays as it is.
+ * @param current Of the cluster; undefined: none was agreed on yet.
+ * @param servers What every member says it is (`etcdserver` of its `/version`), this one too; undefined for one that
+ * did not answer: then nothing is decided, so that no member is left behind unseen.
+ */
+export function decideVersion(
+  current: string | undefined,
+  servers: readonly (string | undefined)[],
+): string | undefined {
+  const lowest = lowestVersion(servers);
+  const decided = lowest === undefined ? undefined : minorOf(lowest);
+  const before = current === undefined ? undefined : parseVersion(current);
+  if (before === undefined) return decided === undefined ? MIN_CLUSTER_VERSION : formatVersion(decided);
+  if (decided === undefined || decided.major !== before.major) return undefined;
+  // Upwards any way, downwards by one: that is how 3.5 carries out a downgrade.
+  const mayBecome = decided.minor > before.minor || decided.minor === before.minor - 1;
+  return mayBecome ? formatVersion(decided) : undefined;
+}
+
+function lowestVersion(texts: readonly (string | undefined)[]): Version | undefined {
+  let lowest: Version | undefined;
+  for (const text of texts) {
+    const version = text === undefined ? undefined : parseVersion(text);
+    if (version === undefined) return undefined;
+    if (lowest === undefined || compareVersions(version, lowest) < 0) lowest = version;
+  }
+  return lowest;
+}
+
+/** True for a member that is older than what its cluster has agreed on: it must not go on (etcd stops there). */
+export function isBelowCluster(own: string, clusterVersion: string): boolean {
+  const [member, cluster] = [parseVersion(own), parseVersion(clusterVersion)];
+  if (member === undefined || cluster === undefined) return false;
+  return compareVersions(minorOf(member), cluster) < 0;
+}

@@ -1,0 +1,117 @@
+/**
+ * Members compare their keyspaces by a hash: `GET /members/hashkv`, both sides. Source: etcd
+ * `server/etcdserver/corrupt.go` (hashKVHandler, HashByRev).
+ */
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { EnvironmentError } from "../../lib/errors.ts";
+import { utf8Decode, utf8Encode } from "../../lib/utf8.ts";
+import { type AskOptions, ask } from "../../wire/net/ask.ts";
+import { reasonOf } from "../../wire/net/reason.ts";
+import { allowMethod, headerOf, sendError, sendJson } from "./answers.ts";
+import type { KeyspaceHash } from "./ports.ts";
+import { BodyError, type ByteBudget, readRequest } from "./request-body.ts";
+
+export const HASH_KV_PATH = "/members/hashkv";
+
+/** A question is one number. */
+const QUESTION_BYTES_MAX = 4_096;
+
+const REFUSALS = {
+  compacted: "mvcc: required revision has been compacted",
+  futureRevision: "mvcc: required revision is a future revision",
+} as const;
+
+/**
+ * What a member says its hash is at a revision.
+ * @throws EnvironmentError peer_unreachable, peer_answer: nobody knows.
+ */
+export async function getHashKv(
+  peerUrl: string,
+  revision: number,
+  clusterId: bigint,
+  options: AskOptions,
+): Promise<KeyspaceHash> {
+  const headers = { "Content-Type": "application/json", "X-Etcd-Cluster-ID": clusterId.toString(16) };
+  const body = utf8Encode(JSON.stringify({ revision }));
+  const answer = await ask(peerUrl, { method: "GET", path: HASH_KV_PATH, headers, body }, options);
+  if (answer.status === 400) {
+    for (const type of ["compacted", "futureRevision"] as const)
+      if (answer.body.includes(REFUSALS[type])) return { type };
+  }
+  const hash = answer.status === 200 ? hashIn(answer.body) : undefined;
+  if (hash !== undefined) return hash;
+  const said = JSON.stringify(answer.body.slice(0, 200));
+  throw new EnvironmentError(
+    "peer_answer",
+    `${peerUrl}${HASH_KV_PATH} says no hash: status ${answer.status}, ${said}`,
+  );
+}
+
+/** Undefined for what is none. */
+function hashIn(text: string): KeyspaceHash | undefined {
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+  if (!isObject(value)) return undefined;
+  // Go leaves out what is 0.
+  const { header, hash = 0, compact_revision: compactRevision = 0 } = value;
+  const { revision = 0 } = isObject(header) ? header : {};
+  if (typeof hash !== "number" || typeof compactRevision !== "number" || typeof revision !== "number")
+    return undefined;
+  return { type: "hash", revision, hash, compactRevision };
+}
+
+/** Never rejects. */
+export async function answerHashKv(
+  hashKv: (revision: number) => Promise<KeyspaceHash>,
+  clusterId: bigint,
+  request: IncomingMessage,
+  response: ServerResponse,
+  limits: { readonly silenceMs: number; readonly budget: ByteBudget },
+): Promise<void> {
+  const headers = { "X-Etcd-Cluster-Id": clusterId.toString(16) };
+  if (!allowMethod(request, response, "GET")) return;
+  const meant = headerOf(request, "x-etcd-cluster-id");
+  if (meant !== undefined && meant !== clusterId.toString(16)) {
+    sendError(response, 412, "cluster ID mismatch", { headers });
+    return;
+  }
+  try {
+    const body = await readRequest(request, { bytesMax: QUESTION_BYTES_MAX, ...limits });
+    const revision = revisionIn(utf8Decode(body));
+    if (revision === undefined) {
+      sendError(response, 400, "error unmarshalling request", { headers });
+      return;
+    }
+    const answer = await hashKv(revision);
+    if (answer.type === "hash") sendJson(response, render(answer), headers);
+    else sendError(response, 400, REFUSALS[answer.type], { headers });
+  } catch (error) {
+    const text = error instanceof BodyError ? "error reading body" : reasonOf(error);
+    sendError(response, error instanceof BodyError ? 400 : 500, text, { headers, close: true });
+  }
+}
+
+/** Undefined for what is no question. */
+function revisionIn(text: string): number | undefined {
+  try {
+    const value: unknown = JSON.parse(text);
+    if (!isObject(value)) return undefined;
+    const { revision = 0 } = value;
+    return typeof revision === "number" && Number.isSafeInteger(revision) ? revision : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+function render({ revision, hash, compactRevision }: Extract<KeyspaceHash, { type: "hash" }>): string {
+  const known = { header: { revision }, ...(hash === 0 ? {} : { hash }) };
+  return JSON.stringify(compactRevision === 0 ? known : { ...known, compact_revision: compactRevision });
+}

@@ -1,0 +1,63 @@
+/**
+ * What other members ask this one, as the leader, of leases: `/leases`, `/leases/internal`. Source: etcd
+ * `server/lease/leasehttp/http.go` (ServeHTTP).
+ */
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { RefusedError } from "../../lib/errors.ts";
+import { decodeLeaseInternalRequest, encodeLeaseInternalResponse } from "../../wire/proto/gen/lease.ts";
+import {
+  decodeLeaseKeepAliveRequest,
+  encodeLeaseKeepAliveResponse,
+  newLeaseKeepAliveResponse,
+  newLeaseTimeToLiveResponse,
+  RESPONSE_HEADER,
+} from "../../wire/proto/gen/rpc.ts";
+import { allowMethod, sendError } from "./answers.ts";
+import { LEASE_REFUSALS, LEASES_PATH, PROTOBUF } from "./lease-http.ts";
+import type { LeaseKeeper, LeaseRefusal } from "./ports.ts";
+import { BodyError, type ByteBudget, readRequest } from "./request-body.ts";
+
+/** A question is a number or two. */
+const QUESTION_BYTES_MAX = 4_096;
+
+/** Never rejects. @param path One of the two. */
+export async function answerOnLeases(
+  leases: LeaseKeeper,
+  path: string,
+  request: IncomingMessage,
+  response: ServerResponse,
+  limits: { readonly silenceMs: number; readonly budget: ByteBudget },
+): Promise<void> {
+  if (!allowMethod(request, response, "POST")) return;
+  try {
+    const body = await readRequest(request, { bytesMax: QUESTION_BYTES_MAX, ...limits });
+    const answer = await (path === LEASES_PATH ? renewed(leases, body) : found(leases, body));
+    if (answer instanceof Uint8Array) send(response, answer);
+    else sendError(response, ...LEASE_REFUSALS[answer]);
+  } catch (error) {
+    if (error instanceof BodyError) sendError(response, 400, "error reading body", { close: true });
+    else if (error instanceof RefusedError) sendError(response, 400, "error unmarshalling request");
+    else throw error;
+  }
+}
+
+async function renewed(leases: LeaseKeeper, body: Uint8Array): Promise<Uint8Array | LeaseRefusal> {
+  const { id } = decodeLeaseKeepAliveRequest(body);
+  const renewal = await leases.renew(id);
+  if (renewal.type !== "renewed") return renewal.type;
+  return encodeLeaseKeepAliveResponse(newLeaseKeepAliveResponse({ id, ttl: renewal.ttl }));
+}
+
+async function found(leases: LeaseKeeper, body: Uint8Array): Promise<Uint8Array | LeaseRefusal> {
+  const { leaseTimeToLiveRequest: { id, keys } = { id: 0n, keys: false } } = decodeLeaseInternalRequest(body);
+  const state = await leases.timeToLive(id, keys);
+  if (state.type !== "found") return state.type;
+  const { ttl, grantedTtl } = state;
+  const times = { header: RESPONSE_HEADER, id, ttl, grantedTtl, keys: state.keys };
+  return encodeLeaseInternalResponse({ leaseTimeToLiveResponse: newLeaseTimeToLiveResponse(times) });
+}
+
+function send(response: ServerResponse, body: Uint8Array): void {
+  response.writeHead(200, { "Content-Type": PROTOBUF, "Content-Length": String(body.length) });
+  response.end(body);
+}

@@ -1,0 +1,110 @@
+/** This member as its peers see it, and what all parts of its transport share. */
+
+import type { IncomingMessage, OutgoingHttpHeaders } from "node:http";
+import type { LogFields, Logger } from "../../lib/logger.ts";
+import { throttledLog } from "../../lib/throttled-log.ts";
+import type { ConnectTls } from "../../wire/net/dial.ts";
+import { Pool } from "../../wire/net/dial.ts";
+import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "../../wire/proto/etcd-version.ts";
+import { formatId } from "../../wire/proto/member-id.ts";
+import { isLocalThread, type Message, MessageType, NONE } from "../raft/message.ts";
+import { messageSize } from "../raft/raftpb.ts";
+import type { PeerSink, PeerTransportOptions } from "./ports.ts";
+import type { PeerStats } from "./stats.ts";
+
+/** etcd's `rafthttp.ConnReadTimeout` and `ConnWriteTimeout`. */
+const IO_TIMEOUT_MS = 5_000;
+const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
+
+/** Why a message of a peer was not delivered, in etcd's words. */
+export type Refusal = "removed" | "misdirected" | "forged" | "misplaced snapshot";
+
+export class Local {
+  readonly id: bigint;
+  readonly clusterId: bigint;
+  readonly sink: PeerSink;
+  readonly stats: PeerStats;
+  readonly logger: Logger;
+  readonly tls: ConnectTls | undefined;
+  readonly dialTimeoutMs: number;
+  readonly readTimeoutMs: number;
+  readonly writeTimeoutMs: number;
+  readonly messageBytesMax: number;
+  /** Connections of single requests. */
+  readonly pool: Pool = new Pool();
+  readonly #headers: OutgoingHttpHeaders;
+  readonly #advertised: readonly string[];
+  /** Peers are asked ten times a second. */
+  readonly #warnIgnored: (msg: string, fields?: LogFields) => void;
+
+  constructor(options: PeerTransportOptions) {
+    this.id = options.memberId;
+    this.clusterId = options.clusterId;
+    this.sink = options.sink;
+    this.stats = options.stats;
+    this.logger = options.logger.named("peer/transport");
+    this.tls = options.tls;
+    this.dialTimeoutMs = options.dialTimeoutMs;
+    this.readTimeoutMs = options.readTimeoutMs ?? IO_TIMEOUT_MS;
+    this.writeTimeoutMs = options.writeTimeoutMs ?? IO_TIMEOUT_MS;
+    this.messageBytesMax = options.messageBytesMax ?? MESSAGE_BYTES_MAX;
+    this.#warnIgnored = throttledLog((msg, fields) => this.logger.warn(msg, fields));
+    this.#advertised = options.peerUrls;
+    this.#headers = {
+      "X-Server-From": formatId(this.id),
+      "X-Server-Version": ETCD_VERSION,
+      "X-Min-Cluster-Version": MIN_CLUSTER_VERSION,
+      "X-Etcd-Cluster-Id": formatId(this.clusterId),
+    };
+  }
+
+  /** Of every request to `/raft` and below. Written as Go writes them: etcd finds no others. */
+  headers(more: OutgoingHttpHeaders): OutgoingHttpHeaders {
+    // Where the cluster knows this member to be: that is where the others are to answer.
+    const known = this.sink.members.find(({ id }) => id === this.id)?.peerUrls ?? [];
+    const peerUrls = known.length > 0 ? known : this.#advertised;
+    return { ...this.#headers, "X-Peerurls": peerUrls.join(","), ...more };
+  }
+
+  /** Why a request was not taken by a peer; undefined: it was. @param text The body of the answer. */
+  objectionTo(response: IncomingMessage, text: string, peerId: bigint): string | undefined {
+    const status = response.statusCode ?? 0;
+    if (status === 204) return undefined;
+    if (status !== 412) return `unexpected http status ${status} (${text})`;
+    if (text !== "incompatible version" && text !== "cluster ID mismatch") {
+      return `unhandled error ${JSON.stringify(text)} when precondition failed`;
+    }
+    this.ignoredByPeer(response, text, peerId);
+    return text;
+  }
+
+  /** Says that a peer takes nothing of this member, and why. */
+  ignoredByPeer(response: IncomingMessage, text: string, peerId: bigint): void {
+    this.#warnIgnored(`request sent was ignored by remote peer due to ${text}`, {
+      "local-member-id": formatId(this.id),
+      "local-member-cluster-id": formatId(this.clusterId),
+      "local-member-version": ETCD_VERSION,
+      "remote-peer-id": formatId(peerId),
+      "remote-peer-cluster-id": response.headers["x-etcd-cluster-id"],
+    });
+  }
+
+  /** Hands a message that came in to the sink, unless no member that follows the rules sends it to this one. */
+  deliver(m: Message): Refusal | undefined {
+    const refusal = m.type === MessageType.snap ? "misplaced snapshot" : this.refusal(m);
+    if (refusal !== undefined) {
+      this.stats.counters(m.from).receivedFailures += 1;
+      this.logger.debug("refused a message of a peer", { from: formatId(m.from), type: m.type, refusal });
+      return refusal;
+    }
+    if (m.type === MessageType.app) this.stats.receivedAppend(m.from, messageSize(m), Date.now());
+    this.sink.deliver(m);
+    return undefined;
+  }
+
+  refusal(m: Message): Refusal | undefined {
+    if (m.from === NONE || m.from === this.id || isLocalThread(m.from)) return "forged";
+    if (this.sink.isRemoved(m.from)) return "removed";
+    return m.to === this.id ? undefined : "misdirected";
+  }
+}

@@ -1,0 +1,118 @@
+/** What is served on the listeners for peers (etcd `api/etcdhttp/peer.go`), Raft's own paths included. */
+import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
+import { ETCD_VERSION } from "../../wire/proto/etcd-version.ts";
+import { renderMembers } from "../membership/member-json.ts";
+import { allowMethod, pathOf, sendError, sendJson, sendNotFound } from "./answers.ts";
+import { ID_NOT_FOUND, LEARNER_NOT_READY, NOT_LEARNER } from "./cluster-http.ts";
+import { answerHashKv, HASH_KV_PATH } from "./hash-http.ts";
+import { answerOnLeases } from "./lease-handler.ts";
+import { LEASES_INTERNAL_PATH, LEASES_PATH } from "./lease-http.ts";
+import type { PeerHandlerOptions, PromoteResult } from "./ports.ts";
+import { ByteBudget } from "./request-body.ts";
+
+const PROMOTE = "/members/promote/";
+const ID_MAX = 2n ** 64n - 1n;
+
+/** Of a question: how long it may be on its way without a byte, and what all questions take in memory at a time. */
+const SILENCE_MS = 5_000;
+const QUESTIONS_BYTES_MAX = 4 * 1024 * 1024;
+
+type Limits = { readonly silenceMs: number; readonly budget: ByteBudget };
+
+export function createPeerHandler(options: PeerHandlerOptions): RequestListener {
+  const limits: Limits = { silenceMs: SILENCE_MS, budget: new ByteBudget(QUESTIONS_BYTES_MAX) };
+  return (request, response) => {
+    request.on("error", () => response.destroy());
+    response.on("error", () => response.destroy());
+    if (!options.transport.handle(request, response)) answer(options, request, response, limits);
+  };
+}
+
+function answer(
+  options: PeerHandlerOptions,
+  request: IncomingMessage,
+  response: ServerResponse,
+  limits: Limits,
+): void {
+  const path = pathOf(request);
+  if (path.startsWith(PROMOTE)) {
+    void promote(options, path.slice(PROMOTE.length), request, response);
+    return;
+  }
+  switch (path) {
+    case "/members":
+      if (!allowMethod(request, response, "GET")) return;
+      sendJson(response, `${renderMembers(options.members())}\n`, clusterHeader(options));
+      return;
+    case "/version": {
+      if (!allowMethod(request, response, "GET")) return;
+      const etcdcluster = options.clusterVersion() ?? "not_decided";
+      sendJson(response, JSON.stringify({ etcdserver: ETCD_VERSION, etcdcluster }));
+      return;
+    }
+    case "/downgrade/enabled":
+      if (!allowMethod(request, response, "GET")) return;
+      sendText(response, String(options.isDowngrading()), options);
+      return;
+    case LEASES_PATH:
+    case LEASES_INTERNAL_PATH:
+      void answerOnLeases(options.leases, path, request, response, limits);
+      return;
+    case HASH_KV_PATH:
+      void answerHashKv(options.hashKv, options.clusterId, request, response, limits);
+      return;
+    default:
+      sendNotFound(response);
+  }
+}
+
+/** Never rejects. */
+async function promote(
+  options: PeerHandlerOptions,
+  text: string,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  if (!allowMethod(request, response, "POST")) return;
+  const headers = clusterHeader(options);
+  const id = /^\d{1,20}$/.test(text) ? BigInt(text) : ID_MAX + 1n;
+  if (id > ID_MAX) {
+    sendError(response, 404, `member ${text} not found in cluster`, { headers });
+    return;
+  }
+  const result = await options.promote(id);
+  if (result.type === "promoted") {
+    sendJson(response, `${renderMembers(result.members)}\n`, headers);
+    return;
+  }
+  const reason = result.type === "failed" ? result.message : result.type;
+  options.logger.warn("failed to promote a member", { "member-id": id.toString(16), error: reason });
+  if (result.type === "failed") {
+    sendJson(response, '{"message":"Internal Server Error"}', headers, 500);
+    return;
+  }
+  const [status, message] = REFUSALS[result.type];
+  sendError(response, status, message, { headers });
+}
+
+/** etcd's members tell them apart by the texts. */
+const REFUSALS: Readonly<
+  Record<Exclude<PromoteResult["type"], "promoted" | "failed">, readonly [status: number, text: string]>
+> = {
+  idNotFound: [404, ID_NOT_FOUND],
+  notLearner: [412, NOT_LEARNER],
+  learnerNotReady: [412, LEARNER_NOT_READY],
+};
+
+function sendText(response: ServerResponse, text: string, options: PeerHandlerOptions): void {
+  response.writeHead(200, {
+    ...clusterHeader(options),
+    "Content-Type": "text/plain; charset=utf-8",
+    "Content-Length": String(text.length),
+  });
+  response.end(text);
+}
+
+const clusterHeader = ({ clusterId }: PeerHandlerOptions): { readonly "X-Etcd-Cluster-Id": string } => ({
+  "X-Etcd-Cluster-Id": clusterId.toString(16),
+});

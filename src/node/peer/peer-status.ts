@@ -1,0 +1,51 @@
+/** Whether any connection to a peer works, and since when (etcd `rafthttp/peer_status.go`). */
+import { formatId } from "../../wire/proto/member-id.ts";
+import type { Local } from "./local.ts";
+import { type SettledLog, settledLog } from "./settled-log.ts";
+
+export class PeerStatus {
+  readonly #local: Local;
+  readonly #id: bigint;
+  /** A connection may come and go as often as the peer likes. */
+  readonly #log: SettledLog;
+  #since: number | undefined = undefined;
+
+  constructor(local: Local, id: bigint) {
+    this.#local = local;
+    this.#id = id;
+    this.#log = settledLog(local.logger);
+  }
+
+  /** Milliseconds of `performance.now()`; undefined while none works. */
+  get activeSince(): number | undefined {
+    return this.#since;
+  }
+
+  activate(): void {
+    if (this.#since !== undefined) return;
+    this.#since = performance.now();
+    this.#local.stats.counters(this.#id).active = true;
+    this.#log("info", "peer became active", { "peer-id": formatId(this.#id) });
+  }
+
+  /** @param action, source What failed: `failed to dial 8211f1d0f64f3269 on stream Message (…)`. */
+  deactivate(action: string, source: string, reason: string): void {
+    const error = `failed to ${action} ${formatId(this.#id)} on ${source} (${reason})`;
+    if (this.#since === undefined) {
+      this.#local.logger.debug("peer deactivated again", { "peer-id": formatId(this.#id), error });
+      return;
+    }
+    this.stop();
+    this.#local.stats.counters(this.#id).disconnected += 1;
+    this.#log("warn", "peer became inactive (message send to peer failed)", {
+      "peer-id": formatId(this.#id),
+      error,
+    });
+  }
+
+  /** The peer is none any more. */
+  stop(): void {
+    this.#since = undefined;
+    this.#local.stats.counters(this.#id).active = false;
+  }
+}

@@ -1,0 +1,102 @@
+/** One other member, with all ways to and from it (etcd `rafthttp/{peer,remote}.go`). */
+import type { ServerResponse } from "node:http";
+import type { PeerUrl } from "../../wire/net/peer-url.ts";
+import type { Message } from "../raft/message.ts";
+import type { Local } from "./local.ts";
+import { channelFor } from "./outgoing.ts";
+import { PeerStatus } from "./peer-status.ts";
+import { Pipeline } from "./pipeline.ts";
+import { Prober } from "./prober.ts";
+import type { SnapshotTarget } from "./snapshot-sender.ts";
+import type { StreamType } from "./stream-codec.ts";
+import { StreamReader } from "./stream-reader.ts";
+import { StreamWriter } from "./stream-writer.ts";
+import { UrlPicker } from "./url-picker.ts";
+
+/** Somebody who is known only to be answered, by requests. */
+export class Remote {
+  readonly #pipeline: Pipeline;
+  readonly #status: PeerStatus;
+
+  constructor(local: Local, id: bigint, urls: readonly PeerUrl[]) {
+    this.#status = new PeerStatus(local, id);
+    this.#pipeline = new Pipeline(local, id, new UrlPicker(urls), this.#status, undefined);
+  }
+
+  /** @returns false where the message was dropped. */
+  send(m: Message): boolean {
+    return this.#pipeline.send(m);
+  }
+
+  stop(): void {
+    this.#pipeline.stop();
+    this.#status.stop();
+  }
+}
+
+export class Peer implements SnapshotTarget {
+  readonly id: bigint;
+  readonly picker: UrlPicker<PeerUrl>;
+  readonly status: PeerStatus;
+  readonly #writers: Readonly<Record<StreamType, StreamWriter>>;
+  readonly #readers: readonly StreamReader[];
+  readonly #pipeline: Pipeline;
+  readonly #prober: Prober;
+  readonly #ended: Promise<unknown>;
+
+  constructor(local: Local, id: bigint, urls: readonly PeerUrl[]) {
+    this.id = id;
+    const followerStats = local.stats.addPeer(id);
+    const picker = new UrlPicker(urls);
+    const status = new PeerStatus(local, id);
+    this.picker = picker;
+    this.status = status;
+    this.#writers = {
+      message: new StreamWriter(local, id, "message", status, followerStats),
+      msgapp: new StreamWriter(local, id, "msgapp", status, followerStats),
+    };
+    this.#readers = [
+      new StreamReader(local, id, "msgapp", picker, status),
+      new StreamReader(local, id, "message", picker, status),
+    ];
+    this.#pipeline = new Pipeline(local, id, picker, status, followerStats);
+    this.#prober = new Prober(local, id, picker);
+    this.#ended = Promise.all(this.#readers.map((reader) => reader.run()));
+  }
+
+  /** @returns false where the message was dropped. What goes by a stream waits for `flush`. */
+  send(m: Message): boolean {
+    const { message, msgapp } = this.#writers;
+    const channel = channelFor(m, { message: message.isAttached, msgapp: msgapp.isAttached });
+    return channel === "pipeline" ? this.#pipeline.send(m) : this.#writers[channel].send(m);
+  }
+
+  flush(): void {
+    this.#writers.msgapp.flush();
+    this.#writers.message.flush();
+  }
+
+  attach(type: StreamType, response: ServerResponse): void {
+    this.#writers[type].attach(response);
+  }
+
+  beat(now: number): void {
+    this.#writers.msgapp.beat(now);
+    this.#writers.message.beat(now);
+  }
+
+  update(urls: readonly PeerUrl[]): void {
+    this.picker.update(urls);
+  }
+
+  /** Resolves when nothing of it goes on. */
+  async stop(): Promise<void> {
+    for (const reader of this.#readers) reader.stop();
+    this.#writers.msgapp.close();
+    this.#writers.message.close();
+    this.#pipeline.stop();
+    this.#prober.stop();
+    this.status.stop();
+    await this.#ended;
+  }
+}

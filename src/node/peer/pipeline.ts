@@ -1,0 +1,145 @@
+/**
+ * Messages as requests of their own, `POST /raft` (etcd `rafthttp/pipeline.go`): the way to a peer while it holds no
+ * stream, and the only way to a remote.
+ */
+
+import type { ClientRequest } from "node:http";
+import { readBody } from "../../lib/read-body.ts";
+import { dial, responseOf } from "../../wire/net/dial.ts";
+import type { PeerUrl } from "../../wire/net/peer-url.ts";
+import { reasonOf } from "../../wire/net/reason.ts";
+import { formatId } from "../../wire/proto/member-id.ts";
+import { type Message, MessageType } from "../raft/message.ts";
+import { encodeMessage } from "../raft/raftpb.ts";
+import type { FollowerStats } from "./follower-stats.ts";
+import type { Local } from "./local.ts";
+import type { PeerStatus } from "./peer-status.ts";
+import type { UrlPicker } from "./url-picker.ts";
+
+/** Requests at a time. */
+const POSTERS = 4;
+/** Messages that wait; a further one is dropped. */
+const QUEUE_MAX = 64;
+/** Of an answer's text. */
+const ANSWER_BYTES_MAX = 4_096;
+
+interface Waiting {
+  readonly m: Message;
+  readonly since: number;
+}
+
+export class Pipeline {
+  readonly #local: Local;
+  readonly #peerId: bigint;
+  readonly #picker: UrlPicker<PeerUrl>;
+  readonly #status: PeerStatus;
+  /** Undefined for remotes, which are not followers yet. */
+  readonly #followerStats: FollowerStats | undefined;
+  readonly #waiting: Waiting[] = [];
+  readonly #requests = new Set<ClientRequest>();
+  #posting = 0;
+  #isStopped = false;
+
+  constructor(
+    local: Local,
+    peerId: bigint,
+    picker: UrlPicker<PeerUrl>,
+    status: PeerStatus,
+    followerStats: FollowerStats | undefined,
+  ) {
+    this.#local = local;
+    this.#peerId = peerId;
+    this.#picker = picker;
+    this.#status = status;
+    this.#followerStats = followerStats;
+  }
+
+  /** @returns false where the message was dropped. */
+  send(m: Message): boolean {
+    if (this.#isStopped || this.#waiting.length >= QUEUE_MAX) return false;
+    this.#waiting.push({ m, since: performance.now() });
+    if (this.#posting < POSTERS) void this.#work();
+    return true;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#waiting.length = 0;
+    for (const request of this.#requests) request.destroy();
+  }
+
+  /** One poster, until nothing waits. Never rejects. */
+  async #work(): Promise<void> {
+    this.#posting += 1;
+    for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
+      // Longer than an election takes. Who gets heartbeats of a leader that is none any more elects no other.
+      if (performance.now() - next.since > this.#local.dialTimeoutMs) this.#lose(next.m);
+      else await this.#post(next.m);
+    }
+    this.#posting -= 1;
+  }
+
+  async #post(m: Message): Promise<void> {
+    const url = this.#picker.pick();
+    const startedAt = performance.now();
+    const body = encodeMessage(m);
+    try {
+      await this.#request(url, m.type, body);
+      this.#status.activate();
+      if (m.type === MessageType.app) this.#followerStats?.succeeded(performance.now() - startedAt);
+      this.#local.stats.counters(this.#peerId).sentBytes += body.length;
+    } catch (error) {
+      const reason = reasonOf(error);
+      if (this.#isStopped) return;
+      this.#picker.unreachable(url);
+      this.#status.deactivate("write", "pipeline", reason);
+      this.#lose(m);
+    }
+  }
+
+  #lose(m: Message): void {
+    if (m.type === MessageType.app) this.#followerStats?.failed();
+    this.#local.stats.counters(this.#peerId).sentFailures += 1;
+    this.#local.sink.reportUnreachable(m.to);
+  }
+
+  /** @throws unless the peer has taken it. */
+  async #request(url: PeerUrl, type: MessageType, body: Uint8Array): Promise<void> {
+    for (;;) {
+      const outgoing = this.#begin(url, type, body.length);
+      try {
+        outgoing.end(body);
+        const response = await responseOf(outgoing);
+        const text = (await readBody(response, ANSWER_BYTES_MAX)).toString("utf8").trimEnd();
+        const objection = this.#local.objectionTo(response, text, this.#peerId);
+        if (objection !== undefined) throw new Error(objection);
+        return;
+      } catch (error) {
+        outgoing.destroy();
+        // A connection that was kept may have been closed by the other side meanwhile. Or the peer has taken the message
+        // and broke off before it said so: Raft takes it a second time for an old one.
+        const isStale =
+          outgoing.reusedSocket && error instanceof Error && "code" in error && error.code === "ECONNRESET";
+        if (!isStale || this.#isStopped) throw error;
+      } finally {
+        this.#requests.delete(outgoing);
+      }
+    }
+  }
+
+  #begin(url: PeerUrl, type: MessageType, length: number): ClientRequest {
+    const { tls, dialTimeoutMs, readTimeoutMs } = this.#local;
+    // A proposal that came twice would be applied twice: on a connection of its own it is never sent again.
+    const pool = type === MessageType.prop ? undefined : this.#local.pool;
+    const headers = this.#local.headers({
+      "Content-Type": "application/protobuf",
+      "Content-Length": String(length),
+    });
+    const outgoing = dial({ url, path: "/raft", method: "POST", headers, tls, dialTimeoutMs, pool });
+    outgoing.setTimeout(readTimeoutMs, () => {
+      outgoing.destroy(new Error(`${formatId(this.#peerId)} was silent for ${readTimeoutMs} ms`));
+    });
+    this.#requests.add(outgoing);
+    return outgoing;
+  }
+}

@@ -1,0 +1,111 @@
+/**
+ * Asks a peer for its time, for no other purpose than to tell people how far away it is and how far its clock is off
+ * (etcd `rafthttp/probing_status.go`, `github.com/xiang90/probing`).
+ */
+import { readBody } from "../../lib/read-body.ts";
+import { dial, responseOf } from "../../wire/net/dial.ts";
+import type { PeerUrl } from "../../wire/net/peer-url.ts";
+import { reasonOf } from "../../wire/net/reason.ts";
+import { formatId } from "../../wire/proto/member-id.ts";
+import type { Local } from "./local.ts";
+import type { UrlPicker } from "./url-picker.ts";
+
+const INTERVAL_MS = 4_000;
+/** Between two lines about the same peer. */
+const LOG_INTERVAL_MS = 30_000;
+const DRIFT_WARNING_MS = 1_000;
+/** Weight of the past in the smoothed round-trip time, as in TCP. */
+const SMOOTHING = 0.875;
+const ANSWER_BYTES_MAX = 4_096;
+
+export class Prober {
+  readonly #local: Local;
+  readonly #peerId: bigint;
+  readonly #picker: UrlPicker<PeerUrl>;
+  readonly #timer: NodeJS.Timeout;
+  readonly #abort = new AbortController();
+  #isAsking = false;
+  #smoothedMs: number | undefined = undefined;
+  #loggedAt = { unhealthy: Number.NEGATIVE_INFINITY, drift: Number.NEGATIVE_INFINITY };
+
+  constructor(local: Local, peerId: bigint, picker: UrlPicker<PeerUrl>) {
+    this.#local = local;
+    this.#peerId = peerId;
+    this.#picker = picker;
+    this.#timer = setInterval(() => void this.#probe(), INTERVAL_MS);
+    this.#timer.unref();
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+    this.#abort.abort();
+  }
+
+  /** Never rejects. */
+  async #probe(): Promise<void> {
+    if (this.#isAsking) return;
+    this.#isAsking = true;
+    try {
+      const startedAt = performance.now();
+      const remoteMs = await this.#ask();
+      this.#learn(performance.now() - startedAt, remoteMs);
+    } catch (error) {
+      const reason = reasonOf(error);
+      if (this.#abort.signal.aborted) return;
+      this.#warn("unhealthy", "prober detected unhealthy status", { error: reason });
+    } finally {
+      this.#isAsking = false;
+    }
+  }
+
+  #learn(roundTripMs: number, remoteMs: number): void {
+    const before = this.#smoothedMs ?? roundTripMs;
+    this.#smoothedMs = SMOOTHING * before + (1 - SMOOTHING) * roundTripMs;
+    this.#local.stats.counters(this.#peerId).roundTripSeconds.observe(roundTripMs / 1_000);
+    const driftMs = Date.now() - roundTripMs / 2 - remoteMs;
+    // Nobody knows when on its way the answer was made.
+    if (Math.abs(driftMs) > DRIFT_WARNING_MS + roundTripMs / 2) {
+      this.#warn("drift", "prober found high clock drift", { "clock-drift": `${Math.round(driftMs)}ms` });
+    }
+  }
+
+  /** @returns the peer's time, in milliseconds since 1970. */
+  async #ask(): Promise<number> {
+    const { tls, dialTimeoutMs } = this.#local;
+    const outgoing = dial({
+      url: this.#picker.pick(),
+      path: "/raft/probing",
+      method: "GET",
+      headers: {},
+      tls,
+      dialTimeoutMs,
+      pool: undefined,
+    });
+    const signal = AbortSignal.any([this.#abort.signal, AbortSignal.timeout(INTERVAL_MS)]);
+    const stop = (): void => void outgoing.destroy(new Error("no answer in time"));
+    signal.addEventListener("abort", stop);
+    try {
+      outgoing.end();
+      const body = await readBody(await responseOf(outgoing), ANSWER_BYTES_MAX);
+      const { Now } = JSON.parse(body.toString("utf8")) as { readonly Now?: unknown };
+      const remoteMs = typeof Now === "string" ? Date.parse(Now) : Number.NaN;
+      if (Number.isNaN(remoteMs)) throw new Error("the answer has no time");
+      return remoteMs;
+    } finally {
+      signal.removeEventListener("abort", stop);
+      outgoing.destroy();
+    }
+  }
+
+  #warn(kind: "unhealthy" | "drift", msg: string, fields: Readonly<Record<string, unknown>>): void {
+    const now = performance.now();
+    if (now - this.#loggedAt[kind] < LOG_INTERVAL_MS) return;
+    this.#loggedAt[kind] = now;
+    this.#local.logger.warn(msg, {
+      "round-tripper-name": "ROUND_TRIPPER_RAFT_MESSAGE",
+      "remote-peer-id": formatId(this.#peerId),
+      rtt: this.#smoothedMs === undefined ? "unknown" : `${this.#smoothedMs.toFixed(3)}ms`,
+      ...fields,
+    });
+  }
+}

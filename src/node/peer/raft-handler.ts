@@ -1,0 +1,214 @@
+/**
+ * What other members ask of this one for Raft: `/raft`, `/raft/stream/…`, `/raft/snapshot`, `/raft/probing`. Statuses,
+ * texts and the order of the checks are etcd's (`rafthttp/http.go`), because etcd's members tell by them what to do.
+ * 403 is never among them: to etcd it says that the sender has been removed, and must stop.
+ */
+
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { RefusedError } from "../../lib/errors.ts";
+import { throttledLog } from "../../lib/throttled-log.ts";
+import { ETCD_VERSION } from "../../wire/proto/etcd-version.ts";
+import { formatId } from "../../wire/proto/member-id.ts";
+import type { Message } from "../raft/message.ts";
+import { allowMethod, headerOf, pathOf, sendError, sendNotFound } from "./answers.ts";
+import type { Local } from "./local.ts";
+import { BodyError, ByteBudget, readRequest } from "./request-body.ts";
+import { SnapshotReceiver } from "./snapshot-receiver.ts";
+import { decodeBounded, type StreamType } from "./stream-codec.ts";
+import { isCompatible } from "./versions.ts";
+
+/** Bytes of messages that come in by requests at a time, all together, in bounds of one message. */
+const POSTS_MAX = 2;
+
+/** What the handler needs of the transport. */
+export interface PeerDirectory {
+  isPeer(id: bigint): boolean;
+  /** @param peerUrls As a header has them. */
+  meet(id: bigint, peerUrls: readonly string[]): void;
+  attach(id: bigint, type: StreamType, response: ServerResponse): void;
+}
+
+export class RaftHandler {
+  readonly #local: Local;
+  readonly #directory: PeerDirectory;
+  readonly #snapshots: SnapshotReceiver;
+  readonly #budget: ByteBudget;
+  readonly #clusterId: string;
+  readonly #warn: (msg: string, fields?: Readonly<Record<string, unknown>>) => void;
+
+  constructor(local: Local, directory: PeerDirectory) {
+    this.#local = local;
+    this.#directory = directory;
+    this.#snapshots = new SnapshotReceiver(local);
+    this.#budget = new ByteBudget(POSTS_MAX * local.messageBytesMax);
+    this.#clusterId = formatId(local.clusterId);
+    this.#warn = throttledLog((msg, fields) => local.logger.warn(msg, fields));
+  }
+
+  /** @returns false for paths that are none of `/raft`. */
+  handle(request: IncomingMessage, response: ServerResponse): boolean {
+    const path = pathOf(request);
+    if (path !== "/raft" && !path.startsWith("/raft/")) return false;
+    request.on("error", () => response.destroy());
+    if (path === "/raft") void this.#post(request, response);
+    else if (path === "/raft/snapshot") void this.#snapshot(request, response);
+    else if (path === "/raft/probing") sendTime(response);
+    else if (path.startsWith("/raft/stream/")) this.#stream(path, request, response);
+    else sendNotFound(response);
+    return true;
+  }
+
+  /** Never rejects. */
+  async #post(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    if (!allowMethod(request, response, "POST") || !this.#admit(request, response)) return;
+    const { messageBytesMax: bytesMax, readTimeoutMs: silenceMs } = this.#local;
+    let body: Uint8Array;
+    try {
+      body = await readRequest(request, { bytesMax, silenceMs, budget: this.#budget });
+    } catch (error) {
+      if (!(error instanceof BodyError)) throw error;
+      const status = error.reason === "noMemory" ? 503 : 400;
+      this.#refuse(request, response, status, "error reading raft message", error.message);
+      return;
+    }
+    let m: Message;
+    try {
+      m = decodeBounded(body);
+    } catch (error) {
+      if (!(error instanceof RefusedError)) throw error;
+      this.#refuse(request, response, 400, "error unmarshalling raft message", error.message);
+      return;
+    }
+    this.#local.stats.counters(m.from).receivedBytes += body.length;
+    const refusal = this.#local.deliver(m);
+    if (refusal !== undefined) {
+      this.#refuse(request, response, 500, "error processing raft message", refusal);
+      return;
+    }
+    response.writeHead(204);
+    response.end();
+  }
+
+  async #snapshot(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    if (!allowMethod(request, response, "POST") || !this.#admit(request, response)) return;
+    const outcome = await this.#snapshots.receive(request);
+    if (outcome.status === 204) {
+      response.writeHead(204);
+      response.end();
+    } else {
+      this.#refuse(request, response, outcome.status, outcome.text, outcome.text);
+    }
+  }
+
+  #stream(path: string, request: IncomingMessage, response: ServerResponse): void {
+    if (!allowMethod(request, response, "GET")) return;
+    response.setHeader("X-Server-Version", ETCD_VERSION);
+    if (!this.#isWelcome(request, response)) return;
+    const slash = path.lastIndexOf("/");
+    const type = STREAM_TYPES[path.slice(0, slash)];
+    if (type === undefined) {
+      sendError(response, 404, "invalid path");
+      return;
+    }
+    const from = parseId(path.slice(slash + 1));
+    if (from === undefined) {
+      sendError(response, 404, "invalid from");
+      return;
+    }
+    const about = { "local-member-id": formatId(this.#local.id), "remote-peer-id-from": formatId(from) };
+    if (this.#local.sink.isRemoved(from)) {
+      this.#warn("rejected stream from remote peer because it was removed", about);
+      sendError(response, 410, "removed member");
+      return;
+    }
+    if (!this.#directory.isPeer(from)) {
+      // It may have joined the cluster further on in the log than this member has come.
+      this.#meet(from, request);
+      this.#warn("failed to find remote peer in cluster", { ...about, "cluster-id": this.#clusterId });
+      sendError(response, 404, "error sender not found");
+      return;
+    }
+    const to = headerOf(request, "x-raft-to");
+    if (to !== formatId(this.#local.id)) {
+      this.#warn("ignored streaming request; ID mismatch", { ...about, "remote-peer-id-header": to });
+      sendError(response, 412, "to field mismatch");
+      return;
+    }
+    response.writeHead(200);
+    response.flushHeaders();
+    this.#directory.attach(from, type, response);
+  }
+
+  /** The checks of requests that bring something: whoever passes them can be answered from now on. */
+  #admit(request: IncomingMessage, response: ServerResponse): boolean {
+    if (!this.#isWelcome(request, response)) return false;
+    const from = parseId(headerOf(request, "x-server-from") ?? "");
+    if (from !== undefined) this.#meet(from, request);
+    return true;
+  }
+
+  #isWelcome(request: IncomingMessage, response: ServerResponse): boolean {
+    response.setHeader("X-Etcd-Cluster-Id", this.#clusterId);
+    const server = headerOf(request, "x-server-version");
+    const minimum = headerOf(request, "x-min-cluster-version");
+    const about = {
+      "local-member-id": formatId(this.#local.id),
+      "local-member-cluster-id": this.#clusterId,
+      "local-member-server-version": ETCD_VERSION,
+      "remote-peer-server-name": headerOf(request, "x-server-from"),
+      "remote-peer-server-version": server,
+      "remote-peer-server-minimum-cluster-version": minimum,
+    };
+    if (!isCompatible(server, minimum)) {
+      this.#warn("failed to check version compatibility", about);
+      sendError(response, 412, "incompatible version");
+      return false;
+    }
+    const clusterId = headerOf(request, "x-etcd-cluster-id");
+    if (clusterId !== this.#clusterId) {
+      this.#warn("request cluster ID mismatch", { ...about, "remote-peer-cluster-id": clusterId });
+      sendError(response, 412, "cluster ID mismatch");
+      return false;
+    }
+    return true;
+  }
+
+  #meet(id: bigint, request: IncomingMessage): void {
+    const urls = headerOf(request, "x-peerurls");
+    if (urls !== undefined) this.#directory.meet(id, urls.split(","));
+  }
+
+  #refuse(
+    request: IncomingMessage,
+    response: ServerResponse,
+    status: number,
+    text: string,
+    error: string,
+  ): void {
+    const from = headerOf(request, "x-server-from");
+    this.#warn(`refused a message of a peer: ${text}`, { "remote-peer-id": from, error });
+    sendError(response, status, text, { close: true });
+  }
+}
+
+const STREAM_TYPES: Readonly<Record<string, StreamType>> = {
+  "/raft/stream/message": "message",
+  "/raft/stream/msgapp": "msgapp",
+};
+
+/** @returns undefined for what is no id in hexadecimal digits, or 0. */
+function parseId(text: string): bigint | undefined {
+  if (!/^0*[\da-f]{1,16}$/i.test(text) || text.length > 64) return undefined;
+  const id = BigInt(`0x${text}`);
+  return id === 0n ? undefined : id;
+}
+
+/** The answer to a probe: nothing but the time matters in it. */
+function sendTime(response: ServerResponse): void {
+  const body = `{"OK":true,"Now":"${new Date().toISOString()}"}\n`;
+  response.writeHead(200, {
+    "Content-Type": "text/plain; charset=utf-8",
+    "Content-Length": String(body.length),
+  });
+  response.end(body);
+}

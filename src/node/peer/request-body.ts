@@ -1,0 +1,97 @@
+/** The bodies of requests that other members send, with bounds on their silence and on what they take in memory. */
+import type { IncomingMessage } from "node:http";
+import { plainBytes } from "../../wire/net/dial.ts";
+
+/** The other side stopped sending, or sends more than is allowed. */
+export class BodyError extends Error {
+  readonly reason: "silent" | "broken" | "tooLong" | "noMemory";
+
+  constructor(reason: BodyError["reason"], message: string, options?: ErrorOptions) {
+    super(message, options);
+    this.name = "BodyError";
+    this.reason = reason;
+  }
+}
+
+/** Bytes that several readers hold together. */
+export class ByteBudget {
+  #left: number;
+
+  constructor(bytes: number) {
+    this.#left = bytes;
+  }
+
+  /** @returns false where there are not as many left. */
+  take(bytes: number): boolean {
+    if (bytes > this.#left) return false;
+    this.#left -= bytes;
+    return true;
+  }
+
+  give(bytes: number): void {
+    this.#left += bytes;
+  }
+}
+
+/**
+ * The pieces of a body. Only the wait for the other side counts as silence, not the time that our disk takes.
+ * @throws BodyError silent, broken.
+ */
+export async function* chunksOf(request: IncomingMessage, silenceMs: number): AsyncGenerator<Uint8Array> {
+  // The request outlives its reader: whoever reads no further still wants to answer.
+  const pieces = request.iterator({ destroyOnReturn: false }) as AsyncIterator<Buffer, undefined>;
+  let isSilent = false;
+  const end = (): void => {
+    isSilent = true;
+    request.destroy();
+  };
+  try {
+    for (;;) {
+      const timer = setTimeout(end, silenceMs);
+      let next: IteratorResult<Buffer>;
+      try {
+        next = await pieces.next();
+      } catch (error) {
+        if (isSilent) throw new BodyError("silent", `nothing came for ${silenceMs} ms`, { cause: error });
+        throw new BodyError("broken", "unexpected EOF", { cause: error });
+      } finally {
+        clearTimeout(timer);
+      }
+      if (next.done === true) break;
+      yield plainBytes(next.value);
+    }
+    if (!request.complete) {
+      throw isSilent
+        ? new BodyError("silent", `nothing came for ${silenceMs} ms`)
+        : new BodyError("broken", "unexpected EOF");
+    }
+  } finally {
+    await pieces.return?.();
+  }
+}
+
+/**
+ * A whole body. Takes its bytes from the budget while it is read, and gives them back.
+ * @throws BodyError
+ */
+export async function readRequest(
+  request: IncomingMessage,
+  limits: { readonly bytesMax: number; readonly silenceMs: number; readonly budget: ByteBudget },
+): Promise<Uint8Array> {
+  const { bytesMax, silenceMs, budget } = limits;
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  try {
+    for await (const chunk of chunksOf(request, silenceMs)) {
+      if (bytes + chunk.length > bytesMax) {
+        throw new BodyError("tooLong", `the body is longer than ${bytesMax} bytes`);
+      }
+      if (!budget.take(chunk.length)) throw new BodyError("noMemory", "too many messages come in at a time");
+      bytes += chunk.length;
+      chunks.push(chunk);
+    }
+    return plainBytes(Buffer.concat(chunks, bytes));
+  } finally {
+    budget.give(bytes);
+  }
+}

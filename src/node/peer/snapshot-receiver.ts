@@ -1,0 +1,141 @@
+/**
+ * A snapshot that a leader sends (etcd `rafthttp/http.go` snapshotHandler): the message, then the database, which is
+ * kept before the message is delivered.
+ */
+
+import type { IncomingMessage } from "node:http";
+import { RefusedError } from "../../lib/errors.ts";
+import { reasonOf } from "../../wire/net/reason.ts";
+import { formatId } from "../../wire/proto/member-id.ts";
+import { type Message, MessageType, type Snapshot } from "../raft/message.ts";
+import { messageSize } from "../raft/raftpb.ts";
+import type { Local } from "./local.ts";
+import { FrameReader } from "./message-stream.ts";
+import { BodyError, ByteBudget, chunksOf } from "./request-body.ts";
+import { decodeBounded } from "./stream-codec.ts";
+
+/** A v2 tree as JSON, which has to fit into a string. Also the bound on all that come in at a time. */
+const MESSAGE_BYTES_MAX = 512 * 1024 * 1024;
+/** Twice what etcd recommends at the most. Whoever sends more wants to fill the disk. */
+const DATABASE_BYTES_MAX = 16 * 1024 * 1024 * 1024;
+/** At a time. A leader sends one, and another where it believes that one to be lost. */
+const RECEIVING_MAX = 4;
+
+export interface SnapshotOutcome {
+  readonly status: 204 | 400 | 500 | 503;
+  readonly text: string;
+}
+
+const TOO_MANY = "too many snapshots come in at a time";
+
+/** A message of a snapshot that is one. */
+interface SnapshotMessage {
+  readonly message: Message;
+  readonly snapshot: Snapshot;
+}
+
+export class SnapshotReceiver {
+  readonly #local: Local;
+  readonly #databaseBytesMax: number;
+  readonly #budget: ByteBudget = new ByteBudget(MESSAGE_BYTES_MAX);
+  #receiving = 0;
+
+  constructor(local: Local, databaseBytesMax: number = DATABASE_BYTES_MAX) {
+    this.#local = local;
+    this.#databaseBytesMax = databaseBytesMax;
+  }
+
+  /** What to answer. */
+  async receive(request: IncomingMessage): Promise<SnapshotOutcome> {
+    if (this.#receiving >= RECEIVING_MAX) return { status: 503, text: TOO_MANY };
+    this.#receiving += 1;
+    try {
+      return await this.#take(request);
+    } finally {
+      this.#receiving -= 1;
+    }
+  }
+
+  async #take(request: IncomingMessage): Promise<SnapshotOutcome> {
+    const startedAt = performance.now();
+    const body = chunksOf(request, this.#local.readTimeoutMs);
+    let held = 0;
+    try {
+      const frames = new FrameReader(MESSAGE_BYTES_MAX);
+      let bytes = frames.next();
+      while (bytes === undefined) {
+        const chunk = await body.next();
+        if (chunk.done === true) throw new BodyError("broken", "unexpected EOF");
+        if (!this.#budget.take(chunk.value.length)) {
+          return { status: 503, text: TOO_MANY };
+        }
+        held += chunk.value.length;
+        frames.queue.push(chunk.value);
+        bytes = frames.next();
+      }
+      const received = snapshotMessageOf(decodeBounded(bytes));
+      if (received === undefined) return { status: 400, text: "wrong raft message type" };
+      return await this.#install(received, frames.queue.takeAll(), body, startedAt);
+    } catch (error) {
+      if (!(error instanceof BodyError || error instanceof RefusedError)) throw error;
+      return { status: 400, text: `failed to decode raft message (${error.message})` };
+    } finally {
+      this.#budget.give(held);
+      await body.return(undefined);
+    }
+  }
+
+  /** @param begun What of the database has come in with the message. */
+  async #install(
+    { message, snapshot }: SnapshotMessage,
+    begun: readonly Uint8Array[],
+    rest: AsyncIterable<Uint8Array>,
+    startedAt: number,
+  ): Promise<SnapshotOutcome> {
+    const { logger, sink, stats } = this.#local;
+    const refusal = this.#local.refusal(message);
+    if (refusal !== undefined) return { status: 500, text: `failed to process raft message (${refusal})` };
+    const counters = stats.counters(message.from);
+    const about = {
+      "local-member-id": formatId(this.#local.id),
+      "remote-snapshot-sender-id": formatId(message.from),
+      "incoming-snapshot-index": snapshot.index,
+    };
+    logger.info("receiving database snapshot", about);
+    counters.snapshotReceiveInflights += 1;
+    const bytesMax = this.#databaseBytesMax;
+    let bytes = 0;
+    async function* database(): AsyncGenerator<Uint8Array> {
+      for (const chunk of begun) {
+        bytes += chunk.length;
+        yield chunk;
+      }
+      for await (const chunk of rest) {
+        bytes += chunk.length;
+        if (bytes > bytesMax) throw new BodyError("tooLong", `the database is longer than ${bytesMax} bytes`);
+        yield chunk;
+      }
+    }
+    try {
+      await sink.saveDatabase(snapshot.index, database());
+    } catch (error) {
+      const reason = reasonOf(error);
+      counters.snapshotReceiveFailures += 1;
+      logger.warn("failed to save incoming database snapshot", { ...about, error: reason });
+      return { status: 500, text: `failed to save KV snapshot (${reason})` };
+    } finally {
+      counters.snapshotReceiveInflights -= 1;
+      counters.receivedBytes += bytes + messageSize(message);
+    }
+    sink.deliver(message);
+    counters.snapshotReceiveSuccess += 1;
+    counters.snapshotReceiveSeconds.observe((performance.now() - startedAt) / 1_000);
+    logger.info("received and saved database snapshot", { ...about, "incoming-snapshot-size-bytes": bytes });
+    return { status: 204, text: "" };
+  }
+}
+
+function snapshotMessageOf(message: Message): SnapshotMessage | undefined {
+  const { type, snapshot } = message;
+  return type === MessageType.snap && snapshot !== undefined ? { message, snapshot } : undefined;
+}

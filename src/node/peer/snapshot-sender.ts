@@ -1,0 +1,184 @@
+/**
+ * Snapshots on their way to peers, `POST /raft/snapshot` (etcd `rafthttp/snapshot_sender.go`): the message as a frame
+ * of the `message` stream, and the database behind it to the end of the body.
+ */
+
+import type { ClientRequest, IncomingMessage } from "node:http";
+import { Readable } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { must } from "../../lib/assert.ts";
+import { readBody } from "../../lib/read-body.ts";
+import { dial, responseOf } from "../../wire/net/dial.ts";
+import type { PeerUrl } from "../../wire/net/peer-url.ts";
+import { reasonOf } from "../../wire/net/reason.ts";
+import { formatId } from "../../wire/proto/member-id.ts";
+import { Writer } from "../../wire/proto/wire.ts";
+import type { Message } from "../raft/message.ts";
+import { messageSize } from "../raft/raftpb.ts";
+import type { Local } from "./local.ts";
+import { writeFrame } from "./message-stream.ts";
+import type { PeerStatus } from "./peer-status.ts";
+import type { UrlPicker } from "./url-picker.ts";
+
+/** On their way at a time, to all peers; a further one fails at once, and is asked for again later. */
+const IN_FLIGHT_MAX = 16;
+/** After it has arrived, while the receiver installs it: the entries that come next are still needed. */
+const AFTERWARDS_MS = 30_000;
+/** Without any progress, while the body is on its way and while the receiver writes it to its disk. */
+const STALLED_MS = 60_000;
+const ANSWER_BYTES_MAX = 4_096;
+
+export interface SnapshotTarget {
+  readonly id: bigint;
+  readonly picker: UrlPicker<PeerUrl>;
+  readonly status: PeerStatus;
+}
+
+export class SnapshotSender {
+  readonly #local: Local;
+  /** By what ends them, to whom they go. */
+  readonly #sending = new Map<AbortController, bigint>();
+  readonly #resting = new Set<NodeJS.Timeout>();
+  #isClosed = false;
+
+  constructor(local: Local) {
+    this.#local = local;
+  }
+
+  get inFlight(): number {
+    return this.#sending.size + this.#resting.size;
+  }
+
+  /** Reports its end to the sink. Never rejects. */
+  async send(target: SnapshotTarget, m: Message, database: () => AsyncIterable<Uint8Array>): Promise<void> {
+    const { sink, stats, logger } = this.#local;
+    const counters = stats.counters(target.id);
+    const about = {
+      "snapshot-index": must(m.snapshot, () => "a snapshot message has no snapshot").index,
+      "remote-peer-id": formatId(target.id),
+    };
+    if (this.#sending.size >= IN_FLIGHT_MAX) {
+      logger.warn("too many snapshots are on their way; this one is sent later", about);
+      queueMicrotask(() => sink.reportSnapshot(target.id, "failed"));
+      return;
+    }
+    const url = target.picker.pick();
+    const ending = new AbortController();
+    this.#sending.set(ending, target.id);
+    counters.snapshotSendInflights += 1;
+    const startedAt = performance.now();
+    logger.info("sending database snapshot", about);
+    let failure: string | undefined;
+    try {
+      const bytes = await this.#transfer(url, target.id, m, database(), ending.signal);
+      counters.sentBytes += bytes;
+      counters.snapshotSendSuccess += 1;
+      counters.snapshotSendSeconds.observe((performance.now() - startedAt) / 1_000);
+      logger.info("sent database snapshot", { ...about, bytes });
+    } catch (error) {
+      failure = reasonOf(error);
+      counters.sentFailures += 1;
+      counters.snapshotSendFailures += 1;
+      logger.warn("failed to send database snapshot", { ...about, error: failure });
+    } finally {
+      this.#sending.delete(ending);
+      counters.snapshotSendInflights -= 1;
+    }
+    if (!this.#isClosed) this.#end(target, url, failure);
+  }
+
+  /** @param failure Why it failed, if it did. */
+  #end(target: SnapshotTarget, url: PeerUrl, failure: string | undefined): void {
+    const { sink } = this.#local;
+    if (failure === undefined) {
+      this.#rest();
+      target.status.activate();
+    } else {
+      target.picker.unreachable(url);
+      target.status.deactivate("post", "sendMsgSnap", failure);
+      sink.reportUnreachable(target.id);
+    }
+    sink.reportSnapshot(target.id, failure === undefined ? "finished" : "failed");
+  }
+
+  /** Ends the transfers to a peer. */
+  stop(id: bigint): void {
+    for (const [ending, to] of this.#sending) {
+      if (to === id) ending.abort(new Error("the peer was removed"));
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const ending of this.#sending.keys()) ending.abort(new Error("this member stops"));
+    for (const timer of this.#resting) clearTimeout(timer);
+    this.#resting.clear();
+  }
+
+  #rest(): void {
+    const timer = setTimeout(() => this.#resting.delete(timer), AFTERWARDS_MS);
+    timer.unref();
+    this.#resting.add(timer);
+  }
+
+  #begin(url: PeerUrl, signal: AbortSignal): ClientRequest {
+    const { tls, dialTimeoutMs } = this.#local;
+    const headers = this.#local.headers({ "Content-Type": "application/octet-stream" });
+    const path = "/raft/snapshot";
+    const outgoing = dial({ url, path, method: "POST", headers, tls, dialTimeoutMs, pool: undefined });
+    outgoing.setTimeout(STALLED_MS, () => {
+      outgoing.destroy(new Error(`no progress for ${STALLED_MS} ms`));
+    });
+    signal.addEventListener("abort", () => outgoing.destroy(signal.reason as Error));
+    return outgoing;
+  }
+
+  /** @returns the bytes sent. @throws unless the peer says that it has taken all. */
+  async #transfer(
+    url: PeerUrl,
+    to: bigint,
+    m: Message,
+    database: AsyncIterable<Uint8Array>,
+    signal: AbortSignal,
+  ): Promise<number> {
+    const chunks = database[Symbol.asyncIterator]();
+    let outgoing: ClientRequest | undefined;
+    let bytes = 0;
+    try {
+      // It may take minutes to put together, and no receiver waits longer than seconds once a request has begun.
+      let chunk = await chunks.next();
+      signal.throwIfAborted();
+      async function* body(): AsyncGenerator<Uint8Array> {
+        const head = new Writer(messageSize(m));
+        writeFrame(m, head);
+        bytes += head.length;
+        yield head.take();
+        for (; chunk.done !== true; chunk = await chunks.next()) {
+          bytes += chunk.value.length;
+          yield chunk.value;
+        }
+      }
+      outgoing = this.#begin(url, signal);
+      // A refusal may come before the whole body has left: nothing more is sent then.
+      const answered = this.#answer(outgoing, to);
+      const sent = pipeline(Readable.from(body(), { objectMode: false }), outgoing);
+      await Promise.race([answered, sent]);
+      await Promise.all([answered, sent]);
+      return bytes;
+    } finally {
+      outgoing?.destroy();
+      await chunks.return?.();
+    }
+  }
+
+  /** @throws unless the answer is that all was taken. */
+  async #answer(outgoing: ClientRequest, to: bigint): Promise<void> {
+    const response: IncomingMessage = await responseOf(outgoing);
+    const text = (await readBody(response, ANSWER_BYTES_MAX)).toString("utf8").trimEnd();
+    const objection = this.#local.objectionTo(response, text, to);
+    if (objection === undefined) return;
+    const error = new Error(objection);
+    outgoing.destroy(error);
+    throw error;
+  }
+}

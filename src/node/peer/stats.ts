@@ -1,0 +1,123 @@
+/**
+ * What a member counts of its talk with the others: the JSON of `/v2/stats/self` and `/v2/stats/leader`
+ * (etcd `api/v2stats/{server,leader}.go`), and the counters behind the metrics. Pure: times are milliseconds since
+ * 1970, given with each call.
+ */
+import { goString, goTime } from "../../lib/go-json.ts";
+import { formatId } from "../../wire/proto/member-id.ts";
+import { PeerCounters } from "./counters.ts";
+import { FollowerStats } from "./follower-stats.ts";
+import { goDuration } from "./go-duration.ts";
+import { RateWindow } from "./rate-window.ts";
+
+/** As etcd's raft prints it. */
+type State = "StateFollower" | "StateLeader";
+
+export class PeerStats {
+  readonly #id: string;
+  readonly #name: string;
+  readonly #startedMs: number;
+  readonly #followers = new Map<string, FollowerStats>();
+  /** Of whoever has been a peer. */
+  readonly #counters = new Map<bigint, PeerCounters>();
+  /** Of all others together: they can make up ids. */
+  readonly #strangers = new PeerCounters();
+  readonly #sent = new RateWindow();
+  readonly #received = new RateWindow();
+  /** Follows the traffic and `becameLeader` only, as etcd's does: a leader without a quorum still says it leads. */
+  #state: State = "StateFollower";
+  #leader = "";
+  #leaderSinceMs: number;
+  #sentAppends = 0;
+  #receivedAppends = 0;
+
+  constructor(id: bigint, name: string, nowMs: number) {
+    this.#id = formatId(id);
+    this.#name = name;
+    this.#startedMs = nowMs;
+    this.#leaderSinceMs = nowMs;
+  }
+
+  becameLeader(nowMs: number): void {
+    if (this.#state === "StateLeader") return;
+    this.#state = "StateLeader";
+    this.#leader = this.#id;
+    this.#leaderSinceMs = nowMs;
+  }
+
+  /** An append to a peer; only leaders send them. */
+  sentAppend(bytes: number, nowMs: number): void {
+    this.becameLeader(nowMs);
+    this.#sent.add(bytes, nowMs);
+    this.#sentAppends += 1;
+  }
+
+  /** An append has come in. */
+  receivedAppend(from: bigint, bytes: number, nowMs: number): void {
+    this.#state = "StateFollower";
+    const leader = formatId(from);
+    if (leader !== this.#leader) {
+      this.#leader = leader;
+      this.#leaderSinceMs = nowMs;
+    }
+    this.#received.add(bytes, nowMs);
+    this.#receivedAppends += 1;
+  }
+
+  /** Begins to count for a peer; the counters go on where they were if it has been one before. */
+  addPeer(id: bigint): FollowerStats {
+    const follower = new FollowerStats();
+    this.#followers.set(formatId(id), follower);
+    if (!this.#counters.has(id)) this.#counters.set(id, new PeerCounters());
+    return follower;
+  }
+
+  removePeer(id: bigint): void {
+    this.#followers.delete(formatId(id));
+  }
+
+  /** Those of the peer; of no peer, those of all strangers together. */
+  counters(id: bigint): PeerCounters {
+    return this.#counters.get(id) ?? this.#strangers;
+  }
+
+  /** For the metrics: by id, with 0 for strangers. */
+  allCounters(): ReadonlyMap<bigint, PeerCounters> {
+    return new Map([...this.#counters, [0n, this.#strangers]]);
+  }
+
+  /** `/v2/stats/self`, without a newline. */
+  selfJson(nowMs: number): string {
+    const received = this.#received.rates(nowMs);
+    const sent = this.#sent.rates(nowMs);
+    const rest = {
+      id: this.#id,
+      state: this.#state,
+      startTime: timeText(this.#startedMs),
+      leaderInfo: {
+        leader: this.#leader,
+        uptime: goDuration(Math.max(0, nowMs - this.#leaderSinceMs)),
+        startTime: timeText(this.#leaderSinceMs),
+      },
+      recvAppendRequestCnt: this.#receivedAppends,
+      recvPkgRate: unlessZero(received.messagesPerSecond),
+      recvBandwidthRate: unlessZero(received.bytesPerSecond),
+      sendAppendRequestCnt: this.#sentAppends,
+      sendPkgRate: unlessZero(sent.messagesPerSecond),
+      sendBandwidthRate: unlessZero(sent.bytesPerSecond),
+    };
+    return `{"name":${goString(this.#name)},${JSON.stringify(rest).slice(1)}`;
+  }
+
+  /** `/v2/stats/leader` of a leader, without a newline. */
+  leaderJson(): string {
+    const sorted = [...this.#followers].toSorted(([a], [b]) => (a < b ? -1 : 1));
+    const followers = sorted.map(([id, stats]) => `${JSON.stringify(id)}:${JSON.stringify(stats.read())}`);
+    return `{"leader":${JSON.stringify(this.#id)},"followers":{${followers.join(",")}}}`;
+  }
+}
+
+/** JSON.stringify leaves undefined out. */
+const unlessZero = (value: number): number | undefined => (value === 0 ? undefined : value);
+
+const timeText = (ms: number): string => goTime(BigInt(Math.round(ms)) * 1_000_000n);

@@ -1,0 +1,182 @@
+/**
+ * The end of a stream that receives (etcd `rafthttp/stream.go` streamReader): it asks the peer for the stream, again
+ * and again for as long as the peer is one, and hands over what comes.
+ */
+
+import type { ClientRequest, IncomingMessage } from "node:http";
+import { RefusedError } from "../../lib/errors.ts";
+import { readBody } from "../../lib/read-body.ts";
+import { dial, plainBytes, responseOf } from "../../wire/net/dial.ts";
+import type { PeerUrl } from "../../wire/net/peer-url.ts";
+import { reasonOf } from "../../wire/net/reason.ts";
+import { formatId } from "../../wire/proto/member-id.ts";
+import type { Message } from "../raft/message.ts";
+import type { Local } from "./local.ts";
+import { MessageDecoder } from "./message-stream.ts";
+import { MsgAppDecoder } from "./msgapp-stream.ts";
+import type { PeerStatus } from "./peer-status.ts";
+import { type SettledLog, settledLog } from "./settled-log.ts";
+import type { StreamDecoder, StreamType } from "./stream-codec.ts";
+import { STREAM_NAMES } from "./stream-writer.ts";
+import type { UrlPicker } from "./url-picker.ts";
+import { hasStreams } from "./versions.ts";
+
+/** From one attempt to the next, at least. */
+const DIAL_INTERVAL_MS = 100;
+/** Of the text that comes with a refusal. */
+const REFUSAL_BYTES_MAX = 4_096;
+
+export class StreamReader {
+  readonly #local: Local;
+  readonly #peerId: bigint;
+  readonly #type: StreamType;
+  readonly #picker: UrlPicker<PeerUrl>;
+  readonly #status: PeerStatus;
+  /** A connection may come and go ten times a second. */
+  readonly #log: SettledLog;
+  #isStopped = false;
+  #outgoing: ClientRequest | undefined = undefined;
+  /** Ends the wait for the next attempt. */
+  #wake: () => void = () => {};
+
+  constructor(
+    local: Local,
+    peerId: bigint,
+    type: StreamType,
+    picker: UrlPicker<PeerUrl>,
+    status: PeerStatus,
+  ) {
+    this.#local = local;
+    this.#peerId = peerId;
+    this.#type = type;
+    this.#picker = picker;
+    this.#status = status;
+    this.#log = settledLog(local.logger);
+  }
+
+  /** Resolves when the reader has been stopped. */
+  async run(): Promise<void> {
+    while (!this.#isStopped) {
+      const startedAt = performance.now();
+      await this.#attempt();
+      const wait = DIAL_INTERVAL_MS - (performance.now() - startedAt);
+      if (!this.#isStopped && wait > 0) await this.#sleep(wait);
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#outgoing?.destroy();
+    this.#wake();
+  }
+
+  async #sleep(ms: number): Promise<void> {
+    let timer: NodeJS.Timeout | undefined;
+    await new Promise<void>((resolve) => {
+      this.#wake = resolve;
+      timer = setTimeout(resolve, ms);
+    });
+    clearTimeout(timer);
+  }
+
+  /** One connection, from its dial to its end. */
+  async #attempt(): Promise<void> {
+    const { id, tls, dialTimeoutMs, readTimeoutMs } = this.#local;
+    const url = this.#picker.pick();
+    const path = `/raft/stream/${this.#type}/${formatId(id)}`;
+    const headers = this.#local.headers({ "X-Raft-To": formatId(this.#peerId) });
+    const outgoing = dial({ url, path, method: "GET", headers, tls, dialTimeoutMs, pool: undefined });
+    this.#outgoing = outgoing;
+    outgoing.on("socket", (socket) => {
+      socket.setTimeout(readTimeoutMs, () => {
+        outgoing.destroy(new Error(`nothing came for ${readTimeoutMs} ms`));
+      });
+    });
+    let action: "dial" | "read" = "dial";
+    try {
+      outgoing.end();
+      const response = await responseOf(outgoing);
+      const objection = await this.#objection(response);
+      if (objection !== undefined) throw new Error(objection);
+      action = "read";
+      await this.#read(response);
+    } catch (error) {
+      if (this.#isStopped) return;
+      const reason = reasonOf(error);
+      if (action === "dial") this.#picker.unreachable(url);
+      else this.#logLost(reason);
+      this.#status.deactivate(action, STREAM_NAMES[this.#type], reason);
+    } finally {
+      outgoing.destroy();
+      this.#outgoing = undefined;
+    }
+  }
+
+  /** Why there will be no stream, if so. */
+  async #objection(response: IncomingMessage): Promise<string | undefined> {
+    const status = response.statusCode ?? 0;
+    const version = response.headers["x-server-version"];
+    if (!hasStreams(typeof version === "string" ? version : undefined)) return "unsupported stream type";
+    if (status === 200) return undefined;
+    if (status === 410) {
+      this.#local.sink.removedSelf();
+      return "the member has been permanently removed from the cluster";
+    }
+    if (status === 404)
+      return `peer ${formatId(this.#peerId)} failed to find local node ${formatId(this.#local.id)}`;
+    if (status !== 412) return `unhandled http status ${status}`;
+    const text = (await readBody(response, REFUSAL_BYTES_MAX)).toString("utf8").trimEnd();
+    if (text !== "incompatible version" && text !== "cluster ID mismatch") {
+      return `unhandled error ${JSON.stringify(text)} when precondition failed`;
+    }
+    this.#local.ignoredByPeer(response, text, this.#peerId);
+    return text;
+  }
+
+  /** Hands over what comes, until the end. @throws why it ended. */
+  async #read(response: IncomingMessage): Promise<void> {
+    const { id, messageBytesMax } = this.#local;
+    const decoder: StreamDecoder =
+      this.#type === "message"
+        ? new MessageDecoder(messageBytesMax)
+        : new MsgAppDecoder(id, this.#peerId, messageBytesMax);
+    this.#status.activate();
+    this.#log("info", "established TCP streaming connection with remote peer", {
+      "stream-reader-type": STREAM_NAMES[this.#type],
+      "local-member-id": formatId(id),
+      "remote-peer-id": formatId(this.#peerId),
+    });
+    const counters = this.#local.stats.counters(this.#peerId);
+    await new Promise<void>((resolve, reject) => {
+      response.on("data", (chunk: Buffer) => {
+        counters.receivedBytes += chunk.length;
+        decoder.push(plainBytes(chunk));
+        try {
+          for (let m = decoder.next(); m !== undefined; m = decoder.next()) this.#deliver(m);
+        } catch (error) {
+          // Mistakes of our own, made while the message is taken in, are nobody's connection's fault.
+          if (!(error instanceof RefusedError)) throw error;
+          reject(error);
+          response.destroy();
+        }
+      });
+      response.on("error", reject);
+      response.on("end", resolve);
+      response.on("close", resolve);
+    });
+    throw new Error("EOF");
+  }
+
+  #deliver(m: Message): void {
+    if (!this.#isStopped) this.#local.deliver(m);
+  }
+
+  #logLost(error: string): void {
+    this.#log("warn", "lost TCP streaming connection with remote peer", {
+      "stream-reader-type": STREAM_NAMES[this.#type],
+      "local-member-id": formatId(this.#local.id),
+      "remote-peer-id": formatId(this.#peerId),
+      error,
+    });
+  }
+}

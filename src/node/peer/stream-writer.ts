@@ -1,0 +1,202 @@
+/**
+ * The end of a stream that sends (etcd `rafthttp/stream.go` streamWriter): the peer has asked for it, and holds the
+ * response open. Messages leave at once while the connection takes them; else they wait, up to a bound.
+ */
+
+import type { ServerResponse } from "node:http";
+import { formatId } from "../../wire/proto/member-id.ts";
+import { Writer } from "../../wire/proto/wire.ts";
+import type { Message } from "../raft/message.ts";
+import { messageSize } from "../raft/raftpb.ts";
+import type { FollowerStats } from "./follower-stats.ts";
+import type { Local } from "./local.ts";
+import { MessageEncoder } from "./message-stream.ts";
+import { MsgAppEncoder } from "./msgapp-stream.ts";
+import type { PeerStatus } from "./peer-status.ts";
+import { type SettledLog, settledLog } from "./settled-log.ts";
+import type { StreamEncoder, StreamType } from "./stream-codec.ts";
+
+/** Messages that wait; a further one is dropped. As etcd's. */
+const QUEUE_MESSAGES_MAX = 4_096;
+/** Bytes that wait; a further message is dropped. Several times what the flow control of Raft lets a leader send. */
+const QUEUE_BYTES_MAX = 64 * 1024 * 1024;
+/** Bytes encoded, or given to the connection and not yet taken by the system, above which messages wait. */
+const WINDOW_BYTES = 1024 * 1024;
+
+/** As etcd's log names them. */
+export const STREAM_NAMES: Readonly<Record<StreamType, string>> = {
+  message: "stream Message",
+  msgapp: "stream MsgApp v2",
+};
+
+interface Waiting {
+  readonly message: Message;
+  readonly bytes: number;
+}
+
+/** One response, from its attachment until it is closed or replaced. */
+interface Attached {
+  readonly response: ServerResponse;
+  readonly encoder: StreamEncoder;
+  /** What was sent since the last flush, encoded, and how many messages that is. */
+  readonly out: Writer;
+  pending: number;
+  /** Bytes that the system has not taken yet. */
+  inFlight: number;
+  /** When it last took some, or began to be given some. */
+  movedAt: number;
+}
+
+export class StreamWriter {
+  readonly #local: Local;
+  readonly #peerId: bigint;
+  readonly #type: StreamType;
+  readonly #status: PeerStatus;
+  readonly #followerStats: FollowerStats;
+  /** A connection may come and go as often as the peer likes. */
+  readonly #log: SettledLog;
+  #attached: Attached | undefined = undefined;
+  #waiting: Waiting[] = [];
+  #waitingBytes = 0;
+
+  constructor(
+    local: Local,
+    peerId: bigint,
+    type: StreamType,
+    status: PeerStatus,
+    followerStats: FollowerStats,
+  ) {
+    this.#local = local;
+    this.#peerId = peerId;
+    this.#type = type;
+    this.#status = status;
+    this.#followerStats = followerStats;
+    this.#log = settledLog(local.logger);
+  }
+
+  get isAttached(): boolean {
+    return this.#attached !== undefined;
+  }
+
+  /** Takes a response whose head was sent, in place of the one before. */
+  attach(response: ServerResponse): void {
+    const hadOne = this.#attached !== undefined;
+    if (this.#detach()) this.#local.sink.reportUnreachable(this.#peerId);
+    const encoder = this.#type === "message" ? new MessageEncoder() : new MsgAppEncoder();
+    const attached: Attached = { response, encoder, out: new Writer(), pending: 0, inFlight: 0, movedAt: 0 };
+    this.#attached = attached;
+    response.on("close", () => this.#lost(attached, "write", "the connection was closed"));
+    response.on("error", (error) => this.#lost(attached, "write", error.message));
+    const about = this.#about();
+    if (hadOne) this.#log("warn", "closed TCP streaming connection with remote peer", about);
+    this.#log("info", "established TCP streaming connection with remote peer", about);
+    this.#status.activate();
+  }
+
+  /** @returns false where the message was dropped. Nothing leaves before `flush`. */
+  send(m: Message): boolean {
+    const attached = this.#attached;
+    if (attached === undefined) return false;
+    if (attached.inFlight + attached.out.length < WINDOW_BYTES && this.#waiting.length === 0) {
+      attached.encoder.encode(m, attached.out);
+      attached.pending += 1;
+      return true;
+    }
+    const bytes = messageSize(m);
+    if (this.#waiting.length >= QUEUE_MESSAGES_MAX || this.#waitingBytes + bytes > QUEUE_BYTES_MAX)
+      return false;
+    this.#waiting.push({ message: m, bytes });
+    this.#waitingBytes += bytes;
+    return true;
+  }
+
+  /** What was sent since the last time leaves in one piece. */
+  flush(): void {
+    const attached = this.#attached;
+    if (attached === undefined || attached.pending === 0) return;
+    const count = attached.pending;
+    const startedAt = performance.now();
+    attached.pending = 0;
+    this.#write(attached);
+    if (this.#type === "message") return;
+    const each = (performance.now() - startedAt) / count;
+    for (let i = 0; i < count; i += 1) this.#followerStats.succeeded(each);
+  }
+
+  /** To be called three times in the time in which the peer gives up on a silent link. */
+  beat(now: number): void {
+    const attached = this.#attached;
+    if (attached === undefined) return;
+    if (attached.inFlight === 0) {
+      attached.encoder.heartbeat(attached.out);
+      this.#write(attached);
+    } else if (now - attached.movedAt > this.#local.writeTimeoutMs) {
+      this.#lost(attached, "heartbeat", `nothing was taken for ${this.#local.writeTimeoutMs} ms`);
+    }
+  }
+
+  close(): void {
+    this.#detach();
+  }
+
+  /** Gives the connection what is encoded. */
+  #write(attached: Attached): void {
+    const bytes = attached.out.finish();
+    const { length } = bytes;
+    if (attached.inFlight === 0) attached.movedAt = performance.now();
+    attached.inFlight += length;
+    attached.response.write(bytes, (error) => {
+      // A failed write is followed by the end of the response.
+      if (error !== null && error !== undefined) return;
+      attached.inFlight -= length;
+      attached.movedAt = performance.now();
+      this.#local.stats.counters(this.#peerId).sentBytes += length;
+      if (attached === this.#attached) this.#drain(attached);
+    });
+  }
+
+  #drain(attached: Attached): void {
+    if (this.#waiting.length === 0 || attached.inFlight >= WINDOW_BYTES) return;
+    let bytes = 0;
+    let count = 0;
+    for (const waiting of this.#waiting) {
+      if (bytes >= WINDOW_BYTES) break;
+      attached.encoder.encode(waiting.message, attached.out);
+      bytes += waiting.bytes;
+      count += 1;
+    }
+    attached.pending += count;
+    this.#waiting.splice(0, count);
+    this.#waitingBytes -= bytes;
+    this.flush();
+  }
+
+  /** The connection of this response is of no use any more. */
+  #lost(attached: Attached, action: string, reason: string): void {
+    if (attached !== this.#attached) return;
+    if (this.#detach()) this.#local.sink.reportUnreachable(this.#peerId);
+    this.#status.deactivate(action, STREAM_NAMES[this.#type], reason);
+    this.#local.stats.counters(this.#peerId).sentFailures += 1;
+    this.#log("warn", "lost TCP streaming connection with remote peer", this.#about());
+  }
+
+  /** @returns true where messages are lost with it. */
+  #detach(): boolean {
+    const attached = this.#attached;
+    if (attached === undefined) return false;
+    this.#attached = undefined;
+    const hasLosses = this.#waiting.length > 0 || attached.inFlight > 0 || attached.pending > 0;
+    this.#waiting = [];
+    this.#waitingBytes = 0;
+    attached.response.destroy();
+    return hasLosses;
+  }
+
+  #about(): Readonly<Record<string, string>> {
+    return {
+      "stream-writer-type": STREAM_NAMES[this.#type],
+      "local-member-id": formatId(this.#local.id),
+      "remote-peer-id": formatId(this.#peerId),
+    };
+  }
+}

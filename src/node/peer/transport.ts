@@ -1,0 +1,203 @@
+/** The wire of one member: all its peers, and what comes from them (etcd `rafthttp/transport.go`). */
+
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { type PeerUrl, parsePeerUrl } from "../../wire/net/peer-url.ts";
+import { formatId } from "../../wire/proto/member-id.ts";
+import type { Message } from "../raft/message.ts";
+import { MessageType } from "../raft/message.ts";
+import { messageSize } from "../raft/raftpb.ts";
+import { Local } from "./local.ts";
+import { leaving } from "./outgoing.ts";
+import { Peer, Remote } from "./peer.ts";
+import type { PeerTransport, PeerTransportOptions } from "./ports.ts";
+import { type PeerDirectory, RaftHandler } from "./raft-handler.ts";
+import { SnapshotSender } from "./snapshot-sender.ts";
+import type { StreamType } from "./stream-codec.ts";
+
+/** Those who are known only to be answered. Strangers can make up ids: the oldest goes when there are more. */
+const REMOTES_MAX = 64;
+/** Heartbeats of the links in the time in which a peer gives up on a silent one. */
+const BEATS = 3;
+
+export function createPeerTransport(options: PeerTransportOptions): PeerTransport {
+  return new Transport(options);
+}
+
+class Transport implements PeerTransport, PeerDirectory {
+  readonly #local: Local;
+  readonly #handler: RaftHandler;
+  readonly #snapshots: SnapshotSender;
+  readonly #peers = new Map<bigint, Peer>();
+  readonly #remotes = new Map<bigint, Remote>();
+  /** Of those that are peers no more. */
+  readonly #stopping = new Set<Promise<void>>();
+  readonly #beats: NodeJS.Timeout;
+  /** Whom something could not be sent to, in this turn. */
+  #unreachable = new Set<bigint>();
+  #isClosed = false;
+
+  constructor(options: PeerTransportOptions) {
+    this.#local = new Local(options);
+    this.#handler = new RaftHandler(this.#local, this);
+    this.#snapshots = new SnapshotSender(this.#local);
+    this.#beats = setInterval(() => {
+      const now = performance.now();
+      for (const peer of this.#peers.values()) peer.beat(now);
+    }, this.#local.readTimeoutMs / BEATS);
+    this.#beats.unref();
+  }
+
+  get snapshotsInFlight(): number {
+    return this.#snapshots.inFlight;
+  }
+
+  send(messages: readonly Message[]): void {
+    const now = Date.now();
+    const touched = new Set<Peer>();
+    for (const m of leaving(messages, this.#local.id)) {
+      const peer = this.#peers.get(m.to);
+      if (peer !== undefined) {
+        touched.add(peer);
+        if (m.type === MessageType.app) this.#local.stats.sentAppend(messageSize(m), now);
+      }
+      const way = peer ?? this.#remotes.get(m.to);
+      if (way !== undefined && !way.send(m)) this.#drop(m);
+    }
+    for (const peer of touched) peer.flush();
+  }
+
+  sendSnapshot(m: Message, database: () => AsyncIterable<Uint8Array>): void {
+    const peer = this.#peers.get(m.to);
+    // From within a call of the core's owner, nothing is reported to it.
+    if (peer === undefined) queueMicrotask(() => this.#local.sink.reportSnapshot(m.to, "failed"));
+    else void this.#snapshots.send(peer, m, database);
+  }
+
+  addRemote(id: bigint, peerUrls: readonly string[]): void {
+    if (this.#isClosed || id === this.#local.id || this.#peers.has(id) || this.#remotes.has(id)) return;
+    const urls = this.#usable(id, peerUrls);
+    if (urls.length === 0) return;
+    for (const [oldest, remote] of this.#remotes) {
+      if (this.#remotes.size < REMOTES_MAX) break;
+      remote.stop();
+      this.#remotes.delete(oldest);
+    }
+    this.#remotes.set(id, new Remote(this.#local, id, urls));
+    this.#log("added new remote peer", id, peerUrls);
+  }
+
+  addPeer(id: bigint, peerUrls: readonly string[]): void {
+    if (this.#isClosed || id === this.#local.id || this.#peers.has(id)) return;
+    const urls = this.#usable(id, peerUrls);
+    if (urls.length === 0) return;
+    this.#remotes.get(id)?.stop();
+    this.#remotes.delete(id);
+    this.#peers.set(id, new Peer(this.#local, id, urls));
+    this.#log("added remote peer", id, peerUrls);
+  }
+
+  updatePeer(id: bigint, peerUrls: readonly string[]): void {
+    const peer = this.#peers.get(id);
+    if (peer === undefined) {
+      // It had none that could be used.
+      this.addPeer(id, peerUrls);
+      return;
+    }
+    const urls = this.#usable(id, peerUrls);
+    if (urls.length === 0) return;
+    peer.update(urls);
+    this.#log("updated remote peer", id, peerUrls);
+  }
+
+  removePeer(id: bigint): void {
+    const peer = this.#peers.get(id);
+    this.#remotes.get(id)?.stop();
+    this.#remotes.delete(id);
+    if (peer === undefined) return;
+    this.#peers.delete(id);
+    this.#snapshots.stop(id);
+    this.#local.stats.removePeer(id);
+    const stopping = peer.stop().finally(() => this.#stopping.delete(stopping));
+    this.#stopping.add(stopping);
+    this.#log("removed remote peer", id, []);
+  }
+
+  removeAllPeers(): void {
+    for (const id of this.#peers.keys()) this.removePeer(id);
+  }
+
+  activeSince(id: bigint): number | undefined {
+    return this.#peers.get(id)?.status.activeSince;
+  }
+
+  handle(request: IncomingMessage, response: ServerResponse): boolean {
+    return this.#handler.handle(request, response);
+  }
+
+  isPeer(id: bigint): boolean {
+    return this.#peers.has(id);
+  }
+
+  meet(id: bigint, peerUrls: readonly string[]): void {
+    if (!this.#local.sink.isRemoved(id)) this.addRemote(id, peerUrls);
+  }
+
+  attach(id: bigint, type: StreamType, response: ServerResponse): void {
+    const peer = this.#peers.get(id);
+    if (peer === undefined) response.destroy();
+    else peer.attach(type, response);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    clearInterval(this.#beats);
+    this.#snapshots.close();
+    this.removeAllPeers();
+    for (const remote of this.#remotes.values()) remote.stop();
+    this.#remotes.clear();
+    await Promise.all(this.#stopping);
+    this.#local.pool.close();
+  }
+
+  /** Says later, and once, that a peer gets no messages. */
+  #drop(m: Message): void {
+    this.#local.stats.counters(m.to).sentFailures += 1;
+    this.#local.logger.debug(
+      "dropped internal Raft message since sending buffer is full (overloaded network)",
+      {
+        "message-type": m.type,
+        "local-member-id": formatId(this.#local.id),
+        "remote-peer-id": formatId(m.to),
+      },
+    );
+    if (this.#unreachable.size === 0) {
+      queueMicrotask(() => {
+        const unreachable = this.#unreachable;
+        this.#unreachable = new Set();
+        for (const id of unreachable) this.#local.sink.reportUnreachable(id);
+      });
+    }
+    this.#unreachable.add(m.to);
+  }
+
+  /** The URLs that a peer can be reached at. The cluster's have been checked; those of strangers have not. */
+  #usable(id: bigint, peerUrls: readonly string[]): PeerUrl[] {
+    const urls = peerUrls.toSorted().map(parsePeerUrl);
+    const usable = urls.filter((url) => url !== undefined);
+    if (usable.length < urls.length || urls.length === 0) {
+      this.#local.logger.warn("passed over peer URLs that cannot be used", {
+        "remote-peer-id": formatId(id),
+        "remote-peer-urls": peerUrls,
+      });
+    }
+    return usable;
+  }
+
+  #log(msg: string, id: bigint, peerUrls: readonly string[]): void {
+    this.#local.logger.info(msg, {
+      "local-member-id": formatId(this.#local.id),
+      "remote-peer-id": formatId(id),
+      "remote-peer-urls": peerUrls,
+    });
+  }
+}

@@ -1,0 +1,26 @@
+/** Which of a peer's URLs is in use (etcd `rafthttp/urlpick.go`). Pure. */
+import { must } from "../../lib/assert.ts";
+
+export class UrlPicker<T> {
+  #urls: readonly T[];
+  #picked = 0;
+
+  /** @param urls At least one. */
+  constructor(urls: readonly T[]) {
+    this.#urls = urls;
+  }
+
+  update(urls: readonly T[]): void {
+    this.#urls = urls;
+    this.#picked = 0;
+  }
+
+  pick(): T {
+    return must(this.#urls[this.#picked], () => "a peer has no URL");
+  }
+
+  /** The next URL is used from now on, unless it already is: several may fail with the same one. */
+  unreachable(url: T): void {
+    if (url === this.pick()) this.#picked = (this.#picked + 1) % this.#urls.length;
+  }
+}

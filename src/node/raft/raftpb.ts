@@ -1,0 +1,355 @@
+/**
+ * The bytes of messages, entries, hard states and snapshots, as etcd 3.4 and 3.5 write them: equal to theirs, byte for
+ * byte. Pure.
+ *
+ * proto2 by gogo: numbers are always written, also 0; bytes only where there are some; what is absent reads as 0. A
+ * decoder takes only what can be a place in a log: terms and indexes beyond 2^53 are refused. The bytes in what it
+ * returns are views, not copies. Source: etcd `raft/raftpb/raft.proto`.
+ */
+import { assert } from "../../lib/assert.ts";
+import { Reader, varintSize, varintSize64, Writer } from "../../wire/proto/wire.ts";
+import type { ConfState } from "./conf.ts";
+import {
+  type Entry,
+  EntryType,
+  entrySize,
+  type HardState,
+  type Message,
+  MessageType,
+  message,
+  NO_BYTES,
+  type Snapshot,
+} from "./message.ts";
+
+/** The highest type that etcd 3.4 and 3.5 know; all above stay on the machine. */
+const LAST_TYPE = MessageType.preVoteResp;
+
+/** Every type up to LAST_TYPE is in use. */
+const isMessageType = (type: number): type is MessageType => type <= LAST_TYPE;
+
+const isEntryType = (type: number): type is EntryType => type <= EntryType.confChangeV2;
+
+// Entry: 1 Type, 2 Term, 3 Index, 4 Data
+
+export function encodeEntry(entry: Entry): Uint8Array {
+  const writer = new Writer(entrySize(entry));
+  writeEntry(writer, entry);
+  return writer.take();
+}
+
+/** Writes the fields of an entry, of which there are `entrySize` bytes. */
+export function writeEntry(writer: Writer, entry: Entry): void {
+  writer.uint(1, entry.type);
+  writer.uint(2, entry.term);
+  writer.uint(3, entry.index);
+  if (entry.data.length > 0) writer.bytes(4, entry.data);
+}
+
+/** @throws RefusedError malformed_message */
+export function decodeEntry(bytes: Uint8Array): Entry {
+  return readEntry(new Reader(bytes, "entry"));
+}
+
+function readEntry(reader: Reader): Entry {
+  let type: EntryType = EntryType.normal;
+  let term = 0;
+  let index = 0;
+  let data: Uint8Array = NO_BYTES;
+  while (reader.next()) {
+    switch (reader.field) {
+      case 1: {
+        const number = reader.uint();
+        if (!isEntryType(number)) throw reader.refused(`there is no type ${number}`);
+        type = number;
+        break;
+      }
+      case 2:
+        term = reader.uint();
+        break;
+      case 3:
+        index = reader.uint();
+        break;
+      case 4:
+        data = reader.bytes();
+        break;
+      default:
+        reader.skip();
+    }
+  }
+  return { type, term, index, data };
+}
+
+// HardState: 1 term, 2 vote, 3 commit
+
+export function encodeHardState({ term, vote, commit }: HardState): Uint8Array {
+  const writer = new Writer(33);
+  writer.uint(1, term);
+  writer.uint64(2, vote);
+  writer.uint(3, commit);
+  return writer.take();
+}
+
+/** @throws RefusedError malformed_message */
+export function decodeHardState(bytes: Uint8Array): HardState {
+  const reader = new Reader(bytes, "hard state");
+  let term = 0;
+  let vote = 0n;
+  let commit = 0;
+  while (reader.next()) {
+    if (reader.field === 1) term = reader.uint();
+    else if (reader.field === 2) vote = reader.uint64();
+    else if (reader.field === 3) commit = reader.uint();
+    else reader.skip();
+  }
+  return { term, vote, commit };
+}
+
+// ConfState: 1 voters, 2 learners, 3 voters_outgoing, 4 learners_next, each number a field of its own; 5 auto_leave
+
+export function encodeConfState(state: ConfState): Uint8Array {
+  const writer = new Writer(confStateSize(state));
+  writeConfState(writer, state);
+  return writer.take();
+}
+
+function writeConfState(writer: Writer, state: ConfState): void {
+  for (const id of state.voters) writer.uint64(1, id);
+  for (const id of state.learners) writer.uint64(2, id);
+  for (const id of state.votersOutgoing) writer.uint64(3, id);
+  for (const id of state.learnersNext) writer.uint64(4, id);
+  writer.bool(5, state.autoLeave);
+}
+
+function confStateSize(state: ConfState): number {
+  let size = 2;
+  for (const ids of [state.voters, state.learners, state.votersOutgoing, state.learnersNext])
+    for (const id of ids) size += 1 + varintSize64(id);
+  return size;
+}
+
+/** @throws RefusedError malformed_message */
+export function decodeConfState(bytes: Uint8Array): ConfState {
+  return readConfState(new Reader(bytes, "configuration"));
+}
+
+function readConfState(reader: Reader): ConfState {
+  const voters: bigint[] = [];
+  const learners: bigint[] = [];
+  const votersOutgoing: bigint[] = [];
+  const learnersNext: bigint[] = [];
+  let autoLeave = false;
+  while (reader.next()) {
+    switch (reader.field) {
+      case 1:
+        voters.push(reader.uint64());
+        break;
+      case 2:
+        learners.push(reader.uint64());
+        break;
+      case 3:
+        votersOutgoing.push(reader.uint64());
+        break;
+      case 4:
+        learnersNext.push(reader.uint64());
+        break;
+      case 5:
+        autoLeave = reader.bool();
+        break;
+      default:
+        reader.skip();
+    }
+  }
+  return { voters, votersOutgoing, learners, learnersNext, autoLeave };
+}
+
+// Snapshot: 1 data, 2 metadata{1 conf_state, 2 index, 3 term}
+
+export function encodeSnapshot(snapshot: Snapshot): Uint8Array {
+  const writer = new Writer(snapshotSize(snapshot));
+  writeSnapshot(writer, snapshot);
+  return writer.take();
+}
+
+function writeSnapshot(writer: Writer, snapshot: Snapshot): void {
+  if (snapshot.data.length > 0) writer.bytes(1, snapshot.data);
+  writer.head(2, snapshotMetadataSize(snapshot));
+  writer.head(1, confStateSize(snapshot.confState));
+  writeConfState(writer, snapshot.confState);
+  writer.uint(2, snapshot.index);
+  writer.uint(3, snapshot.term);
+}
+
+function snapshotMetadataSize({ confState, index, term }: Snapshot): number {
+  return delimited(confStateSize(confState)) + 1 + varintSize(index) + 1 + varintSize(term);
+}
+
+function snapshotSize(snapshot: Snapshot): number {
+  const data = snapshot.data.length === 0 ? 0 : delimited(snapshot.data.length);
+  return data + delimited(snapshotMetadataSize(snapshot));
+}
+
+/** Bytes of a field of `length` bytes, with its head. */
+const delimited = (length: number): number => 1 + varintSize(length) + length;
+
+/** @throws RefusedError malformed_message */
+export function decodeSnapshot(bytes: Uint8Array): Snapshot {
+  return readSnapshot(new Reader(bytes, "snapshot"));
+}
+
+function readSnapshot(reader: Reader): Snapshot {
+  let data: Uint8Array = NO_BYTES;
+  let metadata = new Reader(NO_BYTES, "snapshot");
+  while (reader.next()) {
+    if (reader.field === 1) data = reader.bytes();
+    else if (reader.field === 2) metadata = reader.message("snapshot's metadata");
+    else reader.skip();
+  }
+  let confState = new Reader(NO_BYTES, "configuration");
+  let index = 0;
+  let term = 0;
+  while (metadata.next()) {
+    if (metadata.field === 1) confState = metadata.message("configuration");
+    else if (metadata.field === 2) index = metadata.uint();
+    else if (metadata.field === 3) term = metadata.uint();
+    else metadata.skip();
+  }
+  return { index, term, confState: readConfState(confState), data };
+}
+
+// Message: 1 type, 2 to, 3 from, 4 term, 5 logTerm, 6 index, 7 entries, 8 commit, 9 snapshot, 10 reject,
+// 11 rejectHint, 12 context
+
+/** The snapshot in a message that has none: index 0, term 0, nobody. */
+const NO_SNAPSHOT: Uint8Array = Uint8Array.of(
+  0x4a,
+  0x0a,
+  0x12,
+  0x08,
+  0x0a,
+  0x02,
+  0x28,
+  0x00,
+  0x10,
+  0x00,
+  0x18,
+  0x00,
+);
+
+/** Bytes that a message takes when it is encoded. */
+export function messageSize(m: Message): number {
+  let size = 2 + 1 + varintSize64(m.to) + 1 + varintSize64(m.from);
+  size += 1 + varintSize(m.term) + 1 + varintSize(m.logTerm) + 1 + varintSize(m.index);
+  for (const entry of m.entries) size += delimited(entrySize(entry));
+  size += 1 + varintSize(m.commit);
+  size += m.snapshot === undefined ? NO_SNAPSHOT.length : delimited(snapshotSize(m.snapshot));
+  size += 2 + 1 + varintSize(m.rejectHint);
+  return m.context.length === 0 ? size : size + delimited(m.context.length);
+}
+
+/** The message as it travels. Types that are for this machine alone have no bytes: an InvariantError. */
+export function encodeMessage(m: Message): Uint8Array {
+  const writer = new Writer(messageSize(m));
+  writeMessage(writer, m);
+  return writer.take();
+}
+
+/** The same, behind what the writer has. */
+export function writeMessage(writer: Writer, m: Message): void {
+  assert(isMessageType(m.type), () => `a message of type ${m.type} never leaves the machine`);
+  writer.uint(1, m.type);
+  writer.uint64(2, m.to);
+  writer.uint64(3, m.from);
+  writer.uint(4, m.term);
+  writer.uint(5, m.logTerm);
+  writer.uint(6, m.index);
+  for (const entry of m.entries) {
+    writer.head(7, entrySize(entry));
+    writeEntry(writer, entry);
+  }
+  writer.uint(8, m.commit);
+  if (m.snapshot === undefined) writer.raw(NO_SNAPSHOT);
+  else {
+    writer.head(9, snapshotSize(m.snapshot));
+    writeSnapshot(writer, m.snapshot);
+  }
+  writer.bool(10, m.reject);
+  writer.uint(11, m.rejectHint);
+  if (m.context.length > 0) writer.bytes(12, m.context);
+}
+
+/**
+ * The message in `bytes`, which must stay as they are: what it holds are views of them. Whether it makes sense is for
+ * the core to say (`isWellFormed`), and whether it may come from a peer for the transport (`isLocalType`).
+ * @throws RefusedError malformed_message
+ */
+export function decodeMessage(bytes: Uint8Array): Message {
+  const reader = new Reader(bytes, "raft message");
+  let type: MessageType = MessageType.hup;
+  let to = 0n;
+  let from = 0n;
+  let term = 0;
+  let logTerm = 0;
+  let index = 0;
+  const entries: Entry[] = [];
+  let commit = 0;
+  let snapshot: Snapshot | undefined;
+  let reject = false;
+  let rejectHint = 0;
+  let context: Uint8Array = NO_BYTES;
+  while (reader.next()) {
+    switch (reader.field) {
+      case 1: {
+        const number = reader.uint();
+        if (!isMessageType(number)) throw reader.refused(`there is no type ${number}`);
+        type = number;
+        break;
+      }
+      case 2:
+        to = reader.uint64();
+        break;
+      case 3:
+        from = reader.uint64();
+        break;
+      case 4:
+        term = reader.uint();
+        break;
+      case 5:
+        logTerm = reader.uint();
+        break;
+      case 6:
+        index = reader.uint();
+        break;
+      case 7:
+        entries.push(readEntry(reader.message("entry")));
+        break;
+      case 8:
+        commit = reader.uint();
+        break;
+      case 9:
+        snapshot = readSnapshot(reader.message("snapshot"));
+        break;
+      case 10:
+        reject = reader.bool();
+        break;
+      case 11:
+        rejectHint = reader.uint();
+        break;
+      case 12:
+        context = reader.bytes();
+        break;
+      default:
+        reader.skip();
+    }
+  }
+  return message(type, from, to, term, {
+    logTerm,
+    index,
+    entries,
+    commit,
+    // Every message carries one; index 0 says that it is none (etcd `raft.IsEmptySnap`).
+    snapshot: snapshot?.index === 0 ? undefined : snapshot,
+    reject,
+    rejectHint,
+    context,
+  });
+}

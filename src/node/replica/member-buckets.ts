@@ -1,0 +1,77 @@
+/**
+ * What etcd's tools find about the cluster in its database: buckets `members`, `members_removed` and `cluster`, and the
+ * configuration of Raft in `meta`. The node itself reads little from there: the v2 tree has what counts.
+ * Pure. Source: etcd `server/etcdserver/api/membership/store.go`, `server/mvcc/buckets`, `server/etcdserver/backend.go`.
+ */
+
+import { goString } from "../../lib/go-json.ts";
+import { utf8Decode, utf8Encode } from "../../lib/utf8.ts";
+import { formatId } from "../../wire/proto/member-id.ts";
+import type { Member } from "../membership/member.ts";
+import { decodeContext, encodeMemberContext } from "../membership/member-json.ts";
+import type { ConfState } from "../raft/conf.ts";
+import type { Backend } from "../storage/backend/backend.ts";
+
+const VERSION = "clusterVersion";
+const DOWNGRADE = "downgrade";
+const CONF_STATE = "confState";
+const REMOVED = utf8Encode("removed");
+
+/** What is set for a downgrade of the whole cluster. */
+export interface Downgrade {
+  readonly isEnabled: boolean;
+  /** `3.4.0`; empty where it is not enabled. */
+  readonly targetVersion: string;
+}
+
+export const NO_DOWNGRADE: Downgrade = { isEnabled: false, targetVersion: "" };
+
+/** Once: as in 3.5, what is said of a member later is not kept here. */
+export function keepMember(backend: Backend, member: Member): void {
+  const key = formatId(member.id);
+  if (backend.get("members", key) === undefined) backend.put("members", key, encodeMemberContext(member));
+}
+
+/** As they were when they were added: what cannot be read is left out. */
+export function readMembers(backend: Backend): readonly Member[] {
+  return backend.entries("members").flatMap(([, value]) => decodeContext(value)?.member ?? []);
+}
+
+export function keepRemoval(backend: Backend, id: bigint): void {
+  const key = formatId(id);
+  backend.delete("members", key);
+  backend.put("members_removed", key, REMOVED);
+}
+
+export function keepVersion(backend: Backend, version: string): void {
+  backend.put("cluster", VERSION, utf8Encode(version));
+}
+
+export function keepDowngrade(backend: Backend, { isEnabled, targetVersion }: Downgrade): void {
+  const json = `{"target-version":${goString(targetVersion)},"enabled":${isEnabled}}`;
+  backend.put("cluster", DOWNGRADE, utf8Encode(json));
+}
+
+/** What cannot be read counts as nothing, as in etcd where it is not there. */
+export function readDowngrade(backend: Backend): Downgrade {
+  const bytes = backend.get("cluster", DOWNGRADE);
+  if (bytes === undefined) return NO_DOWNGRADE;
+  try {
+    const value = JSON.parse(utf8Decode(bytes)) as Readonly<Record<string, unknown>>;
+    const { enabled, "target-version": target } = value;
+    if (enabled !== true || typeof target !== "string") return NO_DOWNGRADE;
+    return { isEnabled: true, targetVersion: target };
+  } catch {
+    return NO_DOWNGRADE;
+  }
+}
+
+/** As Go writes the type to JSON. */
+export function keepConfState(backend: Backend, state: ConfState): void {
+  const { voters, learners, votersOutgoing, learnersNext, autoLeave } = state;
+  const lists = { voters, learners, voters_outgoing: votersOutgoing, learners_next: learnersNext };
+  const fields = Object.entries(lists)
+    .filter(([, ids]) => ids.length > 0)
+    .map(([name, ids]) => `"${name}":[${ids.join(",")}]`);
+  backend.put("meta", CONF_STATE, utf8Encode(`{${[...fields, `"auto_leave":${autoLeave}`].join(",")}}`));
+}

@@ -1,0 +1,29 @@
+/** `--v2-deprecation` from `write-only` on: a snapshot may hold no v2 keys of clients. Pure. */
+import { RefusedError } from "../../lib/errors.ts";
+import { utf8Decode } from "../../lib/utf8.ts";
+
+/** The cluster's own folder; the others are those of clients (`/1`) and of the v2 API's users (`/2`). */
+const OF_THE_CLUSTER = "0";
+
+interface SavedNode {
+  /** Null for a file. */
+  readonly Children?: Readonly<Record<string, SavedNode>> | null;
+}
+
+/**
+ * @param tree A snapshot's data: the v2 store as etcd saves it.
+ * @throws RefusedError v2_content, in etcd's words. Source: etcd `membership/storev2.go` (IsMetaStoreOnly).
+ */
+export function refuseV2Content(tree: Uint8Array, stage: string): void {
+  const { Root: root } = JSON.parse(utf8Decode(tree)) as { readonly Root?: SavedNode };
+  for (const [name, folder] of Object.entries(root?.Children ?? {})) {
+    // A key that begins with an underscore is hidden, also from this.
+    const visible = Object.keys(folder.Children ?? {}).filter((key) => !key.startsWith("_"));
+    if (name === OF_THE_CLUSTER || visible.length === 0) continue;
+    throw new RefusedError(
+      "v2_content",
+      `detected disallowed custom content in v2store for stage --v2-deprecation=${stage}; start with ` +
+        "--v2-deprecation=not-yet, remove the v2 keys and users, and let a snapshot be taken (--snapshot-count)",
+    );
+  }
+}

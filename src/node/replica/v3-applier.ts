@@ -1,0 +1,166 @@
+/**
+ * The v3 part of applying committed entries. The backend may be ahead of the v2 tree: after a restart, and behind a
+ * snapshot. So each effect is done only if its entry is not in the backend yet, while the tree is brought up to date.
+ * Pure. Source: etcd `server/etcdserver/server.go` (applyEntryNormal), `apply.go`.
+ */
+
+import type { InternalRaftRequest } from "../../wire/proto/gen/raft-internal.ts";
+import { AlarmAction, AlarmType } from "../../wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "../../wire/proto/rpc-error.ts";
+import type { V3Kind, V3Requests, V3Responses } from "../../wire/proto/v3-requests.ts";
+import type { Member } from "../membership/member.ts";
+import type { ConfState } from "../raft/conf.ts";
+import type { Entry } from "../raft/message.ts";
+import { commandIn, type MembershipCommand, operationIn, type V3Command } from "../state/command.ts";
+import type { Milliseconds } from "../state/lease/expiry-queue.ts";
+import { mayHaveOldMembers } from "../state/old-members.ts";
+import type { Backend } from "../storage/backend/backend.ts";
+import type { Outcome } from "./effects.ts";
+import type { Machine } from "./machine.ts";
+import {
+  type Downgrade,
+  keepConfState,
+  keepDowngrade,
+  keepMember,
+  keepRemoval,
+  keepVersion,
+} from "./member-buckets.ts";
+import type { Outbox } from "./outbox.ts";
+import type { ReplicaSettings } from "./replica-options.ts";
+
+export interface V3ApplierPorts {
+  /** What is about the members is the applier's. */
+  readonly applyMembership: (command: MembershipCommand) => void;
+  /** @returns The ticket of its answer. */
+  readonly propose: <K extends V3Kind>(kind: K, request: V3Requests[K]) => number;
+}
+
+export class V3Applier {
+  private readonly options: ReplicaSettings;
+  private readonly machine: Machine;
+  private readonly outbox: Outbox;
+  private readonly ports: V3ApplierPorts;
+  /** Answers that wait until the alarm is raised which they are about, by the alarm's ticket. */
+  private readonly heldBack = new Map<number, { readonly ticket: number; readonly outcome: Outcome }>();
+  /** Of the entry that is being applied. */
+  private isNew = false;
+
+  constructor(options: ReplicaSettings, machine: Machine, outbox: Outbox, ports: V3ApplierPorts) {
+    this.options = options;
+    this.machine = machine;
+    this.outbox = outbox;
+    this.ports = ports;
+  }
+
+  begin({ index }: Entry): void {
+    this.isNew = index > this.backend.consistentIndex;
+  }
+
+  /** The entry is applied; also one that has done nothing. */
+  end({ index, term }: Entry): void {
+    if (this.isNew) this.backend.setConsistentIndex(index, term);
+  }
+
+  /** @param ticket Of the one who waits here for the answer; undefined: nobody does. */
+  apply(request: InternalRaftRequest, index: number, ticket: number | undefined, now: Milliseconds): void {
+    if (!this.isNew) {
+      // Who the members are is in the tree, too.
+      const command = commandIn(request);
+      if (command !== undefined && isMembership(command)) this.ports.applyMembership(command);
+      return;
+    }
+    const before = this.machine.v3.kv.compactRevision;
+    const { applyMeter } = this.options;
+    applyMeter?.applyBegins();
+    const hasOldMembers = mayHaveOldMembers(this.machine.cluster.version);
+    const entry = { index, now, isServing: ticket !== undefined, hasOldMembers };
+    const outcome = this.machine.v3.apply(request, entry);
+    const isGood = outcome.type === "answered" || outcome.type === "membership";
+    applyMeter?.applyEnds("v3", operationIn(request), isGood);
+    switch (outcome.type) {
+      case "answered":
+        this.tellCompaction(before);
+        this.answer(ticket, { type: "responded", response: outcome.response });
+        break;
+      case "refused":
+        if (outcome.error === RPC_ERRORS.noSpace) this.outOfSpace(ticket, outcome);
+        else this.answer(ticket, outcome);
+        break;
+      case "membership":
+        this.ports.applyMembership(outcome.command);
+        this.answer(ticket, { type: "responded", response: DONE });
+        break;
+      case "skipped":
+        break;
+      case "unknown":
+        this.options.logger.error(
+          () => `passed over entry ${index}: no member of up to 3.5 knows what it asks for`,
+        );
+        this.answer(ticket, { type: "refused", error: RPC_ERRORS.notCapable });
+        break;
+      default:
+        outcome satisfies never;
+    }
+  }
+
+  /** Answers those who waited for an alarm that is raised now, or whose time was up. */
+  release(): void {
+    for (const [alarm, { ticket, outcome }] of this.heldBack) {
+      if (this.outbox.takeAnswer(alarm) === undefined) continue;
+      this.heldBack.delete(alarm);
+      this.outbox.answer(ticket, outcome);
+    }
+  }
+
+  added(member: Member): void {
+    if (this.isNew) keepMember(this.backend, member);
+  }
+
+  removed(id: bigint): void {
+    if (this.isNew) keepRemoval(this.backend, id);
+  }
+
+  versionSet(version: string): void {
+    if (this.isNew) keepVersion(this.backend, version);
+  }
+
+  downgradeSet(downgrade: Downgrade): void {
+    if (this.isNew) keepDowngrade(this.backend, downgrade);
+  }
+
+  configured(confState: ConfState): void {
+    if (this.isNew) keepConfState(this.backend, confState);
+  }
+
+  private tellCompaction(before: number): void {
+    const { compactRevision: revision } = this.machine.v3.kv;
+    if (revision !== before) this.outbox.add({ type: "compact", revision, before });
+  }
+
+  private get backend(): Backend {
+    return this.machine.v3.backend;
+  }
+
+  private answer(ticket: number | undefined, outcome: Outcome): void {
+    if (ticket !== undefined) this.outbox.answer(ticket, outcome);
+  }
+
+  /** Whoever was asked raises the alarm before it answers, so that the next write is refused everywhere. */
+  private outOfSpace(ticket: number | undefined, outcome: Outcome): void {
+    if (ticket === undefined) return;
+    if (this.machine.v3.alarms.isActive(AlarmType.nospace)) {
+      this.outbox.answer(ticket, outcome);
+      return;
+    }
+    const { memberId } = this.options;
+    const alarm = { action: AlarmAction.activate, memberId, alarm: AlarmType.nospace };
+    this.heldBack.set(this.ports.propose("alarm", alarm), { ticket, outcome });
+  }
+}
+
+const isMembership = (command: V3Command): command is MembershipCommand =>
+  command.kind === "clusterVersionSet" ||
+  command.kind === "clusterMemberAttrSet" ||
+  command.kind === "downgradeInfoSet";
+
+const DONE: V3Responses["clusterVersionSet"] = {};

@@ -1,0 +1,134 @@
+/**
+ * Tokens that carry themselves who shows them: JSON web tokens (RFC 7519) with the claims `username`, `revision` (of the
+ * auth store when it was made) and `exp`. Any member makes and verifies them, also an etcd with the same keys. Source:
+ * etcd `server/auth/jwt.go`, `server/auth/options.go`.
+ */
+import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { LRUCache } from "lru-cache";
+import { EnvironmentError, messageOf, UsageError } from "../../../lib/errors.ts";
+import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
+import type { Caller } from "./caller.ts";
+import type { JwtOptions } from "./token-flag.ts";
+
+/** Tokens that were right: verifying one takes some 50 µs, and every request carries it again. */
+const REMEMBERED_MAX = 10_000;
+/** jose refuses to use less. */
+const RSA_BITS_MIN = 2048;
+/** A node without such tokens, as most are, starts without its files. */
+const jose = (): Promise<typeof import("jose")> => import("jose");
+const CURVES: Readonly<Record<string, string>> = {
+  ES256: "prime256v1",
+  ES384: "secp384r1",
+  ES512: "secp521r1",
+};
+
+export interface JwtTokens {
+  /** @throws RpcError verifyOnly: there is no private key. */
+  sign(username: string, authRevision: number): Promise<string>;
+  /** Whether the revision is old is for the auth store to say. @throws RpcError invalidAuthToken */
+  callerOf(token: string): Caller | Promise<Caller>;
+}
+
+interface Remembered {
+  readonly caller: Caller;
+  /** Milliseconds since 1970. */
+  readonly expiry: number;
+}
+
+interface Keys {
+  /** Undefined: this member only verifies. */
+  readonly sign: KeyObject | Uint8Array | undefined;
+  readonly verify: KeyObject | Uint8Array;
+}
+
+/** @throws UsageError, EnvironmentError key_file */
+export function openJwtTokens({ signMethod, publicKeyFile, privateKeyFile, ttlMs }: JwtOptions): JwtTokens {
+  const keys = keysOf(signMethod, publicKeyFile, privateKeyFile);
+  const right = new LRUCache<string, Remembered>({ max: REMEMBERED_MAX });
+
+  const verify = async (token: string): Promise<Caller> => {
+    const { errors, jwtVerify } = await jose();
+    const { payload } = await jwtVerify(token, keys.verify, { algorithms: [signMethod] }).catch(
+      (error: unknown) => {
+        if (error instanceof errors.JOSEError) throw RPC_ERRORS.invalidAuthToken;
+        throw error;
+      },
+    );
+    const { username, revision, exp } = payload;
+    if (typeof username !== "string" || typeof revision !== "number") throw RPC_ERRORS.invalidAuthToken;
+    const caller = { username, authRevision: Math.trunc(revision) };
+    right.set(token, { caller, expiry: exp === undefined ? Number.POSITIVE_INFINITY : exp * 1000 });
+    return caller;
+  };
+
+  return {
+    async sign(username, authRevision) {
+      if (keys.sign === undefined) throw RPC_ERRORS.verifyOnly;
+      const { SignJWT } = await jose();
+      const token = await new SignJWT({ username, revision: authRevision })
+        .setProtectedHeader({ alg: signMethod, typ: "JWT" })
+        .setExpirationTime(Math.floor((Date.now() + ttlMs) / 1000))
+        .sign(keys.sign);
+      return token;
+    },
+    callerOf(token) {
+      const known = right.get(token);
+      return known !== undefined && known.expiry > Date.now() ? known.caller : verify(token);
+    },
+  };
+}
+
+function keysOf(signMethod: string, publicKeyFile: string, privateKeyFile: string): Keys {
+  const given = privateKeyFile === "" ? undefined : read(privateKeyFile);
+  if (signMethod.startsWith("HS")) {
+    if (given === undefined || given.length === 0)
+      throw missing(`${signMethod} needs priv-key=FILE, the secret`);
+    return { sign: given, verify: given };
+  }
+  const sign = given && parsed(privateKeyFile, signMethod, () => createPrivateKey(given));
+  const published = publicKeyFile === "" ? undefined : read(publicKeyFile);
+  const verify = published && parsed(publicKeyFile, signMethod, () => createPublicKey(published));
+  if (sign === undefined) {
+    if (verify === undefined)
+      throw missing(`${signMethod} needs priv-key=FILE, or pub-key=FILE only to verify`);
+    return { sign, verify };
+  }
+  const own = createPublicKey(sign);
+  if (verify !== undefined && !verify.equals(own))
+    throw new UsageError(`auth: public and private keys don't match: ${publicKeyFile}, ${privateKeyFile}`);
+  return { sign, verify: own };
+}
+
+const missing = (what: string): UsageError => new UsageError(`auth: missing key data: ${what}`);
+
+function read(file: string): Buffer {
+  try {
+    return readFileSync(file);
+  } catch (cause) {
+    throw unusable(file, messageOf(cause), cause);
+  }
+}
+
+/** A key of the kind that the method takes: in PEM, PKCS 1, PKCS 8, SEC 1 or X.509, as Go reads them. */
+function parsed(file: string, signMethod: string, parse: () => KeyObject): KeyObject {
+  let key: KeyObject;
+  try {
+    key = parse();
+  } catch (cause) {
+    throw unusable(file, "it holds no such key in PEM", cause);
+  }
+  const { modulusLength = 0, namedCurve } = key.asymmetricKeyDetails ?? {};
+  const curve = CURVES[signMethod];
+  if (curve !== undefined) {
+    if (key.asymmetricKeyType !== "ec" || namedCurve !== curve)
+      throw unusable(file, `${signMethod} takes a key on the curve ${curve}`);
+  } else if (key.asymmetricKeyType !== "rsa") throw unusable(file, `${signMethod} takes an RSA key`);
+  else if (modulusLength < RSA_BITS_MIN)
+    throw unusable(file, `its ${modulusLength} bits are too few, take ${RSA_BITS_MIN} or more`);
+  return key;
+}
+
+function unusable(file: string, why: string, cause?: unknown): EnvironmentError {
+  return new EnvironmentError("key_file", `cannot use the key of --auth-token in ${file}: ${why}`, { cause });
+}

@@ -1,0 +1,78 @@
+/**
+ * What `--auth-token` says: which kind of token callers show. Pure. Source: etcd `server/auth/store.go`
+ * (decomposeOpts, NewTokenProvider), `server/auth/options.go`.
+ */
+
+import { messageOf, UsageError } from "../../../lib/errors.ts";
+import { goDurationMs } from "../../../lib/flags/go-values.ts";
+
+const TTL_DEFAULT_MS = 300_000;
+const OPTIONS = ["sign-method", "pub-key", "priv-key", "ttl"];
+
+/** Of those that etcd has keys for: RSA, RSA-PSS, ECDSA and HMAC, each with SHA-256, -384 or -512. */
+const METHODS = /^(?:RS|PS|ES|HS)(?:256|384|512)$/;
+
+export interface JwtOptions {
+  readonly type: "jwt";
+  /** As JSON web tokens name it: `RS256`. */
+  readonly signMethod: string;
+  /** Files; empty: none. */
+  readonly publicKeyFile: string;
+  readonly privateKeyFile: string;
+  readonly ttlMs: number;
+  /** Options that nobody knows: etcd warns of them. */
+  readonly unknown: readonly string[];
+}
+
+/** `none`: with an empty flag nobody gets a token. */
+export type TokenFlag = JwtOptions | { readonly type: "simple" | "none" };
+
+/** @throws UsageError */
+export function parseTokenFlag(flag: string): TokenFlag {
+  const [type = "", ...pairs] = flag.split(",");
+  const options = new Map<string, string>();
+  for (const pair of pairs) {
+    const [name = "", value, ...more] = pair.split("=");
+    if (value === undefined || more.length > 0) throw invalid(flag, `"${pair}" is not NAME=VALUE`);
+    if (options.has(name)) throw invalid(flag, `"${name}" comes twice`);
+    options.set(name, value);
+  }
+  switch (type) {
+    case "simple":
+      return { type: "simple" };
+    case "jwt":
+      return jwtOptions(flag, options);
+    case "":
+      return { type: "none" };
+    default:
+      throw invalid(flag, `"${type}" is not simple or jwt`);
+  }
+}
+
+function jwtOptions(flag: string, options: ReadonlyMap<string, string>): JwtOptions {
+  const signMethod = options.get("sign-method") ?? "";
+  if (!METHODS.test(signMethod))
+    throw invalid(flag, `"${signMethod}" is no sign-method: give RS256, ES384, HS512 …`);
+  return {
+    type: "jwt",
+    signMethod,
+    publicKeyFile: options.get("pub-key") ?? "",
+    privateKeyFile: options.get("priv-key") ?? "",
+    ttlMs: ttlOf(flag, options.get("ttl") ?? ""),
+    unknown: [...options.keys()].filter((name) => !OPTIONS.includes(name)),
+  };
+}
+
+function ttlOf(flag: string, ttl: string): number {
+  if (ttl === "") return TTL_DEFAULT_MS;
+  try {
+    return goDurationMs(ttl);
+  } catch (error) {
+    throw invalid(flag, messageOf(error));
+  }
+}
+
+/** The beginning is etcd's. */
+function invalid(flag: string, why: string): UsageError {
+  return new UsageError(`auth: invalid auth options: --auth-token ${flag}: ${why}`);
+}

@@ -1,0 +1,230 @@
+/**
+ * All keys, each with its history: a table to find one, and a sorted list in chunks for ranges. Puts and gets of known
+ * keys ask the table alone. The list is flatter than a tree, and what is counted is counted by chunks. Pure.
+ */
+import { must } from "../../../lib/assert.ts";
+import { type Chunk, KeyHistory } from "./key-history.ts";
+import { KeyTable } from "./key-table.ts";
+
+/** Keys of a chunk; a full one is split. */
+const CHUNK_MAX = 256;
+/** A chunk with fewer is joined with the next one, if that has room for them. */
+const CHUNK_SMALL = CHUNK_MAX / 4;
+
+/** Invariant: chunks are not empty, their keys increase, `#firsts` has the first key of each, and `#table` has all. */
+export class KeyIndex {
+  readonly #table = new KeyTable<KeyHistory>();
+  readonly #chunks: Chunk[] = [];
+  readonly #firsts: string[] = [];
+  #live = 0;
+  /** No key was ever greater. */
+  #greatest = "";
+  /** Where the last search ended: the chunk, and the place in it of the key or of the first greater one. */
+  #chunk = 0;
+  #at = 0;
+
+  /** Keys with any history. */
+  get size(): number {
+    return this.#table.size;
+  }
+
+  /** Keys that are there now. */
+  get live(): number {
+    return this.#live;
+  }
+
+  /** Keys often come in order: of one beyond all others the table, in memory far and wide, need not be asked. */
+  get(key: string): KeyHistory | undefined {
+    return key > this.#greatest ? undefined : this.#table.get(key);
+  }
+
+  /** The first put of a key without a history. */
+  add(key: string, main: number, sub: number): void {
+    this.#insert(new KeyHistory(key, main, sub * 2, main, 1));
+  }
+
+  put(history: KeyHistory, main: number, sub: number): void {
+    if (!history.isLive) this.#countLive(history, 1);
+    history.put(main, sub);
+    history.chunk.isCompactable = true;
+  }
+
+  /** @param history Of a key that is there. */
+  tombstone(history: KeyHistory, main: number, sub: number): void {
+    history.tombstone(main, sub);
+    this.#countLive(history, -1);
+    history.chunk.isCompactable = true;
+  }
+
+  /** Takes a revision as it was stored, in the order of the revisions; a tombstone may be the first one of its key. */
+  restore(
+    key: string,
+    main: number,
+    sub: number,
+    isTombstone: boolean,
+    created: number,
+    version: number,
+  ): void {
+    const place = sub * 2 + (isTombstone ? 1 : 0);
+    const found = this.get(key);
+    if (found === undefined) {
+      this.#insert(new KeyHistory(key, main, place, created, version));
+      return;
+    }
+    if (found.isLive === isTombstone) this.#countLive(found, isTombstone ? -1 : 1);
+    found.add(main, place, created, version);
+    found.chunk.isCompactable = true;
+  }
+
+  /**
+   * Calls `visit` for each history from `start` on, in order, until it says false or `end` is reached. It must not change
+   * the index.
+   * @param end Exclusive; undefined: no end.
+   */
+  visit(start: string, end: string | undefined, visit: (history: KeyHistory) => boolean): void {
+    this.#seek(start);
+    let at = this.#at;
+    for (let chunk = this.#chunk; chunk < this.#chunks.length; chunk += 1) {
+      const { items } = this.#chunkAt(chunk);
+      // Only in the last chunk keys have to be compared.
+      const next = this.#firsts[chunk + 1];
+      const isInside = end === undefined || (next !== undefined && next <= end);
+      for (; at < items.length; at += 1) {
+        const history = itemAt(items, at);
+        if ((!isInside && history.key >= end) || !visit(history)) return;
+      }
+      at = 0;
+    }
+  }
+
+  /** Keys from `start` on that are there now. @param end Exclusive, more than `start`; undefined: no end. */
+  countLive(start: string, end: string | undefined): number {
+    return (end === undefined ? this.#live : this.#liveBefore(end)) - this.#liveBefore(start);
+  }
+
+  /**
+   * Compacts some histories from `start` on, and forgets those of which nothing is left.
+   * @param most Histories to look at; somewhat more may be.
+   * @param compact Says whether nothing is left of a history.
+   * @returns the key to go on with, or undefined at the end.
+   */
+  compact(start: string, most: number, compact: (history: KeyHistory) => boolean): string | undefined {
+    this.#seek(start);
+    let seen = 0;
+    let at = this.#chunk;
+    while (at < this.#chunks.length && seen < most) {
+      const chunk = this.#chunkAt(at);
+      seen += chunk.isCompactable ? chunk.items.length : 1;
+      if (chunk.isCompactable) this.#compactChunk(chunk, compact);
+      at = this.#tidy(at);
+    }
+    return this.#firsts[at];
+  }
+
+  #compactChunk(chunk: Chunk, compact: (history: KeyHistory) => boolean): void {
+    const kept: KeyHistory[] = [];
+    for (const history of chunk.items)
+      if (compact(history)) this.#table.delete(history.key);
+      else kept.push(history);
+    if (kept.length < chunk.items.length) chunk.items = kept;
+    chunk.isCompactable = kept.some((history) => history.isCompactable);
+  }
+
+  #liveBefore(key: string): number {
+    this.#seek(key);
+    let count = 0;
+    for (let chunk = 0; chunk < this.#chunk; chunk += 1) count += this.#chunkAt(chunk).live;
+    const items = this.#chunks[this.#chunk]?.items ?? [];
+    for (let at = 0; at < this.#at; at += 1) if (itemAt(items, at).isLive) count += 1;
+    return count;
+  }
+
+  /** Notes where the key is or belongs. */
+  #seek(key: string): void {
+    const firsts = this.#firsts;
+    let low = 0;
+    let high = firsts.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((firsts[middle] ?? "") <= key) low = middle + 1;
+      else high = middle;
+    }
+    this.#chunk = low === 0 ? 0 : low - 1;
+    const items = this.#chunks[this.#chunk]?.items ?? [];
+    low = 0;
+    high = items.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (itemAt(items, middle).key < key) low = middle + 1;
+      else high = middle;
+    }
+    this.#at = low;
+  }
+
+  #insert(history: KeyHistory): void {
+    this.#table.add(history.key, history);
+    if (history.key > this.#greatest) this.#greatest = history.key;
+    if (history.isLive) this.#live += 1;
+    this.#seek(history.key);
+    const chunk = this.#chunks[this.#chunk];
+    if (chunk === undefined) {
+      this.#chunks.push(newChunk([history]));
+      this.#firsts.push(history.key);
+      return;
+    }
+    if (this.#at === 0) this.#firsts[this.#chunk] = history.key;
+    history.chunk = chunk;
+    chunk.items.splice(this.#at, 0, history);
+    if (history.isLive) chunk.live += 1;
+    else chunk.isCompactable = true;
+    if (chunk.items.length > CHUNK_MAX) this.#split(chunk);
+  }
+
+  /** Keys that come in order leave full chunks behind. */
+  #split({ items }: Chunk): void {
+    const isAtEnd = this.#chunk === this.#chunks.length - 1 && this.#at === items.length - 1;
+    const cut = isAtEnd ? items.length - 1 : items.length >>> 1;
+    this.#chunks.splice(this.#chunk, 1, newChunk(items.slice(0, cut)), newChunk(items.slice(cut)));
+    this.#firsts.splice(this.#chunk + 1, 0, itemAt(items, cut).key);
+  }
+
+  /** Sees to the chunk at `at` after keys went away. @returns where to go on. */
+  #tidy(at: number): number {
+    const { items } = this.#chunkAt(at);
+    const [first] = items;
+    const next = this.#chunks[at + 1]?.items ?? [];
+    if (first === undefined) {
+      this.#chunks.splice(at, 1);
+      this.#firsts.splice(at, 1);
+      return at;
+    }
+    this.#firsts[at] = first.key;
+    if (items.length >= CHUNK_SMALL || next.length === 0 || items.length + next.length > CHUNK_MAX / 2)
+      return at + 1;
+    this.#chunks.splice(at, 2, newChunk([...items, ...next]));
+    this.#firsts.splice(at + 1, 1);
+    return at;
+  }
+
+  #countLive(history: KeyHistory, change: 1 | -1): void {
+    this.#live += change;
+    history.chunk.live += change;
+  }
+
+  #chunkAt(at: number): Chunk {
+    return must(this.#chunks[at], () => `the index has no chunk ${at}`);
+  }
+}
+
+function newChunk(items: KeyHistory[]): Chunk {
+  const chunk = { items, live: 0, isCompactable: false };
+  for (const history of items) {
+    history.chunk = chunk;
+    if (history.isLive) chunk.live += 1;
+    if (history.isCompactable) chunk.isCompactable = true;
+  }
+  return chunk;
+}
+
+/** Without a check: it is in the middle of every search. */
+const itemAt = (items: readonly KeyHistory[], at: number): KeyHistory => items[at] as KeyHistory;

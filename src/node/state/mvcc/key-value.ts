@@ -1,0 +1,110 @@
+/** mvccpb.KeyValue as it is stored, without decoding all of it. Pure. Source: etcd `api/mvccpb/kv.proto`. */
+import { must } from "../../../lib/assert.ts";
+import { latin1Of } from "../../../lib/latin1.ts";
+import { decodeKeyValue, type KeyValue } from "../../../wire/proto/gen/kv.ts";
+import { Reader } from "../../../wire/proto/wire.ts";
+
+/** The tag of field 5, value, of wire type 2. */
+const VALUE_TAG = (5 << 3) | 2;
+const KEY_TAG = (1 << 3) | 2;
+const CREATE_TAG = 2 << 3;
+const MOD_TAG = 3 << 3;
+const VERSION_TAG = 4 << 3;
+const VARINT_WIRE_TYPE = 0;
+
+/** The stored bytes without the value: what is asked for with `keys_only`. */
+export function withoutValue(stored: Uint8Array): Uint8Array {
+  let at = 0;
+  // Fields are in order, and each has a tag of one byte (they are ours or etcd's, not a client's).
+  while (at < stored.length) {
+    const tag = byteAt(stored, at);
+    const start = at;
+    at += 1;
+    if ((tag & 7) === VARINT_WIRE_TYPE) {
+      while (byteAt(stored, at) >= 0x80) at += 1;
+      at += 1;
+      continue;
+    }
+    let length = 0;
+    let scale = 1;
+    for (; byteAt(stored, at) >= 0x80; at += 1, scale *= 0x80) length += (byteAt(stored, at) & 0x7f) * scale;
+    length += byteAt(stored, at) * scale;
+    at += 1 + length;
+    if (tag !== VALUE_TAG) continue;
+    const rest = new Uint8Array(start + stored.length - at);
+    rest.set(stored.subarray(0, start));
+    rest.set(stored.subarray(at), start);
+    return rest;
+  }
+  return stored;
+}
+
+/** What an index is built from. */
+export interface IndexedFields {
+  readonly key: string;
+  readonly createRevision: number;
+  readonly version: number;
+  readonly lease: bigint;
+}
+
+/**
+ * As decodeKeyValue, but for the value; and in a third of the time, since a million of these are read at a start.
+ * @throws RefusedError malformed_message
+ */
+export function indexedFields(stored: Uint8Array): IndexedFields {
+  let key = "";
+  let createRevision = 0;
+  let version = 0;
+  let at = 0;
+  while (at < stored.length) {
+    const tag = stored[at] ?? 0;
+    let number = 0;
+    let scale = 1;
+    let byte: number;
+    do {
+      at += 1;
+      // What ends too early, or is longer than any number of ours, is read again, and refused, below.
+      byte = stored[at] ?? 0;
+      number += (byte & 0x7f) * scale;
+      scale *= 0x80;
+    } while (byte >= 0x80);
+    at += 1;
+    if (tag === KEY_TAG || tag === VALUE_TAG) {
+      const from = at;
+      at += number;
+      if (at > stored.length) break;
+      if (tag === KEY_TAG) key = latin1Of(stored, from, at);
+    } else if (tag === CREATE_TAG) createRevision = number;
+    else if (tag === VERSION_TAG) version = number;
+    else if (tag !== MOD_TAG) return fieldsOf(decodeKeyValue(stored));
+  }
+  if (at !== stored.length) return fieldsOf(decodeKeyValue(stored));
+  return { key, createRevision, version, lease: 0n };
+}
+
+/** Of one with a lease, most of all. */
+function fieldsOf({ key, createRevision, version, lease }: KeyValue): IndexedFields {
+  return { key: latin1Of(key), createRevision, version, lease };
+}
+
+/** The key, as a view. */
+export function keyOf(stored: Uint8Array): Uint8Array {
+  // A key is not empty but in what a restore to a higher revision put there.
+  if (stored[0] !== KEY_TAG) return stored.subarray(0, 0);
+  const reader = new Reader(stored, "KeyValue");
+  reader.next();
+  return reader.bytes();
+}
+
+const byteAt = (bytes: Uint8Array, at: number): number =>
+  must(bytes[at], () => "a stored KeyValue ends within a field");
+
+/** Below 0: `a` comes first. */
+export function compareBytes(a: Uint8Array, b: Uint8Array): number {
+  const length = Math.min(a.length, b.length);
+  for (let at = 0; at < length; at += 1) {
+    const difference = byteAt(a, at) - byteAt(b, at);
+    if (difference !== 0) return difference;
+  }
+  return a.length - b.length;
+}

@@ -1,0 +1,193 @@
+/**
+ * What a RangeRequest asks for, read from the keyspace. Pure.
+ * Source: etcd `server/etcdserver/apply.go` (Range), `server/mvcc/kvstore_txn.go` (rangeKeys).
+ */
+import { decodeKeyValue, type KeyValue } from "../../../wire/proto/gen/kv.ts";
+import {
+  newResponseHeader,
+  type RangeRequest,
+  type RangeResponse,
+  SortOrder,
+  SortTarget,
+} from "../../../wire/proto/gen/rpc.ts";
+import { type KeyRange, keyRangeOf } from "../../../wire/proto/key-range.ts";
+import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
+import type { Encoded } from "../../../wire/proto/wire.ts";
+import type { KeyHistory } from "./key-history.ts";
+import type { KeyStore } from "./key-store.ts";
+import { compareBytes, withoutValue } from "./key-value.ts";
+
+/** Keys that are looked at in one slice. */
+const SLICE_KEYS = 10_000;
+/** Bytes of keys and values that are read in one slice, and how many there may be of them. */
+const SLICE_BYTES = 1024 * 1024;
+const SLICE_VALUES = 1000;
+
+/** @throws RpcError invalidSortOption: of an unknown target; it ends the process of a real etcd. */
+export function checkSort({ sortTarget }: RangeRequest): void {
+  if (sortTarget < SortTarget.key || sortTarget > SortTarget.value) throw RPC_ERRORS.invalidSortOption;
+}
+
+/** @throws RpcError invalidSortOption, futureRevision, compacted */
+export function checkRange(store: KeyStore, request: RangeRequest): void {
+  checkSort(request);
+  store.readable(request.revision);
+}
+
+/** At once. @throws RpcError invalidSortOption, futureRevision, compacted */
+export function readRange(store: KeyStore, request: RangeRequest): RangeResponse {
+  const range = keyRangeOf(request.key, request.rangeEnd);
+  if (range.isSingle) return readKey(store, request, range);
+  const slices = readRangeInSlices(store, request, range);
+  for (;;) {
+    const { done, value } = slices.next();
+    if (done === true) return value;
+  }
+}
+
+/**
+ * At the revision that is current when this is called. What it reads must not be removed from the index before the end.
+ * @throws RpcError invalidSortOption, futureRevision, compacted
+ */
+export function* readRangeInSlices(
+  store: KeyStore,
+  request: RangeRequest,
+  range: KeyRange = keyRangeOf(request.key, request.rangeEnd),
+): Generator<void, RangeResponse, void> {
+  checkSort(request);
+  store.counts.ranges += 1;
+  const header = newResponseHeader({ revision: store.visible });
+  const revision = store.readable(request.revision);
+  const found = yield* collect(store, request, range, revision);
+  if (request.countOnly) return { header, kvs: [], more: false, count: found.count };
+  const stored: Uint8Array[] = [];
+  let bytes = 0;
+  let values = 0;
+  for (let at = 0; at < found.revisions.length; at += 2) {
+    const value = store.stored(found.revisions[at] ?? 0, found.revisions[at + 1] ?? 0);
+    stored.push(value);
+    bytes += value.length;
+    values += 1;
+    if (bytes < SLICE_BYTES && values < SLICE_VALUES) continue;
+    yield;
+    bytes = 0;
+    values = 0;
+  }
+  const chosen = choose(stored, request);
+  const more = request.limit > 0 && chosen.length > request.limit;
+  if (more) chosen.length = request.limit;
+  return { header, kvs: chosen.map((value) => answered(value, request)), more, count: found.count };
+}
+
+/** One key is asked for most often. */
+function readKey(store: KeyStore, request: RangeRequest, range: KeyRange): RangeResponse {
+  checkSort(request);
+  store.counts.ranges += 1;
+  const header = newResponseHeader({ revision: store.visible });
+  const revision = store.readable(request.revision);
+  const history = store.index.get(range.start);
+  const at = history?.liveAt(revision) ?? -1;
+  if (history === undefined || at === -1) return { header, kvs: [], more: false, count: 0 };
+  if (request.countOnly) return { header, kvs: [], more: false, count: 1 };
+  const stored = store.stored(history.mainAt(at), history.subAt(at));
+  const kvs =
+    isFiltered(request) && !passes(decodeKeyValue(stored), request) ? [] : [answered(stored, request)];
+  return { header, kvs, more: false, count: 1 };
+}
+
+const answered = (stored: Uint8Array, request: RangeRequest): Encoded => ({
+  encoded: request.keysOnly ? withoutValue(stored) : stored,
+});
+
+/**
+ * Main and sub of the revisions that have to be read, in the order of the keys, and how many keys there are: all of the
+ * range, whatever is left out later.
+ */
+function* collect(
+  store: KeyStore,
+  request: RangeRequest,
+  range: KeyRange,
+  revision: number,
+): Generator<void, { readonly revisions: readonly number[]; readonly count: number }, void> {
+  const wanted = request.countOnly ? 0 : keysToRead(request);
+  const revisions: number[] = [];
+  // What is there now is counted without looking at it.
+  const known = revision === store.visible ? store.count(range, revision) : undefined;
+  let count = 0;
+  let start: string | undefined = range.start;
+  let looked = 0;
+  const visit = (history: KeyHistory): boolean => {
+    if (looked === SLICE_KEYS) {
+      start = history.key;
+      return false;
+    }
+    looked += 1;
+    const at = history.liveAt(revision);
+    if (at === -1) return true;
+    if (count < wanted) revisions.push(history.mainAt(at), history.subAt(at));
+    count += 1;
+    return known === undefined || count < wanted;
+  };
+  if (known !== undefined && wanted === 0) return { revisions, count: known };
+  while (start !== undefined) {
+    const from: string = start;
+    start = undefined;
+    looked = 0;
+    store.index.visit(from, range.end, visit);
+    if (start !== undefined) yield;
+  }
+  return { revisions, count: known ?? count };
+}
+
+/** One more than the limit says whether there is more; what is sorted or filtered has to be read whole. */
+function keysToRead(request: RangeRequest): number {
+  if (request.limit <= 0 || request.sortOrder !== SortOrder.none || isFiltered(request))
+    return Number.POSITIVE_INFINITY;
+  return request.limit + 1;
+}
+
+const isFiltered = (request: RangeRequest): boolean =>
+  request.minModRevision !== 0 ||
+  request.maxModRevision !== 0 ||
+  request.minCreateRevision !== 0 ||
+  request.maxCreateRevision !== 0;
+
+/** Whether the revisions of a key are those that are asked for. */
+export function passes({ modRevision, createRevision }: KeyValue, request: RangeRequest): boolean {
+  return (
+    (request.maxModRevision === 0 || modRevision <= request.maxModRevision) &&
+    (request.minModRevision === 0 || modRevision >= request.minModRevision) &&
+    (request.maxCreateRevision === 0 || createRevision <= request.maxCreateRevision) &&
+    (request.minCreateRevision === 0 || createRevision >= request.minCreateRevision)
+  );
+}
+
+/** Filtered and sorted; what is equal stays in the order of the keys. */
+function choose(stored: Uint8Array[], request: RangeRequest): Uint8Array[] {
+  const { sortTarget } = request;
+  // A target other than the key is sorted by, also where no order is given.
+  const sortOrder =
+    request.sortOrder === SortOrder.none && sortTarget !== SortTarget.key
+      ? SortOrder.ascend
+      : request.sortOrder;
+  const isSorted = sortOrder === SortOrder.ascend || sortOrder === SortOrder.descend;
+  const isKeyOrder = sortTarget === SortTarget.key && sortOrder === SortOrder.ascend;
+  if (!isFiltered(request) && (!isSorted || isKeyOrder)) return stored;
+  let decoded = stored.map((bytes) => ({ bytes, kv: decodeKeyValue(bytes) }));
+  if (isFiltered(request)) decoded = decoded.filter(({ kv }) => passes(kv, request));
+  const order = isSorted ? ORDERS[sortTarget] : undefined;
+  if (order !== undefined && !isKeyOrder) {
+    const sign = sortOrder === SortOrder.ascend ? 1 : -1;
+    decoded.sort((a, b) => sign * order(a.kv, b.kv));
+  }
+  return decoded.map(({ bytes }) => bytes);
+}
+
+/** By SortTarget. */
+const ORDERS: readonly ((a: KeyValue, b: KeyValue) => number)[] = [
+  (a, b) => compareBytes(a.key, b.key),
+  (a, b) => a.version - b.version,
+  (a, b) => a.createRevision - b.createRevision,
+  (a, b) => a.modRevision - b.modRevision,
+  (a, b) => compareBytes(a.value, b.value),
+];

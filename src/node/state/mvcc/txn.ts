@@ -1,0 +1,134 @@
+/**
+ * Transactions: first all conditions of the whole tree, on what was there before; then whether the operations on the
+ * chosen path can be done; then these, one after the other, as one revision. Pure.
+ *
+ * Source: etcd `server/etcdserver/apply.go` (Txn, compareToPath, checkRequests, applyTxn).
+ */
+import {
+  newResponseHeader,
+  newResponseOp,
+  type RequestOp,
+  type ResponseOp,
+  type TxnRequest,
+  type TxnResponse,
+} from "../../../wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
+import { holds } from "./compare.ts";
+import type { KeyStore } from "./key-store.ts";
+import { checkRange, readRange } from "./range.ts";
+import { checkIgnored, checkLease, deleteRange, put } from "./write.ts";
+
+/** Which way a transaction goes. */
+interface Path {
+  readonly succeeded: boolean;
+  readonly ops: readonly RequestOp[];
+  /** Of the transactions among `ops`, in order. */
+  readonly nested: readonly Path[];
+}
+
+export type TxnOutcome = { readonly response: TxnResponse } | { readonly error: RpcError };
+
+/**
+ * @param isServing Whether somebody waits here for the answer. On the other members etcd leaves out the ranges of the
+ * outermost level, so they cannot fail there: where one cannot be read here, all the rest is done, and it is refused.
+ * @throws RpcError leaseNotFound, keyNotFound, invalidSortOption, futureRevision, compacted: nothing has changed.
+ */
+export function doTxn(store: KeyStore, request: TxnRequest, isServing: boolean): TxnOutcome {
+  const path = pathOf(store, request);
+  check(path, (op) => checkPutOp(store, op));
+  for (const nested of path.nested) check(nested, (op) => checkRangeOp(store, op));
+  const error = isServing ? refusalOf(store, path.ops) : undefined;
+  const isAnswered = isServing && error === undefined;
+  const responses = doCounted(store, path, isAnswered);
+  if (error !== undefined) return { error };
+  return {
+    response: {
+      header: newResponseHeader({ revision: store.visible }),
+      succeeded: path.succeeded,
+      responses,
+    },
+  };
+}
+
+/** Does nothing of it. @throws RpcError as `doTxn` does, or would return it, were it done now. */
+export function checkTxnNow(store: KeyStore, request: TxnRequest): void {
+  const path = pathOf(store, request);
+  check(path, (op) => checkPutOp(store, op));
+  check(path, (op) => checkRangeOp(store, op));
+}
+
+/** A transaction of nothing but ranges. @throws RpcError invalidSortOption, futureRevision, compacted */
+export function readTxn(store: KeyStore, request: TxnRequest): TxnResponse {
+  const path = pathOf(store, request);
+  check(path, (op) => checkRangeOp(store, op));
+  const responses = doCounted(store, path, true);
+  return { header: newResponseHeader({ revision: store.visible }), succeeded: path.succeeded, responses };
+}
+
+function doCounted(store: KeyStore, path: Path, isAnswered: boolean): readonly ResponseOp[] {
+  const { counts } = store;
+  const before = counts.ranges + counts.puts + counts.deletes;
+  const responses = doAll(store, path, isAnswered);
+  if (counts.ranges + counts.puts + counts.deletes > before + 1) counts.txns += 1;
+  return responses;
+}
+
+function pathOf(store: KeyStore, request: TxnRequest): Path {
+  const succeeded = request.compare.every((compare) => holds(store, compare));
+  const ops = succeeded ? request.success : request.failure;
+  const nested: Path[] = [];
+  for (const { requestTxn } of ops) if (requestTxn !== undefined) nested.push(pathOf(store, requestTxn));
+  return { succeeded, ops, nested };
+}
+
+/** Calls `checkOp` for all operations that are no transactions, in order. */
+function check({ ops, nested }: Path, checkOp: (op: RequestOp) => void): void {
+  const paths = nested.values();
+  for (const op of ops) {
+    const path = op.requestTxn === undefined ? undefined : paths.next().value;
+    if (path === undefined) checkOp(op);
+    else check(path, checkOp);
+  }
+}
+
+function checkPutOp(store: KeyStore, { requestPut }: RequestOp): void {
+  if (requestPut === undefined) return;
+  checkIgnored(store, requestPut);
+  checkLease(store, requestPut);
+}
+
+/** Below 0 is not the current revision, as it is for a range of its own, but one of the past. */
+function checkRangeOp(store: KeyStore, { requestRange }: RequestOp): void {
+  if (requestRange === undefined) return;
+  if (requestRange.revision < 0 && requestRange.revision < store.compactRevision) throw RPC_ERRORS.compacted;
+  checkRange(store, requestRange);
+}
+
+/** Of the first range that cannot be read. */
+function refusalOf(store: KeyStore, ops: readonly RequestOp[]): RpcError | undefined {
+  try {
+    for (const op of ops) checkRangeOp(store, op);
+  } catch (error) {
+    if (error instanceof RpcError) return error;
+    throw error;
+  }
+  return undefined;
+}
+
+/** @param areRangesRead Those of this level; where not, nobody sees the answer. */
+function doAll(store: KeyStore, { ops, nested }: Path, areRangesRead: boolean): readonly ResponseOp[] {
+  const paths = nested.values();
+  return ops.map((op) => {
+    if (op.requestRange !== undefined)
+      return newResponseOp(areRangesRead ? { responseRange: readRange(store, op.requestRange) } : {});
+    if (op.requestPut !== undefined) return newResponseOp({ responsePut: put(store, op.requestPut) });
+    if (op.requestDeleteRange !== undefined)
+      return newResponseOp({ responseDeleteRange: deleteRange(store, op.requestDeleteRange) });
+    const path = op.requestTxn === undefined ? undefined : paths.next().value;
+    if (path === undefined) return newResponseOp();
+    const responses = doAll(store, path, true);
+    return newResponseOp({
+      responseTxn: { header: newResponseHeader(), succeeded: path.succeeded, responses },
+    });
+  });
+}

@@ -1,0 +1,57 @@
+/**
+ * What PutRequest and DeleteRangeRequest ask for, done to the keyspace. Pure.
+ * Source: etcd `server/etcdserver/apply.go` (Put, DeleteRange, checkRequestPut).
+ */
+
+import { latin1Of } from "../../../lib/latin1.ts";
+import {
+  type DeleteRangeRequest,
+  type DeleteRangeResponse,
+  newResponseHeader,
+  type PutRequest,
+  type PutResponse,
+} from "../../../wire/proto/gen/rpc.ts";
+import { keyRangeOf } from "../../../wire/proto/key-range.ts";
+import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
+import { EMPTY_BYTES } from "../../../wire/proto/wire.ts";
+import type { KeyStore } from "./key-store.ts";
+
+/** @throws RpcError leaseNotFound */
+export function checkLease(store: KeyStore, { lease }: PutRequest): void {
+  if (lease !== 0n && !store.leases.exists(lease)) throw RPC_ERRORS.leaseNotFound;
+}
+
+/** What keeps the value or the lease needs something to keep it from. @throws RpcError keyNotFound */
+export function checkIgnored(store: KeyStore, request: PutRequest): void {
+  if (!request.ignoreValue && !request.ignoreLease) return;
+  if (store.index.get(latin1Of(request.key))?.isLive !== true) throw RPC_ERRORS.keyNotFound;
+}
+
+/** A put that was checked. */
+export function put(store: KeyStore, request: PutRequest): PutResponse {
+  const key = latin1Of(request.key);
+  let { value, lease } = request;
+  let prevKv: PutResponse["prevKv"];
+  if (request.prevKv || request.ignoreValue || request.ignoreLease) {
+    const before = store.index.get(key);
+    const isThere = before?.isLive === true;
+    if (isThere && request.prevKv) prevKv = { encoded: store.stored(before.main, before.sub) };
+    // Where nothing is there any more, the same transaction has deleted it, and there is nothing to keep; a real etcd
+    // stops for good then.
+    const kept = isThere && (request.ignoreValue || request.ignoreLease) ? store.current(before) : undefined;
+    if (request.ignoreValue) value = kept?.value ?? EMPTY_BYTES;
+    if (request.ignoreLease) lease = kept?.lease ?? 0n;
+  }
+  store.put(key, request.key, value, lease);
+  store.counts.puts += 1;
+  store.counts.putBytes += key.length + value.length;
+  return { header: newResponseHeader({ revision: store.visible }), prevKv };
+}
+
+export function deleteRange(store: KeyStore, request: DeleteRangeRequest): DeleteRangeResponse {
+  store.counts.deletes += 1;
+  const found = store.live(keyRangeOf(request.key, request.rangeEnd));
+  const prevKvs = request.prevKv ? found.map(({ main, sub }) => ({ encoded: store.stored(main, sub) })) : [];
+  for (const history of found) store.delete(history);
+  return { header: newResponseHeader({ revision: store.visible }), deleted: found.length, prevKvs };
+}

@@ -1,0 +1,54 @@
+/**
+ * A request out of the log, done to the store. Every member does the same with it. Pure.
+ * Source: etcd `server/etcdserver/apply_v2.go`.
+ */
+import type { Request } from "../../../wire/proto/request.ts";
+import type { Event } from "./event.ts";
+import type { Nanoseconds, TtlOptions, V2Store } from "./store.ts";
+import type { V2Error } from "./v2-error.ts";
+
+/**
+ * Undefined: the request has no answer (SYNC), or a method that does not belong into the log. The cluster's own keys
+ * (members' attributes, the version) are not told apart here: `Cluster.applyRequest` comes first.
+ * @param now Of this member: only for the TTLs that are shown.
+ */
+export function applyRequest(
+  store: V2Store,
+  request: Request,
+  now: Nanoseconds,
+): Event | V2Error | undefined {
+  const { path, val, dir, recursive } = request;
+  switch (request.method) {
+    case "POST":
+      return store.create(path, dir, val, true, ttlOf(request), now);
+    case "PUT":
+      return put(store, request, now);
+    case "DELETE":
+      return isCompared(request)
+        ? store.compareAndDelete(path, request.prevValue, request.prevIndex, now)
+        : store.delete(path, dir, recursive, now);
+    case "QGET":
+      return store.get(path, recursive, request.sorted, now);
+    case "SYNC":
+      store.deleteExpired(request.time);
+      return undefined;
+    case "GET":
+      return undefined;
+    default:
+      return request.method satisfies never;
+  }
+}
+
+function put(store: V2Store, request: Request, now: Nanoseconds): Event | V2Error {
+  const { path, val, dir, prevValue, prevIndex, prevExist } = request;
+  const ttl = ttlOf(request);
+  if (prevExist === false) return store.create(path, dir, val, false, ttl, now);
+  if (isCompared(request)) return store.compareAndSwap(path, prevValue, prevIndex, val, ttl, now);
+  return prevExist === true ? store.update(path, val, ttl, now) : store.set(path, dir, val, ttl, now);
+}
+
+const isCompared = ({ prevValue, prevIndex }: Request): boolean => prevValue !== "" || prevIndex > 0;
+
+function ttlOf({ expiration, refresh }: Request): TtlOptions {
+  return { expiration: expiration === 0n ? undefined : expiration, refresh: refresh === true };
+}

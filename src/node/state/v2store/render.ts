@@ -1,0 +1,117 @@
+/**
+ * Events and errors as the JSON that etcd sends and saves: its fields, their order, what is left out. Pure.
+ * Source: etcd `server/etcdserver/api/v2store/{event,node_extern}.go`, `api/v2http/http.go` (trimEventPrefix).
+ */
+import { assert } from "../../../lib/assert.ts";
+import { goString, goTime } from "../../../lib/go-json.ts";
+import type { Event, NodeView } from "./event.ts";
+import { V2_ERRORS, type V2Error } from "./v2-error.ts";
+
+/** The root of users' keys, which they never see. */
+const USERS_ROOT = "/1";
+
+/** The body of an answer, without a final newline. Keys are users' keys: `/1` is taken away. */
+export function renderEvent(event: Event): string {
+  return renderEventFrom(event, USERS_ROOT.length);
+}
+
+/** A piece has at least so many characters, but for the last one. */
+export const PIECE_CHARACTERS: number = 2 ** 16;
+
+/** The same in pieces, which are made as they are asked for: a listing may be of millions of nodes. */
+export function* renderPieces(event: Event): Generator<string, void, void> {
+  const { node, prevNode } = event;
+  assert(prevNode === undefined, () => `${event.action} lists ${node.key} and has a previous node`);
+  let text = `{"action":"${event.action}","node":`;
+  for (const piece of renderListed(node, node.nodes ?? [], USERS_ROOT.length)) {
+    text += piece;
+    if (text.length < PIECE_CHARACTERS) continue;
+    yield text;
+    text = "";
+  }
+  yield `${text}}`;
+}
+
+/** The body of a refusal, without a final newline. */
+export function renderError({ name, cause, index }: V2Error): string {
+  const { code, message } = V2_ERRORS[name];
+  const shown = cause.startsWith(USERS_ROOT) ? cause.slice(USERS_ROOT.length) : cause;
+  const middle = shown === "" ? "" : `,"cause":${goString(shown)}`;
+  return `{"errorCode":${code},"message":"${message}"${middle},"index":${index}}`;
+}
+
+/** An event of the saved history: keys as they are in the store. */
+export function renderSavedEvent(event: Event): string {
+  const text = renderEventFrom(event, 0);
+  return event.refresh ? `${text.slice(0, -1)},"refresh":true}` : text;
+}
+
+/** @param skip Characters to leave out at the beginning of every key. */
+function renderEventFrom({ action, node, prevNode }: Event, skip: number): string {
+  const text = `{"action":"${action}","node":${renderNode(node, skip)}`;
+  return prevNode === undefined ? `${text}}` : `${text},"prevNode":${renderNode(prevNode, skip)}}`;
+}
+
+function renderNode(node: NodeView, skip: number): string {
+  const { nodes } = node;
+  if (nodes === undefined || nodes.length === 0) return headOf(node, skip) + tailOf(node);
+  return [...renderListed(node, nodes, skip)].join("");
+}
+
+interface Level {
+  readonly node: NodeView;
+  readonly nodes: readonly NodeView[];
+  next: number;
+}
+
+/**
+ * A directory with what is in it, in pieces. With a stack of its own: a path may have more parts than the engine's has
+ * frames.
+ */
+function* renderListed(root: NodeView, listed: readonly NodeView[], skip: number): Generator<string> {
+  const levels: Level[] = [{ node: root, nodes: listed, next: 0 }];
+  let text = `${headOf(root, skip)},"nodes":[`;
+  for (let level = levels.at(-1); level !== undefined; level = levels.at(-1)) {
+    if (text.length >= PIECE_CHARACTERS) {
+      yield text;
+      text = "";
+    }
+    const node = level.nodes[level.next];
+    if (node === undefined) {
+      text += `]${tailOf(level.node)}`;
+      levels.pop();
+      continue;
+    }
+    if (level.next > 0) text += ",";
+    level.next += 1;
+    text += headOf(node, skip);
+    if (node.nodes === undefined || node.nodes.length === 0) {
+      text += tailOf(node);
+    } else {
+      text += ',"nodes":[';
+      levels.push({ node, nodes: node.nodes, next: 0 });
+    }
+  }
+  yield text;
+}
+
+/** Up to where the nodes are listed. */
+function headOf({ key, value, dir, expiration, ttl }: NodeView, skip: number): string {
+  const shown = skip === 0 ? key : key.slice(skip);
+  // The root of users' keys, whose key is not shown, is a directory.
+  if (shown === "") return '{"dir":true';
+  let text = `{"key":${goString(shown)}`;
+  if (value !== undefined) text += `,"value":${goString(value)}`;
+  if (dir) text += ',"dir":true';
+  if (expiration !== undefined) text += `,"expiration":"${goTime(expiration)}"`;
+  if (ttl !== 0) text += `,"ttl":${ttl}`;
+  return text;
+}
+
+/** After the nodes. Only the roots, which were never written, have no index. */
+function tailOf({ modifiedIndex, createdIndex }: NodeView): string {
+  let text = "";
+  if (modifiedIndex !== 0) text = `,"modifiedIndex":${modifiedIndex}`;
+  if (createdIndex !== 0) text += `,"createdIndex":${createdIndex}`;
+  return `${text}}`;
+}

@@ -1,0 +1,460 @@
+/**
+ * The v2 keyspace: a tree of files and directories, its history, its watchers and what expires in it. Pure: time is an
+ * argument. Source: etcd `server/etcdserver/api/v2store/{store,node}.go`; where 3.4.23 and 3.5.16 differ (an update of a
+ * directory, which 3.5.16 refuses), 3.4.23.
+ */
+import { must } from "../../../lib/assert.ts";
+import type { Action, Event, NodeView } from "./event.ts";
+import { EventHistory } from "./event-history.ts";
+import { cleanPath, compareAsBytes, nameOf } from "./path.ts";
+import { readStore } from "./recovering.ts";
+import { Saving } from "./saving.ts";
+import { renderStats, Statistics, type Write } from "./statistics.ts";
+import type { Nanoseconds, StoreMetrics, TtlOptions, V2Store, Watch, WatchRequest } from "./store.ts";
+import { Children, isHiddenName, TreeNode } from "./tree-node.ts";
+import { TtlHeap } from "./ttl-heap.ts";
+import { V2Error } from "./v2-error.ts";
+import { WatcherHub } from "./watcher-hub.ts";
+
+/** The cluster's own keys, and its users'. */
+const ROOTS: readonly string[] = ["/0", "/1"];
+
+/** 2000-01-01: what a new node says to expire before that is a mistake of its client's, and means never. */
+const EXPIRATION_MIN: Nanoseconds = 946_684_800_000_000_000n;
+
+const SECOND: Nanoseconds = 1_000_000_000n;
+/** Digits of the name that a node gets by its index. */
+const INDEX_DIGITS = 20;
+
+export class TreeStore implements V2Store {
+  #root = new TreeNode("/", "", new Children(), 0, 0, undefined);
+  #index = 0;
+  #heap = new TtlHeap();
+  #history = new EventHistory();
+  readonly #hub = new WatcherHub();
+  readonly #statistics = new Statistics();
+  /** Directories that are only read: the roots, and what they are in. */
+  readonly #readOnly: ReadonlySet<string>;
+  #saving: Saving | undefined;
+  #saves = 0;
+
+  /** @param roots Directories at the top that always exist; they cannot be written themselves. */
+  constructor(roots: readonly string[] = ROOTS) {
+    this.#readOnly = new Set(["/", ...roots]);
+    for (const root of roots) {
+      this.#put(childrenOf(this.#root), new TreeNode(root, "", new Children(), 0, 0, undefined));
+    }
+  }
+
+  get index(): number {
+    return this.#index;
+  }
+
+  get hasTtlKeys(): boolean {
+    return this.#heap.size > 0;
+  }
+
+  get metrics(): StoreMetrics {
+    return this.#statistics.metrics(this.#hub.count);
+  }
+
+  get(path: string, recursive: boolean, sorted: boolean, now: Nanoseconds): Event | V2Error {
+    const found = this.#find(cleanPath(path));
+    this.#statistics.read(recursive, found instanceof TreeNode);
+    if (found instanceof V2Error) return found;
+    const nodes = found.children === undefined ? undefined : listOf(found.children, recursive, sorted, now);
+    return eventOf("get", viewOf(found, now, nodes), undefined, this.#index, false);
+  }
+
+  set(path: string, dir: boolean, value: string, ttl: TtlOptions, now: Nanoseconds): Event | V2Error {
+    const clean = cleanPath(path);
+    const found = this.#find(clean);
+    const isThere = found instanceof TreeNode;
+    if (!isThere && (found.name !== "keyNotFound" || ttl.refresh)) {
+      this.#statistics.write("set", false);
+      return found;
+    }
+    const kept = ttl.refresh && isThere ? found.value : value;
+    const made = this.#create(clean, dir, kept, true, ttl, "set", now);
+    this.#statistics.write("set", !(made instanceof V2Error));
+    return made instanceof V2Error ? made : this.#tell(made);
+  }
+
+  create(
+    path: string,
+    dir: boolean,
+    value: string,
+    unique: boolean,
+    ttl: TtlOptions,
+    now: Nanoseconds,
+  ): Event | V2Error {
+    const name = String(this.#index + 1).padStart(INDEX_DIGITS, "0");
+    const clean = cleanPath(unique ? `${path}/${name}` : path);
+    const made = this.#create(clean, dir, value, false, { ...ttl, refresh: false }, "create", now);
+    this.#statistics.write("create", !(made instanceof V2Error));
+    return made instanceof V2Error ? made : this.#tell(made);
+  }
+
+  update(path: string, value: string, ttl: TtlOptions, now: Nanoseconds): Event | V2Error {
+    const clean = cleanPath(path);
+    // etcd counts some refusals as successes, here and below: those of its early returns.
+    if (this.#readOnly.has(clean)) return this.#counted("update", true, this.#rootReadOnly());
+    const found = this.#find(clean);
+    if (found instanceof V2Error) return this.#counted("update", false, found);
+    const { children, createdIndex, modifiedIndex } = found;
+    if (children !== undefined && value !== "") {
+      return this.#counted("update", true, this.#error("notFile", clean));
+    }
+    const next = this.#index + 1;
+    const kept = ttl.refresh ? found.value : value;
+    // The index of a directory stays as it was, though the answer shows the new one.
+    const stored = children === undefined ? next : modifiedIndex;
+    const node = new TreeNode(clean, kept, children, createdIndex, stored, ttl.expiration);
+    this.#replace(found, node);
+    this.#index = next;
+    this.#statistics.write("update", true);
+    const view = { ...viewOf(node, now, undefined), modifiedIndex: next };
+    return this.#tell(eventOf("update", view, viewOf(found, now, undefined), next, ttl.refresh));
+  }
+
+  compareAndSwap(
+    path: string,
+    prevValue: string,
+    prevIndex: number,
+    value: string,
+    ttl: TtlOptions,
+    now: Nanoseconds,
+  ): Event | V2Error {
+    const clean = cleanPath(path);
+    if (this.#readOnly.has(clean)) return this.#counted("compareAndSwap", true, this.#rootReadOnly());
+    const found = this.#find(clean);
+    if (found instanceof V2Error) return this.#counted("compareAndSwap", false, found);
+    const failure =
+      found.children === undefined
+        ? this.#compare(found, prevValue, prevIndex)
+        : this.#error("notFile", clean);
+    if (failure !== undefined) return this.#counted("compareAndSwap", false, failure);
+    const next = this.#index + 1;
+    const kept = ttl.refresh ? found.value : value;
+    const node = new TreeNode(clean, kept, undefined, found.createdIndex, next, ttl.expiration);
+    this.#replace(found, node);
+    this.#index = next;
+    this.#statistics.write("compareAndSwap", true);
+    const prev = viewOf(found, now, undefined);
+    return this.#tell(eventOf("compareAndSwap", viewOf(node, now, undefined), prev, next, ttl.refresh));
+  }
+
+  delete(path: string, dir: boolean, recursive: boolean, now: Nanoseconds): Event | V2Error {
+    const clean = cleanPath(path);
+    if (this.#readOnly.has(clean)) return this.#counted("delete", true, this.#rootReadOnly());
+    const found = this.#find(clean);
+    if (found instanceof V2Error) return this.#counted("delete", false, found);
+    if (found.children !== undefined) {
+      if (!dir && !recursive) return this.#counted("delete", false, this.#error("notFile", clean));
+      if (found.children.entries.size > 0 && !recursive) {
+        return this.#counted("delete", false, this.#error("directoryNotEmpty", clean));
+      }
+    }
+    this.#statistics.write("delete", true);
+    return this.#tell(this.#remove(found, "delete", now));
+  }
+
+  compareAndDelete(path: string, prevValue: string, prevIndex: number, now: Nanoseconds): Event | V2Error {
+    const clean = cleanPath(path);
+    const found = this.#find(clean);
+    if (found instanceof V2Error) return this.#counted("compareAndDelete", false, found);
+    const failure =
+      found.children === undefined
+        ? this.#compare(found, prevValue, prevIndex)
+        : this.#error("notFile", clean);
+    if (failure !== undefined) return this.#counted("compareAndDelete", true, failure);
+    this.#statistics.write("compareAndDelete", true);
+    return this.#tell(this.#remove(found, "compareAndDelete", now));
+  }
+
+  deleteExpired(cutoff: Nanoseconds): void {
+    for (let node = this.#heap.top; node !== undefined; node = this.#heap.top) {
+      if ((node.expiration ?? cutoff) > cutoff) return;
+      this.#statistics.expired();
+      this.#tell(this.#remove(node, "expire", cutoff));
+    }
+  }
+
+  watch(request: WatchRequest): Watch | V2Error {
+    const { recursive, stream } = request;
+    const path = cleanPath(request.path);
+    const since = request.since === 0 ? this.#index + 1 : request.since;
+    const oldest = this.#history.startIndex;
+    this.#statistics.watchRequested();
+    if (since < oldest) {
+      return this.#error("eventIndexCleared", `the requested history has been cleared [${oldest}/${since}]`);
+    }
+    const past: Event[] = [];
+    let event = this.#history.find(path, recursive, since);
+    while (event !== undefined) {
+      past.push(event);
+      // etcd forgets a stream whose first event was in the history; ours goes on.
+      event = stream ? this.#history.find(path, recursive, event.node.modifiedIndex + 1) : undefined;
+    }
+    return this.#hub.watch(path, since, this.#index, request, past);
+  }
+
+  save(): Uint8Array {
+    const chunks = [...this.saveChunks()];
+    const saved = new Uint8Array(chunks.reduce((size, chunk) => size + chunk.length, 0));
+    let at = 0;
+    for (const chunk of chunks) {
+      saved.set(chunk, at);
+      at += chunk.length;
+    }
+    return saved;
+  }
+
+  saveChunks(): IterableIterator<Uint8Array> {
+    this.#saving?.finish();
+    this.#saves += 1;
+    this.#saving = new Saving(this.#saves, {
+      root: this.#root,
+      index: this.#index,
+      history: this.#history.save(),
+      stats: { ...this.#statistics.stats },
+    });
+    return this.#saving;
+  }
+
+  recover(saved: Uint8Array): void {
+    const { root, index, history, stats } = readStore(saved);
+    // What is being saved goes on with the old tree, which changes no more.
+    this.#saving = undefined;
+    this.#root = root;
+    this.#index = index;
+    this.#history = new EventHistory(history);
+    this.#statistics.recover(stats);
+    this.#heap = new TtlHeap();
+    for (const node of below(root)) this.#heap.add(node);
+    this.#hub.endAll();
+  }
+
+  stats(): string {
+    this.#statistics.stats.watchers = this.#hub.count;
+    return renderStats(this.#statistics.stats);
+  }
+
+  /** Makes a file or a directory, and the directories on the way to it. */
+  #create(
+    clean: string,
+    dir: boolean,
+    value: string,
+    replace: boolean,
+    ttl: TtlOptions,
+    action: "set" | "create",
+    now: Nanoseconds,
+  ): Event | V2Error {
+    if (this.#readOnly.has(clean)) return this.#rootReadOnly();
+    const parent = this.#makeParent(clean);
+    if (parent instanceof V2Error) {
+      this.#statistics.belowFile(action);
+      return parent;
+    }
+    const before = parent.entries.get(nameOf(clean));
+    if (before !== undefined) {
+      if (!replace) return this.#error("nodeExist", clean);
+      if (before.children !== undefined) return this.#error("notFile", clean);
+      this.#heap.remove(before);
+    }
+    const { expiration } = ttl;
+    const next = this.#index + 1;
+    const node = new TreeNode(
+      clean,
+      dir ? "" : value,
+      dir ? new Children() : undefined,
+      next,
+      next,
+      expiration !== undefined && expiration >= EXPIRATION_MIN ? expiration : undefined,
+    );
+    this.#put(parent, node);
+    this.#heap.add(node);
+    this.#index = next;
+    const prev = before === undefined ? undefined : viewOf(before, now, undefined);
+    return eventOf(action, viewOf(node, now, undefined), prev, next, ttl.refresh);
+  }
+
+  /** The children of the directory that `clean` is in, which is made where it does not exist. */
+  #makeParent(clean: string): Children | V2Error {
+    let children = childrenOf(this.#root);
+    for (let start = 1, end = clean.indexOf("/", 1); end !== -1; end = clean.indexOf("/", start)) {
+      let node = children.entries.get(clean.slice(start, end));
+      if (node === undefined) {
+        const next = this.#index + 1;
+        node = new TreeNode(clean.slice(0, end), "", new Children(), next, next, undefined);
+        this.#put(children, node);
+      }
+      if (node.children === undefined) return this.#error("notDirectory", node.path);
+      ({ children } = node);
+      start = end + 1;
+    }
+    return children;
+  }
+
+  #find(clean: string): TreeNode | V2Error {
+    let node = this.#root;
+    if (clean === "/") return node;
+    for (let start = 1; start !== 0; ) {
+      const end = clean.indexOf("/", start);
+      if (node.children === undefined) return this.#error("notDirectory", node.path);
+      const child = node.children.entries.get(end === -1 ? clean.slice(start) : clean.slice(start, end));
+      if (child === undefined) return this.#error("keyNotFound", end === -1 ? clean : clean.slice(0, end));
+      node = child;
+      start = end + 1;
+    }
+    return node;
+  }
+
+  /** Takes a node and all below it away, and tells those who watch there. */
+  #remove(node: TreeNode, action: Action, now: Nanoseconds): Event {
+    const { path, children, createdIndex } = node;
+    this.#index += 1;
+    const view: NodeView = {
+      key: path,
+      value: undefined,
+      dir: children !== undefined,
+      expiration: undefined,
+      ttl: 0,
+      nodes: undefined,
+      modifiedIndex: this.#index,
+      createdIndex,
+    };
+    const event = eventOf(action, view, viewOf(node, now, undefined), this.#index, false);
+    const siblings = this.#siblingsOf(path);
+    this.#beforeChange(siblings, nameOf(path));
+    siblings.entries.delete(nameOf(path));
+    if (this.#hub.count > 0 || this.#heap.size > 0) {
+      for (const gone of below(node)) {
+        this.#heap.remove(gone);
+        this.#hub.tell(event, gone.path, true);
+      }
+    }
+    return event;
+  }
+
+  /** Puts a node in the place of another one of the same path. */
+  #replace(old: TreeNode, node: TreeNode): void {
+    this.#heap.remove(old);
+    this.#put(this.#siblingsOf(node.path), node);
+    this.#heap.add(node);
+  }
+
+  #put(children: Children, node: TreeNode): void {
+    const name = nameOf(node.path);
+    this.#beforeChange(children, name);
+    children.entries.set(name, node);
+  }
+
+  #beforeChange(children: Children, name: string): void {
+    if (this.#saving?.isDone === true) this.#saving = undefined;
+    this.#saving?.note(children, name);
+  }
+
+  /** Of a node that exists. */
+  #siblingsOf(path: string): Children {
+    const parent = this.#find(path.slice(0, path.lastIndexOf("/")) || "/");
+    return childrenOf(must(parent instanceof TreeNode ? parent : undefined, () => `${path} has no parent`));
+  }
+
+  #compare(node: TreeNode, prevValue: string, prevIndex: number): V2Error | undefined {
+    const isSameValue = prevValue === "" || prevValue === node.value;
+    const isSameIndex = prevIndex === 0 || prevIndex === node.modifiedIndex;
+    if (isSameValue && isSameIndex) return undefined;
+    const value = `[${prevValue} != ${node.value}]`;
+    const index = `[${prevIndex} != ${node.modifiedIndex}]`;
+    if (isSameValue) return this.#error("compareFailed", index);
+    return this.#error("compareFailed", isSameIndex ? value : `${value} ${index}`);
+  }
+
+  /** Into the history, and to those who watch: but a refresh only into the history. */
+  #tell(event: Event): Event {
+    this.#history.add(event);
+    if (!event.refresh) this.#hub.notify(event);
+    this.#hub.flush();
+    return event;
+  }
+
+  #counted(write: Write, ok: boolean, error: V2Error): V2Error {
+    this.#statistics.write(write, ok);
+    return error;
+  }
+
+  #rootReadOnly(): V2Error {
+    return this.#error("rootReadOnly", "/");
+  }
+
+  #error(name: V2Error["name"], cause: string): V2Error {
+    return new V2Error(name, cause, this.#index);
+  }
+}
+
+function childrenOf({ path, children }: TreeNode): Children {
+  return must(children, () => `${path} is no directory`);
+}
+
+function eventOf(
+  action: Action,
+  node: NodeView,
+  prevNode: NodeView | undefined,
+  etcdIndex: number,
+  refresh: boolean,
+): Event {
+  return { action, node, prevNode, etcdIndex, refresh };
+}
+
+function viewOf(node: TreeNode, now: Nanoseconds, nodes: readonly NodeView[] | undefined): NodeView {
+  const { path, value, children, expiration, modifiedIndex, createdIndex } = node;
+  return {
+    key: path,
+    value: children === undefined ? value : undefined,
+    dir: children !== undefined,
+    expiration,
+    ttl: expiration === undefined ? 0 : secondsUntil(expiration, now),
+    nodes,
+    modifiedIndex,
+    createdIndex,
+  };
+}
+
+/** Rounded up; below 0 for what is past. */
+function secondsUntil(expiration: Nanoseconds, now: Nanoseconds): number {
+  const left = expiration - now;
+  return Number(left / SECOND) + (left % SECOND > 0n ? 1 : 0);
+}
+
+interface Listing {
+  readonly children: Children;
+  readonly views: NodeView[];
+}
+
+/** With a stack of its own: a path may have more parts than the engine has frames. */
+function listOf(children: Children, recursive: boolean, sorted: boolean, now: Nanoseconds): NodeView[] {
+  const views: NodeView[] = [];
+  const open: Listing[] = [{ children, views }];
+  for (let listing = open.pop(); listing !== undefined; listing = open.pop()) {
+    for (const [name, node] of listing.children.entries) {
+      if (isHiddenName(name)) continue;
+      const nodes: NodeView[] | undefined = recursive && node.children !== undefined ? [] : undefined;
+      listing.views.push(viewOf(node, now, nodes));
+      if (nodes !== undefined && node.children !== undefined) {
+        open.push({ children: node.children, views: nodes });
+      }
+    }
+    if (sorted) listing.views.sort((a, b) => compareAsBytes(a.key, b.key));
+  }
+  return views;
+}
+
+/** A node and all below it, hidden ones too. */
+function* below(top: TreeNode): Generator<TreeNode> {
+  const open = [top];
+  for (let node = open.pop(); node !== undefined; node = open.pop()) {
+    yield node;
+    if (node.children !== undefined) for (const child of node.children.entries.values()) open.push(child);
+  }
+}

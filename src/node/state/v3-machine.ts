@@ -1,0 +1,281 @@
+/**
+ * The replicated state of the v3 API: keyspace, leases, users and alarms over one backend; and what a request out of the
+ * log does to them. Every member does the same with each, and the one that was asked answers. Pure.
+ *
+ * The order of what can refuse is etcd's: alarms, permissions, the state machine itself; the quota is looked at last, when
+ * the write is done already. Unlike in etcd no alarm takes the permissions out of it. Source: etcd
+ * `server/etcdserver/{server,apply,apply_auth,corrupt}.go`.
+ */
+
+import { unreachable } from "../../lib/assert.ts";
+import type { InternalRaftRequest } from "../../wire/proto/gen/raft-internal.ts";
+import {
+  AlarmAction,
+  type AlarmMember,
+  type AlarmRequest,
+  type AlarmResponse,
+  AlarmType,
+  RESPONSE_HEADER,
+  type ResponseHeader,
+  type TxnRequest,
+} from "../../wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
+import type { V3Kind, V3Response } from "../../wire/proto/v3-requests.ts";
+import type { Backend } from "../storage/backend/backend.ts";
+import { Alarms } from "./alarms.ts";
+import { type AuthOptions, AuthStore } from "./auth/auth-store.ts";
+import { type Caller, NOBODY } from "./auth/caller.ts";
+import { commandIn, type MembershipCommand, type StoreCommand, type V3Command } from "./command.ts";
+import type { Milliseconds } from "./lease/expiry-queue.ts";
+import { Lessor, type LessorOptions } from "./lease/lessor.ts";
+import { KeySpace } from "./mvcc/key-space.ts";
+import { checkApplied, checkReads } from "./permissions.ts";
+import { costOf } from "./quota.ts";
+
+export interface V3Options {
+  readonly leases: LessorOptions;
+  readonly auth: AuthOptions;
+  /** Bytes that the backend may take; infinite: as many as there are. */
+  readonly quotaBytes: number;
+}
+
+/** The entry of the log that a request came in. */
+export interface AppliedEntry {
+  readonly index: number;
+  readonly now: Milliseconds;
+  /** Somebody waits here for the answer. */
+  readonly isServing: boolean;
+  /** The cluster may have members of etcd 3.4: what they refuse is refused. */
+  readonly hasOldMembers?: boolean;
+}
+
+export type V3Outcome =
+  /** The header has nothing but the revision. */
+  | { readonly type: "answered"; readonly response: V3Response }
+  /**
+   * Nothing has changed, with two exceptions: a write that went beyond the quota (`noSpace` while there is no such alarm
+   * yet: it is to be raised), and a transaction of which only its reads were refused.
+   */
+  | { readonly type: "refused"; readonly error: RpcError }
+  /** It is about the members, and for others to do. */
+  | { readonly type: "membership"; readonly command: MembershipCommand }
+  /** It would only have been read, and nobody waits for it. */
+  | { readonly type: "skipped" }
+  /** It is of a kind that no version up to 3.5 has: etcd stops there. */
+  | { readonly type: "unknown" };
+
+const SKIPPED: V3Outcome = { type: "skipped" };
+const UNKNOWN: V3Outcome = { type: "unknown" };
+
+/** What changes nothing: without somebody who waits for the answer it is not done at all. */
+const READS: ReadonlySet<V3Kind> = new Set<V3Kind>(["range", "authUserGet", "authRoleGet", "authStatus"]);
+/** What must not be done while the data of a member differ from the others'. */
+const REFUSED_WHEN_CORRUPT: ReadonlySet<V3Kind> = new Set<V3Kind>([
+  "range",
+  "put",
+  "deleteRange",
+  "txn",
+  "compaction",
+  "leaseGrant",
+  "leaseRevoke",
+]);
+
+export class V3Machine {
+  readonly backend: Backend;
+  readonly kv: KeySpace;
+  readonly lessor: Lessor;
+  readonly auth: AuthStore;
+  readonly alarms: Alarms;
+  private readonly quotaBytes: number;
+
+  /** With what the backend has. */
+  static open(backend: Backend, options: V3Options): V3Machine {
+    const opening = V3Machine.opening(backend, options);
+    let step = opening.next();
+    while (step.done !== true) step = opening.next();
+    return step.value;
+  }
+
+  /** As `open`, but in slices: whoever calls goes on with `next` when there is time. */
+  static *opening(backend: Backend, options: V3Options): Generator<void, V3Machine, void> {
+    const lessor = new Lessor(backend, options.leases);
+    return new V3Machine(backend, options, lessor, yield* KeySpace.opening(backend, lessor));
+  }
+
+  private constructor(backend: Backend, options: V3Options, lessor: Lessor, kv: KeySpace) {
+    this.backend = backend;
+    this.kv = kv;
+    this.lessor = lessor;
+    this.auth = new AuthStore(backend, options.auth);
+    this.alarms = new Alarms(backend);
+    this.quotaBytes = options.quotaBytes;
+  }
+
+  /** Whether a request still fits into what the backend may take: before it is proposed, and when it is applied. */
+  isWithinQuota({ kind, request }: V3Command): boolean {
+    const cost = costOf(kind, request);
+    return cost === 0 || this.backend.size + cost < this.quotaBytes;
+  }
+
+  apply(request: InternalRaftRequest, entry: AppliedEntry): V3Outcome {
+    const command = commandIn(request);
+    if (command === undefined) return UNKNOWN;
+    if (
+      command.kind === "clusterVersionSet" ||
+      command.kind === "clusterMemberAttrSet" ||
+      command.kind === "downgradeInfoSet"
+    ) {
+      return { type: "membership", command };
+    }
+    if (!entry.isServing && READS.has(command.kind)) return SKIPPED;
+    try {
+      return this.applyCommand(command, request.header ?? NOBODY, entry);
+    } catch (error) {
+      if (!(error instanceof RpcError)) throw error;
+      return { type: "refused", error };
+    }
+  }
+
+  /** @throws RpcError */
+  private applyCommand(command: StoreCommand, caller: Caller, entry: AppliedEntry): V3Outcome {
+    this.checkAlarms(command);
+    checkApplied(this, caller, command, entry.hasOldMembers);
+    // As it was before the write: the write itself may be the one that goes beyond.
+    const isWithinQuota = this.isWithinQuota(command);
+    const outcome =
+      command.kind === "txn"
+        ? this.applyTxn(command.request, caller, entry.isServing)
+        : answered(this.execute(command, entry));
+    return isWithinQuota || outcome.type === "refused"
+      ? outcome
+      : { type: "refused", error: RPC_ERRORS.noSpace };
+  }
+
+  /** Alarms of any member count: all members refuse the same. @throws RpcError corrupt, noSpace */
+  private checkAlarms({ kind, request }: StoreCommand): void {
+    if (this.alarms.isActive(AlarmType.corrupt) && REFUSED_WHEN_CORRUPT.has(kind)) throw RPC_ERRORS.corrupt;
+    if (this.alarms.isActive(AlarmType.nospace) && costOf(kind, request) > 0) throw RPC_ERRORS.noSpace;
+  }
+
+  /** Whether the caller may read what is asked for decides nothing but the answer: the other members do not look. */
+  private applyTxn(request: TxnRequest, caller: Caller, isServing: boolean): V3Outcome {
+    const refusal = isServing ? refusalOf(() => checkReads(this, caller, request)) : undefined;
+    const done = this.kv.txn(request, isServing && refusal === undefined);
+    if (refusal !== undefined) return { type: "refused", error: refusal };
+    return "error" in done ? { type: "refused", error: done.error } : answered(done.response);
+  }
+
+  /** @throws RpcError Nothing has changed. */
+  private execute(command: Exclude<StoreCommand, { kind: "txn" }>, { index, now }: AppliedEntry): V3Response {
+    const { auth, kv, lessor } = this;
+    switch (command.kind) {
+      case "range":
+        return kv.range(command.request);
+      case "put":
+        return kv.put(command.request);
+      case "deleteRange":
+        return kv.deleteRange(command.request);
+      case "compaction":
+        return kv.compact(command.request.revision);
+      case "leaseGrant": {
+        const { id, ttl } = command.request;
+        const granted = lessor.grant(id, ttl, now);
+        return { header: this.header(), id, ttl: granted, error: "" };
+      }
+      case "leaseRevoke":
+        this.revokeLease(command.request.id);
+        break;
+      case "leaseCheckpoint":
+        for (const { id, remainingTtl } of command.request.checkpoints)
+          lessor.checkpoint(id, remainingTtl, now);
+        break;
+      case "alarm":
+        return this.changeAlarm(command.request);
+      case "authenticate": {
+        const { name, simpleToken } = command.request;
+        return { token: auth.authenticate(name, simpleToken, index, now), header: this.header() };
+      }
+      case "authEnable":
+        auth.enable();
+        break;
+      case "authDisable":
+        auth.disable();
+        break;
+      case "authStatus":
+        return { header: this.header(), enabled: auth.isEnabled, authRevision: auth.revision };
+      case "authUserAdd":
+        auth.addUser(command.request);
+        break;
+      case "authUserDelete":
+        auth.deleteUser(command.request.name);
+        break;
+      case "authUserChangePassword":
+        auth.changePassword(command.request);
+        break;
+      case "authUserGrantRole":
+        auth.grantRole(command.request.user, command.request.role);
+        break;
+      case "authUserRevokeRole":
+        auth.revokeRole(command.request.name, command.request.role);
+        break;
+      case "authUserGet":
+        return { header: this.header(), roles: auth.rolesOf(command.request.name) };
+      case "authUserList":
+        return { header: this.header(), users: auth.userNames };
+      case "authRoleAdd":
+        auth.addRole(command.request.name);
+        break;
+      case "authRoleDelete":
+        auth.deleteRole(command.request.role);
+        break;
+      case "authRoleGet":
+        return { header: this.header(), perm: auth.permissionsOf(command.request.role) };
+      case "authRoleGrantPermission":
+        auth.grantPermission(command.request);
+        break;
+      case "authRoleRevokePermission":
+        auth.revokePermission(command.request);
+        break;
+      case "authRoleList":
+        return { header: this.header(), roles: auth.roleNames };
+      default:
+        unreachable(command);
+    }
+    return { header: this.header() };
+  }
+
+  /** With its keys, in one revision; without any there is none. @throws RpcError leaseNotFound */
+  private revokeLease(id: bigint): void {
+    const keys = this.lessor.keysOf(id);
+    if (keys === undefined) throw RPC_ERRORS.leaseNotFound;
+    this.kv.deleteKeys(keys);
+    this.lessor.revoke(id);
+  }
+
+  /** What it does not know it answers with nothing: etcd dies of it, all members alike. */
+  private changeAlarm({ action, memberId, alarm }: AlarmRequest): AlarmResponse {
+    const { alarms } = this;
+    const header = this.header();
+    if (action === AlarmAction.get) return { header, alarms: alarms.get(alarm) };
+    let changed: AlarmMember | undefined;
+    if (action === AlarmAction.activate) changed = alarms.activate(memberId, alarm);
+    else if (action === AlarmAction.deactivate) changed = alarms.deactivate(memberId, alarm);
+    return { header, alarms: changed === undefined ? [] : [changed] };
+  }
+
+  private header(): ResponseHeader {
+    return { ...RESPONSE_HEADER, revision: this.kv.revision };
+  }
+}
+
+const answered = (response: V3Response): V3Outcome => ({ type: "answered", response });
+
+function refusalOf(check: () => void): RpcError | undefined {
+  try {
+    check();
+    return undefined;
+  } catch (error) {
+    if (error instanceof RpcError) return error;
+    throw error;
+  }
+}

@@ -1,0 +1,134 @@
+/**
+ * Changes as bytes, on their way from the thread that makes them to the one that writes them: a list of objects would be
+ * copied one by one, a block of bytes goes over as it is. Pure.
+ */
+import { assert } from "../../../lib/assert.ts";
+import { BUCKETS, type Bucket } from "./backend.ts";
+
+const PUT_REVISION = 1;
+const PUT_TOMBSTONE = 2;
+const DELETE_REVISION = 3;
+const PUT = 4;
+const DELETE = 5;
+
+/** What kind it is, and two numbers: main and sub, or bucket and length of the key. */
+const HEAD_BYTES = 1 + 8 + 8;
+const LENGTH_BYTES = 4;
+
+const BYTES_MIN = 16 * 1024;
+
+export class BatchWriter {
+  #bytes = new Uint8Array(BYTES_MIN);
+  #view = new DataView(this.#bytes.buffer);
+  #length = 0;
+
+  get length(): number {
+    return this.#length;
+  }
+
+  putRevision(main: number, sub: number, isTombstone: boolean, value: Uint8Array): void {
+    this.#head(isTombstone ? PUT_TOMBSTONE : PUT_REVISION, main, sub, LENGTH_BYTES + value.length);
+    this.#value(value);
+  }
+
+  deleteRevision(main: number, sub: number): void {
+    this.#head(DELETE_REVISION, main, sub, 0);
+  }
+
+  put(bucket: Bucket, key: string, value: Uint8Array): void {
+    this.#head(PUT, BUCKETS.indexOf(bucket), key.length, key.length + LENGTH_BYTES + value.length);
+    this.#key(key);
+    this.#value(value);
+  }
+
+  delete(bucket: Bucket, key: string): void {
+    this.#head(DELETE, BUCKETS.indexOf(bucket), key.length, key.length);
+    this.#key(key);
+  }
+
+  /** What was written, and forgets it: the bytes are the caller's. */
+  take(): Uint8Array<ArrayBuffer> {
+    const taken = this.#bytes.subarray(0, this.#length);
+    // Most often the next one is as long: to grow bit by bit would copy all of it some times.
+    this.#bytes = new Uint8Array(Math.max(BYTES_MIN, Math.ceil(taken.length * 1.25)));
+    this.#view = new DataView(this.#bytes.buffer);
+    this.#length = 0;
+    return taken;
+  }
+
+  #head(kind: number, first: number, second: number, more: number): void {
+    this.#reserve(HEAD_BYTES + more);
+    this.#bytes[this.#length] = kind;
+    this.#view.setFloat64(this.#length + 1, first);
+    this.#view.setFloat64(this.#length + 9, second);
+    this.#length += HEAD_BYTES;
+  }
+
+  #key(key: string): void {
+    for (let i = 0; i < key.length; i += 1) this.#bytes[this.#length + i] = key.charCodeAt(i);
+    this.#length += key.length;
+  }
+
+  #value(value: Uint8Array): void {
+    this.#view.setUint32(this.#length, value.length);
+    this.#bytes.set(value, this.#length + LENGTH_BYTES);
+    this.#length += LENGTH_BYTES + value.length;
+  }
+
+  #reserve(more: number): void {
+    if (this.#length + more <= this.#bytes.length) return;
+    const bytes = new Uint8Array(Math.max(this.#bytes.length * 2, this.#length + more));
+    bytes.set(this.#bytes.subarray(0, this.#length));
+    this.#bytes = bytes;
+    this.#view = new DataView(bytes.buffer);
+  }
+}
+
+/** Takes what a batch says, change by change. */
+export interface BatchTarget {
+  /** @param value A view of the batch. */
+  putRevision(main: number, sub: number, isTombstone: boolean, value: Uint8Array): void;
+  deleteRevision(main: number, sub: number): void;
+  /** @param key @param value Views of the batch. */
+  put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void;
+  delete(bucket: Bucket, key: Uint8Array): void;
+}
+
+export function readBatch(bytes: Uint8Array, target: BatchTarget): void {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  let at = 0;
+  const take = (length: number): Uint8Array => {
+    at += length;
+    return bytes.subarray(at - length, at);
+  };
+  const value = (): Uint8Array => {
+    const length = view.getUint32(at);
+    at += LENGTH_BYTES;
+    return take(length);
+  };
+  while (at < bytes.length) {
+    const kind = bytes[at];
+    const first = view.getFloat64(at + 1);
+    const second = view.getFloat64(at + 9);
+    at += HEAD_BYTES;
+    switch (kind) {
+      case PUT_REVISION:
+      case PUT_TOMBSTONE:
+        target.putRevision(first, second, kind === PUT_TOMBSTONE, value());
+        break;
+      case DELETE_REVISION:
+        target.deleteRevision(first, second);
+        break;
+      default: {
+        const bucket = BUCKETS[first];
+        assert(
+          bucket !== undefined && (kind === PUT || kind === DELETE),
+          () => `a batch says ${kind} of ${first}`,
+        );
+        const key = take(second);
+        if (kind === PUT) target.put(bucket, key, value());
+        else target.delete(bucket, key);
+      }
+    }
+  }
+}

@@ -1,0 +1,29 @@
+/** What `snapshot status` says of a bbolt file. Pure. Source: etcd `etcdutl/snapshot/v3_snapshot.go` (Status). */
+import { crc32c } from "@node-rs/crc32";
+import { utf8Encode } from "../../../lib/utf8.ts";
+import type { BboltDatabase } from "../bbolt/database.ts";
+import { latestRevision } from "./restored-database.ts";
+
+export interface BboltStatus {
+  /** CRC-32C over names, keys and values of all buckets. */
+  readonly hash: number;
+  readonly revision: number;
+  /** In all buckets. */
+  readonly totalKey: number;
+  /** In bytes, of the database: the file may be longer. */
+  readonly totalSize: number;
+}
+
+/** Reads all of it, and so finds what is damaged. @throws RefusedError bbolt_damaged */
+export function bboltStatus(database: BboltDatabase): BboltStatus {
+  let hash = 0;
+  let totalKey = 0;
+  for (const name of database.bucketNames()) {
+    hash = crc32c(utf8Encode(name), hash);
+    for (const { key, value } of database.items(name)) {
+      hash = crc32c(value, crc32c(key, hash));
+      totalKey += 1;
+    }
+  }
+  return { hash, revision: latestRevision(database), totalKey, totalSize: database.size };
+}

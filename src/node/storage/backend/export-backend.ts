@@ -1,0 +1,101 @@
+/** The database of a member that does not run, in etcd's format. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { RefusedError } from "../../../lib/errors.ts";
+import { bytesOfLatin1 } from "../../../lib/latin1.ts";
+import { BboltReader } from "../bbolt/reader.ts";
+import { writeFileDurably } from "../snap/write-file.ts";
+import { bboltFileOf } from "./bbolt-contents.ts";
+import { CONSISTENT_INDEX, consistentIndexIn } from "./consistent-index.ts";
+import { generationPath, newestGeneration } from "./generations.ts";
+import { withHash } from "./snapshot-file.ts";
+import { FileContents, openFile } from "./sqlite-file.ts";
+
+/** What was exported. */
+export interface Exported {
+  readonly path: string;
+  readonly revision: number;
+  /** Of the last entry of the log that is in it. */
+  readonly consistentIndex: number;
+  /** Of the database. */
+  readonly bytes: number;
+}
+
+/** As etcd's are. */
+const MODE = 0o600;
+
+/**
+ * Writes `db` into `folder`, where an etcd looks for it; in place of one that is no newer.
+ * @param folder `member/snap`, which nobody uses.
+ * @throws RefusedError no_database, newer_database; EnvironmentError.
+ */
+export function exportForEtcd(folder: string): Promise<Exported> {
+  const path = join(folder, "db");
+  return exportTo(
+    folder,
+    path,
+    (index) => refuseNewer(path, index),
+    (chunks) => chunks,
+  );
+}
+
+/**
+ * Writes a snapshot as `etcdctl snapshot save` does.
+ * @throws RefusedError no_database, file_exists; EnvironmentError.
+ */
+export async function exportSnapshot(folder: string, path: string): Promise<Exported> {
+  if (existsSync(path)) {
+    throw new RefusedError("file_exists", `${path} is there already: name another file, or move it away`);
+  }
+  return exportTo(folder, path, () => {}, withHash);
+}
+
+/** Writes the bare database. @throws RefusedError no_database; EnvironmentError. */
+export function exportDatabase(folder: string, path: string): Promise<Exported> {
+  return exportTo(
+    folder,
+    path,
+    () => {},
+    (chunks) => chunks,
+  );
+}
+
+async function exportTo(
+  folder: string,
+  path: string,
+  check: (consistentIndex: number) => void,
+  dress: (chunks: Iterable<Uint8Array>) => Iterable<Uint8Array>,
+): Promise<Exported> {
+  const generation = newestGeneration(folder);
+  if (generation === 0) {
+    throw new RefusedError("no_database", `there is no v3 database of a quorate in ${folder}: v3-*.sqlite`);
+  }
+  const file = generationPath(folder, generation);
+  const db = openFile(file, "read");
+  try {
+    db.exec("BEGIN");
+    const contents = new FileContents(db, file);
+    const consistentIndex = consistentIndexIn(contents.get("meta", bytesOfLatin1(CONSISTENT_INDEX)));
+    check(consistentIndex);
+    const { size, chunks } = bboltFileOf(contents);
+    await writeFileDurably(path, MODE, dress(chunks()));
+    return { path, revision: contents.last()?.main ?? 0, consistentIndex, bytes: size };
+  } finally {
+    db.close();
+  }
+}
+
+function refuseNewer(path: string, consistentIndex: number): void {
+  if (!existsSync(path)) return;
+  const reader = BboltReader.open(path);
+  try {
+    const index = consistentIndexIn(reader.get("meta", bytesOfLatin1(CONSISTENT_INDEX)));
+    if (index <= consistentIndex) return;
+    throw new RefusedError(
+      "newer_database",
+      `${path} is of entry ${index}, ours of ${consistentIndex}: an etcd has gone on there; start quorate once to take it over`,
+    );
+  } finally {
+    reader.close();
+  }
+}

@@ -1,0 +1,89 @@
+/** The thread that makes a backend's file of a bbolt file: seconds of work for a million keys. */
+import { parentPort, workerData } from "node:worker_threads";
+import { must } from "../../../lib/assert.ts";
+import { EnvironmentError, RefusedError } from "../../../lib/errors.ts";
+import { BboltReader } from "../bbolt/reader.ts";
+import { BUCKETS, type RevisionId } from "./backend.ts";
+import { syncPath } from "./generations.ts";
+import { compareRevisions, decodeRevisionKey } from "./revision-key.ts";
+import { type Failure, sqliteFailure } from "./sqlite-failure.ts";
+import { configureLoader, createFile, openFile } from "./sqlite-file.ts";
+import { FileWriter } from "./sqlite-writer.ts";
+
+export interface ImportData {
+  /** A bbolt file. */
+  readonly from: string;
+  /** Is not there yet. */
+  readonly to: string;
+}
+
+export type ImportResult =
+  | { readonly type: "done" }
+  | { readonly type: "refused" | "failed"; readonly failure: Failure };
+
+/** Bytes that a transaction has: what it changes is kept in memory. */
+const TRANSACTION_BYTES = 8 * 1024 * 1024;
+
+const port = must(parentPort, () => "this file is a thread, not a program");
+const { from, to } = workerData as ImportData;
+
+function load(reader: BboltReader): void {
+  const db = openFile(to, "write");
+  try {
+    configureLoader(db);
+    const writer = new FileWriter(db);
+    let bytes = 0;
+    db.exec("BEGIN");
+    const wrote = (count: number): void => {
+      bytes += count;
+      if (bytes < TRANSACTION_BYTES) return;
+      bytes = 0;
+      db.exec("COMMIT; BEGIN");
+    };
+    for (const bucket of BUCKETS) {
+      for (const { key, value } of reader.items(bucket)) {
+        writer.put(bucket, key, value);
+        wrote(key.length + value.length);
+      }
+    }
+    let last: RevisionId = { main: 0, sub: 0 };
+    for (const { key, value } of reader.items("key")) {
+      const { main, sub, isTombstone } = decodeRevisionKey(key);
+      // A revision and its tombstone: two keys of one number.
+      if (compareRevisions(last, { main, sub }) >= 0)
+        throw new RefusedError(
+          "bbolt_damaged",
+          `${from} has the revision ${main}/${sub} after ${last.main}/${last.sub}`,
+        );
+      last = { main, sub };
+      writer.putRevision(main, sub, isTombstone, value);
+      wrote(value.length);
+    }
+    db.exec("COMMIT");
+  } finally {
+    db.close();
+  }
+}
+
+function work(): ImportResult {
+  try {
+    const reader = BboltReader.open(from);
+    try {
+      createFile(to);
+      load(reader);
+      syncPath(to);
+    } finally {
+      reader.close();
+    }
+    return { type: "done" };
+  } catch (error) {
+    if (error instanceof RefusedError)
+      return { type: "refused", failure: { code: error.code, message: error.message } };
+    const failure = sqliteFailure(to, error);
+    if (!(failure instanceof EnvironmentError)) throw error;
+    return { type: "failed", failure: { code: failure.code, message: failure.message } };
+  }
+}
+
+port.postMessage(work());
+port.close();

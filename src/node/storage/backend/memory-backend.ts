@@ -1,0 +1,229 @@
+/** A backend that keeps everything in memory: for simulations and tests. Nothing of it can fail. Pure. */
+import { assert } from "../../../lib/assert.ts";
+import type { EnvironmentError } from "../../../lib/errors.ts";
+import {
+  type Backend,
+  type BackendView,
+  type BboltStream,
+  BUCKETS,
+  type Bucket,
+  type BucketEntry,
+  type RevisionId,
+  type StoredRevision,
+} from "./backend.ts";
+import { bboltFileOf } from "./bbolt-contents.ts";
+import { CONSISTENT_INDEX, readConsistentIndex, TERM } from "./consistent-index.ts";
+import type { Contents, RevisionSize } from "./contents.ts";
+import { hashKvOf, hashOf } from "./hashes.ts";
+import { compareRevisions, uint64Bytes } from "./revision-key.ts";
+
+/** What an item takes in a file, apart from its key and value. */
+const ITEM_BYTES = 16;
+const REVISION_KEY_BYTES = 17;
+
+export class MemoryBackend implements Backend {
+  readonly failed: Promise<EnvironmentError> = new Promise(() => {});
+  /** In order. */
+  #revisions: StoredRevision[] = [];
+  readonly #buckets = new Map<Bucket, Map<string, Uint8Array>>();
+  #size = 0;
+  #sizeInUse = 0;
+  #consistent = { index: 0, term: 0 };
+  #changes = 0;
+  readonly #views = new Set<MemoryView>();
+
+  get consistentIndex(): number {
+    return this.#consistent.index;
+  }
+
+  get consistentTerm(): number {
+    return this.#consistent.term;
+  }
+
+  get changes(): number {
+    return this.#changes;
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  get sizeInUse(): number {
+    return this.#sizeInUse;
+  }
+
+  putRevision(main: number, sub: number, isTombstone: boolean, value: Uint8Array): void {
+    const last = this.#revisions.at(-1);
+    assert(
+      last === undefined || compareRevisions(last, { main, sub }) < 0,
+      () => `revision ${main}/${sub} is put after ${last?.main}/${last?.sub}`,
+    );
+    this.#revisions.push({ main, sub, isTombstone, value });
+    this.#took(REVISION_KEY_BYTES + value.length);
+  }
+
+  getRevision(main: number, sub: number): Uint8Array | undefined {
+    const found = this.#revisions[this.#place(main, sub)];
+    return found?.main === main && found.sub === sub ? found.value : undefined;
+  }
+
+  deleteRevisions(revisions: Iterable<RevisionId>): void {
+    const gone = new Set<StoredRevision>();
+    for (const { main, sub } of revisions) {
+      const found = this.#revisions[this.#place(main, sub)];
+      if (found?.main !== main || found.sub !== sub || gone.has(found)) continue;
+      gone.add(found);
+      this.#freed(REVISION_KEY_BYTES + found.value.length);
+    }
+    if (gone.size > 0) this.#revisions = this.#revisions.filter((revision) => !gone.has(revision));
+  }
+
+  *revisions(fromMain: number, toMain: number = Number.POSITIVE_INFINITY): Generator<StoredRevision> {
+    let next: RevisionId = { main: fromMain, sub: 0 };
+    for (;;) {
+      const found = this.#revisions[this.#place(next.main, next.sub)];
+      if (found === undefined || found.main >= toMain) return;
+      yield found;
+      next = { main: found.main, sub: found.sub + 1 };
+    }
+  }
+
+  get(bucket: Bucket, key: string): Uint8Array | undefined {
+    return this.#buckets.get(bucket)?.get(key);
+  }
+
+  put(bucket: Bucket, key: string, value: Uint8Array): void {
+    assert(key !== "", () => `an item in the bucket ${bucket} has no key`);
+    let items = this.#buckets.get(bucket);
+    if (items === undefined) {
+      items = new Map();
+      this.#buckets.set(bucket, items);
+    }
+    const before = items.get(key);
+    if (before !== undefined) this.#freed(key.length + before.length);
+    items.set(key, value);
+    this.#took(key.length + value.length);
+    if (bucket === "meta") this.#consistent = readConsistentIndex(this);
+  }
+
+  delete(bucket: Bucket, key: string): void {
+    const before = this.get(bucket, key);
+    if (before === undefined) return;
+    this.#buckets.get(bucket)?.delete(key);
+    this.#freed(key.length + before.length);
+  }
+
+  entries(bucket: Bucket): readonly BucketEntry[] {
+    return [...(this.#buckets.get(bucket) ?? [])].toSorted(([a], [b]) => (a < b ? -1 : 1));
+  }
+
+  setConsistentIndex(index: number, term: number): void {
+    this.put("meta", CONSISTENT_INDEX, uint64Bytes(index));
+    this.put("meta", TERM, uint64Bytes(term));
+  }
+
+  commit(): void {
+    this.#changes = 0;
+  }
+
+  makeDurable(): Promise<number> {
+    this.commit();
+    return Promise.resolve(this.consistentIndex);
+  }
+
+  get viewCount(): number {
+    return this.#views.size;
+  }
+
+  takeView(): BackendView {
+    this.commit();
+    const entries = new Map(BUCKETS.map((bucket) => [bucket, this.entries(bucket)] as const));
+    const view: MemoryView = new MemoryView([...this.#revisions], entries, () => this.#views.delete(view));
+    this.#views.add(view);
+    return view;
+  }
+
+  defragment(): Promise<void> {
+    this.#size = this.#sizeInUse;
+    return Promise.resolve();
+  }
+
+  close(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  /** Of the first revision that is not before this one. */
+  #place(main: number, sub: number): number {
+    let [low, high] = [0, this.#revisions.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      const found = this.#revisions[middle];
+      if (found !== undefined && compareRevisions(found, { main, sub }) < 0) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  #took(bytes: number): void {
+    this.#changes += 1;
+    this.#sizeInUse += bytes + ITEM_BYTES;
+    this.#size = Math.max(this.#size, this.#sizeInUse);
+  }
+
+  #freed(bytes: number): void {
+    this.#changes += 1;
+    this.#sizeInUse -= bytes + ITEM_BYTES;
+  }
+}
+
+class MemoryView implements BackendView, Contents {
+  readonly #revisions: readonly StoredRevision[];
+  readonly #entries: ReadonlyMap<Bucket, readonly BucketEntry[]>;
+
+  readonly #onClose: () => void;
+
+  constructor(
+    revisions: readonly StoredRevision[],
+    entries: ReadonlyMap<Bucket, readonly BucketEntry[]>,
+    onClose: () => void,
+  ) {
+    this.#onClose = onClose;
+    this.#revisions = revisions;
+    this.#entries = entries;
+  }
+
+  revisions(fromMain = 0): readonly StoredRevision[] {
+    return fromMain === 0 ? this.#revisions : this.#revisions.filter(({ main }) => main >= fromMain);
+  }
+
+  *revisionSizes(): Generator<RevisionSize> {
+    for (const { main, sub, isTombstone, value } of this.#revisions)
+      yield { main, sub, isTombstone, valueBytes: value.length };
+  }
+
+  entries(bucket: Bucket): readonly BucketEntry[] {
+    return this.#entries.get(bucket) ?? [];
+  }
+
+  bboltFile(): Promise<BboltStream> {
+    const { size, chunks } = bboltFileOf(this);
+    return Promise.resolve({ size, chunks: inTurns(chunks()) });
+  }
+
+  hash(): Promise<number> {
+    return Promise.resolve(hashOf(this));
+  }
+
+  hashKv(revision: number, compactRevision: number, isCompaction: boolean = false): Promise<number> {
+    return Promise.resolve(hashKvOf(this, revision, compactRevision, isCompaction));
+  }
+
+  close(): void {
+    this.#onClose();
+  }
+}
+
+// oxlint-disable-next-line require-await -- what takes it may have to wait between pieces
+async function* inTurns(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  yield* chunks;
+}

@@ -1,0 +1,67 @@
+/**
+ * Keys of etcd's bucket `key`: main and sub as eight big-endian bytes each, `_` between them, and `t` after a tombstone's.
+ * Their bytes are in the order of the revisions. Pure. Source: etcd `server/mvcc/revision.go`.
+ */
+import { RefusedError } from "../../../lib/errors.ts";
+import type { RevisionId, StoredRevision } from "./backend.ts";
+
+const SEPARATOR = 0x5f;
+const TOMBSTONE = 0x74;
+const KEY_BYTES = 17;
+
+export function encodeRevisionKey(main: number, sub: number, isTombstone: boolean): Uint8Array {
+  const key = new Uint8Array(isTombstone ? KEY_BYTES + 1 : KEY_BYTES);
+  writeNumber(key, 0, main);
+  key[8] = SEPARATOR;
+  writeNumber(key, 9, sub);
+  if (isTombstone) key[KEY_BYTES] = TOMBSTONE;
+  return key;
+}
+
+/** @throws RefusedError revision_key */
+export function decodeRevisionKey(key: Uint8Array): Omit<StoredRevision, "value"> {
+  const isTombstone = key.length === KEY_BYTES + 1 && key[KEY_BYTES] === TOMBSTONE;
+  if ((key.length !== KEY_BYTES && !isTombstone) || key[8] !== SEPARATOR) throw malformed(key);
+  const main = readNumber(key, 0);
+  const sub = readNumber(key, 9);
+  if (!Number.isSafeInteger(main) || !Number.isSafeInteger(sub)) throw malformed(key);
+  return { main, sub, isTombstone };
+}
+
+/** Below 0: `a` comes first. */
+export function compareRevisions(a: RevisionId, b: RevisionId): number {
+  return a.main - b.main || a.sub - b.sub;
+}
+
+/** As 8 big-endian bytes. */
+export function uint64Bytes(value: number): Uint8Array {
+  const bytes = new Uint8Array(8);
+  writeNumber(bytes, 0, value);
+  return bytes;
+}
+
+/** @param bytes 8 of them, big-endian. @returns a number that need not be safe. */
+export function uint64Of(bytes: Uint8Array): number {
+  return readNumber(bytes, 0);
+}
+
+function writeNumber(bytes: Uint8Array, at: number, value: number): void {
+  const high = Math.floor(value / 0x1_0000_0000);
+  bytes[at] = high >>> 24;
+  bytes[at + 1] = high >>> 16;
+  bytes[at + 2] = high >>> 8;
+  bytes[at + 3] = high;
+  bytes[at + 4] = value >>> 24;
+  bytes[at + 5] = value >>> 16;
+  bytes[at + 6] = value >>> 8;
+  bytes[at + 7] = value;
+}
+
+function readNumber(bytes: Uint8Array, at: number): number {
+  let value = 0;
+  for (let i = at; i < at + 8; i += 1) value = value * 256 + (bytes[i] ?? 0);
+  return value;
+}
+
+const malformed = (key: Uint8Array): RefusedError =>
+  new RefusedError("revision_key", `there is no revision with the key ${[...key.subarray(0, 32)].join(" ")}`);

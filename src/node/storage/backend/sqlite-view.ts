@@ -1,0 +1,118 @@
+/** A view of an SQLite backend, as its user sees it: each has a thread, which reads while the member goes on. */
+import { open, rm } from "node:fs/promises";
+import { join } from "node:path";
+import type { Worker } from "node:worker_threads";
+import { nanoid } from "nanoid";
+import { EnvironmentError } from "../../../lib/errors.ts";
+import { startThread } from "../../../lib/start-thread.ts";
+import type { BackendView, BboltStream } from "./backend.ts";
+import { fromFailure, sqliteFailure } from "./sqlite-failure.ts";
+import type { ViewAnswer, ViewData, ViewOrder, ViewQuestion } from "./view-protocol.ts";
+import { GATE, GATE_STATE } from "./writer-protocol.ts";
+
+const CHUNK_BYTES = 64 * 1024;
+
+interface Waiting {
+  readonly resolve: (value: number) => void;
+  readonly reject: (error: EnvironmentError) => void;
+}
+
+export class SqliteView implements BackendView {
+  readonly #folder: string;
+  readonly #gate: Int32Array;
+  readonly #worker: Worker;
+  readonly #waiting = new Map<number, Waiting>();
+  readonly #onClose: () => void;
+  #calls = 0;
+  #isClosed = false;
+
+  /** @param gate That the writer of the backend comes to at the right moment. */
+  constructor(folder: string, gate: SharedArrayBuffer, onClose: () => void) {
+    this.#folder = folder;
+    this.#gate = new Int32Array(gate);
+    this.#onClose = onClose;
+    const workerData: ViewData = { folder, gate };
+    this.#worker = startThread(import.meta.url, "view-thread", { workerData, name: "v3-view" });
+    this.#worker.on("message", (answer: ViewAnswer) => this.#take(answer));
+    // Nothing throws there but our own bugs, and those stop the process.
+    this.#worker.on("error", (error) => {
+      throw error;
+    });
+  }
+
+  /**
+   * The file is made in one go and streamed from the disk: whoever takes hours for it does not hold up the moving of
+   * SQLite's log into its file all the while.
+   */
+  async bboltFile(): Promise<BboltStream> {
+    // Begins as what is removed at a start does; see `write-file.ts`.
+    const path = join(this.#folder, `tmp-${nanoid(8)}.snapshot`);
+    try {
+      const size = await this.#ask({ type: "bbolt", path });
+      const file = await open(path, "r");
+      await rm(path);
+      return { size, chunks: SqliteView.#stream(file, size) };
+    } catch (error) {
+      await rm(path, { force: true });
+      throw sqliteFailure(path, error);
+    }
+  }
+
+  hash(): Promise<number> {
+    return this.#ask({ type: "hash" });
+  }
+
+  hashKv(revision: number, compactRevision: number, isCompaction: boolean = false): Promise<number> {
+    return this.#ask({ type: "hashKv", revision, compactRevision, isCompaction });
+  }
+
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    Atomics.store(this.#gate, GATE_STATE, GATE.ended);
+    Atomics.notify(this.#gate, GATE_STATE);
+    this.#order({ type: "close" });
+    for (const { reject } of this.#waiting.values()) reject(closed());
+    this.#waiting.clear();
+    this.#onClose();
+  }
+
+  static async *#stream(file: Awaited<ReturnType<typeof open>>, size: number): AsyncGenerator<Uint8Array> {
+    try {
+      for (let at = 0; at < size; ) {
+        const chunk = new Uint8Array(Math.min(CHUNK_BYTES, size - at));
+        const { bytesRead } = await file.read(chunk, 0, chunk.length, at);
+        if (bytesRead === 0)
+          throw new EnvironmentError("disk_error", "a snapshot became shorter while it was read");
+        at += bytesRead;
+        yield chunk.subarray(0, bytesRead);
+      }
+    } finally {
+      await file.close();
+    }
+  }
+
+  #ask(question: ViewQuestion): Promise<number> {
+    if (this.#isClosed) return Promise.reject(closed());
+    const { promise, resolve, reject } = Promise.withResolvers<number>();
+    this.#calls += 1;
+    this.#waiting.set(this.#calls, { resolve, reject });
+    this.#order({ type: "ask", call: this.#calls, question });
+    return promise;
+  }
+
+  #take({ call, value, failure }: ViewAnswer): void {
+    const waiting = this.#waiting.get(call);
+    this.#waiting.delete(call);
+    if (failure === undefined) waiting?.resolve(value);
+    else waiting?.reject(fromFailure(failure));
+  }
+
+  #order(order: ViewOrder): void {
+    // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a thread, not a window
+    this.#worker.postMessage(order);
+  }
+}
+
+const closed = (): EnvironmentError =>
+  new EnvironmentError("view_closed", "the view of the v3 database is closed");

@@ -1,0 +1,232 @@
+/**
+ * What is in a bbolt file that nobody writes: buckets of items, as etcd keeps them. What is damaged is refused, with the
+ * page; nothing is believed that was not looked at, since files come from other members, too. Pure.
+ */
+import { RefusedError } from "../../../lib/errors.ts";
+import { utf8Decode, utf8Encode } from "../../../lib/utf8.ts";
+import {
+  BUCKET_ELEMENT,
+  BUCKET_HEAD_BYTES,
+  compareBytes,
+  ELEMENT_BYTES,
+  META_BYTES,
+  type Meta,
+  PAGE_HEAD_BYTES,
+  PageFlag,
+  type PageHead,
+  readMeta,
+  readPageHead,
+  viewOf,
+} from "./format.ts";
+import type { BboltItem } from "./writer.ts";
+
+/** A tree of more levels would hold more keys than any disk. */
+const DEPTH_MAX = 32;
+
+/** Where the second meta can be, by the page size of whoever wrote the file. */
+const PAGE_SIZES: readonly number[] = Array.from({ length: 15 }, (_, k) => 1024 << k);
+
+/** A part of a page that points to a value, or to a page below. */
+interface Element {
+  readonly flags: number;
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  /** Of the page below; 0 in a leaf. */
+  readonly child: number;
+}
+
+/** A page with those that it overflows into, or the page of a bucket that is kept in its parent. */
+interface Page {
+  readonly id: number;
+  readonly head: PageHead;
+  readonly bytes: Uint8Array;
+}
+
+/** The bytes of a file. */
+export interface BboltSource {
+  /** For those who read that it is damaged. */
+  readonly name: string;
+  readonly size: number;
+  /** @returns all of them, or fewer where the file became shorter. Nobody changes them. */
+  read(at: number, length: number): Uint8Array;
+}
+
+/** A file in memory. */
+export function bboltBytes(name: string, bytes: Uint8Array): BboltSource {
+  return { name, size: bytes.length, read: (at, length) => bytes.subarray(at, at + length) };
+}
+
+export class BboltDatabase {
+  readonly #source: BboltSource;
+  readonly #meta: Meta;
+
+  /** @throws RefusedError bbolt_damaged */
+  constructor(source: BboltSource) {
+    this.#source = source;
+    this.#meta = this.#newestMeta();
+  }
+
+  /** Of the last change. */
+  get txid(): bigint {
+    return this.#meta.txid;
+  }
+
+  /** Bytes that belong to the database: the file may be longer. */
+  get size(): number {
+    return this.#meta.highWater * this.#meta.pageSize;
+  }
+
+  /** In the order of their names. @throws RefusedError bbolt_damaged */
+  bucketNames(): string[] {
+    return [...this.#walk(this.#page(this.#meta.root))].map(({ key }) => utf8Decode(key));
+  }
+
+  /**
+   * The items of a bucket in the order of their keys; none where there is no such bucket. What it gives are views, and
+   * good for as long as one keeps them.
+   * @throws RefusedError bbolt_damaged
+   */
+  *items(bucket: string): Generator<BboltItem> {
+    const root = this.#bucketRoot(bucket);
+    if (root === undefined) return;
+    for (const { flags, key, value } of this.#walk(root)) {
+      if (flags !== 0) throw this.#damaged(root.id, "a bucket in a bucket: this is no database of an etcd");
+      yield { key, value };
+    }
+  }
+
+  /** The value of a key; undefined where there is none. @throws RefusedError bbolt_damaged */
+  get(bucket: string, key: Uint8Array): Uint8Array | undefined {
+    const root = this.#bucketRoot(bucket);
+    return root === undefined ? undefined : this.#find(root, key)?.value;
+  }
+
+  #bucketRoot(name: string): Page | undefined {
+    const element = this.#find(this.#page(this.#meta.root), utf8Encode(name));
+    if (element === undefined) return undefined;
+    const { flags, value } = element;
+    if (flags !== BUCKET_ELEMENT || value.length < BUCKET_HEAD_BYTES)
+      throw this.#damaged(this.#meta.root, `${JSON.stringify(name)} is no bucket`);
+    const root = Number(viewOf(value).getBigUint64(0, true));
+    if (root !== 0) return this.#page(root);
+    const bytes = value.subarray(BUCKET_HEAD_BYTES);
+    if (bytes.length < PAGE_HEAD_BYTES)
+      throw this.#damaged(this.#meta.root, `the bucket ${JSON.stringify(name)} has no page`);
+    return { id: this.#meta.root, head: readPageHead(bytes), bytes };
+  }
+
+  /** From the root down to the one leaf that can hold the key. */
+  #find(root: Page, key: Uint8Array): Element | undefined {
+    let page = root;
+    for (let depth = 0; depth < DEPTH_MAX; depth += 1) {
+      const elements = [...this.#elements(page)];
+      if (page.head.flag === PageFlag.leaf)
+        return elements.find((element) => compareBytes(element.key, key) === 0);
+      const below = elements.findLast((element) => compareBytes(element.key, key) <= 0);
+      if (below === undefined) return undefined;
+      page = this.#page(below.child);
+    }
+    throw this.#damaged(page.id, "the tree is too deep");
+  }
+
+  /**
+   * The elements of all leaves, in order. Every element must have a key that is greater than all before: so a file in
+   * which pages point to each other in circles comes to an end.
+   */
+  *#walk(root: Page): Generator<Element> {
+    let last: Uint8Array | undefined;
+    const path = [{ page: root, elements: this.#elements(root) }];
+    for (let at = path.at(-1); at !== undefined; at = path.at(-1)) {
+      const { page, elements } = at;
+      const step = elements.next();
+      if (step.done === true) {
+        path.pop();
+        continue;
+      }
+      const element = step.value;
+      if (last !== undefined && compareBytes(element.key, last) <= 0)
+        throw this.#damaged(page.id, "its keys are not in order");
+      if (page.head.flag === PageFlag.leaf) {
+        last = element.key;
+        yield element;
+        continue;
+      }
+      const below = this.#page(element.child);
+      if (path.length > DEPTH_MAX) throw this.#damaged(below.id, "the tree is too deep");
+      if (below.head.count === 0) throw this.#damaged(below.id, "it is empty");
+      path.push({ page: below, elements: this.#elements(below) });
+    }
+  }
+
+  *#elements({ id, head, bytes }: Page): Generator<Element> {
+    if (head.flag !== PageFlag.leaf && head.flag !== PageFlag.branch)
+      throw this.#damaged(id, `it is neither leaf nor branch but ${head.flag}`);
+    const view = viewOf(bytes);
+    const part = (from: number, length: number): Uint8Array => {
+      if (from + length > bytes.length) throw this.#damaged(id, "an element goes on beyond its end");
+      return bytes.subarray(from, from + length);
+    };
+    part(PAGE_HEAD_BYTES, head.count * ELEMENT_BYTES);
+    for (let i = 0; i < head.count; i += 1) {
+      const at = PAGE_HEAD_BYTES + i * ELEMENT_BYTES;
+      if (head.flag === PageFlag.branch) {
+        const key = part(at + view.getUint32(at, true), view.getUint32(at + 4, true));
+        const child = Number(view.getBigUint64(at + 8, true));
+        yield { flags: 0, key, value: bytes.subarray(0, 0), child };
+      } else {
+        const keyAt = at + view.getUint32(at + 4, true);
+        const keyBytes = view.getUint32(at + 8, true);
+        const value = part(keyAt + keyBytes, view.getUint32(at + 12, true));
+        yield { flags: view.getUint32(at, true), key: part(keyAt, keyBytes), value, child: 0 };
+      }
+    }
+  }
+
+  #page(id: number): Page {
+    const { pageSize, highWater } = this.#meta;
+    if (id < 2 || id >= highWater) throw this.#damaged(id, `there are only the pages 2 to ${highWater - 1}`);
+    const first = this.#bytes(id * pageSize, pageSize);
+    const head = readPageHead(first);
+    if (head.id !== id) throw this.#damaged(id, `it says that it is page ${head.id}`);
+    if (id + head.overflow >= highWater) throw this.#damaged(id, "it goes on beyond the end of the file");
+    const bytes = head.overflow === 0 ? first : this.#bytes(id * pageSize, (head.overflow + 1) * pageSize);
+    return { id, head, bytes };
+  }
+
+  #newestMeta(): Meta {
+    const first = this.#metaAt(0);
+    // The first one says where the second is. What looks like one elsewhere may be a value that a client has put.
+    let second: Meta | undefined;
+    for (const at of first === undefined ? PAGE_SIZES : [first.pageSize]) second ??= this.#metaAt(at);
+    const newest = (second?.txid ?? -1n) > (first?.txid ?? -1n) ? second : first;
+    if (newest === undefined)
+      throw this.#damaged(0, "there is no valid meta: this is no bbolt file, or not all of it");
+    if (newest.highWater * newest.pageSize > this.#source.size)
+      throw this.#damaged(
+        0,
+        `the file has ${this.#source.size} bytes of ${newest.highWater * newest.pageSize}`,
+      );
+    return newest;
+  }
+
+  #metaAt(at: number): Meta | undefined {
+    if (at + PAGE_HEAD_BYTES + META_BYTES > this.#source.size) return undefined;
+    const meta = readMeta(this.#bytes(at, PAGE_HEAD_BYTES + META_BYTES));
+    if (meta === undefined || !PAGE_SIZES.includes(meta.pageSize)) return undefined;
+    return at === 0 || at === meta.pageSize ? meta : undefined;
+  }
+
+  #bytes(at: number, length: number): Uint8Array {
+    const bytes = this.#source.read(at, length);
+    if (bytes.length < length)
+      throw new RefusedError("bbolt_damaged", `${this.#source.name} became shorter while it was read`);
+    return bytes;
+  }
+
+  #damaged(page: number, what: string): RefusedError {
+    return new RefusedError(
+      "bbolt_damaged",
+      `the bbolt file ${this.#source.name} is damaged: page ${page}: ${what}`,
+    );
+  }
+}

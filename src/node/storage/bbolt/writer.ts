@@ -1,0 +1,217 @@
+/**
+ * Writes a bbolt file in one go, page after page, for snapshots that etcd opens. It is made in two passes over the
+ * items: the first finds out where everything goes, the second writes. Pure.
+ */
+import { assert } from "../../../lib/assert.ts";
+import { utf8Encode } from "../../../lib/utf8.ts";
+import {
+  BUCKET_ELEMENT,
+  BUCKET_HEAD_BYTES,
+  compareBytes,
+  ELEMENT_BYTES,
+  metaPage,
+  PAGE_HEAD_BYTES,
+  PageFlag,
+  viewOf,
+  writePageHead,
+} from "./format.ts";
+import {
+  type ElementSize,
+  layOutTree,
+  PAGE_SIZE,
+  type PageLayout,
+  pagesFor,
+  type TreeLayout,
+} from "./layout.ts";
+
+export interface BboltItem {
+  /** 1 to 32768 bytes. */
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+}
+
+export interface BboltBucket {
+  readonly name: string;
+  /** In the order of the keys' bytes, each once. Called twice, or for `sizes`, with the same answer each time. */
+  items(): Iterable<BboltItem>;
+  /** The same items without their values, where that is faster. */
+  sizes?(): Iterable<ElementSize>;
+}
+
+export interface BboltFile {
+  /** In bytes. */
+  readonly size: number;
+  /** All of it, in chunks of whole pages. */
+  readonly chunks: () => Generator<Uint8Array>;
+}
+
+/** Pages are gathered until there are so many bytes. */
+const CHUNK_BYTES = 64 * 1024;
+/** A bucket that needs no more than this stays in the page of its parent (bbolt `maxInlineBucketSize`). */
+const INLINE_BYTES_MAX = PAGE_SIZE / 4;
+
+interface PlannedBucket {
+  readonly name: Uint8Array;
+  readonly bucket: BboltBucket;
+  /** Undefined: it stays in its parent, as `value`. */
+  readonly tree: TreeLayout | undefined;
+  /** Of its element in the root bucket. */
+  readonly value: Uint8Array;
+}
+
+/** The whole file, in chunks of whole pages. @param txid Of the newer meta page; at least 1. */
+export function bboltFile(buckets: readonly BboltBucket[], txid: number): Generator<Uint8Array> {
+  return layOutFile(buckets, txid).chunks();
+}
+
+/** Goes over all items once, and again for the chunks. @param txid Of the newer meta page; at least 1. */
+export function layOutFile(buckets: readonly BboltBucket[], txid: number): BboltFile {
+  const planned: PlannedBucket[] = [];
+  let next = 2;
+  const sorted = buckets
+    .map((bucket) => ({ bucket, name: utf8Encode(bucket.name) }))
+    .toSorted((a, b) => compareBytes(a.name, b.name));
+  for (const { bucket, name } of sorted) {
+    const plan = planBucket(name, bucket, next);
+    next = plan.tree?.end ?? next;
+    planned.push(plan);
+  }
+  const root = layOutTree(
+    planned.map(({ name, value }) => ({ key: name, valueBytes: value.length })),
+    next,
+  );
+  const meta = { pageSize: PAGE_SIZE, root: root.root, highWater: root.end };
+  function* pages(): Generator<Uint8Array> {
+    // In a copy of a running database the newer meta comes first.
+    yield metaPage(0, { ...meta, txid: BigInt(txid) });
+    yield metaPage(1, { ...meta, txid: BigInt(txid - 1) });
+    for (const { bucket, tree } of planned) if (tree !== undefined) yield* treePages(tree, bucket.items(), 0);
+    yield* treePages(
+      root,
+      planned.map(({ name, value }) => ({ key: name, value })),
+      BUCKET_ELEMENT,
+    );
+  }
+  return { size: root.end * PAGE_SIZE, chunks: () => chunksOf(pages()) };
+}
+
+function planBucket(name: Uint8Array, bucket: BboltBucket, next: number): PlannedBucket {
+  const tree = layOutTree(bucket.sizes?.() ?? sizesOf(bucket), next);
+  const [only] = tree.leaves;
+  if (only === undefined || tree.leaves.length > 1 || only.bytes > INLINE_BYTES_MAX)
+    return { name, bucket, tree, value: bucketHead(tree.root) };
+  const value = new Uint8Array(BUCKET_HEAD_BYTES + only.bytes);
+  fillLeaf(value.subarray(BUCKET_HEAD_BYTES), { ...only, id: 0 }, 0, iteratorOf(bucket.items()), 0);
+  return { name, bucket, tree: undefined, value };
+}
+
+function* sizesOf(bucket: BboltBucket): Generator<ElementSize> {
+  for (const { key, value } of bucket.items()) yield { key, valueBytes: value.length };
+}
+
+/** Root page and sequence; root 0: the page follows. */
+function bucketHead(root: number): Uint8Array {
+  const head = new Uint8Array(BUCKET_HEAD_BYTES);
+  viewOf(head).setBigUint64(0, BigInt(root), true);
+  return head;
+}
+
+/** The pages of a tree in their order. @param elementFlags Of each element in a leaf. */
+function* treePages(
+  tree: TreeLayout,
+  items: Iterable<BboltItem>,
+  elementFlags: number,
+): Generator<Uint8Array> {
+  const iterator = iteratorOf(items);
+  for (const leaf of tree.leaves) {
+    const page = new Uint8Array(pagesFor(leaf.bytes) * PAGE_SIZE);
+    fillLeaf(page, leaf, pagesFor(leaf.bytes) - 1, iterator, elementFlags);
+    yield page;
+  }
+  assert(iterator.next().done === true, () => "a bucket gave more items the second time");
+  let below = tree.leaves;
+  for (const level of tree.branches) {
+    let child = 0;
+    for (const branch of level) {
+      const page = new Uint8Array(pagesFor(branch.bytes) * PAGE_SIZE);
+      fillBranch(page, branch, below.slice(child, child + branch.count));
+      child += branch.count;
+      yield page;
+    }
+    below = level;
+  }
+}
+
+const iteratorOf = (items: Iterable<BboltItem>): Iterator<BboltItem> => items[Symbol.iterator]();
+
+function fillLeaf(
+  page: Uint8Array,
+  { id, count, bytes }: PageLayout,
+  overflow: number,
+  items: Iterator<BboltItem>,
+  elementFlags: number,
+): void {
+  writePageHead(page, { id, flag: PageFlag.leaf, count, overflow });
+  const view = viewOf(page);
+  let at = PAGE_HEAD_BYTES;
+  let dataAt = PAGE_HEAD_BYTES + count * ELEMENT_BYTES;
+  for (let i = 0; i < count; i += 1, at += ELEMENT_BYTES) {
+    const step = items.next();
+    assert(step.done !== true, () => "a bucket gave fewer items the second time");
+    const { key, value } = step.value;
+    assert(dataAt + key.length + value.length <= bytes, () => "a bucket gave other items the second time");
+    view.setUint32(at, elementFlags, true);
+    view.setUint32(at + 4, dataAt - at, true);
+    view.setUint32(at + 8, key.length, true);
+    view.setUint32(at + 12, value.length, true);
+    page.set(key, dataAt);
+    page.set(value, dataAt + key.length);
+    dataAt += key.length + value.length;
+  }
+}
+
+function fillBranch(
+  page: Uint8Array,
+  { id, count, bytes }: PageLayout,
+  children: readonly PageLayout[],
+): void {
+  writePageHead(page, { id, flag: PageFlag.branch, count, overflow: pagesFor(bytes) - 1 });
+  const view = viewOf(page);
+  let at = PAGE_HEAD_BYTES;
+  let dataAt = PAGE_HEAD_BYTES + count * ELEMENT_BYTES;
+  for (const child of children) {
+    view.setUint32(at, dataAt - at, true);
+    view.setUint32(at + 4, child.firstKey.length, true);
+    view.setBigUint64(at + 8, BigInt(child.id), true);
+    page.set(child.firstKey, dataAt);
+    dataAt += child.firstKey.length;
+    at += ELEMENT_BYTES;
+  }
+}
+
+/** The same bytes in fewer pieces. */
+function* chunksOf(pages: Iterable<Uint8Array>): Generator<Uint8Array> {
+  let gathered: Uint8Array[] = [];
+  let bytes = 0;
+  for (const page of pages) {
+    gathered.push(page);
+    bytes += page.length;
+    if (bytes < CHUNK_BYTES) continue;
+    yield joined(gathered, bytes);
+    gathered = [];
+    bytes = 0;
+  }
+  if (bytes > 0) yield joined(gathered, bytes);
+}
+
+function joined(pages: readonly Uint8Array[], bytes: number): Uint8Array {
+  const [only] = pages;
+  if (only !== undefined && pages.length === 1) return only;
+  const chunk = new Uint8Array(bytes);
+  let at = 0;
+  for (const page of pages) {
+    chunk.set(page, at);
+    at += page.length;
+  }
+  return chunk;
+}

@@ -1,0 +1,75 @@
+/** Files that are there completely or not at all, also after a loss of power. */
+import { type FileHandle, open, rename, rm } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { nanoid } from "nanoid";
+import { EnvironmentError, messageOf } from "../../../lib/errors.ts";
+import { syncDirectory } from "../../../lib/sync-directory.ts";
+
+/** Files that are being written begin so, here and in etcd; what is left of them is removed at the next start. */
+export const TEMPORARY_PREFIX = "tmp";
+
+/** Unfinished work that is written back now and then, so that the sync at the end does not hold up the log's. */
+const SYNC_EVERY_BYTES = 16 * 1024 * 1024;
+
+/**
+ * Writes a file under another name, makes it durable and gives it its name, in place of one that has it.
+ * @param onSync Told how long the last sync took.
+ * @throws EnvironmentError snap_write; what `chunks` throws is thrown on.
+ */
+export async function writeFileDurably(
+  path: string,
+  mode: number,
+  chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+  onSync?: (seconds: number) => void,
+): Promise<void> {
+  const temporary = join(dirname(path), `${TEMPORARY_PREFIX}${nanoid(8)}-${basename(path)}`);
+  try {
+    const file = await attempt(path, open(temporary, "wx", mode));
+    try {
+      await writeAll(path, file, chunks);
+      const start = performance.now();
+      await attempt(path, file.sync());
+      onSync?.((performance.now() - start) / 1000);
+    } finally {
+      await file.close();
+    }
+    await attempt(path, rename(temporary, path));
+  } catch (error) {
+    // The first failure is the one to tell; what is left is removed at the next start.
+    await rm(temporary, { force: true }).catch(() => undefined);
+    throw error;
+  }
+  await attempt(path, syncDirectory(dirname(path)));
+}
+
+async function writeAll(
+  path: string,
+  file: FileHandle,
+  chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+): Promise<void> {
+  let unsynced = 0;
+  for await (const chunk of chunks) {
+    for (let at = 0; at < chunk.length; ) {
+      const { bytesWritten } = await attempt(path, file.write(chunk, at));
+      at += bytesWritten;
+    }
+    unsynced += chunk.length;
+    if (unsynced >= SYNC_EVERY_BYTES) {
+      await attempt(path, file.datasync());
+      unsynced = 0;
+    }
+  }
+}
+
+async function attempt<T>(path: string, work: Promise<T>): Promise<T> {
+  try {
+    return await work;
+  } catch (error) {
+    const text = messageOf(error);
+    throw new EnvironmentError(
+      "snap_write",
+      `cannot write ${path}: ${text}; is the disk full, or the folder not ours to write?`,
+      { cause: error },
+    );
+  }
+}

@@ -1,0 +1,171 @@
+/** What a log holds after a snapshot. Source: etcd `wal.go` (ReadAll, ValidSnapshotEntries). */
+import { RefusedError } from "../../../lib/errors.ts";
+import { decodeMetadata, type Metadata } from "../../../wire/proto/metadata.ts";
+import { EMPTY_HARD_STATE, type Entry, type HardState, NO_BYTES } from "../../raft/message.ts";
+import { decodeEntry, decodeHardState } from "../../raft/raftpb.ts";
+import { type LogEnd, listSegments, type PlacedRecord, readRecords, selectSegments } from "./log-reader.ts";
+import type { SnapshotMark, WalContents } from "./ports.ts";
+import { decodeMark, RecordType } from "./record.ts";
+import { corrupt, mismatch } from "./wal-error.ts";
+
+/** Where a log is read from: the snapshot that was loaded, or index 0 and term 0. */
+export type WalStart = Pick<SnapshotMark, "index" | "term">;
+
+export interface ReadLog {
+  readonly contents: WalContents;
+  readonly end: LogEnd;
+}
+
+/**
+ * Reads what comes after `start`.
+ * @throws EnvironmentError wal_corrupt, wal_mismatch
+ */
+export function readContents(directory: string, start: WalStart): ReadLog {
+  const records = readRecords(directory, selectSegments(directory, start.index));
+  const slab = new Slab();
+  const entries: Entry[] = [];
+  let metadata: Metadata | undefined;
+  let hardState: HardState = EMPTY_HARD_STATE;
+  let found = false;
+  const later: SnapshotMark[] = [];
+  let step = records.next();
+  for (; step.done !== true; step = records.next()) {
+    const record = step.value;
+    switch (record.type) {
+      case RecordType.metadata:
+        metadata = sameMetadata(metadata, decoded(record, decodeMetadata), record);
+        break;
+      case RecordType.entry: {
+        const entry = decoded(record, decodeEntry);
+        // Terms only grow along a log: one of an earlier term is of the log that a snapshot of the leader has replaced.
+        if (entry.index > start.index && entry.term >= start.term)
+          put(entries, start.index, slab.keep(entry), record);
+        break;
+      }
+      case RecordType.state:
+        hardState = nextState(hardState, record);
+        break;
+      case RecordType.snapshot: {
+        const mark = decoded(record, decodeMark);
+        if (mark.index > start.index) later.push(mark);
+        if (mark.index !== start.index) break;
+        if (mark.term !== start.term)
+          throw mismatch(
+            directory,
+            `the snapshot of index ${start.index} is of term ${start.term}, and the log names one of term ${mark.term} (wal: snapshot mismatch)`,
+          );
+        found = true;
+        break;
+      }
+      case RecordType.crc:
+        break;
+      default:
+        record.type satisfies never;
+    }
+  }
+  if (!found)
+    throw mismatch(
+      directory,
+      `it does not name the snapshot of index ${start.index} and term ${start.term} (wal: snapshot not found)`,
+    );
+  if (metadata === undefined) throw mismatch(directory, "it does not say whose log it is");
+  const isHere = ({ index, term }: SnapshotMark): boolean => entries[index - start.index - 1]?.term === term;
+  const gap = later.find((mark) => mark.index <= hardState.commit && !isHere(mark));
+  if (gap !== undefined)
+    throw mismatch(
+      directory,
+      `it goes on from the snapshot of index ${gap.index} and term ${gap.term}, which is not there or cannot be read`,
+    );
+  return { contents: { metadata, hardState, entries }, end: step.value };
+}
+
+/** An entry goes to its place after `startIndex`; all that were read before for this place and later go. */
+function put(entries: Entry[], startIndex: number, entry: Entry, record: PlacedRecord): void {
+  const place = entry.index - startIndex - 1;
+  if (place > entries.length)
+    throw corrupt(
+      record.path,
+      record.offset,
+      `entry ${entry.index} follows entry ${startIndex + entries.length} (wal: slice bounds out of range)`,
+    );
+  const termBefore = entries[place - 1]?.term ?? 1;
+  if (entry.term < termBefore)
+    throw corrupt(
+      record.path,
+      record.offset,
+      `entry ${entry.index} of term ${entry.term} follows one of term ${termBefore}`,
+    );
+  entries.length = place;
+  entries.push(entry);
+}
+
+/**
+ * The type of a record is not in its checksum, and an entry without data looks like a state: what a member stores never
+ * goes back, so that most of what is no state gives itself away.
+ */
+function nextState(before: HardState, record: PlacedRecord): HardState {
+  const now = decoded(record, decodeHardState);
+  if (now.term < before.term || now.commit < before.commit)
+    throw corrupt(
+      record.path,
+      record.offset,
+      `the state goes back from term ${before.term} and commit ${before.commit} to ${now.term} and ${now.commit}`,
+    );
+  return now;
+}
+
+function sameMetadata(before: Metadata | undefined, now: Metadata, record: PlacedRecord): Metadata {
+  if (before !== undefined && (before.nodeId !== now.nodeId || before.clusterId !== now.clusterId))
+    throw corrupt(record.path, record.offset, "it belongs to another member than the segment before it");
+  return now;
+}
+
+/** What a record holds; its checksum is right, so that what cannot be read was written so. */
+export function decoded<T>(record: PlacedRecord, decode: (data: Uint8Array) => T): T {
+  try {
+    return decode(record.data);
+  } catch (error) {
+    if (error instanceof RefusedError)
+      throw corrupt(record.path, record.offset, error.message, { cause: error });
+    throw error;
+  }
+}
+
+/**
+ * The snapshot marks that may be started from: not beyond the last commit index stored. Oldest first.
+ * @throws EnvironmentError wal_corrupt, wal_mismatch
+ */
+export function readMarks(directory: string): SnapshotMark[] {
+  const first = listSegments(directory)[0];
+  if (first === undefined) throw mismatch(directory, "there are no segments");
+  const marks: SnapshotMark[] = [];
+  let state = EMPTY_HARD_STATE;
+  for (const record of readRecords(directory, selectSegments(directory, first.index))) {
+    if (record.type === RecordType.snapshot) marks.push(decoded(record, decodeMark));
+    else if (record.type === RecordType.state) state = nextState(state, record);
+  }
+  return marks.filter(({ index }) => index <= state.commit);
+}
+
+/**
+ * Keeps the data of entries, which are views of a window that moves on. Many share one buffer: an array of its own for
+ * each would take more memory than the data. They are let go in the order in which they came.
+ */
+class Slab {
+  static readonly #bytes = 256 * 1024;
+  #slab: Uint8Array = NO_BYTES;
+  #used = 0;
+
+  keep(entry: Entry): Entry {
+    const { length } = entry.data;
+    if (length === 0) return entry;
+    if (this.#used + length > this.#slab.length) {
+      this.#slab = new Uint8Array(Math.max(Slab.#bytes, length));
+      this.#used = 0;
+    }
+    const data = this.#slab.subarray(this.#used, this.#used + length);
+    data.set(entry.data);
+    this.#used += length;
+    return { ...entry, data };
+  }
+}

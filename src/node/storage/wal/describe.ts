@@ -1,0 +1,127 @@
+/** Records of a log as lines for people: `quorate ctl wal dump`. Pure. */
+import { RefusedError } from "../../../lib/errors.ts";
+import { utf8Decode } from "../../../lib/utf8.ts";
+import { decodeMetadata } from "../../../wire/proto/metadata.ts";
+import { decodePayload } from "../../../wire/proto/payload.ts";
+import type { Request } from "../../../wire/proto/request.ts";
+import { type ConfChange, describeConfig } from "../../raft/conf.ts";
+import { confChangeIn } from "../../raft/conf-entry.ts";
+import { type Entry, EntryType } from "../../raft/message.ts";
+import { decodeEntry, decodeHardState } from "../../raft/raftpb.ts";
+import { decodeMark, type Record, RecordType } from "./record.ts";
+
+/** What an entry holds: a change of members, nothing, or a request of the one API or the other. */
+export const ENTRY_KINDS = ["conf", "empty", "v2", "v3", "unreadable"] as const;
+export type EntryKind = (typeof ENTRY_KINDS)[number];
+
+export interface DescribedEntry {
+  readonly kind: EntryKind;
+  readonly entry: Entry;
+  readonly text: string;
+}
+
+const hex = (id: bigint): string => id.toString(16);
+
+/** `metadata`, `snapshot`, `state` and `crc`; an entry is for `describeEntry`. @throws RefusedError */
+export function describeRecord({ type, crc, data }: Record): string {
+  switch (type) {
+    case RecordType.metadata: {
+      const { nodeId, clusterId } = decodeMetadata(data);
+      return `metadata  member=${hex(nodeId)} cluster=${hex(clusterId)}`;
+    }
+    case RecordType.state: {
+      const { term, vote, commit } = decodeHardState(data);
+      return `state     term=${term} vote=${hex(vote)} commit=${commit}`;
+    }
+    case RecordType.snapshot: {
+      const { term, index, confState } = decodeMark(data);
+      const members = confState === undefined ? "" : ` ${describeConfig(confState)}`;
+      return `snapshot  term=${term} index=${index}${members}`;
+    }
+    case RecordType.crc:
+      return `crc       ${crc.toString(16).padStart(8, "0")}`;
+    case RecordType.entry:
+      return describeEntry(decodeEntry(data), Number.POSITIVE_INFINITY).text;
+    default:
+      return type satisfies never;
+  }
+}
+
+/** @param valueChars As much of a value as is shown. */
+export function describeEntry(entry: Entry, valueChars: number): DescribedEntry {
+  const { kind, text } = describeData(entry, valueChars);
+  return {
+    kind,
+    entry,
+    text: `entry     term=${entry.term} index=${entry.index} ${kind.padEnd(5)} ${text}`.trimEnd(),
+  };
+}
+
+function describeData(entry: Entry, valueChars: number): { readonly kind: EntryKind; readonly text: string } {
+  try {
+    const change = entry.type === EntryType.normal ? undefined : confChangeIn(entry);
+    if (change !== undefined) return { kind: "conf", text: describeChange(change) };
+    const payload = decodePayload(entry.data);
+    switch (payload.type) {
+      case "empty":
+        return { kind: "empty", text: "" };
+      case "v2":
+        return { kind: "v2", text: describeRequest(payload.request, valueChars) };
+      case "v3":
+        return { kind: "v3", text: `${payload.name} id=${hex(payload.id)} (${entry.data.length} bytes)` };
+      default:
+        return payload satisfies never;
+    }
+  } catch (error) {
+    if (!(error instanceof RefusedError)) throw error;
+    return { kind: "unreadable", text: `${error.message} (${entry.data.length} bytes)` };
+  }
+}
+
+const CHANGES = {
+  addNode: "add",
+  addLearnerNode: "add learner",
+  removeNode: "remove",
+  updateNode: "update",
+} as const;
+
+function describeChange(change: ConfChange): string {
+  const changes = change.version === 1 ? [change] : change.changes;
+  const what = changes.map(({ type, nodeId }) => `${CHANGES[type]} ${hex(nodeId)}`).join(", ");
+  const how = change.version === 1 ? "" : ` (${change.transition})`;
+  const context = change.context.length === 0 ? "" : ` ${printable(utf8Decode(change.context))}`;
+  return `${what === "" ? "leave joint configuration" : what}${how}${context}`;
+}
+
+/** Text of somebody else: nothing in it may move the cursor, or hide. */
+function printable(text: string): string {
+  return text.replaceAll(
+    /[\p{Cc}\p{Cf}]/gu,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+}
+
+function describeRequest(request: Request, valueChars: number): string {
+  const { id, method, path, val, prevValue, prevIndex, prevExist, refresh, expiration, time } = request;
+  const quoted = (text: string): string =>
+    text.length <= valueChars
+      ? printable(JSON.stringify(text))
+      : `${printable(JSON.stringify(text.slice(0, valueChars)))}… (${text.length} characters)`;
+  let text = `${method} ${quoted(path)} val=${quoted(val)}`;
+  if (prevValue !== "") text += ` prevValue=${quoted(prevValue)}`;
+  if (prevIndex !== 0) text += ` prevIndex=${prevIndex}`;
+  if (prevExist !== undefined) text += ` prevExist=${prevExist}`;
+  for (const flag of ["dir", "recursive", "sorted", "quorum", "wait", "stream"] as const)
+    if (request[flag]) text += ` ${flag}`;
+  if (refresh === true) text += " refresh";
+  if (expiration !== 0n) text += ` expiration=${instant(expiration)}`;
+  if (time !== 0n) text += ` time=${instant(time)}`;
+  return `${text} id=${hex(id)}`;
+}
+
+/** Seconds since 1970, with all nine digits. */
+function instant(nanoseconds: bigint): string {
+  const sign = nanoseconds < 0n ? "-" : "";
+  const digits = (nanoseconds < 0n ? -nanoseconds : nanoseconds).toString().padStart(10, "0");
+  return `${sign}${digits.slice(0, -9)}.${digits.slice(-9)}`;
+}

@@ -1,0 +1,117 @@
+/** Makes the bytes of a log: records, chained by their checksum, in frames. Pure. */
+import { crc32c } from "@node-rs/crc32";
+import { Writer } from "../../../wire/proto/wire.ts";
+import type { Entry, HardState } from "../../raft/message.ts";
+import { encodeHardState, writeEntry } from "../../raft/raftpb.ts";
+import { FRAME_HEAD_BYTES, paddingOf, writeFrameHead } from "./frame.ts";
+import type { SnapshotMark } from "./ports.ts";
+import { encodeMark, RecordType } from "./record.ts";
+
+/** The most that a record has besides its data: type, checksum, and the head of the data. */
+const RECORD_HEAD_BYTES = 2 + 6 + 11;
+/** What is kept of a buffer between batches. */
+const KEPT_BYTES = 4 * 1024 * 1024;
+const FIRST_BYTES = 64 * 1024;
+
+/**
+ * Gathers records until `take`. There are two buffers, one that is filled and one that was taken: what `take` gave is
+ * good until the next `take`.
+ */
+export class RecordEncoder {
+  /** CRC-32C of the data of all records so far. */
+  #crc: number;
+  #bytes = new Uint8Array(FIRST_BYTES);
+  #other = new Uint8Array(FIRST_BYTES);
+  #length = 0;
+  readonly #entryWriter = new Writer(1024);
+
+  /** @param crc Where the chain stands: 0 for a new log. */
+  constructor(crc: number) {
+    this.#crc = crc;
+  }
+
+  /** Bytes gathered since the last `take`. */
+  get length(): number {
+    return this.#length;
+  }
+
+  /** The head of a segment: the checksum so far, whose log it is, and the state as it was. */
+  head(metadata: Uint8Array, state: HardState | undefined): void {
+    this.#room(FRAME_HEAD_BYTES + RECORD_HEAD_BYTES);
+    const start = this.#length;
+    this.#length += FRAME_HEAD_BYTES;
+    this.#recordHead(RecordType.crc);
+    this.#close(start);
+    this.#record(RecordType.metadata, metadata);
+    if (state !== undefined) this.state(state);
+  }
+
+  entry(entry: Entry): void {
+    writeEntry(this.#entryWriter, entry);
+    this.#record(RecordType.entry, this.#entryWriter.view());
+  }
+
+  state(state: HardState): void {
+    this.#record(RecordType.state, encodeHardState(state));
+  }
+
+  mark(mark: SnapshotMark): void {
+    this.#record(RecordType.snapshot, encodeMark(mark));
+  }
+
+  take(): Uint8Array {
+    const taken = this.#bytes.subarray(0, this.#length);
+    const next = this.#other;
+    this.#other = this.#bytes.length > KEPT_BYTES ? new Uint8Array(FIRST_BYTES) : this.#bytes;
+    this.#bytes = next;
+    this.#length = 0;
+    return taken;
+  }
+
+  #record(type: RecordType, data: Uint8Array): void {
+    this.#crc = crc32c(data, this.#crc);
+    this.#room(FRAME_HEAD_BYTES + RECORD_HEAD_BYTES + data.length + FRAME_HEAD_BYTES);
+    const start = this.#length;
+    this.#length += FRAME_HEAD_BYTES;
+    this.#recordHead(type);
+    this.#bytes[this.#length++] = 0x1a;
+    this.#varint(data.length);
+    this.#bytes.set(data, this.#length);
+    this.#length += data.length;
+    this.#close(start);
+  }
+
+  #recordHead(type: RecordType): void {
+    this.#bytes[this.#length++] = 0x08;
+    this.#bytes[this.#length++] = type;
+    this.#bytes[this.#length++] = 0x10;
+    this.#varint(this.#crc);
+  }
+
+  /** Ends the frame that began at `start`. */
+  #close(start: number): void {
+    const recordBytes = this.#length - start - FRAME_HEAD_BYTES;
+    writeFrameHead(this.#bytes, start, recordBytes);
+    const padding = paddingOf(recordBytes);
+    this.#bytes.fill(0, this.#length, this.#length + padding);
+    this.#length += padding;
+  }
+
+  /** A number below 2^32. */
+  #varint(value: number): void {
+    let rest = value;
+    while (rest >= 0x80) {
+      this.#bytes[this.#length++] = (rest & 0x7f) | 0x80;
+      rest >>>= 7;
+    }
+    this.#bytes[this.#length++] = rest;
+  }
+
+  #room(more: number): void {
+    const needed = this.#length + more;
+    if (needed <= this.#bytes.length) return;
+    const grown = new Uint8Array(Math.max(needed, this.#bytes.length * 2));
+    grown.set(this.#bytes.subarray(0, this.#length));
+    this.#bytes = grown;
+  }
+}

@@ -1,0 +1,123 @@
+/**
+ * Reads a log, record after record, over all its segments, and checks the chain of checksums. Serves the start of a
+ * member and `quorate ctl wal dump` alike. Source: etcd `decoder.go`, `wal.go` (ReadAll).
+ */
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { crc32c } from "@node-rs/crc32";
+import { RefusedError } from "../../../lib/errors.ts";
+import { decodeRecord, type Record, RecordType } from "./record.ts";
+import { formatSegmentName, parseSegmentName, type SegmentName, segmentsFrom } from "./segment-name.ts";
+import { type Frame, SegmentReader } from "./segment-reader.ts";
+import { corrupt, mismatch } from "./wal-error.ts";
+
+export interface PlacedRecord extends Record {
+  readonly path: string;
+  /** Of its frame, in the file. */
+  readonly offset: number;
+}
+
+/** Where the readable part of a log ends. */
+export interface LogEnd {
+  readonly segment: SegmentName;
+  readonly path: string;
+  /** After the last good record of the last segment. */
+  readonly offset: number;
+  /** Bytes of the last segment. */
+  readonly size: number;
+  /** CRC-32C of all data so far. */
+  readonly crc: number;
+  /** True if the last write was cut off by a loss of power. */
+  readonly torn: boolean;
+}
+
+/** The segments of a folder, in order; none where there is no such folder. */
+export function listSegments(directory: string): SegmentName[] {
+  let names: string[];
+  try {
+    names = readdirSync(directory);
+  } catch (error) {
+    if (error instanceof Error && "code" in error && error.code === "ENOENT") return [];
+    throw error;
+  }
+  return names
+    .map(parseSegmentName)
+    .filter((name) => name !== undefined)
+    .toSorted((a, b) => a.sequence - b.sequence);
+}
+
+/**
+ * The segments to read for what comes after `index`.
+ * @throws EnvironmentError wal_mismatch when one is missing.
+ */
+export function selectSegments(directory: string, index: number): readonly SegmentName[] {
+  const segments = segmentsFrom(listSegments(directory), index);
+  if (segments === undefined)
+    throw mismatch(directory, `there is no segment that could hold the entry at index ${index}`);
+  for (const [i, segment] of segments.entries()) {
+    const expected = (segments[0]?.sequence ?? 0) + i;
+    if (segment.sequence !== expected)
+      throw mismatch(directory, `segment ${expected} is missing before ${formatSegmentName(segment)}`);
+  }
+  return segments;
+}
+
+/**
+ * The records of these segments, which follow each other. Their data is good until the next one.
+ * @returns where they end.
+ * @throws EnvironmentError wal_corrupt
+ */
+export function* readRecords(
+  directory: string,
+  segments: readonly SegmentName[],
+): Generator<PlacedRecord, LogEnd, void> {
+  let crc = 0;
+  for (const [i, segment] of segments.entries()) {
+    const isLast = i === segments.length - 1;
+    const reader = new SegmentReader(join(directory, formatSegmentName(segment)));
+    let torn = false;
+    try {
+      for (;;) {
+        const frame = reader.next();
+        if (frame === undefined) break;
+        const record = frame === "torn" ? undefined : recordIn(reader, frame, crc);
+        if (frame === "torn" || record === undefined) {
+          if (!isLast)
+            throw corrupt(reader.path, reader.offset, "it ends within a record, and another segment follows");
+          torn = true;
+          break;
+        }
+        ({ crc } = record);
+        reader.accept(frame);
+        yield { ...record, path: reader.path, offset: frame.offset };
+      }
+    } finally {
+      reader.close();
+    }
+    if (isLast) return { segment, path: reader.path, offset: reader.offset, size: reader.size, crc, torn };
+  }
+  throw mismatch(directory, "there are no segments");
+}
+
+/** The record of a frame, if its checksum follows `crc`; undefined for one that power failed in. */
+function recordIn(reader: SegmentReader, frame: Frame, crc: number): Record | undefined {
+  const problem = (what: string, options?: ErrorOptions): undefined => {
+    if (!reader.isTorn(frame)) throw corrupt(reader.path, frame.offset, what, options);
+  };
+  const { recordBytes, padBytes } = frame.head;
+  if (frame.body.length < recordBytes + padBytes)
+    return problem("a record goes on beyond the end of the file");
+  let record: Record;
+  try {
+    record = decodeRecord(frame.body.subarray(0, recordBytes));
+  } catch (error) {
+    if (!(error instanceof RefusedError)) throw error;
+    return problem(error.message, { cause: error });
+  }
+  // What a segment begins with says where the chain stands; a reader that begins there has none yet.
+  const expected = record.type === RecordType.crc ? crc : crc32c(record.data, crc);
+  if (record.crc === expected || (record.type === RecordType.crc && crc === 0)) return record;
+  return problem(`the checksum is ${hex(record.crc)} and should be ${hex(expected)}`);
+}
+
+const hex = (crc: number): string => crc.toString(16).padStart(8, "0");

@@ -1,0 +1,134 @@
+/** Runs a command of a set: finds it, reads flags and variables, prints help, and says how it has failed. */
+
+import { EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
+import { suggestion } from "../../lib/flags/flags.ts";
+import { unknownVariables, unknownVariableWarning } from "../../lib/flags/unknown-variables.ts";
+import { quoted } from "../../lib/go-quote.ts";
+import type { CommandGroup, CommandSet, Environment, Explained } from "./command.ts";
+import { CallFailure, ExitCode, Failure, type Meaning } from "./exit.ts";
+import { findCommand } from "./find-command.ts";
+import { type CtlFlags, FlagError, readFlags, valuesOf } from "./flags.ts";
+import { endWithOutput, write } from "./output.ts";
+import { systemErrorText } from "./system-error.ts";
+
+const PREFIX = "ETCDCTL_";
+const NAME = "quorate ctl";
+const VERSION_FLAGS: readonly string[] = ["--version", "-version", "-v"];
+/** What completing shells ask with. */
+const COMPLETE = "__complete";
+
+/** @returns the exit code. */
+export async function dispatch<S>(
+  set: CommandSet<S>,
+  argv: readonly string[],
+  environment: Environment,
+): Promise<number> {
+  endWithOutput();
+  const root: CommandGroup<S> = { summary: "operate a cluster, as with etcdctl", commands: set.commands };
+  if (argv[0] === COMPLETE) {
+    const { candidates } = await import("./complete.ts");
+    for (const [word, what] of await candidates(root, set.flags, argv.slice(1))) write(`${word}\t${what}\n`);
+    return 0;
+  }
+  const isHelp = argv[0] === "help";
+  const line = isHelp ? argv.slice(1) : VERSION_FLAGS.includes(argv[0] ?? "") ? ["version"] : argv;
+  const { words, entry, rest, unknown } = findCommand(root, set.flags, line);
+  const name = [NAME, ...words].join(" ");
+  const { prefix } = set;
+  if ("commands" in entry) {
+    if (unknown !== undefined) {
+      const near = suggestion("", unknown, Object.keys(entry.commands));
+      return fail(prefix, set.unknownCommandCode, {
+        message: `unknown command ${quoted(unknown)} for ${quoted(name)}`,
+        hint: `${near.slice(2)} Run '${name} --help' for usage.`.trim(),
+      });
+    }
+    const { groupHelp } = await import("./help.ts");
+    write(groupHelp(name, entry, set.flags));
+    return 0;
+  }
+  const command = await entry.load();
+  try {
+    const flags = { ...set.flags, ...command.flags };
+    const read = readFlags(flags, rest);
+    if (read.isHelp || isHelp) {
+      const { commandHelp } = await import("./help.ts");
+      write(commandHelp(name, entry.summary, command, set.flags));
+      return 0;
+    }
+    const given = withVariables(set.flags, read.given, environment);
+    warnOfUnknown(set, environment);
+    const session = set.open(given, environment);
+    return await runIn(set, session, () =>
+      command.run(session, read.args, valuesOf(command.flags, given), read.behind),
+    );
+  } catch (error) {
+    if (!(error instanceof FlagError)) throw error;
+    const hint = error.hint || `'${name} --help' lists the flags`;
+    return fail(prefix, ExitCode.error, { message: error.message, hint });
+  }
+}
+
+async function runIn<S>(set: CommandSet<S>, session: S, run: () => Promise<void>): Promise<number> {
+  try {
+    await run();
+    return 0;
+  } catch (error) {
+    const { cause, meaning }: { readonly cause?: unknown; readonly meaning: Meaning } =
+      error instanceof CallFailure ? error : { cause: error, meaning: { exitCode: ExitCode.error } };
+    if (cause instanceof Failure) return fail(set.prefix, cause.exitCode, cause);
+    const explained = (await set.explain(session, cause)) ?? ofMachine(cause);
+    if (explained === undefined) throw error;
+    const message = meaning.message?.(explained.message, cause) ?? explained.message;
+    return fail(set.prefix, meaning.exitCode, { ...explained, message });
+  } finally {
+    set.close(session);
+  }
+}
+
+/** A full disk, a domain without records. Of the system's own failures Node names the call. */
+function ofMachine(error: unknown): Explained | undefined {
+  if (error instanceof EnvironmentError || error instanceof RefusedError) return { message: error.message };
+  return error instanceof Error && "syscall" in error ? { message: systemErrorText(error) } : undefined;
+}
+
+/** A flag that is given counts more than its variable, and an empty variable not at all. @throws FlagError */
+function withVariables(
+  flags: CtlFlags,
+  given: ReadonlyMap<string, unknown>,
+  environment: Environment,
+): ReadonlyMap<string, unknown> {
+  const all = new Map(given);
+  for (const [name, flag] of Object.entries(flags)) {
+    const variable = PREFIX + name.toUpperCase().replaceAll("-", "_");
+    const text = environment[variable] ?? "";
+    if (text === "" || given.has(name)) continue;
+    try {
+      all.set(name, flag.parse(text));
+    } catch (error) {
+      const why = messageOf(error);
+      throw new FlagError(
+        `invalid value ${quoted(text)} for ${variable}: ${why}`,
+        "unset it, or correct it",
+        {
+          cause: error,
+        },
+      );
+    }
+  }
+  return all;
+}
+
+/** A misspelt flag is refused; a misspelt variable would change nothing without a word. */
+function warnOfUnknown<S>({ flags, variables }: CommandSet<S>, environment: Environment): void {
+  for (const name of unknownVariables(environment, [{ flags }], PREFIX))
+    if (!variables.includes(name))
+      process.stderr.write(`warning: ${unknownVariableWarning(name, [{ flags }], PREFIX)}\n`);
+}
+
+/** An empty message: the command has told all of it. */
+function fail(prefix: string, exitCode: number, { message, hint = "" }: Explained): number {
+  const said = message === "" ? "" : `${prefix}${message}\n`;
+  process.stderr.write(`${said}${hint === "" ? "" : `hint: ${hint}\n`}`);
+  return exitCode;
+}

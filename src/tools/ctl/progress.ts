@@ -1,0 +1,30 @@
+/** How long work is going: a line on a terminal, and nothing anywhere else. */
+import { createProgressLine, type ProgressLine } from "../../lib/progress-line.ts";
+
+const SILENT: ProgressLine = { show: () => {}, note: () => {}, end: () => {} };
+
+export function progress(text: string): ProgressLine {
+  if (!process.stderr.isTTY) return SILENT;
+  const line = createProgressLine(process.stderr, () => performance.now());
+  line.show(text);
+  return line;
+}
+
+/** The line stands for as long as the work takes. */
+export async function telling<T>(text: string, work: Promise<T>): Promise<T> {
+  const line = progress(text);
+  try {
+    return await work;
+  } finally {
+    line.end();
+  }
+}
+
+const WIDTH = 30;
+
+/** `[#####.....] 50%` */
+export function bar(done: number, all: number): string {
+  const part = all === 0 ? 1 : Math.min(1, done / all);
+  const full = Math.round(part * WIDTH);
+  return `[${"#".repeat(full)}${".".repeat(WIDTH - full)}] ${Math.floor(part * 100)}%`;
+}

@@ -1,0 +1,31 @@
+/** Runs a program for a command, with its output where ours goes. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { messageOf } from "../../lib/errors.ts";
+import type { Environment } from "./command.ts";
+
+export interface ProgramFailure {
+  readonly exitCode: number;
+  /** As Go says it. */
+  readonly message: string;
+  /** It could not be started. */
+  readonly isMissing: boolean;
+}
+
+/** @returns undefined where it ended well. */
+export async function runProgram(
+  [program = "", ...args]: readonly string[],
+  environment: Environment,
+): Promise<ProgramFailure | undefined> {
+  const child = spawn(program, args, { stdio: ["ignore", "inherit", "inherit"], env: { ...environment } });
+  try {
+    const [code, signal] = (await once(child, "close")) as [number | null, NodeJS.Signals | null];
+    if (code === 0) return undefined;
+    const message = code === null ? `signal: ${signal}` : `exit status ${code}`;
+    return { exitCode: code ?? 1, message, isMissing: false };
+  } catch (error) {
+    const isUnknown = error instanceof Error && "code" in error && error.code === "ENOENT";
+    const message = isUnknown ? `exec: "${program}": executable file not found in $PATH` : messageOf(error);
+    return { exitCode: 1, message, isMissing: true };
+  }
+}

@@ -1,0 +1,25 @@
+/** Members that a domain's SRV records name (`--discovery-srv`). */
+
+import { quoted } from "../../lib/go-quote.ts";
+import { clientServices } from "../../node/bootstrap/client-services.ts";
+
+export interface SrvFlags {
+  readonly discoverySrv: string;
+  readonly discoverySrvName: string;
+  /** Members without TLS are taken, too. */
+  readonly insecureDiscovery: boolean;
+}
+
+/** @returns URLs. @throws EnvironmentError srv_lookup */
+export async function srvEndpoints({
+  discoverySrv,
+  discoverySrvName,
+  insecureDiscovery,
+}: SrvFlags): Promise<readonly string[]> {
+  const found = await clientServices(discoverySrv, discoverySrvName);
+  return found.flatMap(({ url }) => {
+    if (insecureDiscovery || url.startsWith("https:")) return [url];
+    process.stderr.write(`ignoring discovered insecure endpoint ${quoted(url)}\n`);
+    return [];
+  });
+}

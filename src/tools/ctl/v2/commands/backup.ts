@@ -1,0 +1,147 @@
+/** `backup`: the data of a member, for a new cluster. Source: etcd `etcdctl/ctlv2/command/backup_command.go@v3.4.23`. */
+import { randomBytes } from "node:crypto";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { bytesOfLatin1 } from "../../../../lib/latin1.ts";
+import { silentLogger } from "../../../../lib/logger.ts";
+import type { Member } from "../../../../node/membership/member.ts";
+import { EMPTY_CONF_STATE } from "../../../../node/raft/conf.ts";
+import type { HardState, Snapshot } from "../../../../node/raft/message.ts";
+import { CONSISTENT_INDEX, TERM } from "../../../../node/storage/backend/consistent-index.ts";
+import { exportDatabase } from "../../../../node/storage/backend/export-backend.ts";
+import { newestGeneration } from "../../../../node/storage/backend/generations.ts";
+import { uint64Bytes } from "../../../../node/storage/backend/revision-key.ts";
+import { BboltReader } from "../../../../node/storage/bbolt/reader.ts";
+import { layOutFile } from "../../../../node/storage/bbolt/writer.ts";
+import { lockDataDir } from "../../../../node/storage/snap/data-dir-lock.ts";
+import { decodeSnapFile } from "../../../../node/storage/snap/snap-file.ts";
+import { SnapshotFolder } from "../../../../node/storage/snap/snapshot-folder.ts";
+import { writeFileDurably } from "../../../../node/storage/snap/write-file.ts";
+import { readContents } from "../../../../node/storage/wal/contents.ts";
+import { createWal, validMarks } from "../../../../node/storage/wal/wal.ts";
+import { type Command, command } from "../../command.ts";
+import { toggle, word } from "../../flags.ts";
+import { refusePlainly } from "../failures.ts";
+import type { Session } from "../session.ts";
+import { translateBuckets, translateEntry, translateTree } from "../translate.ts";
+
+export const backup: Command<Session> = command({
+  usage: "backup --data-dir=<dir> --backup-dir=<dir> [options]",
+  more: "A member with --force-new-cluster begins a new cluster from it. With --with-v3 the copied one must not run.",
+  flags: {
+    "data-dir": word("data directory of the member, of quorate or of etcd"),
+    "wal-dir": word("where its log is, if not below the data directory"),
+    "backup-dir": word("the data directory that is made"),
+    "backup-wal-dir": word("where its log goes, if not below"),
+    "with-v3": toggle("the keys of the v3 API, too"),
+  },
+  async run(_session, _args, { dataDir, walDir, backupDir, backupWalDir, withV3 }) {
+    if (dataDir === "" || backupDir === "") refusePlainly("--data-dir and --backup-dir are needed");
+    const from = folders(dataDir, walDir);
+    const to = folders(backupDir, backupWalDir);
+    for (const folder of [to.snapshots, to.log]) refuseUsed(folder);
+    try {
+      const lock = withV3 ? lockDataDir(dataDir, walDir === "" ? undefined : walDir) : undefined;
+      try {
+        await copy(from, to, withV3);
+      } finally {
+        lock?.release();
+      }
+    } catch (error) {
+      for (const folder of [to.snapshots, to.log]) rmSync(folder, { recursive: true, force: true });
+      throw error;
+    }
+  },
+});
+
+interface Folders {
+  readonly snapshots: string;
+  readonly log: string;
+}
+
+const folders = (dataDir: string, walDir: string): Folders => ({
+  snapshots: join(dataDir, "member/snap"),
+  log: walDir === "" ? join(dataDir, "member/wal") : walDir,
+});
+
+/** @throws Failure */
+function refuseUsed(folder: string): void {
+  if (existsSync(folder) && readdirSync(folder).length > 0)
+    refusePlainly(`${folder} is not empty: name another folder, or move it away`);
+}
+
+/** Snapshot, database, log: without a log the directory is nobody's. */
+async function copy(from: Folders, to: Folders, hasV3: boolean): Promise<void> {
+  const [id, clusterId] = [randomId(), randomId()];
+  const member: Member = {
+    id,
+    name: "backup",
+    peerUrls: ["http://use-flag--force-new-cluster:2380"],
+    clientUrls: [],
+    isLearner: false,
+  };
+  const snapshot = newestSnapshot(from);
+  const { index, term } = snapshot ?? { index: 0, term: 0 };
+  const { hardState, entries } = readContents(from.log, { index, term }).contents;
+  const confState = { ...EMPTY_CONF_STATE, voters: [id] };
+
+  for (const folder of [to.snapshots, dirname(to.log)]) mkdirSync(folder, { recursive: true, mode: 0o700 });
+  if (snapshot !== undefined) {
+    const data = translateTree(snapshot.data, clusterId, member);
+    const saved = await SnapshotFolder.open(to.snapshots, silentLogger);
+    await saved.save({ index, term, confState, data });
+  }
+  await copyDatabase(from.snapshots, to.snapshots, member, hasV3 ? undefined : hardState);
+  const wal = await createWal({ directory: to.log, logger: silentLogger }, { nodeId: id, clusterId });
+  try {
+    if (snapshot !== undefined) await wal.mark({ index, term, confState });
+    const kept = entries.map((entry) => translateEntry(entry, hasV3));
+    await wal.append([{ entries: kept, hardState }], true);
+  } finally {
+    await wal.close();
+  }
+}
+
+/** The source is only read: it may be of a member that runs. */
+function newestSnapshot({ snapshots, log }: Folders): Snapshot | undefined {
+  const marks = validMarks(log);
+  const names = readdirSync(snapshots).filter((name) => /^[0-9a-f]{16}-[0-9a-f]{16}\.snap$/.test(name));
+  for (const name of names.toSorted().toReversed()) {
+    const snapshot = decodeSnapFile(readFileSync(join(snapshots, name)));
+    if (marks.some(({ index, term }) => index === snapshot.index && term === snapshot.term)) return snapshot;
+  }
+  return undefined;
+}
+
+/** @param without Where there are to be no v3 keys: what the log has brought. */
+async function copyDatabase(
+  from: string,
+  to: string,
+  member: Member,
+  without: HardState | undefined,
+): Promise<void> {
+  const target = join(to, "db");
+  const write = async (reader: BboltReader | undefined): Promise<void> => {
+    const meta =
+      without === undefined
+        ? []
+        : [
+            { key: bytesOfLatin1(CONSISTENT_INDEX), value: uint64Bytes(without.commit) },
+            { key: bytesOfLatin1(TERM), value: uint64Bytes(without.term) },
+          ];
+    await writeFileDurably(target, 0o600, layOutFile(translateBuckets(reader, member, meta), 1).chunks());
+  };
+  if (without !== undefined) return write(undefined);
+  const isOurs = newestGeneration(from) > 0;
+  const source = isOurs ? `${target}.exported` : join(from, "db");
+  if (isOurs) await exportDatabase(from, source);
+  const reader = BboltReader.open(source);
+  try {
+    await write(reader);
+  } finally {
+    reader.close();
+    if (isOurs) rmSync(source);
+  }
+}
+
+const randomId = (): bigint => randomBytes(8).readBigUInt64BE() | 1n;

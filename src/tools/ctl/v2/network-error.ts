@@ -1,0 +1,34 @@
+/** Why an endpoint could not be asked, in the words of Go's HTTP client. Source: Go `net/http/transport.go`, `net/net.go`. */
+import { messageOf } from "../../../lib/errors.ts";
+import { NetworkError } from "./failures.ts";
+
+const CONNECTING: Readonly<Record<string, string>> = {
+  ECONNREFUSED: "connect: connection refused",
+  EHOSTUNREACH: "connect: no route to host",
+  ENETUNREACH: "connect: network is unreachable",
+  ETIMEDOUT: "i/o timeout",
+};
+
+/** @param error Of undici: what happened may be its cause, and a host of several addresses fails for each. */
+export function networkErrorOf(error: unknown): NetworkError {
+  const first: unknown = error instanceof AggregateError ? error.errors[0] : error;
+  const { code = "", address, port, hostname } = first as NodeJS.ErrnoException & Partial<SystemFields>;
+  const options = { cause: error };
+  const connecting = CONNECTING[code];
+  if (connecting !== undefined && address !== undefined) {
+    const target = address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;
+    return new NetworkError(`dial tcp ${target}: ${connecting}`, true, options);
+  }
+  if (code === "ENOTFOUND" || code === "EAI_AGAIN")
+    return new NetworkError(`dial tcp: lookup ${hostname}: no such host`, true, options);
+  if (code === "UND_ERR_CONNECT_TIMEOUT") return new NetworkError("dial tcp: i/o timeout", true, options);
+  if (code === "ECONNRESET") return new NetworkError("read: connection reset by peer", true, options);
+  if (code === "UND_ERR_SOCKET") return new NetworkError("EOF", false, options);
+  return new NetworkError(messageOf(first), false, options);
+}
+
+interface SystemFields {
+  readonly address: string;
+  readonly port: number;
+  readonly hostname: string;
+}

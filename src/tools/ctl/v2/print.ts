@@ -1,0 +1,45 @@
+/** An answer about a key, as `--output` wants it. Source: etcd `etcdctl/ctlv2/command/format.go@v3.4.23`. */
+import { goString } from "../../../lib/go-json.ts";
+import { write } from "../output.ts";
+import type { KeysAnswer, Node } from "./keys.ts";
+
+export function printAnswer(answer: KeysAnswer, output: string): void {
+  const form = Object.hasOwn(FORMS, output) ? FORMS[output as keyof typeof FORMS] : undefined;
+  if (form === undefined) process.stderr.write(`Unsupported output format: ${output}\n`);
+  else write(form(answer));
+}
+
+const FORMS = {
+  simple: ({ action, node, prevNode }: KeysAnswer): string =>
+    action === "delete" ? `PrevNode.Value: ${prevNode?.value ?? ""}\n` : `${node.value ?? ""}\n`,
+  extended: ({ action, node, prevNode, index }: KeysAnswer): string =>
+    [
+      `Key: ${node.key}`,
+      `Created-Index: ${node.createdIndex}`,
+      `Modified-Index: ${node.modifiedIndex}`,
+      ...(prevNode === undefined ? [] : [`PrevNode.Value: ${prevNode.value ?? ""}`]),
+      `TTL: ${node.ttl ?? 0}`,
+      `Index: ${index}`,
+      ...(action === "delete" ? [] : ["", node.value ?? ""]),
+      "",
+    ].join("\n"),
+  json: ({ action, node, prevNode }: KeysAnswer): string =>
+    `{"action":${goString(action)},"node":${jsonOf(node)},"prevNode":${jsonOf(prevNode)}}\n`,
+};
+
+/** With the fields in Go's order. */
+function jsonOf(node: Node | undefined): string {
+  if (node === undefined) return "null";
+  const { key, dir, value = "", nodes, createdIndex, modifiedIndex, expiration, ttl } = node;
+  const fields = [
+    `"key":${goString(key)}`,
+    ...(dir === true ? ['"dir":true'] : []),
+    `"value":${goString(value)}`,
+    `"nodes":${nodes === undefined ? "null" : `[${nodes.map(jsonOf).join(",")}]`}`,
+    `"createdIndex":${createdIndex}`,
+    `"modifiedIndex":${modifiedIndex}`,
+    ...(expiration === undefined ? [] : [`"expiration":${goString(expiration)}`]),
+    ...(ttl === undefined || ttl === 0 ? [] : [`"ttl":${ttl}`]),
+  ];
+  return `{${fields.join(",")}}`;
+}

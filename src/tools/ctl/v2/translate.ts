@@ -1,0 +1,57 @@
+/**
+ * The data of a member as that of another cluster, of one member that is nowhere yet: `--force-new-cluster` starts it. All
+ * entries keep their place in the log, so that the database still knows which of them it has. Pure. Source: etcd
+ * `etcdutl/etcdutl/backup_command.go@v3.5.16` (translateWAL, mustTranslateV2store).
+ */
+
+import { utf8Encode } from "../../../lib/utf8.ts";
+import { Cluster } from "../../../node/membership/cluster.ts";
+import type { Member } from "../../../node/membership/member.ts";
+import { encodeMemberContext } from "../../../node/membership/member-json.ts";
+import { attributesOwner, MEMBERS_KEY, REMOVED_KEY } from "../../../node/membership/store-keys.ts";
+import { confChangeV1 } from "../../../node/raft/conf.ts";
+import { type Entry, EntryType, NO_BYTES } from "../../../node/raft/message.ts";
+import { TreeStore } from "../../../node/state/v2store/tree-store.ts";
+import type { BboltDatabase } from "../../../node/storage/bbolt/database.ts";
+import type { BboltBucket, BboltItem } from "../../../node/storage/bbolt/writer.ts";
+import { formatId } from "../../../wire/proto/member-id.ts";
+import { decodePayload } from "../../../wire/proto/payload.ts";
+
+/** @param hasV3 Whether changes of the v3 keys stay. */
+export function translateEntry(entry: Entry, hasV3: boolean): Entry {
+  return isKept(entry, hasV3) ? entry : { ...entry, type: EntryType.normal, data: NO_BYTES };
+}
+
+function isKept({ type, data }: Entry, hasV3: boolean): boolean {
+  if (type !== EntryType.normal) return false;
+  const payload = decodePayload(data);
+  if (payload.type === "empty") return true;
+  if (payload.type === "v3") return hasV3 && payload.name !== "cluster_member_attr_set";
+  const { method, path } = payload.request;
+  return method !== "PUT" || attributesOwner(path) === undefined;
+}
+
+/** @param tree A saved v2 store. */
+export function translateTree(tree: Uint8Array, clusterId: bigint, member: Member): Uint8Array {
+  const store = new TreeStore();
+  store.recover(tree);
+  for (const key of [MEMBERS_KEY, REMOVED_KEY]) store.delete(key, true, true, 0n);
+  new Cluster(clusterId, store).apply(confChangeV1("addNode", member.id, encodeMemberContext(member)), 0n);
+  return store.save();
+}
+
+/** @param from Undefined: there are no v3 keys. */
+export function translateBuckets(
+  from: BboltDatabase | undefined,
+  member: Member,
+  meta: readonly BboltItem[],
+): BboltBucket[] {
+  const replaced: Readonly<Record<string, readonly BboltItem[]>> = {
+    cluster: [],
+    members: [{ key: utf8Encode(formatId(member.id)), value: encodeMemberContext(member) }],
+    members_removed: [],
+    ...(from === undefined && { meta }),
+  };
+  const names = new Set([...Object.keys(replaced), ...(from?.bucketNames() ?? [])]);
+  return [...names].map((name) => ({ name, items: () => replaced[name] ?? from?.items(name) ?? [] }));
+}

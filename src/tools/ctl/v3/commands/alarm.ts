@@ -1,0 +1,34 @@
+/** `alarm …`: what stops a cluster from taking writes. Source: etcd `etcdctl/ctlv3/command/alarm_command.go`. */
+import { AlarmAction, type AlarmMember, newAlarmRequest } from "../../../../wire/proto/gen/rpc.ts";
+import { type Command, command } from "../../command.ts";
+import { refuse } from "../../exit.ts";
+import * as rpc from "../rpc.ts";
+import type { Session } from "../session.ts";
+
+export const alarmList: Command<Session> = command({
+  usage: "list",
+  flags: {},
+  async run(session, args) {
+    if (args.length > 0) refuse("alarm list command accepts no arguments");
+    const { client, show } = await session.connect();
+    const request = newAlarmRequest({ action: AlarmAction.get });
+    show("alarm", { response: await client.call(rpc.alarm, request, session) });
+  },
+});
+
+export const alarmDisarm: Command<Session> = command({
+  usage: "disarm",
+  more: "After NOSPACE, make room first: compaction, then defrag; else the alarm is soon back.",
+  flags: {},
+  async run(session, args) {
+    if (args.length > 0) refuse("alarm disarm command accepts no arguments");
+    const { client, show } = await session.connect();
+    const { alarms } = await client.call(rpc.alarm, newAlarmRequest({ action: AlarmAction.get }), session);
+    const disarmed: AlarmMember[] = [];
+    for (const each of alarms) {
+      const request = newAlarmRequest({ ...each, action: AlarmAction.deactivate });
+      disarmed.push(...(await client.call(rpc.alarm, request, session)).alarms);
+    }
+    show("alarm", { response: { header: undefined, alarms: disarmed } });
+  },
+});

@@ -1,0 +1,52 @@
+/** `auth …`: whether users must log in. Source: etcd `etcdctl/ctlv3/command/auth_command.go`. */
+import { RPC_ERRORS, RpcError } from "../../../../wire/proto/rpc-error.ts";
+import { type Command, command } from "../../command.ts";
+import { refuse } from "../../exit.ts";
+import { write } from "../../output.ts";
+import type { Client } from "../client.ts";
+import * as rpc from "../rpc.ts";
+import type { Session } from "../session.ts";
+
+export const authStatus: Command<Session> = command({
+  usage: "status",
+  flags: {},
+  async run(session, args) {
+    if (args.length > 0) refuse("auth status command does not accept any arguments");
+    const { client, show } = await session.connect();
+    show("authStatus", { response: await client.call(rpc.authStatus, undefined, session) });
+  },
+});
+
+export const authEnable: Command<Session> = command({
+  usage: "enable",
+  more: "There must be a user root: 'user add root'. It gets the role root, if it has not.",
+  flags: {},
+  async run(session, args) {
+    if (args.length > 0) refuse("auth enable command does not accept any arguments");
+    const { client } = await session.connect();
+    try {
+      await client.call(rpc.authEnable, undefined, session);
+    } catch (error) {
+      if (!(error instanceof RpcError) || error.message !== RPC_ERRORS.rootRoleNotExist.message) throw error;
+      await giveRoot(client, session);
+      await client.call(rpc.authEnable, undefined, session);
+    }
+    write("Authentication Enabled\n");
+  },
+});
+
+export const authDisable: Command<Session> = command({
+  usage: "disable",
+  flags: {},
+  async run(session, args) {
+    if (args.length > 0) refuse("auth disable command does not accept any arguments");
+    const { client } = await session.connect();
+    await client.call(rpc.authDisable, undefined, session);
+    write("Authentication Disabled\n");
+  },
+});
+
+async function giveRoot(client: Client, session: Session): Promise<void> {
+  await client.call(rpc.roleAdd, { name: "root" }, session);
+  await client.call(rpc.userGrantRole, { user: "root", role: "root" }, session);
+}

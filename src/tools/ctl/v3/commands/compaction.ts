@@ -1,0 +1,31 @@
+/** `compaction`: forgets what was before a revision. Source: etcd `etcdctl/ctlv3/command/compaction_command.go`. */
+import { messageOf } from "../../../../lib/errors.ts";
+import { newCompactionRequest } from "../../../../wire/proto/gen/rpc.ts";
+import { type Command, command } from "../../command.ts";
+import { ExitCode, Failure, refuse } from "../../exit.ts";
+import { toggle, whole } from "../../flags.ts";
+import { write } from "../../output.ts";
+import * as rpc from "../rpc.ts";
+import type { Session } from "../session.ts";
+
+export const compaction: Command<Session> = command({
+  usage: "compaction [options] <revision>",
+  more: "The keys as they are now stay, and so does what they were at REVISION and after it.",
+  flags: { physical: toggle("wait until it is gone from the database, too") },
+  async run(session, args, { physical }) {
+    const [given, ...more] = args;
+    if (given === undefined || more.length > 0) refuse("compaction command needs 1 argument");
+    const revision = revisionOf(given);
+    const { client } = await session.connect();
+    await client.call(rpc.compact, newCompactionRequest({ revision, physical }), session);
+    write(`compacted revision ${revision}\n`);
+  },
+});
+
+function revisionOf(text: string): number {
+  try {
+    return whole("").parse(text);
+  } catch (error) {
+    throw new Failure(ExitCode.error, messageOf(error));
+  }
+}

@@ -1,0 +1,44 @@
+/** `defrag`: gives the room of what is deleted back to the disk. Source: etcd `etcdctl/ctlv3/command/defrag_command.go`. */
+import { humanBytes } from "../../../../lib/human-bytes.ts";
+import { type Command, command } from "../../command.ts";
+import { ExitCode, Failure } from "../../exit.ts";
+import { toggle, word } from "../../flags.ts";
+import { write } from "../../output.ts";
+import { telling } from "../../progress.ts";
+import { endpointsOf } from "../endpoints.ts";
+import { textOf } from "../explain.ts";
+import * as rpc from "../rpc.ts";
+import type { Session } from "../session.ts";
+
+export const defrag: Command<Session> = command({
+  usage: "defrag",
+  more: "One member after the other. An etcd answers nobody while it does that: leave the leader for last.",
+  flags: {
+    cluster: toggle("all members of the cluster, not only --endpoints"),
+    "data-dir": word("data directory of a member that does not run, instead of asking one that does"),
+  },
+  async run(session, _args, { cluster, dataDir }) {
+    if (dataDir !== "") return defragmentStopped(dataDir);
+    const { client } = await session.connect();
+    let failures = 0;
+    for (const endpoint of await endpointsOf(session, cluster)) {
+      const limits = { timeoutMs: session.timeoutMs, endpoint };
+      try {
+        await telling(`defragmenting ${endpoint}`, client.call(rpc.defragment, undefined, limits));
+        write(`Finished defragmenting etcd member[${endpoint}]\n`);
+      } catch (error) {
+        process.stderr.write(`Failed to defragment etcd member[${endpoint}] (${textOf(error)})\n`);
+        failures += 1;
+      }
+    }
+    if (failures > 0) throw new Failure(ExitCode.error, "");
+  },
+});
+
+async function defragmentStopped(dataDir: string): Promise<void> {
+  const { defragmentFile } = await import("../../../../node/storage/backend/defragment-file.ts");
+  const { withStoppedMember } = await import("../stopped-member.ts");
+  const work = withStoppedMember({ dataDir, walDir: "" }, defragmentFile);
+  const { bytesBefore, bytes } = await telling(`defragmenting ${dataDir}`, work);
+  write(`Finished defragmenting ${dataDir}: ${humanBytes(bytes)} instead of ${humanBytes(bytesBefore)}\n`);
+}

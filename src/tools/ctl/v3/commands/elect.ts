@@ -1,0 +1,90 @@
+/** `elect`: stands for a leadership, or watches who has it. Source: etcd `etcdctl/ctlv3/command/elect_command.go`. */
+import { rawOfText } from "../../../../lib/raw-text.ts";
+import {
+  type CampaignRequest,
+  type CampaignResponse,
+  decodeCampaignResponse,
+  decodeLeaderResponse,
+  decodeResignResponse,
+  encodeCampaignRequest,
+  encodeLeaderRequest,
+  encodeResignRequest,
+  type LeaderRequest,
+  type LeaderResponse,
+  type ResignRequest,
+  type ResignResponse,
+} from "../../../../wire/proto/gen/election.ts";
+import { newRangeResponse } from "../../../../wire/proto/gen/rpc.ts";
+import { type Command, command } from "../../command.ts";
+import { ExitCode, Failure, refuse } from "../../exit.ts";
+import { toggle } from "../../flags.ts";
+import { onInterrupt } from "../../interrupted.ts";
+import type { Rpc } from "../rpc.ts";
+import { type Connected, FOREVER, type Session } from "../session.ts";
+import { withTenure } from "../tenure.ts";
+
+const CAMPAIGN: Rpc<CampaignRequest, CampaignResponse> = {
+  path: "/v3electionpb.Election/Campaign",
+  encode: encodeCampaignRequest,
+  decode: decodeCampaignResponse,
+  // With the same lease it is the same candidate.
+  isRepeatable: true,
+};
+const RESIGN: Rpc<ResignRequest, ResignResponse> = {
+  path: "/v3electionpb.Election/Resign",
+  encode: encodeResignRequest,
+  decode: decodeResignResponse,
+  isRepeatable: true,
+};
+const OBSERVE: Rpc<LeaderRequest, LeaderResponse> = {
+  path: "/v3electionpb.Election/Observe",
+  encode: encodeLeaderRequest,
+  decode: decodeLeaderResponse,
+  isRepeatable: true,
+};
+/** Seconds. */
+const TTL = 60;
+
+export const elect: Command<Session> = command({
+  usage: "elect <election-name> [proposal]",
+  more: "Waits until it is elected, prints the proposal, and leads until it is interrupted.",
+  flags: { listen: toggle("print who leads, whenever that changes", false, "l") },
+  async run(session, args, { listen }) {
+    const [name, proposal, ...more] = args;
+    if (name === undefined || more.length > 0)
+      refuse("elect takes one election name argument and an optional proposal argument");
+    if (proposal === undefined && !listen) refuse("no proposal argument but -l not set");
+    if (proposal !== undefined && listen) refuse("proposal given but -l is set");
+    const connected = await session.connect();
+    const election = rawOfText(name);
+    if (proposal === undefined) await observe(connected, election);
+    else await campaign(session, connected, election, rawOfText(proposal));
+  },
+});
+
+async function observe({ client, show }: Connected, name: Uint8Array): Promise<void> {
+  const interruption = onInterrupt();
+  const stream = await client.listen(OBSERVE, { name }, FOREVER);
+  stream.cancelBy(interruption.signal);
+  try {
+    for await (const { header, kv } of stream)
+      show("get", { response: newRangeResponse({ header, kvs: kv === undefined ? [] : [kv] }) });
+  } catch (error) {
+    if (!interruption.signal.aborted) throw error;
+  }
+  if (!interruption.signal.aborted) throw new Failure(ExitCode.error, "elect: observer lost");
+}
+
+async function campaign(
+  session: Session,
+  connected: Connected,
+  name: Uint8Array,
+  value: Uint8Array,
+): Promise<void> {
+  const { client } = connected;
+  await withTenure(connected, TTL, async ({ lease, signal, keep }) => {
+    const { leader } = await client.call(CAMPAIGN, { name, lease, value }, { ...FOREVER, signal });
+    await keep(leader?.key ?? new Uint8Array(), "elect: session expired");
+    await client.call(RESIGN, { leader }, session);
+  });
+}

@@ -1,0 +1,145 @@
+/** `endpoint …`: how single members are. Source: etcd `etcdctl/ctlv3/command/ep_command.go`. */
+import { formatGoDuration } from "../../../../lib/flags/go-values.ts";
+import { utf8Encode } from "../../../../lib/utf8.ts";
+import { AlarmAction, AlarmType, newAlarmRequest, newRangeRequest } from "../../../../wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, RpcError } from "../../../../wire/proto/rpc-error.ts";
+import { type Command, command } from "../../command.ts";
+import { ExitCode, Failure } from "../../exit.ts";
+import { toggle, whole } from "../../flags.ts";
+import { write } from "../../output.ts";
+import type { Health, OfEndpoint } from "../answers.ts";
+import type { CallLimits, Client } from "../client.ts";
+import { endpointsOf } from "../endpoints.ts";
+import { hintFor, textOf } from "../explain.ts";
+import * as rpc from "../rpc.ts";
+import type { Session } from "../session.ts";
+
+const CLUSTER = toggle("ask all members of the cluster, not only --endpoints");
+
+export const endpointHealth: Command<Session> = command({
+  usage: "health",
+  more: "Each member is asked to read through the cluster: it is healthy if it has a leader and a majority.",
+  flags: { cluster: CLUSTER },
+  async run(session, _args, { cluster }) {
+    const print = await session.printer();
+    const flags = await session.cluster();
+    const endpoints = await endpointsOf(session, cluster);
+    const all = await Promise.all(
+      endpoints.map(async (endpoint) => healthOf(session, { ...flags, endpoints: [endpoint] })),
+    );
+    write(print("endpointHealth", all));
+    const unhealthy = all.filter(({ error }) => error !== "");
+    if (session.values.writeOut === "simple")
+      for (const { endpoint, error } of unhealthy)
+        process.stderr.write(`${endpoint} is unhealthy: failed to commit proposal: ${error}\n`);
+    if (unhealthy.length > 0)
+      throw new Failure(ExitCode.error, "unhealthy cluster", await adviceOn(session, unhealthy));
+  },
+});
+
+/** What to do about each that has failed. */
+async function adviceOn(
+  session: Session,
+  failed: readonly { readonly endpoint: string; readonly error: string }[],
+): Promise<{ readonly hint?: string }> {
+  const hints = await Promise.all(
+    failed.map(async ({ endpoint, error }) =>
+      hintFor(session, error.includes("NOSPACE") ? RPC_ERRORS.noSpace.message : error, [endpoint]),
+    ),
+  );
+  const said = new Set(hints.filter((hint) => hint !== undefined));
+  return said.size === 0 ? {} : { hint: [...said].join("\nhint: ") };
+}
+
+async function healthOf(session: Session, cluster: Parameters<Session["open"]>[0]): Promise<Health> {
+  const [endpoint = ""] = cluster.endpoints;
+  let client: Client;
+  const begin = performance.now();
+  const took = (): string => formatGoDuration(Math.round((performance.now() - begin) * 1e6) / 1e6);
+  try {
+    client = await session.open(cluster);
+  } catch (error) {
+    return { endpoint, isHealthy: false, took: "", error: textOf(error) };
+  }
+  try {
+    await client.call(rpc.range, newRangeRequest({ key: utf8Encode("health") }), session);
+  } catch (error) {
+    // To refuse somebody a key it had to ask the others, too.
+    const isRefused = error instanceof RpcError && error.message === RPC_ERRORS.permissionDenied.message;
+    if (!isRefused) return { endpoint, isHealthy: false, took: took(), error: textOf(error) };
+  }
+  const healthy = { endpoint, isHealthy: true, took: took(), error: "" };
+  try {
+    const { alarms } = await client.call(rpc.alarm, newAlarmRequest({ action: AlarmAction.get }), session);
+    if (alarms.length === 0) return healthy;
+    const names = alarms.map(({ alarm }) => ALARMS[alarm] ?? "UNKNOWN");
+    return {
+      ...healthy,
+      isHealthy: false,
+      error: `Active Alarm(s): ${names.map((name) => `${name} `).join("")}`,
+    };
+  } catch {
+    return { ...healthy, isHealthy: false, error: "Unable to fetch the alarm list" };
+  }
+}
+
+const ALARMS: Readonly<Record<number, string>> = {
+  [AlarmType.nospace]: "NOSPACE",
+  [AlarmType.corrupt]: "CORRUPT",
+};
+
+export const endpointStatus: Command<Session> = command({
+  usage: "status",
+  more: "A line is: endpoint, id, version, size of the database, whether it leads, whether it is a learner, Raft's term, index, applied index, errors.",
+  flags: { cluster: CLUSTER },
+  async run(session, _args, { cluster }) {
+    const { client, show } = await session.connect();
+    const { answers, failed } = await askEach(session, cluster, "status", (limits) =>
+      client.call(rpc.status, undefined, limits),
+    );
+    show("endpointStatus", answers);
+    if (failed.length > 0) throw new Failure(ExitCode.error, "", await adviceOn(session, failed));
+  },
+});
+
+export const endpointHashKv: Command<Session> = command({
+  usage: "hashkv",
+  more: "Members with the same keys and history have the same hash, at the same --rev.",
+  flags: { cluster: CLUSTER, rev: whole("up to this revision; 0 for all") },
+  async run(session, _args, { cluster, rev }) {
+    const { client, show } = await session.connect();
+    const { answers, failed } = await askEach(session, cluster, "hash", (limits) =>
+      client.call(rpc.hashKv, { revision: rev }, limits),
+    );
+    show("endpointHashKv", answers);
+    const last = failed.at(-1);
+    if (last !== undefined) throw last.cause;
+  },
+});
+
+interface Unanswered {
+  readonly endpoint: string;
+  readonly error: string;
+  readonly cause: unknown;
+}
+
+/** One after the other, and told of each that does not answer. */
+async function askEach<R>(
+  session: Session,
+  isCluster: boolean,
+  what: string,
+  ask: (limits: CallLimits) => Promise<R>,
+): Promise<{ readonly answers: readonly OfEndpoint<R>[]; readonly failed: readonly Unanswered[] }> {
+  const answers: OfEndpoint<R>[] = [];
+  const failed: Unanswered[] = [];
+  for (const endpoint of await endpointsOf(session, isCluster)) {
+    try {
+      answers.push({ endpoint, response: await ask({ timeoutMs: session.timeoutMs, endpoint }) });
+    } catch (cause) {
+      const error = textOf(cause);
+      failed.push({ endpoint, error, cause });
+      process.stderr.write(`Failed to get the ${what} of endpoint ${endpoint} (${error})\n`);
+    }
+  }
+  return { answers, failed };
+}

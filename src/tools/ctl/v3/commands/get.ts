@@ -1,0 +1,87 @@
+/** `get`: a key, or a range of keys. Source: etcd `etcdctl/ctlv3/command/get_command.go`. */
+import { newRangeRequest, type RangeRequest, SortOrder, SortTarget } from "../../../../wire/proto/gen/rpc.ts";
+import { type Command, command } from "../../command.ts";
+import { ExitCode, Failure, refuse } from "../../exit.ts";
+import { type CtlValues, readFlags, toggle, valuesOf, whole, word } from "../../flags.ts";
+import { keyRange } from "../key-range.ts";
+import * as rpc from "../rpc.ts";
+import type { Session } from "../session.ts";
+
+const FLAGS = {
+  consistency: word("l: as of now (linearizable); s: as the asked member knows it (serializable)", "l"),
+  order: word("ASCEND or DESCEND"),
+  "sort-by": word("CREATE, KEY, MODIFY, VALUE or VERSION"),
+  limit: whole("at most so many keys; 0 for all"),
+  prefix: toggle("all keys that begin so"),
+  "from-key": toggle("this key and all behind it, in the order of their bytes"),
+  rev: whole("as of this revision"),
+  "keys-only": toggle("no values"),
+  "count-only": toggle("only how many there are, with --write-out=fields"),
+  "print-value-only": toggle("no keys, with --write-out=simple"),
+};
+
+const ORDERS = { "": SortOrder.none, ASCEND: SortOrder.ascend, DESCEND: SortOrder.descend };
+const TARGETS = {
+  "": SortTarget.key,
+  KEY: SortTarget.key,
+  CREATE: SortTarget.create,
+  MODIFY: SortTarget.mod,
+  VALUE: SortTarget.value,
+  VERSION: SortTarget.version,
+};
+
+export const get: Command<Session> = command({
+  usage: "get [options] <key> [range_end]",
+  flags: FLAGS,
+  async run(session, args, flags) {
+    const request = getRequest(args, flags);
+    const { client, show } = await session.connect();
+    const response = await client.call(rpc.range, request, session);
+    const { writeOut } = session.values;
+    if (flags.countOnly && writeOut !== "fields") refuse("--count-only is only for `--write-out=fields`");
+    if (flags.printValueOnly && writeOut !== "simple")
+      refuse("print-value-only is only for `--write-out=simple`");
+    show("get", { response, isValueOnly: flags.printValueOnly });
+  },
+});
+
+/** Of a line of a transaction. @throws Failure, FlagError */
+export function readGet(argv: readonly string[]): RangeRequest {
+  const { args, given } = readFlags(FLAGS, argv);
+  return getRequest(args, valuesOf(FLAGS, given));
+}
+
+/** @throws Failure */
+function getRequest(args: readonly string[], flags: CtlValues<typeof FLAGS>): RangeRequest {
+  if (args.length === 0)
+    refuse(
+      "get command needs one argument as key and an optional argument as range_end",
+      "all keys: get '' --prefix",
+    );
+  const { consistency, keysOnly, countOnly } = flags;
+  const range = keyRange(args, flags);
+  if (keysOnly && countOnly)
+    refuse("`--keys-only` and `--count-only` cannot be set at the same time, choose one");
+  if (consistency !== "l" && consistency !== "s")
+    throw new Failure(ExitCode.badFeature, `unknown consistency flag "${consistency}"`, { hint: "l or s" });
+  return newRangeRequest({
+    ...range,
+    limit: flags.limit,
+    revision: Math.max(0, flags.rev),
+    sortOrder: oneOf(ORDERS, flags.order, "order"),
+    sortTarget: oneOf(TARGETS, flags.sortBy, "target"),
+    serializable: consistency === "s",
+    keysOnly,
+    countOnly,
+  });
+}
+
+/** @throws Failure */
+function oneOf(table: Readonly<Record<string, number>>, given: string, what: string): number {
+  const found = Object.hasOwn(table, given.toUpperCase()) ? table[given.toUpperCase()] : undefined;
+  if (found !== undefined) return found;
+  const hint = `one of ${Object.keys(table)
+    .filter((name) => name !== "")
+    .join(", ")}`;
+  throw new Failure(ExitCode.badFeature, `bad sort ${what} ${given}`, { hint });
+}

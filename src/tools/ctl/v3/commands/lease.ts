@@ -1,0 +1,103 @@
+/** `lease …`: keys that go when nobody renews them. Source: etcd `etcdctl/ctlv3/command/lease_command.go`. */
+import { messageOf } from "../../../../lib/errors.ts";
+import { newLeaseGrantRequest } from "../../../../wire/proto/gen/rpc.ts";
+import { type Command, command } from "../../command.ts";
+import { ExitCode, Failure, failingWith, refuse } from "../../exit.ts";
+import { toggle, whole } from "../../flags.ts";
+import { write } from "../../output.ts";
+import { leaseId } from "../ids.ts";
+import { keepAlive } from "../keep-alive.ts";
+import * as rpc from "../rpc.ts";
+import { FOREVER, type Session } from "../session.ts";
+
+export const leaseGrant: Command<Session> = command({
+  usage: "grant <ttl>",
+  more: "TTL is in seconds.",
+  flags: {},
+  async run(session, args) {
+    const [given = ""] = args;
+    if (args.length !== 1) refuse("lease grant command needs TTL argument");
+    const request = newLeaseGrantRequest({ ttl: secondsOf(given) });
+    const { client, show } = await session.connect();
+    const response = await failingWith(
+      { exitCode: ExitCode.error, message: (why) => `failed to grant lease (${why})` },
+      client.call(rpc.leaseGrant, request, session),
+    );
+    show("leaseGrant", { response });
+  },
+});
+
+export const leaseRevoke: Command<Session> = command({
+  usage: "revoke <leaseID>",
+  more: "The keys of the lease go with it.",
+  flags: {},
+  async run(session, args) {
+    const [given = ""] = args;
+    if (args.length !== 1) refuse("lease revoke command needs 1 argument");
+    const id = leaseId(given);
+    const { client, show } = await session.connect();
+    const response = await failingWith(
+      { exitCode: ExitCode.error, message: (why) => `failed to revoke lease (${why})` },
+      client.call(rpc.leaseRevoke, { id }, session),
+    );
+    show("leaseRevoke", { response, id });
+  },
+});
+
+export const leaseTimeToLive: Command<Session> = command({
+  usage: "timetolive <leaseID> [options]",
+  flags: { keys: toggle("print the lease's keys, too") },
+  async run(session, args, { keys }) {
+    const [given = ""] = args;
+    if (args.length !== 1) refuse("lease timetolive command needs lease ID as argument");
+    const { client, show } = await session.connect();
+    const response = await failingWith(
+      { exitCode: ExitCode.badConnection },
+      client.call(rpc.leaseTimeToLive, { id: leaseId(given), keys }, FOREVER),
+    );
+    show("leaseTimeToLive", { response, hasKeys: keys });
+  },
+});
+
+export const leaseList: Command<Session> = command({
+  usage: "list",
+  flags: {},
+  async run(session) {
+    const { client, show } = await session.connect();
+    const asked = client.call(rpc.leaseLeases, undefined, FOREVER);
+    show("leases", { response: await failingWith({ exitCode: ExitCode.badConnection }, asked) });
+  },
+});
+
+export const leaseKeepAlive: Command<Session> = command({
+  usage: "keep-alive [options] <leaseID>",
+  more: "Goes on until it is interrupted, or the lease is gone.",
+  flags: { once: toggle("renew it once, and end") },
+  async run(session, args, { once }) {
+    const [given = ""] = args;
+    if (args.length !== 1) refuse("lease keep-alive command needs lease ID as argument");
+    const id = leaseId(given);
+    const { client, show } = await session.connect();
+    const renewals = keepAlive(client, id);
+    for (;;) {
+      const { done, value } = await failingWith({ exitCode: ExitCode.badConnection }, renewals.next());
+      if (done === true) break;
+      show("leaseKeepAlive", { response: value });
+      if (once) {
+        await renewals.return();
+        return;
+      }
+    }
+    if (once) throw new Failure(ExitCode.badConnection, "etcdserver: requested lease not found");
+    if (session.values.writeOut === "simple")
+      write(`lease ${id.toString(16).padStart(16, "0")} expired or revoked.\n`);
+  },
+});
+
+function secondsOf(text: string): number {
+  try {
+    return whole("").parse(text);
+  } catch (error) {
+    return refuse(`bad TTL (${messageOf(error)})`);
+  }
+}

@@ -1,0 +1,61 @@
+/** `lock`: holds a lock while a program runs, or until it is interrupted. Source: etcd `etcdctl/ctlv3/command/lock_command.go`. */
+import { rawOfText, textOfRaw } from "../../../../lib/raw-text.ts";
+import {
+  decodeLockResponse,
+  decodeUnlockResponse,
+  encodeLockRequest,
+  encodeUnlockRequest,
+  type LockRequest,
+  type LockResponse,
+  type UnlockRequest,
+  type UnlockResponse,
+} from "../../../../wire/proto/gen/lock.ts";
+import { type Command, command } from "../../command.ts";
+import { Failure, refuse } from "../../exit.ts";
+import { whole } from "../../flags.ts";
+import { runProgram } from "../../run-program.ts";
+import type { Rpc } from "../rpc.ts";
+import { FOREVER, type Session } from "../session.ts";
+import { withTenure } from "../tenure.ts";
+
+const LOCK: Rpc<LockRequest, LockResponse> = {
+  path: "/v3lockpb.Lock/Lock",
+  encode: encodeLockRequest,
+  decode: decodeLockResponse,
+  // With the same lease it is the same place in the queue.
+  isRepeatable: true,
+};
+const UNLOCK: Rpc<UnlockRequest, UnlockResponse> = {
+  path: "/v3lockpb.Lock/Unlock",
+  encode: encodeUnlockRequest,
+  decode: decodeUnlockResponse,
+  isRepeatable: true,
+};
+
+export const lock: Command<Session> = command({
+  usage: "lock <lockname> [exec-command arg1 arg2 ...]",
+  more: "The program finds the lock's key in ETCD_LOCK_KEY and its revision in ETCD_LOCK_REV; its exit code is ours.",
+  flags: { ttl: whole("after how many seconds the lock is free if this process dies", 10) },
+  async run(session, args, { ttl }) {
+    const [name, ...program] = args;
+    if (name === undefined) refuse("lock takes a lock name argument and an optional command to execute");
+    const connected = await session.connect();
+    const { client } = connected;
+    await withTenure(connected, ttl, async ({ lease, signal, keep }) => {
+      const request = { name: rawOfText(name), lease };
+      const { key, header } = await client.call(LOCK, request, { ...FOREVER, signal });
+      if (program.length === 0) {
+        await keep(key, "session expired");
+        await client.call(UNLOCK, { key }, session);
+        return;
+      }
+      const failed = await runProgram(program, {
+        ETCD_LOCK_KEY: textOfRaw(key),
+        ETCD_LOCK_REV: String(header?.revision ?? 0),
+        ...session.environment,
+      });
+      await client.call(UNLOCK, { key }, session);
+      if (failed !== undefined) throw new Failure(failed.exitCode, failed.message);
+    });
+  },
+});

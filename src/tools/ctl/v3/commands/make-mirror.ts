@@ -1,0 +1,157 @@
+/** `make-mirror`: copies keys to another cluster, and goes on with what changes. Source: etcd `etcdctl/ctlv3/command/make_mirror_command.go`, `client/v3/mirror/syncer.go`. */
+
+import { rawOfText } from "../../../../lib/raw-text.ts";
+import { EventType, type KeyValue } from "../../../../wire/proto/gen/kv.ts";
+import {
+  newDeleteRangeRequest,
+  newPutRequest,
+  newRangeRequest,
+  newRequestOp,
+  newTxnRequest,
+  type RequestOp,
+  type WatchResponse,
+} from "../../../../wire/proto/gen/rpc.ts";
+import { prefixEnd } from "../../../../wire/proto/prefix-end.ts";
+import { RPC_ERRORS } from "../../../../wire/proto/rpc-error.ts";
+import { decoded } from "../../../../wire/proto/wire.ts";
+import { type Command, command } from "../../command.ts";
+import { ExitCode, Failure, refuse } from "../../exit.ts";
+import { type CtlValues, toggle, word } from "../../flags.ts";
+import { secretAskedOnce } from "../../input.ts";
+import { write } from "../../output.ts";
+import { progress } from "../../progress.ts";
+import type { Client } from "../client.ts";
+import type { KeyRange } from "../key-range.ts";
+import * as rpc from "../rpc.ts";
+import { FOREVER, type Session } from "../session.ts";
+import { cancelReasonOf, Watching } from "../watching.ts";
+
+const FLAGS = {
+  prefix: word("copy keys that begin so; without it all"),
+  "dest-prefix": word("what they begin with there, in the place of --prefix"),
+  "no-dest-prefix": toggle("they begin with nothing there, in the place of --prefix"),
+  "dest-cert": word("client certificate for the destination (PEM)"),
+  "dest-key": word("its private key (PEM)"),
+  "dest-cacert": word("authority of the destination's certificates (PEM)"),
+  "dest-insecure-transport": toggle("no TLS for a destination without a scheme", true),
+  "dest-user": word("NAME:PASSWORD at the destination, or NAME: then you are asked"),
+  "dest-password": word("password of --dest-user"),
+};
+
+const BATCH = 1000;
+/** A member's `--max-txn-ops`, if nobody says otherwise. */
+const TXN_OPS = 128;
+const TOLD_EVERY_MS = 30_000;
+
+export const makeMirror: Command<Session> = command({
+  usage: "make-mirror [options] <destination>",
+  more: "Prints every 30 s how many changes were copied. Leases are not.",
+  flags: FLAGS,
+  async run(session, args, flags) {
+    const [destination = ""] = args;
+    if (args.length !== 1) refuse("make-mirror takes one destination argument");
+    if (flags.noDestPrefix && flags.destPrefix !== "")
+      refuse("`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one");
+    const to = await session.open({
+      endpoints: [destination],
+      cert: flags.destCert,
+      key: flags.destKey,
+      cacert: flags.destCacert,
+      insecureTransport: flags.destInsecureTransport,
+      insecureSkipTlsVerify: false,
+      serverName: "",
+      user: flags.destUser,
+      password: flags.destPassword,
+      askPassword: secretAskedOnce("Destination Password: "),
+    });
+    const { client: from } = await session.connect();
+    await new Mirror(from, to, flags).run();
+  },
+});
+
+class Mirror {
+  readonly #from: Client;
+  readonly #to: Client;
+  readonly #prefix: Uint8Array;
+  readonly #newPrefix: Uint8Array;
+  #copied = 0;
+
+  constructor(from: Client, to: Client, flags: CtlValues<typeof FLAGS>) {
+    this.#from = from;
+    this.#to = to;
+    this.#prefix = rawOfText(flags.prefix);
+    const keepsPrefix = !flags.noDestPrefix && flags.destPrefix === "";
+    this.#newPrefix = keepsPrefix ? this.#prefix : rawOfText(flags.destPrefix);
+  }
+
+  /** Until something fails. */
+  async run(): Promise<never> {
+    const line = progress("copying");
+    const telling = setInterval(() => write(`${this.#copied}\n`), TOLD_EVERY_MS);
+    try {
+      const key = this.#prefix.length === 0 ? Uint8Array.of(0) : this.#prefix;
+      const range = { key, rangeEnd: this.#prefix.length === 0 ? key : prefixEnd(key) };
+      const { header } = await this.#from.call(rpc.range, newRangeRequest({ key }), FOREVER);
+      const revision = header?.revision ?? 0;
+      await this.#copy(range, revision, () =>
+        line.show(`copied ${this.#copied} keys as of revision ${revision}`),
+      );
+      line.show(`${this.#copied} keys copied; following changes`);
+      const watching = new Watching(this.#from, {
+        ...range,
+        startRevision: revision + 1,
+        needsLeader: false,
+      });
+      for await (const response of watching.responses()) {
+        if (response.canceled) throw new Failure(ExitCode.error, cancelReasonOf(response));
+        await this.#follow(response);
+        line.show(`${this.#copied} changes copied`);
+      }
+      throw new Failure(ExitCode.error, RPC_ERRORS.watchCanceled.message);
+    } finally {
+      clearInterval(telling);
+      line.end();
+    }
+  }
+
+  async #copy({ key, rangeEnd }: KeyRange, revision: number, told: () => void): Promise<void> {
+    for (let next = key; ; ) {
+      const request = newRangeRequest({ key: next, rangeEnd, revision, limit: BATCH });
+      const { kvs, more } = await this.#from.call(rpc.range, request, FOREVER);
+      const pairs = kvs.map((kv) => decoded(kv)).filter((kv) => kv !== undefined);
+      for (const kv of pairs) {
+        await this.#to.call(rpc.put, this.#put(kv), FOREVER);
+        this.#copied += 1;
+      }
+      told();
+      const last = pairs.at(-1);
+      if (!more || last === undefined) return;
+      next = Buffer.concat([last.key, Uint8Array.of(0)]);
+    }
+  }
+
+  /** What was one change there is one here; but for the keys of a range that was deleted, which may be more than fit. */
+  async #follow({ events }: WatchResponse): Promise<void> {
+    const byRevision = Map.groupBy(events, ({ kv }) => decoded(kv)?.modRevision ?? 0);
+    for (const together of byRevision.values()) {
+      const success = together.flatMap(({ type, kv: given }): RequestOp[] => {
+        const kv = decoded(given);
+        if (kv === undefined) return [];
+        return type === EventType.delete
+          ? [newRequestOp({ requestDeleteRange: newDeleteRangeRequest({ key: this.#renamed(kv.key) }) })]
+          : [newRequestOp({ requestPut: this.#put(kv) })];
+      });
+      for (let at = 0; at < success.length; at += TXN_OPS)
+        await this.#to.call(rpc.txn, newTxnRequest({ success: success.slice(at, at + TXN_OPS) }), FOREVER);
+      this.#copied += success.length;
+    }
+  }
+
+  #put({ key, value }: KeyValue): ReturnType<typeof newPutRequest> {
+    return newPutRequest({ key: this.#renamed(key), value });
+  }
+
+  #renamed(key: Uint8Array): Uint8Array {
+    return Buffer.concat([this.#newPrefix, key.subarray(this.#prefix.length)]);
+  }
+}

@@ -1,0 +1,97 @@
+/** `member …`: who is in the cluster. Source: etcd `etcdctl/ctlv3/command/member_command.go`. */
+
+import { messageOf } from "../../../../lib/errors.ts";
+import { parseUrls } from "../../../../lib/flags/go-url.ts";
+import { type Command, command } from "../../command.ts";
+import { ExitCode, Failure, refuse } from "../../exit.ts";
+import { toggle, word } from "../../flags.ts";
+import { memberId } from "../ids.ts";
+import * as rpc from "../rpc.ts";
+import type { Session } from "../session.ts";
+
+const PEER_URLS = word("where the other members reach it: URLs, with commas");
+
+export const memberList: Command<Session> = command({
+  usage: "list",
+  more: "A line is: id, status, name, peer URLs, client URLs, whether it is a learner.",
+  flags: {},
+  async run(session) {
+    const { client, show } = await session.connect();
+    show("memberList", { response: await client.call(rpc.memberList, { linearizable: true }, session) });
+  },
+});
+
+export const memberAdd: Command<Session> = command({
+  usage: "add <memberName> [options]",
+  more: "Prints the variables that the new member is to be started with.",
+  flags: { "peer-urls": PEER_URLS, learner: toggle("it follows without a vote, until 'member promote'") },
+  async run(session, args, flags) {
+    const [name, ...more] = args;
+    if (name === undefined) refuse("member name not provided");
+    if (more.length > 0) {
+      const urls = args.filter((arg) => /^http/i.test(arg)).map((url) => `, did you mean --peer-urls=${url}`);
+      refuse(`too many arguments${urls.join("")}`);
+    }
+    const peerUrls = urlsOf(flags.peerUrls);
+    const { client, show } = await session.connect();
+    const request = { peerUrls: checked(peerUrls), isLearner: flags.learner };
+    const response = await client.call(rpc.memberAdd, request, session);
+    show("memberAdd", { response, name, peerUrls: flags.peerUrls });
+  },
+});
+
+export const memberRemove: Command<Session> = command({
+  usage: "remove <memberID>",
+  flags: {},
+  async run(session, args) {
+    const id = onlyId(args);
+    const { client, show } = await session.connect();
+    show("memberRemove", { response: await client.call(rpc.memberRemove, { id }, session), id });
+  },
+});
+
+export const memberUpdate: Command<Session> = command({
+  usage: "update <memberID> [options]",
+  flags: { "peer-urls": PEER_URLS },
+  async run(session, args, flags) {
+    const id = onlyId(args);
+    const peerUrls = urlsOf(flags.peerUrls);
+    const { client, show } = await session.connect();
+    const request = { id, peerUrls: checked(peerUrls) };
+    show("memberUpdate", { response: await client.call(rpc.memberUpdate, request, session), id });
+  },
+});
+
+export const memberPromote: Command<Session> = command({
+  usage: "promote <memberID>",
+  more: "A learner gets its vote. It must have caught up with the leader.",
+  flags: {},
+  async run(session, args) {
+    const id = onlyId(args);
+    const { client, show } = await session.connect();
+    show("memberPromote", { response: await client.call(rpc.memberPromote, { id }, session), id });
+  },
+});
+
+/** @throws Failure */
+function onlyId(args: readonly string[]): bigint {
+  const [id = ""] = args;
+  if (args.length !== 1) refuse("member ID is not provided", "'member list' prints the ids");
+  return memberId(id);
+}
+
+/** @throws Failure */
+function urlsOf(given: string): readonly string[] {
+  if (given === "") refuse("member peer urls not provided", "--peer-urls=http://HOST:2380");
+  return given.split(",");
+}
+
+/** @throws Failure in etcd's words. */
+function checked(urls: readonly string[]): readonly string[] {
+  try {
+    parseUrls(urls.join(","));
+    return urls;
+  } catch (error) {
+    throw new Failure(ExitCode.error, messageOf(error));
+  }
+}

@@ -1,0 +1,32 @@
+/** `move-leader`: another member leads. Source: etcd `etcdctl/ctlv3/command/move_leader_command.go`. */
+import { quoted } from "../../../../lib/go-quote.ts";
+import { type Command, command } from "../../command.ts";
+import { refuse } from "../../exit.ts";
+import { memberId } from "../ids.ts";
+import * as rpc from "../rpc.ts";
+import type { Session } from "../session.ts";
+
+export const moveLeader: Command<Session> = command({
+  usage: "move-leader <transferee-member-id>",
+  more: "The leader has to be among --endpoints.",
+  flags: {},
+  async run(session, args) {
+    const [id = ""] = args;
+    if (args.length !== 1) refuse("move-leader command needs 1 argument", "'member list' prints the ids");
+    const to = memberId(id, (why) => why);
+    const { client, show } = await session.connect();
+    for (const endpoint of client.endpoints) {
+      const limits = { timeoutMs: session.timeoutMs, endpoint };
+      const { leader, header } = await client.call(rpc.status, undefined, limits);
+      if (leader !== header?.memberId) continue;
+      show("moveLeader", {
+        response: await client.call(rpc.moveLeader, { targetId: to }, limits),
+        from: leader,
+        to,
+      });
+      return;
+    }
+    const hint = `'endpoint status --cluster' says which member leads; ${quoted(client.endpoints.join(","))} does not`;
+    refuse(`no leader endpoint given at [${client.endpoints.join(" ")}]`, hint);
+  },
+});

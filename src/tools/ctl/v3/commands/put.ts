@@ -1,0 +1,70 @@
+/** `put`: stores a value under a key. Source: etcd `etcdctl/ctlv3/command/put_command.go`. */
+import { quoted } from "../../../../lib/go-quote.ts";
+import { rawOfText } from "../../../../lib/raw-text.ts";
+import { newPutRequest, type PutRequest } from "../../../../wire/proto/gen/rpc.ts";
+import { type Command, command } from "../../command.ts";
+import { refuse } from "../../exit.ts";
+import { type CtlValues, readFlags, toggle, valuesOf, word } from "../../flags.ts";
+import { readStdin } from "../../input.ts";
+import { leaseId } from "../ids.ts";
+import * as rpc from "../rpc.ts";
+import type { Session } from "../session.ts";
+
+const FLAGS = {
+  lease: word("lease that the key goes with, in hexadecimal", "0"),
+  "prev-kv": toggle("print what was there before, too"),
+  "ignore-value": toggle("keep the value: only the lease changes"),
+  "ignore-lease": toggle("keep the lease: only the value changes"),
+};
+
+const NEEDS = "put command needs 1 argument and input from stdin or 2 arguments";
+
+export const put: Command<Session> = command({
+  usage: "put [options] <key> <value> (<value> can also be given from stdin)",
+  more: "A value that begins with - needs -- ahead of it: put KEY -- VALUE. Without a value, standard input is it.",
+  flags: FLAGS,
+  async run(session, args, flags) {
+    const request = await putRequest(args, flags, readStdin);
+    const { client, show } = await session.connect();
+    show("put", { response: await client.call(rpc.put, request, session) });
+    // etcdctl says nothing.
+    const [, value, ...more] = args;
+    if (more.length > 0)
+      process.stderr.write(
+        `hint: the value is ${quoted(value ?? "")}, without ${quoted(more.join(" "))}: one with spaces needs quotes\n`,
+      );
+  },
+});
+
+/** Of a line of a transaction, which has no input but itself. @throws Failure, FlagError */
+export async function readPut(argv: readonly string[]): Promise<PutRequest> {
+  const { args, given } = readFlags(FLAGS, argv);
+  return putRequest(args, valuesOf(FLAGS, given), async () => Promise.resolve(new Uint8Array()));
+}
+
+/** @param input Is read where the value is not among the arguments. @throws Failure */
+async function putRequest(
+  args: readonly string[],
+  flags: CtlValues<typeof FLAGS>,
+  input: () => Promise<Uint8Array>,
+): Promise<PutRequest> {
+  const [key, given] = args;
+  if (key === undefined) refuse(NEEDS);
+  const { prevKv, ignoreValue, ignoreLease } = flags;
+  if (ignoreValue && given !== undefined)
+    refuse("put command needs only 1 argument when 'ignore-value' is set");
+  let value = given === undefined ? undefined : rawOfText(given);
+  if (value === undefined && !ignoreValue) {
+    value = await input();
+    if (value.length === 0) refuse(NEEDS, `an empty value is given as '': put ${key} ''`);
+  }
+  const lease = leaseId(flags.lease, "bad lease ID");
+  return newPutRequest({
+    key: rawOfText(key),
+    ...(value !== undefined && { value }),
+    lease,
+    prevKv,
+    ignoreValue,
+    ignoreLease,
+  });
+}

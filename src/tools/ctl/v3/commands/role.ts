@@ -1,0 +1,105 @@
+/** `role …`: what users may do. Source: etcd `etcdctl/ctlv3/command/role_command.go`. */
+
+import { rawOfText, textOfRaw } from "../../../../lib/raw-text.ts";
+import { PermissionType } from "../../../../wire/proto/gen/auth.ts";
+import { prefixEnd } from "../../../../wire/proto/prefix-end.ts";
+import { type Command, command } from "../../command.ts";
+import { only, refuse } from "../../exit.ts";
+import { toggle } from "../../flags.ts";
+import { type KeyRange } from "../key-range.ts";
+import * as rpc from "../rpc.ts";
+import { FOREVER, type Session } from "../session.ts";
+
+const RANGE_FLAGS = {
+  prefix: toggle("all keys that begin so"),
+  "from-key": toggle("this key and all behind it, in the order of their bytes"),
+};
+const TYPES: Readonly<Record<string, PermissionType>> = PermissionType;
+
+export const roleAdd: Command<Session> = command({
+  usage: "add <role name>",
+  flags: {},
+  async run(session, args) {
+    const role = only(args, "role add command requires role name as its argument");
+    const { client, show } = await session.connect();
+    show("roleAdd", { response: await client.call(rpc.roleAdd, { name: role }, FOREVER), role });
+  },
+});
+
+export const roleDelete: Command<Session> = command({
+  usage: "delete <role name>",
+  flags: {},
+  async run(session, args) {
+    const role = only(args, "role delete command requires role name as its argument");
+    const { client, show } = await session.connect();
+    show("roleDelete", { response: await client.call(rpc.roleDelete, { role }, FOREVER), role });
+  },
+});
+
+export const roleGet: Command<Session> = command({
+  usage: "get <role name>",
+  flags: {},
+  async run(session, args) {
+    const role = only(args, "role get command requires role name as its argument");
+    const { client, show } = await session.connect();
+    show("roleGet", { response: await client.call(rpc.roleGet, { role }, FOREVER), role });
+  },
+});
+
+export const roleList: Command<Session> = command({
+  usage: "list",
+  flags: {},
+  async run(session, args) {
+    if (args.length > 0) refuse("role list command requires no arguments");
+    const { client, show } = await session.connect();
+    show("roleList", { response: await client.call(rpc.roleList, undefined, FOREVER) });
+  },
+});
+
+export const roleGrantPermission: Command<Session> = command({
+  usage: "grant-permission [options] <role name> <permission type> <key> [endkey]",
+  more: "The type is read, write or readwrite.",
+  flags: RANGE_FLAGS,
+  async run(session, args, flags) {
+    const [role = "", type = "", ...keys] = args;
+    if (keys.length === 0)
+      refuse("role grant command requires role name, permission type, and key [endkey] as its argument");
+    const permType = Object.hasOwn(TYPES, type.toLowerCase()) ? TYPES[type.toLowerCase()] : undefined;
+    if (permType === undefined) refuse(`invalid permission type: ${type}`, "read, write or readwrite");
+    const perm = { permType, ...permissionRange(keys, flags) };
+    const { client, show } = await session.connect();
+    show("roleGrant", { response: await client.call(rpc.roleGrant, { name: role, perm }, FOREVER), role });
+  },
+});
+
+export const roleRevokePermission: Command<Session> = command({
+  usage: "revoke-permission <role name> <key> [endkey]",
+  flags: RANGE_FLAGS,
+  async run(session, args, flags) {
+    const [role = "", ...keys] = args;
+    const [key] = keys;
+    if (key === undefined)
+      refuse("role revoke-permission command requires role name and key [endkey] as its argument");
+    const range = permissionRange(keys, flags);
+    const { client, show } = await session.connect();
+    const response = await client.call(rpc.roleRevoke, { role, ...range }, FOREVER);
+    show("roleRevoke", { response, role, key, rangeEnd: textOfRaw(range.rangeEnd) });
+  },
+});
+
+const ZERO = Uint8Array.of(0);
+const NONE = new Uint8Array();
+
+/** As for other ranges, but that the empty key alone is a key here. @throws Failure */
+function permissionRange(
+  [first = "", end]: readonly string[],
+  { prefix, fromKey }: { readonly prefix: boolean; readonly fromKey: boolean },
+): KeyRange {
+  if (prefix && fromKey) refuse("--from-key and --prefix flags are mutually exclusive");
+  if (first === "") return { key: ZERO, rangeEnd: prefix || fromKey ? ZERO : NONE };
+  const key = rawOfText(first);
+  if (end !== undefined && prefix) refuse("unexpected endkey argument with --prefix flag");
+  if (end !== undefined && fromKey) refuse("unexpected endkey argument with --from-key flag");
+  if (end !== undefined) return { key, rangeEnd: rawOfText(end) };
+  return { key, rangeEnd: prefix ? prefixEnd(key) : fromKey ? ZERO : NONE };
+}

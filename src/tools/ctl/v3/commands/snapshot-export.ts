@@ -1,0 +1,33 @@
+/**
+ * `snapshot export`: the v3 database of a stopped member in etcd's format: as `member/snap/db`, from which an etcd goes on
+ * where the member stopped, or as a snapshot.
+ */
+import { exportForEtcd, exportSnapshot } from "../../../../node/storage/backend/export-backend.ts";
+import { type Command, command } from "../../command.ts";
+import { refuse } from "../../exit.ts";
+import { word } from "../../flags.ts";
+import { write } from "../../output.ts";
+import type { Session } from "../session.ts";
+import { withStoppedMember } from "../stopped-member.ts";
+
+export const snapshotExport: Command<Session> = command({
+  usage: "export --data-dir <directory> [filename]",
+  more: `Without a filename it is written as DIRECTORY/member/snap/db: an etcd 3.5 started there goes on where quorate stopped, and
+  quorate goes on after that etcd. With one it is a snapshot, as 'snapshot save' writes it. Either way what the log has
+  beyond the database's last entry is not in it: an etcd reads that from the log.`,
+  flags: {
+    "data-dir": word("data directory of the member, which does not run"),
+    "wal-dir": word("where its log is, if not below the data directory"),
+  },
+  async run(_session, [file, ...more], { dataDir, walDir }) {
+    if (dataDir === "" || more.length > 0)
+      refuse("snapshot export needs --data-dir and one filename at most");
+    const { path, revision, consistentIndex, bytes } = await withStoppedMember(
+      { dataDir, walDir },
+      (folder) => (file === undefined ? exportForEtcd(folder) : exportSnapshot(folder, file)),
+    );
+    write(
+      `exported ${path}: ${bytes} bytes, revision ${revision}, up to entry ${consistentIndex} of the log\n`,
+    );
+  },
+});

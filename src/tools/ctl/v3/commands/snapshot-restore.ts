@@ -1,0 +1,206 @@
+/**
+ * `snapshot restore`: makes the data directory of a member of a new cluster from a saved snapshot. It is one that quorate
+ * starts from, and etcd 3.4 and 3.5, too. Source: etcd `etcdutl/snapshot/v3_snapshot.go` (Restore).
+ */
+import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { EnvironmentError, messageOf, RefusedError, UsageError } from "../../../../lib/errors.ts";
+import { integer } from "../../../../lib/flags/flags.ts";
+import { goUrls } from "../../../../lib/flags/go-values.ts";
+import { silentLogger } from "../../../../lib/logger.ts";
+import {
+  checkAdvertised,
+  checkUnique,
+  ownUrls,
+  staticCluster,
+} from "../../../../node/bootstrap/first-cluster.ts";
+import { Cluster } from "../../../../node/membership/cluster.ts";
+import { type FoundedCluster, foundCluster, foundingEntries } from "../../../../node/membership/founding.ts";
+import { encodeMemberContext } from "../../../../node/membership/member-json.ts";
+import { type ConfState, EMPTY_CONF_STATE } from "../../../../node/raft/conf.ts";
+import { confChangeIn } from "../../../../node/raft/conf-entry.ts";
+import type { Snapshot } from "../../../../node/raft/message.ts";
+import { TreeStore } from "../../../../node/state/v2store/tree-store.ts";
+import {
+  latestRevision,
+  type Restoring,
+  restoredBuckets,
+} from "../../../../node/storage/backend/restored-database.ts";
+import { checkSnapshotHash } from "../../../../node/storage/backend/snapshot-file.ts";
+import { BboltReader } from "../../../../node/storage/bbolt/reader.ts";
+import { layOutFile } from "../../../../node/storage/bbolt/writer.ts";
+import { SnapshotFolder } from "../../../../node/storage/snap/snapshot-folder.ts";
+import { writeFileDurably } from "../../../../node/storage/snap/write-file.ts";
+import { createWal } from "../../../../node/storage/wal/wal.ts";
+import { createPatientResolver } from "../../../../wire/net/patient-resolver.ts";
+import { systemResolver } from "../../../../wire/net/resolver.ts";
+import { formatId } from "../../../../wire/proto/member-id.ts";
+import { type Command, command } from "../../command.ts";
+import { only, refuse } from "../../exit.ts";
+import { toggle, whole, word } from "../../flags.ts";
+import { write } from "../../output.ts";
+import type { Session } from "../session.ts";
+
+const DEFAULT_URL = "http://localhost:2380";
+
+const FLAGS = {
+  name: word("the member's name, as --initial-cluster has it", "default"),
+  "data-dir": word("the folder that is made; without it NAME.etcd"),
+  "wal-dir": word("where its log goes; without it into the data directory"),
+  "initial-advertise-peer-urls": { ...goUrls(DEFAULT_URL), help: "where the other members reach it" },
+  "initial-cluster": word("the members of the new cluster", `default=${DEFAULT_URL}`),
+  "initial-cluster-token": word("tells clusters apart that have the same URLs", "etcd-cluster"),
+  "skip-hash-check": toggle("take a file without a hash at its end: a copy of member/snap/db"),
+  "bump-revision": integer(
+    "revisions that are passed over, so that none is given a second time",
+    0,
+    0,
+    Number.MAX_SAFE_INTEGER,
+  ),
+  "mark-compacted": toggle("tell clients that what they have seen is compacted; with --bump-revision"),
+  "initial-memory-map-size": whole("taken as etcdctl takes it; without effect"),
+};
+
+export const snapshotRestore: Command<Session> = command({
+  usage: "restore <filename> [options]",
+  more: `Run it once for each member, with the same file, --initial-cluster and --initial-cluster-token, then start
+  'quorate node' (or an etcd) with the same --name and --data-dir. Members of the old cluster are none of the new one.`,
+  flags: FLAGS,
+  async run(_session, args, values) {
+    const path = only(args, "snapshot restore requires exactly one argument");
+    if (values.markCompacted !== values.bumpRevision > 0)
+      refuse("--mark-compacted required if --bump-revision > 0, and only then");
+    const { name, skipHashCheck, bumpRevision } = values;
+    const founded = await newCluster(values);
+    const dataDir = values.dataDir === "" ? `${name}.etcd` : values.dataDir;
+    const walDir = values.walDir === "" ? join(dataDir, "member/wal") : values.walDir;
+    refuseUsed("data-dir", dataDir);
+    refuseUsed("wal-dir", walDir);
+    const made = [dataDir, walDir].filter((each) => !existsSync(each));
+    try {
+      if (!skipHashCheck) await checkSnapshotHash(path);
+      const revision = await writeMember({ path, founded, name, dataDir, walDir, bumpRevision });
+      write(`restored ${path} as member ${name} in ${dataDir}, at revision ${revision}\n`);
+    } catch (error) {
+      for (const each of made) rmSync(each, { recursive: true, force: true });
+      rmSync(join(dataDir, "member"), { recursive: true, force: true });
+      throw error;
+    }
+  },
+});
+
+interface ClusterFlags {
+  readonly name: string;
+  readonly initialCluster: string;
+  readonly initialClusterToken: string;
+  readonly initialAdvertisePeerUrls: readonly { readonly text: string }[];
+}
+
+/** @throws RefusedError in etcd's words. */
+async function newCluster(flags: ClusterFlags): Promise<FoundedCluster> {
+  const cluster = staticCluster(flags.initialCluster, flags.initialClusterToken);
+  ownUrls(cluster, flags.name);
+  checkUnique(cluster);
+  const resolver = createPatientResolver(systemResolver, silentLogger, new AbortController().signal);
+  const advertised = flags.initialAdvertisePeerUrls.map((url) => url.text);
+  await checkAdvertised(cluster, flags.name, advertised, resolver);
+  return foundCluster(cluster.members, cluster.token);
+}
+
+/** @throws RefusedError dir_used */
+function refuseUsed(flag: string, directory: string): void {
+  if (!existsSync(directory)) return;
+  try {
+    if (readdirSync(directory).length === 0) return;
+  } catch (error) {
+    throw used(flag, directory, error);
+  }
+  throw used(flag, directory);
+}
+
+const used = (flag: string, directory: string, cause?: unknown): RefusedError =>
+  new RefusedError("dir_used", `${flag} ${JSON.stringify(directory)} not empty or could not be read`, {
+    cause,
+  });
+
+interface NewMember {
+  readonly path: string;
+  readonly founded: FoundedCluster;
+  readonly name: string;
+  readonly dataDir: string;
+  readonly walDir: string;
+  readonly bumpRevision: number;
+}
+
+/** Database, snapshot, log: without a log the directory is nobody's. @returns the revision that it is at. */
+async function writeMember({
+  path,
+  founded,
+  name,
+  dataDir,
+  walDir,
+  bumpRevision,
+}: NewMember): Promise<number> {
+  const snapshots = join(dataDir, "member/snap");
+  for (const folder of [snapshots, dirname(walDir)]) makeFolder(folder);
+  const entries = foundingEntries(founded.members);
+  const [first] = founded.members;
+  const own = founded.members.find((member) => member.name === name);
+  const last = entries.at(-1);
+  if (first === undefined || own === undefined || last === undefined) throw new UsageError("no members");
+  const { index, term } = last;
+  const confState = { ...EMPTY_CONF_STATE, voters: founded.members.map(({ id }) => id) };
+  const data = membersAsTree(founded);
+
+  const reader = BboltReader.open(path);
+  let latest: number;
+  try {
+    latest = latestRevision(reader);
+    const bumpTo = bumpRevision > 0 ? latest + bumpRevision : undefined;
+    const members = founded.members.map((member) => ({
+      key: Buffer.from(formatId(member.id)),
+      value: encodeMemberContext(member),
+    }));
+    const restoring: Restoring = { index, term, members, confState: confStateJson(confState), bumpTo };
+    const { chunks } = layOutFile(restoredBuckets(reader, restoring), 1);
+    await writeFileDurably(join(snapshots, "db"), 0o600, chunks());
+  } finally {
+    reader.close();
+  }
+
+  const folder = await SnapshotFolder.open(snapshots, silentLogger);
+  await folder.save({ index, term, confState, data } satisfies Snapshot);
+  const founding = { entries, hardState: { term, vote: first.id, commit: index } };
+  const metadata = { nodeId: own.id, clusterId: founded.id };
+  const wal = await createWal({ directory: walDir, logger: silentLogger }, metadata, founding);
+  try {
+    await wal.mark({ index, term, confState });
+  } finally {
+    await wal.close();
+  }
+  return latest + bumpRevision;
+}
+
+function makeFolder(folder: string): void {
+  try {
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+  } catch (error) {
+    const why = messageOf(error);
+    throw new EnvironmentError("data_dir", `cannot make ${folder}: ${why}`, { cause: error });
+  }
+}
+
+/** The v2 store of the new cluster: its members, and no keys. */
+function membersAsTree(founded: FoundedCluster): Uint8Array {
+  const store = new TreeStore();
+  const cluster = new Cluster(founded.id, store);
+  for (const entry of foundingEntries(founded.members)) {
+    const change = confChangeIn(entry);
+    if (change?.version === 1) cluster.apply(change, 0n);
+  }
+  return store.save();
+}
+
+/** As Go writes the type to JSON. */
+const confStateJson = ({ voters, autoLeave }: ConfState): string =>
+  `{"voters":[${voters.join(",")}],"auto_leave":${autoLeave}}`;

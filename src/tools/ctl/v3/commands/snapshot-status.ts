@@ -1,0 +1,24 @@
+/** `snapshot status`: what is in a saved snapshot, or in an etcd's database. Source: etcd `etcdutl/snapshot/v3_snapshot.go` (Status). */
+import { bboltStatus } from "../../../../node/storage/backend/bbolt-status.ts";
+import { BboltReader } from "../../../../node/storage/bbolt/reader.ts";
+import { type Command, command } from "../../command.ts";
+import { only } from "../../exit.ts";
+import { write } from "../../output.ts";
+import type { Session } from "../session.ts";
+
+export const snapshotStatus: Command<Session> = command({
+  usage: "status <filename>",
+  more: `A line is: hash, revision, number of keys, size. All of the file is read, and what is damaged is told. The hash at the
+  end of a snapshot is not looked at: 'snapshot restore' does.`,
+  flags: {},
+  async run(session, args) {
+    const path = only(args, "snapshot status requires exactly one argument");
+    const print = await session.printer();
+    const reader = BboltReader.open(path);
+    try {
+      write(print("snapshotStatus", bboltStatus(reader)));
+    } finally {
+      reader.close();
+    }
+  },
+});

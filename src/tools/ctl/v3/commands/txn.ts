@@ -1,0 +1,82 @@
+/** `txn`: several operations as one, if what it begins with is so. Source: etcd `etcdctl/ctlv3/command/txn_command.go`. */
+import { quoted } from "../../../../lib/go-quote.ts";
+import type { Compare, RequestOp } from "../../../../wire/proto/gen/rpc.ts";
+import { newRequestOp } from "../../../../wire/proto/gen/rpc.ts";
+import { type Command, command } from "../../command.ts";
+import { ExitCode, Failure, refuse } from "../../exit.ts";
+import { FlagError, toggle } from "../../flags.ts";
+import { inputLines } from "../../input.ts";
+import { write } from "../../output.ts";
+import { readCompare } from "../compare.ts";
+import * as rpc from "../rpc.ts";
+import { FOREVER, type Session } from "../session.ts";
+import { wordsOf } from "../words.ts";
+import { readDel } from "./del.ts";
+import { readGet } from "./get.ts";
+import { readPut } from "./put.ts";
+
+const MORE = `Reads three lists from standard input, each ended by an empty line: comparisons, what is done if all of them are true, and what is done if not.
+  value("KEY") = "TEXT"     also: version, create, mod (revisions), lease; and !=, <, >
+  put KEY VALUE             get and del, too, with their flags`;
+
+export const txn: Command<Session> = command({
+  usage: "txn [options]",
+  more: MORE,
+  flags: { interactive: toggle("say what is wanted next", false, "i") },
+  async run(session, args, { interactive }) {
+    if (args.length > 0) refuse("txn command does not accept argument");
+    const { client, show } = await session.connect();
+    const lines = inputLines();
+    const say = (text: string): void => {
+      if (interactive) write(`${text}\n`);
+    };
+    say("compares:");
+    const compare = await untilEmpty(lines, readCompare);
+    say("success requests (get, put, del):");
+    const success = await untilEmpty(lines, readOperation);
+    say("failure requests (get, put, del):");
+    const failure = await untilEmpty(lines, readOperation);
+    await lines.return();
+    const response = await client.call(rpc.txn, { compare, success, failure }, FOREVER);
+    show("txn", { response });
+  },
+});
+
+/** @throws Failure where the input ends first. */
+async function untilEmpty<T extends Compare | RequestOp>(
+  lines: AsyncGenerator<string, void, void>,
+  read: (line: string) => T | Promise<T>,
+): Promise<readonly T[]> {
+  const all: T[] = [];
+  for (;;) {
+    const { done, value } = await lines.next();
+    if (done === true)
+      throw new Failure(ExitCode.invalidInput, "EOF", {
+        hint: "each of the three lists ends with an empty line",
+      });
+    const line = value.trim();
+    if (line === "") return all;
+    all.push(await read(line));
+  }
+}
+
+const VERBS: Readonly<Record<string, (argv: readonly string[]) => Promise<RequestOp> | RequestOp>> = {
+  get: (argv) => newRequestOp({ requestRange: readGet(argv) }),
+  put: async (argv) => newRequestOp({ requestPut: await readPut(argv) }),
+  del: (argv) => newRequestOp({ requestDeleteRange: readDel(argv) }),
+};
+
+/** @throws Failure */
+async function readOperation(line: string): Promise<RequestOp> {
+  const [verb = "", ...argv] = wordsOf(line);
+  if (argv.length === 0) throw new Failure(ExitCode.invalidInput, `invalid txn compare request: ${line}`);
+  const read = Object.hasOwn(VERBS, verb) ? VERBS[verb] : undefined;
+  const invalid = (hint: string): Failure =>
+    new Failure(ExitCode.invalidInput, `invalid txn request: ${line}`, { hint });
+  if (read === undefined) throw invalid(`${quoted(verb)} is none of get, put, del`);
+  try {
+    return await read(argv);
+  } catch (error) {
+    throw error instanceof FlagError ? invalid(error.message) : error;
+  }
+}

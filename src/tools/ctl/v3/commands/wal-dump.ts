@@ -1,0 +1,131 @@
+/** `wal dump`: prints the log of a member, ours or an etcd's, record by record. Nothing is changed. */
+import { once } from "node:events";
+import { join } from "node:path";
+import { RefusedError } from "../../../../lib/errors.ts";
+import { type Flag, integer, list } from "../../../../lib/flags/flags.ts";
+import { decodeEntry } from "../../../../node/raft/raftpb.ts";
+import { decoded } from "../../../../node/storage/wal/contents.ts";
+import {
+  describeEntry,
+  describeRecord,
+  ENTRY_KINDS,
+  type EntryKind,
+} from "../../../../node/storage/wal/describe.ts";
+import {
+  type LogEnd,
+  listSegments,
+  readRecords,
+  selectSegments,
+} from "../../../../node/storage/wal/log-reader.ts";
+import { RecordType } from "../../../../node/storage/wal/record.ts";
+import { type Command, command } from "../../command.ts";
+import { Failure, only } from "../../exit.ts";
+import { toggle } from "../../flags.ts";
+import type { Session } from "../session.ts";
+
+/** Of a value, unless all is asked for. */
+const VALUE_CHARS = 200;
+
+/** The log was read, and its last write was cut off. */
+const EXIT_TORN = 3;
+
+export const walDump: Command<Session> = command({
+  usage: "dump [options] <directory>",
+  more: `The directory is a member's, or the folder of a log. Exit code 0: all was read; 3: all but a last write that was cut off,
+  which a start would cut away; 1: the log is damaged, or there is none.`,
+  flags: {
+    "start-index": integer("skip entries before this index", 0, 0, Number.MAX_SAFE_INTEGER),
+    "entry-type": list("print only entries, of these kinds: conf, empty, v2, v3, unreadable", {
+      each: parseKind,
+    }) satisfies Flag<readonly EntryKind[]>,
+    full: toggle("print values whole, however long"),
+  },
+  async run(_session, args, values) {
+    const given = only(args, "wal dump requires exactly one argument");
+    const directory = findLog(given);
+    const kinds: ReadonlySet<EntryKind> = new Set(
+      values.entryType.length === 0 ? ENTRY_KINDS : values.entryType,
+    );
+    const valueChars = values.full ? Number.POSITIVE_INFINITY : VALUE_CHARS;
+    const output = new Output();
+    const isFiltered = values.entryType.length > 0;
+    const records = readRecords(
+      directory,
+      selectSegments(directory, firstIndex(directory, values.startIndex)),
+    );
+    let path = "";
+    let lastIndex = 0;
+    let shown = 0;
+    try {
+      for (;;) {
+        const step = records.next();
+        if (step.done === true) {
+          await output.line(describeEnd(step.value, shown));
+          if (step.value.torn) throw new Failure(EXIT_TORN, "");
+          return;
+        }
+        const record = step.value;
+        if (record.path !== path) await output.line(`segment   ${record.path}`);
+        ({ path } = record);
+        if (record.type !== RecordType.entry) {
+          if (!isFiltered) await output.line(decoded(record, () => describeRecord(record)));
+          continue;
+        }
+        const described = describeEntry(decoded(record, decodeEntry), valueChars);
+        const { index } = described.entry;
+        const replaced = index <= lastIndex ? ` (replaces ${index} to ${lastIndex})` : "";
+        lastIndex = index;
+        if (index < values.startIndex || !kinds.has(described.kind)) continue;
+        shown += 1;
+        await output.line(`${described.text}${replaced}`);
+      }
+    } finally {
+      await output.flush();
+    }
+  },
+});
+
+function describeEnd({ path, offset, size, torn }: LogEnd, shown: number): string {
+  const end = `end       ${path} at offset ${offset} of ${size} bytes; ${shown} entries shown`;
+  return torn
+    ? `${end}\ntorn      the last write was cut off after offset ${offset}: a start cuts it away`
+    : end;
+}
+
+/** @throws RefusedError no_log */
+function findLog(given: string): string {
+  for (const directory of [join(given, "member/wal"), join(given, "wal"), given])
+    if (listSegments(directory).length > 0) return directory;
+  throw new RefusedError(
+    "no_log",
+    `there is no log in ${given}: name a data directory, or a folder with *.wal files`,
+  );
+}
+
+/** The log may begin after the index that was asked for: old segments are removed. */
+function firstIndex(directory: string, asked: number): number {
+  return Math.max(asked, listSegments(directory)[0]?.index ?? 0);
+}
+
+function parseKind(text: string): EntryKind {
+  const kind = ENTRY_KINDS.find((each) => each === text);
+  if (kind === undefined) throw new Error(`expected some of ${ENTRY_KINDS.join(", ")}`);
+  return kind;
+}
+
+/** Standard output in large pieces, as fast as it is read. */
+class Output {
+  static readonly #chars = 64 * 1024;
+  #gathered = "";
+
+  async line(text: string): Promise<void> {
+    this.#gathered += `${text}\n`;
+    if (this.#gathered.length >= Output.#chars) await this.flush();
+  }
+
+  async flush(): Promise<void> {
+    const text = this.#gathered;
+    this.#gathered = "";
+    if (!process.stdout.write(text)) await once(process.stdout, "drain");
+  }
+}

@@ -1,0 +1,173 @@
+/** `watch`: prints what happens to keys, as it happens. Source: etcd `etcdctl/ctlv3/command/watch_command.go`. */
+import { messageOf } from "../../../../lib/errors.ts";
+import { quoted } from "../../../../lib/go-quote.ts";
+import { rawOfText, textOfRaw } from "../../../../lib/raw-text.ts";
+import { EventType } from "../../../../wire/proto/gen/kv.ts";
+import type { WatchResponse } from "../../../../wire/proto/gen/rpc.ts";
+import { prefixEnd } from "../../../../wire/proto/prefix-end.ts";
+import { decoded } from "../../../../wire/proto/wire.ts";
+import { type Command, command } from "../../command.ts";
+import { ExitCode, Failure, refuse } from "../../exit.ts";
+import { type CtlValues, FlagError, readFlags, toggle, valuesOf, whole } from "../../flags.ts";
+import { inputLines } from "../../input.ts";
+import { write } from "../../output.ts";
+import { runProgram } from "../../run-program.ts";
+import type { Connected, Session } from "../session.ts";
+import { cancelReasonOf, Watching } from "../watching.ts";
+import { wordsOf } from "../words.ts";
+
+const FLAGS = {
+  interactive: toggle("read watches from standard input: 'watch KEY', and 'progress'", false, "i"),
+  prefix: toggle("all keys that begin so"),
+  rev: whole("from this revision on; 0 for what comes"),
+  "prev-kv": toggle("print what was there before, too"),
+  "progress-notify": toggle("say now and then up to which revision nothing was missed"),
+};
+type Values = CtlValues<typeof FLAGS>;
+
+const ARGS = "bad number of arguments";
+
+export const watch: Command<Session> = command({
+  usage: "watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
+  more: `What follows -- is run for each event, which it finds in ETCD_WATCH_REVISION, _EVENT_TYPE, _KEY and _VALUE.
+  The key may also be in ETCDCTL_WATCH_KEY, and the end of a range in ETCDCTL_WATCH_RANGE_END.`,
+  flags: FLAGS,
+  async run(session, args, flags, behind) {
+    if (flags.interactive) {
+      await interactive(session);
+      return;
+    }
+    const [keys, program] = split(session, args, behind);
+    const connected = await session.connect();
+    const watching = watchingOf(connected, keys, flags);
+    await follow(session, connected, watching, program);
+    throw new Failure(ExitCode.interrupted, "watch is canceled by the server");
+  },
+});
+
+type Split = readonly [keys: readonly string[], program: readonly string[]];
+
+/** @throws Failure */
+function split(
+  { environment }: Session,
+  args: readonly string[],
+  program: readonly string[] | undefined,
+): Split {
+  const { ETCDCTL_WATCH_KEY: key = "", ETCDCTL_WATCH_RANGE_END: end = "" } = environment;
+  if (key === "" && end !== "")
+    refuse(`ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=${quoted(end)}`);
+  if (program?.length === 0) refuse(`${ARGS} (found separator --, but no commands)`);
+  const named = args.slice(0, args.length - (program?.length ?? 0));
+  if (key !== "" && named.length > 0)
+    refuse(`${ARGS} (found conflicting environment key)`, "unset ETCDCTL_WATCH_KEY");
+  const keys = key === "" ? named : [key, ...(end === "" ? [] : [end])];
+  if (keys.length === 0) refuse(ARGS, "which key? all: watch '' --prefix");
+  return [keys, program ?? []];
+}
+
+/** @throws Failure */
+function watchingOf({ client }: Connected, [first = "", end]: readonly string[], flags: Values): Watching {
+  if (end !== undefined && flags.prefix) refuse("`range_end` and `--prefix` are mutually exclusive");
+  const named = rawOfText(first);
+  // etcd knows no empty key: all keys begin behind it.
+  const key = named.length === 0 ? Uint8Array.of(0) : named;
+  const isAll = flags.prefix && named.length === 0;
+  return new Watching(client, {
+    key,
+    ...(flags.prefix && { rangeEnd: isAll ? Uint8Array.of(0) : prefixEnd(key) }),
+    ...(end !== undefined && { rangeEnd: rawOfText(end) }),
+    startRevision: flags.rev,
+    prevKv: flags.prevKv,
+    progressNotify: flags.progressNotify,
+    needsLeader: true,
+  });
+}
+
+async function follow(
+  session: Session,
+  { show }: Connected,
+  watching: Watching,
+  program: readonly string[],
+): Promise<void> {
+  for await (const response of watching.responses()) {
+    const { canceled, events, header } = response;
+    if (canceled) process.stderr.write(`watch was canceled (${cancelReasonOf(response)})\n`);
+    else if (events.length === 0) write(`progress notify: ${header?.revision ?? 0}\n`);
+    show("watch", { response });
+    if (program.length > 0) await runForEach(session, response, program);
+  }
+}
+
+/** @throws Failure with the first program that fails. */
+async function runForEach(
+  { environment }: Session,
+  { header, events }: WatchResponse,
+  program: readonly string[],
+): Promise<void> {
+  for (const { type, kv } of events) {
+    const { key, value } = decoded(kv) ?? { key: new Uint8Array(), value: new Uint8Array() };
+    const failed = await runProgram(program, {
+      ...environment,
+      ETCD_WATCH_REVISION: String(header?.revision ?? 0),
+      ETCD_WATCH_EVENT_TYPE: quoted(type === EventType.delete ? "DELETE" : "PUT"),
+      ETCD_WATCH_KEY: quoted(textOfRaw(key)),
+      ETCD_WATCH_VALUE: quoted(textOfRaw(value)),
+    });
+    if (failed === undefined) continue;
+    const words = `[${program.map(quoted).join(" ")}]`;
+    process.stderr.write(`command ${words} error (${failed.message})\n`);
+    throw new Failure(ExitCode.error, "");
+  }
+}
+
+/** Watches as they are typed, all at once, until the input ends. */
+async function interactive(session: Session): Promise<never> {
+  const connected = await session.connect();
+  const watchings: Watching[] = [];
+  const tell = (line: string, why: string): void => {
+    process.stderr.write(`Invalid command ${line} (${why})\n`);
+  };
+  let failed: (error: unknown) => void = () => {};
+  const failure = new Promise<never>((_resolve, reject) => {
+    failed = reject;
+  });
+  const reading = (async (): Promise<never> => {
+    for await (const line of inputLines()) {
+      const [verb, ...argv] = wordsOf(line);
+      if (verb === undefined)
+        process.stderr.write(`Invalid command: ${line} (watch and progress supported)\n`);
+      else if (verb === "progress") for (const each of watchings) each.requestProgress();
+      else if (verb !== "watch") tell(line, "only support watch");
+      else if (argv.length === 0 && session.environment["ETCDCTL_WATCH_KEY"] === undefined)
+        tell(line, "command type or key is not provided");
+      else {
+        const [keys, program, flags] = readWatch(session, argv);
+        try {
+          const watching = watchingOf(connected, keys, flags);
+          watchings.push(watching);
+          follow(session, connected, watching, program).catch(failed);
+        } catch (error) {
+          tell(line, messageOf(error));
+        }
+      }
+    }
+    throw new Failure(ExitCode.invalidInput, "error reading watch request line: EOF");
+  })();
+  try {
+    return await Promise.race([reading, failure]);
+  } finally {
+    // After a failure nobody waits for what else is typed.
+    process.stdin.destroy();
+  }
+}
+
+/** @throws Failure */
+function readWatch(session: Session, argv: readonly string[]): readonly [...Split, Values] {
+  try {
+    const { args, given, behind } = readFlags(FLAGS, argv);
+    return [...split(session, args, behind), valuesOf(FLAGS, given)];
+  } catch (error) {
+    if (error instanceof FlagError) refuse(error.message);
+    throw error;
+  }
+}

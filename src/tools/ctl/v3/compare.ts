@@ -1,0 +1,62 @@
+/** A comparison of a transaction, as typed: `value("key") = "text"`. Source: etcd `etcdctl/ctlv3/command/txn_command.go`. Pure. */
+import { quoted, unquoted } from "../../../lib/go-quote.ts";
+import { rawOfText } from "../../../lib/raw-text.ts";
+import { type Compare, CompareResult, CompareTarget, newCompare } from "../../../wire/proto/gen/rpc.ts";
+import { ExitCode, Failure } from "../exit.ts";
+
+const QUOTED = String.raw`"(?:[^"\\]|\\.)*"|\`[^\`]*\``;
+const COMPARISON = new RegExp(String.raw`^([^(]*)\(\s*(${QUOTED})\)\s*(\S+)\s+(${QUOTED})`);
+
+const RESULTS: Readonly<Record<string, CompareResult>> = {
+  "=": CompareResult.equal,
+  "!=": CompareResult.notEqual,
+  ">": CompareResult.greater,
+  "<": CompareResult.less,
+};
+
+type Target = (value: string) => Partial<Compare> | undefined;
+
+const counted =
+  (target: CompareTarget, field: "version" | "createRevision" | "modRevision"): Target =>
+  (value) =>
+    /^[+-]?\d{1,15}$/.test(value) ? { target, [field]: Number(value) } : undefined;
+const version = counted(CompareTarget.version, "version");
+const create = counted(CompareTarget.create, "createRevision");
+const mod = counted(CompareTarget.mod, "modRevision");
+const value: Target = (text) => ({ target: CompareTarget.value, value: rawOfText(text) });
+const lease: Target = (text) =>
+  /^[0-9a-f]{1,16}$/i.test(text) ? { target: CompareTarget.lease, lease: BigInt(`0x${text}`) } : undefined;
+
+const TARGETS: Readonly<Record<string, Target>> = {
+  ver: version,
+  version,
+  c: create,
+  create,
+  m: mod,
+  mod,
+  val: value,
+  value,
+  lease,
+};
+
+/** @throws Failure */
+export function readCompare(line: string): Compare {
+  const [whole, name = "", key = "", operator = "", text = ""] = COMPARISON.exec(line) ?? [];
+  const [keyText, valueText] = [unquoted(key), unquoted(text)];
+  if (whole === undefined || keyText === undefined || valueText === undefined)
+    throw malformed(line, 'a comparison is like value("KEY") = "TEXT"');
+  const target = Object.hasOwn(TARGETS, name) ? TARGETS[name] : undefined;
+  if (target === undefined)
+    throw malformed(`${line} (unknown target ${name})`, "value, version, create, mod or lease");
+  const result = Object.hasOwn(RESULTS, operator) ? RESULTS[operator] : undefined;
+  if (result === undefined) throw malformed(line, `${quoted(operator)} is none of =, !=, <, >`);
+  const compared = target(valueText);
+  if (compared !== undefined) return newCompare({ ...compared, result, key: rawOfText(keyText) });
+  throw new Failure(ExitCode.invalidInput, `invalid txn compare request: ${line}`, {
+    hint: `${text} is no number`,
+  });
+}
+
+function malformed(what: string, hint: string): Failure {
+  return new Failure(ExitCode.invalidInput, `malformed comparison: ${what}`, { hint });
+}

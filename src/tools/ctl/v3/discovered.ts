@@ -1,0 +1,52 @@
+/** A cluster's members, found by SRV records (`--discovery-srv`), or by the token that it was founded with (`--discovery-url`). */
+
+import { EnvironmentError, messageOf, RefusedError } from "../../../lib/errors.ts";
+import { parseTokenUrl } from "../../../node/bootstrap/token.ts";
+import { readAnswer } from "../../../node/bootstrap/token-answer.ts";
+import { HttpClient } from "../../../wire/net/http-client.ts";
+import { ExitCode, Failure } from "../exit.ts";
+import { srvEndpoints } from "../srv-endpoints.ts";
+import type { GlobalValues } from "./session.ts";
+
+/** @throws Failure */
+export async function discoveredEndpoints(values: GlobalValues): Promise<readonly string[]> {
+  try {
+    return await (values.discoveryUrl === "" ? srvEndpoints(values) : byToken(values));
+  } catch (error) {
+    if (error instanceof EnvironmentError || error instanceof RefusedError)
+      throw new Failure(ExitCode.error, error.message, {
+        hint: "--endpoints=HOST:PORT names members directly",
+      });
+    throw error;
+  }
+}
+
+/** A token knows where members reach each other; there, each of them says where clients reach all. */
+async function byToken(values: GlobalValues): Promise<readonly string[]> {
+  const { discoveryUrl, cacert: caFile, cert: certFile, key: keyFile, dialTimeout: timeoutMs } = values;
+  const http = new HttpClient({ caFile, certFile, keyFile });
+  const url = parseTokenUrl(discoveryUrl);
+  const { status, body, headers } = await http.request(url, { method: "GET", timeoutMs });
+  const answer = readAnswer(status, headers.get("x-etcd-index"), body, 0);
+  if (answer.type !== "node")
+    throw new Failure(ExitCode.error, `${url.href} names no cluster`, {
+      hint: "reason" in answer ? answer.reason : "is it the URL that the members were started with?",
+    });
+  const peers = answer.children.flatMap(({ value }) =>
+    value.split(",").map((pair) => pair.replace(/^.*?=/, "")),
+  );
+  const failures: string[] = [];
+  for (const peer of peers) {
+    try {
+      const members = await http.request(new URL("/members", peer), { method: "GET", timeoutMs });
+      const urls = (
+        JSON.parse(members.body) as readonly Partial<Record<"clientURLs", readonly string[]>>[]
+      ).flatMap(({ clientURLs = [] }) => clientURLs);
+      if (urls.length > 0) return urls;
+    } catch (error) {
+      failures.push(messageOf(error));
+    }
+  }
+  const hint = peers.length === 0 ? "no member has registered there yet" : failures.join("; ");
+  throw new Failure(ExitCode.error, `no member of ${url.href} says where clients reach it`, { hint });
+}

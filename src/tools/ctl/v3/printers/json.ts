@@ -1,0 +1,165 @@
+/**
+ * JSON as Go makes it of etcd's messages: names of the .proto files, ids as numbers, bytes in base64, and nothing for what
+ * is not set. Source: etcd `etcdctl/ctlv3/command/printer_json.go`, `api/etcdserverpb/rpc.pb.go` (json tags).
+ */
+
+import { goString } from "../../../../lib/go-json.ts";
+import type { FieldDescriptor } from "../../../../wire/proto/descriptor.ts";
+import { MESSAGES } from "../../../../wire/proto/gen/descriptors.ts";
+import type { MemberListResponse, ResponseHeader } from "../../../../wire/proto/gen/rpc.ts";
+import { decoded, type Encoded } from "../../../../wire/proto/wire.ts";
+import type { Forms, OfEndpoint } from "../answers.ts";
+
+export function json(isHex: boolean): Forms {
+  return { ...FORMS, ...(isHex && { memberList: ({ response }) => hexMembers(response) }) };
+}
+
+/** A message of etcd's, as it is. */
+const as =
+  (type: string) =>
+  ({ response }: { readonly response: object }): string =>
+    `${message(`etcdserverpb.${type}`, response)}\n`;
+
+const FORMS: Forms = {
+  get: as("RangeResponse"),
+  put: as("PutResponse"),
+  del: as("DeleteRangeResponse"),
+  txn: as("TxnResponse"),
+  watch: ({ response: { header, events, compactRevision, canceled, created } }) =>
+    line({
+      Header: header === undefined ? "{}" : message("etcdserverpb.ResponseHeader", header),
+      Events: list(events.map((event) => message("mvccpb.Event", event))),
+      CompactRevision: compactRevision,
+      Canceled: canceled,
+      Created: created,
+    }),
+  leaseGrant: ({ response: { header, id, ttl, error } }) =>
+    line({ ...flat(header), ID: id, TTL: ttl, Error: goString(error) }),
+  leaseRevoke: as("LeaseRevokeResponse"),
+  leaseKeepAlive: ({ response: { header, id, ttl } }) => line({ ...flat(header), ID: id, TTL: ttl }),
+  leaseTimeToLive: ({ response: { header, id, ttl, grantedTtl, keys } }) =>
+    line({
+      ...flat(header),
+      id,
+      ttl,
+      "granted-ttl": grantedTtl,
+      keys: keys.length === 0 ? "null" : list(keys.map(base64)),
+    }),
+  leases: ({ response: { header, leases } }) =>
+    line({ ...flat(header), leases: list(leases.map(({ id }) => `{"id":${id}}`)) }),
+  memberAdd: as("MemberAddResponse"),
+  memberRemove: as("MemberRemoveResponse"),
+  memberUpdate: as("MemberUpdateResponse"),
+  memberPromote: as("MemberPromoteResponse"),
+  memberList: as("MemberListResponse"),
+  endpointHealth: (all) =>
+    `${list(
+      all.map(({ endpoint, isHealthy, took, error }) =>
+        object({
+          endpoint: goString(endpoint),
+          health: isHealthy,
+          took: goString(took),
+          ...(error !== "" && { error: goString(error) }),
+        }),
+      ),
+    )}\n`,
+  endpointStatus: (all) => byEndpoint(all, "Status", "StatusResponse"),
+  endpointHashKv: (all) => byEndpoint(all, "HashKV", "HashKVResponse"),
+  moveLeader: as("MoveLeaderResponse"),
+  alarm: as("AlarmResponse"),
+  authStatus: as("AuthStatusResponse"),
+  userAdd: as("AuthUserAddResponse"),
+  userDelete: as("AuthUserDeleteResponse"),
+  userGet: as("AuthUserGetResponse"),
+  userList: as("AuthUserListResponse"),
+  userPasswd: as("AuthUserChangePasswordResponse"),
+  userGrantRole: as("AuthUserGrantRoleResponse"),
+  userRevokeRole: as("AuthUserRevokeRoleResponse"),
+  roleAdd: as("AuthRoleAddResponse"),
+  roleDelete: as("AuthRoleDeleteResponse"),
+  roleGet: as("AuthRoleGetResponse"),
+  roleList: as("AuthRoleListResponse"),
+  roleGrant: as("AuthRoleGrantPermissionResponse"),
+  roleRevoke: as("AuthRoleRevokePermissionResponse"),
+  snapshotStatus: (status) => `${JSON.stringify(status)}\n`,
+};
+
+/** Values are JSON already. */
+type Fields = Readonly<Record<string, string | number | bigint | boolean>>;
+
+function object(fields: Fields): string {
+  return `{${Object.entries(fields)
+    .map(([name, value]) => `"${name}":${value}`)
+    .join(",")}}`;
+}
+
+const line = (fields: Fields): string => `${object(fields)}\n`;
+const list = (values: readonly string[]): string => `[${values.join(",")}]`;
+const base64 = (bytes: Uint8Array): string => `"${Buffer.from(bytes).toString("base64")}"`;
+
+/** A header whose fields stand among those of the answer. */
+function flat(header: ResponseHeader | undefined): Fields {
+  const { clusterId = 0n, memberId = 0n, revision = 0, raftTerm = 0 } = header ?? {};
+  return {
+    ...(clusterId !== 0n && { cluster_id: clusterId }),
+    ...(memberId !== 0n && { member_id: memberId }),
+    ...(revision !== 0 && { revision }),
+    ...(raftTerm !== 0 && { raft_term: raftTerm }),
+  };
+}
+
+function byEndpoint(all: readonly OfEndpoint<object>[], name: string, type: string): string {
+  const objects = all.map(({ endpoint, response }) =>
+    object({ Endpoint: goString(endpoint), [name]: message(`etcdserverpb.${type}`, response) }),
+  );
+  return `${list(objects)}\n`;
+}
+
+/** etcd's one answer with ids in hexadecimal has no other fields than these. */
+function hexMembers({ header, members }: MemberListResponse): string {
+  const hex = (id = 0n): string => `"${id.toString(16)}"`;
+  const head = object({
+    cluster_id: hex(header?.clusterId),
+    member_id: hex(header?.memberId),
+    raft_term: header?.raftTerm ?? 0,
+  });
+  const all = members.map(({ id, name, peerUrls, clientUrls }) =>
+    object({
+      ID: hex(id),
+      name: goString(name),
+      peerURLs: list(peerUrls.map(goString)),
+      clientURLS: clientUrls.length === 0 ? "null" : list(clientUrls.map(goString)),
+    }),
+  );
+  return line({ header: head, ...(all.length > 0 && { members: list(all) }) });
+}
+
+function message(type: string, given: object): string {
+  const value = decoded(given as object | Encoded) as Readonly<Record<string, unknown>>;
+  const fields = MESSAGES[type]?.fields ?? [];
+  const parts = fields.flatMap((field) => {
+    const text = fieldOf(field, value[field.property]);
+    if (text === undefined) return [];
+    const named = `"${field.name}":${text}`;
+    // A field of a oneof is a value of its own in Go.
+    return [field.oneof === undefined ? named : `"Response":{${named}}`];
+  });
+  return `{${parts.join(",")}}`;
+}
+
+/** @returns undefined for what is not set. */
+function fieldOf(field: FieldDescriptor, value: unknown): string | undefined {
+  if (!Array.isArray(value)) return isEmpty(value) ? undefined : single(field, value);
+  return value.length === 0 ? undefined : `[${value.map((each) => single(field, each)).join(",")}]`;
+}
+
+function isEmpty(value: unknown): boolean {
+  if (value instanceof Uint8Array) return value.length === 0;
+  return value === undefined || value === "" || value === 0 || value === 0n || value === false;
+}
+
+function single({ type = "", kind }: FieldDescriptor, value: unknown): string {
+  if (kind === "message") return message(type, value as object);
+  if (value instanceof Uint8Array) return base64(value);
+  return typeof value === "string" ? goString(value) : String(value);
+}

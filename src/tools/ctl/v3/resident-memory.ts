@@ -1,0 +1,26 @@
+/** How much memory a member has, by its metrics. */
+
+import { EnvironmentError } from "../../../lib/errors.ts";
+import { HttpClient } from "../../../wire/net/http-client.ts";
+import { ExitCode, Failure } from "../exit.ts";
+import type { ClusterFlags } from "./connect.ts";
+
+const TIMEOUT_MS = 5000;
+const METRIC = /^process_resident_memory_bytes (\S+)$/m;
+
+/** Of the first endpoint, in bytes. @throws Failure */
+export async function residentMemory({ endpoints, cert, key, cacert }: ClusterFlags): Promise<number> {
+  const [endpoint = ""] = endpoints;
+  const url = new URL("/metrics", /^https?:/.test(endpoint) ? endpoint : `http://${endpoint}`);
+  const http = new HttpClient({ caFile: cacert, certFile: cert, keyFile: key });
+  try {
+    const { body } = await http.request(url, { method: "GET", timeoutMs: TIMEOUT_MS });
+    const bytes = Number(METRIC.exec(body)?.[1]);
+    if (bytes > 0) return bytes;
+    throw new EnvironmentError("no_metric", `${url.href} does not say it`);
+  } catch (error) {
+    if (!(error instanceof EnvironmentError)) throw error;
+    const hint = `${error.message}; is ${endpoint} a member's client URL?`;
+    throw new Failure(ExitCode.error, "could not read process_resident_memory_bytes", { hint });
+  }
+}

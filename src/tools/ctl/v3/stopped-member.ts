@@ -1,0 +1,30 @@
+/** The database of a member that does not run, for commands that work on its files. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { RefusedError } from "../../../lib/errors.ts";
+import { lockDataDir } from "../../../node/storage/snap/data-dir-lock.ts";
+
+export interface Directories {
+  readonly dataDir: string;
+  /** Empty: below the data directory. */
+  readonly walDir: string;
+}
+
+/**
+ * @param work Is given `member/snap`, which nobody else uses meanwhile.
+ * @throws RefusedError no_database; EnvironmentError data_dir_in_use
+ */
+export async function withStoppedMember<T>(
+  { dataDir, walDir }: Directories,
+  work: (folder: string) => Promise<T>,
+): Promise<T> {
+  const folder = join(dataDir, "member/snap");
+  if (!existsSync(folder))
+    throw new RefusedError("no_database", `there is no ${folder}: name the data directory of a member`);
+  const lock = lockDataDir(dataDir, walDir === "" ? undefined : walDir);
+  try {
+    return await work(folder);
+  } finally {
+    lock.release();
+  }
+}

@@ -1,0 +1,168 @@
+/** What a running cluster says of itself, to its clients. */
+import { setTimeout as pause } from "node:timers/promises";
+import { EnvironmentError } from "../../lib/errors.ts";
+import { ask } from "../../wire/net/ask.ts";
+import { askConnection, type Connection } from "../../wire/net/ask-connection.ts";
+import type { ClientTls } from "../../wire/pki/tls.ts";
+import * as rpc from "../../wire/proto/gen/rpc.ts";
+import { RpcError } from "../../wire/proto/rpc-error.ts";
+import { ownCall, Upstream } from "../proxy/grpc-proxy/upstream.ts";
+import type { ClockReading } from "./judge-clocks.ts";
+
+export interface EndpointFacts {
+  readonly url: string;
+  readonly connection: Connection;
+  /** undefined: it did not say. */
+  readonly status: rpc.StatusResponse | undefined;
+  /** Why there is no status. */
+  readonly reason: string;
+  /** A moment later; undefined where nothing had to be compared. */
+  readonly laterIndex: number | undefined;
+  /** By their names in `/metrics`; none where that is not served here. */
+  readonly metrics: ReadonlyMap<string, number>;
+  /** undefined: it says no time. */
+  readonly clock: Omit<ClockReading, "who"> | undefined;
+}
+
+export interface HealthFacts {
+  readonly endpoints: readonly EndpointFacts[];
+  /** Empty where nobody answers. */
+  readonly members: readonly rpc.Member[];
+}
+
+/** A member that is not this far behind has only been asked earlier. */
+const LATER_MS = 1000;
+const ANSWER_BYTES_MAX = 16 * 1024 * 1024;
+
+/** Asks the endpoints, and then those members that none of them is. */
+export async function askHealth(
+  urls: readonly string[],
+  tls: ClientTls,
+  timeoutMs: number,
+): Promise<HealthFacts> {
+  const given = await Promise.all(urls.map(async (url) => askEndpoint(url, tls, timeoutMs)));
+  const members = await listMembers(given, tls, timeoutMs);
+  const known = new Set(given.map(({ status }) => status?.header?.memberId));
+  const others = members
+    .filter(({ id, clientUrls }) => !known.has(id) && clientUrls.every((url) => !urls.includes(url)))
+    .flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
+  const endpoints = [
+    ...given,
+    ...(await Promise.all(others.map(async (url) => askEndpoint(url, tls, timeoutMs)))),
+  ];
+  return { members, endpoints: await lookAgain(endpoints, tls, timeoutMs) };
+}
+
+async function askEndpoint(url: string, tls: ClientTls, timeoutMs: number): Promise<EndpointFacts> {
+  const connection = await askConnection(url, tls, timeoutMs);
+  const facts = { url, connection, reason: "", laterIndex: undefined, ...NO_METRICS };
+  if (connection.type !== "connected") return { ...facts, status: undefined };
+  try {
+    const status = await statusOf(url, tls, timeoutMs);
+    return { ...facts, status, ...(await metricsOf(url, tls, timeoutMs)) };
+  } catch (failure) {
+    if (!(failure instanceof RpcError)) throw failure;
+    return { ...facts, status: undefined, reason: failure.message };
+  }
+}
+
+async function statusOf(url: string, tls: ClientTls, timeoutMs: number): Promise<rpc.StatusResponse> {
+  const request = rpc.encodeStatusRequest(rpc.newStatusRequest());
+  return rpc.decodeStatusResponse(
+    await call(url, tls, timeoutMs, "/etcdserverpb.Maintenance/Status", request),
+  );
+}
+
+/** As the first that answers has them on its disk: without a leader there is no other way. */
+async function listMembers(
+  endpoints: readonly EndpointFacts[],
+  tls: ClientTls,
+  timeoutMs: number,
+): Promise<readonly rpc.Member[]> {
+  const request = rpc.encodeMemberListRequest(rpc.newMemberListRequest({ linearizable: false }));
+  for (const { url } of endpoints.filter(({ status }) => status !== undefined)) {
+    try {
+      const answer = await call(url, tls, timeoutMs, "/etcdserverpb.Cluster/MemberList", request);
+      return rpc.decodeMemberListResponse(answer).members;
+    } catch (failure) {
+      if (!(failure instanceof RpcError)) throw failure;
+    }
+  }
+  return [];
+}
+
+async function call(
+  url: string,
+  tls: ClientTls,
+  timeoutMs: number,
+  path: string,
+  request: Uint8Array,
+): Promise<Uint8Array> {
+  const upstream = new Upstream({
+    endpoints: [url],
+    tls,
+    isSecure: false,
+    sendBytesMax: ANSWER_BYTES_MAX,
+    receiveBytesMax: ANSWER_BYTES_MAX,
+    keepaliveMs: 0,
+    keepaliveTimeoutMs: 0,
+    permitWithoutStream: false,
+  });
+  try {
+    return await upstream.unary(path, request, ownCall(timeoutMs), false);
+  } finally {
+    upstream.close();
+  }
+}
+
+type Metrics = Pick<EndpointFacts, "metrics" | "clock">;
+
+const NO_METRICS: Metrics = { metrics: new Map(), clock: undefined };
+
+async function metricsOf(url: string, tls: ClientTls, timeoutMs: number): Promise<Metrics> {
+  try {
+    const options = { tls: () => tls.options(), timeoutMs };
+    const question = { method: "GET", path: "/metrics", answerBytesMax: ANSWER_BYTES_MAX } as const;
+    const startedAt = Date.now();
+    const { body, date } = await ask(url, question, options);
+    const metrics = new Map(
+      [...body.matchAll(/^([a-z_]+) (\S+)$/gm)].map(([, name = "", value]) => [name, Number(value)]),
+    );
+    return { metrics, clock: readClock(date, startedAt, Date.now()) };
+  } catch (failure) {
+    if (failure instanceof EnvironmentError) return NO_METRICS;
+    throw failure;
+  }
+}
+
+/** @param date Of an answer, without the part of a second. @param from, to Between these it was made, by the clock here. */
+function readClock(date: string, from: number, to: number): EndpointFacts["clock"] {
+  const second = Date.parse(date);
+  if (Number.isNaN(second)) return undefined;
+  return { aheadMs: second + 500 - (from + to) / 2, uncertainMs: 500 + (to - from) / 2 };
+}
+
+/** Asks those again that seemed to be behind: in a busy cluster everybody is, by the time that it took to ask. */
+async function lookAgain(
+  endpoints: readonly EndpointFacts[],
+  tls: ClientTls,
+  timeoutMs: number,
+): Promise<readonly EndpointFacts[]> {
+  const newest = Math.max(...endpoints.map(({ status }) => status?.raftIndex ?? 0));
+  const isBehind = ({ status }: EndpointFacts): boolean =>
+    status !== undefined && (status.raftIndex < newest || status.raftAppliedIndex < newest);
+  if (!endpoints.some(isBehind)) return endpoints;
+  await pause(LATER_MS);
+  return Promise.all(
+    endpoints.map(async (endpoint) => {
+      if (!isBehind(endpoint)) return endpoint;
+      try {
+        const { raftAppliedIndex: laterIndex } = await statusOf(endpoint.url, tls, timeoutMs);
+        return { ...endpoint, laterIndex };
+      } catch (failure) {
+        if (failure instanceof RpcError) return endpoint;
+        throw failure;
+      }
+    }),
+  );
+}

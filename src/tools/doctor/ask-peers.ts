@@ -1,0 +1,92 @@
+/** What the members say to each other's questions, over their peer URLs: who they are, and what time it is. */
+import { EnvironmentError } from "../../lib/errors.ts";
+import { getMembers, getVersion, type RemoteCluster } from "../../node/peer/cluster-http.ts";
+import { type AskOptions, ask } from "../../wire/net/ask.ts";
+import { askConnection, type Connection } from "../../wire/net/ask-connection.ts";
+import { Pool } from "../../wire/net/dial.ts";
+import type { ClientTls } from "../../wire/pki/tls.ts";
+import { tlsErrorText } from "../../wire/pki/tls-error.ts";
+
+export interface PeerAddress {
+  /** Empty where only the URL is known. */
+  readonly name: string;
+  readonly url: string;
+}
+
+export interface PeerFacts extends PeerAddress {
+  readonly connection: Connection;
+  /** undefined: it listens, and says nothing sensible. */
+  readonly answer: PeerAnswer | undefined;
+  /** Why there is none. */
+  readonly reason: string;
+}
+
+export interface PeerAnswer extends RemoteCluster {
+  /** `3.5.16` */
+  readonly version: string;
+  /** The shortest of some. */
+  readonly roundTripMs: number;
+  /** How far its clock is ahead of this machine's, at that round trip. */
+  readonly aheadMs: number;
+}
+
+/** A busy machine answers some of them late. */
+const PROBES = 5;
+
+/** @param isWaiting It answers nobody yet: more than a connection is not asked for. */
+export async function askPeer(
+  peer: PeerAddress,
+  tls: ClientTls,
+  timeoutMs: number,
+  isWaiting: boolean,
+): Promise<PeerFacts> {
+  const connection = await askConnection(peer.url, tls, timeoutMs, !isWaiting);
+  if (connection.type !== "connected" || isWaiting)
+    return { ...peer, connection, answer: undefined, reason: "" };
+  // One connection for all: what is measured is the way there and back.
+  const pool = new Pool();
+  const options: AskOptions = { tls: () => tls.options(), timeoutMs, pool };
+  try {
+    const cluster = await getMembers(peer.url, options);
+    const { server: version } = await getVersion(peer.url, options);
+    let best = await askTime(peer.url, options);
+    for (let probe = 1; probe < PROBES; probe++) {
+      const next = await askTime(peer.url, options);
+      if (next.roundTripMs < best.roundTripMs) best = next;
+    }
+    return { ...peer, connection, answer: { ...cluster, version, ...best }, reason: "" };
+  } catch (failure) {
+    if (!(failure instanceof EnvironmentError)) throw failure;
+    // What went wrong on the wire says more than what was asked.
+    const reason = failure.cause instanceof Error ? tlsErrorText(failure.cause) : failure.message;
+    return { ...peer, connection, answer: undefined, reason };
+  } finally {
+    pool.close();
+  }
+}
+
+async function askTime(
+  url: string,
+  options: AskOptions,
+): Promise<Pick<PeerAnswer, "roundTripMs" | "aheadMs">> {
+  const startedAt = performance.now();
+  const { body } = await ask(url, { method: "GET", path: "/raft/probing" }, options);
+  const roundTripMs = performance.now() - startedAt;
+  const here = Date.now() - roundTripMs / 2;
+  return { roundTripMs, aheadMs: timeIn(url, body) - here };
+}
+
+/** @throws EnvironmentError peer_answer */
+function timeIn(url: string, body: string): number {
+  try {
+    const { Now } = JSON.parse(body) as { readonly Now?: unknown };
+    const time = typeof Now === "string" ? Date.parse(Now) : Number.NaN;
+    if (!Number.isNaN(time)) return time;
+  } catch {
+    // Told below.
+  }
+  throw new EnvironmentError(
+    "peer_answer",
+    `what ${url}/raft/probing answers has no time: ${body.slice(0, 100)}`,
+  );
+}

@@ -1,0 +1,115 @@
+/** What a discovery service says of a token: read, never registered with. */
+
+import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
+import { parseTokenUrl } from "../../node/bootstrap/token.ts";
+import { type Answer, readAnswer } from "../../node/bootstrap/token-answer.ts";
+import { readRegistry } from "../../node/bootstrap/token-v3.ts";
+import { openDiscoveryRpc, RpcFailure } from "../../node/bootstrap/token-v3-rpc.ts";
+import type { DiscoveryV3Config } from "../../node/config/discovery-v3.ts";
+import { askConnection } from "../../wire/net/ask-connection.ts";
+import { type ClientTls, HttpClient, UnreachableError } from "../../wire/net/http-client.ts";
+import { Code } from "../../wire/proto/rpc-error.ts";
+import { UNKNOWN_AUTHORITY } from "./judge-certificate.ts";
+import type { Obstacle, TokenFacts } from "./judge-token.ts";
+import { openFiles } from "./open-files.ts";
+
+/** etcd `etcdserver/api/v2error/error.go`. */
+const KEY_NOT_FOUND = 100;
+
+/** @throws RefusedError token_url; EnvironmentError for TLS files that cannot be read. */
+export async function askToken(tokenUrl: string, tls: ClientTls, timeoutMs: number): Promise<TokenFacts> {
+  const base = parseTokenUrl(tokenUrl);
+  const client = new HttpClient(tls);
+  const ask = async (below: string): Promise<Answer> => {
+    const url = new URL(base);
+    url.pathname = `${url.pathname.replace(/\/+$/, "")}${below}`;
+    const { status, headers, body } = await client.request(url, { method: "GET", timeoutMs });
+    return readAnswer(status, headers.get("X-Etcd-Index"), body, 0);
+  };
+  try {
+    const size = await ask("/_config/size");
+    if (size.type !== "node") return failureOf(size);
+    const list = await ask("");
+    if (list.type !== "node") return failureOf(list);
+    const values = list.children
+      .toSorted((a, b) => a.createdIndex - b.createdIndex)
+      .map(({ value }) => value);
+    return { type: "found", size: size.node.value, values };
+  } catch (failure) {
+    if (!(failure instanceof UnreachableError)) throw failure;
+    return { type: "unreachable", reason: failure.message, obstacle: await obstacleAt(base, tls, timeoutMs) };
+  }
+}
+
+function failureOf(answer: Exclude<Answer, { readonly type: "node" }>): TokenFacts {
+  switch (answer.type) {
+    case "unavailable":
+      return { type: "unreachable", reason: answer.reason, obstacle: undefined };
+    case "quiet":
+      return { type: "foreign", reason: "an empty answer" };
+    case "foreign":
+      // discovery.etcd.io's own way to say so.
+      return /unable to GET token/i.test(answer.reason)
+        ? { type: "unknown" }
+        : { type: "foreign", reason: answer.reason };
+    case "refused":
+      return answer.errorCode === KEY_NOT_FOUND
+        ? { type: "unknown" }
+        : { type: "foreign", reason: answer.sentence };
+    default:
+      return answer satisfies never;
+  }
+}
+
+/** The same of a `--discovery-token`, by the member's own way to the service. */
+export async function askTokenV3(config: DiscoveryV3Config, timeoutMs: number): Promise<TokenFacts> {
+  try {
+    const rpc = await openDiscoveryRpc({ ...config, dialTimeoutMs: timeoutMs, requestTimeoutMs: timeoutMs });
+    try {
+      const found = await readRegistry(rpc, config.token);
+      if (found === undefined) return { type: "unknown" };
+      return { type: "found", size: found.size, values: found.members.map(({ value }) => value) };
+    } finally {
+      rpc.close();
+    }
+  } catch (failure) {
+    const facts = failure instanceof RpcFailure ? failureOfRpc(failure) : undefined;
+    if (facts?.type === "unreachable") {
+      const [endpoint = ""] = config.endpoints;
+      const url = URL.canParse(endpoint) ? new URL(endpoint) : undefined;
+      return url === undefined ? facts : { ...facts, obstacle: await obstacleAt(url, config, timeoutMs) };
+    }
+    if (facts !== undefined) return facts;
+    if (failure instanceof EnvironmentError)
+      return { type: "unreachable", reason: failure.message, obstacle: undefined };
+    if (failure instanceof RefusedError) return { type: "refused", reason: failure.message };
+    throw failure;
+  }
+}
+
+function failureOfRpc({ code, message: reason }: RpcFailure): TokenFacts {
+  switch (code) {
+    case Code.notFound:
+      return { type: "unknown" };
+    case Code.unavailable:
+    case Code.deadlineExceeded:
+      return { type: "unreachable", reason, obstacle: undefined };
+    case Code.unimplemented:
+      return { type: "foreign", reason };
+    default:
+      return { type: "refused", reason };
+  }
+}
+
+/** What keeps a service that is there from answering. */
+async function obstacleAt(
+  { protocol, hostname, port }: URL,
+  tls: ClientTls,
+  timeoutMs: number,
+): Promise<Obstacle | undefined> {
+  const place = `${protocol}//${hostname}:${port || (protocol === "https:" ? 443 : 80)}`;
+  const found = await askConnection(place, openFiles(tls), timeoutMs);
+  if (found.type === "tls" || found.type === "noTls" || found.type === "wantsCertificate") return found.type;
+  const refusal = found.type === "connected" ? found.shown?.refusal : undefined;
+  return refusal !== undefined && UNKNOWN_AUTHORITY.test(refusal) ? "authority" : undefined;
+}

@@ -1,0 +1,190 @@
+/** Why DNS does not make a cluster (`--discovery-srv`). Pure. */
+import { parseUrl } from "../../lib/flags/go-url.ts";
+import { counted, error, type Finding, judgeSize, type Section } from "./finding.ts";
+import type { Advertised } from "./hosts.ts";
+
+export interface SrvRecord {
+  readonly target: string;
+  readonly port: number;
+}
+
+export type SrvAnswer =
+  | { readonly type: "records"; readonly records: readonly SrvRecord[] }
+  /** The name is not there, or has no SRV records. */
+  | { readonly type: "none" }
+  | { readonly type: "failed"; readonly reason: string };
+
+/** Of the names for members with https, and for those with http. */
+export type SrvAnswers = Readonly<Record<"https" | "http", SrvAnswer>>;
+
+export interface NameServer {
+  readonly name: string;
+  readonly address: string;
+  readonly answers: SrvAnswers;
+}
+
+export interface DnsFacts {
+  readonly domain: string;
+  /** `--discovery-srv-name`; empty for none. */
+  readonly suffix: string;
+  /** What the resolver of this machine says, which members go by. */
+  readonly answers: SrvAnswers;
+  /** Those that the domain is delegated to, where they are known, and what they say themselves. */
+  readonly nameServers: readonly NameServer[];
+  /** Of the records' targets and of the member's own URLs; empty for a host that has none. */
+  readonly addresses: ReadonlyMap<string, readonly string[]>;
+}
+
+const SCHEMES = ["https", "http"] as const;
+const SERVICES = { https: "etcd-server-ssl", http: "etcd-server" } as const;
+
+export function srvName(
+  scheme: "https" | "http",
+  { domain, suffix }: Pick<DnsFacts, "domain" | "suffix">,
+): string {
+  return `_${SERVICES[scheme]}${suffix === "" ? "" : `-${suffix}`}._tcp.${domain}`;
+}
+
+const recordsOf = (answer: SrvAnswer): readonly SrvRecord[] =>
+  answer.type === "records" ? answer.records : [];
+
+/** `a.example:2380`, each once and in order. */
+const placesOf = (answers: SrvAnswers): string =>
+  SCHEMES.flatMap((scheme) =>
+    recordsOf(answers[scheme]).map(({ target, port }) => `${scheme}://${target.toLowerCase()}:${port}`),
+  )
+    .toSorted()
+    .join(", ");
+
+/** @param self The member that is asked about, where one is. */
+export function judgeDns(facts: DnsFacts, self: Advertised | undefined): Section {
+  const { answers } = facts;
+  const scheme = SCHEMES.find((each) => recordsOf(answers[each]).length > 0);
+  const stale = judgeResolver(facts);
+  if (scheme === undefined) {
+    return { name: "dns", seen: facts.domain, findings: stale.length > 0 ? stale : judgeAbsence(facts) };
+  }
+  const records = recordsOf(answers[scheme]);
+  const mixture = judgeMixture(facts);
+  const forOlder = scheme === "http" ? "; etcd 3.4 starts from https records only" : "";
+  return {
+    name: "dns",
+    seen: `${srvName(scheme, facts)} has ${counted(records.length, "member")}: ${placesOf(answers)}${forOlder}`,
+    findings: [
+      ...stale,
+      ...mixture,
+      ...judgeTargets(records, facts),
+      ...(self === undefined || mixture.length > 0 ? [] : judgeSelf(self, scheme, records, facts)),
+      ...judgeSize(records.length),
+    ],
+  };
+}
+
+/** There are no records at all, as this machine sees it. */
+function judgeAbsence(facts: DnsFacts): readonly Finding[] {
+  const names = SCHEMES.map((scheme) => srvName(scheme, facts));
+  const failure = SCHEMES.map((scheme) => facts.answers[scheme]).find(({ type }) => type === "failed");
+  if (failure?.type === "failed") {
+    const silent = facts.nameServers.filter(({ answers }) => answers.http.type === "failed");
+    const who = silent.map(({ name, address }) => `${name} (${address})`).join(", ");
+    return [
+      error(
+        "dns_failing",
+        `DNS cannot say who is in ${facts.domain}: ${failure.reason}${who === "" ? "" : `, and its name servers do not answer for it: ${who}`}`,
+        `see that the parent zone delegates ${facts.domain} to name servers that run and serve it, and that the resolver in /etc/resolv.conf may ask them (\`dig +trace ${names[1]} SRV\`)`,
+      ),
+    ];
+  }
+  return [
+    error(
+      "srv_missing",
+      `there are no SRV records for the members of ${facts.domain}: neither ${names.join(" nor ")}`,
+      `publish one for each member before the first one starts, under the second name for http and the first for https; \`quorate new --domain ${facts.domain} --member NAME=URL\` does. Where they are published, the parent zone does not delegate to who has them: \`dig +trace ${names[1]} SRV\` shows where it ends`,
+    ),
+  ];
+}
+
+/** The resolver remembers what is no longer so. */
+function judgeResolver({ answers, nameServers, domain }: DnsFacts): readonly Finding[] {
+  const told = placesOf(answers);
+  const [other] = nameServers.filter(
+    (server) =>
+      SCHEMES.every((scheme) => server.answers[scheme].type !== "failed") &&
+      // None at all are those of a zone that only this network has.
+      !["", told].includes(placesOf(server.answers)),
+  );
+  if (other === undefined) return [];
+  return [
+    error(
+      "resolver_stale",
+      `the resolver of this machine has old records for ${domain}: it says ${told || "none"}, and the name server ${other.name} (${other.address}) says ${placesOf(other.answers)}`,
+      "flush its cache (`resolvectl flush-caches`, or restart dnsmasq, unbound …), or wait until their time to live has passed, before a member starts",
+    ),
+  ];
+}
+
+function judgeMixture(facts: DnsFacts): readonly Finding[] {
+  if (!SCHEMES.every((scheme) => recordsOf(facts.answers[scheme]).length > 0)) return [];
+  const [tls, plain] = SCHEMES.map((scheme) => srvName(scheme, facts));
+  return [
+    error(
+      "srv_mixed",
+      `both ${tls} and ${plain} have records, and etcd makes one wrong cluster of both`,
+      "keep those that fit the members' URLs, and remove the others",
+    ),
+  ];
+}
+
+function judgeTargets(records: readonly SrvRecord[], { addresses }: DnsFacts): readonly Finding[] {
+  return records
+    .filter(({ target }) => addresses.get(target)?.length === 0)
+    .map(({ target }) =>
+      error(
+        "target_without_address",
+        `${target} is a member by its SRV record, and has no address: etcd leaves it out and founds a smaller cluster`,
+        `publish an A or AAAA record for ${target}`,
+      ),
+    );
+}
+
+function judgeSelf(
+  { name, urls }: Advertised,
+  scheme: "https" | "http",
+  records: readonly SrvRecord[],
+  facts: DnsFacts,
+): readonly Finding[] {
+  const own = urls.map(parseUrl);
+  const given = `--initial-advertise-peer-urls=${urls.join(",")}`;
+  const addressless = own.filter(({ host }) => facts.addresses.get(host)?.length === 0);
+  if (addressless.length > 0) {
+    return [
+      error(
+        "own_host_unknown",
+        `${name} advertises ${addressless.map(({ text }) => text).join(", ")}, a name that has no address`,
+        "publish an A or AAAA record for it, or advertise the name of the SRV record",
+      ),
+    ];
+  }
+  const placeOf = ({ host, port }: { readonly host: string; readonly port: number }): readonly string[] =>
+    (facts.addresses.get(host) ?? [host]).map((address) => `${address} port ${port}`);
+  const places = records.flatMap(({ target, port }) => placeOf({ host: target, port }));
+  const matching = own.filter((url) => placeOf(url).some((each) => places.includes(each)));
+  if (matching.length === 0) {
+    return [
+      error(
+        "srv_without_self",
+        `none of the SRV records is ${name}, so it exits with "cannot find local etcd member": ${given} is ${own.flatMap(placeOf).join(", ")}, and the records are ${places.join(", ")}`,
+        "advertise what the record says, port included, or correct the record; where this machine's own name has a loopback address, look into /etc/hosts",
+      ),
+    ];
+  }
+  if (matching.some((url) => url.scheme === scheme)) return [];
+  const other = scheme === "https" ? "http" : "https";
+  return [
+    error(
+      "srv_scheme",
+      `the records are for ${scheme} (${srvName(scheme, facts)}), and ${name} advertises ${other}: ${given}`,
+      `advertise ${scheme}:// URLs, or publish the records as ${srvName(other, facts)}`,
+    ),
+  ];
+}

@@ -1,0 +1,136 @@
+/** Why a member does not answer its clients. */
+
+import { isOfPeerPort } from "../../wire/net/ask-connection.ts";
+import type { Member } from "../../wire/proto/gen/rpc.ts";
+import { formatId } from "../../wire/proto/member-id.ts";
+import type { EndpointFacts } from "./ask-health.ts";
+import { counted, error, type Finding } from "./finding.ts";
+import { hostOf } from "./hosts.ts";
+import { judgeCertificate } from "./judge-certificate.ts";
+
+export interface EndpointQuestion {
+  readonly endpoint: EndpointFacts;
+  /** Whose it is; undefined where nobody says. */
+  readonly member: Member | undefined;
+  /** Members that vote; 0 where that is not known. */
+  readonly voters: number;
+  /** Certificates are made by the members themselves, and nobody looks at them (`--auto-tls`). */
+  readonly isAutoTls: boolean;
+  readonly now: Date;
+}
+
+const TLS_FLAGS = "--cacert, --cert and --key, as `quorate pki client` has printed them";
+
+export function judgeEndpoint(question: EndpointQuestion): readonly Finding[] {
+  const { endpoint, member, isAutoTls, now } = question;
+  const { url, connection, status, reason } = endpoint;
+  const who = member === undefined || member.name === "" ? url : `${member.name} (${url})`;
+  switch (connection.type) {
+    case "refused":
+      return [down(question, member === undefined ? `nobody listens at ${url}` : `${who} does not run`)];
+    case "silent":
+      return [
+        error(
+          "member_down",
+          `${who} cannot be reached: no answer${lossOf(question)}`,
+          "see that the machine is up, and that no firewall stands before the port",
+        ),
+      ];
+    case "mute":
+      return [
+        error(
+          "endpoint_mute",
+          `${who} takes connections and says nothing: it hangs${member === undefined ? ", or waits for the first members of its cluster" : ""}`,
+          member === undefined
+            ? "its log says which; ask with its own command line, too: `quorate doctor -- etcd --name …`"
+            : "look at its machine: a full or broken disk, no processor time, a process that was stopped (`kill -CONT PID`); then start it again",
+        ),
+      ];
+    case "nameless":
+      return [
+        error(
+          "endpoint_nameless",
+          `the name in ${who} has no address`,
+          "correct --advertise-client-urls of that member, or the URL",
+        ),
+      ];
+    case "noTls":
+      return [
+        error(
+          "endpoint_scheme",
+          `${who} speaks http, not TLS`,
+          `ask ${url.replace("https:", "http:")}; or give the member a certificate (--cert-file, --key-file)`,
+        ),
+      ];
+    case "tls":
+      return [
+        error(
+          "endpoint_scheme",
+          `${who} speaks TLS, not http`,
+          `ask ${url.replace("http:", "https:")} with ${TLS_FLAGS}${member === undefined ? "" : "; and correct --advertise-client-urls of that member"}`,
+        ),
+      ];
+    case "wantsCertificate":
+      return [
+        error(
+          "endpoint_certificate",
+          `${who} answers only those who show a certificate that its authority has signed`,
+          `give ${TLS_FLAGS}`,
+        ),
+      ];
+    case "failed":
+      return [
+        error(
+          "endpoint_failed",
+          `${who} cannot be asked: ${connection.reason}`,
+          "see what its log says of this connection",
+        ),
+      ];
+    case "connected":
+      break;
+    default:
+      return connection satisfies never;
+  }
+  const { shown } = connection;
+  const certificate =
+    shown === undefined || isAutoTls
+      ? []
+      : judgeCertificate({ shown, who, host: hostOf(url), usages: ["server"], trustFlag: "--cacert", now });
+  if (status !== undefined || certificate.length > 0) return certificate;
+  if (isOfPeerPort(connection.answer))
+    return [
+      error(
+        "endpoint_peer_port",
+        `${url} is where members reach each other`,
+        "give the URL that the member has for clients (--advertise-client-urls), mostly on port 2379",
+      ),
+    ];
+  return [
+    reason.startsWith("unknown service")
+      ? error(
+          "endpoint_foreign",
+          `${url} is no etcd`,
+          "give the client URL of a member, mostly on port 2379; of a discovery service, give the URL of the token: `quorate doctor URL/TOKEN`",
+        )
+      : error(
+          "endpoint_unwilling",
+          `${who} takes connections and does not answer: ${reason}`,
+          "see what its log says",
+        ),
+  ];
+}
+
+function down(question: EndpointQuestion, what: string): Finding {
+  const { member } = question;
+  return error(
+    "member_down",
+    `${what}: connection refused${lossOf(question)}`,
+    member === undefined
+      ? "start the member; if it ends again, ask with its own command line: `quorate doctor -- etcd --name …`"
+      : `start it; if its data are lost, replace it: \`etcdctl member remove ${formatId(member.id)}\`, then \`member add\``,
+  );
+}
+
+function lossOf({ voters }: EndpointQuestion): string {
+  return voters < 2 ? "" : `; ${counted(voters, "member")} bear the loss of ${Math.floor((voters - 1) / 2)}`;
+}

@@ -1,0 +1,207 @@
+/** Why a cluster that runs is unwell. */
+
+import type { Member, StatusResponse } from "../../wire/proto/gen/rpc.ts";
+import { formatId } from "../../wire/proto/member-id.ts";
+import type { EndpointFacts, HealthFacts } from "./ask-health.ts";
+import { counted, error, type Finding, judgeSize, type Section } from "./finding.ts";
+import { judgeClocks } from "./judge-clocks.ts";
+import { judgeEndpoint } from "./judge-endpoint.ts";
+import { judgeVersions } from "./judge-peers.ts";
+
+export interface HealthQuestion extends HealthFacts {
+  readonly now: Date;
+  readonly isAutoTls: boolean;
+}
+
+/** Beyond this part of the quota writes will soon be refused. */
+const QUOTA_PART_MAX = 0.8;
+/** After the first election. etcd's own alert is for four in a quarter of an hour. */
+const LEADER_CHANGES_MIN = 4;
+const LEADER_CHANGES_PER_HOUR_MAX = 4;
+const HOUR_S = 3600;
+
+type Answered = EndpointFacts & { readonly status: StatusResponse };
+
+export function judgeHealth(question: HealthQuestion): Section {
+  const { endpoints, members, now, isAutoTls } = question;
+  const answered = endpoints.filter((endpoint): endpoint is Answered => endpoint.status !== undefined);
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const memberOf = memberIn(members);
+  const nameOf = (endpoint: EndpointFacts): string => memberOf(endpoint)?.name || endpoint.url;
+  const leaderId = answered.map(({ status }) => status.leader).find((id) => id !== 0n);
+  // An etcd whose clients log in may not tell who its members are.
+  const leader = members.find(({ id }) => id === leaderId)?.name || formatId(leaderId ?? 0n);
+  return {
+    name: "health",
+    seen:
+      answered.length === 0
+        ? `nobody answers at ${endpoints.map(({ url }) => url).join(", ")}`
+        : `${answered.length} of ${counted(Math.max(members.length, answered.length), "member")} answer, ` +
+          `${leaderId === undefined ? "none" : leader} leads, etcd ${[...new Set(answered.map(({ status }) => status.version))].join(", ")}`,
+    findings: [
+      ...endpoints.flatMap((endpoint) =>
+        judgeEndpoint({ endpoint, member: memberOf(endpoint), voters: voters.length, isAutoTls, now }),
+      ),
+      ...members.filter(({ name }) => name === "").map(unstarted),
+      ...judgeLeader(answered, voters.length, nameOf),
+      ...judgeClusters(answered),
+      ...answered.flatMap((endpoint) => judgeProgress(endpoint, answered, nameOf(endpoint))),
+      ...judgeAlarms(answered, members),
+      ...judgeQuota(answered, nameOf),
+      ...judgeLeaderChanges(answered, now),
+      ...judgeVersions(answered.map((each) => ({ name: nameOf(each), url: each.url, answer: each.status }))),
+      ...judgeClocks(
+        answered.flatMap((each) => (each.clock === undefined ? [] : [{ ...each.clock, who: nameOf(each) }])),
+      ),
+      ...judgeSize(voters.length),
+    ],
+  };
+}
+
+/** Whose an endpoint is; undefined where nobody says. */
+const memberIn =
+  (members: readonly Member[]) =>
+  ({ url, status }: EndpointFacts): Member | undefined =>
+    members.find(({ id, clientUrls }) =>
+      status === undefined ? clientUrls.includes(url) : id === status.header?.memberId,
+    );
+
+const unstarted = ({ id, peerUrls, isLearner }: Member): Finding =>
+  error(
+    "member_unstarted",
+    `a member was added for ${peerUrls.join(", ")} and has never started${isLearner ? "" : ", and counts for the majority all the same"}`,
+    `start it with what \`etcdctl member add\` printed, or take it out: \`etcdctl member remove ${formatId(id)}\``,
+  );
+
+function judgeLeader(
+  answered: readonly Answered[],
+  voters: number,
+  nameOf: (endpoint: EndpointFacts) => string,
+): readonly Finding[] {
+  const leaderless = answered.filter(({ status }) => status.leader === 0n);
+  if (leaderless.length === 0) return [];
+  if (leaderless.length < answered.length) {
+    return leaderless.map((endpoint) =>
+      error(
+        "member_cut_off",
+        `${nameOf(endpoint)} has no leader while others have one: it does not reach them, or they do not reach it`,
+        "see that the members reach each other's peer URLs in both directions (`quorate doctor` with that member's flags tells)",
+      ),
+    );
+  }
+  const needed = Math.floor(voters / 2) + 1;
+  return [
+    error(
+      "no_leader",
+      `the cluster has no leader, so nothing can be written: ${answered.length} of ${counted(voters, "member")} answer, and it needs ${needed}`,
+      answered.length < needed
+        ? "start the others; where a majority is lost for good, docs/operating.md says how to go on"
+        : "see that the members reach each other's peer URLs (`quorate doctor` with the flags of one tells)",
+    ),
+  ];
+}
+
+function judgeClusters(answered: readonly Answered[]): readonly Finding[] {
+  const [first] = answered;
+  const other = answered.find(({ status }) => status.header?.clusterId !== first?.status.header?.clusterId);
+  if (first === undefined || other === undefined) return [];
+  return [
+    error(
+      "clusters_differ",
+      `${first.url} and ${other.url} are members of different clusters`,
+      "ask about the endpoints of one cluster; if they should be one, stop those of the wrong one, empty their data directories, and `etcdctl member add` them",
+    ),
+  ];
+}
+
+/** Behind is who has not applied by now what others had a moment ago. */
+function judgeProgress(
+  { status, laterIndex }: Answered,
+  answered: readonly Answered[],
+  name: string,
+): readonly Finding[] {
+  const cluster = status.header?.clusterId;
+  const newest = Math.max(
+    ...answered
+      .filter((each) => each.status.header?.clusterId === cluster)
+      .map((each) => each.status.raftIndex),
+  );
+  if (laterIndex === undefined || laterIndex >= newest) return [];
+  return [
+    error(
+      "member_behind",
+      `${name} is ${counted(newest - laterIndex, "entry").replace("entrys", "entries")} behind the others, and does not catch up`,
+      "see that it reaches them, and that its disk and processor are not slower than theirs",
+    ),
+  ];
+}
+
+/** `memberID:8630161756594109333 alarm:NOSPACE `; `alarm:CORRUPT ` where nobody knows whose data are wrong. */
+function judgeAlarms(answered: readonly Answered[], members: readonly Member[]): readonly Finding[] {
+  const texts = answered.flatMap(({ status }) => status.errors);
+  const alarms = new Set(texts.flatMap((text) => /(?:memberID:\d+ )?alarm:[A-Z]+/.exec(text) ?? []));
+  return [...alarms].map((text) => {
+    const [, id = "", alarm = ""] = /(?:memberID:(\d+) )?alarm:([A-Z]+)/.exec(text) ?? [];
+    const name = members.find((member) => String(member.id) === id)?.name ?? (id || "a member");
+    const which =
+      id === "" ? "see which, `etcdctl endpoint hashkv --cluster`, and replace it" : "replace that member";
+    return alarm === "NOSPACE"
+      ? error(
+          "alarm_nospace",
+          `the keyspace of ${name} is full (alarm NOSPACE), so the cluster takes no writes`,
+          `${makeRoom(answered)}, then \`etcdctl alarm disarm\`; where that frees too little, start all members with a larger --quota-backend-bytes first`,
+        )
+      : error(
+          "alarm_corrupt",
+          `the data of ${name} differ from those of the others (alarm ${alarm})`,
+          `${which}: \`etcdctl member remove\`, an empty data directory, \`etcdctl member add\`; then \`etcdctl alarm disarm\``,
+        );
+  });
+}
+
+/** History takes room until it is dropped, and the files shrink only when they are written anew. */
+function makeRoom(answered: readonly Answered[]): string {
+  const revision = Math.max(...answered.map(({ status }) => status.header?.revision ?? 0));
+  return `drop old revisions, \`etcdctl compact ${revision}\`, and free their room, \`etcdctl defrag --cluster\``;
+}
+
+function judgeQuota(
+  answered: readonly Answered[],
+  nameOf: (endpoint: EndpointFacts) => string,
+): readonly Finding[] {
+  return answered.flatMap((endpoint) => {
+    const quota = endpoint.metrics.get("etcd_server_quota_backend_bytes") ?? 0;
+    const { dbSize } = endpoint.status;
+    if (quota <= 0 || dbSize < quota * QUOTA_PART_MAX) return [];
+    return [
+      error(
+        "quota_near",
+        `the database of ${nameOf(endpoint)} takes ${Math.round((dbSize / quota) * 100)} % of its quota (${dbSize} of ${quota} bytes); at 100 % the cluster takes no writes`,
+        `${makeRoom(answered)}; or raise --quota-backend-bytes on all members`,
+      ),
+    ];
+  });
+}
+
+function judgeLeaderChanges(answered: readonly Answered[], now: Date): readonly Finding[] {
+  const rates = answered.flatMap(({ metrics }) => {
+    const seen = metrics.get("etcd_server_leader_changes_seen_total");
+    const start = metrics.get("process_start_time_seconds");
+    if (seen === undefined || start === undefined) return [];
+    return [{ changes: seen - 1, hours: Math.max(now.getTime() / 1000 - start, 1) / HOUR_S }];
+  });
+  const worst = rates
+    .filter(
+      ({ changes, hours }) => changes >= LEADER_CHANGES_MIN && changes / hours > LEADER_CHANGES_PER_HOUR_MAX,
+    )
+    .toSorted((a, b) => b.changes / b.hours - a.changes / a.hours)[0];
+  if (worst === undefined) return [];
+  const { changes, hours } = worst;
+  return [
+    error(
+      "leader_changes",
+      `the leader has changed ${changes} times in ${hours < 2 ? `${Math.ceil(hours * 60)} minutes` : `${Math.round(hours)} hours`}; each time writes wait`,
+      "look for a slow disk, a busy machine or a lossy network between members; `quorate doctor` with a member's flags measures disk and distance",
+    ),
+  ];
+}

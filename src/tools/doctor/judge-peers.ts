@@ -1,0 +1,257 @@
+/** Why members do not work together. */
+
+import { parseVersion } from "../../node/membership/version.ts";
+import { formatId } from "../../wire/proto/member-id.ts";
+import type { Metadata } from "../../wire/proto/metadata.ts";
+import type { PeerAnswer, PeerFacts } from "./ask-peers.ts";
+import { counted, error, type Finding, type Section } from "./finding.ts";
+import { type Advertised, hostOf } from "./hosts.ts";
+import { judgeCertificate } from "./judge-certificate.ts";
+import { judgeClocks } from "./judge-clocks.ts";
+
+export interface PeersQuestion {
+  readonly peers: readonly PeerFacts[];
+  /** Whom the data directory of the member that is asked about belongs to; undefined without one. */
+  readonly identity: Metadata | undefined;
+  /** The member that is asked about, where it has never run and was given the others. */
+  readonly newcomer: Advertised | undefined;
+  /** Members are still missing: those that are there wait for them, and answer nobody. */
+  readonly isIncomplete: boolean;
+  /** Of a cluster found by DNS, without an authority of its own: what certificates have to be for, in etcd. */
+  readonly srvDomain: string | undefined;
+  /** Certificates are made by the members themselves, and nobody looks at them (`--peer-auto-tls`). */
+  readonly isAutoTls: boolean;
+  /** `--election-timeout`, where it is known. */
+  readonly electionMs: number | undefined;
+  readonly now: Date;
+}
+
+/** etcd's tuning guide: an election timeout of ten round trips. */
+const ROUND_TRIPS_PER_ELECTION = 10;
+
+type Answered = PeerFacts & { readonly answer: PeerAnswer };
+
+export function judgePeers(question: PeersQuestion): Section {
+  const { peers, isIncomplete } = question;
+  const answered = peers.filter((peer): peer is Answered => peer.answer !== undefined);
+  const waiting = isIncomplete ? peers.filter(isWaiting) : [];
+  return {
+    name: "peers",
+    seen:
+      `${answered.length} of ${counted(peers.length, "peer URL")} answer${waiting.length > 0 ? `, ${waiting.length} wait for the others` : ""}` +
+      (answered.length === 0 ? "" : `; ${versionsOf(answered)}`),
+    findings: [
+      ...peers.flatMap((peer) => judgePeer(peer, question)),
+      ...judgeClusters(answered, question),
+      ...judgeVersions(answered),
+      ...judgeClocks(
+        answered.map((peer) => {
+          const { aheadMs, roundTripMs } = peer.answer;
+          return { who: nameOf(peer), aheadMs, uncertainMs: roundTripMs / 2 };
+        }),
+      ),
+      ...judgeRoundTrip(answered, question.electionMs),
+    ],
+  };
+}
+
+const isWaiting = ({ connection, answer }: PeerFacts): boolean =>
+  connection.type === "connected" && answer === undefined;
+
+const nameOf = ({ name, url }: PeerFacts): string => (name === "" ? url : `${name} (${url})`);
+
+const versionsOf = (answered: readonly Answered[]): string =>
+  `etcd ${[...new Set(answered.map(({ answer }) => answer.version))].toSorted().join(", ")}`;
+
+function judgePeer(peer: PeerFacts, question: PeersQuestion): readonly Finding[] {
+  const { connection, answer, reason, url } = peer;
+  const who = nameOf(peer);
+  switch (connection.type) {
+    case "refused":
+      return [
+        error(
+          "peer_refused",
+          `nobody listens at ${who}: connection refused`,
+          "start that member, or correct the URL; it has to listen there by --listen-peer-urls",
+        ),
+      ];
+    case "silent":
+      return [
+        error(
+          "peer_silent",
+          `${who} cannot be reached: no answer`,
+          "see that the machine is up, and that no firewall stands before the port",
+        ),
+      ];
+    case "nameless":
+      return [
+        error(
+          "peer_nameless",
+          `the name in ${who} has no address`,
+          "correct the URL, or publish an address for the name",
+        ),
+      ];
+    case "noTls":
+      return [
+        error(
+          "peer_scheme",
+          `${who} is said to be https, and speaks http`,
+          "give that member an https --listen-peer-urls and --peer-cert-file, or have all use http",
+        ),
+      ];
+    case "tls":
+      return [
+        error(
+          "peer_scheme",
+          `${who} is said to be http, and speaks TLS`,
+          "have all members use https peer URLs, in --initial-cluster too, each with a certificate (--peer-cert-file, --peer-key-file)",
+        ),
+      ];
+    case "wantsCertificate":
+      return [
+        error(
+          "peer_certificate",
+          `${who} answers only those who show a certificate that its authority has signed`,
+          "give this side one (--peer-cert-file, --peer-key-file) of the authority that the others have; `quorate pki peer` makes it",
+        ),
+      ];
+    case "mute":
+      return [
+        error(
+          "peer_mute",
+          `${who} takes connections and says nothing: it waits for other members, or it hangs`,
+          "its log says which; start the members that it waits for, or look at its disk and start it again",
+        ),
+      ];
+    case "failed":
+      return [
+        error(
+          "peer_failed",
+          `${who} cannot be reached: ${connection.reason}`,
+          "see what its log says of this connection",
+        ),
+      ];
+    case "connected":
+      break;
+    default:
+      return connection satisfies never;
+  }
+  const { shown } = connection;
+  const certificate =
+    shown === undefined || question.isAutoTls
+      ? []
+      : judgeCertificate({
+          shown,
+          who,
+          host: question.srvDomain ?? hostOf(url),
+          usages: ["server", "client"],
+          trustFlag: "--peer-trusted-ca-file",
+          now: question.now,
+        });
+  if (certificate.length > 0 || answer !== undefined || question.isIncomplete) return certificate;
+  return [
+    error(
+      "peer_unwilling",
+      `${who} takes connections and does not answer as a member: ${reason}`,
+      shown === undefined
+        ? "see whether that port is an etcd's, with http, and whether it still waits for other members"
+        : "see that this side shows a certificate that it accepts (--peer-cert-file), and what its log says",
+    ),
+  ];
+}
+
+function judgeClusters(
+  answered: readonly Answered[],
+  { identity, newcomer }: PeersQuestion,
+): readonly Finding[] {
+  const [first] = answered;
+  if (first === undefined) return [];
+  const other = answered.find(({ answer }) => answer.clusterId !== first.answer.clusterId);
+  if (other !== undefined) {
+    return [
+      error(
+        "clusters_differ",
+        `${nameOf(first)} is in cluster ${formatId(first.answer.clusterId)}, and ${nameOf(other)} in ${formatId(other.answer.clusterId)}: they were started from different lists or tokens`,
+        "stop those of the wrong cluster, empty their data directories, and let them join the other by `etcdctl member add`",
+      ),
+    ];
+  }
+  const { clusterId, members } = first.answer;
+  if (
+    newcomer !== undefined &&
+    !members.some(({ peerUrls }) => peerUrls.some((url) => newcomer.urls.includes(url)))
+  ) {
+    return [
+      error(
+        "not_a_member",
+        `the others are a cluster that runs already, and ${newcomer.name} (${newcomer.urls.join(", ")}) is none of its members`,
+        `\`etcdctl member add ${newcomer.name} --peer-urls=${newcomer.urls.join(",")}\`, and start it with what that prints`,
+      ),
+    ];
+  }
+  if (identity === undefined) return [];
+  if (identity.clusterId !== clusterId) {
+    return [
+      error(
+        "wrong_cluster",
+        `the data directory belongs to cluster ${formatId(identity.clusterId)}, and the others are in ${formatId(clusterId)}`,
+        "move it away, and let this member join by `etcdctl member add`; or start it with the data directory of this cluster",
+      ),
+    ];
+  }
+  if (members.some(({ id }) => id === identity.nodeId)) return [];
+  return [
+    error(
+      "member_removed",
+      `the data directory is that of member ${formatId(identity.nodeId)}, which the cluster has removed; its id never comes back`,
+      "move it away, and let this machine join anew by `etcdctl member add`",
+    ),
+  ];
+}
+
+/** etcd works with the minor version before its own, while a cluster is upgraded. */
+export function judgeVersions(
+  members: readonly {
+    readonly name: string;
+    readonly url: string;
+    readonly answer: { readonly version: string };
+  }[],
+): readonly Finding[] {
+  const minors = members
+    .flatMap(({ name, url, answer }) => {
+      const version = parseVersion(answer.version);
+      return version === undefined
+        ? []
+        : [
+            {
+              who: name === "" ? url : name,
+              text: answer.version,
+              minor: version.major * 1000 + version.minor,
+            },
+          ];
+    })
+    .toSorted((a, b) => a.minor - b.minor);
+  const [oldest, newest] = [minors[0], minors.at(-1)];
+  if (oldest === undefined || newest === undefined || newest.minor - oldest.minor <= 1) return [];
+  return [
+    error(
+      "version_skew",
+      `${oldest.who} runs etcd ${oldest.text} and ${newest.who} ${newest.text}: more than one minor version apart`,
+      `upgrade the older ones one minor version at a time, beginning with ${oldest.who}`,
+    ),
+  ];
+}
+
+function judgeRoundTrip(answered: readonly Answered[], electionMs: number | undefined): readonly Finding[] {
+  const farthest = answered.toSorted((a, b) => b.answer.roundTripMs - a.answer.roundTripMs)[0];
+  if (farthest === undefined || electionMs === undefined) return [];
+  const needed = Math.ceil((farthest.answer.roundTripMs * ROUND_TRIPS_PER_ELECTION) / 100) * 100;
+  if (needed <= Math.max(electionMs, 100)) return [];
+  return [
+    error(
+      "election_timeout_short",
+      `${nameOf(farthest)} is ${Math.round(farthest.answer.roundTripMs)} ms away, too far for an --election-timeout of ${electionMs} ms: leaders will be voted out for nothing`,
+      `set --election-timeout to ${needed} and --heartbeat-interval to ${Math.round(needed / ROUND_TRIPS_PER_ELECTION)} on all members`,
+    ),
+  ];
+}

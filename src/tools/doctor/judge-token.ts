@@ -1,0 +1,226 @@
+/** Why a discovery token does not make a cluster. Pure. */
+
+import { RefusedError } from "../../lib/errors.ts";
+import { readMemberValue } from "../../node/bootstrap/initial-cluster.ts";
+import { counted, error, type Finding, judgeSize, type Section } from "./finding.ts";
+import { type Advertised, judgeReach } from "./hosts.ts";
+
+export type TokenFacts =
+  | { readonly type: "unreachable"; readonly reason: string; readonly obstacle: Obstacle | undefined }
+  /** It is a service, and knows no such token. */
+  | { readonly type: "unknown" }
+  /** Something else answers there. */
+  | { readonly type: "foreign"; readonly reason: string }
+  /** It does not let this member in. */
+  | { readonly type: "refused"; readonly reason: string }
+  | {
+      readonly type: "found";
+      /** As it was written. */
+      readonly size: string;
+      /** `NAME=URL[,NAME=URL…]`, in the order of registration. */
+      readonly values: readonly string[];
+    };
+
+/** What stands in the way where something listens: it speaks TLS or does not, wants a certificate, or shows a strange one. */
+export type Obstacle = "tls" | "noTls" | "wantsCertificate" | "authority";
+
+/** What it is, and what to do. */
+const OBSTACLES: Readonly<Record<Obstacle, readonly [what: string, fix: string]>> = {
+  tls: ["the discovery service speaks TLS, and not http", "start all members with its https:// URL"],
+  noTls: ["the discovery service speaks http, and not TLS", "start all members with its http:// URL"],
+  wantsCertificate: [
+    "the discovery service answers only those who show a certificate that its authority has signed",
+    "give one by --cert and --key, or --discovery-cert and --discovery-key; an etcd with --discovery cannot show one, and needs a service without --client-cert-auth",
+  ],
+  authority: [
+    "the certificate of the discovery service is of an authority that this machine does not know",
+    "add that authority to those of the machine (`update-ca-certificates`), which an etcd with --discovery goes by; --cacert names it to this command, and --discovery-cacert to a member with --discovery-token",
+  ],
+};
+
+/** The node that is asked about, where one is. */
+export interface Self extends Advertised {
+  /** The place that it has is its own: its log is there, or it was stopped before it had one. */
+  readonly mayReturn: boolean;
+}
+
+const NEW_TOKEN = "get a new token (`quorate new`) and start all members with it, on empty data directories";
+
+export function judgeToken(url: string, facts: TokenFacts, self: Self | undefined): Section {
+  const section = (seen: string, ...findings: readonly Finding[]): Section => ({
+    name: "token",
+    seen,
+    findings,
+  });
+  switch (facts.type) {
+    case "unreachable":
+      if (facts.obstacle !== undefined)
+        return section(url, error("token_unreachable", ...OBSTACLES[facts.obstacle]));
+      return section(
+        url,
+        error(
+          "token_unreachable",
+          `the discovery service does not answer: ${facts.reason}`,
+          "start it, or let this machine reach it; an etcd that waits for it goes on by itself",
+        ),
+      );
+    case "unknown":
+      return section(
+        url,
+        error(
+          "token_unknown",
+          "the service does not know this token: it has expired, was deleted, or was never made",
+          NEW_TOKEN,
+        ),
+      );
+    case "foreign":
+      return section(
+        url,
+        error(
+          "token_foreign",
+          `what answers there is no discovery service: ${facts.reason}`,
+          "compare the URL with what `quorate new` has printed",
+        ),
+      );
+    case "refused":
+      return section(
+        url,
+        error(
+          "token_refused",
+          `the discovery service does not let this member read the token: ${facts.reason}`,
+          "give it a user who may read and write below /_etcd/registry (--discovery-user, --discovery-password)",
+        ),
+      );
+    case "found":
+      return judgeFound(facts, self, section);
+    default:
+      return facts satisfies never;
+  }
+}
+
+function judgeFound(
+  { size: written, values }: Extract<TokenFacts, { readonly type: "found" }>,
+  self: Self | undefined,
+  section: (seen: string, ...findings: readonly Finding[]) => Section,
+): Section {
+  const size = /^\d{1,9}$/.test(written) ? Number(written) : 0;
+  if (size === 0) {
+    return section(
+      "",
+      error(
+        "token_size",
+        `the size of the token is ${JSON.stringify(written)}, which is no number of members`,
+        NEW_TOKEN,
+      ),
+    );
+  }
+  const malformed: Finding[] = [];
+  const members = values.slice(0, size).flatMap((value): Advertised[] => {
+    try {
+      const pairs = readMemberValue(value);
+      return [{ name: pairs[0]?.name ?? "", urls: pairs.map(({ url }) => url) }];
+    } catch (failure) {
+      if (!(failure instanceof RefusedError)) throw failure;
+      malformed.push(
+        error("token_value", `${JSON.stringify(value)} is registered, which no etcd can read`, NEW_TOKEN),
+      );
+      return [];
+    }
+  });
+  const missing = size - Math.min(size, values.length);
+  const names = members.map(({ name }) => name).toSorted();
+  const late = values.length - size;
+  const seen =
+    `${Math.min(size, values.length)} of ${counted(size, "member")} registered` +
+    `${names.length === 0 ? "" : `: ${names.join(", ")}`}${late > 0 ? `; ${late} more came too late` : ""}`;
+  return section(
+    seen,
+    ...malformed,
+    ...judgeDuplicates(members),
+    ...judgeReach(members, size, missing > 0),
+    ...judgeSelf(members, missing, self),
+    ...(missing > 0 ? [incomplete(names, size, missing, self)] : []),
+    ...judgeSize(size),
+  );
+}
+
+function incomplete(
+  names: readonly string[],
+  size: number,
+  missing: number,
+  self: Self | undefined,
+): Finding {
+  const known = names.length === 0 ? "nobody has registered yet" : `only ${names.join(", ")} registered`;
+  const isSelfMissing = self !== undefined && !names.includes(self.name);
+  return error(
+    "token_incomplete",
+    `the cluster waits for ${missing} more of its ${size} members: ${known}${isSelfMissing ? `, and ${self.name} did not` : ""}`,
+    "start the missing ones with the same token in the same spelling, and look into the log of those that you have started",
+  );
+}
+
+/** One name, or one URL, of two members stops all of them. */
+function judgeDuplicates(members: readonly Advertised[]): readonly Finding[] {
+  const findings: Finding[] = [];
+  const names = members.map(({ name }) => name);
+  for (const name of new Set(names.filter((each, at) => names.indexOf(each) !== at))) {
+    const urls = members.filter((each) => each.name === name).flatMap((each) => each.urls);
+    findings.push(
+      error(
+        "duplicate_name",
+        `${name} is the name of two members (${urls.join(", ")}), so none of the cluster can start`,
+        `give each member a --name of its own; then ${NEW_TOKEN}`,
+      ),
+    );
+  }
+  const urls = members.flatMap((member) => member.urls);
+  for (const url of new Set(urls.filter((each, at) => urls.indexOf(each) !== at))) {
+    const owners = members.filter((each) => each.urls.includes(url)).map(({ name }) => name);
+    findings.push(
+      error(
+        "duplicate_url",
+        `${owners.join(" and ")} advertise the same URL, ${url}, so none of the cluster can start`,
+        `give each member an --initial-advertise-peer-urls of its own; then ${NEW_TOKEN}`,
+      ),
+    );
+  }
+  return findings;
+}
+
+function judgeSelf(
+  members: readonly Advertised[],
+  missing: number,
+  self: Self | undefined,
+): readonly Finding[] {
+  if (self === undefined || self.mayReturn) return [];
+  const isSame = ({ urls }: Advertised): boolean => urls.toSorted().join() === self.urls.toSorted().join();
+  const place = members.find(isSame);
+  if (place !== undefined && missing === 0) {
+    return [
+      error(
+        "member_lost_data",
+        `${self.name} has registered before, and its data directory is empty: it exits with "duplicate id"`,
+        "if the others run, replace it with `etcdctl member remove` and `member add`; if none has ever run, " +
+          NEW_TOKEN,
+      ),
+    ];
+  }
+  const namesake = members.find((each) => each.name === self.name && !isSame(each));
+  if (place === undefined && namesake !== undefined) {
+    return [
+      error(
+        "name_taken",
+        `the name ${self.name} is registered already, for ${namesake.urls.join(", ")}`,
+        "give this member another --name",
+      ),
+    ];
+  }
+  if (place !== undefined || missing > 0) return [];
+  return [
+    error(
+      "token_full",
+      `all places of the token are taken, and ${self.name} has none of them`,
+      "to grow the running cluster, `etcdctl member add` it and start it with what that prints; for another cluster, get a new token",
+    ),
+  ];
+}

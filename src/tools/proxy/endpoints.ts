@@ -1,0 +1,128 @@
+/**
+ * The members' client URLs as a proxy uses them: in which order, and which of them not now. Source: etcd
+ * `server/proxy/httpproxy/director.go`.
+ */
+import type { Logger } from "../../lib/logger.ts";
+import { type PeerUrl, parsePeerUrl } from "../../wire/net/peer-url.ts";
+
+/** With a refresh interval of this or more, a proxy without endpoints asks again every second. */
+const DEFAULT_REFRESH_MS = 30_000;
+const WITHOUT_ENDPOINTS_MS = 1_000;
+
+export interface Endpoint {
+  readonly url: PeerUrl;
+  /** It did not answer: it is passed over for a while. */
+  fail(): void;
+}
+
+export interface EndpointsOptions {
+  /** The members' client URLs as of now; undefined when nobody can be asked. */
+  readonly ask: () => Promise<readonly string[] | undefined>;
+  readonly refreshIntervalMs: number;
+  readonly failureWaitMs: number;
+  readonly logger: Logger;
+  /** From 0 to 1, without 1. */
+  readonly random?: () => number;
+}
+
+export class Endpoints {
+  readonly #options: EndpointsOptions;
+  #all: readonly WatchedEndpoint[] = [];
+  #timer: NodeJS.Timeout | undefined;
+  #hasFound = false;
+  #closed = false;
+
+  private constructor(options: EndpointsOptions) {
+    this.#options = options;
+  }
+
+  /** Resolves when the members have been asked once, whether or not they answered. */
+  static async open(options: EndpointsOptions): Promise<Endpoints> {
+    const endpoints = new Endpoints(options);
+    await endpoints.#refresh();
+    endpoints.#schedule();
+    return endpoints;
+  }
+
+  /** In the order in which they are to be tried: everybody's first one differs, so that the load is shared. */
+  available(): readonly Endpoint[] {
+    return this.#all.filter((endpoint) => endpoint.isAvailable);
+  }
+
+  close(): void {
+    this.#closed = true;
+    clearTimeout(this.#timer);
+    for (const endpoint of this.#all) endpoint.close();
+  }
+
+  #schedule(): void {
+    const { refreshIntervalMs, logger } = this.#options;
+    const available = this.available();
+    if (available.length > 0 && !this.#hasFound) {
+      this.#hasFound = true;
+      logger.info("endpoints found", { endpoints: available.map(({ url }) => url.text) });
+    }
+    const isSoon = available.length === 0 && refreshIntervalMs >= DEFAULT_REFRESH_MS;
+    this.#timer = setTimeout(
+      () => void this.#refresh().then(() => this.#schedule()),
+      isSoon ? WITHOUT_ENDPOINTS_MS : refreshIntervalMs,
+    );
+  }
+
+  async #refresh(): Promise<void> {
+    const { ask, failureWaitMs, logger, random = Math.random } = this.#options;
+    const found = await ask();
+    // etcd's proxy forgets all members when none of them can be asked. They are where clients will find them again.
+    if (found === undefined || this.#closed) return;
+    const urls = found.flatMap((text) => {
+      const url = parsePeerUrl(text);
+      if (url === undefined) logger.info("upstream URL invalid", { url: text });
+      return url ?? [];
+    });
+    for (const endpoint of this.#all) endpoint.close();
+    this.#all = shuffled(urls, random).map((url) => new WatchedEndpoint(url, failureWaitMs, logger));
+  }
+}
+
+class WatchedEndpoint implements Endpoint {
+  readonly url: PeerUrl;
+  isAvailable = true;
+  readonly #failureWaitMs: number;
+  readonly #logger: Logger;
+  #timer: NodeJS.Timeout | undefined;
+  #closed = false;
+
+  constructor(url: PeerUrl, failureWaitMs: number, logger: Logger) {
+    this.url = url;
+    this.#failureWaitMs = failureWaitMs;
+    this.#logger = logger;
+  }
+
+  fail(): void {
+    if (!this.isAvailable || this.#closed) return;
+    this.isAvailable = false;
+    const endpoint = this.url.text;
+    this.#logger.info("marked endpoint unavailable", { endpoint });
+    this.#timer = setTimeout(() => {
+      this.isAvailable = true;
+      this.#logger.info("marked endpoint available, to retest connectivity", { endpoint });
+    }, this.#failureWaitMs);
+  }
+
+  close(): void {
+    this.#closed = true;
+    clearTimeout(this.#timer);
+  }
+}
+
+/** Fisher and Yates. */
+function shuffled<T>(values: readonly T[], random: () => number): T[] {
+  const all = [...values];
+  for (let last = all.length - 1; last > 0; last--) {
+    const other = Math.floor(random() * (last + 1));
+    const value = all[last] as T;
+    all[last] = all[other] as T;
+    all[other] = value;
+  }
+  return all;
+}

@@ -1,0 +1,112 @@
+/** Flags of `quorate gateway start`, which are etcd's. Source: etcd `server/etcdmain/gateway.go@v3.5.16`. */
+import { UsageError } from "../../lib/errors.ts";
+import {
+  boolean,
+  type Flag,
+  type FlagGroups,
+  list,
+  parseFlags,
+  refuseArguments,
+  text,
+} from "../../lib/flags/flags.ts";
+import { goDuration } from "../../lib/flags/go-values.ts";
+
+/** Where a listener is bound; a name is looked up. */
+export interface HostPort {
+  readonly host: string;
+  readonly port: number;
+}
+
+export interface GatewayOptions {
+  readonly listen: HostPort;
+  /** Used where DNS names none. */
+  readonly endpoints: readonly HostPort[];
+  readonly srv: SrvOptions;
+  readonly retryDelayMs: number;
+}
+
+/** How members are found by DNS. */
+export interface SrvOptions {
+  /** `--discovery-srv`; empty: not at all. */
+  readonly domain: string;
+  /** `--discovery-srv-name`: `_etcd-client-NAME._tcp`. */
+  readonly suffix: string;
+  /** `--insecure-discovery`: members without TLS count, too. */
+  readonly isInsecure: boolean;
+  /** Empty: certificates are not looked at. */
+  readonly trustedCaFile: string;
+}
+
+/** Where etcd's is 0, etcd waits for this long. */
+const RETRY_DELAY_MS = 300_000;
+
+const FLAGS = {
+  Gateway: {
+    "listen-addr": text("listen address", "127.0.0.1:23790", "HOST:PORT"),
+    endpoints: list("etcd cluster endpoints; the scheme of a URL is ignored", {
+      fallback: ["127.0.0.1:2379"],
+    }),
+    "retry-delay": duration("delay before retrying failed endpoints", "1m0s"),
+  },
+  DNS: {
+    "discovery-srv": text(
+      "domain whose _etcd-client[-ssl]._tcp records name the cluster's endpoints",
+      "",
+      "DOMAIN",
+    ),
+    "discovery-srv-name": text("suffix of the service's name in DNS: _etcd-client-NAME._tcp", "", "NAME"),
+    "insecure-discovery": boolean("accept SRV records of endpoints without TLS"),
+    "trusted-ca-file": text(
+      "CA that must have signed the certificates of endpoints found by DNS (PEM)",
+      "",
+      "FILE",
+    ),
+  },
+};
+
+export const GATEWAY_FLAGS: FlagGroups = FLAGS;
+
+/** As Go's duration, with its help. */
+export function duration(help: string, fallback: string): Flag<number> {
+  return { ...goDuration(fallback), help };
+}
+
+/** @throws UsageError */
+export function readGatewayOptions(
+  argv: readonly string[],
+  environment: Readonly<Record<string, string | undefined>>,
+): GatewayOptions | "help" {
+  const { values, rest, help } = parseFlags(FLAGS, argv, environment);
+  if (help) return "help";
+  refuseArguments(rest);
+  return {
+    listen: parseHostPort(
+      values.listenAddr,
+      `failed to validate listen address: ${values.listenAddr} (--listen-addr HOST:PORT)`,
+    ),
+    endpoints: values.endpoints.map((endpoint) =>
+      parseHostPort(
+        withoutScheme(endpoint),
+        `error parsing endpoint ${JSON.stringify(endpoint)} (--endpoints HOST:PORT,...)`,
+      ),
+    ),
+    srv: {
+      domain: values.discoverySrv,
+      suffix: values.discoverySrvName,
+      isInsecure: values.insecureDiscovery,
+      trustedCaFile: values.trustedCaFile,
+    },
+    retryDelayMs: values.retryDelay > 0 ? values.retryDelay : RETRY_DELAY_MS,
+  };
+}
+
+function withoutScheme(endpoint: string): string {
+  return /^[a-z][a-z0-9+.-]*:\/\/([^/?#]+)/i.exec(endpoint)?.[1] ?? endpoint;
+}
+
+/** `127.0.0.1:2379`, `[::1]:2379`, `name:2379`, `:2379`. @throws UsageError with `problem` as its message. */
+export function parseHostPort(given: string, problem: string): HostPort {
+  const [, bracketed, plain = "", port = ""] = /^(?:\[([^\]]*)\]|([^:]*)):(\d{1,5})$/.exec(given) ?? [];
+  if (port === "" || Number(port) > 65_535) throw new UsageError(problem);
+  return { host: bracketed ?? plain, port: Number(port) };
+}

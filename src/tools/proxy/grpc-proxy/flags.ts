@@ -1,0 +1,235 @@
+/** Flags of `quorate grpc-proxy start`, which are etcd's. Source: etcd `server/etcdmain/grpc_proxy.go@v3.5.16`. */
+import { UsageError } from "../../../lib/errors.ts";
+import {
+  boolean,
+  type FlagGroups,
+  integer,
+  list,
+  parseFlags,
+  refuseArguments,
+  text,
+} from "../../../lib/flags/flags.ts";
+import { duration, type HostPort, parseHostPort, type SrvOptions } from "../gateway-flags.ts";
+
+/** Certificate, key and authority, as paths; empty for none. */
+export interface TlsFiles {
+  readonly certFile: string;
+  readonly keyFile: string;
+  readonly trustedCaFile: string;
+}
+
+export interface GrpcProxyOptions {
+  readonly listen: HostPort;
+  /** `--listen-addr`, as it was given. */
+  readonly listenText: string;
+  /** `--metrics-addr`: `http://HOST:PORT` or `https://…`. */
+  readonly metrics:
+    | { readonly address: HostPort; readonly isSecure: boolean; readonly text: string }
+    | undefined;
+  readonly endpoints: readonly string[];
+  readonly srv: SrvOptions;
+  /** 0: never. */
+  readonly endpointsSyncMs: number;
+  readonly dialKeepaliveMs: number;
+  readonly dialKeepaliveTimeoutMs: number;
+  readonly permitWithoutStream: boolean;
+  readonly sendBytesMax: number;
+  readonly receiveBytesMax: number;
+  /** Towards the cluster. */
+  readonly clusterTls: TlsFiles & { readonly skipVerification: boolean };
+  /** Towards the clients. */
+  readonly listenTls: TlsFiles & { readonly autoTls: boolean; readonly crlFile: string };
+  readonly cipherSuites: readonly string[];
+  readonly dataDir: string;
+  readonly selfSignedCertValidityYears: number;
+  /** Empty: members are told of as they are. */
+  readonly advertiseClientUrl: string;
+  readonly resolverPrefix: string;
+  readonly resolverTtlSeconds: number;
+  readonly namespace: string;
+  readonly isOrdered: boolean;
+  /** Empty: none. */
+  readonly leasingPrefix: string;
+  readonly isDebugging: boolean;
+  readonly keepalive: { readonly minTimeMs: number; readonly intervalMs: number; readonly timeoutMs: number };
+  readonly concurrentStreamsMax: number;
+  /** Flags that were given and change nothing. */
+  readonly idle: readonly string[];
+}
+
+const MAX_INT32 = 2_147_483_647;
+const MAX_UINT32 = 4_294_967_295;
+const DURATION = "20s";
+
+const FLAGS = {
+  Proxy: {
+    "listen-addr": text("listen address", "127.0.0.1:23790", "HOST:PORT"),
+    endpoints: list("etcd cluster endpoints", { fallback: ["127.0.0.1:2379"], placeholder: "URL" }),
+    "endpoints-auto-sync-interval": duration(
+      "how often the cluster is asked for its endpoints; 0: never",
+      "0s",
+    ),
+    namespace: text("put before all keys; nothing else of the cluster is seen", "", "PREFIX"),
+    "advertise-client-url": text(
+      "what clients are told to be the cluster, and what is registered; empty: the members themselves",
+      "127.0.0.1:23790",
+      "HOST:PORT",
+    ),
+    "resolver-prefix": text("where proxies register in the cluster, the same for all of them", "", "PREFIX"),
+    "resolver-ttl": integer("time to live of that registration, in seconds", 0, 0, MAX_INT32),
+    "metrics-addr": text("serves /metrics and /health on another address, too", "", "URL"),
+    "data-dir": text("where the certificate of --auto-tls is kept", "default.proxy", "DIR"),
+    debug: boolean("log on the level debug"),
+    "enable-pprof": boolean("no effect: Go's; use Node.js' --cpu-prof or --inspect in NODE_OPTIONS"),
+  },
+  "Connections to the cluster": {
+    "dial-keepalive-time": duration("after this without a word, the connection is tried; 0: never", "0s"),
+    "dial-keepalive-timeout": duration("how long the answer to that may take", DURATION),
+    "permit-without-stream": boolean("try connections without calls, too"),
+    "max-send-bytes": integer("bytes of a message to the cluster", 1_572_864, 0, MAX_INT32),
+    "max-recv-bytes": integer("bytes of a message from the cluster", MAX_INT32, 0, MAX_INT32),
+    cert: text("client certificate shown to the cluster (PEM)", "", "FILE"),
+    key: text("its private key (PEM)", "", "FILE"),
+    cacert: text("CA that must have signed the certificates of the cluster (PEM)", "", "FILE"),
+    "insecure-skip-tls-verify": boolean("take whatever certificate the cluster shows (only for tests)"),
+  },
+  "Connections of clients": {
+    "cert-file": text("certificate of the proxy (PEM)", "", "FILE"),
+    "key-file": text("its private key (PEM)", "", "FILE"),
+    "trusted-ca-file": text("CA that must have signed the clients' certificates (PEM)", "", "FILE"),
+    "auto-tls": boolean("TLS with a certificate of its own making"),
+    "client-crl-file": text("revoked client certificates", "", "FILE"),
+    "listen-cipher-suites": list("TLS cipher suites, by Go's names"),
+    "self-signed-cert-validity": integer("validity of the certificate of --auto-tls, in years", 1, 0, 1000),
+    "grpc-keepalive-min-time": duration("clients may not ping more often than this", "5s"),
+    "grpc-keepalive-interval": duration("after this without a word, the client is pinged", "2h0m0s"),
+    "grpc-keepalive-timeout": duration("how long the answer to that may take", DURATION),
+    "max-concurrent-streams": integer("open calls of one connection", MAX_UINT32, 0, MAX_UINT32),
+  },
+  DNS: {
+    "discovery-srv": text(
+      "domain whose _etcd-client[-ssl]._tcp records name the cluster's endpoints",
+      "",
+      "DOMAIN",
+    ),
+    "discovery-srv-name": text("suffix of the service's name in DNS: _etcd-client-NAME._tcp", "", "NAME"),
+    "insecure-discovery": boolean("accept SRV records of endpoints without TLS"),
+  },
+  Experimental: {
+    "experimental-serializable-ordering": boolean("reads never go back to an older revision than was seen"),
+    "experimental-leasing-prefix": text(
+      "where proxies keep whose the keys are that they answer reads of by themselves",
+      "",
+      "PREFIX",
+    ),
+  },
+};
+
+export const GRPC_PROXY_FLAGS: FlagGroups = FLAGS;
+
+/** @throws UsageError */
+export function readGrpcProxyOptions(
+  argv: readonly string[],
+  environment: Readonly<Record<string, string | undefined>>,
+): GrpcProxyOptions | "help" {
+  const { values, rest, help } = parseFlags(FLAGS, argv, environment);
+  if (help) return "help";
+  refuseArguments(rest);
+  check(values);
+  return {
+    listen: parseHostPort(
+      values.listenAddr,
+      `bad value ${JSON.stringify(values.listenAddr)} for --listen-addr: HOST:PORT`,
+    ),
+    listenText: values.listenAddr,
+    metrics: values.metricsAddr === "" ? undefined : metricsOf(values.metricsAddr),
+    endpoints: values.endpoints,
+    srv: {
+      domain: values.discoverySrv,
+      suffix: values.discoverySrvName,
+      isInsecure: values.insecureDiscovery,
+      trustedCaFile: values.cacert,
+    },
+    endpointsSyncMs: values.endpointsAutoSyncInterval,
+    dialKeepaliveMs: values.dialKeepaliveTime,
+    dialKeepaliveTimeoutMs: values.dialKeepaliveTimeout,
+    permitWithoutStream: values.permitWithoutStream,
+    sendBytesMax: values.maxSendBytes || MAX_INT32,
+    receiveBytesMax: values.maxRecvBytes || MAX_INT32,
+    clusterTls: {
+      certFile: values.cert,
+      keyFile: values.key,
+      trustedCaFile: values.cacert,
+      skipVerification: values.insecureSkipTlsVerify,
+    },
+    listenTls: {
+      certFile: values.certFile,
+      keyFile: values.keyFile,
+      trustedCaFile: values.trustedCaFile,
+      autoTls: values.autoTls,
+      crlFile: values.clientCrlFile,
+    },
+    cipherSuites: values.listenCipherSuites,
+    dataDir: values.dataDir,
+    selfSignedCertValidityYears: values.selfSignedCertValidity,
+    advertiseClientUrl: values.advertiseClientUrl,
+    resolverPrefix: values.resolverPrefix,
+    resolverTtlSeconds: values.resolverTtl,
+    namespace: values.namespace,
+    isOrdered: values.experimentalSerializableOrdering,
+    leasingPrefix: values.experimentalLeasingPrefix,
+    isDebugging: values.debug,
+    keepalive: {
+      minTimeMs: values.grpcKeepaliveMinTime,
+      intervalMs: values.grpcKeepaliveInterval,
+      timeoutMs: values.grpcKeepaliveTimeout,
+    },
+    concurrentStreamsMax: values.maxConcurrentStreams,
+    idle: values.enablePprof ? ["--enable-pprof"] : [],
+  };
+}
+
+interface Checked {
+  readonly resolverPrefix: string;
+  readonly resolverTtl: number;
+  readonly advertiseClientUrl: string;
+  readonly autoTls: boolean;
+  readonly selfSignedCertValidity: number;
+  readonly cert: string;
+  readonly key: string;
+  readonly certFile: string;
+  readonly keyFile: string;
+  readonly trustedCaFile: string;
+  readonly endpoints: readonly string[];
+}
+
+/** @throws UsageError in etcd's words, where it has any. */
+function check(values: Checked): void {
+  const { resolverPrefix: prefix, resolverTtl: ttl, advertiseClientUrl: advertised } = values;
+  if (prefix !== "" && ttl < 1)
+    throw new UsageError(`invalid resolver-ttl ${ttl}: --resolver-prefix needs one`);
+  if (prefix === "" && ttl > 0) throw new UsageError(`invalid resolver-prefix "": --resolver-ttl needs one`);
+  if (prefix !== "" && advertised === "") {
+    throw new UsageError(`invalid advertise-client-url "": it is what is registered under --resolver-prefix`);
+  }
+  if (values.autoTls && values.selfSignedCertValidity === 0) {
+    throw new UsageError("selfSignedCertValidity is invalid,it should be greater than 0");
+  }
+  if ((values.cert === "") !== (values.key === "")) throw new UsageError("--cert and --key go together");
+  if (
+    (values.certFile === "") !== (values.keyFile === "") ||
+    (values.certFile === "" && values.trustedCaFile !== "")
+  ) {
+    throw new UsageError("--cert-file and --key-file go together, and --trusted-ca-file needs both");
+  }
+  if (values.endpoints.length === 0) throw new UsageError("--endpoints is empty: where is the cluster?");
+}
+
+function metricsOf(given: string): NonNullable<GrpcProxyOptions["metrics"]> {
+  const [, scheme = "", rest = ""] = /^(https?):\/\/(.+)$/.exec(given) ?? [];
+  const address = parseHostPort(
+    rest.replace(/\/$/, ""),
+    `bad value ${JSON.stringify(given)} for --metrics-addr: http://HOST:PORT or https://HOST:PORT`,
+  );
+  return { address, isSecure: scheme === "https", text: given };
+}

@@ -1,0 +1,98 @@
+/** Which calls a gRPC proxy serves, and how. Source: etcd `server/etcdmain/grpc_proxy.go` (newGRPCProxyServer). */
+import { bidiStream, type Method, type Methods, unary } from "../../../wire/grpc/service.ts";
+import * as rpc from "../../../wire/proto/gen/rpc.ts";
+import { forwardBidiStream, forwardServerStream, forwardUnary } from "./forward.ts";
+import type { Kv } from "./kv.ts";
+import type { Namespace } from "./namespace.ts";
+import type { Passed, Upstream } from "./upstream.ts";
+import type { WatchProxy } from "./watch.ts";
+
+export interface MethodsOptions {
+  readonly upstream: Upstream;
+  readonly namespace: Namespace | undefined;
+  readonly kv: Kv;
+  readonly watch: WatchProxy;
+  readonly listMembers: (request: rpc.MemberListRequest, call: Passed) => Promise<Uint8Array>;
+}
+
+/** They change nothing: asking twice is as good as asking once. */
+const REPEATABLE = [
+  "etcdserverpb.Lease/LeaseLeases",
+  "etcdserverpb.Auth/AuthStatus",
+  "etcdserverpb.Auth/UserGet",
+  "etcdserverpb.Auth/UserList",
+  "etcdserverpb.Auth/RoleGet",
+  "etcdserverpb.Auth/RoleList",
+  "etcdserverpb.Auth/Authenticate",
+  "etcdserverpb.Maintenance/Status",
+  "etcdserverpb.Maintenance/Hash",
+  "etcdserverpb.Maintenance/HashKV",
+  "v3electionpb.Election/Leader",
+];
+const ONCE = [
+  "etcdserverpb.Lease/LeaseGrant",
+  "etcdserverpb.Lease/LeaseRevoke",
+  "etcdserverpb.Cluster/MemberAdd",
+  "etcdserverpb.Cluster/MemberRemove",
+  "etcdserverpb.Cluster/MemberUpdate",
+  "etcdserverpb.Cluster/MemberPromote",
+  "etcdserverpb.Auth/AuthEnable",
+  "etcdserverpb.Auth/AuthDisable",
+  "etcdserverpb.Auth/UserAdd",
+  "etcdserverpb.Auth/UserDelete",
+  "etcdserverpb.Auth/UserChangePassword",
+  "etcdserverpb.Auth/UserGrantRole",
+  "etcdserverpb.Auth/UserRevokeRole",
+  "etcdserverpb.Auth/RoleAdd",
+  "etcdserverpb.Auth/RoleDelete",
+  "etcdserverpb.Auth/RoleGrantPermission",
+  "etcdserverpb.Auth/RoleRevokePermission",
+  "etcdserverpb.Maintenance/Alarm",
+  "etcdserverpb.Maintenance/Defragment",
+  "etcdserverpb.Maintenance/MoveLeader",
+  "etcdserverpb.Maintenance/Downgrade",
+  "v3lockpb.Lock/Lock",
+  "v3lockpb.Lock/Unlock",
+  "v3electionpb.Election/Campaign",
+  "v3electionpb.Election/Proclaim",
+  "v3electionpb.Election/Resign",
+];
+const SERVER_STREAMS = ["etcdserverpb.Maintenance/Snapshot", "v3electionpb.Election/Observe"];
+const KEEP_ALIVE = "/etcdserverpb.Lease/LeaseKeepAlive";
+const TIME_TO_LIVE = "/etcdserverpb.Lease/LeaseTimeToLive";
+
+export function createMethods({ upstream, namespace, kv, watch, listMembers }: MethodsOptions): Methods {
+  const same = (bytes: Uint8Array): Uint8Array => bytes;
+  const timeToLive = async (request: Uint8Array, call: Passed): Promise<Uint8Array> => {
+    const answer = await upstream.unary(TIME_TO_LIVE, request, call, true);
+    if (namespace === undefined) return answer;
+    return rpc.encodeLeaseTimeToLiveResponse(namespace.leaseKeys(rpc.decodeLeaseTimeToLiveResponse(answer)));
+  };
+  const methods: readonly (readonly [path: string, method: Method])[] = [
+    [
+      "/etcdserverpb.KV/Range",
+      unary(rpc.decodeRangeRequest, same, (request, call) => kv.range(request, call)),
+    ],
+    ["/etcdserverpb.KV/Put", unary(rpc.decodePutRequest, same, (request, call) => kv.put(request, call))],
+    [
+      "/etcdserverpb.KV/DeleteRange",
+      unary(rpc.decodeDeleteRangeRequest, same, (request, call) => kv.deleteRange(request, call)),
+    ],
+    ["/etcdserverpb.KV/Txn", unary(rpc.decodeTxnRequest, same, (request, call) => kv.txn(request, call))],
+    [
+      "/etcdserverpb.KV/Compact",
+      unary(rpc.decodeCompactionRequest, same, (request, call) => kv.compact(request, call)),
+    ],
+    [
+      "/etcdserverpb.Watch/Watch",
+      bidiStream(rpc.decodeWatchRequest, rpc.encodeWatchResponse, (stream) => watch.open(stream)),
+    ],
+    [TIME_TO_LIVE, unary(same, same, timeToLive)],
+    [KEEP_ALIVE, forwardBidiStream(upstream, KEEP_ALIVE)],
+    ["/etcdserverpb.Cluster/MemberList", unary(rpc.decodeMemberListRequest, same, listMembers)],
+    ...SERVER_STREAMS.map((name) => [`/${name}`, forwardServerStream(upstream, `/${name}`)] as const),
+    ...REPEATABLE.map((name) => [`/${name}`, forwardUnary(upstream, `/${name}`, true)] as const),
+    ...ONCE.map((name) => [`/${name}`, forwardUnary(upstream, `/${name}`, false)] as const),
+  ];
+  return new Map(methods);
+}

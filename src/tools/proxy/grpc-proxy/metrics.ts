@@ -1,0 +1,49 @@
+/** What a gRPC proxy counts, by etcd's names. Source: etcd `server/proxy/grpcproxy/metrics.go`. */
+import { Counter, Gauge, type Registry } from "../../../lib/prom-client.ts";
+
+export interface ProxyCounts {
+  cacheHits: number;
+  cacheMisses: number;
+  /** Answers that are kept now. */
+  cacheKeys: number;
+  /** Watchers that share another's watch now. */
+  watchersCoalescing: number;
+  /** Events that went to a watcher besides the first. */
+  eventsCoalescing: number;
+}
+
+export function createProxyCounts(registry: Registry): ProxyCounts {
+  const counts: ProxyCounts = {
+    cacheHits: 0,
+    cacheMisses: 0,
+    cacheKeys: 0,
+    watchersCoalescing: 0,
+    eventsCoalescing: 0,
+  };
+  const gauge = (name: string, help: string, read: () => number): void => {
+    const made: Gauge = new Gauge({
+      name: `etcd_grpc_proxy_${name}`,
+      help,
+      registers: [registry],
+      collect: (): void => made.set(read()),
+    });
+  };
+  gauge("cache_hits_total", "Total number of cache hits", () => counts.cacheHits);
+  gauge("cache_keys_total", "Total number of keys/ranges cached", () => counts.cacheKeys);
+  gauge("cache_misses_total", "Total number of cache misses", () => counts.cacheMisses);
+  gauge(
+    "watchers_coalescing_total",
+    "Total number of current watchers coalescing",
+    () => counts.watchersCoalescing,
+  );
+  const events: Counter = new Counter({
+    name: "etcd_grpc_proxy_events_coalescing_total",
+    help: "Total number of events coalescing",
+    registers: [registry],
+    collect(): void {
+      events.reset();
+      events.inc(counts.eventsCoalescing);
+    },
+  });
+  return counts;
+}

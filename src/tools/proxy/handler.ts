@@ -1,0 +1,79 @@
+/**
+ * What a proxy does with an HTTP/1.1 request: its own pages, and everything else to the members. Source: etcd
+ * `server/etcdmain/etcd.go` `startProxy`, `server/proxy/httpproxy/proxy.go`.
+ */
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { goString } from "../../lib/go-json.ts";
+import type { Access } from "../../node/api/http/access.ts";
+import {
+  type Answer,
+  emptyAnswer,
+  methodNotAllowed,
+  redirect,
+  textAnswer,
+} from "../../node/api/http/answer.ts";
+import { muxPath, parseTarget } from "../../node/api/http/go-path.ts";
+import { sendAnswer, sendBadRequest } from "../../node/api/http/send.ts";
+import type { Endpoints } from "./endpoints.ts";
+import type { ProxyMetrics } from "./metrics.ts";
+import type { Forward } from "./reverse.ts";
+
+export interface HandlerOptions {
+  readonly forward: Forward;
+  readonly endpoints: Pick<Endpoints, "available">;
+  readonly access: Pick<Access, "corsHeaders">;
+  readonly metrics: ProxyMetrics;
+  /** `--proxy readonly`: only GET. */
+  readonly isReadonly: boolean;
+}
+
+export function createHandler(
+  options: HandlerOptions,
+): (incoming: IncomingMessage, outgoing: ServerResponse) => void {
+  const { endpoints, access, metrics } = options;
+  const answer = async (incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> => {
+    const { method = "", url = "", headers } = incoming;
+    const target = parseTarget(url);
+    if (target === undefined) {
+      sendBadRequest(outgoing);
+      return;
+    }
+    const { path, query } = target;
+    const clean = muxPath(path);
+    if (clean !== path) {
+      sendAnswer(outgoing, redirect(method, clean, query), []);
+      return;
+    }
+    if (path === "/metrics") {
+      sendAnswer(outgoing, await metricsPage(metrics), []);
+      return;
+    }
+    if (options.isReadonly && method !== "GET") {
+      sendAnswer(outgoing, emptyAnswer(501), []);
+      return;
+    }
+    // The member adds these as well: they are there twice, as in etcd.
+    const cors = access.corsHeaders(headers.origin ?? "");
+    if (method === "OPTIONS") sendAnswer(outgoing, emptyAnswer(200), cors);
+    else if (path === "/v2/config/local/proxy") sendAnswer(outgoing, ownPage(method, endpoints), cors);
+    else await options.forward(incoming, outgoing, cors);
+  };
+  return (incoming, outgoing) => {
+    answer(incoming, outgoing).catch((error: Error) => {
+      // Out of the promise, so that nothing on the way catches our own bug.
+      setImmediate(() => {
+        throw error;
+      });
+    });
+  };
+}
+
+function ownPage(method: string, endpoints: Pick<Endpoints, "available">): Answer {
+  if (method !== "GET") return methodNotAllowed("GET");
+  const urls = endpoints.available().map(({ url }) => goString(url.text));
+  return textAnswer(`{"endpoints":[${urls.join(",")}]}\n`);
+}
+
+async function metricsPage({ registry }: ProxyMetrics): Promise<Answer> {
+  return { status: 200, headers: ["Content-Type", registry.contentType], body: await registry.metrics() };
+}

@@ -1,0 +1,181 @@
+/**
+ * Forwards one HTTP/1.1 request to the first member that answers it. Source: etcd `server/proxy/httpproxy/reverse.go`.
+ *
+ * As in etcd a request whose connection broke is sent to the next member, a write as well: it may then be done twice.
+ */
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { unreachable } from "../../lib/assert.ts";
+import type { Logger } from "../../lib/logger.ts";
+import { throttledLog } from "../../lib/throttled-log.ts";
+import { type Answer, messageError } from "../../node/api/http/answer.ts";
+import { parseTarget } from "../../node/api/http/go-path.ts";
+import { sendAnswer } from "../../node/api/http/send.ts";
+import { hostText } from "../../wire/net/host-text.ts";
+import { BODY_BYTES_MAX, type Bodies, type Body } from "./body.ts";
+import type { Endpoint, Endpoints } from "./endpoints.ts";
+import type { ProxyMetrics } from "./metrics.ts";
+import { requestHeaders, responseHeaders } from "./request-headers.ts";
+import { hostOf, type Outbound, type Upstream } from "./upstream.ts";
+
+export interface ReverseOptions {
+  readonly endpoints: Pick<Endpoints, "available">;
+  readonly upstream: Upstream;
+  readonly bodies: Bodies;
+  readonly metrics: ProxyMetrics;
+  readonly logger: Logger;
+}
+
+/** @param extra Headers that the proxy itself adds to every answer, in turns. */
+export type Forward = (
+  incoming: IncomingMessage,
+  outgoing: ServerResponse,
+  extra: readonly string[],
+) => Promise<void>;
+
+export function createForward(options: ReverseOptions): Forward {
+  const { endpoints, bodies, metrics, logger } = options;
+  const info = throttledLog((msg, fields) => logger.info(msg, fields));
+
+  /** The first answer of a member, whatever its status; undefined when nobody answers, or nobody waits any more. */
+  const ask = async (
+    available: readonly Endpoint[],
+    outboundTo: (endpoint: Endpoint) => Outbound,
+    signal: AbortSignal,
+  ): Promise<IncomingMessage | undefined> => {
+    for (const endpoint of available) {
+      const outbound = outboundTo(endpoint);
+      try {
+        return await options.upstream.send(endpoint.url, outbound);
+      } catch (error) {
+        if (signal.aborted) return undefined;
+        metrics.dropped(outbound.method, "failed_sending_request");
+        info("failed to direct request", { url: endpoint.url.text, error });
+        endpoint.fail();
+      }
+    }
+    return undefined;
+  };
+
+  return async (incoming, outgoing, extra) => {
+    const { method = "" } = incoming;
+    metrics.received(method);
+    const startedAt = performance.now();
+    const body = await bodies.read(incoming);
+    if (body.type !== "body") {
+      // What is left of the body is not waited for.
+      outgoing.shouldKeepAlive = false;
+      sendAnswer(outgoing, bodyRefusal(body), extra);
+      return;
+    }
+    const available = endpoints.available();
+    const { signal, remote } = whenGone(outgoing);
+    const answer = await ask(
+      available,
+      ({ url }) => outboundOf(incoming, hostOf(url), body.bytes, signal),
+      signal,
+    );
+    body.release();
+    if (answer !== undefined) {
+      metrics.handled(method, answer.statusCode ?? 0, (performance.now() - startedAt) / 1000);
+      await passOn(answer, outgoing, extra);
+    } else if (signal.aborted) {
+      info("client closed request prematurely", { "remote-addr": remote });
+    } else if (available.length === 0) {
+      const message = "zero endpoints currently available";
+      metrics.dropped(method, "zero_endpoints");
+      info(message);
+      sendAnswer(outgoing, proxyError(503, message), extra);
+    } else {
+      const message = `unable to get response from ${available.length} endpoint(s)`;
+      metrics.dropped(method, "failed_getting_response");
+      info(message);
+      sendAnswer(outgoing, proxyError(502, message), extra);
+    }
+  };
+}
+
+function proxyError(status: number, message: string): Answer {
+  return messageError(status, `httpproxy: ${message}`);
+}
+
+function bodyRefusal(body: Exclude<Body, { readonly type: "body" }>): Answer {
+  switch (body.type) {
+    case "tooLong":
+      return proxyError(413, `the request body is longer than ${BODY_BYTES_MAX} bytes`);
+    case "busy":
+      return proxyError(503, "too many request bodies are under way; ask again");
+    case "failed":
+      return proxyError(500, `failed to read request body: ${body.message}`);
+    default:
+      return unreachable(body);
+  }
+}
+
+function outboundOf(
+  incoming: IncomingMessage,
+  endpointHost: string,
+  body: Buffer,
+  signal: AbortSignal,
+): Outbound {
+  const { method = "", url = "", rawHeaders, headers } = incoming;
+  const target = parseTarget(url);
+  const isAbsolute = target?.host !== undefined;
+  const says = headers["content-length"] !== undefined || headers["transfer-encoding"] !== undefined;
+  const passed = requestHeaders({
+    rawHeaders: isAbsolute ? ["Host", target.host ?? "", ...rawHeaders] : rawHeaders,
+    clientAddress: incoming.socket.remoteAddress?.replace(/^::ffff:(?=\d+\.)/i, ""),
+    endpointHost,
+    bodyBytes: says ? body.length : undefined,
+  });
+  return {
+    method,
+    target: isAbsolute ? pathOf(url) : url,
+    headers: passed,
+    body: body.length === 0 ? undefined : body,
+    signal,
+  };
+}
+
+/** Of `http://HOST/path?query`. */
+function pathOf(url: string): string {
+  const rest = url.replace(/^[^:]+:\/\/[^/?]*/, "");
+  return rest.startsWith("/") ? rest : `/${rest}`;
+}
+
+/** Told when the client is gone before its answer is complete. */
+function whenGone(outgoing: ServerResponse): { readonly signal: AbortSignal; readonly remote: string } {
+  const controller = new AbortController();
+  const { remoteAddress = "", remotePort = "" } = outgoing.req.socket;
+  outgoing.once("close", () => {
+    if (!outgoing.writableFinished) controller.abort();
+  });
+  return { signal: controller.signal, remote: `${hostText(remoteAddress)}:${remotePort}` };
+}
+
+/** Streams the answer, its head at once. Resolves when it is over, however it ends. */
+async function passOn(
+  answer: IncomingMessage,
+  outgoing: ServerResponse,
+  extra: readonly string[],
+): Promise<void> {
+  const headers = [...extra, ...responseHeaders(answer.rawHeaders)];
+  outgoing.sendDate = answer.headers.date === undefined;
+  // Go says nothing of a connection that stays, and HTTP/1.0 clients must be told.
+  if (outgoing.shouldKeepAlive && outgoing.req.httpVersionMinor === 1) outgoing.removeHeader("Connection");
+  try {
+    outgoing.writeHead(answer.statusCode ?? 0, answer.statusMessage ?? "", headers);
+  } catch {
+    // Nothing that node would send, though it has received it.
+    answer.destroy();
+    outgoing.destroy();
+    return;
+  }
+  outgoing.flushHeaders();
+  await new Promise<void>((resolve) => {
+    answer.once("close", resolve);
+    // What breaks off may not look whole: the client's connection breaks, too.
+    answer.once("error", () => outgoing.destroy());
+    outgoing.once("close", () => answer.destroy());
+    answer.pipe(outgoing);
+  });
+}

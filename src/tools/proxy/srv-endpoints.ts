@@ -1,0 +1,92 @@
+/**
+ * The members' client addresses by DNS, and which of them can be trusted. Source: etcd `server/etcdmain/util.go`
+ * (discoverEndpoints), `client/pkg/transport/tls.go` (ValidateSecureEndpoints).
+ */
+
+import { messageOf } from "../../lib/errors.ts";
+import type { Logger } from "../../lib/logger.ts";
+import { type ClientService, clientServices, type SrvRecord } from "../../node/bootstrap/client-services.ts";
+import type { PeerUrl } from "../../wire/net/peer-url.ts";
+import { openClientTls } from "../../wire/pki/client-tls.ts";
+import type { ClientTls } from "../../wire/pki/tls.ts";
+import { connectTo } from "./connect.ts";
+import type { SrvOptions } from "./gateway-flags.ts";
+
+export type SrvEndpoint = ClientService;
+
+const DIAL_MS = 5000;
+
+/**
+ * @returns none without a domain, or when none of those found can be trusted.
+ * @throws EnvironmentError srv_lookup: the domain has no such records.
+ */
+export async function srvEndpoints(
+  options: SrvOptions,
+  logger: Logger,
+  lookup?: (name: string) => Promise<readonly SrvRecord[]>,
+): Promise<readonly SrvEndpoint[]> {
+  const { domain, suffix, isInsecure } = options;
+  if (domain === "") return [];
+  const found = await clientServices(domain, suffix, lookup);
+  const fields = { "srv-server": domain, endpoints: found.map(({ url }) => url) };
+  logger.info("discovered cluster from SRV", fields);
+  if (isInsecure) return found;
+  logger.info("validating discovered SRV endpoints", fields);
+  return validated(found, options, logger);
+}
+
+async function validated(
+  found: readonly SrvEndpoint[],
+  { domain, trustedCaFile }: SrvOptions,
+  logger: Logger,
+): Promise<readonly SrvEndpoint[]> {
+  const tls = openTls(trustedCaFile, domain, logger);
+  const results = await Promise.all(found.map(async (endpoint) => problemOf(endpoint, tls)));
+  const problems = results.filter((problem) => problem !== undefined);
+  const good = found.filter((_endpoint, at) => results[at] === undefined);
+  const fields = { "srv-server": domain, endpoints: good.map(({ url }) => url) };
+  if (problems.length === 0) logger.info("using validated discovered SRV endpoints", fields);
+  else logger.warn("failed to validate discovered endpoints", { ...fields, error: problems.join(",") });
+  return good;
+}
+
+/** Without an authority of their own, certificates are for the clients to judge, whose TLS goes through. */
+function openTls(trustedCaFile: string, domain: string, logger: Logger): ClientTls | undefined {
+  if (trustedCaFile === "") return undefined;
+  const files = { files: undefined, trustedCaFile };
+  const tls = openClientTls(
+    { ...files, skipVerification: false, allowed: { commonNames: [], hostnames: [] } },
+    logger,
+  );
+  return {
+    options() {
+      const options = tls.options();
+      const check = options.checkServerIdentity;
+      return {
+        ...options,
+        // Certificates may be for the domain alone.
+        checkServerIdentity: (host, certificate) =>
+          check?.(domain, certificate) === undefined ? undefined : check(host, certificate),
+      };
+    },
+  };
+}
+
+async function problemOf(endpoint: SrvEndpoint, tls: ClientTls | undefined): Promise<string | undefined> {
+  const { url, host, port } = endpoint;
+  if (!url.startsWith("https://")) return `${JSON.stringify(url)} is insecure`;
+  const place: PeerUrl = { text: url, secure: tls !== undefined, host, port, socketPath: undefined };
+  try {
+    const socket = await connectTo(place, {
+      tls: tls ?? NO_TLS,
+      dialTimeoutMs: DIAL_MS,
+      protocols: ["h2"],
+    });
+    socket.on("error", () => undefined).destroy();
+    return undefined;
+  } catch (error) {
+    return `${JSON.stringify(url)} failed to dial (${messageOf(error)})`;
+  }
+}
+
+const NO_TLS: ClientTls = { options: () => ({}) };

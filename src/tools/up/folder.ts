@@ -1,0 +1,73 @@
+/** The folder of a cluster: what it consists of, with the data and the log of each process beside it. */
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { EnvironmentError, messageOf } from "../../lib/errors.ts";
+import type { Plan } from "./plan.ts";
+
+const PLAN = "up.json";
+/** While it is written. */
+const NEW_PLAN = `${PLAN}.new`;
+const SOCKET = "up.sock";
+
+export class ClusterFolder {
+  readonly path: string;
+
+  constructor(path: string) {
+    this.path = path;
+  }
+
+  /** Where orders are taken while the cluster runs. */
+  get socket(): string {
+    return join(this.path, SOCKET);
+  }
+
+  dataOf(name: string): string {
+    return join(this.path, name);
+  }
+
+  logOf(name: string): string {
+    return join(this.path, `${name}.log`);
+  }
+
+  /** A proxy says so by what it keeps, ours as well as etcd's. */
+  isProxy(name: string): boolean {
+    return existsSync(join(this.dataOf(name), "proxy"));
+  }
+
+  /** Makes it if need be. @throws EnvironmentError folder: it cannot be made. */
+  make(): void {
+    try {
+      mkdirSync(this.path, { recursive: true, mode: 0o700 });
+    } catch (error) {
+      throw new EnvironmentError(
+        "folder",
+        `cannot make the folder ${this.path}: ${messageOf(error)} (--data)`,
+        {
+          cause: error,
+        },
+      );
+    }
+  }
+
+  /** @returns undefined for a new one. @throws EnvironmentError folder: it holds something else. */
+  read(): Plan | undefined {
+    const file = join(this.path, PLAN);
+    if (existsSync(file)) return JSON.parse(readFileSync(file, "utf8")) as Plan;
+    const others = readdirSync(this.path).filter((name) => name !== SOCKET && name !== NEW_PLAN);
+    if (others.length === 0) return undefined;
+    throw new EnvironmentError(
+      "folder",
+      `${this.path} holds something else than a cluster of \`quorate up\` (${others.slice(0, 3).join(", ")}); choose another folder (--data)`,
+    );
+  }
+
+  write(plan: Plan): void {
+    const file = join(this.path, NEW_PLAN);
+    writeFileSync(file, `${JSON.stringify(plan, undefined, 2)}\n`, { mode: 0o600 });
+    renameSync(file, join(this.path, PLAN));
+  }
+
+  remove(): void {
+    rmSync(this.path, { recursive: true, force: true });
+  }
+}

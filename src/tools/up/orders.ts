@@ -1,0 +1,80 @@
+/** Orders from a second terminal, by HTTP over a socket file in the cluster's folder: `POST /kill/infra1`. */
+import { once } from "node:events";
+import { createServer, type ServerResponse } from "node:http";
+import { connect } from "node:net";
+import { dirname } from "node:path";
+import { EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
+import { ask } from "../../wire/net/ask.ts";
+import { listen } from "../../wire/net/listen.ts";
+
+export const ORDERS = ["kill", "pause", "resume", "start"] as const;
+export type Order = (typeof ORDERS)[number];
+
+/** The least that a system has room for, macOS. */
+const PATH_BYTES_MAX = 103;
+const TIMEOUT_MS = 10_000;
+
+/** @throws EnvironmentError folder_in_use: somebody takes orders there already; folder. */
+export async function refuseSecond(path: string): Promise<void> {
+  if (Buffer.byteLength(path) > PATH_BYTES_MAX) {
+    throw new EnvironmentError(
+      "folder",
+      `${path} is too long for the path of a socket; choose a shorter --data`,
+    );
+  }
+  if (await isAnswered(path)) {
+    throw new EnvironmentError(
+      "folder_in_use",
+      `another \`quorate up\` runs the cluster in ${dirname(path)}; stop that one, or choose another folder (--data)`,
+    );
+  }
+}
+
+/** For as long as the cluster runs. @returns what ends it. */
+export async function takeOrders(
+  path: string,
+  obey: (order: Order, name: string) => Promise<string>,
+): Promise<() => void> {
+  const answer = async (url: string, response: ServerResponse): Promise<void> => {
+    const [, given = "", name = ""] = url.split("/");
+    const order = ORDERS.find((known) => known === given);
+    try {
+      if (order === undefined) throw new RefusedError("no_such_order", `there is no order ${given}`);
+      response.end(await obey(order, name));
+    } catch (error) {
+      response.writeHead(409).end(messageOf(error));
+    }
+  };
+  const server = createServer(({ url = "" }, response) => void answer(url, response));
+  await listen(server, { address: { path }, namedBy: path });
+  return () => {
+    server.close();
+    server.closeAllConnections();
+  };
+}
+
+/** @returns what was done. @throws RefusedError refused_order; EnvironmentError not_running. */
+export async function giveOrder(path: string, order: Order, name: string): Promise<string> {
+  if (!(await isAnswered(path))) {
+    throw new EnvironmentError(
+      "not_running",
+      `no \`quorate up\` runs in ${dirname(path)}; --data names the folder of one elsewhere`,
+    );
+  }
+  const question = { method: "POST", path: `/${order}/${encodeURI(name)}` } as const;
+  const { status, body } = await ask(`unix://${path}`, question, { tls: undefined, timeoutMs: TIMEOUT_MS });
+  if (status !== 200) throw new RefusedError("refused_order", body);
+  return body;
+}
+
+async function isAnswered(path: string): Promise<boolean> {
+  const socket = connect({ path });
+  try {
+    await once(socket, "connect");
+    return true;
+  } catch {
+    return false;
+  } finally {
+    socket.destroy();
+  }
+}

@@ -1,0 +1,268 @@
+/**
+ * One HTTP/2 connection: its socket, its streams, and how it begins and ends. What is written in one turn of the loop
+ * leaves in one write. Everything that a client can make it keep has a bound.
+ */
+import type { Socket } from "node:net";
+import type { Places } from "../../lib/client-places.ts";
+import { utf8Encode } from "../../lib/utf8.ts";
+import { ClientIdentity } from "./client-identity.ts";
+import { FloodGuard } from "./flood-guard.ts";
+import { type FrameContext, FrameHandler } from "./frame-handler.ts";
+import { FrameReader } from "./frame-reader.ts";
+import { ConnectionError, ErrorCode, Setting, STREAM_ID_MAX } from "./http2.ts";
+import { Keepalive, type KeepaliveTimes } from "./keepalive.ts";
+import { type HeldBytes, ReceiveBudget } from "./receive-budget.ts";
+import type { RequestHead } from "./request-head.ts";
+import { Sender, type UnsentBytes } from "./sender.ts";
+import type { Stream } from "./stream.ts";
+import { type OpenStreams, StreamTable } from "./stream-table.ts";
+
+/** From the connection to the client's SETTINGS. */
+const SETTINGS_MS = 10_000;
+/** A client that was told that its connection ends has this long to close it. */
+const LINGER_MS = 1000;
+
+const KEEPALIVE_PING: Uint8Array = new Uint8Array(8);
+/** Asks whether the client has read that its connection ends. */
+const GOAWAY_PING: Uint8Array = Uint8Array.of(0x71, 0x75, 0x6f, 0x72, 0x61, 0x74, 0x65, 0x21);
+const NOTHING: Uint8Array = new Uint8Array(0);
+
+/** What all connections of a server share. */
+export interface ConnectionHost {
+  readonly streamsMax: number;
+  readonly headerListBytesMax: number;
+  readonly keepalive: KeepaliveTimes;
+  /** Kept by the connections. */
+  readonly held: HeldBytes;
+  readonly unsent: UnsentBytes;
+  readonly open: OpenStreams;
+  /** What of those a client may have; undefined: all. */
+  readonly placesOf: ((socket: Socket) => Places | undefined) | undefined;
+  /** Begins what the headers ask for. @param head undefined: they were too many. */
+  accept(connection: Connection, id: number, head: RequestHead | undefined): Stream;
+  closed(connection: Connection): void;
+  /** @param error A ConnectionError, where it is the client's fault. */
+  failed(connection: Connection, error: Error): void;
+}
+
+export class Connection implements FrameContext {
+  readonly socket: Socket;
+  readonly sender: Sender;
+  readonly streams: StreamTable;
+  readonly guard: FloodGuard;
+  readonly keepalive: Keepalive;
+  readonly budget: ReceiveBudget;
+  readonly client: ClientIdentity;
+  readonly headerListBytesMax: number;
+  now: number;
+  readonly #host: ConnectionHost;
+  readonly #handler: FrameHandler;
+  readonly #reader: FrameReader;
+  readonly #startedAt: number;
+  /** Calls that have not begun, because too much waits to be sent already. */
+  readonly #parked = new Map<Stream, () => void>();
+  #isFlushPlanned = false;
+  #isPaused = false;
+  /** "draining": streams that are open may end, no new ones begin. */
+  #state: "open" | "draining" | "over" = "open";
+  /** The client has been told which streams are served to their end. */
+  #isLastIdKnown = false;
+
+  /** @param now On the clock of `performance.now()`, as everywhere here. */
+  constructor(socket: Socket, host: ConnectionHost, now: number) {
+    this.socket = socket;
+    this.#host = host;
+    this.now = now;
+    this.#startedAt = now;
+    this.headerListBytesMax = host.headerListBytesMax;
+    this.sender = new Sender(socket, host.unsent);
+    this.streams = new StreamTable(host.streamsMax, host.open, host.placesOf?.(socket));
+    this.guard = new FloodGuard(now);
+    this.keepalive = new Keepalive(host.keepalive, now);
+    this.budget = new ReceiveBudget(host.held);
+    this.client = new ClientIdentity(socket);
+    this.#handler = new FrameHandler(this);
+    this.#reader = new FrameReader(this.#handler);
+    this.sender.settings([
+      [Setting.maxConcurrentStreams, host.streamsMax],
+      [Setting.maxHeaderListSize, host.headerListBytesMax],
+    ]);
+    this.#handler.restoreWindow();
+    // Half a connection is of no use to HTTP/2.
+    socket.allowHalfOpen = false;
+    socket.on("data", (chunk) => this.#read(chunk));
+    socket.on("drain", () => this.#drained());
+    socket.on("error", (error) => host.failed(this, error));
+    socket.on("close", () => {
+      this.#over();
+      host.closed(this);
+    });
+    this.wake();
+    socket.resume();
+  }
+
+  /** Begins the work of a stream when fewer answers wait to be sent, if it is still there. */
+  park(stream: Stream, work: () => void): void {
+    this.#parked.set(stream, work);
+  }
+
+  /** Something was written: it leaves at the end of this turn, with all that comes until then. */
+  wake(): void {
+    if (this.#isFlushPlanned) return;
+    this.#isFlushPlanned = true;
+    process.nextTick(() => this.#flush());
+  }
+
+  accept(id: number, head: RequestHead | undefined): Stream {
+    return this.#host.accept(this, id, head);
+  }
+
+  remove(stream: Stream, mayHear: boolean): void {
+    if (stream.isClosed) return;
+    stream.isClosed = true;
+    this.streams.delete(stream);
+    this.#parked.delete(stream);
+    this.sender.forget(stream);
+    if (stream.heldBytes > 0) stream.release(stream.heldBytes);
+    if (mayHear) this.streams.remember(stream.id);
+    stream.closed();
+    this.#finishIfDrained();
+  }
+
+  pingAnswered(data: Uint8Array): boolean {
+    if (data.every((byte) => byte === 0)) return true;
+    if (this.#state !== "draining" || !GOAWAY_PING.every((byte, at) => byte === data[at])) return false;
+    if (this.#isLastIdKnown) return true;
+    this.#isLastIdKnown = true;
+    this.streams.lastServedId = this.streams.lastId;
+    this.sender.goAway(this.streams.lastId, ErrorCode.noError, NOTHING);
+    this.#finishIfDrained();
+    return true;
+  }
+
+  /** Tells the client to send no more calls; those in flight go on. */
+  drain(): void {
+    if (this.#state !== "open") return;
+    this.#state = "draining";
+    // The client may have sent more than has come: its answer to the ping comes after that (RFC 9113 §6.8).
+    this.sender.goAway(STREAM_ID_MAX, ErrorCode.noError, utf8Encode("graceful_stop"));
+    this.sender.ping(GOAWAY_PING, false);
+    this.wake();
+  }
+
+  /** To be asked now and then: what is due by time alone. */
+  look(now: number): void {
+    if (this.#state === "over") return;
+    this.now = now;
+    if (!this.#handler.hasSettings && now - this.#startedAt >= SETTINGS_MS) {
+      this.#fail(new ConnectionError(ErrorCode.settingsTimeout, "no SETTINGS came"));
+      return;
+    }
+    const due = this.keepalive.due(now);
+    if (due === "close") this.destroy();
+    else if (due === "ping") {
+      this.sender.ping(KEEPALIVE_PING, false);
+      this.wake();
+    }
+  }
+
+  destroy(): void {
+    this.socket.destroy();
+    this.#over();
+  }
+
+  #read(chunk: Uint8Array): void {
+    if (this.#state === "over") return;
+    this.now = performance.now();
+    this.keepalive.heard(this.now);
+    // What is answered while this is read leaves at its end.
+    const wasPlanned = this.#isFlushPlanned;
+    this.#isFlushPlanned = true;
+    try {
+      this.#reader.read(chunk);
+      this.#handler.settle();
+    } catch (error) {
+      if (!(error instanceof ConnectionError)) throw error;
+      this.#fail(error);
+      return;
+    }
+    this.#isFlushPlanned = wasPlanned;
+    if (!wasPlanned) this.#flush();
+  }
+
+  #flush(): void {
+    if (this.#state === "over") return;
+    const { sender, socket, guard } = this;
+    // What is written meanwhile leaves here, too.
+    this.#isFlushPlanned = true;
+    do {
+      sender.pump();
+      sender.output.flush(socket);
+      this.#unpark();
+    } while (sender.canPump || sender.output.pendingBytes > 0);
+    this.#isFlushPlanned = false;
+    if (socket.writableLength === 0) guard.isRead();
+    // TLS says later what has left, and only a socket that was full says when it is empty.
+    else if (guard.isUnread && socket.writableNeedDrain && !this.#isPaused) {
+      this.#isPaused = true;
+      socket.pause();
+    }
+  }
+
+  #drained(): void {
+    this.guard.isRead();
+    if (this.#isPaused && this.#state !== "over") {
+      this.#isPaused = false;
+      this.socket.resume();
+    }
+    this.#flush();
+  }
+
+  #unpark(): void {
+    for (const [stream, work] of this.#parked) {
+      if (!this.sender.isAlmostEmpty) return;
+      this.#parked.delete(stream);
+      work();
+    }
+  }
+
+  #finishIfDrained(): void {
+    if (this.#state !== "draining" || !this.#isLastIdKnown || this.streams.size > 0) return;
+    // Not now: the answer that was the last is being written.
+    process.nextTick(() => this.#end());
+  }
+
+  #fail(error: ConnectionError): void {
+    if (this.#state === "over") return;
+    this.sender.goAway(this.streams.lastId, error.code, utf8Encode(error.message));
+    this.#host.failed(this, error);
+    this.#end();
+    this.#linger();
+  }
+
+  /** Says no more, and closes. What still comes is read and dropped: closing on unread bytes would take the rest along. */
+  #end(): void {
+    if (this.#state === "over") return;
+    const { socket } = this;
+    this.sender.output.flush(socket);
+    this.#over();
+    socket.resume();
+    socket.end(() => this.#linger());
+  }
+
+  #linger(): void {
+    const { socket } = this;
+    if (socket.destroyed) return;
+    const linger = setTimeout(() => socket.destroy(), LINGER_MS);
+    socket.once("close", () => clearTimeout(linger));
+  }
+
+  #over(): void {
+    if (this.#state === "over") return;
+    this.#state = "over";
+    for (const stream of this.streams.values()) {
+      this.remove(stream, false);
+      stream.lost();
+    }
+  }
+}

@@ -1,0 +1,113 @@
+/** Header blocks to headers. Pure. Source: RFC 7541 §3, §5, §6. */
+import { latin1Of } from "../../lib/latin1.ts";
+import { HeaderTable, headerSize } from "./header-table.ts";
+import { ConnectionError, ErrorCode, HEADER_TABLE_BYTES } from "./http2.ts";
+import { huffmanDecode } from "./huffman.ts";
+
+/** Longer numbers are refused: nothing that is counted here comes near. */
+const NUMBER_MAX = 0x0fff_ffff;
+
+export class HpackDecoder {
+  /** Moves on when the same block would mean something else than before. */
+  get generation(): number {
+    return this.#table.generation;
+  }
+  readonly #table = new HeaderTable(HEADER_TABLE_BYTES);
+  readonly #listBytesMax: number;
+  #bytes: Uint8Array = NONE;
+  #at = 0;
+  #end = 0;
+
+  /** @param listBytesMax Of all headers of a block; as SETTINGS_MAX_HEADER_LIST_SIZE counts them. */
+  constructor(listBytesMax: number) {
+    this.#listBytesMax = listBytesMax;
+  }
+
+  /**
+   * Every block has to be given, in order, wanted or not: the next one builds on it.
+   * @returns names and values in turn; undefined where they are more than `listBytesMax`, of which nothing is kept.
+   * @throws ConnectionError: what comes after cannot be understood any more.
+   */
+  decode(block: Uint8Array): string[] | undefined {
+    this.#bytes = block;
+    this.#at = 0;
+    this.#end = block.length;
+    const headers: string[] = [];
+    let listBytes = 0;
+    let isFirst = true;
+    while (this.#at < this.#end) {
+      const first = block[this.#at] ?? 0;
+      if ((first & 0xe0) === 0x20) {
+        if (!isFirst) throw failure("a table size update stands behind a header");
+        this.#resize();
+        continue;
+      }
+      isFirst = false;
+      let name: string;
+      let value: string;
+      if (first >= 0x80) {
+        const index = this.#number(0x7f);
+        name = this.#nameAt(index);
+        value = this.#table.valueAt(index);
+      } else {
+        const isKept = first >= 0x40;
+        const index = this.#number(isKept ? 0x3f : 0x0f);
+        name = index === 0 ? this.#string() : this.#nameAt(index);
+        value = this.#string();
+        if (isKept) this.#table.add(name, value);
+      }
+      listBytes += headerSize(name, value);
+      if (listBytes <= this.#listBytesMax) headers.push(name, value);
+      else headers.length = 0;
+    }
+    this.#bytes = NONE;
+    return listBytes <= this.#listBytesMax ? headers : undefined;
+  }
+
+  #resize(): void {
+    const bytesMax = this.#number(0x1f);
+    if (bytesMax > HEADER_TABLE_BYTES) throw failure(`a table of ${bytesMax} bytes was not offered`);
+    this.#table.resize(bytesMax);
+  }
+
+  #nameAt(index: number): string {
+    const name = this.#table.nameAt(index);
+    if (name === undefined) throw failure(`there is no header of index ${index}`);
+    return name;
+  }
+
+  /** @param mask The bits of the first byte that belong to it. */
+  #number(mask: number): number {
+    const first = (this.#bytes[this.#at++] ?? 0) & mask;
+    if (first < mask) return first;
+    let value = mask;
+    for (let factor = 1; ; factor *= 0x80) {
+      if (this.#at >= this.#end) throw failure("a header block ends within a number");
+      const byte = this.#bytes[this.#at++] ?? 0;
+      value += (byte & 0x7f) * factor;
+      // The factor, too: zeros could go on for ever.
+      if (value > NUMBER_MAX || factor > NUMBER_MAX) throw failure("a number in a header block is too large");
+      if (byte < 0x80) return value;
+    }
+  }
+
+  #string(): string {
+    if (this.#at >= this.#end) throw failure("a header block ends before a string");
+    const isHuffman = (this.#bytes[this.#at] ?? 0) >= 0x80;
+    const length = this.#number(0x7f);
+    const from = this.#at;
+    const to = from + length;
+    if (to > this.#end) throw failure("a header block ends within a string");
+    this.#at = to;
+    if (!isHuffman) return latin1Of(this.#bytes.subarray(from, to));
+    const text = huffmanDecode(this.#bytes, from, to);
+    if (text === undefined) throw failure("a string in a header block is no Huffman code");
+    return text;
+  }
+}
+
+const NONE: Uint8Array = new Uint8Array(0);
+
+function failure(message: string): ConnectionError {
+  return new ConnectionError(ErrorCode.compressionError, message);
+}

@@ -1,0 +1,173 @@
+/**
+ * gRPC on connections that somebody else has accepted. What a client may make it keep is bounded here and in
+ * `connection.ts`; all else is the services'.
+ */
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
+import { assert } from "../../lib/assert.ts";
+import type { Places } from "../../lib/client-places.ts";
+import type { Logger } from "../../lib/logger.ts";
+import { throttledLog } from "../../lib/throttled-log.ts";
+import { BridgedRequest, createBridge } from "./bridged-request.ts";
+import { type CallHost, GrpcCall, type ServedMethod } from "./call.ts";
+import { Connection, type ConnectionHost } from "./connection.ts";
+import { Deadlines } from "./deadlines.ts";
+import { ConnectionError } from "./http2.ts";
+import type { KeepaliveTimes } from "./keepalive.ts";
+import type { MethodMetrics } from "./metrics.ts";
+import { RefusedRequest } from "./refused-request.ts";
+import { type RequestHead, valuesOf } from "./request-head.ts";
+import type { Methods, MethodType } from "./service.ts";
+import type { Stream } from "./stream.ts";
+
+/** Bounds on what a client can make the server keep. */
+export interface GrpcLimits {
+  /** Bytes of one received message; `--max-request-bytes` + 512 KiB. */
+  readonly receiveBytesMax: number;
+  /** Calls that one connection may have open: `--max-concurrent-streams`. Never more than 65,536. */
+  readonly concurrentStreamsMax: number;
+}
+
+export interface GrpcServerOptions {
+  readonly methods: Methods;
+  readonly limits: GrpcLimits;
+  readonly keepalive: KeepaliveTimes;
+  /** Streams that the client at the other end of a connection may have open, on all of its; undefined: all there are. */
+  readonly placesOf?: (socket: Socket) => Places | undefined;
+  /** HTTP/2 requests that are not gRPC; undefined: they get 415. */
+  readonly fallback: ((incoming: IncomingMessage, outgoing: ServerResponse) => void) | undefined;
+  /** Asked once for each method. */
+  readonly metrics?: (path: string, type: MethodType) => MethodMetrics;
+  readonly logger: Logger;
+}
+
+export interface GrpcServer {
+  /** Takes a connection over from its first byte (the preface) on: plain, or with TLS taken off. */
+  serve(socket: Socket): void;
+  /**
+   * Takes no new calls, lets those in flight end, and resolves when all connections are closed.
+   * @param deadlineMs What is open then is cut.
+   */
+  close(deadlineMs: number): Promise<void>;
+}
+
+/** Open on one connection, whatever was asked for: each costs memory before it has said anything. */
+const STREAMS_MAX = 65_536;
+/** Open on all of them. */
+const ALL_STREAMS_MAX = 1_000_000;
+/** Received and not consumed, of all connections. */
+const HELD_BYTES_MAX = 1024 * 1024 * 1024;
+/** Answers that wait for slow clients, of all connections, from which on those wait longer that have any. */
+const UNSENT_BYTES_MAX = 512 * 1024 * 1024;
+/** Open requests that are no gRPC: each has a connection of HTTP/1.1 for itself, within this process. */
+const BRIDGED_MAX = 1000;
+/** Of a request's headers, as SETTINGS_MAX_HEADER_LIST_SIZE counts them: tokens may be long. */
+const HEADER_LIST_BYTES_MAX = 65_536;
+/** How often connections are looked at for pings that are due, at most. */
+const LOOK_MS_MAX = 1000;
+const LOOK_MS_MIN = 10;
+/** Of the shortest of the times, how often. */
+const LOOKS = 4;
+
+export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
+  const { limits, keepalive } = options;
+  const logger = options.logger.named("grpc/server");
+  const connections = new Set<Connection>();
+  const calls = callHost(options);
+  const bridge = options.fallback && createBridge(options.fallback, HEADER_LIST_BYTES_MAX);
+  const bridged = { open: 0 };
+  const warnOfClient = throttledLog((msg, fields) => logger.warn(msg, fields));
+  let looking: NodeJS.Timeout | undefined;
+  let closed: (() => void) | undefined;
+
+  const accept = (connection: Connection, id: number, head: RequestHead | undefined): Stream => {
+    if (head === undefined) return new RefusedRequest(connection, id, HEADERS_TOO_LARGE);
+    const { grpc } = head;
+    if (grpc !== undefined) return new GrpcCall(connection, id, head, grpc, calls, performance.now());
+    if (bridge === undefined) return new RefusedRequest(connection, id, notGrpc(head));
+    if (head.method === "CONNECT") return new RefusedRequest(connection, id, NO_TUNNEL);
+    if (bridged.open >= BRIDGED_MAX) return new RefusedRequest(connection, id, BUSY);
+    return new BridgedRequest(connection, id, head, bridge, bridged);
+  };
+  const host: ConnectionHost = {
+    streamsMax: Math.min(limits.concurrentStreamsMax, STREAMS_MAX),
+    headerListBytesMax: HEADER_LIST_BYTES_MAX,
+    keepalive,
+    held: { bytes: 0, bytesMax: HELD_BYTES_MAX },
+    unsent: { bytes: 0, bytesMax: UNSENT_BYTES_MAX },
+    open: { streams: 0, streamsMax: ALL_STREAMS_MAX },
+    placesOf: options.placesOf,
+    accept,
+    closed(connection) {
+      connections.delete(connection);
+      if (connections.size > 0) return;
+      clearInterval(looking);
+      looking = undefined;
+      closed?.();
+    },
+    failed(connection, error) {
+      const remote = connection.client.address;
+      if (error instanceof ConnectionError) {
+        warnOfClient("closed an HTTP/2 connection", { "remote-addr": remote, reason: error.message });
+      } else logger.debug("lost an HTTP/2 connection", { "remote-addr": remote, error });
+    },
+  };
+  const lookMs = Math.max(
+    LOOK_MS_MIN,
+    Math.min(
+      LOOK_MS_MAX,
+      (keepalive.intervalMs || LOOK_MS_MAX) / LOOKS,
+      (keepalive.timeoutMs || LOOK_MS_MAX) / LOOKS,
+    ),
+  );
+
+  return {
+    serve(socket) {
+      if (closed !== undefined) {
+        socket.destroy();
+        return;
+      }
+      connections.add(new Connection(socket, host, performance.now()));
+      looking ??= setInterval(() => {
+        const now = performance.now();
+        for (const connection of connections) connection.look(now);
+      }, lookMs);
+    },
+    async close(deadlineMs) {
+      assert(closed === undefined, () => "the gRPC server is closed twice");
+      const allClosed = new Promise<void>((resolve) => {
+        closed = resolve;
+      });
+      if (connections.size === 0) return;
+      for (const connection of connections) connection.drain();
+      const deadline = setTimeout(() => {
+        for (const connection of connections) connection.destroy();
+      }, deadlineMs);
+      await allClosed;
+      clearTimeout(deadline);
+    },
+  };
+}
+
+const HEADERS_TOO_LARGE: readonly string[] = Object.freeze([":status", "431"]);
+const BUSY: readonly string[] = Object.freeze([":status", "503"]);
+const NO_TUNNEL: readonly string[] = Object.freeze([":status", "405"]);
+
+/** As grpc-go answers it. */
+function notGrpc({ fields }: RequestHead): string[] {
+  const contentType = JSON.stringify(valuesOf(fields, "content-type")[0] ?? "");
+  const message = `invalid gRPC request content-type ${contentType}`;
+  return [":status", "415", "content-type", "application/grpc", "grpc-status", "3", "grpc-message", message];
+}
+
+function callHost({ methods, metrics, limits }: GrpcServerOptions): CallHost {
+  const served = new Map<string, ServedMethod>();
+  const services = new Set<string>();
+  for (const [path, method] of methods) {
+    const [, service] = /^\/([^/]+)\/[^/]+$/.exec(path) ?? [];
+    assert(service !== undefined, () => `${path} is no path of a method: /package.Service/Method`);
+    services.add(service);
+    served.set(path, { method, metrics: metrics?.(path, method.type) });
+  }
+  return { methods: served, services, receiveBytesMax: limits.receiveBytesMax, deadlines: new Deadlines() };
+}

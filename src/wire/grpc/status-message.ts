@@ -1,0 +1,14 @@
+/** A status's text as a header carries it: UTF-8, percent-encoded. Pure. Source: gRPC `doc/PROTOCOL-HTTP2.md`, `grpc-message`. */
+import { utf8Encode } from "../../lib/utf8.ts";
+
+const PLAIN = /^[ -$&-~]*$/;
+
+export function percentEncode(text: string): string {
+  if (PLAIN.test(text)) return text;
+  let encoded = "";
+  for (const byte of utf8Encode(text)) {
+    const char = String.fromCharCode(byte);
+    encoded += PLAIN.test(char) ? char : `%${byte.toString(16).toUpperCase().padStart(2, "0")}`;
+  }
+  return encoded;
+}

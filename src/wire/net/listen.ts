@@ -1,0 +1,106 @@
+/** Binds a server to an address, or says who is in the way. */
+
+import { lookup } from "node:dns/promises";
+import { lstatSync, unlinkSync } from "node:fs";
+import { type AddressInfo, connect, isIP, type Server } from "node:net";
+import { EnvironmentError } from "../../lib/errors.ts";
+import { hostText } from "./host-text.ts";
+
+/** Where: a TCP port (0: any free one), or a socket file. */
+export type DoorAddress =
+  | {
+      /** Name or address, IPv6 without brackets. */
+      readonly host: string;
+      readonly port: number;
+    }
+  | { readonly path: string };
+
+export interface ListenOptions {
+  readonly address: DoorAddress;
+  /** What named the address, for errors: `--listen-client-urls http://127.0.0.1:2379`. */
+  readonly namedBy: string;
+  /** Several processes may listen on the port (`SO_REUSEPORT`). The address may always be used again at once. */
+  readonly reusePort?: boolean;
+}
+
+/** Connections that wait to be accepted. */
+const BACKLOG = 4096;
+
+/**
+ * A socket file that nobody listens on any more is replaced, and removed when the server closes.
+ * @throws EnvironmentError naming what asked for the address, and what to do.
+ */
+export async function listen(server: Server, options: ListenOptions): Promise<void> {
+  const { address, reusePort = false } = options;
+  try {
+    const where = "path" in address ? { path: await freeSocketFile(address.path) } : await bindable(address);
+    await new Promise<void>((resolve, reject) => {
+      server.once("error", reject);
+      const only = reusePort && !("path" in address) ? { reusePort } : {};
+      server.listen({ ...where, ...only, backlog: BACKLOG }, () => {
+        server.off("error", reject);
+        resolve();
+      });
+    });
+  } catch (error) {
+    throw listenError(options.namedBy, error);
+  }
+}
+
+/** As bound, without a scheme: `127.0.0.1:2379`, or the path of the socket file. */
+export function boundTo(server: Server): string {
+  const bound = server.address() as AddressInfo | string;
+  return typeof bound === "string" ? bound : `${hostText(bound.address)}:${bound.port}`;
+}
+
+/** Of a name that has both, the IPv4 address, as Go's net.Listen takes it. */
+async function bindable({
+  host,
+  port,
+}: {
+  host: string;
+  port: number;
+}): Promise<{ host: string; port: number }> {
+  if (isIP(host) !== 0) return { host, port };
+  const { address } = await lookup(host, { order: "ipv4first" });
+  return { host: address, port };
+}
+
+async function freeSocketFile(path: string): Promise<string> {
+  const found = lstatSync(path, { throwIfNoEntry: false });
+  if (found === undefined) return path;
+  if (!found.isSocket()) throw new Error("there is a file of that name, and it is no socket; move it away");
+  if (await answers(path)) {
+    throw new Error("another program listens on that socket file; stop it, or choose another file");
+  }
+  unlinkSync(path);
+  return path;
+}
+
+async function answers(path: string): Promise<boolean> {
+  const socket = connect({ path });
+  try {
+    return await new Promise((resolve) => {
+      socket.once("connect", () => resolve(true));
+      socket.once("error", () => resolve(false));
+    });
+  } finally {
+    socket.destroy();
+  }
+}
+
+function listenError(namedBy: string, error: unknown): EnvironmentError {
+  const { code = "", message } = error as NodeJS.ErrnoException;
+  const reason = REASONS[code] ?? message;
+  return new EnvironmentError("listen_failed", `cannot listen on ${namedBy}: ${reason}`, { cause: error });
+}
+
+const REASONS: Readonly<Record<string, string>> = {
+  EADDRINUSE: "the port is in use; stop the program that uses it, or choose another port",
+  EACCES: "not allowed; ports below 1024 need more rights, choose a higher one",
+  EADDRNOTAVAIL: "this machine does not have that address",
+  ENOTFOUND: "the name has no address",
+  EAI_AGAIN: "the name cannot be looked up now",
+  ENOENT: "the folder of the socket file is not there",
+  ENOTSUP: "this system cannot share a port between processes; take --socket-reuse-port away",
+};

@@ -1,0 +1,45 @@
+/**
+ * `--peer-cert-allowed-cn` and its family: which of the certificates that the authority signed count at all. They hold
+ * for those who connect and for those who are connected to. Source: etcd `client/pkg/transport/listener.go`
+ * `baseConfig`.
+ */
+import type { X509Certificate } from "node:crypto";
+import { UsageError } from "../../lib/errors.ts";
+import { isFor } from "./host-name.ts";
+
+export interface AllowedNames {
+  readonly commonNames: readonly string[];
+  readonly hostnames: readonly string[];
+}
+
+/**
+ * @returns a function that throws, in etcd's words, for a certificate that is not allowed; undefined when all are.
+ * @throws UsageError when both lists are given.
+ */
+export function nameCheck({
+  commonNames,
+  hostnames,
+}: AllowedNames): ((certificate: X509Certificate) => void) | undefined {
+  if (commonNames.length > 0 && hostnames.length > 0) {
+    throw new UsageError(
+      `AllowedCNs and AllowedHostnames are mutually exclusive (cns=${quoted(commonNames)}, hostnames=${quoted(hostnames)}); give only one of the two flags`,
+    );
+  }
+  if (commonNames.length === 0 && hostnames.length === 0) return undefined;
+  return (certificate) => {
+    const allowed =
+      commonNames.length > 0
+        ? commonNames.includes(commonNameOf(certificate))
+        : hostnames.some((host) => isFor(certificate, host));
+    if (!allowed) throw new Error("client certificate authentication failed");
+  };
+}
+
+/** Empty: it has none. Of several the last one, as in Go. */
+export function commonNameOf(certificate: X509Certificate): string {
+  const { CN } = certificate.toLegacyObject().subject as { readonly CN?: string | readonly string[] };
+  return (typeof CN === "string" ? CN : CN?.at(-1)) ?? "";
+}
+
+const quoted = (names: readonly string[]): string =>
+  `[${names.map((name) => JSON.stringify(name)).join(" ")}]`;

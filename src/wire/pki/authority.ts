@@ -1,0 +1,221 @@
+/**
+ * A folder with an authority and what it has signed: `ca.pem` and its key `ca.key`, `crl.pem` with the certificates that
+ * count no more, and a pair `NAME.pem` and `NAME.key` for each who has one. An authority from elsewhere is put there as
+ * `ca.pem` and `ca.key`; one that another has signed is followed by that one in `ca.pem`.
+ */
+import { generateKeyPairSync, type KeyObject, type X509Certificate } from "node:crypto";
+import { existsSync, readdirSync } from "node:fs";
+import { basename, join } from "node:path";
+import { EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
+import { type Dates, issueCertificate, reissueCertificate, type Wanted } from "./certificate.ts";
+import { dayOf } from "./certificate-faults.ts";
+import { CERTIFICATE_MODE, KEY_MODE, refuseExisting, replaceFile, writeNewFile } from "./key-files.ts";
+import { certificatesIn, isSignedBy, type KeyPairFiles, oneLine, privateKeyIn } from "./key-pair.ts";
+import { readCertificateFile } from "./renewed.ts";
+import { revocationList, revokedSerials } from "./revocation-list.ts";
+import type { Issuer } from "./signing.ts";
+
+export interface Authority extends Issuer {
+  readonly caFile: string;
+  readonly crlFile: string;
+  /** What stands below a certificate that it signs, so that those who trust only the root find the way; PEM. */
+  readonly chain: string;
+}
+
+/** Clocks differ: a certificate counts from this long before it was made. */
+const BACKDATED_MS = 5 * 60_000;
+
+/** What a PEM file may hold besides certificates: some servers want the key in the same one. */
+const NO_CERTIFICATE = /-----BEGIN (?![A-Z0-9 ]*CERTIFICATE-----)[^-]+-----.+?-----END [^-]+-----\n?/gs;
+
+export const filesOf = (folder: string, name: string): KeyPairFiles => ({
+  certFile: join(folder, `${name}.pem`),
+  keyFile: join(folder, `${name}.key`),
+});
+
+/** What is there of an authority in a folder. */
+export const authorityFiles = (
+  folder: string,
+): { readonly caFile: string; readonly keyFile: string; readonly crlFile: string } => ({
+  caFile: join(folder, "ca.pem"),
+  keyFile: join(folder, "ca.key"),
+  crlFile: join(folder, "crl.pem"),
+});
+
+/** @throws RefusedError file_exists; EnvironmentError */
+export function createAuthority(folder: string, commonName: string, lifeMs: number, now: Date): Authority {
+  const wanted: Omit<Wanted, "key"> = { commonName, hosts: [], usages: "authority" };
+  const { caFile: certFile, keyFile, crlFile } = authorityFiles(folder);
+  // Else an authority would be made, and then its list refused.
+  refuseExisting(certFile, "that authority signs on without init; for a new one take another folder (--dir)");
+  for (const file of [keyFile, crlFile])
+    refuseExisting(file, "move it away if its authority is gone, or take another folder (--dir)");
+  writePair({ certFile, keyFile }, (key) =>
+    issueCertificate({ ...wanted, key }, datesFrom(now, lifeMs), "self"),
+  );
+  const authority = openAuthority(folder);
+  // From the first day, so that it can be named by flags before anybody is on it.
+  writeNewFile(authority.crlFile, revocationList(authority, [], now), CERTIFICATE_MODE);
+  return authority;
+}
+
+/** @throws RefusedError no_authority; EnvironmentError naming the file that does not fit. */
+export function openAuthority(folder: string): Authority {
+  const { caFile, keyFile, crlFile } = authorityFiles(folder);
+  if (!existsSync(caFile)) {
+    throw new RefusedError(
+      "no_authority",
+      `there is no authority in ${folder} (${caFile}): \`quorate pki init\` makes one, --dir names another folder`,
+    );
+  }
+  const above = readCertificates(caFile);
+  const [certificate] = above;
+  const key = privateKeyIn(keyFile, readCertificateFile(keyFile));
+  if (certificate?.checkPrivateKey(key) !== true) {
+    throw new EnvironmentError(
+      "certificate_unusable",
+      `${keyFile} is not the key of the first certificate in ${caFile}`,
+    );
+  }
+  if (!certificate.ca) {
+    throw new EnvironmentError(
+      "certificate_unusable",
+      `${caFile} may not sign others: it is the certificate of ${oneLine(certificate.subject)}, not of an authority`,
+    );
+  }
+  const chain = above.filter((each) => !isSelfSigned(each)).map(String);
+  return { certificate, key, caFile, crlFile, chain: chain.join("") };
+}
+
+/** A new pair of key and certificate. @throws RefusedError file_exists, authority_expired; EnvironmentError */
+export function issuePair(
+  authority: Authority,
+  files: KeyPairFiles,
+  wanted: Omit<Wanted, "key">,
+  lifeMs: number,
+  now: Date,
+): void {
+  const dates = datesWithin(authority, now, lifeMs);
+  writePair(files, (key) => issueCertificate({ ...wanted, key }, dates, authority) + authority.chain);
+}
+
+/**
+ * The certificate of a file, anew for as long as it was made for. The key stays, so one file changes, at once, and no
+ * connection meets half a pair.
+ * @throws RefusedError not_ours, authority_expired; EnvironmentError
+ */
+export function renewCertificate(authority: Authority, certFile: string, now: Date): X509Certificate {
+  const [certificate, ...others] = readCertificates(certFile);
+  if (certificate === undefined || !isSignedBy(certificate, authority.certificate)) {
+    throw new RefusedError(
+      "not_ours",
+      `${certFile} was signed by ${oneLine(certificate?.issuer ?? "nobody")}, not by the authority in ${authority.caFile}, which cannot renew it`,
+    );
+  }
+  if (isRevoked(authority, certificate)) {
+    throw new RefusedError(
+      "revoked",
+      `${certFile} was revoked (${authority.crlFile}), and with its key nobody shall come in again: move it away, and make another one`,
+    );
+  }
+  const lifeMs = certificate.validToDate.getTime() - certificate.validFromDate.getTime() - BACKDATED_MS;
+  const isAuthority = certificate.raw.equals(authority.certificate.raw);
+  const dates = isAuthority ? datesFrom(now, lifeMs) : datesWithin(authority, now, lifeMs);
+  const below = isAuthority ? others.map(String).join("") : authority.chain;
+  const kept = readCertificateFile(certFile).toString("latin1").match(NO_CERTIFICATE) ?? [];
+  replaceFile(certFile, reissueCertificate(certificate, dates, authority) + below + kept.join(""));
+  const [renewed = certificate] = readCertificates(certFile);
+  // The list ends with its authority.
+  if (isAuthority) revoke({ ...authority, certificate: renewed }, [], now);
+  return renewed;
+}
+
+/**
+ * Puts certificates on the list that `--client-crl-file` names.
+ * @throws RefusedError not_ours, for whom the list would change nothing; EnvironmentError
+ */
+export function revoke(authority: Authority, certificates: readonly X509Certificate[], now: Date): void {
+  const { crlFile: path, caFile } = authority;
+  for (const each of certificates) {
+    if (isSignedBy(each, authority.certificate) && !each.raw.equals(authority.certificate.raw)) continue;
+    throw new RefusedError(
+      "not_ours",
+      each.ca
+        ? `${oneLine(each.subject)} is an authority, which no list keeps out: take it out of the ca.pem of all members`
+        : `${oneLine(each.subject)} was not signed by the authority in ${caFile}, whose list does not keep it out: --dir names the folder of the one that did`,
+    );
+  }
+  if (!existsSync(path)) {
+    writeNewFile(path, revocationList(authority, certificates, now), CERTIFICATE_MODE);
+    return;
+  }
+  const before = { path, content: readCertificateFile(path) };
+  replaceFile(path, revocationList(authority, certificates, now, before));
+}
+
+/** Whether it is on the list. @throws EnvironmentError */
+export function isRevoked(
+  { crlFile: path }: Pick<Authority, "crlFile">,
+  { serialNumber }: X509Certificate,
+): boolean {
+  if (!existsSync(path)) return false;
+  return revokedSerials({ path, content: readCertificateFile(path) }).has(BigInt(`0x${serialNumber}`));
+}
+
+/** The files of a folder that hold certificates, by name, the authority first. @throws RefusedError no_authority; EnvironmentError */
+export function certificateFiles(folder: string): readonly string[] {
+  if (!existsSync(folder)) {
+    throw new RefusedError(
+      "no_authority",
+      `there is no folder ${folder}: \`quorate pki init\` makes it, with an authority; --dir names another`,
+    );
+  }
+  let names: readonly string[];
+  try {
+    names = readdirSync(folder).filter((name) => name.endsWith(".pem"));
+  } catch (error) {
+    throw new EnvironmentError("certificate_unreadable", `cannot look into ${folder}: ${messageOf(error)}`, {
+      cause: error,
+    });
+  }
+  const ca = basename(authorityFiles(folder).caFile);
+  return [ca, ...names.filter((name) => name !== ca).toSorted()]
+    .filter((name) => names.includes(name))
+    .map((name) => join(folder, name))
+    .filter((path) => readCertificateFile(path).includes("-----BEGIN CERTIFICATE-----"));
+}
+
+export const isSelfSigned = (certificate: X509Certificate): boolean => isSignedBy(certificate, certificate);
+
+function writePair({ certFile, keyFile }: KeyPairFiles, certificateFor: (key: KeyObject) => string): void {
+  const { privateKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
+  const certificate = certificateFor(privateKey);
+  // Else the key would be written, and then the certificate refused.
+  if (existsSync(certFile)) writeNewFile(certFile, certificate, CERTIFICATE_MODE);
+  writeNewFile(keyFile, String(privateKey.export({ type: "pkcs8", format: "pem" })), KEY_MODE);
+  writeNewFile(certFile, certificate, CERTIFICATE_MODE);
+}
+
+function datesFrom(now: Date, lifeMs: number): Dates {
+  return {
+    notBefore: new Date(now.getTime() - BACKDATED_MS),
+    notAfter: new Date(now.getTime() + lifeMs),
+  };
+}
+
+/** What outlives its authority only looks valid. */
+function datesWithin({ certificate: { validToDate }, caFile }: Authority, now: Date, lifeMs: number): Dates {
+  if (validToDate <= now) {
+    throw new RefusedError(
+      "authority_expired",
+      `the authority in ${caFile} expired on ${dayOf(validToDate)}: renew it first, with \`quorate pki renew ${caFile}\`, and give the new ca.pem to all who trust it`,
+    );
+  }
+  const { notBefore, notAfter } = datesFrom(now, lifeMs);
+  return { notBefore, notAfter: notAfter < validToDate ? notAfter : validToDate };
+}
+
+/** @throws EnvironmentError */
+export function readCertificates(path: string): readonly X509Certificate[] {
+  return certificatesIn(path, readCertificateFile(path));
+}

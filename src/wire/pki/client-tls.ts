@@ -1,0 +1,79 @@
+/** TLS as a client: whom to trust, and what to show. Source: etcd `client/pkg/transport/listener.go` `ClientConfig`. */
+import { X509Certificate } from "node:crypto";
+import { createSecureContext } from "node:tls";
+import { messageOf } from "../../lib/errors.ts";
+import type { Logger } from "../../lib/logger.ts";
+import { type AllowedNames, nameCheck } from "./allowed-names.ts";
+import { alternativeNames, isFor } from "./host-name.ts";
+import { type KeyPairFiles, keyPairOf } from "./key-pair.ts";
+import { renewed } from "./renewed.ts";
+import { caOf, contextOptions, DEFAULT_PROTOCOL, type Protocol, tryContext } from "./server-tls.ts";
+import type { ClientTls } from "./tls.ts";
+
+export interface ClientTlsOptions {
+  /** Shown to servers that ask for a certificate. */
+  readonly files: KeyPairFiles | undefined;
+  /** Authorities of servers; without it, those that the machine trusts. */
+  readonly trustedCaFile: string | undefined;
+  /** Whatever a server shows is good enough: `--auto-tls`. */
+  readonly skipVerification: boolean;
+  readonly allowed: AllowedNames;
+  readonly protocol?: Protocol;
+}
+
+/** @throws EnvironmentError naming the file that cannot be read, or what does not fit. */
+export function openClientTls(options: ClientTlsOptions, logger: Logger): ClientTls {
+  const { files, trustedCaFile, skipVerification, protocol = DEFAULT_PROTOCOL } = options;
+  const paths = [
+    ...(trustedCaFile === undefined ? [] : [trustedCaFile]),
+    ...(files === undefined ? [] : [files.certFile, files.keyFile]),
+  ];
+  const material = renewed(
+    paths,
+    (contents) => {
+      const ca = trustedCaFile === undefined ? undefined : contents[0];
+      const [cert = Buffer.alloc(0), key = Buffer.alloc(0)] = contents.slice(ca === undefined ? 0 : 1);
+      const made = {
+        ...(files === undefined ? {} : keyPairOf(files, { cert, key }, logger)),
+        ...(ca === undefined ? {} : { ca: caOf(trustedCaFile, ca) }),
+        // An authority that another has signed is trusted for itself, as in Go.
+        allowPartialTrustChain: true,
+        ...contextOptions(protocol),
+      };
+      tryContext(made, paths);
+      // Made when first needed: what the machine trusts is a long list.
+      let context: ReturnType<typeof createSecureContext> | undefined;
+      return () =>
+        (context ??= createSecureContext(
+          ca !== undefined || skipVerification ? made : { ...made, ca: caOf(undefined, undefined) },
+        ));
+    },
+    logger,
+  );
+  const checkName = nameCheck(options.allowed);
+  const checkServerIdentity = (host: string, { raw }: { readonly raw: Buffer }): Error | undefined => {
+    const certificate = new X509Certificate(raw);
+    try {
+      if (!isFor(certificate, host)) throw new Error(misnamed(certificate, host));
+      checkName?.(certificate);
+      return undefined;
+    } catch (error) {
+      return error instanceof Error ? error : new Error(messageOf(error));
+    }
+  };
+  return {
+    options: () => ({
+      secureContext: material()(),
+      rejectUnauthorized: !skipVerification,
+      checkServerIdentity,
+    }),
+  };
+}
+
+function misnamed(certificate: X509Certificate, host: string): string {
+  const { dns, ip } = alternativeNames(certificate);
+  const names = [...dns, ...ip];
+  return names.length === 0
+    ? `x509: certificate is not valid for any names, but wanted to match ${host}`
+    : `x509: certificate is valid for ${names.join(", ")}, not ${host}`;
+}

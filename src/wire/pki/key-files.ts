@@ -1,0 +1,59 @@
+/** Certificates and keys on disk: never in the place of another by mistake, never half there, never for all to read. */
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  mkdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname } from "node:path";
+import { EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
+
+export const FOLDER_MODE = 0o700;
+export const KEY_MODE = 0o600;
+export const CERTIFICATE_MODE = 0o644;
+
+/** Makes the folder, too. @throws RefusedError file_exists; EnvironmentError certificate_unwritable */
+export function writeNewFile(path: string, content: string, mode: number): void {
+  try {
+    mkdirSync(dirname(path), { recursive: true, mode: FOLDER_MODE });
+    writeFileSync(path, content, { mode, flag: "wx" });
+  } catch (error) {
+    // Of a folder that is a file the same is said.
+    if (error instanceof Error && "code" in error && error.code === "EEXIST")
+      refuseExisting(path, "take another --name, or move it away", error);
+    throw unwritable(path, error);
+  }
+}
+
+/** @param advice What to do instead. @throws RefusedError file_exists */
+export function refuseExisting(path: string, advice: string, cause?: Error): void {
+  if (!existsSync(path)) return;
+  throw new RefusedError("file_exists", `${path} is there already and stays as it is; ${advice}`, { cause });
+}
+
+/** Whoever reads it sees the old content or the new one. Owner and mode stay. @throws EnvironmentError */
+export function replaceFile(path: string, content: string): void {
+  const temporary = `${path}.new`;
+  try {
+    const { uid, gid, mode } = statSync(path);
+    rmSync(temporary, { force: true });
+    writeFileSync(temporary, content, { mode, flag: "wx", flush: true });
+    const made = statSync(temporary);
+    if (made.uid !== uid || made.gid !== gid) chownSync(temporary, uid, gid);
+    // The umask has taken some of it away, and members of another user could not read it any more.
+    chmodSync(temporary, mode);
+    renameSync(temporary, path);
+  } catch (error) {
+    throw unwritable(path, error);
+  }
+}
+
+function unwritable(path: string, error: unknown): EnvironmentError {
+  return new EnvironmentError("certificate_unwritable", `cannot write ${path}: ${messageOf(error)}`, {
+    cause: error,
+  });
+}

@@ -1,0 +1,97 @@
+/** Reads and writes lists of revoked certificates, which Node cannot (RFC 5280 §5). */
+import type { X509Certificate } from "node:crypto";
+import { AsnConvert } from "@peculiar/asn1-schema";
+import {
+  CertificateList,
+  CRLNumber,
+  id_ce_cRLNumber,
+  RevokedCertificate,
+  TBSCertList,
+  Time,
+  Version,
+} from "@peculiar/asn1-x509";
+import { messageOf } from "../../lib/errors.ts";
+import { unusable } from "./renewed.ts";
+import { serialsUpTo } from "./serial-number.ts";
+import {
+  algorithmIdentifier,
+  extension,
+  type Issuer,
+  identityOf,
+  pemOf,
+  plainBytes,
+  signAsn,
+  signedBy,
+} from "./signing.ts";
+
+/** ASN.1 values in a list: some five for each certificate. The file is the operator's own. */
+const NODES_MAX = 10_000_000;
+const LIST_BYTES_MAX = 256 * 1024 * 1024;
+
+const PEM = /-----BEGIN [^-]+-----([^-]+)-----END/;
+
+/** A file as it was read. */
+export interface ListFile {
+  readonly path: string;
+  /** PEM or DER. */
+  readonly content: Buffer;
+}
+
+/** Serial numbers. @throws EnvironmentError when it is no list. */
+export function revokedSerials(list: ListFile): ReadonlySet<bigint> {
+  return serialsOf(revokedIn(list));
+}
+
+const serialOf = (hex: string): bigint => BigInt(`0x${hex}`);
+
+const serialsOf = (revoked: readonly RevokedCertificate[]): ReadonlySet<bigint> =>
+  new Set(revoked.map(({ userCertificate }) => serialOf(Buffer.from(userCertificate).toString("hex"))));
+
+/**
+ * A list for as long as its issuer lives: etcd looks at no date of it, and OpenSSL refuses everybody after the last.
+ * @param more With each come those that it was renewed from. @param before The list that this one takes the place of.
+ * @returns PEM. @throws EnvironmentError when that is no list.
+ */
+export function revocationList(
+  issuer: Issuer,
+  more: readonly X509Certificate[],
+  now: Date,
+  before?: ListFile,
+): string {
+  const known = before === undefined ? [] : revokedIn(before);
+  const listed = serialsOf(known);
+  const added = [...new Set(more.flatMap(({ serialNumber }) => serialsUpTo(serialNumber)))]
+    .filter((serial) => !listed.has(serialOf(serial)))
+    .map((serial) => {
+      const userCertificate = plainBytes(Buffer.from(serial, "hex"));
+      return new RevokedCertificate({ userCertificate, revocationDate: new Time(now) });
+    });
+  const revoked = [...known, ...added];
+  const identity = identityOf(issuer.certificate);
+  const signatureAlgorithm = algorithmIdentifier(issuer.key);
+  const tbsCertList = new TBSCertList({
+    version: Version.v2,
+    signature: signatureAlgorithm,
+    issuer: identity.name,
+    thisUpdate: new Time(now),
+    nextUpdate: new Time(issuer.certificate.validToDate),
+    // An empty sequence is malformed there.
+    ...(revoked.length === 0 ? {} : { revokedCertificates: revoked }),
+    crlExtensions: [signedBy(identity), extension(id_ce_cRLNumber, false, new CRLNumber(now.getTime()))],
+  });
+  const signature = signAsn(tbsCertList, issuer.key);
+  return pemOf("X509 CRL", new CertificateList({ tbsCertList, signatureAlgorithm, signature }));
+}
+
+function revokedIn({ path, content }: ListFile): readonly RevokedCertificate[] {
+  const [, base64] = PEM.exec(content.toString("latin1")) ?? [];
+  const der = base64 === undefined ? content : Buffer.from(base64, "base64");
+  const berOptions = { maxNodes: NODES_MAX, maxContentLength: LIST_BYTES_MAX };
+  try {
+    const { tbsCertList } = AsnConvert.parse(plainBytes(der), CertificateList, { berOptions });
+    return tbsCertList.revokedCertificates ?? [];
+  } catch (error) {
+    const what = `it holds no list of revoked certificates that can be read (PEM or DER): ${messageOf(error)}`;
+    throw unusable(path, what, error);
+  }
+}

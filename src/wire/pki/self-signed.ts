@@ -1,0 +1,62 @@
+/**
+ * `--auto-tls`: a certificate that nobody has to make and nobody can check, kept in the data directory and used again
+ * at the next start. It hides what is said, and proves nothing about who says it.
+ * Source: etcd `client/pkg/transport/listener.go` `SelfCert`.
+ */
+import { generateKeyPairSync } from "node:crypto";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { EnvironmentError, messageOf } from "../../lib/errors.ts";
+import type { Logger } from "../../lib/logger.ts";
+import { FOLDER_MODE, KEY_MODE } from "./key-files.ts";
+import type { KeyPairFiles } from "./key-pair.ts";
+
+/** Of 365 days. */
+const YEAR_MS = 365 * 24 * 3_600_000;
+
+/**
+ * The pair `cert.pem` and `key.pem` of a folder, made if it is not there.
+ * @param hosts Names and addresses that it is for; empty ones are passed over.
+ * @throws EnvironmentError when the folder cannot be written to.
+ */
+export async function selfSigned(
+  folder: string,
+  hosts: readonly string[],
+  validityYears: number,
+  logger: Logger,
+): Promise<KeyPairFiles> {
+  const files = { certFile: resolve(join(folder, "cert.pem")), keyFile: resolve(join(folder, "key.pem")) };
+  if (existsSync(files.certFile) && existsSync(files.keyFile)) return files;
+  const notBefore = new Date();
+  const notAfter = new Date(notBefore.getTime() + validityYears * YEAR_MS);
+  logger.warn("automatically generate certificates", { "certificate-validity-bound-not-after": notAfter });
+  // etcd takes P-521, of which browsers know nothing: they could not open the node's pages.
+  const { privateKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
+  // Only needed here, and slow to load.
+  const { issueCertificate } = await import("./certificate.ts");
+  const certificate = issueCertificate(
+    {
+      organization: "etcd",
+      hosts: hosts.filter((host) => host !== ""),
+      usages: ["server"],
+      key: privateKey,
+    },
+    { notBefore, notAfter },
+    "self",
+  );
+  try {
+    mkdirSync(folder, { recursive: true, mode: FOLDER_MODE });
+    // The key first: a pair of which only the certificate was written would look whole with an older key.
+    writeFileSync(files.keyFile, privateKey.export({ type: "sec1", format: "pem" }), { mode: KEY_MODE });
+    logger.info("created key file", { path: files.keyFile });
+    writeFileSync(files.certFile, certificate);
+    logger.info("created cert file", { path: files.certFile });
+  } catch (error) {
+    throw new EnvironmentError(
+      "certificate_unwritable",
+      `cannot keep the automatic certificate in ${folder}: ${messageOf(error)}`,
+      { cause: error },
+    );
+  }
+  return files;
+}

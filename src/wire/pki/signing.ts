@@ -1,0 +1,98 @@
+/** How an authority signs what it says: certificates, and lists of those that count no more (RFC 5280). */
+import { createHash, type KeyObject, sign, type X509Certificate } from "node:crypto";
+import { AsnConvert, OctetString } from "@peculiar/asn1-schema";
+import {
+  AlgorithmIdentifier,
+  AuthorityKeyIdentifier,
+  Certificate,
+  Extension,
+  id_ce_authorityKeyIdentifier,
+  id_ce_subjectKeyIdentifier,
+  KeyIdentifier,
+  type Name,
+  SubjectKeyIdentifier,
+  type SubjectPublicKeyInfo,
+} from "@peculiar/asn1-x509";
+import { RefusedError } from "../../lib/errors.ts";
+
+export interface Issuer {
+  readonly key: KeyObject;
+  readonly certificate: X509Certificate;
+}
+
+/** An issuer as what it has signed refers to it. */
+export interface Identity {
+  readonly name: Name;
+  readonly keyId: ArrayBuffer;
+}
+
+export function identityOf(issuer: X509Certificate): Identity {
+  const { subject, subjectPublicKeyInfo, extensions = [] } = parseCertificate(issuer).tbsCertificate;
+  const own = extensions.find(({ extnID }) => extnID === id_ce_subjectKeyIdentifier);
+  const keyId =
+    own === undefined
+      ? keyIdOf(subjectPublicKeyInfo)
+      : AsnConvert.parse(own.extnValue.buffer, SubjectKeyIdentifier).buffer;
+  return { name: subject, keyId };
+}
+
+/** RFC 5280 §4.2.1.2, the first way. */
+export const keyIdOf = ({ subjectPublicKey }: SubjectPublicKeyInfo): ArrayBuffer =>
+  plainBytes(createHash("sha1").update(new Uint8Array(subjectPublicKey)).digest());
+
+/** Says by which key something was signed: an authority may have had several under one name. */
+export function signedBy({ keyId }: Identity): Extension {
+  const keyIdentifier = new KeyIdentifier(keyId);
+  return extension(id_ce_authorityKeyIdentifier, false, new AuthorityKeyIdentifier({ keyIdentifier }));
+}
+
+export function extension(extnID: string, critical: boolean, value: unknown): Extension {
+  return new Extension({ extnID, critical, extnValue: new OctetString(AsnConvert.serialize(value)) });
+}
+
+interface Algorithm {
+  readonly oid: string;
+  readonly hash: string | null;
+}
+
+/** The hash as long as the curve: RFC 5758 §3.2, RFC 8017 §A.2.4, RFC 8410 §3. */
+const ALGORITHMS: Readonly<Record<string, Algorithm>> = {
+  prime256v1: { oid: "1.2.840.10045.4.3.2", hash: "sha256" },
+  secp384r1: { oid: "1.2.840.10045.4.3.3", hash: "sha384" },
+  secp521r1: { oid: "1.2.840.10045.4.3.4", hash: "sha512" },
+  rsa: { oid: "1.2.840.113549.1.1.11", hash: "sha256" },
+  ed25519: { oid: "1.3.101.112", hash: null },
+};
+
+function algorithmOf({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject): Algorithm {
+  const kind = (asymmetricKeyType === "ec" ? asymmetricKeyDetails?.namedCurve : asymmetricKeyType) ?? "";
+  const found = ALGORITHMS[kind];
+  if (found !== undefined) return found;
+  throw new RefusedError(
+    "key_kind",
+    `cannot sign with a key of the kind ${kind}; expected one of ${Object.keys(ALGORITHMS).join(", ")}`,
+  );
+}
+
+/** How signatures of this key are named in what is signed. @throws RefusedError key_kind */
+export function algorithmIdentifier(key: KeyObject): AlgorithmIdentifier {
+  const { oid: algorithm } = algorithmOf(key);
+  return new AlgorithmIdentifier(
+    key.asymmetricKeyType === "rsa" ? { algorithm, parameters: null } : { algorithm },
+  );
+}
+
+export function signAsn(value: unknown, key: KeyObject): ArrayBuffer {
+  return plainBytes(sign(algorithmOf(key).hash, new Uint8Array(AsnConvert.serialize(value)), key));
+}
+
+export function pemOf(label: string, value: unknown): string {
+  const base64 = Buffer.from(AsnConvert.serialize(value)).toString("base64");
+  return `-----BEGIN ${label}-----\n${base64.replaceAll(/.{1,64}/g, "$&\n")}-----END ${label}-----\n`;
+}
+
+export const parseCertificate = ({ raw }: X509Certificate): Certificate =>
+  AsnConvert.parse(plainBytes(raw), Certificate);
+
+/** A buffer of its own, as ASN.1 wants it. */
+export const plainBytes = (bytes: Uint8Array): ArrayBuffer => new Uint8Array(bytes).buffer;

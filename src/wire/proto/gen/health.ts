@@ -1,0 +1,103 @@
+/** Messages of `health.proto`, written by `scripts/generate-proto.ts`: do not edit. Pure. */
+import { Slab } from "../slab.ts";
+import { emptyWriter, Reader, type Writer } from "../wire.ts";
+
+// Messages of one file live about as long: those of the log, of the store, of a call.
+const slab = new Slab();
+
+export interface HealthCheckRequest {
+  readonly service: string;
+}
+
+export const HEALTH_CHECK_REQUEST: HealthCheckRequest = {
+  service: "",
+};
+
+export function newHealthCheckRequest(fields: Partial<HealthCheckRequest> = {}): HealthCheckRequest {
+  return {
+    service: fields.service ?? "",
+  };
+}
+
+/** @throws RefusedError malformed_message */
+export function decodeHealthCheckRequest(bytes: Uint8Array): HealthCheckRequest {
+  return readHealthCheckRequest(new Reader(bytes, "HealthCheckRequest"), HEALTH_CHECK_REQUEST);
+}
+
+/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+export function readHealthCheckRequest(reader: Reader, base: HealthCheckRequest): HealthCheckRequest {
+  let service = base.service;
+  while (reader.next()) {
+    switch (reader.field) {
+      case 1:
+        service = reader.string();
+        break;
+      default:
+        reader.skip();
+    }
+  }
+  return { service };
+}
+
+export function encodeHealthCheckRequest(message: HealthCheckRequest): Uint8Array {
+  const writer = emptyWriter();
+  writeHealthCheckRequest(writer, message);
+  return slab.copy(writer.view());
+}
+
+export function writeHealthCheckRequest(writer: Writer, message: HealthCheckRequest): void {
+  if (message.service !== "") writer.string(1, message.service);
+}
+
+export const ServingStatus = {
+  unknown: 0,
+  serving: 1,
+  notServing: 2,
+  serviceUnknown: 3,
+} as const;
+/** A number of ServingStatus, or one of a later version. */
+export type ServingStatus = number;
+
+export interface HealthCheckResponse {
+  readonly status: ServingStatus;
+}
+
+export const HEALTH_CHECK_RESPONSE: HealthCheckResponse = {
+  status: 0,
+};
+
+export function newHealthCheckResponse(fields: Partial<HealthCheckResponse> = {}): HealthCheckResponse {
+  return {
+    status: fields.status ?? 0,
+  };
+}
+
+/** @throws RefusedError malformed_message */
+export function decodeHealthCheckResponse(bytes: Uint8Array): HealthCheckResponse {
+  return readHealthCheckResponse(new Reader(bytes, "HealthCheckResponse"), HEALTH_CHECK_RESPONSE);
+}
+
+/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+export function readHealthCheckResponse(reader: Reader, base: HealthCheckResponse): HealthCheckResponse {
+  let status = base.status;
+  while (reader.next()) {
+    switch (reader.field) {
+      case 1:
+        status = reader.int32();
+        break;
+      default:
+        reader.skip();
+    }
+  }
+  return { status };
+}
+
+export function encodeHealthCheckResponse(message: HealthCheckResponse): Uint8Array {
+  const writer = emptyWriter();
+  writeHealthCheckResponse(writer, message);
+  return slab.copy(writer.view());
+}
+
+export function writeHealthCheckResponse(writer: Writer, message: HealthCheckResponse): void {
+  if (message.status !== 0) writer.int(1, message.status);
+}

@@ -1,0 +1,55 @@
+/**
+ * The files that pages load, from `public/`. A name holds a hash of the content, so a browser may keep the file for
+ * ever, and a newer version is another file.
+ */
+import { createHash } from "node:crypto";
+import { readdirSync, readFileSync } from "node:fs";
+import { extname, join, parse } from "node:path";
+import { must } from "../../lib/assert.ts";
+import { PACKAGE_FOLDER } from "../../lib/package-folder.ts";
+
+const FOLDER = join(PACKAGE_FOLDER, "public");
+
+const TYPES: Readonly<Record<string, string>> = {
+  ".css": "text/css; charset=utf-8",
+  ".js": "text/javascript; charset=utf-8",
+  ".svg": "image/svg+xml",
+};
+
+export interface Asset {
+  /** `page.0a1b2c3d.css`. */
+  readonly hashedName: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: Uint8Array<ArrayBuffer>;
+}
+
+/** Read when the first page is asked for. */
+let read: readonly (readonly [name: string, asset: Asset])[] | undefined;
+
+function all(): readonly (readonly [name: string, asset: Asset])[] {
+  read ??= readdirSync(FOLDER).map((file) => {
+    const body = new Uint8Array(readFileSync(join(FOLDER, file)));
+    const hash = createHash("sha256").update(body).digest("hex").slice(0, 8);
+    const { name, ext } = parse(file);
+    const headers = {
+      "Content-Type": must(TYPES[extname(file)], () => `public/${file} is of a type that has no name here`),
+      "Cache-Control": "public, max-age=31536000, immutable",
+      "X-Content-Type-Options": "nosniff",
+    };
+    return [file, { hashedName: `${name}.${hash}${ext}`, headers, body }];
+  });
+  return read;
+}
+
+/** @param file In `public/`. @returns the name it is served by. */
+export function assetName(file: string): string {
+  return must(
+    all().find(([name]) => name === file),
+    () => `there is no public/${file}`,
+  )[1].hashedName;
+}
+
+/** @returns undefined when there is no such file, or not with this content. */
+export function findAsset(hashedName: string): Asset | undefined {
+  return all().find(([, asset]) => asset.hashedName === hashedName)?.[1];
+}

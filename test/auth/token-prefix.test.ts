@@ -1,8 +1,0 @@
-import { expect, test } from "vitest";
-import { newTokenPrefix } from "../../src/auth/token-prefix.ts";
-
-test("a prefix is 16 letters, never the same", () => {
-  const prefixes = new Set(Array.from({ length: 100 }, () => newTokenPrefix()));
-  expect(prefixes.size).toBe(100);
-  for (const prefix of prefixes) expect(prefix).toMatch(/^[a-zA-Z]{16}$/);
-});

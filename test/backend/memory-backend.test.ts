@@ -1,4 +1,0 @@
-import { MemoryBackend } from "../../src/backend/memory-backend.ts";
-import { backendContract } from "./support/contract.ts";
-
-backendContract("memory", () => Promise.resolve({ backend: new MemoryBackend() }));

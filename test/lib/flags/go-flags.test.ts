@@ -1,0 +1,131 @@
+import { describe, expect, test } from "vitest";
+import { RefusedError, UsageError } from "../../../src/lib/errors.ts";
+import { parseCommandLine, valuesOf, withVariables } from "../../../src/lib/flags/go-flags.ts";
+import { goBoolean, goInteger, goText, goTexts } from "../../../src/lib/flags/go-values.ts";
+
+const FLAGS = {
+  Some: {
+    name: goText("default"),
+    "pre-vote": goBoolean(true),
+    "max-wals": goInteger("uint", 5),
+    "log-outputs": goTexts(["default"], { unique: true }),
+    version: goBoolean(false),
+    "test.outputdir": goText(""),
+  },
+};
+
+const parse = (...argv: string[]) => parseCommandLine(FLAGS, argv);
+
+describe("the command line", () => {
+  test.each([
+    [["-name=x"], "x"],
+    [["--name=x"], "x"],
+    [["-name", "x"], "x"],
+    [["--name", "x"], "x"],
+    [["--name", "--x"], "--x"],
+    [["--name="], ""],
+    [["--name=a=b"], "a=b"],
+    [["--name=a", "--name=b"], "b"],
+  ])("%j gives the name %j", (argv, name) => {
+    expect(parse(...argv)).toEqual(new Map([["name", name]]));
+  });
+
+  test("a switch has a value only behind =", () => {
+    expect(parse("--pre-vote")).toEqual(new Map([["pre-vote", true]]));
+    expect(parse("--pre-vote=false")).toEqual(new Map([["pre-vote", false]]));
+    expect(() => parse("--pre-vote", "false")).toThrow(
+      new RefusedError("not_a_flag", "'false' is not a valid flag; a switch has its value as --NAME=false"),
+    );
+  });
+
+  test("of a repeated list the last one counts", () => {
+    expect(parse("--log-outputs=a,b", "--log-outputs=c")).toEqual(new Map([["log-outputs", ["c"]]]));
+  });
+
+  test.each([
+    [["--nam=x"], "flag provided but not defined: -nam; did you mean --name?"],
+    [["--name"], "flag needs an argument: -name"],
+    [["---name"], "bad flag syntax: ---name"],
+    [["-=x"], "bad flag syntax: -=x"],
+    [["--=x"], "bad flag syntax: --=x"],
+    [["--max-wals=x"], 'invalid value "x" for flag -max-wals: parse error'],
+    [["--pre-vote=x"], 'invalid boolean value "x" for -pre-vote: parse error'],
+    [["--max-wals=x", "--help"], 'invalid value "x" for flag -max-wals: parse error'],
+  ])("%j is bad usage", (argv, message) => {
+    expect(() => parse(...argv)).toThrow(UsageError);
+    expect(() => parse(...argv)).toThrow(message);
+  });
+
+  test.each([[["x"]], [["--", "x"]], [["-", "--name=y"]], [[""]]])("%j leaves something over", (argv) => {
+    expect(() => parse(...argv)).toThrow(/is not a valid flag; flags begin with --/);
+  });
+
+  test("help ends the reading, -- the flags", () => {
+    expect(parse("--name=x", "-h", "--nonsense")).toBe("help");
+    expect(parse("--help")).toBe("help");
+    expect(parse("--name=x", "--")).toEqual(new Map([["name", "x"]]));
+  });
+});
+
+describe("variables", () => {
+  const read = (argv: string[], environment: Record<string, string>) => {
+    const commandLine = parse(...argv);
+    if (commandLine === "help") throw new Error("help");
+    return withVariables(FLAGS, commandLine, environment);
+  };
+
+  test("count for flags that are not given, and are told", () => {
+    const { found, notes } = read(["--max-wals=1"], { ETCD_NAME: "x", ETCD_PRE_VOTE: "false", PATH: "/" });
+    expect(valuesOf(FLAGS, found)).toMatchObject({
+      name: "x",
+      preVote: false,
+      maxWals: 1,
+      testOutputdir: "",
+    });
+    expect(notes.map(({ msg, fields }) => [msg, fields["variable-name"]])).toEqual([
+      ["recognized and used environment variable", "ETCD_NAME"],
+      ["recognized and used environment variable", "ETCD_PRE_VOTE"],
+    ]);
+  });
+
+  test("an empty one is as if it was not there", () => {
+    expect(read([], { ETCD_NAME: "" }).found).toEqual(new Map());
+  });
+
+  test.each(["x", "y", ""])("beside its flag stops the start, also with the value %j", (value) => {
+    expect(() => read(["--name=x"], { ETCD_NAME: value })).toThrow(
+      /conflicting environment variable is shadowed by corresponding command-line flag \(either unset .* flag\)\): ETCD_NAME/,
+    );
+  });
+
+  test("a bad value is named with its variable", () => {
+    expect(() => read([], { ETCD_MAX_WALS: "x" })).toThrow(
+      new RefusedError("variable_bad", 'invalid value "x" for ETCD_MAX_WALS: parse error'),
+    );
+  });
+
+  test("an unknown one is warned of, a version is left alone", () => {
+    const { found, notes } = read([], {
+      ETCD_NAMES: "x",
+      ETCD_VERSION: "3.4",
+      ETCDCTL_API: "3",
+      ETCD_UNSUPPORTED_ARCH: "arm",
+    });
+    expect(found).toEqual(new Map());
+    expect(notes).toEqual([
+      {
+        level: "warn",
+        msg: "cannot set special environment variable",
+        fields: { key: "ETCD_VERSION", value: "3.4" },
+      },
+      {
+        level: "warn",
+        msg: "unrecognized environment variable",
+        fields: {
+          "environment-variable": "ETCD_NAMES=x",
+          hint: "it changes nothing; did you mean ETCD_NAME?",
+        },
+      },
+    ]);
+  });
+});

@@ -1,0 +1,144 @@
+import { describe, expect, test } from "vitest";
+import {
+  formatGoDuration,
+  goBoolean,
+  goChoice,
+  goDuration,
+  goDurationMs,
+  goInteger,
+  goOrigins,
+  goText,
+  goTexts,
+  goUrls,
+} from "../../../src/lib/flags/go-values.ts";
+
+describe("whole numbers are Go's, with its prefixes", () => {
+  test.each([
+    ["0", 0],
+    ["42", 42],
+    ["0x10", 16],
+    ["0B101", 5],
+    ["0o17", 15],
+    ["017", 15],
+    ["1_000", 1000],
+    ["0x_ff", 255],
+    ["18446744073709551615", Number.MAX_SAFE_INTEGER],
+  ])("%s is %d", (text, value) => {
+    expect(goInteger("uint64", 1).parse(text)).toBe(value);
+  });
+
+  test.each(["", "-1", "+1", "1.5", "abc", "08", "1__0", "1_", "_1", "0x", "1e3", " 1", "½"])(
+    "%j is none without a sign",
+    (text) => {
+      expect(() => goInteger("uint", 1).parse(text)).toThrow(/^parse error$/);
+    },
+  );
+
+  test.each([
+    ["-1", -1],
+    ["+1", 1],
+    ["-0x10", -16],
+    ["-9223372036854775808", -Number.MAX_SAFE_INTEGER],
+  ])("%s is %d with a sign", (text, value) => {
+    expect(goInteger("int64", 1).parse(text)).toBe(value);
+  });
+
+  test.each([
+    ["uint", "18446744073709551616"],
+    ["int", "9223372036854775808"],
+  ] as const)("%s ends before %s", (kind, text) => {
+    expect(() => goInteger(kind, 1).parse(text)).toThrow(/^value out of range$/);
+  });
+
+  test("the one kind that etcd reads itself has strconv's sentences", () => {
+    const flag = goInteger("uint32", 1);
+    expect(flag.parse("4294967295")).toBe(4_294_967_295);
+    expect(() => flag.parse("4294967296")).toThrow(
+      'strconv.ParseUint: parsing "4294967296": value out of range',
+    );
+    expect(() => flag.parse("x")).toThrow('strconv.ParseUint: parsing "x": invalid syntax');
+  });
+});
+
+test("booleans", () => {
+  const flag = goBoolean(false);
+  expect(["1", "t", "T", "true", "TRUE", "True"].map(flag.parse)).toEqual(Array(6).fill(true));
+  expect(["0", "f", "F", "false", "FALSE", "False"].map(flag.parse)).toEqual(Array(6).fill(false));
+  for (const text of ["", "yes", "tRUE", "2"]) expect(() => flag.parse(text)).toThrow("parse error");
+});
+
+describe("durations", () => {
+  test.each([
+    ["0", 0],
+    ["-0", -0],
+    ["5s", 5000],
+    ["1h15m30.5s", 4_530_500],
+    [".5s", 500],
+    ["1.s", 1000],
+    ["-5ms", -5],
+    ["+5ms", 5],
+    ["100us", 0.1],
+    ["100µs", 0.1],
+    ["100μs", 0.1],
+    ["1ns", 1e-6],
+    ["2540400h", 2_540_400 * 3_600_000],
+  ])("%s is %d ms", (text, ms) => {
+    expect(goDurationMs(text)).toBeCloseTo(ms, 9);
+  });
+
+  test.each([
+    ["", 'time: invalid duration ""'],
+    ["5", 'time: missing unit in duration "5"'],
+    ["5s5", 'time: missing unit in duration "5s5"'],
+    ["x", 'time: invalid duration "x"'],
+    ["5 s", 'time: unknown unit " s" in duration "5 s"'],
+    ["5d", 'time: unknown unit "d" in duration "5d"'],
+    [".s", 'time: invalid duration ".s"'],
+    ["2600000h", 'time: invalid duration "2600000h"'],
+  ])("%j is none", (text, message) => {
+    expect(() => goDurationMs(text)).toThrow(message);
+    expect(() => goDuration("5s").parse(text)).toThrow(/^parse error$/);
+  });
+
+  test.each([
+    [0, "0s"],
+    [5000, "5s"],
+    [60_000, "1m0s"],
+    [7_200_000, "2h0m0s"],
+    [1500, "1.5s"],
+    [100, "100ms"],
+    [1.5, "1.5ms"],
+    [0.1, "100µs"],
+    [1e-6, "1ns"],
+    [-5000, "-5s"],
+  ])("%d ms is shown as %s", (ms, text) => {
+    expect(formatGoDuration(ms)).toBe(text);
+  });
+});
+
+test("a word of a few; the others are told", () => {
+  const flag = goChoice(["new", "existing"], "new");
+  expect(flag.parse("existing")).toBe("existing");
+  expect(() => flag.parse("old")).toThrow("invalid value; expected new or existing");
+  expect(() => flag.parse("")).toThrow("invalid value");
+});
+
+test("texts", () => {
+  expect(goText("x").parse("")).toBe("");
+  expect(goTexts([], { unique: false }).parse("b,a,b, c")).toEqual(["b", "a", "b", " c"]);
+  expect(goTexts(["*"], { unique: true }).parse("b,a,b")).toEqual(["a", "b"]);
+  expect(goTexts(["*"], { unique: true }).parse("")).toEqual([]);
+});
+
+test("an empty list of URLs is as if it was not given", () => {
+  const flag = goUrls("http://localhost:2380");
+  expect(flag.parse("").map(({ text }) => text)).toEqual(["http://localhost:2380"]);
+  expect(flag.parse("http://b:1,http://a:1").map(({ text }) => text)).toEqual(["http://a:1", "http://b:1"]);
+  expect(goUrls("").parse("")).toEqual([]);
+});
+
+test("origins", () => {
+  expect(goOrigins().parse("*")).toEqual(["*"]);
+  expect(goOrigins().parse("https://b:1,http://a:2")).toEqual(["http://a:2", "https://b:1"]);
+  expect(() => goOrigins().parse("")).toThrow("URL scheme must be");
+});

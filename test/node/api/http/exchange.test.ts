@@ -1,0 +1,55 @@
+import { readFileSync } from "node:fs";
+import { createServer as createPlainServer } from "node:http";
+import { createServer, request } from "node:https";
+import { type AddressInfo, connect } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { BodyLostError, NodeExchange } from "../../../../src/node/api/http/exchange.ts";
+import { HAS_OPENSSL, type Issued, makeAuthority } from "../../../support/certificates.ts";
+
+const filesOf = ({ certFile, keyFile }: Issued): { cert: Buffer; key: Buffer } => ({
+  cert: readFileSync(certFile),
+  key: readFileSync(keyFile),
+});
+
+test.runIf(HAS_OPENSSL)(
+  "a client's certificate comes first among the names of its chain, also when it has none",
+  async () => {
+    const authority = makeAuthority();
+    const ca = readFileSync(authority.caFile);
+    const server = createServer(
+      { ...filesOf(authority.issue("server")), ca, requestCert: true },
+      (incoming, outgoing) => {
+        outgoing.end(JSON.stringify(new NodeExchange(incoming, "", "").certificateNames()));
+      },
+    );
+    onTestFinished(() => void server.close());
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+    const { port } = server.address() as AddressInfo;
+    const namesOf = (client: Issued): Promise<string> =>
+      new Promise((resolve, reject) => {
+        const options = { host: "127.0.0.1", port, ca, agent: false, ...filesOf(client) };
+        const asked = request(options, (incoming) => incoming.on("data", (text) => resolve(String(text))));
+        asked.on("error", reject).end();
+      });
+    expect(await namesOf(authority.issue("alice"))).toBe('["alice","test authority"]');
+    // Of several the last one counts, as in Go.
+    expect(await namesOf(authority.issue("bob+CN=root"))).toBe('["root","test authority"]');
+    // Without a common name, but with another one.
+    expect(await namesOf(authority.issue("/O=nobody"))).toBe('["","test authority"]');
+  },
+);
+
+test("the body of a client that has gone is lost, and not waited for", async () => {
+  const server = createPlainServer();
+  onTestFinished(() => void server.close());
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const socket = connect((server.address() as AddressInfo).port, "127.0.0.1");
+  socket.write("PUT / HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nhalf");
+  const outcome = new Promise((resolve) => {
+    server.on("request", (incoming) => {
+      incoming.once("close", () => new NodeExchange(incoming, "", "").readBody(100, resolve, resolve));
+      socket.destroy();
+    });
+  });
+  expect(await outcome).toBeInstanceOf(BodyLostError);
+});

@@ -1,0 +1,52 @@
+/** Hashes: those of a real etcd, our own, and how many are computed. */
+import { expect, test } from "vitest";
+import { createPasswords } from "../../../src/node/api/passwords.ts";
+import { DEFAULT_COST } from "../../../src/node/state/auth/bcrypt.ts";
+import { openPasswords, REFUSALS } from "./support/passwords.ts";
+
+/** Of `b`, made by etcd 3.4.23. */
+const ETCD_HASH = "$2a$10$vWPZaSOttoZ6SvS5.FCqTeFuIZstNPDHC/0BrligU5Sn2N5lP1jn.";
+
+test("a hash that etcd made is checked", async () => {
+  const passwords = openPasswords();
+  expect(await passwords.matches("b", ETCD_HASH)).toBe(true);
+  expect(await passwords.matches("c", ETCD_HASH)).toBe(false);
+  expect(await passwords.matches("b", "no hash")).toBe(false);
+});
+
+test("a password that was right is remembered, and only for its hash", async () => {
+  const passwords = openPasswords();
+  await passwords.matches("b", ETCD_HASH);
+  expect(passwords.matches("b", ETCD_HASH)).toBe(true);
+  await passwords.matches("x", ETCD_HASH);
+  expect(await passwords.matches("x", ETCD_HASH)).toBe(false);
+  const other = await passwords.hash("b");
+  const again = passwords.matches("b", other);
+  expect(again).toBeInstanceOf(Promise);
+  expect(await again).toBe(true);
+});
+
+test("our hashes look like etcd's", async () => {
+  const passwords = openPasswords();
+  const hash = await passwords.hash("pässword");
+  expect(hash).toMatch(/^\$2a\$10\$[./A-Za-z0-9]{53}$/);
+  expect(await passwords.matches("pässword", hash)).toBe(true);
+});
+
+test("the cost of a hash is what it was asked for", async () => {
+  expect(await openPasswords(4).hash("x")).toMatch(/^\$2a\$04\$/);
+});
+
+test("more than can be checked are refused, and those that wait when it closes", async () => {
+  const passwords = createPasswords(DEFAULT_COST, REFUSALS);
+  const all = Array.from({ length: 200 }, async (_, at) => passwords.matches(`guess ${at}`, ETCD_HASH));
+  const closed = passwords.close();
+  const results = await Promise.allSettled(all);
+  await closed;
+  const reasons = results.map((result) =>
+    result.status === "rejected" ? (result.reason as Error).message : "",
+  );
+  expect(reasons.filter((reason) => reason === "etcdserver: too many requests")).toHaveLength(200 - 128);
+  expect(reasons.filter((reason) => reason === "etcdserver: server stopped")).toHaveLength(128);
+  await expect(passwords.hash("x")).rejects.toThrow("server stopped");
+});

@@ -1,0 +1,19 @@
+/** The thread that computes hashes, for the time of one test. */
+import { onTestFinished } from "vitest";
+import {
+  createPasswords,
+  type PasswordRefusals,
+  type Passwords,
+} from "../../../../src/node/api/passwords.ts";
+import { DEFAULT_COST } from "../../../../src/node/state/auth/bcrypt.ts";
+
+export const REFUSALS: PasswordRefusals = {
+  tooMany: () => new Error("etcdserver: too many requests"),
+  stopped: () => new Error("etcdserver: server stopped"),
+};
+
+export function openPasswords(cost: number = DEFAULT_COST): Passwords {
+  const passwords = createPasswords(cost, REFUSALS);
+  onTestFinished(() => passwords.close());
+  return passwords;
+}

@@ -1,0 +1,66 @@
+/** Levels of keys, against a slow and obvious way to find them. */
+import { array, assert, asyncProperty, constantFrom } from "fast-check";
+import { expect, test } from "vitest";
+import { bytesOfLatin1, latin1Of } from "../../../../src/lib/latin1.ts";
+import { type Listed, listLevel } from "../../../../src/node/api/ui/folders.ts";
+import { newKeyValue } from "../../../../src/wire/proto/gen/kv.ts";
+import { newRangeResponse } from "../../../../src/wire/proto/gen/rpc.ts";
+
+/** Answers as etcd does, and counts. */
+function keyspace(keys: readonly string[]): { ask: Parameters<typeof listLevel>[0]; asked: () => number } {
+  const sorted = [...new Set(keys)].toSorted();
+  let asked = 0;
+  return {
+    asked: () => asked,
+    ask: ({ key = new Uint8Array(), rangeEnd = new Uint8Array(), limit = 0 }) => {
+      asked++;
+      const [from, end] = [latin1Of(key), latin1Of(rangeEnd)];
+      const found = sorted.filter((each) => each >= from && (end === "\0" || each < end)).slice(0, limit);
+      const kvs = found.map((each) => newKeyValue({ key: bytesOfLatin1(each) }));
+      return Promise.resolve(newRangeResponse({ kvs }));
+    },
+  };
+}
+
+async function all(ask: Parameters<typeof listLevel>[0], prefix: string, limit: number): Promise<Listed[]> {
+  const entries: Listed[] = [];
+  for (let from = ""; ; ) {
+    const level = await listLevel(ask, prefix, from, limit);
+    entries.push(...level.entries);
+    if (level.next === undefined) return entries;
+    from = level.next;
+  }
+}
+
+test("a folder costs one question, however much is in it", async () => {
+  const many = Array.from({ length: 500 }, (_, at) => `/registry/pods/p${at}`);
+  const { ask, asked } = keyspace([...many, "/registry/nodes/n1", "/registry/x", "config"]);
+  const names = async (prefix: string): Promise<string[]> =>
+    (await all(ask, prefix, 100)).map(({ key }) => key);
+  expect(await names("")).toEqual(["/registry/", "config"]);
+  expect(await names("/registry/")).toEqual(["/registry/nodes/", "/registry/pods/", "/registry/x"]);
+  expect(await names("/registry/po")).toEqual(["/registry/pods/"]);
+  expect(asked()).toBeLessThan(15);
+});
+
+test("each key is below one entry of its level, whatever the keys and the size of a page are", async () => {
+  const character = constantFrom("/", "a", "b", "\0", "\xff");
+  const keys = array(array(character, { minLength: 1, maxLength: 6 }), { maxLength: 20 });
+  await assert(
+    asyncProperty(
+      keys,
+      constantFrom("", "a", "/", "a/", "\xff"),
+      constantFrom(1, 3, 100),
+      async (made, prefix, limit) => {
+        const texts = made.map((each) => each.join(""));
+        const entries = await all(keyspace(texts).ask, prefix, limit);
+        const shown = texts.filter((key) => key.startsWith(prefix));
+        for (const key of shown)
+          expect(
+            entries.filter((entry) => (entry.isFolder ? key.startsWith(entry.key) : key === entry.key)),
+          ).toHaveLength(1);
+        expect(new Set(entries.map((entry) => entry.key)).size).toBe(entries.length);
+      },
+    ),
+  );
+});

@@ -1,0 +1,37 @@
+import { assert, property, string, uint8Array } from "fast-check";
+import { expect, test } from "vitest";
+import { keyOfText, textOfKey, textOfValue } from "../../../../src/node/api/ui/key-text.ts";
+
+test("any key comes back from its text", () => {
+  assert(
+    property(uint8Array(), (key) => {
+      expect(keyOfText(textOfKey(key))).toEqual(key);
+    }),
+  );
+});
+
+test("what people type is taken as it is, unless it is an escape", () => {
+  assert(
+    property(
+      string({ unit: "grapheme" }).filter((text) => !text.includes("\\")),
+      (text) => {
+        expect(keyOfText(text)).toEqual(new Uint8Array(Buffer.from(text)));
+      },
+    ),
+  );
+  expect(keyOfText(String.raw`C:\Windows`)).toEqual(new Uint8Array(Buffer.from(String.raw`C:\Windows`)));
+  expect(keyOfText(String.raw`a\x00"`)).toEqual(new Uint8Array([97, 0, 34]));
+  expect(textOfKey(new Uint8Array([47, 0xff, 0]))).toBe(String.raw`/\xff\x00`);
+});
+
+test.for([
+  ["plain\n\ttext ü 🙂", true],
+  ["", true],
+  ["\u0000", false],
+  ["\u001b[31m", false],
+  [Buffer.from([0xff, 0xfe]), false],
+  [Buffer.from([0x61, 0xc3]), false],
+] as const)("%j is text: %s", ([value, isText]) => {
+  const bytes = new Uint8Array(Buffer.from(value));
+  expect(textOfValue(bytes)).toBe(isText ? value : undefined);
+});

@@ -1,0 +1,239 @@
+/** The node's pages over a cluster of one member in memory: who sees and changes what. How they look: test/browser. */
+import { once } from "node:events";
+import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
+import type { AddressInfo } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { createLogger } from "../../../../src/lib/logger.ts";
+import { createLazyUi } from "../../../../src/node/api/ui/lazy-ui.ts";
+import type { UiOptions } from "../../../../src/node/api/ui/ui.ts";
+import type { V2Api } from "../../../../src/node/api/v2/api.ts";
+import { createOneMemberNode, type OneMemberNode } from "../../../support/one-member-node.ts";
+import { serveApi } from "../v2/support/serve.ts";
+import { enableAuth, type Opened, openApi, valueOf } from "../v3/support/open.ts";
+
+interface Served {
+  readonly url: string;
+  readonly api: V2Api;
+  readonly v3: Opened;
+  readonly node: OneMemberNode;
+  /** The headline of a page, and its whole text. */
+  readonly get: (
+    path: string,
+    headers?: Readonly<Record<string, string>>,
+  ) => Promise<[number, string, string]>;
+  readonly post: (
+    path: string,
+    fields: Readonly<Record<string, string>>,
+    headers?: Readonly<Record<string, string>>,
+  ) => Promise<Response>;
+}
+
+async function serveUi(
+  options: Partial<UiOptions> = {},
+  apiOptions: Parameters<typeof serveApi>[0] = {},
+): Promise<Served> {
+  const v3 = openApi();
+  const node = createOneMemberNode();
+  const ui = createLazyUi({
+    node,
+    v3: v3.node,
+    methods: v3.api.methods,
+    metrics: v3.api.ofMethod,
+    mayWrite: false,
+    quotaBytes: Number.POSITIVE_INFINITY,
+    logger: createLogger("debug", () => undefined),
+    ...options,
+  });
+  const { url, api } = await serveApi({ ui, ...apiOptions }, node);
+  return {
+    url,
+    api,
+    v3,
+    node,
+    get: async (path, headers = {}) => {
+      const response = await fetch(url + path, { headers: { Accept: "text/html", ...headers } });
+      const text = await response.text();
+      return [response.status, /<h1>([^<]*)/.exec(text)?.[1] ?? "", text];
+    },
+    post: (path, fields, headers = { Origin: url }) =>
+      fetch(url + path, {
+        method: "POST",
+        redirect: "manual",
+        headers,
+        body: new URLSearchParams(fields),
+      }),
+  };
+}
+
+const root = { name: "root", password: "r" };
+
+test("status, and what it says first when something is wrong", async () => {
+  const { get, node } = await serveUi();
+  expect((await get("/ui/"))[2]).toContain('<section id="trouble" aria-label="What to do" hidden></section>');
+  const title = async (): Promise<string> => (await get("/ui"))[1];
+  expect(await title()).toBe("default is the only member");
+  node.members.push({ ...node.members[0], id: 7n, name: "two", clientUrls: ["http://two:2379"] } as never);
+  expect(await title()).toBe("two cannot be reached");
+  const [, , alone] = await get("/ui/");
+  expect(alone).toContain('<a href="http://two:2379/ui/">two</a>');
+  expect(alone).toContain("1 of 2 members is here, and 2 are needed");
+  expect(alone).toContain("<code>quorate doctor http://");
+  node.alarms = ["NOSPACE"];
+  expect(await title()).toBe("The database is full: writes are refused");
+  expect((await get("/ui/"))[2]).toContain("etcdctl alarm disarm");
+  node.leader = 0n;
+  expect(await title()).toBe("There is no leader: nothing can be written");
+});
+
+test("an open page hears of the member", async () => {
+  const { url } = await serveUi();
+  const { body } = await fetch(`${url}/ui/`, { headers: { Accept: "text/event-stream" } });
+  const reader = (body ?? new ReadableStream()).getReader();
+  expect(new TextDecoder().decode((await reader.read()).value as Uint8Array)).toContain("Changes <b>…</b>");
+  await reader.cancel();
+});
+
+test("keys are read, and changed only where the node allows it", async () => {
+  const { get, post, v3 } = await serveUi();
+  expect((await post("/ui/keys", { key: "a", revision: "0", value: "1" })).status).toBe(403);
+  expect(await valueOf(v3.api, "a")).toBeUndefined();
+  expect(await get("/ui/keys")).toEqual([200, "Keys", expect.not.stringContaining("New key")]);
+
+  const open = await serveUi({ mayWrite: true });
+  const saved = await open.post("/ui/keys", { key: "a/b", revision: "0", value: "1\r\n2" });
+  expect([saved.status, saved.headers.get("location")]).toEqual([303, "?key=a%2Fb"]);
+  expect(await valueOf(open.v3.api, "a/b")).toBe("1\n2");
+  expect(await open.get("/ui/keys")).toEqual([200, "Keys", expect.stringContaining('href="?folder=a%2F"')]);
+
+  // Somebody else was first: nothing is lost.
+  const late = await open.post("/ui/keys", { key: "a/b", revision: "0", value: "3" });
+  expect([late.status, await late.text()]).toEqual([409, expect.stringContaining("somebody has changed")]);
+  expect(await valueOf(open.v3.api, "a/b")).toBe("1\n2");
+  const revision = String(open.v3.node.machine.kv.revision);
+  expect((await open.post("/ui/keys", { key: "a/b", revision, delete: "yes" })).status).toBe(303);
+  expect((await open.get("/ui/keys?key=a/b"))[0]).toBe(404);
+});
+
+test("a form without a revision that there can be changes nothing", async () => {
+  const { post, v3 } = await serveUi({ mayWrite: true });
+  for (const revision of ["Infinity", "1e99", "1.5", "-1", "x"])
+    expect((await post("/ui/keys", { key: "a", revision, value: "1" })).status).toBe(400);
+  expect(await valueOf(v3.api, "a")).toBeUndefined();
+});
+
+test("another site can make no change in somebody's name", async () => {
+  const { post, url, v3 } = await serveUi({ mayWrite: true });
+  const fields = { key: "a", revision: "0", value: "1" };
+  for (const Origin of ["http://evil.example", "null", url.replace("http", "https").replace(/\d+$/, "1")])
+    expect((await post("/ui/keys", fields, { Origin })).status).toBe(403);
+  expect((await post("/ui/keys", fields, {})).status).toBe(403);
+  expect(await valueOf(v3.api, "a")).toBeUndefined();
+});
+
+test("with users, people sign in and see what they may", async () => {
+  const { get, post, url, v3 } = await serveUi({ mayWrite: true });
+  await enableAuth(v3.api);
+  expect((await get("/ui/keys?folder=a")).slice(0, 2)).toEqual([401, "Sign in"]);
+  const wrong = await post("/ui/sign-in", { name: "alice", password: "b", place: "keys" });
+  expect([wrong.status, await wrong.text()]).toEqual([401, expect.stringContaining("authentication failed")]);
+
+  const signIn = async (name: string, password: string): Promise<{ Cookie: string; Origin: string }> => {
+    const response = await post("/ui/sign-in", { name, password, place: "keys?folder=a" });
+    expect([response.status, response.headers.get("location")]).toEqual([303, "keys?folder=a"]);
+    const cookie = response.headers.get("set-cookie") ?? "";
+    expect(cookie).toMatch(/^quorate-[0-9a-f]+=[^;]+; HttpOnly; SameSite=Strict$/);
+    return { Cookie: cookie.split(";")[0] ?? "", Origin: url };
+  };
+  const alice = await signIn("alice", "a");
+  expect((await post("/ui/keys", { key: "a1", revision: "0", value: "1" }, alice)).status).toBe(303);
+  expect((await get("/ui/keys?folder=a", alice))[2]).toContain('href="?key=a1"');
+  const [status, title, text] = await get("/ui/keys", alice);
+  expect([status, title]).toEqual([403, "alice may not read this"]);
+  expect(text).toContain('href="?folder=a"');
+  expect((await post("/ui/keys", { key: "b", revision: "0", value: "1" }, alice)).status).toBe(403);
+  expect((await get("/ui/keys", await signIn(root.name, root.password)))[1]).toBe("Keys");
+
+  const out = await post("/ui/sign-out", {}, alice);
+  expect(out.headers.get("set-cookie")).toContain("Max-Age=0");
+  // Nobody is sent elsewhere by a form that somebody else has filled in.
+  const elsewhere = await post("/ui/sign-in", { ...root, place: "//evil.example" });
+  expect(elsewhere.headers.get("location")).toBe("keys");
+});
+
+test("the v2 tree is read and changed by its own rules", async () => {
+  const { get, post, node, url } = await serveUi({ mayWrite: true });
+  expect((await post("/ui/v2", { key: "/app/one", revision: "0", value: "1" })).status).toBe(303);
+  expect((await get("/ui/v2"))[2]).toContain('href="?folder=%2Fapp%2F"');
+  expect((await get("/ui/v2?folder=/app/"))[2]).toContain('href="?key=%2Fapp%2Fone"');
+  expect((await get("/ui/v2?key=/app/one")).slice(0, 2)).toEqual([200, "/app/one"]);
+  expect((await post("/ui/v2", { key: "/app/one", revision: "0", value: "2" })).status).toBe(409);
+
+  // What ends by itself still does after a change.
+  await fetch(`${url}/v2/keys/brief?value=1&ttl=100`, { method: "PUT" });
+  const revision = String(node.store.index);
+  expect((await post("/ui/v2", { key: "/brief", revision, value: "2" })).status).toBe(303);
+  expect((await get("/ui/v2?key=/brief"))[2]).toMatch(/<dt>Ends in<\/dt><dd>(100|9\d) s/);
+
+  const json = { "Content-Type": "application/json" };
+  const user = JSON.stringify({ user: "root", password: "r" });
+  await fetch(`${url}/v2/auth/users/root`, { method: "PUT", headers: json, body: user });
+  const basic = { Authorization: `Basic ${btoa("root:r")}` };
+  await fetch(`${url}/v2/auth/enable`, { method: "PUT" });
+  await fetch(`${url}/v2/auth/roles/guest`, { method: "DELETE", headers: basic });
+  const refused = await fetch(`${url}/ui/v2?key=/app/one`);
+  expect([refused.status, refused.headers.get("www-authenticate")]).toEqual([
+    401,
+    'Basic realm="v2 keys", charset="UTF-8"',
+  ]);
+  expect((await get("/ui/v2?key=/app/one", basic)).slice(0, 2)).toEqual([200, "/app/one"]);
+  expect((await get("/ui/keys"))[2]).toContain('href="v2"');
+});
+
+test("the v2 page leads to users' keys only, and to no other than it says", async () => {
+  const { get, post, node, url } = await serveUi({ mayWrite: true });
+  expect((await get("/ui/v2?key=/../0/version"))[0]).toBe(404);
+  expect((await get("/ui/v2?folder=/../0/"))[2]).not.toContain("members");
+  for (const key of ["/../0/version", "/a/../b", "c"])
+    expect((await post("/ui/v2", { key, revision: "0", value: "1" })).status).toBe(303);
+  expect(node.proposed).toEqual(["PUT /1/0/version", "PUT /1/b", "PUT /1/c"]);
+
+  const put = (path: string, value: unknown): Promise<Response> =>
+    fetch(`${url}/v2/auth/${path}`, { method: "PUT", body: JSON.stringify(value) });
+  await put("roles/guest", { role: "guest", permissions: { kv: { read: ["/a/*"] } } });
+  await put("users/root", { user: "root", password: "r" });
+  await put("enable", {});
+  expect((await get("/ui/v2?key=/a/b"))[0]).toBe(404);
+  expect((await get("/ui/v2?folder=/a/"))[0]).toBe(200);
+  expect((await get("/ui/v2?key=/a/../b"))[0]).toBe(401);
+});
+
+test("over HTTP/2 a page's forms are its own, too", async () => {
+  const { api } = await serveUi({ mayWrite: true });
+  const server = createHttp2Server(api.listener).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const session = connectHttp2(url);
+  onTestFinished(() => {
+    session.destroy();
+    server.close();
+  });
+  const signOutFrom = async (origin: string): Promise<unknown> => {
+    const stream = session.request({ ":method": "POST", ":path": "/ui/sign-out", origin });
+    stream.resume().end();
+    const [head] = (await once(stream, "response")) as [Record<string, unknown>];
+    return head[":status"];
+  };
+  expect([await signOutFrom(url), await signOutFrom("http://evil.example")]).toEqual([303, 403]);
+});
+
+test("the rules of the client port hold for pages, too", async () => {
+  const { url } = await serveUi({}, { hostWhitelist: ["good.example"], cors: ["http://a.example:80"] });
+  expect((await fetch(`${url}/ui/`)).status).toBe(421);
+  const allowed = await serveUi({}, { cors: ["http://a.example:80"], enableV2: false });
+  const from = (Origin: string): Promise<Response> => fetch(`${allowed.url}/ui/`, { headers: { Origin } });
+  expect((await from("http://a.example:80")).headers.get("access-control-allow-origin")).toBe(
+    "http://a.example:80",
+  );
+  expect((await from("http://b.example:80")).headers.get("access-control-allow-origin")).toBeNull();
+  expect((await fetch(`${allowed.url}/ui/v2`)).status).toBe(404);
+});

@@ -1,0 +1,49 @@
+/** What a node refuses, as answers on `/v2/keys`; everything else of it is in the transcripts. */
+import { expect, test } from "vitest";
+import { ApiError } from "../../../../src/node/replica/api-error.ts";
+import { serveApi } from "./support/serve.ts";
+
+test.each([
+  ["timeout", "etcdserver: request timed out", "unexpected v2 response error"],
+  ["timeout", "etcdserver: request timed out, possibly due to previous leader failure", "v2 response error"],
+  ["timeout", "etcdserver: request timed out, possibly due to connection lost", "v2 response error"],
+  ["stopped", "etcdserver: server stopped", "unexpected v2 response error"],
+  ["tooManyRequests", "etcdserver: too many requests", "unexpected v2 response error"],
+  ["tooLarge", "etcdserver: request is too large", "unexpected v2 response error"],
+] as const)("%s: %s", async (reason, message, line) => {
+  const { url, node, logged } = await serveApi();
+  node.failure = new ApiError(reason, message);
+  const response = await fetch(`${url}/v2/keys/a`, {
+    method: "PUT",
+    body: new URLSearchParams({ value: "1" }),
+  });
+  expect([response.status, response.headers.get("x-etcd-index")]).toEqual([500, "0"]);
+  expect(response.headers.get("x-raft-index")).toBeNull();
+  expect(await response.text()).toBe(
+    `{"errorCode":300,"message":"Raft Internal Error","cause":"${message}","index":0}\n`,
+  );
+  const entry = JSON.parse(logged.find((each) => each.includes("internal-server-error")) ?? "{}") as unknown;
+  expect(entry).toMatchObject({ level: "warn", msg: line, "internal-server-error": message });
+  expect((await fetch(`${url}/v2/keys/none`)).status).toBe(404);
+  expect((await fetch(`${url}/v2/keys/none?quorum=true`)).status).toBe(500);
+});
+
+test("a time to live is counted from now, by seconds", async () => {
+  const { url, node } = await serveApi();
+  const put = async (ttl: string): Promise<{ node: { ttl?: number; expiration?: string } }> => {
+    const body = new URLSearchParams({ value: "1", ttl });
+    return (await (await fetch(`${url}/v2/keys/a`, { method: "PUT", body })).json()) as never;
+  };
+  const before = Date.now();
+  const { ttl, expiration } = (await put("100")).node;
+  expect(ttl).toBe(100);
+  expect(Date.parse(expiration ?? "") - before).toBeGreaterThanOrEqual(100_000);
+  expect(Date.parse(expiration ?? "") - Date.now()).toBeLessThanOrEqual(100_000);
+  node.expire();
+  expect((await fetch(`${url}/v2/keys/a`)).status).toBe(200);
+  // 64 bits of nanoseconds overflow: to long ago, which is never, or to a second ago.
+  expect((await put("9223372036")).node.expiration).toBeUndefined();
+  expect((await put("18446744073709551615")).node.ttl).toBe(-1);
+  node.expire();
+  expect((await fetch(`${url}/v2/keys/a`)).status).toBe(404);
+});

@@ -1,0 +1,95 @@
+/** What a node says to membership changes, as answers on `/v2/members`; bodies and paths are in the transcripts. */
+import { once } from "node:events";
+import { connect } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { FORM_BYTES_MAX } from "../../../../src/node/api/http/body-budget.ts";
+import { ApiError, type ApiErrorReason } from "../../../../src/node/replica/api-error.ts";
+import { serveApi } from "./support/serve.ts";
+
+type Row = readonly [reason: ApiErrorReason, method: string, path: string, status: number, message: string];
+const INTERNAL = "Internal Server Error";
+
+test.each<Row>([
+  ["peerUrlExists", "POST", "", 409, "membership: peerURL exists"],
+  ["idExists", "POST", "", 409, "membership: ID exists"],
+  ["unhealthy", "POST", "", 500, INTERNAL],
+  ["notEnoughStarted", "POST", "", 500, INTERNAL],
+  ["timeout", "POST", "", 500, INTERNAL],
+  ["peerUrlExists", "PUT", "/1a", 409, "membership: peerURL exists"],
+  ["idNotFound", "PUT", "/01A", 404, "No such member: 1a"],
+  ["idRemoved", "PUT", "/1a", 500, INTERNAL],
+  ["timeout", "PUT", "/1a", 500, INTERNAL],
+  ["idNotFound", "DELETE", "/1a", 404, "No such member: 1a"],
+  ["idRemoved", "DELETE", "/1a", 410, "Member permanently removed: 1a"],
+  ["unhealthy", "DELETE", "/1a", 500, INTERNAL],
+  ["notEnoughStarted", "DELETE", "/1a", 500, INTERNAL],
+])("%s to %s %s is %i", async (reason, method, path, status, message) => {
+  const { url, node, logged } = await serveApi();
+  node.failure = new ApiError(reason, status === 409 ? message : `etcdserver: ${reason}`);
+  const response = await fetch(`${url}/v2/members${path}`, {
+    method,
+    headers: { "Content-Type": "application/json" },
+    ...(method === "DELETE" ? {} : { body: '{"peerURLs":["http://127.0.0.1:7001"]}' }),
+  });
+  expect([response.status, await response.text()]).toEqual([status, JSON.stringify({ message })]);
+  expect(response.headers.get("x-etcd-cluster-id")).toBe("cdf818194e3a8c32");
+  expect(logged.some((line) => line.includes(`etcdserver: ${reason}`))).toBe(message === INTERNAL);
+});
+
+test("a member comes, moves and goes", async () => {
+  const { url } = await serveApi();
+  const ask = async (method: string, path: string, peerURLs?: string[]): Promise<[number, string]> => {
+    const response = await fetch(`${url}/v2/members${path}`, {
+      method,
+      headers: { "Content-Type": "application/json" },
+      ...(peerURLs === undefined ? {} : { body: JSON.stringify({ peerURLs }) }),
+    });
+    return [response.status, await response.text()];
+  };
+  const b = "http://b:2380";
+  const shown = (urls: string[]): string =>
+    `{"id":"1","name":"","peerURLs":${JSON.stringify(urls)},"clientURLs":[]}`;
+  expect(await ask("POST", "", [b, " HTTP://a:2380 "])).toEqual([201, `${shown(["http://a:2380", b])}\n`]);
+  expect(await ask("POST", "", [b])).toEqual([409, '{"message":"membership: peerURL exists"}']);
+  expect(await ask("PUT", "/1", [b])).toEqual([204, ""]);
+  const [, list] = await ask("GET", "");
+  expect(list).toMatch(
+    new RegExp(`^\\{"members":\\[${shown([b]).replace(/[[\]{}.]/g, "\\$&")},\\{"id":"8e9e05c52164694d"`),
+  );
+  expect(await ask("DELETE", "/1")).toEqual([204, ""]);
+  expect((await ask("GET", ""))[1]).not.toContain('"1"');
+});
+
+test("who leads is told, or that nobody does", async () => {
+  const { url, node } = await serveApi();
+  node.leader = 0n;
+  const during = await fetch(`${url}/v2/members/leader`);
+  expect([during.status, await during.text()]).toEqual([503, '{"message":"During election"}']);
+  // A leader that this member has not heard of yet.
+  node.leader = 5n;
+  expect((await fetch(`${url}/v2/members/leader`)).status).toBe(503);
+  expect((await fetch(`${url}/v2/stats/leader`)).status).toBe(403);
+});
+
+test("a body of endless JSON is refused", async () => {
+  const { url } = await serveApi();
+  const body = `{"peerURLs":["${"x".repeat(1024 * 1024)}"]}`;
+  const headers = { "Content-Type": "application/json" };
+  expect((await fetch(`${url}/v2/members`, { method: "POST", headers, body })).status).toBe(400);
+});
+
+test("a member that comes while too many bodies are being read is refused", async () => {
+  const { url, port, server } = await serveApi();
+  // Announced, and never sent: 256 MiB in all.
+  for (const length of [...Array.from({ length: 25 }, () => FORM_BYTES_MAX), 6 * 1024 * 1024]) {
+    const socket = connect(port, "127.0.0.1");
+    onTestFinished(() => void socket.destroy());
+    const type = "Content-Type: application/x-www-form-urlencoded";
+    socket.write(`PUT /v2/keys/a HTTP/1.1\r\nHost: x\r\n${type}\r\nContent-Length: ${length}\r\n\r\n`);
+    await once(server, "request");
+  }
+  const headers = { "Content-Type": "application/json" };
+  const body = '{"peerURLs":["http://a:2380"]}';
+  const response = await fetch(`${url}/v2/members`, { method: "POST", headers, body });
+  expect([response.status, await response.json()]).toEqual([500, { message: INTERNAL }]);
+});

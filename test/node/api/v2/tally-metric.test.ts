@@ -1,0 +1,30 @@
+import { Registry } from "prom-client";
+import { expect, test } from "vitest";
+import { Tally } from "../../../../src/lib/tally.ts";
+import { registerTallies } from "../../../../src/node/api/v2/tally-metric.ts";
+
+test("buckets hold what is below them, too, and every set of labels has its own", async () => {
+  const registry = new Registry();
+  const tally = new Tally([1, 2]);
+  for (const value of [1, 1.5, 5]) tally.add(value);
+  registerTallies(registry, {
+    name: "took",
+    help: "What it took.",
+    tallies: () => [
+      { labels: {}, tally },
+      { labels: { op: "Put" }, tally: new Tally([1]) },
+    ],
+  });
+  expect(await registry.metrics()).toBe(`# HELP took What it took.
+# TYPE took histogram
+took_bucket{le="1"} 1
+took_bucket{le="2"} 2
+took_bucket{le="+Inf"} 3
+took_sum 7.5
+took_count 3
+took_bucket{op="Put",le="1"} 0
+took_bucket{op="Put",le="+Inf"} 0
+took_sum{op="Put"} 0
+took_count{op="Put"} 0
+`);
+});

@@ -1,0 +1,23 @@
+/** What etcd 3.4 answered is what the API answers; `test/interop/api-transcripts.test.ts` asks a real one again. */
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { createOneMemberNode } from "../../../support/one-member-node.ts";
+import { serveApi } from "./support/serve.ts";
+import { replay } from "./support/transcript.ts";
+
+const folder = join(import.meta.dirname, "transcripts");
+
+test.each(readdirSync(folder))("%s", async (file) => {
+  const [peerUrl, clientUrl] = ["http://127.0.0.1:2380", "http://127.0.0.1:2379"];
+  const { node, port } = await serveApi({}, createOneMemberNode("m", peerUrl, clientUrl));
+  const transcript = readFileSync(join(folder, file), "utf8");
+  const place = {
+    port,
+    clusterId: node.clusterId.toString(16),
+    memberId: node.memberId.toString(16),
+    peerUrl,
+    clientUrl,
+  };
+  expect(await replay(transcript, place)).toBe(transcript);
+});

@@ -1,0 +1,168 @@
+/** Users, passwords and tokens, and who a caller is taken for. */
+import { expect, test } from "vitest";
+import { newPutRequest, newRangeRequest } from "../../../../src/wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, type RpcError } from "../../../../src/wire/proto/rpc-error.ts";
+import { ask, refusalOf, TestCall } from "./support/calls.ts";
+import {
+  AUTH_STATUS,
+  AUTHENTICATE,
+  CHANGE_PASSWORD,
+  PUT,
+  RANGE,
+  USER_ADD,
+  USER_GET,
+} from "./support/methods.ts";
+import { bytes, callOf, enableAuth, openApi, ROOT_PASSWORD, valueOf } from "./support/open.ts";
+
+const line = ({ code, message }: RpcError): string => `${code} ${message}`;
+
+test("who gives the right password gets a token that lets them in", async () => {
+  const { api, node, logged } = openApi();
+  expect(await refusalOf(ask(api, AUTHENTICATE, { name: "root", password: "r" }))).toBe(
+    line(RPC_ERRORS.authNotEnabled),
+  );
+  await enableAuth(api);
+  for (const [name, password] of [
+    ["root", "wrong"],
+    ["nobody", "r"],
+  ] as const)
+    expect(await refusalOf(ask(api, AUTHENTICATE, { name, password }))).toBe(line(RPC_ERRORS.authFailed));
+  expect(logged.filter((each) => each.includes("invalid authentication was requested"))).toHaveLength(2);
+  const { token, header } = await ask(api, AUTHENTICATE, { name: "root", password: ROOT_PASSWORD });
+  expect(token).toMatch(/^[A-Za-z]{16}\.\d+$/);
+  expect(header?.revision).toBe(1);
+  expect(node.proposed.at(-1)?.request).toMatchObject({ name: "root", password: "" });
+  expect(await valueOf(api, "a", new TestCall("", { token }))).toBeUndefined();
+  expect(await valueOf(api, "a", new TestCall("", { authorization: token }))).toBeUndefined();
+  const { roles } = await ask(api, USER_GET, { name: "alice" }, new TestCall("", { token }));
+  expect(roles).toEqual(["ofA"]);
+});
+
+test("a password that changes while it is looked at is looked at again", async () => {
+  const { api, node } = openApi();
+  await enableAuth(api);
+  node.beforeApply = () => {
+    node.beforeApply = undefined;
+    node.applyNow("authRoleAdd", { name: "other" }, node.machine.auth.callerNamed("root"));
+  };
+  const { token } = await ask(api, AUTHENTICATE, { name: "alice", password: "a" });
+  expect(node.proposed.filter(({ kind }) => kind === "authenticate")).toHaveLength(2);
+  expect(await valueOf(api, "a", new TestCall("", { token }))).toBeUndefined();
+});
+
+test("a user without a password does not log in by one", async () => {
+  const { api } = openApi();
+  await ask(api, USER_ADD, {
+    name: "none",
+    password: "x",
+    options: { noPassword: true },
+    hashedPassword: "",
+  });
+  await enableAuth(api);
+  expect(await refusalOf(ask(api, AUTHENTICATE, { name: "none", password: "x" }))).toBe(
+    line(RPC_ERRORS.noPasswordUser),
+  );
+});
+
+test("a token that another member gave is good, though this one has not heard of it yet", async () => {
+  const { api, node } = openApi();
+  await enableAuth(api);
+  // As etcd 3.5 names it: by the entry before the one that assigns it.
+  const token = `T.${node.applied}`;
+  node.catchUp = () => node.applyNow("authenticate", { name: "alice", password: "", simpleToken: "T" });
+  const request = newPutRequest({ key: bytes("a") });
+  expect((await ask(api, PUT, request, new TestCall("", { token }))).header?.revision).toBe(2);
+});
+
+test("tokens that are none, or nobody's, are refused", async () => {
+  const { api, logged } = openApi();
+  await enableAuth(api);
+  for (const token of ["", "x", "x.y", "x.1", "x.99"]) {
+    const call = new TestCall("", { token });
+    const refusal = await refusalOf(ask(api, RANGE, newRangeRequest({ key: bytes("a") }), call));
+    expect(refusal).toBe(line(RPC_ERRORS.invalidAuthToken));
+  }
+  expect(logged.join("")).not.toContain("x.1");
+});
+
+test("a certificate names its user, who may have a token instead, unless a gateway shows it", async () => {
+  const { api } = openApi({ clientCertAuth: true });
+  await enableAuth(api);
+  expect(await valueOf(api, "a", new TestCall("", {}, "alice"))).toBeUndefined();
+  const denied = await refusalOf(
+    ask(api, RANGE, newRangeRequest({ key: bytes("z") }), new TestCall("", {}, "alice")),
+  );
+  expect(denied).toBe(line(RPC_ERRORS.permissionDenied));
+  const { token } = await ask(api, AUTHENTICATE, { name: "root", password: ROOT_PASSWORD });
+  expect(await valueOf(api, "z", new TestCall("", { token }, "alice"))).toBeUndefined();
+  const request = newRangeRequest({ key: bytes("a") });
+  const gateway = new TestCall("", { "grpcgateway-accept": "*/*" }, "alice");
+  expect(await refusalOf(ask(api, RANGE, request, gateway))).toBe(line(RPC_ERRORS.userEmpty));
+  const { api: other } = openApi();
+  await enableAuth(other);
+  const named = new TestCall("", {}, "alice");
+  expect(await refusalOf(ask(other, RANGE, request, named))).toBe(line(RPC_ERRORS.userEmpty));
+});
+
+test("tokens that are signed are checked by their keys", async () => {
+  const jwt = {
+    sign: (username: string, revision: number) => Promise.resolve(`${username}/${revision}`),
+    callerOf(token: string) {
+      const [username = "", revision = "0"] = token.split("/");
+      if (username === "bad") throw RPC_ERRORS.invalidAuthToken;
+      return Promise.resolve({ username, authRevision: Number(revision) });
+    },
+  };
+  const { api, node } = openApi({ tokens: { simple: undefined, jwt } });
+  await enableAuth(api);
+  const alice = await callOf(api, "alice", "a");
+  expect(alice().metadata("token")).toBe(`alice/${node.machine.auth.revision}`);
+  expect(await valueOf(api, "a", alice())).toBeUndefined();
+  const bad = new TestCall("", { token: "bad" });
+  const request = newRangeRequest({ key: bytes("a") });
+  expect(await refusalOf(ask(api, RANGE, request, bad))).toBe(line(RPC_ERRORS.invalidAuthToken));
+  node.applyNow("authRoleAdd", { name: "other" }, node.machine.auth.callerNamed("root"));
+  expect(await refusalOf(ask(api, RANGE, request, alice()))).toBe(line(RPC_ERRORS.authOldRevision));
+});
+
+test("without any kind of token nobody logs in", async () => {
+  const { api } = openApi({ tokens: { simple: undefined, jwt: undefined } });
+  await enableAuth(api);
+  expect(await refusalOf(ask(api, AUTHENTICATE, { name: "root", password: ROOT_PASSWORD }))).toBe(
+    line(RPC_ERRORS.authFailed),
+  );
+});
+
+test("passwords get into the log as hashes, and as themselves only where old members need them", async () => {
+  const { api, node } = openApi();
+  const user = (name: string, password: string): Promise<unknown> =>
+    ask(api, USER_ADD, { name, password, options: undefined, hashedPassword: "" });
+  await user("a", "secret");
+  await ask(api, CHANGE_PASSWORD, { name: "a", password: "secret2", hashedPassword: "" });
+  const hashed = /^[A-Za-z0-9+/]+=*$/;
+  expect(node.proposed.map(({ request }) => request)).toEqual([
+    { name: "a", password: "", options: undefined, hashedPassword: expect.stringMatching(hashed) as string },
+    { name: "a", password: "", hashedPassword: expect.stringMatching(hashed) as string },
+  ]);
+  node.clusterVersion = "3.4.0";
+  await user("b", "secret3");
+  expect(node.proposed.at(-1)?.request).toMatchObject({ password: "secret3" });
+  expect(await refusalOf(user("c", "ä".repeat(37)))).toBe("2 bcrypt: password length exceeds 72 bytes");
+});
+
+test("the status of auth is asked of the log, and where an old member would die of it, of this one", async () => {
+  const { api, node } = openApi();
+  await enableAuth(api);
+  const root = await callOf(api, "root", ROOT_PASSWORD);
+  const { revision } = node.machine.auth;
+  const status = { enabled: true, authRevision: revision };
+  expect(await ask(api, AUTH_STATUS, {}, root())).toMatchObject(status);
+  expect(node.proposed.at(-1)?.kind).toBe("authStatus");
+  for (const version of ["3.4.0", undefined]) {
+    node.clusterVersion = version;
+    const count = node.proposed.length;
+    expect(await ask(api, AUTH_STATUS, {}, root())).toMatchObject(status);
+    expect(await refusalOf(ask(api, AUTH_STATUS, {}))).toBe(line(RPC_ERRORS.userEmpty));
+    expect(node.proposed.length).toBe(count);
+  }
+});

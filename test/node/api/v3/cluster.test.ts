@@ -1,0 +1,71 @@
+/** Members as clients add, change and list them. */
+import { expect, test } from "vitest";
+import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
+import { ask, refusalOf } from "./support/calls.ts";
+import { MEMBER_ADD, MEMBER_LIST, MEMBER_PROMOTE, MEMBER_REMOVE, MEMBER_UPDATE } from "./support/methods.ts";
+import { callOf, enableAuth, openApi, ROOT_PASSWORD } from "./support/open.ts";
+
+const URLS = ["http://127.0.0.1:2", " http://127.0.0.1:1"];
+
+test("members are added, changed, promoted, removed and listed, by their ids, without a revision", async () => {
+  const { api, node } = openApi();
+  const added = await ask(api, MEMBER_ADD, { peerUrls: URLS, isLearner: true });
+  const peerUrls = ["http://127.0.0.1:1", "http://127.0.0.1:2"];
+  expect(added.header).toEqual({
+    clusterId: node.clusterId,
+    memberId: node.memberId,
+    revision: 0,
+    raftTerm: 2,
+  });
+  expect(added.member).toEqual({ id: 5n, name: "", peerUrls, clientUrls: [], isLearner: true });
+  expect(added.members.map(({ id }) => id)).toEqual([5n, node.memberId]);
+  const changed = await ask(api, MEMBER_UPDATE, { id: 5n, peerUrls: ["http://127.0.0.1:3"] });
+  expect(changed.members[0]?.peerUrls).toEqual(["http://127.0.0.1:3"]);
+  expect((await ask(api, MEMBER_PROMOTE, { id: 5n })).members[0]?.isLearner).toBe(false);
+  expect((await ask(api, MEMBER_REMOVE, { id: 5n })).members).toHaveLength(1);
+  expect(await refusalOf(ask(api, MEMBER_REMOVE, { id: 5n }))).toBe("5 etcdserver: member not found");
+});
+
+test("a list is this member's, or linearizable", async () => {
+  const { api, node } = openApi();
+  expect((await ask(api, MEMBER_LIST, { linearizable: false })).members).toHaveLength(1);
+  expect(node.linearized).toBe(0);
+  await ask(api, MEMBER_LIST, { linearizable: true });
+  expect(node.linearized).toBe(1);
+});
+
+test.each([
+  [[]],
+  [["x"]],
+  [["http://127.0.0.1"]],
+  [["http://127.0.0.1:1/x"]],
+  [["http://127.0.0.1:1", "ftp://127.0.0.1:1"]],
+])("URLs that other members could not use are refused: %j", async (peerUrls) => {
+  const { api } = openApi();
+  const refusal = "3 etcdserver: given member URLs are invalid";
+  expect(await refusalOf(ask(api, MEMBER_ADD, { peerUrls, isLearner: false }))).toBe(refusal);
+  expect(await refusalOf(ask(api, MEMBER_UPDATE, { id: 5n, peerUrls }))).toBe(refusal);
+});
+
+test("only root changes members", async () => {
+  const { api, node } = openApi();
+  await enableAuth(api);
+  const alice = await callOf(api, "alice", "a");
+  const peerUrls = ["http://127.0.0.1:1"];
+  for (const [call, error] of [
+    [undefined, RPC_ERRORS.userEmpty],
+    [alice, RPC_ERRORS.permissionDenied],
+  ] as const) {
+    const refusal = `${error.code} ${error.message}`;
+    expect(await refusalOf(ask(api, MEMBER_ADD, { peerUrls, isLearner: false }, call?.()))).toBe(refusal);
+    expect(await refusalOf(ask(api, MEMBER_REMOVE, { id: 5n }, call?.()))).toBe(refusal);
+    expect(await refusalOf(ask(api, MEMBER_UPDATE, { id: 5n, peerUrls }, call?.()))).toBe(refusal);
+    expect(await refusalOf(ask(api, MEMBER_PROMOTE, { id: 5n }, call?.()))).toBe(refusal);
+  }
+  expect(node.members).toHaveLength(1);
+  const root = await callOf(api, "root", ROOT_PASSWORD);
+  expect((await ask(api, MEMBER_ADD, { peerUrls, isLearner: true }, root())).members).toHaveLength(2);
+  // A leader that is another member wants to know, too.
+  await ask(api, MEMBER_PROMOTE, { id: 5n }, root());
+  expect(node.promotedBy).toBe(root().metadata("token"));
+});

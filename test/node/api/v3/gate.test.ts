@@ -1,0 +1,47 @@
+/** What keeps calls out whatever they ask for. */
+import { expect, test } from "vitest";
+import { newPutRequest, newRangeRequest } from "../../../../src/wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
+import { ask, openServerStream, openStream, refusalOf, TestCall, turns } from "./support/calls.ts";
+import { KEEP_ALIVE, MEMBER_LIST, PUT, RANGE, SNAPSHOT, STATUS, WATCH } from "./support/methods.ts";
+import { bytes, openApi } from "./support/open.ts";
+
+const put = newPutRequest({ key: bytes("a") });
+const range = newRangeRequest({ key: bytes("a") });
+
+test("a learner serves its own state only", async () => {
+  const { api, node } = openApi();
+  node.isLearner = true;
+  const refusal = `14 ${RPC_ERRORS.learnerUnsupported.message}`;
+  expect(await refusalOf(ask(api, PUT, put))).toBe(refusal);
+  expect(await refusalOf(ask(api, RANGE, range))).toBe(refusal);
+  expect(await refusalOf(ask(api, MEMBER_LIST, { linearizable: false }))).toBe(refusal);
+  expect(() => openStream(api, WATCH)).toThrow(RPC_ERRORS.learnerUnsupported);
+  expect(() => openStream(api, KEEP_ALIVE)).toThrow(RPC_ERRORS.learnerUnsupported);
+  expect((await ask(api, RANGE, { ...range, serializable: true })).count).toBe(0);
+  expect((await ask(api, STATUS, {})).isLearner).toBe(true);
+  const snapshot = openServerStream(api, SNAPSHOT, new Uint8Array(0));
+  await turns(20);
+  expect(snapshot.status).toBe("ok");
+});
+
+test("a client that needs a leader is told when there is none", async () => {
+  const { api, node } = openApi();
+  node.leader = 0n;
+  const needy = (): TestCall => new TestCall("", { hasleader: "true" });
+  expect(await refusalOf(ask(api, STATUS, {}, needy()))).toBe(`14 ${RPC_ERRORS.noLeader.message}`);
+  expect(() => openStream(api, KEEP_ALIVE, needy())).toThrow(RPC_ERRORS.noLeader);
+  await ask(api, STATUS, {}, new TestCall("", { hasleader: "false" }));
+});
+
+test.each([undefined, "3.0.0", "3.5.0"])("a cluster of version %s is served", async (version) => {
+  const { api, node } = openApi();
+  node.clusterVersion = version;
+  expect((await ask(api, STATUS, {})).isLearner).toBe(false);
+});
+
+test.each(["3.6.0", "2.3.0", "4.0.0"])("a cluster of version %s is not served", async (version) => {
+  const { api, node } = openApi();
+  node.clusterVersion = version;
+  expect(await refusalOf(ask(api, STATUS, {}))).toBe(`14 ${RPC_ERRORS.notCapable.message}`);
+});

@@ -1,0 +1,381 @@
+import { once } from "node:events";
+import { type ClientRequest, type IncomingMessage, request } from "node:http";
+import { expect, test } from "vitest";
+import { createGateway } from "../../../../../src/node/api/v3/gateway/gateway.ts";
+import {
+  bidiStream,
+  type Call,
+  type ServerStream,
+  serverStream,
+  unary,
+} from "../../../../../src/wire/grpc/service.ts";
+import {
+  decodeRangeRequest,
+  decodeSnapshotRequest,
+  decodeWatchRequest,
+  encodeRangeResponse,
+  encodeSnapshotResponse,
+  encodeWatchResponse,
+  newRangeResponse,
+  newSnapshotResponse,
+  newWatchResponse,
+  type RangeResponse,
+  type SnapshotResponse,
+  type WatchRequest,
+  type WatchResponse,
+} from "../../../../../src/wire/proto/gen/rpc.ts";
+import { Code, RpcError } from "../../../../../src/wire/proto/rpc-error.ts";
+import { openApi } from "../support/open.ts";
+import { serveGateway } from "./support/serve.ts";
+
+const RANGE = "/etcdserverpb.KV/Range";
+const WATCH = "/etcdserverpb.Watch/Watch";
+const SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot";
+
+/** A range that is answered when the test likes. */
+function heldRange(): {
+  readonly methods: Map<string, ReturnType<typeof unary>>;
+  readonly called: Promise<Call>;
+  readonly answer: (response: RangeResponse) => void;
+} {
+  const called = Promise.withResolvers<Call>();
+  const answered = Promise.withResolvers<RangeResponse>();
+  const method = unary(decodeRangeRequest, encodeRangeResponse, (_request, call) => {
+    called.resolve(call);
+    return answered.promise;
+  });
+  return { methods: new Map([[RANGE, method]]), called: called.promise, answer: answered.resolve };
+}
+
+/** A stream that the test has in its hands. */
+function heldWatch(): {
+  readonly methods: Map<string, ReturnType<typeof bidiStream>>;
+  readonly opened: Promise<ServerStream<WatchRequest, WatchResponse>>;
+} {
+  const opened = Promise.withResolvers<ServerStream<WatchRequest, WatchResponse>>();
+  const method = bidiStream(
+    decodeWatchRequest,
+    encodeWatchResponse,
+    (stream: ServerStream<WatchRequest, WatchResponse>) => opened.resolve(stream),
+  );
+  return { methods: new Map([[WATCH, method]]), opened: opened.promise };
+}
+
+const post = (port: number, path: string, headers: Record<string, string> = {}): ClientRequest =>
+  request({ port, path, method: "POST", headers, agent: false });
+
+const answerOf = async (asked: ClientRequest): Promise<IncomingMessage> => {
+  const [incoming] = (await once(asked, "response")) as [IncomingMessage];
+  return incoming;
+};
+
+async function textOf(incoming: IncomingMessage): Promise<string> {
+  let text = "";
+  for await (const chunk of incoming) text += String(chunk);
+  return text;
+}
+
+/** One message of a stream. */
+const message = (stream: ServerStream<WatchRequest, WatchResponse>): Promise<WatchRequest> =>
+  new Promise((resolve) => {
+    stream.onMessage(resolve);
+  });
+
+test("a client that leaves cancels its call", async () => {
+  const { methods, called } = heldRange();
+  const { port, counted } = await serveGateway({}, methods);
+  const asked = post(port, "/v3/kv/range");
+  asked.on("error", () => undefined);
+  asked.end("{}");
+  const call = await called;
+  const reason = new Promise<RpcError>((resolve) => call.onCancel(resolve));
+  asked.destroy();
+  expect(await reason).toMatchObject({ code: Code.canceled });
+  expect([call.isCanceled, call.signal.aborted]).toEqual([true, true]);
+  expect(counted.get(RANGE)).toEqual({ started: 1, received: 1, sent: 0, handled: [Code.canceled] });
+});
+
+test("a call ends at its deadline", async () => {
+  const { methods, called, answer } = heldRange();
+  const { url, counted } = await serveGateway({}, methods);
+  const asked = fetch(`${url}/v3/kv/range`, {
+    method: "POST",
+    body: "{}",
+    headers: { "Grpc-Timeout": "20m" },
+  });
+  const answered = await asked;
+  expect([answered.status, await answered.text()]).toEqual([
+    504,
+    '{"error":"context deadline exceeded","code":4,"message":"context deadline exceeded"}',
+  ]);
+  expect((await called).isCanceled).toBe(true);
+  // Too late: nobody waits for it.
+  answer(newRangeResponse());
+  expect(counted.get(RANGE)?.handled).toEqual([Code.deadlineExceeded]);
+});
+
+test("a deadline that is further away than any timer goes has not passed", async () => {
+  const { methods, called, answer } = heldRange();
+  const { url } = await serveGateway({}, methods);
+  const headers = { "Grpc-Timeout": "1000H" };
+  const asked = fetch(`${url}/v3/kv/range`, { method: "POST", body: "{}", headers });
+  const call = await called;
+  // A timer that is set to too much ends after 1 ms, before this one.
+  await new Promise((resolve) => setTimeout(resolve, 2));
+  expect(call.isCanceled).toBe(false);
+  answer(newRangeResponse());
+  expect((await asked).status).toBe(200);
+});
+
+test("a handler sees the client's headers as metadata", async () => {
+  const { methods, called, answer } = heldRange();
+  const { port, url } = await serveGateway({}, methods);
+  const asked = fetch(`${url}/v3/kv/range`, {
+    method: "POST",
+    headers: {
+      Authorization: "t",
+      "Grpc-Metadata-Client-Api-Version": "3.5",
+      "Grpc-Metadata-Data-Bin": "aGk",
+      "X-Forwarded-For": "10.0.0.1",
+      Accept: "text/x",
+      "X-Other": "x",
+    },
+  });
+  const call = await called;
+  expect([call.metadata("authorization"), call.metadata("client-api-version")]).toEqual(["t", "3.5"]);
+  expect(call.metadataBytes("data-bin")).toEqual(new Uint8Array([0x68, 0x69]));
+  expect(call.metadata("grpcgateway-accept")).toBe("text/x");
+  expect(call.metadata("x-other")).toBeUndefined();
+  expect(call.metadataAll("x-forwarded-for")).toEqual([
+    expect.stringMatching(/^10\.0\.0\.1, .*127\.0\.0\.1$/),
+  ]);
+  expect(call.metadata("x-forwarded-host")).toBe(`127.0.0.1:${port}`);
+  expect(call.commonName).toBeUndefined();
+  call.setHeader("x-told", "so");
+  answer(newRangeResponse({ count: 1 }));
+  const { headers } = await asked;
+  expect(headers.get("grpc-metadata-x-told")).toBe("so");
+});
+
+test.each([
+  ["POST", "/v3/nope", 404, "Not Found"],
+  ["POST", "/v3/", 404, "Not Found"],
+  ["POST", "/v3/kv/range/", 404, "Not Found"],
+  ["POST", "/v3/kv/range:x", 404, "Not Found"],
+  ["GET", "/v3/nope", 404, "Not Found"],
+  ["GET", "/v3/kv/range", 405, "Method Not Allowed"],
+  ["PUT", "/v3/kv/range", 405, "Method Not Allowed"],
+])("%s %s is refused in plain text: %i", async (method, path, status, text) => {
+  const { url } = await serveGateway();
+  const answer = await fetch(`${url}${path}`, { method });
+  expect([answer.status, answer.headers.get("content-type"), await answer.text()]).toEqual([
+    status,
+    "text/plain; charset=utf-8",
+    `${text}\n`,
+  ]);
+});
+
+test("a message is as long as gRPC allows, and its JSON not much longer", async () => {
+  const { url, node } = await serveGateway({ receiveBytesMax: 1000 });
+  const put = async (value: string): Promise<[number, string]> => {
+    const answer = await fetch(`${url}/v3/kv/put`, {
+      method: "POST",
+      body: JSON.stringify({ key: "YQ==", value }),
+    });
+    return [answer.status, await answer.text()];
+  };
+  expect((await put("A".repeat(1200)))[0]).toBe(200);
+  const [status, refusal] = await put("A".repeat(1600));
+  expect([status, JSON.parse(refusal)]).toMatchObject([
+    429,
+    { code: 8, message: "grpc: received message larger than max (1206 vs. 1000)" },
+  ]);
+  expect((await put("A".repeat(8000)))[1]).toContain("larger than max (8025 vs. 1000)");
+  expect(node.machine.kv.revision).toBe(2);
+});
+
+test("whose certificate has a name is refused while auth is on, since it would not count", () => {
+  const { api } = openApi();
+  let isAuthEnabled = true;
+  const gateway = createGateway({
+    methods: api.methods,
+    metrics: api.ofMethod,
+    receiveBytesMax: 1,
+    concurrentStreamsMax: 1,
+    clientCertAuth: true,
+    isAuthEnabled: () => isAuthEnabled,
+  });
+  expect(gateway.refuseNames(["root"])).toMatchObject({
+    status: 400,
+    body: "CommonName of client sending a request against gateway will be ignored and not used as expected\n",
+  });
+  expect([gateway.refuseNames([]), gateway.refuseNames([""])]).toEqual([undefined, undefined]);
+  isAuthEnabled = false;
+  expect(gateway.refuseNames(["root"])).toBeUndefined();
+});
+
+test("all clients share the places of one connection, and wait for one", async () => {
+  const { methods, opened } = heldWatch();
+  const { port, url, counted } = await serveGateway({ concurrentStreamsMax: 1 }, methods);
+  post(port, "/v3/watch").end("{}");
+  const watch = await opened;
+  const range = (headers: Record<string, string> = {}) =>
+    fetch(`${url}/v3/kv/range`, { method: "POST", body: '{"key":"YQ=="}', headers });
+  expect((await range({ "Grpc-Timeout": "20m" })).status).toBe(504);
+  const left = post(port, "/v3/kv/range");
+  left.on("error", () => undefined);
+  left.end("{}");
+  await expect.poll(() => counted.get(RANGE)?.started).toBe(2);
+  const waiting = [range(), range()];
+  await expect.poll(() => counted.get(RANGE)?.started).toBe(4);
+  left.destroy();
+  await expect.poll(() => counted.get(RANGE)?.handled).toEqual([Code.deadlineExceeded, Code.canceled]);
+  expect(counted.get(RANGE)?.received).toBe(0);
+  watch.end();
+  expect((await Promise.all(waiting)).map(({ status }) => status)).toEqual([200, 200]);
+  expect(counted.get(RANGE)?.received).toBe(2);
+});
+
+test("messages of a stream come in any pieces, and each is answered at once", async () => {
+  const { methods, opened } = heldWatch();
+  const { port } = await serveGateway({}, methods);
+  const asked = post(port, "/v3/watch");
+  for (const piece of [
+    '{"create_request":',
+    '{"key":"YQ==',
+    '"}}  {"cancel_',
+    'request":{"watch_id":5}} {"pro',
+  ])
+    await new Promise((resolve) => asked.write(piece, resolve));
+  const stream = await opened;
+  const got: WatchRequest[] = [];
+  const two = new Promise<void>((resolve) => {
+    stream.onMessage((given) => {
+      got.push(given);
+      stream.write(newWatchResponse({ watchId: got.length }));
+      if (got.length === 2) resolve();
+    });
+  });
+  const incoming = await answerOf(asked);
+  await two;
+  expect(
+    got.map(({ createRequest, cancelRequest }) => createRequest?.key.length ?? cancelRequest?.watchId),
+  ).toEqual([1, 5]);
+  const ended = new Promise<void>((resolve) => stream.onEnd(resolve));
+  asked.end('gress_request":{}}');
+  await ended;
+  expect(got).toHaveLength(3);
+  stream.end();
+  expect(await textOf(incoming)).toBe([1, 2, 3].map((id) => `{"result":{"watch_id":"${id}"}}\n`).join(""));
+});
+
+test("while a stream is paused, no more of its messages are read", async () => {
+  const { methods, opened } = heldWatch();
+  const { port } = await serveGateway({}, methods);
+  const asked = post(port, "/v3/watch");
+  asked.end('{"progress_request":{}}'.repeat(3));
+  const stream = await opened;
+  let count = 0;
+  const first = new Promise<void>((resolve) => {
+    stream.onMessage(() => {
+      count += 1;
+      stream.pause();
+      resolve();
+    });
+  });
+  let isEnded = false;
+  const ended = new Promise<void>((resolve) => {
+    stream.onEnd(() => {
+      isEnded = true;
+      resolve();
+    });
+  });
+  await first;
+  expect([count, isEnded]).toEqual([1, false]);
+  stream.resume();
+  stream.resume();
+  expect(count).toBe(3);
+  stream.resume();
+  await ended;
+  stream.end();
+  expect((await answerOf(asked)).statusCode).toBe(200);
+});
+
+const NO_LEADER =
+  '{"error":{"grpc_code":14,"http_code":503,"message":"etcdserver: no leader","http_status":"Service Unavailable"}}';
+
+test("a stream whose first message cannot be read is refused; later ones are as good as none", async () => {
+  const { methods, opened } = heldWatch();
+  const { port } = await serveGateway({}, methods);
+  const asked = post(port, "/v3/watch");
+  asked.write('{"create_request":5}');
+  (await opened).onMessage(() => undefined);
+  const incoming = await answerOf(asked);
+  expect([incoming.statusCode, incoming.headers["content-type"]]).toEqual([400, "application/json"]);
+  expect(await textOf(incoming)).toBe(
+    '{"error":{"grpc_code":3,"http_code":400,"message":"json: cannot unmarshal number into Go value of type map[string]json.RawMessage","http_status":"Bad Request"}}',
+  );
+  asked.destroy();
+
+  const later = heldWatch();
+  const { port: other } = await serveGateway({}, later.methods);
+  const second = post(other, "/v3/watch");
+  second.end('{"progress_request":{}}{"x"');
+  const stream = await later.opened;
+  const got = message(stream);
+  await new Promise<void>((resolve) => stream.onEnd(resolve));
+  expect((await got).progressRequest).toEqual({});
+  stream.fail(new RpcError(Code.unavailable, "etcdserver: no leader"));
+  const answer = await answerOf(second);
+  expect([answer.statusCode, await textOf(answer)]).toEqual([503, NO_LEADER]);
+});
+
+test("an error after the first line is the last line", async () => {
+  const { methods, opened } = heldWatch();
+  const { port, counted } = await serveGateway({}, methods);
+  const asked = post(port, "/v3/watch");
+  asked.end("{}");
+  const stream = await opened;
+  stream.write(newWatchResponse({ created: true }));
+  stream.fail(new RpcError(Code.unavailable, "etcdserver: no leader"));
+  const incoming = await answerOf(asked);
+  expect(incoming.statusCode).toBe(200);
+  expect(await textOf(incoming)).toBe(`{"result":{"created":true}}\n${NO_LEADER}`);
+  expect(counted.get(WATCH)).toMatchObject({ started: 1, sent: 1, handled: [Code.unavailable] });
+});
+
+test("a stream ends with its client", async () => {
+  const { methods, opened } = heldWatch();
+  const { port } = await serveGateway({}, methods);
+  const asked = post(port, "/v3/watch");
+  asked.on("error", () => undefined);
+  asked.write("{}");
+  const stream = await opened;
+  const lost = new Promise<RpcError>((resolve) => stream.call.onCancel(resolve));
+  asked.destroy();
+  expect(await lost).toMatchObject({ code: Code.canceled });
+  expect(stream.write(newWatchResponse())).toBe(true);
+});
+
+test("who does not read is waited for", async () => {
+  const opened = Promise.withResolvers<ServerStream<never, SnapshotResponse>>();
+  const method = serverStream(
+    decodeSnapshotRequest,
+    encodeSnapshotResponse,
+    (_request, stream: ServerStream<never, SnapshotResponse>) => opened.resolve(stream),
+  );
+  const { port } = await serveGateway({}, new Map([[SNAPSHOT, method]]));
+  const asked = post(port, "/v3/maintenance/snapshot");
+  asked.end("{}");
+  const stream = await opened.promise;
+  const blob = new Uint8Array(256 * 1024);
+  let written = 0;
+  while (stream.write(newSnapshotResponse({ blob }))) written += 1;
+  expect(written).toBeLessThan(200);
+  const drained = new Promise<void>((resolve) => stream.onDrain(resolve));
+  const incoming = await answerOf(asked);
+  incoming.resume();
+  await drained;
+  stream.end();
+  await once(incoming, "end");
+});

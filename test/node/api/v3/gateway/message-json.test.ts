@@ -1,0 +1,167 @@
+/** Every message of every service as JSON, and back. */
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import { utf8Encode } from "../../../../../src/lib/utf8.ts";
+import { fieldsOfJson } from "../../../../../src/node/api/v3/gateway/json-message.ts";
+import {
+  errorChunk,
+  errorJson,
+  messageJson,
+  resultLine,
+} from "../../../../../src/node/api/v3/gateway/message-json.ts";
+import type { FieldDescriptor, MessageDescriptor } from "../../../../../src/wire/proto/descriptor.ts";
+import { ENUMS, MESSAGES, METHODS } from "../../../../../src/wire/proto/gen/descriptors.ts";
+import { newWatchResponse } from "../../../../../src/wire/proto/gen/rpc.ts";
+import { Code, RpcError } from "../../../../../src/wire/proto/rpc-error.ts";
+
+const of = (name: string): MessageDescriptor => {
+  const descriptor = MESSAGES[name];
+  if (descriptor === undefined) throw new Error(`no message ${name}`);
+  return descriptor;
+};
+
+function values(field: FieldDescriptor, depth: number): fc.Arbitrary<unknown> {
+  switch (field.kind) {
+    case "message":
+      return depth > 3 ? fc.constant(undefined) : messages(of(field.type ?? ""), depth + 1);
+    case "enum":
+      return fc.constantFrom(...Object.values(ENUMS[field.type ?? ""] ?? {}), 99, -1);
+    case "bool":
+      return fc.boolean();
+    case "string":
+      return fc.string({ unit: "binary", maxLength: 20 });
+    case "bytes":
+      return fc.uint8Array({ maxLength: 20 });
+    case "int32":
+      return fc.integer();
+    case "uint32":
+      return fc.integer({ min: 0, max: 0xffff_ffff });
+    case "int64":
+      if (field.isCount === true) return fc.maxSafeInteger();
+      return fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
+    default:
+      return field.isCount === true ? fc.maxSafeNat() : fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
+  }
+}
+
+function messages(descriptor: MessageDescriptor, depth = 0): fc.Arbitrary<object> {
+  const fields = descriptor.fields.map((field) => {
+    const one = values(field, depth).filter((value) => field.isRepeated !== true || value !== undefined);
+    const isCut = field.kind === "message" && depth > 3;
+    if (isCut) return fc.constant(undefined);
+    return fc.option(field.isRepeated === true ? fc.array(one, { maxLength: 3 }) : one, { nil: undefined });
+  });
+  return fc.tuple(...fields).map((given) => {
+    const seen = new Set<string>();
+    const entries = descriptor.fields.flatMap((field, at) => {
+      const value = given[at];
+      if (value === undefined) return [];
+      if (field.oneof !== undefined) {
+        if (seen.has(field.oneof)) return [];
+        seen.add(field.oneof);
+      }
+      return [[field.property, value] as const];
+    });
+    return descriptor.create(Object.fromEntries(entries));
+  });
+}
+
+const read = (json: string, descriptor: MessageDescriptor): object =>
+  descriptor.create(fieldsOfJson(utf8Encode(json), descriptor));
+
+test("all methods have their messages", () => {
+  expect(Object.keys(METHODS)).toHaveLength(48);
+  for (const { request, response } of Object.values(METHODS))
+    expect([of(request), of(response)]).toHaveLength(2);
+});
+
+test.each(Object.values(MESSAGES).map((descriptor) => [descriptor.name, descriptor] as const))(
+  "%s is the same after it was JSON, and after it was bytes",
+  (_name, descriptor) => {
+    fc.assert(
+      fc.property(messages(descriptor), (message) => {
+        expect(read(messageJson(message, descriptor), descriptor)).toEqual(message);
+        const { result } = JSON.parse(resultLine(message, descriptor)) as { result: unknown };
+        expect(result).toEqual(JSON.parse(messageJson(message, descriptor)));
+        expect(descriptor.decode(descriptor.encode({ ...message }))).toEqual(message);
+      }),
+      { numRuns: 30 },
+    );
+  },
+);
+
+test("text is written as Go's encoding/json does", () => {
+  const cancelReason = "<a> & \u2028 é\u0001";
+  expect(
+    resultLine(newWatchResponse({ canceled: true, cancelReason }), of("etcdserverpb.WatchResponse")),
+  ).toBe('{"result":{"canceled":true,"cancel_reason":"\\u003ca\\u003e \\u0026 \\u2028 é\\u0001"}}\n');
+});
+
+test("errors are a code, and what there is to say", () => {
+  expect(errorJson(new RpcError(Code.notFound, 'no "x"'))).toBe(
+    '{"error":"no \\"x\\"","code":5,"message":"no \\"x\\""}',
+  );
+  expect(errorChunk(new RpcError(Code.unknown, "a < b"))).toBe(
+    '{"error":{"grpc_code":2,"http_code":500,"message":"a \\u003c b","http_status":"Internal Server Error"}}',
+  );
+  expect(errorJson(new RpcError(Code.internal, ""))).toBe('{"code":13}');
+});
+
+/** What is said of a request to put that cannot be read. */
+function complaint(json: string | Uint8Array): string {
+  const bytes = typeof json === "string" ? utf8Encode(json) : json;
+  try {
+    fieldsOfJson(bytes, of("etcdserverpb.PutRequest"));
+    return "";
+  } catch (error) {
+    return error instanceof RpcError ? error.message : "not refused";
+  }
+}
+
+test("text that is none is read as far as it goes", () => {
+  const name = (json: string | Uint8Array): unknown =>
+    fieldsOfJson(typeof json === "string" ? utf8Encode(json) : json, of("etcdserverpb.AuthRoleAddRequest"));
+  const notUtf8 = Buffer.concat([Buffer.from('{"name":"a'), Buffer.from([0xff]), Buffer.from('"}')]);
+  expect(name(notUtf8)).toEqual({ name: "a\ufffd" });
+  expect(name('{"name":"\\ud83d\\ude00\\ud83d \\\\\\""}')).toEqual({ name: '\u{1f600}\ufffd \\"' });
+});
+
+test.each([
+  ["YQ", 0],
+  ["YWJj*", 4],
+  ["Y===", 1],
+  ["YQ=", 3],
+  ["YQ=x", 2],
+  ["YQ==\nYQ==", 5],
+  ["YWI=\r\nx", 6],
+  ["\nYWJjY", 5],
+])("%j is no base64 from byte %i on", (key, at) => {
+  expect(complaint(JSON.stringify({ key }))).toBe(`illegal base64 data at input byte ${at}`);
+});
+
+test("line breaks in base64 are passed over", () => {
+  const json = JSON.stringify({ key: "\nYW\r\nI\n=\n" });
+  expect(read(json, of("etcdserverpb.PutRequest"))).toMatchObject({ key: utf8Encode("ab") });
+});
+
+test.each([
+  ["", "unexpected end of JSON input"],
+  ["-", "invalid character ' ' in numeric literal"],
+  ["5 x", "invalid character 'x' after top-level value"],
+  ["{}", "json: cannot unmarshal object into Go value of type int64"],
+  ["true", "json: cannot unmarshal bool into Go value of type int64"],
+  [" 7\t", ""],
+  ["null", ""],
+])("a number in quotes is read as if there were none: %j", (lease, said) => {
+  expect(complaint(`{"lease":"${lease}"}`)).toBe(said);
+});
+
+test("messages lie in each other only so deep", () => {
+  const nested = (depth: number): Uint8Array =>
+    utf8Encode(`${'{"success":[{"request_txn":'.repeat(depth)}{}${"}]}".repeat(depth)}`);
+  const descriptor = of("etcdserverpb.TxnRequest");
+  expect(() => fieldsOfJson(nested(290), descriptor)).not.toThrow();
+  expect(() => fieldsOfJson(nested(310), descriptor)).toThrow("exceeded max depth");
+  const unknown = utf8Encode(`{"x":${"[".repeat(9000)}${"]".repeat(9000)}}`);
+  expect(fieldsOfJson(unknown, descriptor)).toEqual({});
+});

@@ -1,0 +1,53 @@
+/** The gateway in front of the v3 API of a cluster of one member in memory, on a real port. */
+import { createGateway, type GatewayOptions } from "../../../../../../src/node/api/v3/gateway/gateway.ts";
+import type { Methods, MethodType } from "../../../../../../src/wire/grpc/service.ts";
+import type { Code } from "../../../../../../src/wire/proto/rpc-error.ts";
+import { serveApi } from "../../../v2/support/serve.ts";
+import type { TestNode } from "../../support/node.ts";
+import { openApi } from "../../support/open.ts";
+
+/** What was counted of a method. */
+export interface Counted {
+  started: number;
+  received: number;
+  sent: number;
+  readonly handled: Code[];
+}
+
+export interface ServedGateway {
+  readonly node: TestNode;
+  readonly port: number;
+  readonly url: string;
+  /** By path of the method. */
+  readonly counted: ReadonlyMap<string, Counted>;
+}
+
+/** @param methods In place of the API's, by path. */
+export async function serveGateway(
+  options: Partial<GatewayOptions> = {},
+  methods: Methods = new Map(),
+): Promise<ServedGateway> {
+  const { api, node } = openApi();
+  const counted = new Map<string, Counted>();
+  const metrics = (path: string, _type: MethodType) => {
+    const counts: Counted = counted.get(path) ?? { started: 0, received: 0, sent: 0, handled: [] };
+    counted.set(path, counts);
+    return {
+      started: () => void (counts.started += 1),
+      received: () => void (counts.received += 1),
+      sent: () => void (counts.sent += 1),
+      handled: (code: Code) => void counts.handled.push(code),
+    };
+  };
+  const gateway = createGateway({
+    methods: new Map([...api.methods, ...methods]),
+    metrics,
+    receiveBytesMax: 2_097_152,
+    concurrentStreamsMax: 100,
+    clientCertAuth: false,
+    isAuthEnabled: () => node.machine.auth.isEnabled,
+    ...options,
+  });
+  const { port, url } = await serveApi({ gateway });
+  return { node, port, url, counted };
+}

@@ -1,0 +1,118 @@
+import { expect, onTestFinished, test } from "vitest";
+import {
+  bidiStream,
+  type Call,
+  type ServerStream,
+  serverStream,
+} from "../../../../../src/wire/grpc/service.ts";
+import {
+  decodeSnapshotRequest,
+  decodeWatchRequest,
+  encodeSnapshotResponse,
+  encodeWatchResponse,
+  newSnapshotResponse,
+  type SnapshotResponse,
+  type WatchRequest,
+  type WatchResponse,
+} from "../../../../../src/wire/proto/gen/rpc.ts";
+import {
+  type ConnectOptions,
+  connectWebSocket,
+  type WebSocketClient,
+} from "../../../../support/web-socket.ts";
+import { type ServedGateway, serveGateway } from "./support/serve.ts";
+
+async function connect(
+  { port }: Pick<ServedGateway, "port">,
+  path: string,
+  options: ConnectOptions = {},
+): Promise<WebSocketClient> {
+  const client = await connectWebSocket(`ws://127.0.0.1:${port}${path}`, options);
+  onTestFinished(() => client.socket.terminate());
+  return client;
+}
+
+const WATCH = JSON.stringify({ create_request: { key: "YQ==" } });
+
+test("messages are the request's body, and the answer's lines are messages", async () => {
+  const gateway = await serveGateway();
+  const { socket, told } = await connect(gateway, "/v3/watch");
+  // A value may go on in the next message, but not in the middle of a word: there is a newline between them.
+  socket.send(WATCH.slice(0, 1));
+  socket.send(Buffer.from(WATCH.slice(1) + WATCH));
+  expect(await told(2)).toEqual([
+    expect.stringMatching(/^\{"result":\{"header":\{[^}]*\},"created":true\}\}$/),
+    expect.stringMatching(/^\{"result":\{"header":\{[^}]*\},"watch_id":"1","created":true\}\}$/),
+  ]);
+});
+
+test.each([
+  ["/v3/kv/range", /^\{"header":\{[^}]*\}\}$/],
+  ["/v3/nothing", /^Not Found$/],
+])("a call with one answer ends with it: %s", async (path, answer) => {
+  const { socket, told, closed } = await connect(await serveGateway(), path);
+  socket.send('{"key":"YQ=="}');
+  expect(await told(1)).toEqual([expect.stringMatching(answer)]);
+  // As etcd's: without a word of farewell.
+  expect(await closed).toBe(1006);
+});
+
+test.each([
+  ["the protocol", { protocols: ["Bearer", "abc.12"] }, "Bearer"],
+  ["a cookie", { headers: { cookie: 'a=b; token="abc.12"' } }, ""],
+])("a browser gives its token by %s", async (_where, options, protocol) => {
+  const opened = Promise.withResolvers<Call>();
+  const method = bidiStream(decodeWatchRequest, encodeWatchResponse, ({ call }) => opened.resolve(call));
+  const gateway = await serveGateway({}, new Map([["/etcdserverpb.Watch/Watch", method]]));
+  const { socket } = await connect(gateway, "/v3/watch", options);
+  expect(socket.protocol).toBe(protocol);
+  expect((await opened.promise).metadata("authorization")).toBe("abc.12");
+});
+
+test("a client that leaves cancels its call", async () => {
+  const opened = Promise.withResolvers<ServerStream<WatchRequest, WatchResponse>>();
+  const method = bidiStream(
+    decodeWatchRequest,
+    encodeWatchResponse,
+    (stream: ServerStream<WatchRequest, WatchResponse>) => opened.resolve(stream),
+  );
+  const gateway = await serveGateway({}, new Map([["/etcdserverpb.Watch/Watch", method]]));
+  const { socket, closed } = await connect(gateway, "/v3/watch");
+  const { call } = await opened.promise;
+  const canceled = new Promise((resolve) => call.onCancel(resolve));
+  socket.close(1000);
+  await canceled;
+  expect(await closed).toBe(1000);
+});
+
+test("who says too much at once is left", async () => {
+  const { socket, closed } = await connect(await serveGateway({ receiveBytesMax: 100 }), "/v3/watch");
+  socket.send("x".repeat(401));
+  expect(await closed).toBe(1009);
+});
+
+test("who does not read is waited for", async () => {
+  const opened = Promise.withResolvers<ServerStream<never, SnapshotResponse>>();
+  const method = serverStream(
+    decodeSnapshotRequest,
+    encodeSnapshotResponse,
+    (_request, stream: ServerStream<never, SnapshotResponse>) => opened.resolve(stream),
+  );
+  const gateway = await serveGateway({}, new Map([["/etcdserverpb.Maintenance/Snapshot", method]]));
+  const { socket, closed } = await connect(gateway, "/v3/maintenance/snapshot");
+  socket.send("{}");
+  socket.pause();
+  const stream = await opened.promise;
+  const blob = new Uint8Array(256 * 1024);
+  let written = 1;
+  while (stream.write(newSnapshotResponse({ blob }))) written += 1;
+  expect(written).toBeLessThan(200);
+  let count = 0;
+  socket.on("message", () => (count += 1));
+  const drained = new Promise<void>((resolve) => stream.onDrain(resolve));
+  socket.resume();
+  await drained;
+  stream.end();
+  await closed;
+  expect(count).toBe(written);
+});

@@ -1,0 +1,79 @@
+import { expect, test, vi } from "vitest";
+import {
+  decodeHealthCheckResponse,
+  encodeHealthCheckRequest,
+  newHealthCheckRequest,
+  ServingStatus,
+} from "../../../../src/wire/proto/gen/health.ts";
+import { Code } from "../../../../src/wire/proto/rpc-error.ts";
+import { TestCall, TestStream } from "./support/calls.ts";
+import { type Opened, openApi } from "./support/open.ts";
+
+const CHECK = "/grpc.health.v1.Health/Check";
+const WATCH = "/grpc.health.v1.Health/Watch";
+
+function check({ api }: Opened, service = ""): ServingStatus {
+  const method = api.methods.get(CHECK);
+  if (method?.type !== "unary") throw new Error("no check");
+  const answer = method.answer(
+    encodeHealthCheckRequest(newHealthCheckRequest({ service })),
+    new TestCall(CHECK),
+  );
+  if (answer instanceof Promise) throw new Error("it is known at once");
+  return decodeHealthCheckResponse(answer).status;
+}
+
+function watch({ api }: Opened, service = ""): TestStream {
+  const method = api.methods.get(WATCH);
+  if (method?.type !== "server_stream") throw new Error("no watch");
+  const stream = new TestStream(new TestCall(WATCH));
+  method.open(encodeHealthCheckRequest(newHealthCheckRequest({ service })), stream);
+  return stream;
+}
+
+const told = (stream: TestStream): ServingStatus[] =>
+  stream.written.map((message) => decodeHealthCheckResponse(message).status);
+
+test("the server serves, and knows no other service", () => {
+  const opened = openApi();
+  expect(check(opened)).toBe(ServingStatus.serving);
+  expect(() => check(opened, "etcdserverpb.KV")).toThrow(
+    expect.objectContaining({ code: Code.notFound, message: "unknown service" }),
+  );
+});
+
+test("it serves while it defragments, unless it is told not to", () => {
+  const opened = openApi();
+  opened.node.isDefragmenting = true;
+  expect(check(opened)).toBe(ServingStatus.serving);
+  const strict = openApi({ stopsOnDefragment: true });
+  strict.node.isDefragmenting = true;
+  expect(check(strict)).toBe(ServingStatus.notServing);
+});
+
+test("who watches is told of each change, until it leaves or the server ends", async () => {
+  vi.useFakeTimers();
+  try {
+    const opened = openApi({ stopsOnDefragment: true });
+    const [stays, leaves] = [watch(opened), watch(opened)];
+    opened.node.isDefragmenting = true;
+    vi.advanceTimersByTime(1000);
+    leaves.call.cancel();
+    opened.node.isDefragmenting = false;
+    vi.advanceTimersByTime(1000);
+    const { serving, notServing } = ServingStatus;
+    expect(told(stays)).toEqual([serving, notServing, serving]);
+    expect(told(leaves)).toEqual([serving, notServing]);
+    await opened.api.close();
+    expect(stays.status).toMatchObject({ message: "etcdserver: server stopped" });
+    expect(leaves.status).toBeUndefined();
+  } finally {
+    vi.useRealTimers();
+  }
+});
+
+test("a service that is not known may be watched for", () => {
+  const stream = watch(openApi(), "other");
+  expect(told(stream)).toEqual([ServingStatus.serviceUnknown]);
+  expect(stream.status).toBeUndefined();
+});

@@ -1,0 +1,160 @@
+/** Leases: granted, kept alive in the order of the asking, looked at, revoked. */
+import { expect, test } from "vitest";
+import {
+  decodeLeaseKeepAliveResponse,
+  encodeLeaseKeepAliveRequest,
+  newPutRequest,
+} from "../../../../src/wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, RpcError } from "../../../../src/wire/proto/rpc-error.ts";
+import { ask, openStream, refusalOf, type TestCall, type TestStream, turns } from "./support/calls.ts";
+import { GRANT, KEEP_ALIVE, LEASES, PUT, REVOKE, TIME_TO_LIVE } from "./support/methods.ts";
+import { bytes, callOf, enableAuth, openApi, ROOT_PASSWORD, text } from "./support/open.ts";
+
+const renew = (stream: TestStream, id: bigint): void => stream.send(encodeLeaseKeepAliveRequest({ id }));
+
+function said(stream: TestStream): readonly string[] {
+  return stream.written.splice(0).map((answer) => {
+    const { header, id, ttl } = decodeLeaseKeepAliveResponse(answer);
+    return `${id}: ${ttl} @${header?.revision}`;
+  });
+}
+
+test("a lease gets a name where it has none, and lives as long as it is granted for", async () => {
+  const { api } = openApi();
+  const { id, ttl, header } = await ask(api, GRANT, { id: 0n, ttl: 100 });
+  expect([id > 0n, ttl, header?.revision]).toEqual([true, 100, 1]);
+  expect((await ask(api, GRANT, { id: 7n, ttl: 1 })).ttl).toBe(2);
+  expect((await ask(api, LEASES, {})).leases).toEqual([{ id: 7n }, { id }]);
+  expect(await refusalOf(ask(api, GRANT, { id: 7n, ttl: 1 }))).toBe("9 etcdserver: lease already exists");
+});
+
+test("what is left of a lease is told, with its keys to who may read them", async () => {
+  const { api } = openApi();
+  await ask(api, GRANT, { id: 7n, ttl: 100 });
+  await ask(api, PUT, newPutRequest({ key: bytes("a"), lease: 7n }));
+  await ask(api, PUT, newPutRequest({ key: bytes("z"), lease: 7n }));
+  const { ttl, grantedTtl, keys, header } = await ask(api, TIME_TO_LIVE, { id: 7n, keys: true });
+  expect([ttl, grantedTtl, keys.map(text), header?.revision]).toEqual([99, 100, ["a", "z"], 3]);
+  expect(await ask(api, TIME_TO_LIVE, { id: 8n, keys: true })).toMatchObject({
+    id: 8n,
+    ttl: -1,
+    grantedTtl: 0,
+  });
+  await enableAuth(api);
+  const alice = await callOf(api, "alice", "a");
+  const denied = `7 ${RPC_ERRORS.permissionDenied.message}`;
+  expect(await refusalOf(ask(api, TIME_TO_LIVE, { id: 7n, keys: true }, alice()))).toBe(denied);
+  expect((await ask(api, TIME_TO_LIVE, { id: 7n, keys: false }, alice())).grantedTtl).toBe(100);
+  expect(await refusalOf(ask(api, REVOKE, { id: 7n }, alice()))).toBe(denied);
+});
+
+test("leases are for users: of those with keys for who may read them, or keep them alive", async () => {
+  const { api } = openApi();
+  for (const [id, key] of [
+    [7n, "a"],
+    [8n, "z"],
+  ] as const) {
+    await ask(api, GRANT, { id, ttl: 100 });
+    await ask(api, PUT, newPutRequest({ key: bytes(key), lease: id }));
+  }
+  await enableAuth(api);
+  const [alice, root] = [await callOf(api, "alice", "a"), await callOf(api, "root", ROOT_PASSWORD)];
+  const nobody = `3 ${RPC_ERRORS.userEmpty.message}`;
+  const denied = `7 ${RPC_ERRORS.permissionDenied.message}`;
+  const asked = [
+    ask(api, GRANT, { id: 9n, ttl: 100 }),
+    ask(api, REVOKE, { id: 9n }),
+    ask(api, TIME_TO_LIVE, { id: 7n, keys: false }),
+    ask(api, LEASES, {}),
+  ];
+  expect(await Promise.all(asked.map(refusalOf))).toEqual(Array(4).fill(nobody));
+  expect(await refusalOf(ask(api, LEASES, {}, alice()))).toBe(denied);
+  expect((await ask(api, LEASES, {}, root())).leases).toHaveLength(2);
+
+  const renewals = async (call?: TestCall): Promise<readonly unknown[]> => {
+    const stream = openStream(api, KEEP_ALIVE, call);
+    renew(stream, 7n);
+    await turns();
+    renew(stream, 8n);
+    await turns();
+    return [...said(stream), stream.status instanceof RpcError && stream.status.message];
+  };
+  expect(await renewals()).toEqual([RPC_ERRORS.userEmpty.message]);
+  expect(await renewals(alice())).toEqual(["7: 100 @3", RPC_ERRORS.permissionDenied.message]);
+  expect(await renewals(root())).toEqual(["7: 100 @3", "8: 100 @3", false]);
+});
+
+test("keys that are told while rights change are not told", async () => {
+  const { api, node } = openApi();
+  await enableAuth(api);
+  await node.propose("leaseGrant", { id: 7n, ttl: 100 });
+  const alice = await callOf(api, "alice", "a");
+  node.catchUp = () => {
+    node.applyNow("authRoleAdd", { name: "other" }, node.machine.auth.callerNamed("root"));
+  };
+  expect(await refusalOf(ask(api, TIME_TO_LIVE, { id: 7n, keys: true }, alice()))).toBe(
+    `3 ${RPC_ERRORS.authOldRevision.message}`,
+  );
+});
+
+test("keep-alives are answered in their order, of the revision when they came", async () => {
+  const { api, node } = openApi();
+  await ask(api, GRANT, { id: 7n, ttl: 100 });
+  const stream = openStream(api, KEEP_ALIVE);
+  renew(stream, 7n);
+  renew(stream, 8n);
+  node.applyNow("put", newPutRequest({ key: bytes("a") }));
+  renew(stream, 7n);
+  stream.sendEnd();
+  await turns();
+  expect([said(stream), stream.status]).toEqual([["7: 100 @1", "8: 0 @1", "7: 100 @2"], "ok"]);
+});
+
+test("an answer that comes late holds up those behind it", async () => {
+  const { api, node } = openApi();
+  const later: (() => void)[] = [];
+  node.leaseKeepAlive = (id) => new Promise((resolve) => later.push(() => resolve(Number(id))));
+  const stream = openStream(api, KEEP_ALIVE);
+  for (const id of [1n, 2n, 3n]) renew(stream, id);
+  later[2]?.();
+  later[1]?.();
+  await turns();
+  expect(said(stream)).toEqual([]);
+  later[0]?.();
+  await turns();
+  expect(said(stream)).toEqual(["1: 1 @1", "2: 2 @1", "3: 3 @1"]);
+});
+
+test("a client with many keep-alives under way, or that reads slowly, is not asked for more", async () => {
+  const { api, node } = openApi();
+  const later: (() => void)[] = [];
+  node.leaseKeepAlive = () => new Promise((resolve) => later.push(() => resolve(1)));
+  const stream = openStream(api, KEEP_ALIVE);
+  for (let at = 0; at < 300; at += 1) renew(stream, 1n);
+  expect([later.length, stream.isPaused]).toEqual([256, true]);
+  stream.room = 10;
+  for (const settle of later.splice(0)) settle();
+  await turns();
+  expect([stream.written.length, stream.isPaused]).toEqual([10, true]);
+  stream.drain();
+  expect(stream.written.length).toBe(256);
+  for (const settle of later.splice(0)) settle();
+  await turns();
+  expect(stream.written.length).toBe(300);
+});
+
+test("a keep-alive that fails ends the stream, after the answers before it", async () => {
+  const { api, node } = openApi();
+  node.leaseKeepAlive = async (id) => {
+    await turns(1);
+    if (id === 2n) throw RPC_ERRORS.notPrimaryLessor;
+    return 5;
+  };
+  const stream = openStream(api, KEEP_ALIVE);
+  for (const id of [1n, 2n, 3n]) renew(stream, id);
+  await turns();
+  expect([said(stream), stream.status]).toEqual([["1: 5 @1"], RPC_ERRORS.notPrimaryLessor]);
+  const closed = openStream(api, KEEP_ALIVE);
+  await api.close();
+  expect(closed.status).toBe(RPC_ERRORS.stopped);
+});

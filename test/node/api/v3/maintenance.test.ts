@@ -1,0 +1,205 @@
+/** Alarms, status, hashes, snapshots, and who may ask for them. */
+import { createHash } from "node:crypto";
+import { expect, test } from "vitest";
+import {
+  AlarmAction,
+  AlarmType,
+  decodeSnapshotResponse,
+  newPutRequest,
+} from "../../../../src/wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, RpcError } from "../../../../src/wire/proto/rpc-error.ts";
+import { ask, openServerStream, refusalOf, TestCall, type TestStream, turns } from "./support/calls.ts";
+import {
+  ALARM,
+  DEFRAGMENT,
+  DOWNGRADE,
+  HASH,
+  HASH_KV,
+  MOVE_LEADER,
+  PUT,
+  SNAPSHOT,
+  STATUS,
+} from "./support/methods.ts";
+import { bytes, callOf, enableAuth, openApi, ROOT_PASSWORD } from "./support/open.ts";
+
+const NOTHING = new Uint8Array(0);
+
+test("the status is what this member knows", async () => {
+  const { api, node } = openApi();
+  await ask(api, PUT, newPutRequest({ key: bytes("a") }));
+  node.leader = 0n;
+  await ask(api, ALARM, { action: AlarmAction.activate, memberId: 7n, alarm: AlarmType.nospace });
+  node.machine.alarms.activate(0n, AlarmType.corrupt);
+  expect(await ask(api, STATUS, {})).toEqual({
+    header: { clusterId: node.clusterId, memberId: node.memberId, revision: 2, raftTerm: 2 },
+    version: "3.5.16",
+    dbSize: node.dbSize,
+    leader: 0n,
+    raftIndex: 2,
+    raftTerm: 2,
+    raftAppliedIndex: 2,
+    errors: ["etcdserver: no leader", "memberID:7 alarm:NOSPACE ", "alarm:CORRUPT "],
+    dbSizeInUse: node.dbSizeInUse,
+    isLearner: false,
+  });
+});
+
+test("no alarm gets into the log that would end an etcd which applies it", async () => {
+  const { api, node } = openApi();
+  for (const request of [
+    { action: AlarmAction.activate, memberId: 7n, alarm: 3 },
+    { action: AlarmAction.activate, memberId: 7n, alarm: -1 },
+    { action: 3, memberId: 7n, alarm: AlarmType.nospace },
+    { action: -1, memberId: 7n, alarm: AlarmType.nospace },
+  ]) {
+    expect(await refusalOf(ask(api, ALARM, request))).toBe(`3 ${RPC_ERRORS.invalidAlarm.message}`);
+  }
+  expect(node.proposed).toEqual([]);
+});
+
+test("anybody may look at alarms, and only root may raise and end them", async () => {
+  const { api } = openApi();
+  const raised = { action: AlarmAction.activate, memberId: 7n, alarm: AlarmType.nospace };
+  expect((await ask(api, ALARM, raised)).alarms).toEqual([{ memberId: 7n, alarm: AlarmType.nospace }]);
+  await enableAuth(api);
+  const all = { action: AlarmAction.get, memberId: 0n, alarm: AlarmType.none };
+  const { alarms, header } = await ask(api, ALARM, all);
+  expect([alarms.length, header?.revision]).toEqual([1, 1]);
+  const ended = { ...raised, action: AlarmAction.deactivate };
+  const alice = await callOf(api, "alice", "a");
+  for (const request of [raised, ended]) {
+    expect(await refusalOf(ask(api, ALARM, request))).toBe(`3 ${RPC_ERRORS.userEmpty.message}`);
+    expect(await refusalOf(ask(api, ALARM, request, alice()))).toBe(
+      `7 ${RPC_ERRORS.permissionDenied.message}`,
+    );
+  }
+  const root = await callOf(api, "root", ROOT_PASSWORD);
+  expect((await ask(api, ALARM, ended, root())).alarms).toHaveLength(1);
+  expect((await ask(api, ALARM, all)).alarms).toEqual([]);
+});
+
+test("hashes are of the database, and of the keys up to a revision", async () => {
+  const { api } = openApi();
+  await ask(api, PUT, newPutRequest({ key: bytes("a"), value: bytes("1") }));
+  const before = await ask(api, HASH_KV, { revision: 0 });
+  await ask(api, PUT, newPutRequest({ key: bytes("a"), value: bytes("2") }));
+  const now = await ask(api, HASH_KV, { revision: 2 });
+  expect([now.hash, now.compactRevision, now.header?.revision]).toEqual([before.hash, -1, 3]);
+  const { hash, header } = await ask(api, HASH, {});
+  expect([hash === now.hash, header?.revision]).toEqual([false, 3]);
+});
+
+test("what only root may ask for is refused in the words that etcd has for it", async () => {
+  const { api, logged } = openApi();
+  await enableAuth(api);
+  const alice = await callOf(api, "alice", "a");
+  for (const [call, refusal] of [
+    [undefined, "2 auth: user name is empty"],
+    [alice, "2 auth: permission denied"],
+    [(): TestCall => new TestCall("", { token: "x.1" }), "2 auth: invalid auth token"],
+  ] as const) {
+    expect(await refusalOf(ask(api, HASH, {}, call?.()))).toBe(refusal);
+    expect(await refusalOf(ask(api, HASH_KV, { revision: 0 }, call?.()))).toBe(refusal);
+    expect(await refusalOf(ask(api, DEFRAGMENT, {}, call?.()))).toBe(refusal);
+    const stream = openServerStream(api, SNAPSHOT, NOTHING, call?.());
+    await turns();
+    expect([stream.status instanceof RpcError && stream.status.message, stream.written.length]).toEqual([
+      refusal.slice(2),
+      0,
+    ]);
+  }
+  const root = await callOf(api, "root", ROOT_PASSWORD);
+  expect(await ask(api, DEFRAGMENT, {}, root())).toEqual({ header: undefined });
+  expect(logged.filter((each) => each.includes("defragment"))).toHaveLength(2);
+});
+
+test("only root hands leadership over, or has the cluster go back to an older version", async () => {
+  const { api, node } = openApi();
+  await enableAuth(api);
+  const alice = await callOf(api, "alice", "a");
+  for (const [call, refusal] of [
+    [undefined, `3 ${RPC_ERRORS.userEmpty.message}`],
+    [alice, `7 ${RPC_ERRORS.permissionDenied.message}`],
+  ] as const) {
+    expect(await refusalOf(ask(api, MOVE_LEADER, { targetId: 7n }, call?.()))).toBe(refusal);
+    expect(await refusalOf(ask(api, DOWNGRADE, { action: 0, version: "3.4" }, call?.()))).toBe(refusal);
+  }
+  const root = await callOf(api, "root", ROOT_PASSWORD);
+  await ask(api, MOVE_LEADER, { targetId: 7n }, root());
+  expect(node.transfers).toEqual([7n]);
+  expect((await ask(api, DOWNGRADE, { action: 0, version: "3.4" }, root())).version).toBe("3.5.0");
+});
+
+test("leadership is handed over by the leader alone", async () => {
+  const { api, node } = openApi();
+  expect(await ask(api, MOVE_LEADER, { targetId: 7n })).toEqual({ header: undefined });
+  expect(node.transfers).toEqual([7n]);
+  node.isLeader = false;
+  expect(await refusalOf(ask(api, MOVE_LEADER, { targetId: 7n }))).toBe("9 etcdserver: not leader");
+});
+
+test("a downgrade is the node's, and answered with the cluster's version", async () => {
+  const { api } = openApi();
+  const { version, header } = await ask(api, DOWNGRADE, { action: 0, version: "3.4" });
+  expect([version, header?.revision]).toEqual(["3.5.0", 1]);
+});
+
+/** Chunks of these sizes, of bytes that all differ. */
+async function* chunksOf(sizes: readonly number[]): AsyncGenerator<Uint8Array, void> {
+  let next = 0;
+  for (const size of sizes) {
+    await turns(1);
+    yield Uint8Array.from({ length: size }, () => (next += 7) & 0xff);
+  }
+}
+
+async function over(stream: TestStream): Promise<void> {
+  await expect.poll(() => stream.status).toBeDefined();
+}
+
+test("a snapshot is sent in blobs of 32 KiB, and its hash behind it", async () => {
+  const { api, node } = openApi();
+  for (const sizes of [[100_000], [10, 40_000, 1, 65_536, 20_000], [32_768, 32_768], [5]]) {
+    const size = sizes.reduce((sum, each) => sum + each);
+    Object.assign(node, { snapshotChunks: chunksOf(sizes), snapshotSize: size });
+    const stream = openServerStream(api, SNAPSHOT, NOTHING);
+    await over(stream);
+    const sent = stream.written.map(decodeSnapshotResponse);
+    const blobs = sent.slice(0, -1).map(({ blob }) => Buffer.from(blob));
+    const whole = Buffer.concat(blobs);
+    expect([whole.length, stream.status]).toEqual([size, "ok"]);
+    expect(blobs.slice(0, -1).every(({ length }) => length === 32_768)).toBe(true);
+    let left = size;
+    for (const { blob, remainingBytes } of sent.slice(0, -1))
+      expect(remainingBytes).toBe((left -= blob.length));
+    const digest = createHash("sha256").update(whole).digest();
+    expect(sent.at(-1)).toEqual({ header: undefined, remainingBytes: 0, blob: new Uint8Array(digest) });
+  }
+});
+
+test("a snapshot waits for a client that reads slowly, and is let go with one that goes away", async () => {
+  const { api, node } = openApi();
+  let isOpen = true;
+  async function* endless(): AsyncGenerator<Uint8Array, void> {
+    try {
+      for (;;) {
+        await turns(1);
+        yield new Uint8Array(32_768);
+      }
+    } finally {
+      isOpen = false;
+    }
+  }
+  Object.assign(node, { snapshotChunks: endless(), snapshotSize: 1e9 });
+  const call = new TestCall(SNAPSHOT);
+  const stream = openServerStream(api, SNAPSHOT, NOTHING, call);
+  stream.room = 3;
+  await turns(20);
+  expect([stream.written.length, isOpen]).toEqual([3, true]);
+  stream.drain(2);
+  await turns(20);
+  expect(stream.written.length).toBe(5);
+  call.cancel();
+  await turns(20);
+  expect([stream.written.length, isOpen]).toEqual([5, false]);
+});

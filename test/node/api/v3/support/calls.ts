@@ -1,0 +1,220 @@
+/** Calls and streams without a transport: what a client sends and sees. */
+import { getEventListeners } from "node:events";
+import type { V3Api } from "../../../../../src/node/api/v3/api.ts";
+import type { Call, Decode, Encode, ServerStream } from "../../../../../src/wire/grpc/service.ts";
+import { Code, RpcError } from "../../../../../src/wire/proto/rpc-error.ts";
+
+export class TestCall implements Call {
+  readonly path: string;
+  readonly deadline: number | undefined = undefined;
+  readonly remoteAddress = "127.0.0.1:50000";
+  readonly commonName: string | undefined;
+  readonly #metadata: Readonly<Record<string, string>>;
+  readonly #controller = new AbortController();
+  readonly #listeners: ((reason: RpcError) => void)[] = [];
+  #reason: RpcError | undefined = undefined;
+
+  constructor(path = "", metadata: Readonly<Record<string, string>> = {}, commonName?: string) {
+    this.path = path;
+    this.#metadata = metadata;
+    this.commonName = commonName;
+  }
+
+  get isCanceled(): boolean {
+    return this.#reason !== undefined;
+  }
+
+  get signal(): AbortSignal {
+    return this.#controller.signal;
+  }
+
+  /** Who are to be told when it ends. */
+  get listenerCount(): number {
+    return this.#listeners.length + getEventListeners(this.signal, "abort").length;
+  }
+
+  metadata(name: string): string | undefined {
+    return this.#metadata[name];
+  }
+
+  metadataAll(name: string): readonly string[] {
+    const value = this.#metadata[name];
+    return value === undefined ? [] : [value];
+  }
+
+  metadataBytes(): undefined {
+    return undefined;
+  }
+
+  onCancel(listener: (reason: RpcError) => void): void {
+    if (this.#reason === undefined) this.#listeners.push(listener);
+    else listener(this.#reason);
+  }
+
+  setHeader(): void {}
+
+  setTrailer(): void {}
+
+  cancel(reason: RpcError = new RpcError(Code.canceled, "context canceled")): void {
+    this.#reason = reason;
+    this.#controller.abort(reason);
+    for (const listener of this.#listeners.splice(0)) listener(reason);
+  }
+}
+
+/** The server's end of a stream, with the client's hands on it. */
+export class TestStream implements ServerStream<Uint8Array, Uint8Array> {
+  readonly call: TestCall;
+  readonly written: Uint8Array[] = [];
+  /** How many messages the client takes before it stops to read. */
+  room: number = Number.POSITIVE_INFINITY;
+  isPaused = false;
+  status: RpcError | "ok" | undefined = undefined;
+  readonly #waiting: Uint8Array[] = [];
+  #onMessage: ((message: Uint8Array) => void) | undefined = undefined;
+  #onEnd: (() => void) | undefined = undefined;
+  #onDrain: (() => void) | undefined = undefined;
+  #hasEnded = false;
+
+  constructor(call: TestCall) {
+    this.call = call;
+  }
+
+  onMessage(listener: (message: Uint8Array) => void): void {
+    this.#onMessage = listener;
+    this.#deliver();
+  }
+
+  onEnd(listener: () => void): void {
+    this.#onEnd = listener;
+    this.#deliver();
+  }
+
+  onDrain(listener: () => void): void {
+    this.#onDrain = listener;
+  }
+
+  pause(): void {
+    this.isPaused = true;
+  }
+
+  resume(): void {
+    this.isPaused = false;
+    this.#deliver();
+  }
+
+  write(message: Uint8Array): boolean {
+    return this.writeEncoded(message);
+  }
+
+  writeEncoded(message: Uint8Array): boolean {
+    if (this.status !== undefined) return true;
+    this.written.push(message);
+    this.room -= 1;
+    return this.room > 0;
+  }
+
+  sendHeaders(): void {}
+
+  end(): void {
+    this.status ??= "ok";
+  }
+
+  fail(error: RpcError): void {
+    this.status ??= error;
+  }
+
+  /** From the client. */
+  send(message: Uint8Array): void {
+    this.#waiting.push(message);
+    this.#deliver();
+  }
+
+  sendEnd(): void {
+    this.#hasEnded = true;
+    this.#deliver();
+  }
+
+  /** The client has read on. */
+  drain(room: number = Number.POSITIVE_INFINITY): void {
+    this.room = room;
+    this.#onDrain?.();
+  }
+
+  #deliver(): void {
+    while (!this.isPaused && this.#onMessage !== undefined) {
+      const message = this.#waiting.shift();
+      if (message === undefined) break;
+      this.#onMessage(message);
+    }
+    if (this.#hasEnded && this.#waiting.length === 0) {
+      const onEnd = this.#onEnd;
+      this.#onEnd = undefined;
+      onEnd?.();
+    }
+  }
+}
+
+export interface Method<Request, Response> {
+  readonly path: string;
+  readonly encode: Encode<Request>;
+  readonly decode: Decode<Response>;
+}
+
+/** @throws RpcError, by the promise. */
+export async function ask<Request, Response>(
+  api: Pick<V3Api, "methods">,
+  { path, encode, decode }: Method<Request, Response>,
+  request: Request,
+  call: TestCall = new TestCall(path),
+): Promise<Response> {
+  const method = api.methods.get(path);
+  if (method?.type !== "unary") throw new Error(`${path} is not unary`);
+  return decode(await method.answer(encode(request), call));
+}
+
+export function openStream(
+  api: Pick<V3Api, "methods">,
+  path: string,
+  call: TestCall = new TestCall(path),
+): TestStream {
+  const method = api.methods.get(path);
+  if (method === undefined || method.type === "unary" || method.type === "server_stream")
+    throw new Error(`${path} is no stream`);
+  const stream = new TestStream(call);
+  method.open(stream);
+  return stream;
+}
+
+export function openServerStream(
+  api: Pick<V3Api, "methods">,
+  path: string,
+  message: Uint8Array,
+  call: TestCall = new TestCall(path),
+): TestStream {
+  const method = api.methods.get(path);
+  if (method?.type !== "server_stream") throw new Error(`${path} is no stream`);
+  const stream = new TestStream(call);
+  method.open(message, stream);
+  return stream;
+}
+
+/** `12 mvcc: …`: code and text. */
+export async function refusalOf(asking: Promise<unknown>): Promise<string> {
+  try {
+    await asking;
+  } catch (error) {
+    if (error instanceof RpcError) return `${error.code} ${error.message}`;
+    throw error;
+  }
+  throw new Error("it was not refused");
+}
+
+/** What is in the event loop by now has happened. */
+export async function turns(count = 4): Promise<void> {
+  for (let i = 0; i < count; i += 1) {
+    await new Promise<void>((resolve) => {
+      setImmediate(resolve);
+    });
+  }
+}

@@ -1,0 +1,218 @@
+/** A cluster of one member in memory: what is proposed is applied at once, in the next turn of the event loop. */
+import type { DatabaseCopy, LeaseTimes, V3NodePort } from "../../../../../src/node/api/v3/node-port.ts";
+import type { Member } from "../../../../../src/node/membership/member.ts";
+import type { AuthTokens } from "../../../../../src/node/state/auth/auth-tokens.ts";
+import { hashPassword } from "../../../../../src/node/state/auth/bcrypt.ts";
+import { type Caller, NOBODY } from "../../../../../src/node/state/auth/caller.ts";
+import { SimpleTokens } from "../../../../../src/node/state/auth/simple-tokens.ts";
+import { WatchHub } from "../../../../../src/node/state/mvcc/watch-hub.ts";
+import { V3Machine } from "../../../../../src/node/state/v3-machine.ts";
+import { MemoryBackend } from "../../../../../src/node/storage/backend/memory-backend.ts";
+import { newInternalRaftRequest } from "../../../../../src/wire/proto/gen/raft-internal.ts";
+import { RPC_ERRORS, type RpcError } from "../../../../../src/wire/proto/rpc-error.ts";
+import type { V3Kind, V3Requests, V3Responses } from "../../../../../src/wire/proto/v3-requests.ts";
+
+const MEMBER_ID = 0x8e9e05c52164694dn;
+const BCRYPT_COST = 4;
+
+export interface TestNodeOptions {
+  readonly quotaBytes?: number;
+  readonly tokens?: AuthTokens;
+}
+
+export class TestNode implements V3NodePort {
+  readonly memberId: bigint = MEMBER_ID;
+  readonly clusterId: bigint = 0xcdf818194e3a8c32n;
+  readonly requestTimeoutMs = 7000;
+  electionTimeoutMs = 20;
+  readonly tokens: AuthTokens;
+  readonly backend: MemoryBackend = new MemoryBackend();
+  readonly machine: V3Machine;
+  readonly watches: WatchHub;
+  term = 2;
+  committed = 0;
+  applied = 0;
+  leader: bigint = MEMBER_ID;
+  isLeader = true;
+  isLearner = false;
+  members: readonly Member[] = [
+    { id: MEMBER_ID, name: "default", peerUrls: ["http://localhost:2380"], clientUrls: [], isLearner: false },
+  ];
+  clusterVersion: string | undefined = "3.5.0";
+  readonly downgradeInfo = { isEnabled: false, targetVersion: "" };
+  isDefragmenting = false;
+  /** Kinds and requests, as they were proposed. */
+  readonly proposed: {
+    readonly kind: V3Kind;
+    readonly request: unknown;
+    readonly caller: Caller | undefined;
+  }[] = [];
+  /** Given to `transferLeadership`. */
+  readonly transfers: bigint[] = [];
+  linearized = 0;
+  /** The token of whoever promoted last. */
+  promotedBy: string | undefined;
+  /** Thrown by what would have to wait for the cluster. */
+  failure: RpcError | undefined = undefined;
+  /** Before anything is applied, and before `linearize` resolves: other members are heard of. */
+  catchUp: (() => void) | undefined = undefined;
+  /** What has been proposed is about to be applied. */
+  beforeApply: ((kind: V3Kind) => void) | undefined = undefined;
+  snapshotChunks: AsyncIterable<Uint8Array> | undefined = undefined;
+  snapshotSize = 0;
+  #requestId = 1n;
+
+  constructor({ quotaBytes = Number.POSITIVE_INFINITY, tokens }: TestNodeOptions = {}) {
+    this.tokens = tokens ?? { simple: new SimpleTokens(300_000), jwt: undefined };
+    this.machine = V3Machine.open(this.backend, {
+      leases: { minTtl: 2, retryMs: 7000, checkpointMs: undefined, isCheckpointKept: false },
+      auth: { tokens: this.tokens.simple, hashPassword: (password) => hashPassword(password, BCRYPT_COST) },
+      quotaBytes,
+    });
+    this.machine.lessor.promote(performance.now(), 0);
+    this.watches = new WatchHub(this.machine.kv);
+    this.watches.onBehind = () => setImmediate(() => this.#catchUp());
+  }
+
+  get dbSize(): number {
+    return this.backend.size;
+  }
+
+  get dbSizeInUse(): number {
+    return this.backend.sizeInUse;
+  }
+
+  raftStatus(): never {
+    throw new Error("not asked for");
+  }
+
+  nextRequestId(): bigint {
+    this.#requestId += 1n;
+    return this.#requestId;
+  }
+
+  async propose<K extends V3Kind>(kind: K, request: V3Requests[K], caller?: Caller): Promise<V3Responses[K]> {
+    this.proposed.push({ kind, request, caller });
+    await this.#turn();
+    this.beforeApply?.(kind);
+    return this.applyNow(kind, request, caller);
+  }
+
+  /** As if another member had proposed it, or this one. @throws RpcError */
+  applyNow<K extends V3Kind>(kind: K, request: V3Requests[K], caller: Caller = NOBODY): V3Responses[K] {
+    this.committed += 1;
+    this.applied = this.committed;
+    const header = { id: 0n, ...caller };
+    const outcome = this.machine.apply(newInternalRaftRequest({ header, [kind]: request }), {
+      index: this.applied,
+      now: performance.now(),
+      isServing: true,
+    });
+    this.watches.flush();
+    if (outcome.type === "refused") throw outcome.error;
+    if (outcome.type !== "answered") throw new Error(`unexpected: ${outcome.type}`);
+    return outcome.response as V3Responses[K];
+  }
+
+  async linearize(): Promise<void> {
+    this.linearized += 1;
+    await this.#turn();
+  }
+
+  async waitCompacted(): Promise<void> {
+    while (this.machine.kv.compactSlice()) await this.#turn();
+  }
+
+  async addMember(peerUrls: readonly string[], isLearner: boolean): Promise<Member> {
+    await this.#turn();
+    const member = { id: 5n, name: "", peerUrls, clientUrls: [], isLearner };
+    this.members = [...this.members, member];
+    return member;
+  }
+
+  async removeMember(id: bigint): Promise<void> {
+    await this.#turn();
+    if (!this.members.some((member) => member.id === id)) throw RPC_ERRORS.memberNotFound;
+    this.members = this.members.filter((member) => member.id !== id);
+  }
+
+  async updateMember(id: bigint, peerUrls: readonly string[]): Promise<void> {
+    await this.#turn();
+    this.members = this.members.map((member) => (member.id === id ? { ...member, peerUrls } : member));
+  }
+
+  async promoteMember(id: bigint, token?: string): Promise<void> {
+    this.promotedBy = token;
+    await this.#turn();
+    this.members = this.members.map((member) =>
+      member.id === id ? { ...member, isLearner: false } : member,
+    );
+  }
+
+  async transferLeadership(to: bigint): Promise<void> {
+    await this.#turn();
+    this.transfers.push(to);
+  }
+
+  async leaseKeepAlive(id: bigint): Promise<number> {
+    await this.#turn();
+    const renewal = this.machine.lessor.renew(id, performance.now());
+    return renewal.type === "renewed" ? renewal.ttl : 0;
+  }
+
+  async leaseTimeToLive(id: bigint, withKeys: boolean): Promise<LeaseTimes> {
+    await this.#turn();
+    const { lessor } = this.machine;
+    const times = lessor.timeToLive(id, performance.now());
+    if (times === undefined) return { ttl: -1, grantedTtl: 0, keys: [] };
+    const keys = withKeys ? (lessor.keysOf(id) ?? []) : [];
+    return { ...times, keys: keys.map((key) => Buffer.from(key, "latin1")) };
+  }
+
+  async hash(): Promise<number> {
+    const view = this.backend.takeView();
+    try {
+      return await view.hash();
+    } finally {
+      view.close();
+    }
+  }
+
+  async hashKv(revision: number): Promise<{ hash: number; compactRevision: number; revision: number }> {
+    const { kv } = this.machine;
+    const view = this.backend.takeView();
+    try {
+      const hash = await view.hashKv(revision === 0 ? kv.revision : revision, kv.compactRevision);
+      return { hash, compactRevision: kv.compactRevision, revision: kv.revision };
+    } finally {
+      view.close();
+    }
+  }
+
+  async snapshot(): Promise<DatabaseCopy> {
+    if (this.snapshotChunks !== undefined) return { size: this.snapshotSize, chunks: this.snapshotChunks };
+    return this.backend.takeView().bboltFile();
+  }
+
+  async defragment(): Promise<void> {
+    await this.backend.defragment();
+  }
+
+  async downgrade(): Promise<string> {
+    await this.#turn();
+    return "3.5.0";
+  }
+
+  #catchUp(): void {
+    if (this.watches.catchUp()) setImmediate(() => this.#catchUp());
+  }
+
+  async #turn(): Promise<void> {
+    await new Promise<void>((resolve) => {
+      setImmediate(resolve);
+    });
+    if (this.failure !== undefined) throw this.failure;
+    this.catchUp?.();
+    this.catchUp = undefined;
+  }
+}

@@ -1,0 +1,80 @@
+/** The v3 API over a cluster of one member in memory, called without a transport. */
+import { Registry } from "prom-client";
+import { onTestFinished } from "vitest";
+import { createLogger } from "../../../../../src/lib/logger.ts";
+import { createV3Api, type V3Api, type V3ApiOptions } from "../../../../../src/node/api/v3/api.ts";
+import { newRangeRequest } from "../../../../../src/wire/proto/gen/rpc.ts";
+import { ask, TestCall } from "./calls.ts";
+import {
+  AUTH_ENABLE,
+  AUTHENTICATE,
+  GRANT_PERMISSION,
+  GRANT_ROLE,
+  RANGE,
+  ROLE_ADD,
+  USER_ADD,
+} from "./methods.ts";
+import { TestNode, type TestNodeOptions } from "./node.ts";
+
+export interface Opened {
+  readonly api: V3Api;
+  readonly node: TestNode;
+  readonly registry: Registry;
+  readonly logged: string[];
+}
+
+type Options = Partial<Omit<V3ApiOptions, "node" | "tokens" | "registry" | "logger">> & TestNodeOptions;
+
+export function openApi(options: Options = {}): Opened {
+  const node = new TestNode(options);
+  const registry = new Registry();
+  const logged: string[] = [];
+  const api = createV3Api({
+    clientCertAuth: false,
+    bcryptCost: 4,
+    maxTxnOps: 128,
+    maxRequestBytes: 1_572_864,
+    watchProgressMs: 600_000,
+    quotaBytes: Number.POSITIVE_INFINITY,
+    stopsOnDefragment: false,
+    isExtensive: false,
+    ...options,
+    node,
+    tokens: node.tokens,
+    registry,
+    logger: createLogger("debug", (line) => logged.push(line)),
+  });
+  onTestFinished(() => api.close());
+  return { api, node, registry, logged };
+}
+
+export const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "latin1"));
+export const text = (value: Uint8Array): string => Buffer.from(value).toString("latin1");
+
+export const ROOT_PASSWORD = "r";
+
+/** Users `root`, and `alice` who may read and write what begins with `a`; then auth is on. */
+export async function enableAuth(api: V3Api): Promise<void> {
+  const options = undefined;
+  await ask(api, USER_ADD, { name: "root", password: ROOT_PASSWORD, options, hashedPassword: "" });
+  await ask(api, USER_ADD, { name: "alice", password: "a", options, hashedPassword: "" });
+  await ask(api, ROLE_ADD, { name: "ofA" });
+  const perm = { permType: 2, key: bytes("a"), rangeEnd: bytes("b") };
+  await ask(api, GRANT_PERMISSION, { name: "ofA", perm });
+  await ask(api, GRANT_ROLE, { user: "alice", role: "ofA" });
+  await ask(api, GRANT_ROLE, { user: "root", role: "root" });
+  await ask(api, AUTH_ENABLE, {});
+}
+
+/** @returns A call with the user's token. */
+export async function callOf(api: V3Api, name: string, password: string): Promise<() => TestCall> {
+  const { token } = await ask(api, AUTHENTICATE, { name, password });
+  return () => new TestCall("", { token });
+}
+
+/** The values of keys. */
+export async function valueOf(api: V3Api, key: string, call?: TestCall): Promise<string | undefined> {
+  const { kvs } = await ask(api, RANGE, newRangeRequest({ key: bytes(key) }), call);
+  const [kv] = kvs;
+  return kv !== undefined && "value" in kv ? text(kv.value) : undefined;
+}

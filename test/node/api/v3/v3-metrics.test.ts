@@ -1,0 +1,105 @@
+/** What `/metrics` tells of the v3 state. */
+import { expect, test } from "vitest";
+import {
+  encodeWatchRequest,
+  newCompactionRequest,
+  newDeleteRangeRequest,
+  newPutRequest,
+  newRangeRequest,
+  newRequestOp,
+  newTxnRequest,
+  newWatchCreateRequest,
+  newWatchRequest,
+} from "../../../../src/wire/proto/gen/rpc.ts";
+import { ask, openServerStream, openStream, turns } from "./support/calls.ts";
+import {
+  COMPACT,
+  DEFRAGMENT,
+  DELETE,
+  GRANT,
+  HASH,
+  HASH_KV,
+  PUT,
+  RANGE,
+  REVOKE,
+  SNAPSHOT,
+  TXN,
+  WATCH,
+} from "./support/methods.ts";
+import { bytes, openApi } from "./support/open.ts";
+
+test("operations, leases, watches and the database are told of", async () => {
+  const { api, registry, node } = openApi({ quotaBytes: 1000 });
+  const key = bytes("a");
+  const stream = openStream(api, WATCH);
+  const createRequest = newWatchCreateRequest({ key });
+  stream.send(encodeWatchRequest(newWatchRequest({ createRequest })));
+  const put = newPutRequest({ key, value: bytes("123") });
+  await ask(api, PUT, put);
+  await ask(api, RANGE, newRangeRequest({ key }));
+  await ask(api, RANGE, newRangeRequest({ key, rangeEnd: bytes("b") }));
+  const success = [
+    newRequestOp({ requestPut: put }),
+    newRequestOp({ requestRange: newRangeRequest({ key }) }),
+  ];
+  await ask(api, TXN, newTxnRequest({ success }));
+  await ask(api, TXN, newTxnRequest({ success: success.slice(0, 1) }));
+  await ask(api, DELETE, newDeleteRangeRequest({ key }));
+  await ask(api, COMPACT, newCompactionRequest({ revision: 3 }));
+  for (const id of [1n, 2n]) await ask(api, GRANT, { id, ttl: 100 });
+  await ask(api, REVOKE, { id: 1n });
+  node.machine.lessor.renew(2n, performance.now());
+  await ask(api, HASH, {});
+  await ask(api, HASH_KV, { revision: 0 });
+  await ask(api, DEFRAGMENT, {});
+  openServerStream(api, SNAPSHOT, new Uint8Array(0));
+  await turns(20);
+  const said = (await registry.metrics()).split("\n");
+  const value = (name: string): number =>
+    Number(said.find((line) => line.startsWith(`${name} `))?.split(" ")[1]);
+  expect({
+    puts: value("etcd_mvcc_put_total"),
+    putBytes: value("etcd_debugging_mvcc_total_put_size_in_bytes"),
+    ranges: value("etcd_mvcc_range_total"),
+    deletes: value("etcd_mvcc_delete_total"),
+    txns: value("etcd_mvcc_txn_total"),
+    revision: value("etcd_debugging_mvcc_current_revision"),
+    compacted: value("etcd_debugging_mvcc_compact_revision"),
+    keys: value("etcd_debugging_mvcc_keys_total"),
+    events: value("etcd_debugging_mvcc_events_total"),
+    watchers: value("etcd_debugging_mvcc_watcher_total"),
+    granted: value("etcd_debugging_lease_granted_total"),
+    revoked: value("etcd_debugging_lease_revoked_total"),
+    ttls: value("etcd_debugging_lease_ttl_total_sum"),
+    pending: value("etcd_debugging_mvcc_pending_events_total"),
+    renewed: value("etcd_debugging_lease_renewed_total"),
+    quota: value("etcd_server_quota_backend_bytes"),
+    size: value("etcd_mvcc_db_total_size_in_bytes"),
+    hashes: value("etcd_mvcc_hash_duration_seconds_count"),
+    hashesByRevision: value("etcd_mvcc_hash_rev_duration_seconds_count"),
+    defragments: value("etcd_disk_backend_defrag_duration_seconds_count"),
+    snapshots: value("etcd_disk_backend_snapshot_duration_seconds_count"),
+  }).toEqual({
+    puts: 3,
+    putBytes: 12,
+    ranges: 3,
+    deletes: 1,
+    txns: 1,
+    revision: 5,
+    compacted: 3,
+    keys: 0,
+    events: 4,
+    watchers: 1,
+    granted: 2,
+    revoked: 1,
+    ttls: 200,
+    pending: 0,
+    renewed: 1,
+    quota: 1000,
+    size: node.dbSize,
+    hashes: 1,
+    hashesByRevision: 1,
+    defragments: 1,
+    snapshots: 1,
+  });
+});

@@ -1,0 +1,198 @@
+import { existsSync, mkdtempSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import { createLogger } from "../../../src/lib/logger.ts";
+import type { AskCluster } from "../../../src/node/bootstrap/ask-cluster.ts";
+import { bootstrap, proxyPeerUrls } from "../../../src/node/bootstrap/bootstrap.ts";
+import { readNodeConfig } from "../../../src/node/config/node.ts";
+import type { NodeConfig } from "../../../src/node/config/node-config.ts";
+import type { NameResolver } from "../../../src/wire/net/resolver.ts";
+import { clusterId, memberId } from "../../../src/wire/proto/member-id.ts";
+import { member, NOBODY, recordingLogger, running, zone } from "./support.ts";
+import { startTokenService } from "./token-service.ts";
+
+const dataDir = (): string => join(mkdtempSync(join(tmpdir(), "bootstrap-")), "data");
+
+function config(...argv: string[]): NodeConfig {
+  const command = readNodeConfig(
+    [`--data-dir=${dataDir()}`, ...argv],
+    {},
+    createLogger("fatal"),
+    () => undefined,
+  );
+  if (command.type !== "run") throw new Error(command.type);
+  return command.config;
+}
+
+function tools(ask: AskCluster = NOBODY, names: NameResolver = zone({}, {})) {
+  const { logger, lines } = recordingLogger();
+  return { names, ask, logger, signal: new AbortController().signal, lines };
+}
+
+const A = "http://a:2380";
+const B = "http://b:2380";
+
+describe("a founding member, as given", () => {
+  const given = (...argv: string[]) =>
+    config("--name=a", `--initial-advertise-peer-urls=${A}`, `--initial-cluster=a=${A},b=${B}`, ...argv);
+
+  test("has etcd's ids, by URLs and token", async () => {
+    const found = await bootstrap(given("--initial-cluster-token=t"), tools());
+    const ids = [memberId([A], "t"), memberId([B], "t")];
+    expect(found).toEqual({
+      type: "member",
+      isNew: true,
+      memberId: ids[0],
+      clusterId: clusterId(ids),
+      members: [member(ids[0] ?? 0n, [A], "a"), member(ids[1] ?? 0n, [B], "b")],
+    });
+  });
+
+  test("that the cluster knows as one that ran is refused", async () => {
+    const id = memberId([A], "etcd-cluster");
+    const known = { clusterId: 1n, members: [member(id, [A], "a", ["http://a:2379"])] };
+    await expect(bootstrap(given(), tools(running({ [B]: known })))).rejects.toThrow(
+      `member ${id.toString(16)} has already been bootstrapped; ${B} knows it as "a"`,
+    );
+  });
+
+  test.each([
+    ["that never started", { clusterId: 1n, members: [member(memberId([A], "etcd-cluster"), [A], "a")] }],
+    ["of another cluster", { clusterId: 1n, members: [member(9n, ["http://x:1"], "x", ["http://x:2"])] }],
+  ])("%s is let in", async (_what, known) => {
+    expect(await bootstrap(given(), tools(running({ [B]: known })))).toMatchObject({
+      type: "member",
+      isNew: true,
+    });
+  });
+
+  test("that is not in the list, or is elsewhere in it, is refused", async () => {
+    await expect(bootstrap(config("--name=c", `--initial-cluster=a=${A}`), tools())).rejects.toThrow(
+      `couldn't find local name "c" in the initial cluster configuration`,
+    );
+    await expect(
+      bootstrap(config("--name=a", "--initial-cluster=a=http://localhost:1"), tools()),
+    ).rejects.toThrow(
+      "--initial-cluster has a=http://localhost:1 but missing from --initial-advertise-peer-urls",
+    );
+    const twice = config("--name=a", `--initial-advertise-peer-urls=${A}`, `--initial-cluster=a=${A},b=${A}`);
+    await expect(bootstrap(twice, tools())).rejects.toThrow("has duplicate url");
+  });
+});
+
+test("by DNS: the same members have the same ids on all of them", async () => {
+  const names = zone(
+    { "_etcd-server._tcp.d.test": ["a.d.test.:2380", "b.d.test.:2380"] },
+    { "a.d.test": ["192.0.2.1"], "b.d.test": ["192.0.2.2"] },
+  );
+  const start = (name: string) =>
+    bootstrap(
+      config(
+        `--name=${name}`,
+        "--discovery-srv=d.test",
+        `--initial-advertise-peer-urls=http://${name}.d.test:2380`,
+      ),
+      tools(NOBODY, names),
+    );
+  const [a, b] = [await start("a"), await start("b")];
+  expect(a).toMatchObject({ type: "member", isNew: true });
+  expect(a.type === "member" && a.clusterId).toBe(b.type === "member" && b.clusterId);
+  expect(a.type === "member" && a.memberId).toBe(memberId(["http://a.d.test:2380"], "etcd-cluster"));
+});
+
+describe("by token", () => {
+  const by = (tokenUrl: string, name: string, ...argv: string[]) =>
+    config(
+      `--name=${name}`,
+      `--discovery=${tokenUrl}`,
+      `--initial-advertise-peer-urls=http://${name}:2380`,
+      ...argv,
+    );
+
+  test("the whole URL is hashed, the cluster token does not count", async () => {
+    const { tokenUrl } = await startTokenService(1);
+    const own = by(tokenUrl, "a", "--initial-cluster-token=ignored");
+    const found = await bootstrap(own, tools());
+    expect(found).toMatchObject({
+      type: "member",
+      isNew: true,
+      memberId: memberId(["http://a:2380"], tokenUrl),
+    });
+    // Until there is a log.
+    expect(existsSync(join(own.dataDir, "discovery-registration"))).toBe(true);
+  });
+
+  test("one too many becomes a proxy of the members", async () => {
+    const service = await startTokenService(2);
+    service.register("b");
+    service.register("a");
+    const { lines, ...rest } = tools();
+    expect(await bootstrap(by(service.tokenUrl, "c"), rest)).toEqual({
+      type: "proxy",
+      peerUrls: ["http://a:2380", "http://b:2380"],
+    });
+    expect(lines.map(({ msg }) => msg)).toContain("discovery cluster is full, falling back to proxy");
+  });
+
+  test("or is refused, if it was told to", async () => {
+    const service = await startTokenService(1);
+    service.register("a");
+    await expect(bootstrap(by(service.tokenUrl, "c", "--discovery-fallback=exit"), tools())).rejects.toThrow(
+      "discovery: cluster is full",
+    );
+  });
+
+  test("does not go with a cluster that runs", async () => {
+    await expect(
+      bootstrap(by("http://d/t", "a", "--initial-cluster-state=existing"), tools()),
+    ).rejects.toThrow("discovery URL should not be set when joining existing initial cluster");
+  });
+});
+
+test("one that joins a running cluster is who the cluster says", async () => {
+  const known = {
+    clusterId: 77n,
+    members: [member(5n, [A], "x", ["http://a:2379"]), member(6n, [B])],
+  };
+  const own = config(
+    "--name=b",
+    "--initial-cluster-state=existing",
+    `--initial-cluster=a=${A},b=${B}`,
+    `--initial-advertise-peer-urls=${B}`,
+  );
+  expect(await bootstrap(own, tools(running({ [A]: known })))).toEqual({
+    type: "member",
+    isNew: false,
+    memberId: 6n,
+    clusterId: 77n,
+    members: known.members,
+  });
+});
+
+describe("a proxy finds its members", () => {
+  test("as given, whether it is one of them or not", async () => {
+    const urls = await proxyPeerUrls(
+      config("--proxy=on", "--name=x", `--initial-cluster=b=${B},a=${A}`),
+      tools(),
+    );
+    expect(urls).toEqual([A, B]);
+  });
+
+  test("by token, when all have registered", async () => {
+    const service = await startTokenService(1);
+    const urls = proxyPeerUrls(config("--proxy=on", `--discovery=${service.tokenUrl}`), tools());
+    service.register("a");
+    expect(await urls).toEqual(["http://a:2380"]);
+  });
+
+  test("by DNS", async () => {
+    const names = zone(
+      { "_etcd-server-ssl._tcp.d.test": ["b.test:1"] },
+      { "b.test": ["192.0.2.2"], localhost: ["127.0.0.1"] },
+    );
+    expect(await proxyPeerUrls(config("--proxy=on", "--discovery-srv=d.test"), tools(NOBODY, names))).toEqual(
+      ["https://b.test:1"],
+    );
+  });
+});

@@ -1,0 +1,151 @@
+import { once } from "node:events";
+import { request as ask, createServer } from "node:http";
+import { connect } from "node:net";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { clusterByToken, observeToken } from "../../../src/node/bootstrap/by-token.ts";
+import type { RegistrationMark } from "../../../src/node/bootstrap/registration-mark.ts";
+import { recordingLogger } from "./support.ts";
+import { startTokenService } from "./token-service.ts";
+
+const NEVER = new AbortController().signal;
+
+function mark(there = false): RegistrationMark & { readonly calls: string[] } {
+  const calls: string[] = [];
+  return {
+    calls,
+    isThere: () => there,
+    put: () => void calls.push("put"),
+  };
+}
+
+async function join(tokenUrl: string, name: string, proxy = "", registration = mark()) {
+  const { logger, lines } = recordingLogger();
+  const peerUrls = [`http://${name}:2380`];
+  const cluster = await clusterByToken({ tokenUrl, proxy, name, peerUrls }, registration, logger, NEVER);
+  return { cluster, lines, calls: registration.calls };
+}
+
+describe("members", () => {
+  test("find each other, and the log tells it in etcd's words", async () => {
+    const service = await startTokenService(2);
+    const [a, b] = await Promise.all([join(service.tokenUrl, "a"), join(service.tokenUrl, "b")]);
+    expect(a.cluster.text).toBe(b.cluster.text);
+    expect([...a.cluster.members.keys()].toSorted()).toEqual(["a", "b"]);
+    expect(a.calls).toEqual(["put"]);
+    const messages = a.lines.map(({ msg }) => msg);
+    expect(messages).toContain("found self from discovery server");
+    expect(messages).toContain("found peer from discovery server");
+    expect(messages.at(-1)).toBe("found all needed peers from discovery server");
+    expect(JSON.stringify([...a.lines, ...b.lines])).toContain(
+      "found peers from discovery server; waiting for more",
+    );
+  });
+
+  test("that registered before and lost their data are refused; the mark is not put for them", async () => {
+    const service = await startTokenService(2);
+    service.register("a");
+    const registration = mark();
+    await expect(join(service.tokenUrl, "a", "", registration)).rejects.toThrow(
+      "discovery: found duplicate id",
+    );
+    expect(registration.calls).toEqual([]);
+  });
+
+  test("that were stopped while they waited go on", async () => {
+    const service = await startTokenService(2);
+    service.register("a");
+    service.register("b");
+    const { cluster } = await join(service.tokenUrl, "a", "", mark(true));
+    expect(cluster.text).toBe("a=http://a:2380,b=http://b:2380");
+  });
+
+  test("of a service that is gone are told so, and when they try again", async () => {
+    const { logger, lines } = recordingLogger();
+    const controller = new AbortController();
+    const service = await startTokenService(1);
+    await service.close();
+    const joined = clusterByToken(
+      { tokenUrl: service.tokenUrl, proxy: "", name: "a", peerUrls: ["http://a:2380"] },
+      mark(),
+      {
+        ...logger,
+        info: (msg, fields) => {
+          logger.info(msg, fields);
+          controller.abort();
+        },
+      },
+      controller.signal,
+    );
+    await expect(joined).rejects.toThrow(/abort/i);
+    expect(lines).toMatchObject([
+      {
+        msg: "failed to connect to discovery service",
+        error: expect.stringContaining("connection refused") as string,
+      },
+      { msg: "retry connecting to discovery service", url: service.tokenUrl },
+    ]);
+  });
+});
+
+test("an observer waits without registering", async () => {
+  const service = await startTokenService(1);
+  const observed = observeToken({ tokenUrl: service.tokenUrl, proxy: "" }, recordingLogger().logger, NEVER);
+  service.register("a");
+  expect((await observed).text).toBe("a=http://a:2380");
+  expect(service.names()).toEqual(["a"]);
+});
+
+describe("a proxy on the way", () => {
+  /** Forwards absolute-form requests as Go sends them, and notes them. */
+  async function startProxy() {
+    const seen: string[] = [];
+    const server = createServer((incoming, outgoing) => {
+      seen.push(`${incoming.method} ${incoming.headers["proxy-authorization"] ?? "-"}`);
+      const url = new URL(incoming.url ?? "");
+      const forwarded = ask(
+        url,
+        { method: incoming.method ?? "GET", headers: incoming.headers },
+        (answer) => {
+          outgoing.writeHead(answer.statusCode ?? 502, answer.headers);
+          answer.pipe(outgoing);
+        },
+      );
+      incoming.pipe(forwarded);
+    });
+    server.on("connect", (incoming, socket) => {
+      seen.push(`CONNECT ${incoming.url}`);
+      const target = new URL(`http://${incoming.url}`);
+      const through = connect(Number(target.port), target.hostname, () =>
+        socket.write("HTTP/1.1 200 OK\r\n\r\n"),
+      );
+      through.pipe(socket).pipe(through);
+    });
+    server.listen(0, "127.0.0.1");
+    await once(server, "listening");
+    onTestFinished(() => {
+      server.closeAllConnections();
+      server.close();
+    });
+    const address = server.address();
+    if (address === null || typeof address === "string") throw new Error("no port");
+    return { at: `127.0.0.1:${address.port}`, seen };
+  }
+
+  test("sees whole URLs, and the password; a scheme is not needed; the log does not have the password", async () => {
+    const [service, proxy] = [await startTokenService(1), await startProxy()];
+    const { cluster, lines } = await join(service.tokenUrl, "a", `http://me:secret@${proxy.at}`);
+    expect(cluster.text).toBe("a=http://a:2380");
+    const basic = `Basic ${Buffer.from("me:secret").toString("base64")}`;
+    expect(new Set(proxy.seen)).toEqual(new Set([`GET ${basic}`, `PUT ${basic}`]));
+    expect(JSON.stringify(lines)).not.toContain("secret");
+    const other = await startTokenService(1);
+    await join(other.tokenUrl, "b", proxy.at);
+    expect(proxy.seen.at(-1)).toBe("GET -");
+  });
+
+  test.each(["http://", "a b", "://"])("%j is none", async (text) => {
+    await expect(join("http://127.0.0.1:1/t", "a", text)).rejects.toThrow(
+      /^invalid proxy address .*--discovery-proxy/,
+    );
+  });
+});

@@ -1,0 +1,69 @@
+import { describe, expect, test } from "vitest";
+import {
+  checkAdvertised,
+  checkUnique,
+  ownUrls,
+  staticCluster,
+} from "../../../src/node/bootstrap/first-cluster.ts";
+import { createPatientResolver } from "../../../src/wire/net/patient-resolver.ts";
+import { recordingLogger, zone } from "./support.ts";
+
+const cluster = (text: string) => staticCluster(text, "t");
+
+test("names and URLs, in etcd's order", () => {
+  const found = cluster("b=http://h:2,a=http://h:3,b=http://h:1");
+  expect(found).toMatchObject({ text: "a=http://h:3,b=http://h:1,b=http://h:2", token: "t" });
+  expect(found.members.get("b")).toEqual(["http://h:1", "http://h:2"]);
+});
+
+test.each(["a", "a=foo", "a=http://h", "a=http://h:1/x"])("%s is refused with the flag", (text) => {
+  expect(() => cluster(text)).toThrow(/^error setting up initial cluster: .*--initial-cluster is NAME=URL/);
+});
+
+test("the own name must be among them", () => {
+  expect(ownUrls(cluster("a=http://h:1"), "a")).toEqual(["http://h:1"]);
+  expect(() => ownUrls(cluster("a=http://h:1"), "b")).toThrow(
+    `couldn't find local name "b" in the initial cluster configuration; it has a (--name, --initial-cluster)`,
+  );
+  expect(() => ownUrls(cluster(""), "b")).toThrow("it has no names");
+});
+
+test("no URL twice", () => {
+  expect(() => checkUnique(cluster("a=http://h:1,b=http://h:1"))).toThrow(
+    "initial cluster a=http://h:1,b=http://h:1 has duplicate url: http://h:1 of a and of b",
+  );
+  expect(() => checkUnique(cluster("a=http://h:1,b=http://h:2"))).not.toThrow();
+});
+
+describe("what is advertised must be what is listed", () => {
+  const check = (text: string, advertised: string[]) => {
+    const names = zone({}, { h: ["192.0.2.1"], alias: ["192.0.2.1"] });
+    const resolver = createPatientResolver(names, recordingLogger().logger, new AbortController().signal, 0);
+    return checkAdvertised(cluster(text), "a", advertised, resolver);
+  };
+
+  test("by text or by address", async () => {
+    await expect(check("a=http://h:1,b=http://x:1", ["http://h:1"])).resolves.toBeUndefined();
+    await expect(check("a=http://alias:1", ["http://h:1"])).resolves.toBeUndefined();
+  });
+
+  test.each([
+    [
+      "a=http://h:1",
+      ["http://h:2"],
+      '--initial-cluster has a=http://h:1 but missing from --initial-advertise-peer-urls=http://h:2 (resolved urls: "http://192.0.2.1:2" != "http://192.0.2.1:1")',
+    ],
+    [
+      "a=http://h:1",
+      ["http://h:1", "http://h:2"],
+      "--initial-advertise-peer-urls has http://h:2 but missing from --initial-cluster=a=http://h:1,a=http://h:2",
+    ],
+    [
+      "a=http://nowhere:1",
+      ["http://h:1"],
+      "--initial-cluster has a=http://nowhere:1 but missing from --initial-advertise-peer-urls=http://h:1 (failed to resolve",
+    ],
+  ])("%s is not %j", async (text, advertised, message) => {
+    await expect(check(text, advertised)).rejects.toThrow(message);
+  });
+});

@@ -1,0 +1,30 @@
+import { mkdtempSync, statSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { EnvironmentError } from "../../../src/lib/errors.ts";
+import { registrationMark, removeRegistrationMark } from "../../../src/node/bootstrap/registration-mark.ts";
+
+const fresh = (): string => join(mkdtempSync(join(tmpdir(), "mark-")), "data");
+
+test("it is there from put to remove, for this token and id alone", () => {
+  const dataDir = fresh();
+  const mark = registrationMark(dataDir, "http://d/t", 1n);
+  expect(mark.isThere()).toBe(false);
+  mark.put();
+  expect(mark.isThere()).toBe(true);
+  expect(registrationMark(dataDir, "http://d/other", 1n).isThere()).toBe(false);
+  expect(registrationMark(dataDir, "http://d/t", 2n).isThere()).toBe(false);
+  expect(statSync(dataDir).mode & 0o777).toBe(0o700);
+  removeRegistrationMark(dataDir);
+  expect(mark.isThere()).toBe(false);
+  expect(() => removeRegistrationMark(dataDir)).not.toThrow();
+});
+
+test("a data directory that cannot be is refused with its flag", () => {
+  const file = fresh();
+  writeFileSync(file, "");
+  const mark = registrationMark(file, "http://d/t", 1n);
+  expect(() => mark.put()).toThrow(EnvironmentError);
+  expect(() => mark.put()).toThrow(/cannot write to data directory: .*--data-dir/);
+});

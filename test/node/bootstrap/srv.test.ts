@@ -1,0 +1,131 @@
+import { describe, expect, test } from "vitest";
+import { RefusedError } from "../../../src/lib/errors.ts";
+import { type SrvRequest, srvCluster } from "../../../src/node/bootstrap/srv.ts";
+import { createPatientResolver } from "../../../src/wire/net/patient-resolver.ts";
+import { recordingLogger, zone } from "./support.ts";
+
+const HTTP = "_etcd-server._tcp.d.test";
+const HTTPS = "_etcd-server-ssl._tcp.d.test";
+const HOSTS = {
+  "a.d.test": ["192.0.2.1"],
+  "b.d.test": ["192.0.2.2"],
+  "c.d.test": ["192.0.2.3", "2001:db8::3"],
+  "alias-of-a": ["192.0.2.1"],
+};
+
+async function find(services: Record<string, string[]>, request: Partial<SrvRequest> = {}) {
+  const names = zone(services, HOSTS);
+  const { logger, lines } = recordingLogger();
+  const addresses = createPatientResolver(names, logger, new AbortController().signal, 0);
+  const cluster = await srvCluster(
+    {
+      domain: "d.test",
+      suffix: "",
+      name: "me",
+      advertisePeerUrls: ["http://a.d.test:2380"],
+      token: "t",
+      role: "member",
+      ...request,
+    },
+    { names, addresses, logger },
+  );
+  return { text: cluster.text, lines };
+}
+
+const THREE = ["c.d.test.:2380", "a.d.test.:2380", "b.d.test.:2380"];
+
+test("only the plain name, which etcd 3.4 cannot boot from", async () => {
+  const { text, lines } = await find({ [HTTP]: THREE });
+  expect(text).toBe("0=http://b.d.test:2380,1=http://c.d.test:2380,me=http://a.d.test:2380");
+  expect(lines.filter(({ msg }) => msg.startsWith("get cluster for"))).toMatchObject([
+    { msg: "get cluster for etcd-server-ssl SRV", error: expect.stringContaining("no such host") as string },
+    { msg: "get cluster for etcd-server SRV", "service-name": "etcd-server" },
+  ]);
+});
+
+test("only the name with TLS", async () => {
+  const { text } = await find({ [HTTPS]: THREE }, { advertisePeerUrls: ["https://a.d.test:2380"] });
+  expect(text).toBe("0=https://b.d.test:2380,1=https://c.d.test:2380,me=https://a.d.test:2380");
+});
+
+test("a suffix of the service", async () => {
+  const services = { "_etcd-server-blue._tcp.d.test": ["a.d.test:1", "b.d.test:1"] };
+  const { text } = await find(services, { suffix: "blue", advertisePeerUrls: ["http://a.d.test:1"] });
+  expect(text).toBe("0=http://b.d.test:1,me=http://a.d.test:1");
+});
+
+test("the own entry is found by its address, whatever it is called", async () => {
+  const { text } = await find({ [HTTP]: THREE }, { advertisePeerUrls: ["http://alias-of-a:2380"] });
+  expect(text).toContain("me=http://a.d.test:2380");
+  const six = await find({ [HTTP]: THREE }, { advertisePeerUrls: ["http://[2001:db8::3]:2380"] });
+  expect(six.text).toContain("me=http://c.d.test:2380");
+});
+
+test("targets keep their spelling, and addresses their brackets", async () => {
+  const { text } = await find(
+    { [HTTP]: ["192.0.2.1:1", "2001:db8::9:1"] },
+    { advertisePeerUrls: ["http://a.d.test:1"] },
+  );
+  expect(text).toBe("0=http://[2001:db8::9]:1,me=http://192.0.2.1:1");
+});
+
+test("several own URLs are one member's; a record that is there twice counts once", async () => {
+  const services = { [HTTP]: ["a.d.test:1", "a.d.test:2", "b.d.test:1", "b.d.test:1"] };
+  const { text } = await find(services, { advertisePeerUrls: ["http://a.d.test:1", "http://a.d.test:2"] });
+  expect(text).toBe("0=http://b.d.test:1,me=http://a.d.test:1,me=http://a.d.test:2");
+});
+
+test("no other gets the own name, even if it is a number", async () => {
+  const { text } = await find({ [HTTP]: THREE }, { name: "0" });
+  expect(text).toBe("0=http://a.d.test:2380,1=http://b.d.test:2380,2=http://c.d.test:2380");
+});
+
+test("a proxy need not be among them", async () => {
+  const { text } = await find({ [HTTP]: ["b.d.test:1"] }, { role: "proxy" });
+  expect(text).toBe("0=http://b.d.test:1");
+});
+
+describe("refused", () => {
+  test("no record at all", async () => {
+    await expect(find({})).rejects.toThrow(
+      "error setting up initial cluster: error querying DNS SRV records for _etcd-server-ssl lookup " +
+        `${HTTPS}: no such host; error querying DNS SRV records for _etcd-server lookup ${HTTP}: no such host`,
+    );
+  });
+
+  test("the own entry is not there", async () => {
+    await expect(find({ [HTTP]: ["b.d.test:2380"] })).rejects.toThrow(
+      'error setting up initial cluster: cannot find local etcd member "me" in SRV records; they have http://b.d.test:2380',
+    );
+    await expect(find({ [HTTP]: THREE }, { advertisePeerUrls: ["http://a.d.test:2381"] })).rejects.toThrow(
+      'cannot find local etcd member "me" in SRV records',
+    );
+  });
+
+  test("the own entry is of the other scheme", async () => {
+    const found = find({ [HTTPS]: ["a.d.test:2380"] });
+    await expect(found).rejects.toThrow(
+      "bootstrap at https://a.d.test:2380 from DNS for etcd-server-ssl has scheme mismatch with expected peer http://a.d.test:2380",
+    );
+  });
+
+  test("both names have records", async () => {
+    await expect(find({ [HTTP]: THREE, [HTTPS]: ["b.d.test:2380"] })).rejects.toThrow(
+      /both _etcd-server-ssl and _etcd-server have records for d\.test .*keep the records of one of them/,
+    );
+  });
+
+  test("an own URL without an address", async () => {
+    const found = find({ [HTTP]: THREE }, { advertisePeerUrls: ["http://gone.d.test:2380"] });
+    await expect(found).rejects.toThrow(RefusedError);
+    await expect(found).rejects.toThrow(
+      /lookup gone\.d\.test: no such host; --initial-advertise-peer-urls names it/,
+    );
+  });
+
+  test("a target without an address: a smaller cluster would be another one", async () => {
+    await expect(find({ [HTTP]: [...THREE, "gone.d.test:2380"] })).rejects.toThrow(
+      /lookup gone\.d\.test: no such host; a cluster without this member would be another one/,
+    );
+  });
+});

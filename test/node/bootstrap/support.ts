@@ -1,0 +1,79 @@
+/** Stand-ins for DNS and for members that can be asked. */
+
+import { createLogger, type Logger } from "../../../src/lib/logger.ts";
+import type { AskCluster } from "../../../src/node/bootstrap/ask-cluster.ts";
+import type { Member } from "../../../src/node/membership/member.ts";
+import type { NameResolver, ServiceRecord } from "../../../src/wire/net/resolver.ts";
+
+export interface Line {
+  readonly level: string;
+  readonly msg: string;
+  readonly [field: string]: unknown;
+}
+
+export function recordingLogger(): { readonly logger: Logger; readonly lines: Line[] } {
+  const lines: Line[] = [];
+  return { logger: createLogger("debug", (line) => lines.push(JSON.parse(line) as Line)), lines };
+}
+
+function dnsError(code: string): Error {
+  return Object.assign(new Error(`query failed ${code}`), { code });
+}
+
+/** A zone: `_service._tcp.domain` to `target:port`, host to addresses. What is not in it does not exist. */
+export function zone(
+  services: Readonly<Record<string, readonly string[]>>,
+  hosts: Readonly<Record<string, readonly string[]>>,
+): NameResolver {
+  return {
+    services(name) {
+      const records = services[name];
+      if (records === undefined) return Promise.reject(dnsError("ENOTFOUND"));
+      return Promise.resolve(
+        records.map((text): ServiceRecord => {
+          const at = text.lastIndexOf(":");
+          return { priority: 0, target: text.slice(0, at), port: Number(text.slice(at + 1)) };
+        }),
+      );
+    },
+    addresses(host) {
+      if (/^[\d.]+$|:/.test(host)) return Promise.resolve([host]);
+      const found = hosts[host];
+      return found === undefined ? Promise.reject(dnsError("ENOTFOUND")) : Promise.resolve(found);
+    },
+  };
+}
+
+export function member(
+  id: bigint,
+  peerUrls: readonly string[],
+  name = "",
+  clientUrls: readonly string[] = [],
+): Member {
+  return { id, peerUrls, isLearner: false, name, clientUrls };
+}
+
+export interface Running {
+  readonly clusterId: bigint;
+  readonly members: readonly Member[];
+  readonly cluster?: string;
+  readonly downgrade?: boolean;
+}
+
+/** Peer URLs of members that answer, with what they say. */
+export function running(at: Readonly<Record<string, Running>>): AskCluster & { readonly asked: string[] } {
+  const asked: string[] = [];
+  const answer = <T>(url: string, path: string, of: (found: Running) => T): Promise<T> => {
+    asked.push(`${url}${path}`);
+    const found = at[url];
+    return found === undefined ? Promise.reject(new Error("connection refused")) : Promise.resolve(of(found));
+  };
+  return {
+    asked,
+    members: (url) => answer(url, "/members", ({ clusterId, members }) => ({ clusterId, members })),
+    version: (url) => answer(url, "/version", ({ cluster = "3.5.0" }) => ({ server: "3.5.16", cluster })),
+    downgradeEnabled: (url) => answer(url, "/downgrade/enabled", ({ downgrade = false }) => downgrade),
+  };
+}
+
+export const NOBODY: AskCluster = running({});

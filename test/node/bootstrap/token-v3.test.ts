@@ -1,0 +1,309 @@
+/** The order of calls, and what becomes of each answer; with a registry in memory that fails when it is told to. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { describe, expect, test } from "vitest";
+import { RefusedError } from "../../../src/lib/errors.ts";
+import type { InitialCluster } from "../../../src/node/bootstrap/initial-cluster.ts";
+import { ClusterFullError } from "../../../src/node/bootstrap/token-join.ts";
+import { joinByTokenV3 } from "../../../src/node/bootstrap/token-v3.ts";
+import {
+  type DiscoveryRpc,
+  type RegistryEvent,
+  type RegistryPair,
+  RpcFailure,
+} from "../../../src/node/bootstrap/token-v3-rpc.ts";
+import { formatId, memberId } from "../../../src/wire/proto/member-id.ts";
+
+const TOKEN = "UPPER/TOKEN";
+const FOLDER = "/_etcd/registry/UPPER/TOKEN";
+const UNAVAILABLE = 14;
+
+const urlOf = (n: number): string => `http://10.0.0.${n}:2380`;
+const keyOf = (n: number): string => `${FOLDER}/members/${formatId(memberId([urlOf(n)], TOKEN))}`;
+const valueOf = (n: number): string => `m${n}=${urlOf(n)}`;
+
+/** A registry, the calls that came, and what they are told instead of an answer. */
+class Registry implements DiscoveryRpc {
+  readonly calls: string[] = [];
+  /** Text of a call to the failures that it has yet to meet. */
+  readonly failures = new Map<string, RpcFailure[]>();
+  /** What each watch tells; one that has told all fails. */
+  readonly watches: RegistryEvent[][] = [];
+  pairs: RegistryPair[] = [];
+  revision = 1;
+
+  constructor(size: string | undefined = "3") {
+    if (size !== undefined) this.store(`${FOLDER}/_config/size`, size);
+  }
+
+  store(key: string, value: string): RegistryEvent {
+    this.revision++;
+    const before = this.pairs.find((pair) => pair.key === key);
+    const pair = { key, value, createRevision: before?.createRevision ?? this.revision };
+    this.pairs = [...this.pairs.filter((other) => other !== before), pair];
+    return { ...pair, type: "put" };
+  }
+
+  async range(key: string, rangeEnd = ""): ReturnType<DiscoveryRpc["range"]> {
+    await this.#came(rangeEnd === "" ? "size" : "members");
+    const found = this.pairs.filter((pair) =>
+      rangeEnd === "" ? pair.key === key : pair.key >= key && pair.key < rangeEnd,
+    );
+    return { revision: this.revision, pairs: found };
+  }
+
+  async put(key: string, value: string): Promise<void> {
+    await this.#came("put");
+    this.store(key, value);
+  }
+
+  async *watch(
+    _key: string,
+    _rangeEnd: string,
+    startRevision: number,
+  ): AsyncGenerator<readonly RegistryEvent[]> {
+    await this.#came(`watch ${startRevision}`);
+    for (const event of this.watches.shift() ?? []) yield [event];
+    throw new RpcFailure(UNAVAILABLE, "the watch has ended");
+  }
+
+  close(): void {}
+
+  async #came(call: string): Promise<void> {
+    this.calls.push(call);
+    const failure = this.failures.get(call)?.shift();
+    if (failure !== undefined) throw failure;
+    await Promise.resolve();
+  }
+}
+
+interface Joining {
+  readonly cluster: Promise<InitialCluster>;
+  readonly waited: number[];
+  readonly marks: string[];
+}
+
+function join(
+  registry: Registry,
+  options: { readonly marked?: boolean; readonly abortAfter?: number } = {},
+): Joining {
+  const waited: number[] = [];
+  const marks: string[] = [];
+  const controller = new AbortController();
+  const cluster = joinByTokenV3(
+    { token: TOKEN, name: "m1", peerUrls: [urlOf(1)] },
+    {
+      rpc: registry,
+      mark: { isThere: () => options.marked ?? false, put: () => void marks.push("put") },
+      signal: controller.signal,
+      sleep: async (ms) => {
+        waited.push(ms);
+        if (waited.length === options.abortAfter) controller.abort(new Error("told to stop"));
+        controller.signal.throwIfAborted();
+        // Whoever waits for calls to come has a turn of the loop, too.
+        await nextTurn();
+      },
+      progress() {},
+      retry() {},
+    },
+  );
+  return { cluster, waited, marks };
+}
+
+async function refusalOf({ cluster }: Joining): Promise<RefusedError> {
+  const error: unknown = await cluster.then(
+    () => undefined,
+    (reason: unknown) => reason,
+  );
+  if (error instanceof RefusedError) return error;
+  throw new Error(`it was not refused: ${String(error)}`);
+}
+
+describe("the calls", () => {
+  test("of the first member: check, put, check, watch from the revision after the list", async () => {
+    const registry = new Registry();
+    registry.watches.push([
+      { type: "put", key: keyOf(2), value: valueOf(2), createRevision: 4 },
+      { type: "put", key: keyOf(2), value: valueOf(2), createRevision: 4 },
+      { type: "delete", key: `${FOLDER}/members/77`, value: "", createRevision: 0 },
+      { type: "put", key: `${FOLDER}/membersX`, value: "x=y", createRevision: 5 },
+      { type: "put", key: `${FOLDER}/members/78`, value: "nothing", createRevision: 6 },
+      { type: "put", key: keyOf(3), value: valueOf(3), createRevision: 7 },
+    ]);
+    const joining = join(registry);
+    expect(await joining.cluster).toMatchObject({
+      text: [1, 2, 3].map(valueOf).join(","),
+      token: TOKEN,
+    });
+    expect(registry.calls).toEqual(["size", "members", "put", "size", "members", "watch 4"]);
+    expect(joining.marks).toEqual(["put"]);
+  });
+
+  test("of the last one: no watch; members in the order of their creation, the first of them", async () => {
+    const registry = new Registry("+2");
+    registry.store(keyOf(2), valueOf(2));
+    registry.failures.set("put", []);
+    const joining = join(registry);
+    expect((await joining.cluster).text).toBe([2, 1].map(valueOf).join(","));
+    expect(registry.calls).toEqual(["size", "members", "put", "size", "members"]);
+  });
+});
+
+describe("what fails is tried again", () => {
+  const failures = (count: number, code = UNAVAILABLE, text = "down"): RpcFailure[] =>
+    Array.from({ length: count }, () => new RpcFailure(code, text));
+
+  test("the check from its beginning, the put by itself; 2 s, 4 s … 256 s, and anew after a success", async () => {
+    const registry = new Registry("1");
+    registry.failures.set("size", failures(9));
+    registry.failures.set("members", failures(1));
+    registry.failures.set("put", failures(2, 3, "etcdserver: user name is empty"));
+    const joining = join(registry);
+    await joining.cluster;
+    expect(joining.waited).toEqual([2, 4, 8, 16, 32, 64, 128, 256, 256, 256, 2, 4].map((s) => s * 1000));
+    expect(registry.calls.slice(9)).toEqual([
+      "size",
+      "members",
+      "size",
+      "members",
+      "put",
+      "put",
+      "put",
+      "size",
+      "members",
+    ]);
+  });
+
+  test("a watch that ends: the list is read anew, and nobody is missed or counted twice", async () => {
+    const registry = new Registry("2");
+    const joining = join(registry);
+    registry.watches.push([]);
+    registry.failures.set("watch 4", [new RpcFailure(1, "the watch was cancelled: history is compacted")]);
+    const { cluster } = joining;
+    await expect.poll(() => registry.calls.includes("watch 4")).toBe(true);
+    registry.store(keyOf(2), valueOf(2));
+    expect((await cluster).text).toBe([1, 2].map(valueOf).join(","));
+  });
+
+  test("a member that was deleted is counted no more", async () => {
+    const registry = new Registry("3");
+    registry.store(keyOf(2), valueOf(2));
+    registry.watches.push([{ type: "delete", key: keyOf(2), value: "", createRevision: 0 }]);
+    const joining = join(registry, { abortAfter: 1 });
+    await expect(joining.cluster).rejects.toThrow("told to stop");
+    expect(registry.calls).toEqual([
+      "size",
+      "members",
+      "put",
+      "size",
+      "members",
+      "watch 5",
+      "size",
+      "members",
+      "watch 5",
+    ]);
+  });
+
+  test("until it is told to stop", async () => {
+    const registry = new Registry();
+    registry.failures.set("size", failures(9));
+    await expect(join(registry, { abortAfter: 3 }).cluster).rejects.toThrow("told to stop");
+  });
+});
+
+describe("what cannot be", () => {
+  test.each(["0", "-1", "abc", "1.5", "0x2", "", "99999999999"])("a size of %j", async (size) => {
+    expect((await refusalOf(join(new Registry(size)))).message).toMatch(/^discovery: size key is bad/);
+  });
+
+  test("a token that nobody prepared", async () => {
+    const registry = new Registry();
+    registry.pairs = [];
+    expect((await refusalOf(join(registry))).message).toMatch(
+      /^discovery: size key not found: .*etcdctl put/,
+    );
+  });
+
+  test("a token that the discovery service says is not there", async () => {
+    const registry = new Registry();
+    registry.failures.set("size", [new RpcFailure(5, "this token expired")]);
+    expect(await refusalOf(join(registry))).toMatchObject({
+      code: "refused_by_service",
+      message: "discovery: this token expired",
+    });
+  });
+
+  test("a token that is full: it registers nothing", async () => {
+    const registry = new Registry("1");
+    registry.store(keyOf(2), valueOf(2));
+    expect(await refusalOf(join(registry))).toBeInstanceOf(ClusterFullError);
+    expect(registry.calls).toEqual(["size", "members"]);
+  });
+
+  test("a race that is lost", async () => {
+    const registry = new Registry("1");
+    const put = registry.put.bind(registry);
+    registry.put = async (key, value) => {
+      registry.store(keyOf(2), valueOf(2));
+      await put(key, value);
+    };
+    expect((await refusalOf(join(registry))).message).toMatch(/^discovery: cluster is full/);
+  });
+
+  test("a name or URL that another member has", async () => {
+    const sameName = new Registry();
+    sameName.store(keyOf(2), `m1=${urlOf(2)}`);
+    expect((await refusalOf(join(sameName))).code).toBe("duplicate_name");
+    const sameUrl = new Registry();
+    sameUrl.store(keyOf(2), `m2=${urlOf(1)}`);
+    expect((await refusalOf(join(sameUrl))).code).toBe("duplicate_url");
+    expect(sameUrl.calls).not.toContain("put");
+  });
+
+  test("a put that the rules of a discovery service refuse", async () => {
+    const registry = new Registry();
+    registry.failures.set("put", [new RpcFailure(9, 'member "m9" came by --discovery URL')]);
+    expect(await refusalOf(join(registry))).toMatchObject({
+      code: "refused_by_service",
+      message: 'discovery: member "m9" came by --discovery URL',
+    });
+  });
+});
+
+describe("a member that has registered before", () => {
+  const registered = (size: string): Registry => {
+    const registry = new Registry(size);
+    registry.store(keyOf(1), valueOf(1));
+    return registry;
+  };
+
+  test("goes on where it stopped, if its data directory says so", async () => {
+    const registry = registered("1");
+    const joining = join(registry, { marked: true });
+    expect((await joining.cluster).text).toBe(valueOf(1));
+    expect(registry.calls).toEqual(["size", "members"]);
+  });
+
+  test("registers again while the cluster is not complete, and not once it is: it may have voted", async () => {
+    const waiting = registered("2");
+    const joining = join(waiting, { abortAfter: 1 });
+    await expect(joining.cluster).rejects.toThrow("told to stop");
+    expect(waiting.calls).toContain("put");
+    expect((await refusalOf(join(registered("1")))).message).toMatch(/^discovery: found duplicate id/);
+  });
+
+  test("is another one's, if the value is", async () => {
+    const registry = new Registry();
+    registry.store(keyOf(1), `other=${urlOf(1)}`);
+    expect((await refusalOf(join(registry))).code).toBe("duplicate_id");
+  });
+
+  test("and was deleted", async () => {
+    const registry = new Registry();
+    const put = registry.put.bind(registry);
+    registry.put = async (key, value) => {
+      await put(key, value);
+      registry.pairs = registry.pairs.filter((pair) => pair.key !== key);
+    };
+    expect((await refusalOf(join(registry))).code).toBe("member_removed");
+  });
+});

@@ -1,0 +1,224 @@
+import { mkdtempSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import { createLogger } from "../../../src/lib/logger.ts";
+import { describeNodeFlags, readNodeConfig } from "../../../src/node/config/node.ts";
+import type { NodeConfig } from "../../../src/node/config/node-config.ts";
+import { NODE_FLAGS } from "../../../src/node/config/node-flags.ts";
+
+interface Line {
+  readonly level: string;
+  readonly msg: string;
+  readonly [field: string]: unknown;
+}
+
+function read(argv: readonly string[], environment: Record<string, string> = {}, host?: string) {
+  const lines: Line[] = [];
+  const log = createLogger("debug", (line) => lines.push(JSON.parse(line) as Line));
+  const command = readNodeConfig(argv, environment, log, () => host);
+  if (command.type !== "run") throw new Error(`it is ${command.type}`);
+  return { config: command.config, lines, warnings: lines.filter(({ level }) => level === "warn") };
+}
+
+const config = (...argv: string[]): NodeConfig => read(argv).config;
+
+function file(text: string): string {
+  const path = join(mkdtempSync(join(tmpdir(), "config-")), "node.yaml");
+  writeFileSync(path, text);
+  return path;
+}
+
+test("without flags it is etcd's default", () => {
+  const { config: found, warnings } = read([]);
+  expect(found).toMatchObject({
+    name: "default",
+    dataDir: "default.etcd",
+    snapshotCount: 100_000,
+    snapshotCatchUpEntries: 5000,
+    maxSnapshots: 5,
+    maxWals: 5,
+    heartbeatMs: 100,
+    electionMs: 1000,
+    preVote: true,
+    strictReconfigCheck: true,
+    maxRequestBytes: 1_572_864,
+    advertisePeerUrls: ["http://localhost:2380"],
+    advertiseClientUrls: ["http://localhost:2379"],
+    initialCluster: "default=http://localhost:2380",
+    initialClusterState: "new",
+    initialClusterToken: "etcd-cluster",
+    discoveryFallback: "proxy",
+    enableV2: false,
+    uiWrite: false,
+    v2Deprecation: "not-yet",
+    cors: ["*"],
+    hostWhitelist: ["*"],
+    tlsMinVersion: "TLSv1.2",
+    tlsMaxVersion: undefined,
+    raftReadTimeoutMs: 5000,
+    proxy: "off",
+    proxyFailureWaitMs: 5000,
+    logLevel: "info",
+    logOutputs: ["stderr"],
+    logRotation: undefined,
+  });
+  expect(found.listenClientUrls).toEqual([
+    { scheme: "http", host: "localhost", port: 2379, text: "http://localhost:2379" },
+  ]);
+  expect(warnings).toMatchObject([
+    { msg: "'data-dir' was empty; using default", "data-dir": "default.etcd" },
+  ]);
+});
+
+describe("what follows from other settings", () => {
+  test("the initial cluster follows the name and the advertised URLs", () => {
+    const own = config("--name=a", "--initial-advertise-peer-urls=http://h:1,http://g:2");
+    expect(own.initialCluster).toBe("a=http://g:2,a=http://h:1");
+    expect(own.dataDir).toBe("a.etcd");
+  });
+
+  test("with the name left alone it does not", () => {
+    expect(config("--initial-advertise-peer-urls=http://h:1").initialCluster).toBe(
+      "default=http://localhost:2380",
+    );
+  });
+
+  test.each(["--discovery=http://x/y", "--discovery-srv=example.com", "--discovery-srv-name=x"])(
+    "%s clears it",
+    (flag) => {
+      expect(config("--name=a", flag).initialCluster).toBe("");
+    },
+  );
+
+  test("a node that listens everywhere is told by the machine's address", () => {
+    const listen = ["--listen-peer-urls=http://0.0.0.0:1", "--listen-client-urls=http://0.0.0.0:2"];
+    const { config: found } = read(
+      [...listen, "--advertise-client-urls=http://localhost:2379"],
+      {},
+      "192.0.2.7",
+    );
+    expect(found.advertisePeerUrls).toEqual(["http://192.0.2.7:1"]);
+    expect(found.advertiseClientUrls).toEqual(["http://192.0.2.7:2"]);
+    const named = read(["--name=a", "--listen-peer-urls=http://0.0.0.0:1"], {}, "2001:db8::7").config;
+    expect(named.initialCluster).toBe("a=http://[2001:db8::7]:1");
+    expect(read(["--listen-peer-urls=http://0.0.0.0:1"]).config.advertisePeerUrls).toEqual([
+      "http://localhost:2380",
+    ]);
+  });
+
+  test("short deadlines between peers are raised", () => {
+    const { config: found, lines } = read(["--raft-read-timeout=1s", "--raft-write-timeout=7s"]);
+    expect([found.raftReadTimeoutMs, found.raftWriteTimeoutMs]).toEqual([5000, 7000]);
+    expect(lines.map(({ msg }) => msg)).toContain("raft-read-timeout increased to minimum value: 5s");
+  });
+
+  test("levels of zap, outputs of both versions", () => {
+    expect(config("--log-level=WARN").logLevel).toBe("warn");
+    expect(config("--log-level=dpanic").logLevel).toBe("panic");
+    expect(config("--debug").logLevel).toBe("debug");
+    expect(config("--log-outputs=stdout,/tmp/x,stdout").logOutputs).toEqual(["/tmp/x", "stdout"]);
+    expect(config("--log-output=stdout").logOutputs).toEqual(["stdout"]);
+    expect(config("--enable-log-rotation", "--log-outputs=/tmp/x").logRotation).toMatchObject({
+      maxSizeMb: 100,
+    });
+  });
+
+  test("both sides' TLS", () => {
+    const found = config(
+      "--cert-file=c",
+      "--key-file=k",
+      "--client-cert-allowed-hostname=h",
+      "--peer-client-cert-auth",
+      "--peer-cert-allowed-cn=a,b",
+      "--tls-max-version=TLS1.3",
+      "--experimental-peer-skip-client-san-verification",
+    );
+    expect(found.clientTls).toMatchObject({ certFile: "c", keyFile: "k", allowedHostnames: ["h"] });
+    expect(found.peerTls).toMatchObject({
+      clientCertAuth: true,
+      allowedCommonNames: ["a", "b"],
+      skipClientSanVerification: true,
+    });
+    expect(found.tlsMaxVersion).toBe("TLSv1.3");
+  });
+});
+
+describe("the file", () => {
+  test("counts alone: flags and variables beside it change nothing, but flags must be flags", () => {
+    const path = file("name: f\nmax-wals: 1\n");
+    const { config: found } = read([`--config-file=${path}`, "--name=x"], {
+      ETCD_NAME: "y",
+      ETCD_MAX_WALS: "z",
+    });
+    expect([found.name, found.maxWals, found.initialCluster]).toEqual(["f", 1, "f=http://localhost:2380"]);
+    expect(() => read([`--config-file=${path}`, "--nonsense"])).toThrow("flag provided but not defined");
+  });
+
+  test("by its variable", () => {
+    expect(read([], { ETCD_CONFIG_FILE: file("name: f") }).config.name).toBe("f");
+  });
+
+  test("needs no advertised client URLs", () => {
+    expect(
+      read([`--config-file=${file("listen-client-urls: http://127.0.0.1:1")}`]).config.advertiseClientUrls,
+    ).toEqual(["http://localhost:2379"]);
+  });
+
+  test("that is not there is named", () => {
+    expect(() => read(["--config-file=/nonexistent"])).toThrow(
+      "open /nonexistent: no such file or directory",
+    );
+  });
+
+  test("discovery clears the default cluster, and contradicts any other", () => {
+    const discovery = "discovery: http://x:1/y\n";
+    expect(read([`--config-file=${file(discovery)}`]).config.initialCluster).toBe("");
+    expect(() => read([`--config-file=${file(`${discovery}initial-cluster: a=http://h:1`)}`])).toThrow(
+      "multiple discovery",
+    );
+  });
+});
+
+describe("nothing is left out in silence", () => {
+  test("what has nothing to act on, what is old, what has another name now", () => {
+    const { warnings } = read([
+      "--data-dir=d",
+      "--enable-pprof",
+      "--snapshot",
+      "--v=3",
+      "--debug",
+      "--debug=true",
+    ]);
+    expect(warnings.map(({ msg }) => msg)).toEqual([
+      expect.stringMatching(/^--enable-pprof has no effect: .*--cpu-prof/),
+      "--debug is deprecated: --log-level=debug",
+      "flag is no longer supported - ignoring",
+      "flag is no longer supported - ignoring",
+    ]);
+  });
+
+  test("what is not done is refused", () => {
+    expect(() => read(["--experimental-enable-v2v3=/v2"])).toThrow(
+      /^--experimental-enable-v2v3 is not supported: /,
+    );
+  });
+});
+
+test("help and version end it, a bad flag before them does not wait", () => {
+  const command = (...argv: string[]) =>
+    readNodeConfig(argv, {}, createLogger("fatal"), () => undefined).type;
+  expect([command("-h"), command("--help"), command("--version"), command("--version=true")]).toEqual([
+    "help",
+    "help",
+    "version",
+    "version",
+  ]);
+});
+
+test("help has every flag with its variable", () => {
+  const help = describeNodeFlags();
+  for (const name of Object.values(NODE_FLAGS).flatMap((table) => Object.keys(table)))
+    expect(help).toContain(`  --${name}`);
+  expect(help).toContain("ETCD_INITIAL_CLUSTER_STATE");
+});

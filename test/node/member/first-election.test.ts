@@ -1,0 +1,47 @@
+import { expect, test } from "vitest";
+import { type FirstElectionOptions, hastenFirstElection } from "../../../src/node/member/first-election.ts";
+
+interface Situation {
+  readonly memberId: bigint;
+  readonly voters: readonly bigint[];
+  readonly connected: readonly bigint[];
+  readonly term?: number;
+  readonly leader?: bigint;
+  readonly mayAdvance?: boolean;
+}
+
+/** What a member does that starts so, for a tenth of a second. */
+async function whatItDoes(situation: Situation): Promise<readonly string[]> {
+  const { memberId, voters, connected, term = 1, leader = 0n, mayAdvance = true } = situation;
+  const done: string[] = [];
+  const status = { config: { voters }, hardState: { term }, softState: { leader } };
+  const engine = {
+    replica: { status: () => status, cluster: { members: voters.map((id) => ({ id })) } },
+    campaign: () => done.push("campaigns"),
+    advanceTicks: (count: number) => done.push(`waits ${10 - count} ticks`),
+  } as unknown as FirstElectionOptions["engine"];
+  const isActive = (id: bigint): boolean => connected.includes(id);
+  const signal = AbortSignal.timeout(100);
+  await hastenFirstElection({ engine, memberId, electionTicks: 10, mayAdvance, isActive, signal });
+  return done;
+}
+
+test("an only voter elects itself", async () => {
+  expect(await whatItDoes({ memberId: 1n, voters: [1n], connected: [], term: 7 })).toEqual(["campaigns"]);
+});
+
+test("one member of a new cluster asks for votes as soon as a majority is there, the others leave it two ticks", async () => {
+  const voters = [1n, 2n, 3n];
+  expect(await whatItDoes({ memberId: 1n, voters, connected: [3n] })).toEqual(["campaigns"]);
+  expect(await whatItDoes({ memberId: 2n, voters, connected: [1n, 3n] })).toEqual(["waits 2 ticks"]);
+  expect(await whatItDoes({ memberId: 1n, voters, connected: [] })).toEqual([]);
+  expect(await whatItDoes({ memberId: 1n, voters, connected: [2n, 3n], mayAdvance: false })).toEqual([]);
+});
+
+test("who may have a leader, or no vote, does not ask", async () => {
+  const voters = [1n, 2n, 3n];
+  const connected = [2n, 3n];
+  expect(await whatItDoes({ memberId: 1n, voters, connected, term: 2 })).toEqual(["waits 2 ticks"]);
+  expect(await whatItDoes({ memberId: 1n, voters, connected, leader: 2n })).toEqual(["waits 2 ticks"]);
+  expect(await whatItDoes({ memberId: 1n, voters: connected, connected })).toEqual(["waits 2 ticks"]);
+});

@@ -1,0 +1,317 @@
+/**
+ * Replicas in one process, driven by hand: messages wait in a list until they are delivered, writes are durable when
+ * the test says so, and time passes when it is told to. All that a test wants to see is kept.
+ */
+
+import { must } from "../../../src/lib/assert.ts";
+import { foundCluster, foundingEntries } from "../../../src/node/membership/founding.ts";
+import type { Member } from "../../../src/node/membership/member.ts";
+import {
+  EMPTY_HARD_STATE,
+  type Entry,
+  type HardState,
+  type Message,
+  type Snapshot,
+} from "../../../src/node/raft/message.ts";
+import { SILENT } from "../../../src/node/raft/raft-logger.ts";
+import type { Answer, DiskOrder, Effect, Outcome } from "../../../src/node/replica/effects.ts";
+import { Replica } from "../../../src/node/replica/replica.ts";
+import type { ReplicaOptions, StoredState } from "../../../src/node/replica/replica-options.ts";
+import type { V3Machine } from "../../../src/node/state/v3-machine.ts";
+import type { MemoryBackend } from "../../../src/node/storage/backend/memory-backend.ts";
+import { EMPTY_REQUEST, type Request } from "../../../src/wire/proto/request.ts";
+import { copyOf, openV3 } from "../../support/v3-state.ts";
+
+/** Milliseconds of a tick. */
+export const TICK_MS = 100;
+export const ELECTION_TICKS = 10;
+
+export const NO_REQUEST: Omit<Request, "id"> = { ...EMPTY_REQUEST, method: "PUT", path: "" };
+
+export function put(path: string, val: string): Omit<Request, "id"> {
+  return { ...NO_REQUEST, path, val };
+}
+
+export const EMPTY: StoredState = {
+  snapshot: undefined,
+  hardState: EMPTY_HARD_STATE,
+  entries: [],
+};
+
+/** What a founding member finds on its disk. */
+export function founding(members: readonly Member[]): StoredState {
+  const entries = foundingEntries(members);
+  return { ...EMPTY, entries, hardState: { term: 1, vote: 0n, commit: entries.length } };
+}
+
+/** One member, with its disk. */
+export class Node {
+  readonly id: bigint;
+  readonly options: ReplicaOptions;
+  replica: Replica;
+  /** In the order in which they were given, but for those that are lists of messages or answers. */
+  readonly effects: Effect[] = [];
+  readonly outcomes: Map<number, Outcome> = new Map();
+  /** Not yet durable. */
+  readonly writing: DiskOrder[] = [];
+  /** What the disk has. */
+  snapshot: Snapshot | undefined;
+  hardState: HardState = EMPTY_HARD_STATE;
+  entries: Entry[] = [];
+  /** What the disk has of the v3 part; the log has the rest. */
+  database: MemoryBackend;
+  /** Databases of snapshots, by index: all members have the same at an index. */
+  private readonly databases: Map<number, MemoryBackend>;
+  /** False: writes stay in `writing` until `finishWrites`. */
+  isDiskFast = true;
+  isUp = true;
+
+  constructor(options: ReplicaOptions, databases: Map<number, MemoryBackend>) {
+    this.id = options.memberId;
+    this.options = options;
+    this.snapshot = options.stored.snapshot;
+    this.hardState = options.stored.hardState;
+    this.entries = [...options.stored.entries];
+    this.databases = databases;
+    this.database = copyOf(options.v3.backend);
+    this.replica = new Replica(options);
+  }
+
+  /** Starts again from what the disk has. */
+  restart(change: Partial<ReplicaOptions> = {}): void {
+    const { snapshot, hardState, entries, options } = this;
+    const after = entries.filter((entry) => entry.index > (snapshot?.index ?? 0));
+    this.writing.length = 0;
+    this.replica = new Replica({
+      ...options,
+      initialMembers: [],
+      stored: { snapshot, hardState, entries: after },
+      v3: openV3(copyOf(this.database)),
+      ...change,
+    });
+  }
+
+  saw<T extends Effect["type"]>(type: T): Extract<Effect, { type: T }>[] {
+    return this.effects.filter((effect): effect is Extract<Effect, { type: T }> => effect.type === type);
+  }
+
+  /** @returns The messages to be sent. */
+  turn(): Message[] {
+    const messages: Message[] = [];
+    for (const effect of this.replica.takeEffects()) {
+      if (effect.type === "send") messages.push(...effect.messages);
+      else if (effect.type === "answers") this.keep(effect.answers);
+      else {
+        this.effects.push(effect);
+        this.perform(effect, messages);
+      }
+    }
+    return messages;
+  }
+
+  finishWrites(): void {
+    for (const order of this.writing.splice(0)) {
+      this.store(order);
+      if (order.mustSync) this.replica.written(order, this.received(order));
+    }
+  }
+
+  private perform(effect: Effect, messages: Message[]): void {
+    switch (effect.type) {
+      case "write":
+        this.writing.push(effect.order);
+        if (this.isDiskFast) this.finishWrites();
+        break;
+      case "sendSnapshot":
+        messages.push(effect.message);
+        break;
+      case "gatherSnapshot":
+        if (effect.isForPeers) this.databases.set(effect.index, copyOf(this.replica.v3.backend));
+        this.replica.snapshotGathered(Buffer.concat([...effect.pieces]));
+        break;
+      case "saveSnapshot":
+        this.database = copyOf(this.replica.v3.backend);
+        this.snapshot = effect.snapshot;
+        this.replica.snapshotSaved(effect.snapshot.index);
+        break;
+      default:
+        break;
+    }
+  }
+
+  private received({ snapshot }: DiskOrder): V3Machine | undefined {
+    if (snapshot === undefined) return undefined;
+    const { index } = snapshot;
+    this.database = must(this.databases.get(index), () => `nobody has sent the database of ${index}`);
+    return openV3(copyOf(this.database));
+  }
+
+  private store({ snapshot, entries, hardState }: DiskOrder): void {
+    if (snapshot !== undefined) {
+      this.snapshot = snapshot;
+      this.entries = [];
+    }
+    const [first] = entries;
+    if (first !== undefined) {
+      this.entries = this.entries.filter((entry) => entry.index < first.index).concat(entries);
+    }
+    if (hardState !== undefined) this.hardState = hardState;
+  }
+
+  private keep(answers: readonly Answer[]): void {
+    for (const { ticket, outcome } of answers) this.outcomes.set(ticket, outcome);
+  }
+}
+
+export interface GroupOptions {
+  readonly size?: number;
+  readonly options?: Partial<ReplicaOptions>;
+}
+
+export class Group {
+  readonly clusterId: bigint;
+  readonly members: readonly Member[];
+  readonly nodes: Map<bigint, Node> = new Map();
+  /** On their way. */
+  wire: Message[] = [];
+  /** True for a message that is lost. */
+  loses: (m: Message) => boolean = () => false;
+  /** Versions that the members say they have, by id; 3.5.16 without. */
+  readonly versions: Map<bigint, string> = new Map();
+  private readonly databases = new Map<number, MemoryBackend>();
+  private nowMs = 0;
+
+  constructor({ size = 3, options = {} }: GroupOptions = {}) {
+    const names = Array.from({ length: size }, (_, at) => `m${at + 1}`);
+    const urls = new Map(names.map((name) => [name, [`http://${name}:2380`]]));
+    const { id, members } = foundCluster(urls, "token");
+    this.clusterId = id;
+    this.members = members;
+    for (const member of members) this.start(member, founding(members), members, options);
+  }
+
+  start(
+    { id, name }: Pick<Member, "id" | "name">,
+    stored: StoredState,
+    initialMembers: readonly Member[],
+    options: Partial<ReplicaOptions> = {},
+  ): Node {
+    let seed = Number(id % 1_000n);
+    const all: ReplicaOptions = {
+      memberId: id,
+      clusterId: this.clusterId,
+      version: "3.5.16",
+      attributes: { name, clientUrls: [`http://${name}:2379`] },
+      stored,
+      v3: openV3(),
+      initialMembers,
+      now: { monotonicMs: this.nowMs, wall: this.wall },
+      heartbeatMs: TICK_MS,
+      electionTicks: ELECTION_TICKS,
+      preVote: true,
+      requestBytesMax: 1_000_000,
+      snapshotCount: 10_000,
+      snapshotCatchUpEntries: 5_000,
+      connections: { activeSince: () => -10_000, snapshotsInFlight: 0 },
+      logger: SILENT,
+      random: (limit) => {
+        seed = (seed * 31 + 7) % 10_007;
+        return seed % limit;
+      },
+      ...options,
+    };
+    const node = new Node(all, this.databases);
+    this.nodes.set(id, node);
+    return node;
+  }
+
+  get wall(): bigint {
+    return 1_700_000_000_000_000_000n + BigInt(this.nowMs) * 1_000_000n;
+  }
+
+  node(at: number): Node {
+    return must([...this.nodes.values()][at], () => `there is no node ${at}`);
+  }
+
+  get leader(): Node {
+    const leading = [...this.nodes.values()].filter(({ isUp, id, replica }) => isUp && replica.leader === id);
+    return must(leading[0], () => "nobody leads");
+  }
+
+  get followers(): Node[] {
+    const { leader } = this;
+    return [...this.nodes.values()].filter((node) => node !== leader && node.isUp);
+  }
+
+  /** Lets everybody think and talk until nobody has anything to say. */
+  settle(): void {
+    for (let round = 0; round < 200; round += 1) {
+      let isQuiet = true;
+      for (const node of this.nodes.values()) {
+        if (!node.isUp) continue;
+        node.replica.setTime({ monotonicMs: this.nowMs, wall: this.wall });
+        const before = node.effects.length;
+        const messages = node.turn();
+        this.answerQuestions(node, before);
+        this.wire.push(...messages);
+        if (messages.length > 0 || node.effects.length > before) isQuiet = false;
+      }
+      const delivered = this.wire;
+      this.wire = [];
+      for (const m of delivered) this.deliver(m);
+      if (isQuiet && delivered.length === 0) return;
+    }
+    throw new Error("the group does not come to rest");
+  }
+
+  tick(count = 1): void {
+    for (let at = 0; at < count; at += 1) {
+      this.nowMs += TICK_MS;
+      for (const node of this.nodes.values()) {
+        if (!node.isUp) continue;
+        node.replica.setTime({ monotonicMs: this.nowMs, wall: this.wall });
+        node.replica.tick();
+      }
+      this.settle();
+    }
+  }
+
+  /** Until somebody leads, everybody has said who it is, and the version is agreed on. */
+  ready(): Node {
+    this.settle();
+    for (let at = 0; at < 100; at += 1) {
+      this.tick();
+      const nodes = [...this.nodes.values()].filter(({ isUp }) => isUp);
+      const areKnown = nodes.every(({ replica }) => replica.cluster.version !== undefined);
+      if (areKnown && nodes.every((node) => node.saw("published").length > 0)) return this.leader;
+    }
+    throw new Error("the group does not get ready");
+  }
+
+  /** Proposes, and runs until it is answered. */
+  propose(node: Node, request: Omit<Request, "id">): Outcome {
+    const ticket = node.replica.propose(request);
+    this.settle();
+    return must(node.outcomes.get(ticket), () => `${request.method} ${request.path} was not answered`);
+  }
+
+  private deliver(m: Message): void {
+    const to = this.nodes.get(m.to);
+    const isLost = this.loses(m) || to === undefined || !to.isUp;
+    const from = this.nodes.get(m.from);
+    if (m.snapshot !== undefined) from?.replica.reportSnapshot(m.to, isLost ? "failed" : "finished");
+    if (isLost) from?.replica.reportUnreachable(m.to);
+    else to.replica.step(m);
+  }
+
+  private answerQuestions(node: Node, from: number): void {
+    for (const effect of node.effects.slice(from)) {
+      if (effect.type !== "askVersions") continue;
+      const seen = effect.members.map(({ id }): [bigint, string | undefined] => [
+        id,
+        this.nodes.get(id)?.isUp === true ? (this.versions.get(id) ?? "3.5.16") : undefined,
+      ]);
+      node.replica.versionsSeen(new Map(seen));
+    }
+  }
+}

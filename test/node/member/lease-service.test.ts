@@ -1,0 +1,43 @@
+/** Whom a member asks how long leases live. What whole members answer: v3-port.test.ts. */
+import { createServer } from "node:http";
+import { expect, test } from "vitest";
+import { LeaseService, type LeaseServiceOptions } from "../../../src/node/member/lease-service.ts";
+import { renewLease } from "../../../src/node/peer/lease-http.ts";
+import { servePeers } from "../peer/support/handler.ts";
+import { NO_LEASES } from "../peer/support/leases.ts";
+import { listen } from "../peer/support/serve.ts";
+
+/** No test waits so long. */
+const FOR_EVER_MS = 600_000;
+
+test("a leader that is frozen is not waited for once another leads", async () => {
+  let reign = new AbortController();
+  const urls = new Map<bigint, string>();
+  const replica = { leader: 1n, cluster: { member: (id: bigint) => ({ id, peerUrls: [urls.get(id)] }) } };
+  const engine = {
+    replica,
+    isUp: true,
+    get sameLeader() {
+      return reign.signal;
+    },
+  };
+  // It takes the question, and never answers.
+  const frozen = createServer(() => {
+    replica.leader = 2n;
+    reign.abort();
+    reign = new AbortController();
+  });
+  urls.set(1n, `http://127.0.0.1:${await listen(frozen)}`);
+  const renew = (): Promise<{ readonly type: "renewed"; readonly ttl: number }> =>
+    Promise.resolve({ type: "renewed", ttl: 5 });
+  urls.set(2n, await servePeers({ leases: { ...NO_LEASES, renew } }));
+  const service = new LeaseService({
+    engine: engine as unknown as LeaseServiceOptions["engine"],
+    memberId: 3n,
+    requestTimeoutMs: FOR_EVER_MS,
+    electionMs: 1000,
+    askRenew: (url, id, signal) => renewLease(url, id, { tls: undefined, timeoutMs: FOR_EVER_MS, signal }),
+    askState: () => Promise.resolve({ type: "failed" }),
+  });
+  expect(await service.keepAlive(7n)).toBe(5);
+});

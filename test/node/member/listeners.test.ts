@@ -1,0 +1,193 @@
+/** A node's doors by its listen URLs. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { request } from "node:http";
+import { connect } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
+import type { NodeConfig } from "../../../src/node/config/node-config.ts";
+import {
+  openClientDoors,
+  openMetricsDoors,
+  openPeerDoors,
+  planClientDoors,
+  type Serving,
+  warnOfIgnoredTls,
+} from "../../../src/node/member/listeners.ts";
+import { openTlsSide } from "../../../src/node/member/tls-side.ts";
+import type { Door } from "../../../src/wire/net/door.ts";
+import type { TlsSide } from "../../../src/wire/pki/tls.ts";
+import { nodeConfig } from "../../support/node-config.ts";
+
+/** Named, but not read here. */
+const CERTIFICATES = ["--cert-file=c", "--key-file=k", "--peer-cert-file=c", "--peer-key-file=k"];
+
+function config(...flags: string[]): NodeConfig {
+  return nodeConfig("--advertise-client-urls=http://127.0.0.1:1", ...CERTIFICATES, ...flags);
+}
+
+const NO_TLS: TlsSide = { server: undefined, client: { options: () => ({}) } };
+const SERVING: Serving = {
+  onRequest: (incoming, outgoing) => outgoing.end(`h1 ${incoming.url}`),
+  onHttp2: (socket) => socket.end("h2"),
+};
+
+async function kept(doors: Promise<Door[]>): Promise<readonly string[]> {
+  const opened = await doors;
+  onTestFinished(async () => {
+    await Promise.all(opened.map((door) => door.close(0)));
+  });
+  return opened.flatMap(({ urls }) => urls);
+}
+
+/** What the door at this URL answers. */
+async function answerOf(url: string, bytes: string): Promise<string> {
+  const { hostname, port } = new URL(url);
+  const socket = connect(Number(port), hostname.replaceAll(/[[\]]/g, ""));
+  let text = "";
+  socket.setEncoding("latin1").on("data", (chunk: string) => {
+    text += chunk;
+  });
+  socket.on("error", () => undefined);
+  socket.write(bytes);
+  return new Promise((resolve) => socket.once("close", () => resolve(text)));
+}
+
+const GET = "GET /a HTTP/1.1\r\nHost: q\r\nConnection: close\r\n\r\n";
+const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+
+describe("plans", () => {
+  const plan = (...flags: string[]): ReturnType<typeof planClientDoors> =>
+    planClientDoors(config(...flags), true);
+
+  test("http and https of one address share it", () => {
+    const urls = "https://127.0.0.1:1,http://127.0.0.1:1,http://127.0.0.1:2";
+    expect(plan(`--listen-client-urls=${urls}`)).toEqual([
+      {
+        address: { host: "127.0.0.1", port: 1 },
+        namedBy: "--listen-client-urls http://127.0.0.1:1,https://127.0.0.1:1",
+        plain: true,
+        secure: true,
+        httpOnly: false,
+      },
+      {
+        address: { host: "127.0.0.1", port: 2 },
+        namedBy: "--listen-client-urls http://127.0.0.1:2",
+        plain: true,
+        secure: false,
+        httpOnly: false,
+      },
+    ]);
+  });
+
+  test("one address cannot be in both of the flags", () => {
+    expect(() =>
+      plan("--listen-client-urls=https://127.0.0.1:1", "--listen-client-http-urls=http://127.0.0.1:1"),
+    ).toThrow(
+      "cannot bind both --client-listen-urls and --client-listen-http-urls on the same url http://127.0.0.1:1",
+    );
+  });
+
+  test("https needs a certificate, in etcd's words", async () => {
+    const secure = config(
+      "--listen-client-urls=https://127.0.0.1:1",
+      "--listen-peer-urls=https://127.0.0.1:1",
+      "--listen-metrics-urls=https://127.0.0.1:1",
+    );
+    expect(() => planClientDoors(secure, false)).toThrow(
+      "TLS key/cert (--cert-file, --key-file) must be provided for client url https://127.0.0.1:1 with HTTPS scheme",
+    );
+    await expect(openPeerDoors(secure, NO_TLS, SERVING, silentLogger)).rejects.toThrow(
+      "cannot listen on TLS for https://127.0.0.1:1: KeyFile and CertFile are not presented",
+    );
+    await expect(openMetricsDoors(secure, NO_TLS, SERVING.onRequest, silentLogger)).rejects.toThrow(
+      "client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url",
+    );
+  });
+});
+
+test("clients: both protocols on one port", async () => {
+  const [url = ""] = await kept(
+    openClientDoors(config("--listen-client-urls=http://127.0.0.1:0"), NO_TLS, SERVING, silentLogger),
+  );
+  expect(await answerOf(url, GET)).toContain("h1 /a");
+  expect(await answerOf(url, PREFACE)).toBe("h2");
+});
+
+test("clients: with URLs for HTTP alone, the others are for gRPC alone", async () => {
+  const flags = ["--listen-client-urls=http://127.0.0.1:0", "--listen-client-http-urls=http://[::1]:0"];
+  const [grpc = "", http = ""] = await kept(openClientDoors(config(...flags), NO_TLS, SERVING, silentLogger));
+  expect(await answerOf(grpc, GET)).toBe("");
+  expect(await answerOf(grpc, PREFACE)).toBe("h2");
+  expect(await answerOf(http, GET)).toContain("h1 /a");
+  expect(await answerOf(http, PREFACE)).toBe("");
+});
+
+test("when one of several addresses fails, none is left open", async () => {
+  const [taken = ""] = await kept(
+    openClientDoors(config("--listen-client-urls=http://127.0.0.1:0"), NO_TLS, SERVING, silentLogger),
+  );
+  const folder = mkdtempSync(join(tmpdir(), "quorate-doors-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const file = `unix://${folder}/a.sock`;
+  const both = config(`--listen-client-urls=${taken},${file}`);
+  const urls = [...both.listenClientUrls].toSorted((a) => (a.scheme === "unix" ? -1 : 1));
+  await expect(
+    openClientDoors({ ...both, listenClientUrls: urls }, NO_TLS, SERVING, silentLogger),
+  ).rejects.toThrow(`cannot listen on --listen-client-urls ${taken}: the port is in use`);
+  const gone = new Promise((resolve) => {
+    request({ socketPath: `${folder}/a.sock` })
+      .once("error", (error: NodeJS.ErrnoException) => resolve(error.code))
+      .end();
+  });
+  expect(await gone).toBe("ENOENT");
+});
+
+test("peers and metrics", async () => {
+  const flags = ["--listen-peer-urls=http://127.0.0.1:0", "--listen-metrics-urls=http://127.0.0.1:0"];
+  const [peer = ""] = await kept(openPeerDoors(config(...flags), NO_TLS, SERVING, silentLogger));
+  const [metrics = ""] = await kept(
+    openMetricsDoors(config(...flags), NO_TLS, SERVING.onRequest, silentLogger),
+  );
+  expect(await answerOf(peer, GET)).toContain("h1 /a");
+  expect(await answerOf(metrics, GET)).toContain("h1 /a");
+  expect(await answerOf(metrics, PREFACE)).toBe("");
+});
+
+test("who is refused by TLS is in the log as etcd has it", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "quorate-doors-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const lines: string[] = [];
+  const logger = createLogger("warn", (line) => lines.push(line));
+  const secure = nodeConfig(
+    "--advertise-client-urls=http://127.0.0.1:1",
+    "--auto-tls",
+    "--peer-auto-tls",
+    `--data-dir=${folder}`,
+    "--listen-client-urls=https://127.0.0.1:0",
+    "--listen-peer-urls=https://127.0.0.1:0",
+  );
+  const side = await openTlsSide("client", secure, silentLogger);
+  const [client = ""] = await kept(openClientDoors(secure, side, SERVING, logger));
+  const [peer = ""] = await kept(openPeerDoors(secure, side, SERVING, logger));
+  expect(client).toMatch(/^https:/);
+  await answerOf(client, GET);
+  await answerOf(peer, GET);
+  await expect.poll(() => lines, { interval: 5 }).toHaveLength(2);
+  expect(lines[0]).toContain('"msg":"rejected connection on client endpoint"');
+  expect(lines[1]).toContain('"msg":"rejected connection on peer endpoint"');
+});
+
+test("what is given but does not count is warned of", () => {
+  const lines: string[] = [];
+  const logger = createLogger("warn", (line) => lines.push((JSON.parse(line) as { msg: string }).msg));
+  const { listenClientUrls } = config("--listen-client-urls=http://127.0.0.1:1,https://127.0.0.1:2");
+  warnOfIgnoredTls("client", listenClientUrls, { certificate: true, clientCertAuth: true }, logger);
+  warnOfIgnoredTls("peer", listenClientUrls, { certificate: false, clientCertAuth: true }, logger);
+  expect(lines).toEqual([
+    "scheme is http or unix while key and cert files are present; ignoring key and cert files",
+    "scheme is http or unix while --client-cert-auth is enabled; ignoring client cert auth for this URL",
+    "scheme is HTTP while --peer-client-cert-auth is enabled; ignoring client cert auth for this URL",
+  ]);
+});

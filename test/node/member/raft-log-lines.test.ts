@@ -1,0 +1,22 @@
+import { expect, test } from "vitest";
+import { createLogger } from "../../../src/lib/logger.ts";
+import { raftLogLines } from "../../../src/node/member/raft-log-lines.ts";
+
+test("the core's lines have etcd's levels; what is said at every overlapping write is for those who debug", () => {
+  const lines: string[] = [];
+  const logger = raftLogLines(createLogger("debug", (line) => lines.push(line)));
+  logger.info(() => "8e9e05c52164694d became leader at term 2");
+  logger.info(() => "entry at index 12 missing from unstable log; ignoring");
+  logger.warn(() => "w");
+  logger.error(() => "e");
+  logger.debug(() => "d");
+  const parsed = lines.map((line) => JSON.parse(line) as Record<string, string>);
+  expect(parsed.map(({ level, msg }) => `${level} ${msg}`)).toEqual([
+    "info 8e9e05c52164694d became leader at term 2",
+    "debug entry at index 12 missing from unstable log; ignoring",
+    "warn w",
+    "error e",
+    "debug d",
+  ]);
+  expect(parsed[0]?.["caller"]).toBe("raft/raft.go");
+});

@@ -1,0 +1,153 @@
+/** Whole members in this process: real files, real sockets, on ports of their own. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer, type RequestListener, type Server } from "node:http";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Registry } from "prom-client";
+import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
+import { createNodeMetrics } from "../../../src/node/api/v2/node-metrics.ts";
+import { readNodeConfig } from "../../../src/node/config/node.ts";
+import type { NodeConfig } from "../../../src/node/config/node-config.ts";
+import { type RunningNode, startNode } from "../../../src/node/member/start.ts";
+import { foundCluster } from "../../../src/node/membership/founding.ts";
+import type { Member } from "../../../src/node/membership/member.ts";
+import { SimpleTokens } from "../../../src/node/state/auth/simple-tokens.ts";
+import { V2Error } from "../../../src/node/state/v2store/v2-error.ts";
+import { formatId } from "../../../src/wire/proto/member-id.ts";
+import { put } from "./group.ts";
+
+export interface Place {
+  readonly name: string;
+  readonly peerUrl: string;
+  readonly dataDir: string;
+  readonly server: Server;
+  listener: RequestListener | undefined;
+}
+
+/** What a test has started, to be ended with it. */
+export class Lab {
+  readonly dir: string = mkdtempSync(join(tmpdir(), "quorate-node-"));
+  private readonly places: Place[] = [];
+  private readonly nodes: RunningNode[] = [];
+  /** Who hears nobody, and is heard by nobody: its place, and its id as it says it. */
+  private cutOff: { readonly place: Place; readonly id: string } | undefined = undefined;
+
+  /** A port, and a folder: where a member will be, with nobody there yet. */
+  async place(name: string): Promise<Place> {
+    const server = createServer((request, response) => {
+      const { listener } = place;
+      const { place: cut, id } = this.cutOff ?? {};
+      const isCut = cut !== undefined && (cut === place || id === request.headers["x-server-from"]);
+      if (listener === undefined || isCut) request.socket.destroy();
+      else listener(request, response);
+    });
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+    const { port } = server.address() as AddressInfo;
+    const dataDir = join(this.dir, name);
+    const place: Place = { name, peerUrl: `http://127.0.0.1:${port}`, dataDir, server, listener: undefined };
+    this.places.push(place);
+    return place;
+  }
+
+  /** Starts the member of a place. @param flags More of them. */
+  async start(place: Place, how: Bootstrap, flags: readonly string[] = []): Promise<RunningNode> {
+    const registry = new Registry();
+    const node = await startNode({
+      config: configOf(place, flags),
+      bootstrap: () => Promise.resolve({ type: "member", ...how(place) }),
+      peerTls: undefined,
+      tokens: { simple: new SimpleTokens(300_000), jwt: undefined },
+      registry,
+      metrics: createNodeMetrics(registry),
+      logger: silentLogger,
+    });
+    place.listener = node.handlePeer;
+    this.nodes.push(node);
+    void closeWith(node, place);
+    return node;
+  }
+
+  /** From now on nothing gets from the others to this member, nor from it to them; until `rejoin`. */
+  isolate(place: Place, node: RunningNode): void {
+    this.cutOff = { place, id: formatId(node.port.memberId) };
+    for (const { server } of this.places) server.closeAllConnections();
+  }
+
+  rejoin(): void {
+    this.cutOff = undefined;
+  }
+
+  async end(): Promise<void> {
+    for (const node of this.nodes) await node.stop();
+    for (const { server } of this.places) {
+      server.closeAllConnections();
+      server.close();
+    }
+    rmSync(this.dir, { recursive: true, force: true });
+  }
+}
+
+/** Who has gone answers no more. */
+async function closeWith(node: RunningNode, place: Place): Promise<void> {
+  await node.stopped;
+  place.listener = undefined;
+}
+
+type Bootstrap = (place: Place) => {
+  readonly memberId: bigint;
+  readonly clusterId: bigint;
+  readonly isNew: boolean;
+  readonly members: readonly Member[];
+};
+
+/** The members of a new cluster. */
+export function newCluster(places: readonly Place[]): Bootstrap {
+  const { id, members } = foundCluster(
+    new Map(places.map(({ name, peerUrl }) => [name, [peerUrl]])),
+    "token",
+  );
+  return ({ name }) => {
+    const self = members.find((member) => member.name === name);
+    if (self === undefined) throw new Error(`${name} is no member`);
+    return { memberId: self.id, clusterId: id, isNew: true, members };
+  };
+}
+
+/** A place in the cluster that `node` is a member of, which knows it already. */
+export function joining(node: RunningNode): Bootstrap {
+  return ({ peerUrl }) => {
+    const { members, clusterId } = node.port;
+    const self = members.find(({ peerUrls }) => peerUrls.includes(peerUrl));
+    if (self === undefined) throw new Error(`nobody has added ${peerUrl}`);
+    return { memberId: self.id, clusterId, isNew: false, members };
+  };
+}
+
+export function neverAsked(): never {
+  throw new Error("a member that restarts needs no bootstrap");
+}
+
+function configOf({ name, peerUrl, dataDir }: Place, flags: readonly string[]): NodeConfig {
+  const args = ["--name", name, "--data-dir", dataDir, "--initial-advertise-peer-urls", peerUrl];
+  args.push("--listen-peer-urls", peerUrl, "--initial-cluster", `${name}=${peerUrl}`);
+  const command = readNodeConfig([...args, ...flags], {}, createLogger("fatal"));
+  if (command.type !== "run") throw new Error("these flags start nothing");
+  return command.config;
+}
+
+/** Writes, and throws what the tree has against it. */
+export async function write(node: RunningNode, key: string, value: string): Promise<void> {
+  const result = await node.port.propose(put(`/1/${key}`, value));
+  if (result instanceof V2Error) throw new Error(result.name);
+}
+
+export function read(node: RunningNode, key: string): string | undefined {
+  const found = node.port.store.get(`/1/${key}`, false, false, 0n);
+  return found instanceof V2Error ? undefined : found.node.value;
+}
+
+/** Waits until it is so, looking again and again; the test's own time limit ends it. */
+export async function until(isSo: () => boolean): Promise<void> {
+  while (!isSo()) await new Promise((resolve) => setTimeout(resolve, 10));
+}

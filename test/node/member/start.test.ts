@@ -1,0 +1,250 @@
+/** Whole members: started, stopped, started again, joined and removed; on real files, and over real sockets. */
+import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { EnvironmentError } from "../../../src/lib/errors.ts";
+import { hasMemberData, type RunningNode } from "../../../src/node/member/start.ts";
+import { joining, Lab, neverAsked, newCluster, read, until, write } from "./running.ts";
+
+let lab: Lab;
+beforeEach(() => {
+  lab = new Lab();
+});
+afterEach(async () => {
+  await lab.end();
+});
+
+async function threeMembers(flags: readonly string[] = []): Promise<RunningNode[]> {
+  const places = [await lab.place("a"), await lab.place("b"), await lab.place("c")];
+  const nodes = await Promise.all(places.map((place) => lab.start(place, newCluster(places), flags)));
+  await Promise.all(nodes.map(({ ready }) => ready));
+  return nodes;
+}
+
+const leaderOf = (nodes: readonly RunningNode[]): RunningNode => {
+  const leader = nodes.find(({ port }) => port.leader === port.memberId);
+  if (leader === undefined) throw new Error("nobody leads");
+  return leader;
+};
+
+describe("one member", () => {
+  test("keeps what it was told over a stop and a start", async () => {
+    const place = await lab.place("a");
+    const node = await lab.start(place, newCluster([place]));
+    await node.ready;
+    await write(node, "foo", "bar");
+    const { memberId, clusterId } = node.port;
+    const { index } = node.port.store;
+    await node.stop();
+    expect(await node.stopped).toEqual({ type: "asked" });
+
+    const again = await lab.start(place, neverAsked);
+    await again.ready;
+    expect(again.port).toMatchObject({ memberId, clusterId, clusterVersion: "3.5.0" });
+    expect(read(again, "foo")).toBe("bar");
+    // It has published itself again.
+    expect(again.port.store.index).toBe(index + 1);
+  });
+
+  test("loses nothing that was acknowledged, wherever it is cut off", async () => {
+    const place = await lab.place("a");
+    const flags = ["--snapshot-count", "20", "--experimental-snapshot-catchup-entries", "5"];
+    const node = await lab.start(place, newCluster([place]), flags);
+    await node.ready;
+    let acknowledged = 0;
+    const end = new AbortController();
+    const writing = (async (): Promise<void> => {
+      for (let at = 1; !end.signal.aborted; at += 1) {
+        await write(node, `k${at}`, `v${at}`);
+        acknowledged = at;
+      }
+    })();
+    for (const cut of [1, 2, 3, 4, 5]) {
+      const goal = acknowledged + 25;
+      await until(() => acknowledged >= goal);
+      const known = acknowledged;
+      // What a crash leaves, at this moment.
+      const copy = { ...(await lab.place(`cut${cut}`)) };
+      cpSync(place.dataDir, copy.dataDir, { recursive: true });
+      rmSync(join(copy.dataDir, "member/lock-journal"), { force: true });
+      const survivor = await lab.start(copy, neverAsked, flags);
+      await survivor.ready;
+      for (let at = 1; at <= known; at += 1) expect(read(survivor, `k${at}`)).toBe(`v${at}`);
+      await survivor.stop();
+    }
+    end.abort();
+    await writing;
+    expect(readdirSync(join(place.dataDir, "member/snap")).length).toBeGreaterThan(2);
+  });
+
+  test("says whether there is a member in a data directory", async () => {
+    const place = await lab.place("a");
+    const config = { dataDir: place.dataDir, walDir: "" };
+    expect(hasMemberData(config)).toBe(false);
+    const node = await lab.start(place, newCluster([place]));
+    expect(hasMemberData(config)).toBe(true);
+    await node.stop();
+    const elsewhere = { ...config, walDir: join(lab.dir, "elsewhere") };
+    expect(hasMemberData(elsewhere)).toBe(false);
+    // Whoever has taken a snapshot had a log: without it, it would begin anew with nothing of what it had.
+    writeFileSync(join(place.dataDir, "member/snap/0000000000000001-0000000000000001.snap"), "");
+    expect(hasMemberData(config)).toBe(true);
+    expect(() => hasMemberData(elsewhere)).toThrow(
+      /elsewhere no log of it; if the log is elsewhere, .*--wal-dir/,
+    );
+  });
+
+  test("does not begin anew on the database of a log that is gone, however often it is started", async () => {
+    const place = await lab.place("a");
+    const node = await lab.start(place, newCluster([place]));
+    await node.ready;
+    await node.stop();
+    rmSync(join(place.dataDir, "member/wal"), { recursive: true });
+    for (const _ of [1, 2])
+      await expect(lab.start(place, newCluster([place]))).rejects.toThrow("there is no log of it");
+  });
+
+  test("is alone on its data directory", async () => {
+    const place = await lab.place("a");
+    await lab.start(place, newCluster([place]));
+    await expect(lab.start({ ...place }, neverAsked)).rejects.toThrow(/is in use/);
+  });
+
+  test("leaves a data directory as it was when it cannot be bootstrapped", async () => {
+    const place = await lab.place("a");
+    const failing = (): never => {
+      throw new EnvironmentError("test", "nobody answers");
+    };
+    await expect(lab.start(place, failing)).rejects.toThrow("nobody answers");
+    expect(hasMemberData({ dataDir: place.dataDir, walDir: "" })).toBe(false);
+    const node = await lab.start(place, newCluster([place]));
+    await node.ready;
+  });
+
+  test("refuses a data directory that is a file", async () => {
+    const place = await lab.place("a");
+    writeFileSync(place.dataDir, "");
+    await expect(lab.start(place, newCluster([place]))).rejects.toThrow(/cannot make the data directory/);
+  });
+
+  test("refuses requests once it has stopped", async () => {
+    const place = await lab.place("a");
+    const node = await lab.start(place, newCluster([place]));
+    await node.ready;
+    const late = write(node, "a", "1");
+    const stopping = node.stop();
+    await expect(late).rejects.toMatchObject({ reason: "stopped" });
+    await stopping;
+    await expect(write(node, "a", "1")).rejects.toMatchObject({
+      reason: "stopped",
+      message: "etcdserver: server stopped",
+    });
+    expect(node.stop()).toBe(stopping);
+  });
+});
+
+describe("a cluster", () => {
+  test("serves on every member, and goes on when its leader leaves", async () => {
+    const nodes = await threeMembers();
+    for (const [at, node] of nodes.entries()) await write(node, `k${at}`, "v");
+    const old = leaderOf(nodes);
+    const { raftTerm } = old.port;
+    await old.stop();
+    const others = nodes.filter((node) => node !== old);
+    const next = leaderOf(others);
+    // Handed over, not missed: the next leader was there before the old one had gone.
+    expect(next.port.raftTerm).toBe(raftTerm + 1);
+    await write(next, "after", "v");
+    await until(() => others.every((node) => read(node, "after") === "v"));
+    const [follower] = others.filter((node) => node !== next);
+    await follower?.port.linearize();
+  });
+
+  test("grows from one member to three, and shrinks to one", async () => {
+    const first = await lab.place("a");
+    const founder = await lab.start(first, newCluster([first]), [
+      "--snapshot-count",
+      "10",
+      "--strict-reconfig-check=false",
+    ]);
+    await founder.ready;
+    for (let at = 0; at < 30; at += 1) await write(founder, `k${at}`, `v${at}`);
+    const joined: RunningNode[] = [];
+    for (const name of ["b", "c"]) {
+      const place = await lab.place(name);
+      const added = await founder.port.addMember([place.peerUrl], false);
+      expect(added).toMatchObject({ peerUrls: [place.peerUrl], name: "" });
+      const node = await lab.start(place, joining(founder), ["--strict-reconfig-check=false"]);
+      await node.ready;
+      joined.push(node);
+      expect(read(node, "k29")).toBe("v29");
+      expect(node.v3Port.machine.backend.consistentIndex).toBe(node.port.raftStatus().applied);
+    }
+    await write(joined[1] ?? founder, "late", "v");
+    await until(() => [founder, ...joined].every((node) => read(node, "late") === "v"));
+    expect(founder.port.members.map(({ name }) => name).toSorted()).toEqual(["a", "b", "c"]);
+    for (const node of joined) {
+      await founder.port.removeMember(node.port.memberId);
+      expect(await node.stopped).toEqual({ type: "removed" });
+    }
+    await write(founder, "alone", "v");
+    expect(founder.port.members).toHaveLength(1);
+    expect(founder.port.raftStatus().progress.size).toBe(1);
+  }, 20_000);
+
+  test("protects its quorum where it is told to", async () => {
+    const nodes = await threeMembers();
+    const [node] = nodes;
+    if (node === undefined) throw new Error("no node");
+    await expect(node.port.addMember(["http://127.0.0.1:1"], false)).rejects.toMatchObject({
+      reason: "unhealthy",
+      message: "etcdserver: unhealthy cluster",
+    });
+    await expect(node.port.removeMember(77n)).rejects.toMatchObject({ reason: expect.any(String) });
+    await expect(node.port.updateMember(77n, ["http://127.0.0.1:1"])).rejects.toMatchObject({
+      reason: "idNotFound",
+    });
+  });
+});
+
+describe("--force-new-cluster", () => {
+  test("goes on alone, with all that was committed", async () => {
+    const places = [await lab.place("a"), await lab.place("b"), await lab.place("c")];
+    const [place] = places;
+    if (place === undefined) throw new Error("no place");
+    const nodes = await Promise.all(places.map((each) => lab.start(each, newCluster(places))));
+    await Promise.all(nodes.map(({ ready }) => ready));
+    for (let at = 0; at < 20; at += 1) await write(nodes[0] ?? leaderOf(nodes), `k${at}`, `v${at}`);
+    const [clusterId, memberId] = [nodes[0]?.port.clusterId, nodes[0]?.port.memberId];
+    await Promise.all(nodes.map((node) => node.stop()));
+
+    const alone = await lab.start(place, neverAsked, ["--force-new-cluster"]);
+    await alone.ready;
+    expect(alone.port).toMatchObject({ memberId, clusterId });
+    expect(alone.port.members).toMatchObject([{ id: memberId, peerUrls: [place.peerUrl] }]);
+    for (let at = 0; at < 20; at += 1) expect(read(alone, `k${at}`)).toBe(`v${at}`);
+    await write(alone, "more", "v");
+    await alone.stop();
+    // From then on it is a cluster like any other.
+    const again = await lab.start(place, neverAsked);
+    await again.ready;
+    expect(read(again, "more")).toBe("v");
+    expect(again.port.members).toHaveLength(1);
+  }, 20_000);
+});
+
+describe("a disk that fails", () => {
+  test("stops the member with a reason", async () => {
+    const place = await lab.place("a");
+    const walDir = join(lab.dir, "wal");
+    const node = await lab.start(place, newCluster([place]), ["--wal-dir", walDir, "--snapshot-count", "1"]);
+    await node.ready;
+    // No snapshot can be written any more.
+    rmSync(join(place.dataDir, "member/snap"), { recursive: true });
+    mkdirSync(join(place.dataDir, "member"), { recursive: true });
+    writeFileSync(join(place.dataDir, "member/snap"), "");
+    const writes = Promise.allSettled([1, 2, 3, 4].map((at) => write(node, `k${at}`, "v")));
+    expect(await node.stopped).toMatchObject({ type: "failed", error: { code: "snap_write" } });
+    await writes;
+  });
+});

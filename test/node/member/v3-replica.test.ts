@@ -1,0 +1,315 @@
+/** Requests of the v3 API through whole replicas: applied once, by all alike, and answered where they were asked. */
+import { expect, test } from "vitest";
+import { bytesOfLatin1 } from "../../../src/lib/latin1.ts";
+import { addedMember } from "../../../src/node/membership/founding.ts";
+import { encodeMemberContext } from "../../../src/node/membership/member-json.ts";
+import type { Outcome } from "../../../src/node/replica/effects.ts";
+import { newDeleteRangeRequest, newPutRequest, newRangeRequest } from "../../../src/wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "../../../src/wire/proto/rpc-error.ts";
+import type { V3Kind, V3Requests } from "../../../src/wire/proto/v3-requests.ts";
+import { openV3 } from "../../support/v3-state.ts";
+import { EMPTY, Group, type Node, put as v2Put } from "./group.ts";
+
+const put = (key: string, value: string, lease = 0n): V3Requests["put"] =>
+  newPutRequest({ key: bytesOfLatin1(key), value: bytesOfLatin1(value), lease });
+
+function ask<K extends V3Kind>(
+  group: Group,
+  node: Node,
+  kind: K,
+  request: V3Requests[K],
+): Outcome | undefined {
+  const ticket = node.replica.proposeV3(kind, request);
+  group.settle();
+  return node.outcomes.get(ticket);
+}
+
+function valueOf({ replica }: Node, key: string): string | undefined {
+  const { kvs } = replica.v3.kv.range(newRangeRequest({ key: bytesOfLatin1(key) }));
+  const [kv] = kvs;
+  if (kv === undefined) return undefined;
+  return Buffer.from("encoded" in kv ? kv.encoded : kv.value).toString("latin1");
+}
+
+function expectEqual(group: Group): void {
+  const up = [...group.nodes.values()].filter(({ isUp }) => isUp);
+  const states = up.map(({ replica: { v3 } }) =>
+    JSON.stringify([
+      v3.kv.revision,
+      v3.kv.compactRevision,
+      [...v3.backend.revisions(0)].map(({ main, sub, value }) => [
+        main,
+        sub,
+        Buffer.from(value).toString("hex"),
+      ]),
+      (["alarm", "auth", "authUsers", "lease", "members", "members_removed", "cluster", "meta"] as const).map(
+        (bucket) =>
+          v3.backend.entries(bucket).map(([key, value]) => [key, Buffer.from(value).toString("hex")]),
+      ),
+    ]),
+  );
+  expect(new Set(states).size).toBe(1);
+}
+
+test("a put is answered by the member that was asked, and applied by all", () => {
+  const group = new Group();
+  const leader = group.ready();
+  const [follower] = group.followers;
+  if (follower === undefined) throw new Error("no follower");
+  for (const [at, node] of [leader, follower].entries()) {
+    const outcome = ask(group, node, "put", put(`k${at}`, "v"));
+    expect(outcome).toMatchObject({ type: "responded", response: { header: { revision: at + 2 } } });
+  }
+  group.tick();
+  for (const node of group.nodes.values()) expect(valueOf(node, "k1")).toContain("v");
+  expectEqual(group);
+});
+
+test("a refusal of the state machines is the answer", () => {
+  const group = new Group();
+  const outcome = ask(group, group.ready(), "put", put("k", "v", 7n));
+  expect(outcome).toEqual({ type: "refused", error: RPC_ERRORS.leaseNotFound });
+});
+
+test("what is too large does not get into the log", () => {
+  const group = new Group({ options: { requestBytesMax: 100 } });
+  const leader = group.ready();
+  const { committed } = leader.replica;
+  const outcome = ask(group, leader, "put", put("k", "v".repeat(100)));
+  expect(outcome).toEqual({ type: "refused", error: RPC_ERRORS.requestTooLarge });
+  expect(leader.replica.committed).toBe(committed);
+});
+
+test("the backend knows which entry it is of: every one counts, also what only the v2 tree has", () => {
+  const group = new Group();
+  const leader = group.ready();
+  ask(group, leader, "put", put("k", "v"));
+  group.propose(leader, v2Put("/1/k", "v"));
+  group.tick();
+  for (const { replica } of group.nodes.values()) {
+    const { consistentIndex, consistentTerm } = replica.v3.backend;
+    expect(consistentIndex).toBe(replica.applied);
+    expect(consistentTerm).toBe(replica.term);
+  }
+});
+
+test("after a crash the log brings back what the database lacks, and does nothing twice", () => {
+  const group = new Group({ size: 1, options: { snapshotCount: 5 } });
+  const node = group.node(0);
+  group.settle();
+  node.replica.campaign();
+  group.settle();
+  for (let at = 0; at < 22; at += 1) ask(group, node, "put", put("k", `v${at}`));
+  // The database was made durable with the last snapshot, some puts ago.
+  expect(node.database.consistentIndex).toBeLessThan(node.replica.applied);
+  const { revision } = node.replica.v3.kv;
+  node.restart();
+  group.settle();
+  expect(node.replica.v3.kv.revision).toBe(revision);
+  expect(valueOf(node, "k")).toContain("v21");
+});
+
+test("a database that is ahead of the snapshot is left alone until the log has caught up", () => {
+  const group = new Group({ size: 1, options: { snapshotCount: 5 } });
+  const node = group.node(0);
+  group.settle();
+  node.replica.campaign();
+  group.settle();
+  for (let at = 0; at < 12; at += 1) ask(group, node, "put", put("k", `v${at}`));
+  const { revision } = node.replica.v3.kv;
+  node.restart({ v3: openV3(node.replica.v3.backend) });
+  group.settle();
+  expect(node.replica.v3.kv.revision).toBe(revision);
+});
+
+test("a member that lags gets leases and keys with the snapshot", () => {
+  const group = new Group({ options: { snapshotCount: 10, snapshotCatchUpEntries: 5 } });
+  const leader = group.ready();
+  const [slow] = group.followers;
+  if (slow === undefined) throw new Error("no follower");
+  slow.isUp = false;
+  ask(group, leader, "leaseGrant", { id: 7n, ttl: 60 });
+  for (let at = 0; at < 40; at += 1) ask(group, leader, "put", put(`k${at}`, "v", 7n));
+  slow.isUp = true;
+  group.tick(5);
+  expect(slow.saw("resetPeers")).toHaveLength(1);
+  expectEqual(group);
+  expect(slow.replica.v3.lessor.keysOf(7n)).toHaveLength(40);
+  // It lasts over a restart, and what comes then is applied upon it.
+  slow.restart();
+  ask(group, leader, "deleteRange", newDeleteRangeRequest({ key: bytesOfLatin1("k7") }));
+  group.tick(5);
+  expectEqual(group);
+});
+
+test("snapshots for peers are of the index of their database, and are dropped when nobody needs them", () => {
+  const group = new Group({ options: { snapshotCount: 10, snapshotCatchUpEntries: 5 } });
+  const leader = group.ready();
+  const [slow] = group.followers;
+  if (slow === undefined) throw new Error("no follower");
+  slow.isUp = false;
+  for (let at = 0; at < 40; at += 1) ask(group, leader, "put", put(`k${at}`, "v"));
+  slow.isUp = true;
+  group.tick(40);
+  const made = leader.saw("gatherSnapshot").filter(({ isForPeers }) => isForPeers);
+  expect(made.length).toBeGreaterThan(0);
+  expect(leader.saw("sendSnapshot").map(({ message }) => message.snapshot?.index)).toContain(made[0]?.index);
+  const dropped = leader.saw("dropSnapshot").map(({ index }) => index);
+  expect(dropped).toEqual(made.map(({ index }) => index));
+});
+
+test("leases end by the clock of the leader, with their keys, on all members", () => {
+  const group = new Group();
+  const leader = group.ready();
+  ask(group, leader, "leaseGrant", { id: 7n, ttl: 3 });
+  ask(group, leader, "put", put("k", "v", 7n));
+  group.tick(25);
+  expect(valueOf(leader, "k")).toContain("v");
+  group.tick(15);
+  for (const node of group.nodes.values()) {
+    expect(node.replica.v3.lessor.exists(7n)).toBe(false);
+    expect(valueOf(node, "k")).toBeUndefined();
+  }
+  expectEqual(group);
+});
+
+test("a new leader gives leases their whole time anew, and the old one forgets its own", () => {
+  const group = new Group();
+  const leader = group.ready();
+  ask(group, leader, "leaseGrant", { id: 7n, ttl: 3 });
+  group.tick(20);
+  const [next] = group.followers;
+  if (next === undefined) throw new Error("no follower");
+  leader.replica.transferLeadership(next.id);
+  group.tick(2);
+  expect(next.replica.leader).toBe(next.id);
+  expect(leader.replica.v3.lessor.isPrimary).toBe(false);
+  group.tick(20);
+  expect(next.replica.v3.lessor.exists(7n)).toBe(true);
+  group.tick(30);
+  for (const node of group.nodes.values()) expect(node.replica.v3.lessor.exists(7n)).toBe(false);
+});
+
+test("whoever finds no space left raises the alarm before it says so", () => {
+  const group = new Group();
+  const leader = group.ready();
+  // Beyond the quota of openV3.
+  const outcomes = Array.from({ length: 12 }, (_, at) =>
+    ask(group, leader, "put", put(`k${at}`, "v".repeat(99_000))),
+  );
+  const refused = outcomes.findIndex((outcome) => outcome?.type === "refused");
+  expect(refused).toBeGreaterThan(5);
+  expect(outcomes[refused]).toEqual({ type: "refused", error: RPC_ERRORS.noSpace });
+  for (const { replica } of group.nodes.values())
+    expect(replica.v3.alarms.get(0)).toEqual([{ memberId: leader.id, alarm: 1 }]);
+  // That one was done; with the alarm none is any more.
+  expect(valueOf(leader, `k${refused}`)).toBeDefined();
+  expect(valueOf(leader, `k${refused + 1}`)).toBeUndefined();
+  group.tick();
+  expectEqual(group);
+});
+
+test("what was compacted is told of, with the compaction before", () => {
+  const group = new Group({ size: 1 });
+  const leader = group.ready();
+  for (let at = 0; at < 9; at += 1) ask(group, leader, "put", put("k", `v${at}`));
+  ask(group, leader, "compaction", { revision: 3, physical: false });
+  ask(group, leader, "compaction", { revision: 5, physical: false });
+  expect(ask(group, leader, "compaction", { revision: 5, physical: false })).toMatchObject({
+    type: "refused",
+  });
+  expect(leader.saw("compact").map(({ revision, before }) => [before, revision])).toEqual([
+    [-1, 3],
+    [3, 5],
+  ]);
+  while (leader.replica.compactSlice());
+  expect(leader.replica.v3.kv.finishedCompactRevision).toBe(5);
+});
+
+test("the buckets about the members are kept as etcd keeps them", () => {
+  const group = new Group();
+  const leader = group.ready();
+  const { id, peerUrls } = addedMember(["http://m4:2380"], true, 1);
+  const member = { id, peerUrls, isLearner: true, name: "", clientUrls: [] };
+  leader.replica.proposeConfChange({
+    type: "addLearnerNode",
+    nodeId: id,
+    context: encodeMemberContext(member),
+  });
+  group.settle();
+  const { backend } = leader.replica.v3;
+  const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString("utf8");
+  expect(text(backend.get("members", id.toString(16)))).toBe(
+    `{"id":${id},"peerURLs":["http://m4:2380"],"isLearner":true}`,
+  );
+  expect(backend.entries("members")).toHaveLength(4);
+  expect(text(backend.get("cluster", "clusterVersion"))).toBe("3.5.0");
+  const voters = group.members.map((each) => each.id).toSorted((a, b) => (a < b ? -1 : 1));
+  expect(text(backend.get("meta", "confState"))).toBe(
+    `{"voters":[${voters.join(",")}],"learners":[${id}],"auto_leave":false}`,
+  );
+  leader.replica.proposeConfChange({ type: "removeNode", nodeId: id, context: new Uint8Array() });
+  group.settle();
+  expect(backend.get("members", id.toString(16))).toBeUndefined();
+  expect(text(backend.get("members_removed", id.toString(16)))).toBe("removed");
+  group.tick();
+  expectEqual(group);
+});
+
+test("what 3.5 may write about the cluster is done by the v2 tree, a downgrade by itself", () => {
+  const group = new Group();
+  const leader = group.ready();
+  const named = { memberId: leader.id, memberAttributes: { name: "other", clientUrls: ["http://o:1"] } };
+  expect(ask(group, leader, "clusterMemberAttrSet", named)).toMatchObject({ type: "responded" });
+  ask(group, leader, "downgradeInfoSet", { enabled: true, ver: "3.4.0" });
+  group.tick();
+  for (const node of group.nodes.values()) {
+    expect(node.replica.cluster.member(leader.id)).toMatchObject({
+      name: "other",
+      clientUrls: ["http://o:1"],
+    });
+    expect(node.replica.downgrade).toEqual({ isEnabled: true, targetVersion: "3.4.0" });
+    expect(Buffer.from(node.replica.v3.backend.get("cluster", "downgrade") ?? []).toString()).toBe(
+      '{"target-version":"3.4.0","enabled":true}',
+    );
+  }
+  ask(group, leader, "clusterVersionSet", { ver: "3.6.0" });
+  expect(leader.saw("versionTooLow").map(({ clusterVersion }) => clusterVersion)).toEqual(["3.6.0"]);
+});
+
+test("a member that joins gets the whole state", () => {
+  const group = new Group({ options: { snapshotCount: 10, snapshotCatchUpEntries: 5 } });
+  const leader = group.ready();
+  for (let at = 0; at < 20; at += 1) ask(group, leader, "put", put(`k${at}`, "v"));
+  const { id, peerUrls } = addedMember(["http://m4:2380"], false, 1);
+  const member = { id, peerUrls, isLearner: false, name: "", clientUrls: [] };
+  leader.replica.proposeConfChange({ type: "addNode", nodeId: id, context: encodeMemberContext(member) });
+  group.settle();
+  const joined = group.start({ id, name: "m4" }, EMPTY, leader.replica.cluster.members);
+  group.tick(20);
+  expect(joined.replica.v3.kv.revision).toBe(leader.replica.v3.kv.revision);
+  expectEqual(group);
+});
+
+test("what no leader was there for is refused in Go's words, and by the v2 API in etcd's", () => {
+  const group = new Group();
+  const leader = group.ready();
+  for (const follower of group.followers) follower.isUp = false;
+  const sent = leader.replica.proposeV3("put", put("a", "1"));
+  group.tick(30);
+  expect(leader.replica.leader).toBe(0n);
+  const [waits, v2] = [
+    leader.replica.proposeV3("put", put("a", "1")),
+    leader.replica.propose(v2Put("/1/a", "1")),
+  ];
+  group.tick(75);
+  const messages = [sent, waits, v2].map((ticket) => {
+    const outcome = leader.outcomes.get(ticket);
+    return outcome?.type === "failed" ? outcome.message : outcome?.type;
+  });
+  expect(messages).toEqual([
+    "etcdserver: request timed out",
+    "context deadline exceeded",
+    "etcdserver: request timed out",
+  ]);
+});

@@ -1,0 +1,272 @@
+import { describe, expect, test } from "vitest";
+import { RefusedError } from "../../../src/lib/errors.ts";
+import { utf8Decode, utf8Encode } from "../../../src/lib/utf8.ts";
+import { Cluster } from "../../../src/node/membership/cluster.ts";
+import type { Member } from "../../../src/node/membership/member.ts";
+import {
+  encodeMemberContext,
+  encodePromoteContext,
+  renderAttributes,
+} from "../../../src/node/membership/member-json.ts";
+import { CHANGE_REFUSALS } from "../../../src/node/membership/refusal.ts";
+import {
+  attributesKey,
+  attributesOwner,
+  parseId,
+  VERSION_KEY,
+} from "../../../src/node/membership/store-keys.ts";
+import { type ConfChangeType, type ConfChangeV1, confChangeV1 } from "../../../src/node/raft/conf.ts";
+import { TreeStore } from "../../../src/node/state/v2store/tree-store.ts";
+import { request } from "../state/v2store/support/transcript.ts";
+
+const NOW = 1_700_000_000_000_000_000n;
+
+function member(id: bigint, ...peerUrls: readonly string[]): Member {
+  return {
+    id,
+    peerUrls: peerUrls.length === 0 ? [`http://m${id}:2380`] : peerUrls,
+    isLearner: false,
+    name: "",
+    clientUrls: [],
+  };
+}
+const learner = (id: bigint): Member => ({ ...member(id), isLearner: true });
+
+function changeOf(type: ConfChangeType, about: Member): ConfChangeV1 {
+  return confChangeV1(type, about.id, encodeMemberContext(about));
+}
+const add = (about: Member): ConfChangeV1 => changeOf(about.isLearner ? "addLearnerNode" : "addNode", about);
+const remove = (id: bigint): ConfChangeV1 => confChangeV1("removeNode", id);
+const promote = (id: bigint): ConfChangeV1 => confChangeV1("addNode", id, encodePromoteContext(id));
+
+function clusterOf(...members: readonly Member[]): { cluster: Cluster; store: TreeStore } {
+  const store = new TreeStore();
+  const cluster = new Cluster(0xc1n, store);
+  for (const each of members) cluster.apply(add(each), NOW);
+  return { cluster, store };
+}
+
+/** `/0` as a list of paths with their values. */
+function keysOf(store: TreeStore): Record<string, string> {
+  const saved = utf8Decode(store.save());
+  const files = [
+    ...saved.matchAll(
+      /"Path":"(\/0[^"]*)","CreatedIndex":\d+,"ModifiedIndex":\d+,[^{}]*?"Value":("(?:[^"\\]|\\.)*"),"Children":null/g,
+    ),
+  ];
+  return Object.fromEntries(files.map(([, key = "", value = ""]) => [key, JSON.parse(value) as string]));
+}
+
+describe("a member", () => {
+  test("that is added is kept with its URLs; with the name that it was founded with until it publishes itself", () => {
+    const { cluster, store } = clusterOf();
+    const founding = { ...member(0xffff_ffff_ffff_fffen, "http://b:1", "http://a:1"), name: "n" };
+    expect(cluster.apply(add(founding), NOW)).toEqual({ type: "added", member: founding });
+    expect(cluster.apply(add(learner(2n)), NOW)).toEqual({ type: "added", member: learner(2n) });
+    expect(cluster.members).toEqual([learner(2n), founding]);
+    expect(keysOf(store)).toEqual({
+      "/0/members/fffffffffffffffe/raftAttributes": '{"peerURLs":["http://b:1","http://a:1"]}',
+      "/0/members/2/raftAttributes": '{"peerURLs":["http://m2:2380"],"isLearner":true}',
+    });
+    expect(store.index).toBe(2);
+  });
+
+  test("says who it is", () => {
+    const { cluster, store } = clusterOf(member(1n));
+    const attributes = { name: "<n>", clientUrls: ["http://c:1"] };
+    const put = request({ path: attributesKey(1n), val: renderAttributes(attributes) });
+    const known = { ...member(1n), ...attributes };
+    expect(cluster.applyRequest(put, NOW)).toEqual({ type: "attributes", member: known });
+    expect(cluster.member(1n)).toEqual(known);
+    expect(keysOf(store)["/0/members/1/attributes"]).toBe(
+      String.raw`{"name":"\u003cn\u003e","clientURLs":["http://c:1"]}`,
+    );
+    expect(store.index).toBe(2);
+  });
+
+  test("that is not in the cluster, or says nothing that can be read, is passed over", () => {
+    const { cluster, store } = clusterOf(member(1n), member(2n));
+    cluster.apply(remove(2n), NOW);
+    const before = store.index;
+    const say = (id: bigint, val: string): unknown =>
+      cluster.applyRequest(request({ path: attributesKey(id), val }), NOW);
+    expect(say(2n, "{}")).toEqual({ type: "ignored", why: "member 2 was removed" });
+    expect(say(3n, "{}")).toEqual({ type: "ignored", why: "member 3 is not known" });
+    expect(say(1n, "{")).toEqual({ type: "ignored", why: '"{" are no attributes' });
+    expect(store.index).toBe(before);
+  });
+
+  test("gets other URLs; a learner stays one", () => {
+    const { cluster, store } = clusterOf(member(1n), learner(2n));
+    const named = request({ path: attributesKey(1n), val: '{"name":"n"}' });
+    cluster.applyRequest(named, NOW);
+    const outcome = cluster.apply(changeOf("updateNode", member(1n, "http://x:1")), NOW);
+    expect(outcome).toEqual({ type: "updated", member: { ...member(1n, "http://x:1"), name: "n" } });
+    // As an etcd up to 3.5.30 proposes it.
+    expect(cluster.apply(changeOf("updateNode", member(2n)), NOW)).toMatchObject({
+      member: { isLearner: true },
+    });
+    expect(keysOf(store)).toMatchObject({
+      "/0/members/1/raftAttributes": '{"peerURLs":["http://x:1"]}',
+      "/0/members/2/raftAttributes": '{"peerURLs":["http://m2:2380"],"isLearner":true}',
+    });
+    expect(store.index).toBe(5);
+  });
+
+  test("is promoted, and keeps all else", () => {
+    const { cluster, store } = clusterOf(member(1n), learner(2n));
+    expect(cluster.apply(promote(2n), NOW)).toEqual({ type: "promoted", member: member(2n) });
+    expect(keysOf(store)["/0/members/2/raftAttributes"]).toBe('{"peerURLs":["http://m2:2380"]}');
+    expect(store.index).toBe(3);
+  });
+
+  test("that is removed never comes back", () => {
+    const { cluster, store } = clusterOf(member(1n), member(2n));
+    expect(cluster.apply(remove(2n), NOW)).toEqual({ type: "removed", id: 2n, member: member(2n) });
+    expect([cluster.members, cluster.isRemoved(2n), cluster.removedIds]).toEqual([[member(1n)], true, [2n]]);
+    expect(keysOf(store)).toEqual({
+      "/0/members/1/raftAttributes": '{"peerURLs":["http://m1:2380"]}',
+      "/0/removed_members/2": "",
+    });
+    expect(store.index).toBe(4);
+    expect(cluster.apply(add(member(2n)), NOW)).toEqual({ type: "refused", reason: "idRemoved" });
+  });
+});
+
+describe("a change is refused", () => {
+  const bad = (type: ConfChangeType, text: string): ConfChangeV1 => confChangeV1(type, 9n, utf8Encode(text));
+  test.each<[string, ConfChangeV1, keyof typeof CHANGE_REFUSALS]>([
+    ["that adds who is there", add(member(1n, "http://new:1")), "idExists"],
+    ["that adds a URL of another", add(member(9n, "http://new:1", "http://m1:2380")), "peerUrlExists"],
+    ["that adds a second learner", add(learner(9n)), "tooManyLearners"],
+    ["of who was removed: added", add(member(3n)), "idRemoved"],
+    ["of who was removed: removed", remove(3n), "idRemoved"],
+    ["of who was removed: updated", changeOf("updateNode", member(3n)), "idRemoved"],
+    ["that removes nobody", remove(9n), "idNotFound"],
+    ["that updates nobody", changeOf("updateNode", member(9n)), "idNotFound"],
+    [
+      "that updates to a URL of another",
+      changeOf("updateNode", member(1n, "http://m2:2380")),
+      "peerUrlExists",
+    ],
+    ["that promotes nobody", promote(9n), "idNotFound"],
+    ["that promotes a voter", promote(1n), "notLearner"],
+    ["that says nothing", bad("addNode", ""), "malformed"],
+    ["that is no JSON", bad("addLearnerNode", '{"id":9'), "malformed"],
+    ["that is about somebody else", bad("addNode", '{"id":8,"peerURLs":[]}'), "malformed"],
+    ["whose id does not fit", bad("addNode", '{"id":18446744073709551625,"peerURLs":[]}'), "malformed"],
+  ])("%s", (_, change, reason) => {
+    const { cluster, store } = clusterOf(member(1n), learner(2n), member(3n));
+    cluster.apply(remove(3n), NOW);
+    const [before, members] = [store.index, cluster.members];
+    expect(cluster.check(change, NOW)).toBe(reason);
+    expect(cluster.apply(change, NOW)).toEqual({ type: "refused", reason });
+    expect(CHANGE_REFUSALS[reason]).toMatch(/^membership: /);
+    expect([store.index, cluster.members]).toEqual([before, members]);
+  });
+
+  test("of nobody's: an update may keep its own URLs", () => {
+    const { cluster } = clusterOf(member(1n), member(2n));
+    expect(cluster.check(changeOf("updateNode", member(1n)), NOW)).toBeUndefined();
+  });
+});
+
+describe("the version", () => {
+  const set = (cluster: Cluster, val: string): unknown =>
+    cluster.applyRequest(request({ path: VERSION_KEY, val }), NOW);
+
+  test("is set, and kept", () => {
+    const { cluster, store } = clusterOf();
+    expect(cluster.version).toBeUndefined();
+    expect(set(cluster, "3.4.0")).toEqual({ type: "version", from: undefined, to: "3.4.0" });
+    expect(set(cluster, "3.5.0")).toEqual({ type: "version", from: "3.4.0", to: "3.5.0" });
+    expect(set(cluster, "newest")).toEqual({ type: "ignored", why: '"newest" is no version' });
+    expect([cluster.version, keysOf(store)["/0/version"], store.index]).toEqual(["3.5.0", "3.5.0", 2]);
+  });
+});
+
+test("only a plain PUT to the cluster's own keys is taken, and never one to a user's key", () => {
+  const { cluster, store } = clusterOf(member(1n));
+  const path = attributesKey(1n);
+  for (const fields of [
+    { path: "/1/foo" },
+    { path: `/1${path}` },
+    { path: `${path}/x` },
+    { path: "/0/members/1" },
+    { path: "/0/members/12345678901234567/attributes" },
+    { path, method: "QGET" as const },
+    { path, prevExist: true },
+    { path, prevIndex: 1 },
+    { path: VERSION_KEY, prevValue: "x" },
+  ]) {
+    expect(cluster.applyRequest(request({ val: "{}", ...fields }), NOW)).toBeUndefined();
+  }
+  expect(store.index).toBe(1);
+  expect([attributesOwner("/0/members/FFFFFFFFFFFFFFFF/attributes"), parseId("g")]).toEqual([
+    0xffff_ffff_ffff_ffffn,
+    undefined,
+  ]);
+});
+
+test("members are known before the log says so, where a cluster is new or joined", () => {
+  const store = new TreeStore();
+  const initial = [member(2n), member(1n)];
+  const cluster = new Cluster(0xc1n, store, initial);
+  expect([cluster.id, cluster.members]).toEqual([0xc1n, [member(1n), member(2n)]]);
+  expect(cluster.apply(add(member(1n)), NOW)).toMatchObject({ type: "added" });
+  expect(cluster.apply(remove(2n), NOW)).toEqual({ type: "refused", reason: "idNotFound" });
+});
+
+describe("from a snapshot", () => {
+  test("all is there again", () => {
+    const { cluster, store } = clusterOf(member(1n), learner(2n), member(3n));
+    cluster.applyRequest(
+      request({ path: attributesKey(1n), val: '{"name":"n","clientURLs":["http://c:1"]}' }),
+      NOW,
+    );
+    cluster.applyRequest(request({ path: VERSION_KEY, val: "3.5.0" }), NOW);
+    cluster.apply(remove(3n), NOW);
+    const again = new TreeStore();
+    again.recover(store.save());
+    const recovered = new Cluster(0xc1n, again, [member(7n)]);
+    recovered.recover();
+    expect(recovered.members).toEqual(cluster.members);
+    expect(recovered.removedIds).toEqual([3n]);
+    expect(recovered.version).toBe("3.5.0");
+  });
+
+  test("an empty one has nobody", () => {
+    const cluster = new Cluster(1n, new TreeStore(), [member(7n)]);
+    cluster.recover();
+    expect([cluster.members, cluster.removedIds, cluster.version]).toEqual([[], [], undefined]);
+  });
+
+  test.each([
+    ["/0/members/x/raftAttributes", "{}"],
+    ["/0/members/1/other", "{}"],
+    ["/0/members/1/raftAttributes", "["],
+    ["/0/removed_members/zz", ""],
+    ["/0/version", "new"],
+  ])("%s with %j is refused with a way out", (key, value) => {
+    const { store } = clusterOf(member(5n));
+    store.set(key, false, value, { expiration: undefined, refresh: false }, NOW);
+    const recover = (): void => new Cluster(1n, store).recover();
+    expect(recover).toThrow(RefusedError);
+    expect(recover).toThrow(/cannot be read: \/0\/.*start from another one/);
+  });
+});
+
+test("the store counts what etcd's counts: looks for members before every change, and what a change writes", () => {
+  const { cluster, store } = clusterOf(member(1n));
+  cluster.applyRequest(request({ path: attributesKey(1n), val: '{"name":"n"}' }), NOW);
+  cluster.applyRequest(request({ path: VERSION_KEY, val: "3.4.0" }), NOW);
+  cluster.apply(add(member(2n)), NOW);
+  cluster.apply(remove(2n), NOW);
+  expect(JSON.parse(store.stats())).toMatchObject({
+    getsSuccess: 2,
+    getsFail: 3,
+    setsSuccess: 2,
+    createSuccess: 3,
+    deleteSuccess: 1,
+  });
+});

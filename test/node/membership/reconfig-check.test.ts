@@ -1,0 +1,94 @@
+/** The rules of `--strict-reconfig-check` (identity facts of etcd 3.4 and 3.5, `mayAddMember` and its like). */
+import { describe, expect, test } from "vitest";
+import type { Member } from "../../../src/node/membership/member.ts";
+import {
+  type ClusterHealth,
+  checkAdd,
+  checkPromote,
+  checkRemove,
+} from "../../../src/node/membership/reconfig-check.ts";
+
+/**
+ * `1 2 3- 4? 5l`: members; `-` has no connection, `~` one for exactly 5 s, `?` has not started, `l` is a learner.
+ * The member that is asked is the first.
+ */
+function healthOf(text: string): ClusterHealth {
+  const words = text.split(" ");
+  const members = words.map(
+    (word): Member => ({
+      id: BigInt(word.charAt(0)),
+      peerUrls: [],
+      isLearner: word.includes("l"),
+      name: word.includes("?") ? "" : "n",
+      clientUrls: [],
+    }),
+  );
+  const since = new Map(words.map((word) => [BigInt(word.charAt(0)), word.includes("~") ? 5_000 : 4_999]));
+  for (const word of words) if (word.includes("-")) since.delete(BigInt(word.charAt(0)));
+  return { self: 1n, nowMs: 10_000, members, activeSince: (id) => (id === 1n ? undefined : since.get(id)) };
+}
+
+describe("to add a voter", () => {
+  test.each([
+    ["1", undefined],
+    ["1?", "notEnoughStarted"],
+    ["1 2", undefined],
+    ["1 2?", "notEnoughStarted"],
+    ["1 2 3?", "notEnoughStarted"],
+    ["1 2 3 4?", undefined],
+    ["1 2~", "unhealthy"],
+    ["1 2 3-", "unhealthy"],
+    ["1 2 3 4-", undefined],
+    ["1 2 3 4~ 5~", "unhealthy"],
+    ["1 2 3 4?l", undefined],
+    ["1 2 3 4-l", undefined],
+  ])("to %s: %s", (members, expected) => {
+    expect(checkAdd(healthOf(members), false)).toBe(expected);
+  });
+});
+
+describe("to add a learner", () => {
+  test.each([
+    ["1?", undefined],
+    ["1 2?", undefined],
+    ["1 2?-", "unhealthy"],
+  ])("to %s: %s", (members, expected) => {
+    expect(checkAdd(healthOf(members), true)).toBe(expected);
+  });
+});
+
+describe("to remove", () => {
+  test.each([
+    ["1", 1n, "notEnoughStarted"],
+    ["1 2", 2n, undefined],
+    ["1 2~", 2n, "unhealthy"],
+    ["1 2-", 2n, undefined],
+    ["1 2 3", 3n, undefined],
+    ["1 2 3", 1n, undefined],
+    ["1 2 3-", 3n, undefined],
+    ["1 2 3-", 2n, "unhealthy"],
+    ["1 2~ 3", 3n, "unhealthy"],
+    ["1 2? 3", 3n, "notEnoughStarted"],
+    ["1 2 3?", 3n, undefined],
+    ["1 2 3 4?-", 3n, undefined],
+    ["1 2~ 3 4?-", 3n, "unhealthy"],
+    ["1 2? 3?-l", 3n, undefined],
+    ["1 2 3", 9n, undefined],
+  ])("from %s member %d: %s", (members, id, expected) => {
+    expect(checkRemove(healthOf(members), id)).toBe(expected);
+  });
+});
+
+describe("to promote a learner", () => {
+  test.each<[string, number | undefined, number, boolean, string | undefined]>([
+    ["1 2l", 90, 100, true, undefined],
+    ["1 2l", 89, 100, true, "learnerNotReady"],
+    ["1 2l", 89, 100, false, "learnerNotReady"],
+    ["1 2l", undefined, 100, true, "idNotFound"],
+    ["1 2? 3? 4l", 100, 100, true, "notEnoughStarted"],
+    ["1 2? 3? 4l", 100, 100, false, undefined],
+    ["1 2 3? 4l", 100, 100, true, undefined],
+  ])("in %s at %d of %d, strictly %s: %s", (members, match, leaderMatch, isStrict, expected) => {
+    expect(checkPromote(healthOf(members).members, match, leaderMatch, isStrict)).toBe(expected);
+  });
+});

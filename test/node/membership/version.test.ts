@@ -1,0 +1,75 @@
+import { describe, expect, test } from "vitest";
+import {
+  compareVersions,
+  decideVersion,
+  formatVersion,
+  isBelowCluster,
+  parseVersion,
+  type Version,
+} from "../../../src/node/membership/version.ts";
+
+function version(text: string): Version {
+  const parsed = parseVersion(text);
+  if (parsed === undefined) throw new Error(`${text} is no version`);
+  return parsed;
+}
+
+describe("a version", () => {
+  test.each(["3.5.16", "0.0.0", "3.6.0-rc.0", "3.5.0+git", "3.5.0-alpha.1+build.7"])("%s is read", (text) => {
+    expect(formatVersion(version(text))).toBe(text);
+  });
+
+  test.each([
+    "",
+    "3",
+    "3.5",
+    "3.5.x",
+    "v3.5.0",
+    "3.5.0.1",
+    "not_decided",
+    "3.5.0-rc 1",
+    "3.5.0+a/b",
+    "-1.0.0",
+    "3.5.99999999999999999999",
+  ])("%j is none", (text) => {
+    expect(parseVersion(text)).toBeUndefined();
+  });
+
+  // semver §11.
+  const order =
+    "1.0.0-alpha 1.0.0-alpha.1 1.0.0-alpha.beta 1.0.0-beta 1.0.0-beta.2 1.0.0-beta.11 1.0.0-rc.1 1.0.0 1.0.1 1.1.0 2.0.0";
+  test("comes before the next one", () => {
+    const versions = order.split(" ").map(version);
+    for (const [at, a] of versions.entries()) {
+      for (const [other, b] of versions.entries()) {
+        expect(Math.sign(compareVersions(a, b))).toBe(Math.sign(at - other));
+      }
+    }
+    expect(compareVersions(version("1.0.0+a"), version("1.0.0+b"))).toBe(0);
+  });
+});
+
+describe("the cluster becomes", () => {
+  test.each<[string, string | undefined, (string | undefined)[], string | undefined]>([
+    ["what its oldest member can", undefined, ["3.5.16", "3.4.23", "3.5.0"], "3.4.0"],
+    ["3.0.0 while one is silent", undefined, ["3.5.16", undefined], "3.0.0"],
+    ["3.0.0 while one is not understood", undefined, ["3.5.16", "newest"], "3.0.0"],
+    ["higher when all are", "3.4.0", ["3.5.16", "3.5.1"], "3.5.0"],
+    ["higher from the start version", "3.0.0", ["3.5.16", "3.4.23"], "3.4.0"],
+    ["nothing new while one is silent", "3.0.0", ["3.5.16", undefined], undefined],
+    ["nothing new when it is there", "3.5.0", ["3.5.16", "3.5.1"], undefined],
+    ["one lower, which is a downgrade", "3.5.0", ["3.5.16", "3.4.23"], "3.4.0"],
+    ["not two lower", "3.5.0", ["3.5.16", "3.3.27"], undefined],
+    ["no other major one", "3.5.0", ["4.6.0", "4.6.0"], undefined],
+    ["a pre-release's minor", "3.4.0", ["3.6.0-rc.1"], "3.6.0"],
+  ])("%s", (_, current, servers, expected) => {
+    expect(decideVersion(current, servers)).toBe(expected);
+  });
+});
+
+test("a member must not go on below its cluster's version", () => {
+  expect(isBelowCluster("3.4.23", "3.5.0")).toBe(true);
+  expect(isBelowCluster("3.5.16", "3.5.0")).toBe(false);
+  expect(isBelowCluster("3.5.16", "3.4.0")).toBe(false);
+  expect(isBelowCluster("3.5.16", "3.6.0")).toBe(true);
+});

@@ -1,0 +1,127 @@
+import { createServer, type RequestListener } from "node:http";
+import { expect, test } from "vitest";
+import {
+  getDowngradeEnabled,
+  getMembers,
+  getVersion,
+  ID_NOT_FOUND,
+  LEARNER_NOT_READY,
+  NOT_LEARNER,
+  promoteMember,
+} from "../../../src/node/peer/cluster-http.ts";
+
+import { listen } from "./support/serve.ts";
+
+const OPTIONS = { tls: undefined, timeoutMs: 10_000 };
+const MEMBER =
+  '{"id":10501334649042878790,"peerURLs":["http://a:2380"],"name":"m1","clientURLs":["http://a:2379"]}';
+
+/** The URL of a member that answers so. */
+async function served(listener: RequestListener): Promise<string> {
+  return `http://127.0.0.1:${await listen(createServer(listener))}`;
+}
+
+const saying = (body: string, status = 200, headers: Record<string, string> = {}): Promise<string> =>
+  served((_request, response) => {
+    response.writeHead(status, headers).end(body);
+  });
+
+test("members come with ids that no double can hold, and the id of their cluster", async () => {
+  const url = await saying(`[${MEMBER}]\n`, 200, { "X-Etcd-Cluster-Id": "be21e09352c3c38" });
+  expect(await getMembers(url, OPTIONS)).toEqual({
+    clusterId: 0xbe21e09352c3c38n,
+    members: [
+      {
+        id: 10501334649042878790n,
+        peerUrls: ["http://a:2380"],
+        isLearner: false,
+        name: "m1",
+        clientUrls: ["http://a:2379"],
+      },
+    ],
+  });
+});
+
+test.for([
+  ["no JSON", "hello", "is no list of members"],
+  ["an object", MEMBER, "is no list of members"],
+  ["nobody", "[]", "names no member"],
+  ["a member without an id", '[{"peerURLs":[]}]', "names no member"],
+] as const)("%s is no list of members", async ([, body, why]) => {
+  const url = await saying(body, 200, { "X-Etcd-Cluster-Id": "1" });
+  await expect(getMembers(url, OPTIONS)).rejects.toMatchObject({
+    code: "peer_answer",
+    message: expect.stringContaining(why) as string,
+  });
+});
+
+test("a list without the id of the cluster is of no use", async () => {
+  await expect(getMembers(await saying(`[${MEMBER}]`), OPTIONS)).rejects.toThrow("has no X-Etcd-Cluster-Id");
+});
+
+test("versions come as they were sent", async () => {
+  const url = await saying('{"etcdserver":"3.4.23","etcdcluster":"not_decided"}');
+  expect(await getVersion(url, OPTIONS)).toEqual({ server: "3.4.23", cluster: "not_decided" });
+  for (const body of ["", "null", "[]", '{"etcdserver":"3.4.23"}']) {
+    await expect(getVersion(await saying(body), OPTIONS)).rejects.toThrow("is no version");
+  }
+});
+
+test("whether a downgrade is under way; members before 3.5 know nothing of it", async () => {
+  expect(await getDowngradeEnabled(await saying("true"), OPTIONS)).toBe(true);
+  expect(await getDowngradeEnabled(await saying("false"), OPTIONS)).toBe(false);
+  expect(await getDowngradeEnabled(await saying("404 page not found\n", 404), OPTIONS)).toBe(false);
+  await expect(getDowngradeEnabled(await saying("perhaps"), OPTIONS)).rejects.toThrow(
+    "neither true nor false",
+  );
+});
+
+test.for([
+  [200, `[${MEMBER}]`, "promoted"],
+  [404, ID_NOT_FOUND, "idNotFound"],
+  [412, NOT_LEARNER, "notLearner"],
+  [412, LEARNER_NOT_READY, "learnerNotReady"],
+  [412, "something else", "failed"],
+  [500, '{"message":"Internal Server Error"}', "failed"],
+  [200, "no JSON", "failed"],
+] as const)("a promotion answered with %i %s: %s", async ([status, body, type]) => {
+  const asked: string[] = [];
+  const url = await served((request, response) => {
+    asked.push(`${request.method} ${request.url} by ${request.headers.authorization}`);
+    response.writeHead(status).end(`${body}\n`);
+  });
+  expect((await promoteMember(url, 10501334649042878790n, "aToken.7", OPTIONS)).type).toBe(type);
+  expect(asked).toEqual(["POST /members/promote/10501334649042878790 by aToken.7"]);
+});
+
+test("a promotion that nobody answers has failed, for now", async () => {
+  expect(await promoteMember("http://127.0.0.1:1", 5n, undefined, OPTIONS)).toMatchObject({ type: "failed" });
+});
+
+test("redirects are not followed, and long answers not read", async () => {
+  const url = await served((request, response) => {
+    if (request.url === "/version") response.writeHead(307, { Location: "/elsewhere" }).end();
+    else if (request.url === "/members") response.end("x".repeat(5 * 1024 * 1024));
+    else response.end('{"etcdserver":"3.5.16","etcdcluster":"3.5.0"}');
+  });
+  await expect(getVersion(url, OPTIONS)).rejects.toThrow("status 307");
+  await expect(getMembers(url, OPTIONS)).rejects.toThrow("longer than 4194304 bytes");
+});
+
+test.for([
+  ["a member that is silent", () => served(() => undefined), /no answer within 0.15 s/],
+  [
+    "a member that stops in the middle",
+    () => served((_request, response) => void response.writeHead(200).write("[")),
+    /no answer within 0.15 s/,
+  ],
+  ["a port that is closed", () => Promise.resolve("http://127.0.0.1:1"), /ECONNREFUSED/],
+  ["what is no URL", () => Promise.resolve("127.0.0.1:2380"), /it is no peer URL, like http/],
+  ["a member that hangs up", () => served((request) => void request.socket.destroy()), /socket hang up/],
+] as const)("%s cannot be asked", async ([, url, why]) => {
+  const asked = getMembers(await url(), { tls: undefined, timeoutMs: 150 });
+  await expect(asked).rejects.toMatchObject({
+    code: "peer_unreachable",
+    message: expect.stringMatching(why) as string,
+  });
+});

@@ -1,0 +1,169 @@
+/** Peers that do not follow the rules, or not today: they never stop a member, and never fill its memory. */
+import { createServer, type RequestListener } from "node:http";
+import { describe, expect, test, vi } from "vitest";
+import type { PeerTransportOptions } from "../../../src/node/peer/ports.ts";
+import { listen, listenTcp } from "./support/serve.ts";
+import { openWire, type Wire } from "./support/wire.ts";
+
+const MIB = 1024 * 1024;
+const STREAM_HEAD = { "X-Server-Version": "3.5.16", "X-Etcd-Cluster-Id": "c1a5" };
+/** A request that a stream's dialer makes. */
+const isStream = (path: string | undefined): boolean => path?.startsWith("/raft/stream/") ?? false;
+
+/** A member whose only peer is what `listener` makes of one. */
+async function against(
+  listener: RequestListener,
+  options: Partial<PeerTransportOptions> = {},
+): Promise<{ readonly wire: Wire; readonly requests: string[] }> {
+  const wire = await openWire(1n, options);
+  const requests: string[] = [];
+  const server = createServer((request, response) => {
+    if (isStream(request.url)) requests.push(request.url ?? "");
+    wire.sink.changed();
+    listener(request, response);
+  });
+  wire.transport.addPeer(2n, [`http://127.0.0.1:${await listen(server)}`]);
+  return { wire, requests };
+}
+
+/** All that a stream can be fed with. */
+const POISON: readonly (readonly [name: string, bytes: Uint8Array])[] = [
+  ["garbage", Buffer.alloc(4_096, 0xa5)],
+  ["a length beyond all bounds", Buffer.from(`01${"f".repeat(32)}`, "hex")],
+  ["a length just beyond the bound", Buffer.from("0200000000001000010a", "hex")],
+  ["a text", Buffer.from("HTTP/1.1 200 OK\r\n\r\n".repeat(100))],
+  ["half a frame", Buffer.from("020000000000000100aa", "hex")],
+];
+
+describe("a peer whose streams carry", () => {
+  test.for(POISON)("%s is asked again, ten times a second at the most", async ([, bytes]) => {
+    const { wire, requests } = await against(
+      (_request, response) => {
+        response.writeHead(200, STREAM_HEAD);
+        response.end(bytes);
+      },
+      { messageBytesMax: MIB },
+    );
+    const startedAt = performance.now();
+    await wire.sink.until("ten attempts", () => requests.length >= 10);
+    // Two streams, each of which had its first attempt at once.
+    expect(performance.now() - startedAt).toBeGreaterThan(350);
+    expect(wire.sink.delivered).toEqual([]);
+  });
+
+  test("frames within their bounds, for ever, takes no memory", async () => {
+    const frame = Buffer.concat([Buffer.from("020000000000100000", "hex"), Buffer.alloc(MIB, 0)]);
+    let sent = 0;
+    const before = process.memoryUsage().arrayBuffers;
+    let most = 0;
+    const { wire } = await against(
+      (request, response) => {
+        response.writeHead(200, STREAM_HEAD);
+        if (!request.url?.includes("msgapp")) return;
+        const pump = (): void => {
+          most = Math.max(most, process.memoryUsage().arrayBuffers - before);
+          sent += frame.length;
+          wire.sink.changed();
+          if (!response.destroyed && sent < 200 * MIB) response.write(frame, pump);
+        };
+        pump();
+      },
+      { messageBytesMax: MIB },
+    );
+    // Bytes that are zero are no message: each frame ends its stream, and the next one begins.
+    await wire.sink.until("many frames", () => sent >= 40 * MIB);
+    expect(most).toBeLessThan(24 * MIB);
+  });
+
+  test("nothing at all is given up on", async () => {
+    const { wire, requests } = await against(
+      (_request, response) => {
+        response.writeHead(200, STREAM_HEAD);
+        response.flushHeaders();
+      },
+      { readTimeoutMs: 150 },
+    );
+    await wire.sink.until("a second attempt on both", () => requests.length >= 4);
+    expect(wire.stats.counters(2n).disconnected).toBeGreaterThan(0);
+  });
+});
+
+describe("a peer that answers", () => {
+  test("with a redirect is not followed", async () => {
+    const elsewhere = vi.fn<() => void>();
+    const { wire, requests } = await against((request, response) => {
+      if (request.url === "/elsewhere") elsewhere();
+      response.writeHead(307, { Location: "/elsewhere", ...STREAM_HEAD }).end();
+    });
+    await wire.sink.until("several attempts", () => requests.length >= 6);
+    expect(elsewhere).not.toHaveBeenCalled();
+    expect(wire.transport.activeSince(2n)).toBeUndefined();
+  });
+
+  test.for([
+    [403, "removed"],
+    [404, "error sender not found"],
+    [412, "incompatible version"],
+    [412, "cluster ID mismatch"],
+    [412, "x".repeat(100_000)],
+    [500, ""],
+  ] as const)("%i %s is asked again, and this member goes on", async ([status, text]) => {
+    const { wire, requests } = await against((_request, response) => {
+      response.writeHead(status, STREAM_HEAD).end(`${text}\n`);
+    });
+    await wire.sink.until("several attempts", () => requests.length >= 6);
+    expect(wire.sink.removedSelfTimes).toBe(0);
+    expect(wire.transport.activeSince(2n)).toBeUndefined();
+  });
+
+  test("as a version that is too old for streams gets none", async () => {
+    const { wire, requests } = await against((_request, response) => {
+      response.writeHead(200).end();
+    });
+    await wire.sink.until("several attempts", () => requests.length >= 6);
+    expect(wire.transport.activeSince(2n)).toBeUndefined();
+  });
+
+  test("410 says that this member was removed", async () => {
+    const { wire } = await against((_request, response) => {
+      response.writeHead(410, STREAM_HEAD).end("removed member\n");
+    });
+    await wire.sink.until("the news", () => wire.sink.removedSelfTimes > 0);
+    expect(wire.transport.activeSince(2n)).toBeUndefined();
+  });
+});
+
+test("a peer that accepts connections and never says a word is given up on, again and again", async () => {
+  const wire = await openWire(1n, { readTimeoutMs: 120 });
+  let connections = 0;
+  const { port, sockets } = await listenTcp((socket) => {
+    connections += 1;
+    socket.resume();
+    wire.sink.changed();
+  });
+  wire.transport.addPeer(2n, [`http://127.0.0.1:${port}`]);
+  await wire.sink.until("several attempts", () => connections >= 6);
+  expect(sockets.size).toBeLessThanOrEqual(3);
+});
+
+test("a peer that flaps is a peer again each time", async () => {
+  const one = await openWire(1n);
+  const two = await openWire(2n);
+  one.transport.addPeer(2n, [two.url]);
+  two.transport.addPeer(1n, [one.url]);
+  for (let i = 0; i < 20; i += 1) {
+    await one.sink.until("a connection", () => one.transport.activeSince(2n) !== undefined || poke(one));
+    one.cut();
+    two.cut();
+    one.transport.removeAllPeers();
+    one.transport.addPeer(2n, [two.url]);
+  }
+  await one.sink.until("a connection", () => one.transport.activeSince(2n) !== undefined || poke(one));
+  expect([...one.stats.allCounters().keys()]).toEqual([2n, 0n]);
+
+  /** Looks again a little later: nothing tells a sink that a connection has come up. */
+  function poke({ sink }: Wire): boolean {
+    setTimeout(() => sink.changed(), 5);
+    return false;
+  }
+});

@@ -1,0 +1,81 @@
+/** Leases between members, both sides, and what stands between them. */
+import { createServer } from "node:http";
+import { expect, test } from "vitest";
+import { leaseState, renewLease } from "../../../src/node/peer/lease-http.ts";
+import type { LeaseKeeper, LeaseRefusal } from "../../../src/node/peer/ports.ts";
+import { servePeers } from "./support/handler.ts";
+import { NO_LEASES } from "./support/leases.ts";
+import { listen } from "./support/serve.ts";
+
+const OPTIONS = { tls: undefined, timeoutMs: 5_000 };
+const LEASE = 0x7fff_ffff_ffff_fff0n;
+
+const refusing = (type: LeaseRefusal): LeaseKeeper => ({
+  renew: () => Promise.resolve({ type }),
+  timeToLive: () => Promise.resolve({ type }),
+});
+
+test("a lease is renewed by its leader", async () => {
+  const asked: bigint[] = [];
+  const renew = (id: bigint): Promise<{ readonly type: "renewed"; readonly ttl: number }> => {
+    asked.push(id);
+    return Promise.resolve({ type: "renewed", ttl: 60 });
+  };
+  const url = await servePeers({ leases: { ...NO_LEASES, renew } });
+  expect(await renewLease(url, LEASE, OPTIONS)).toEqual({ type: "renewed", ttl: 60 });
+  expect(asked).toEqual([LEASE]);
+});
+
+test.each([true, false])("the state of a lease, with keys: %s", async (withKeys) => {
+  const keys = [new Uint8Array([0, 255]), new Uint8Array([1])];
+  const url = await servePeers({
+    leases: {
+      ...NO_LEASES,
+      timeToLive: (id, asksForKeys) =>
+        Promise.resolve({ type: "found", ttl: Number(id), grantedTtl: 9, keys: asksForKeys ? keys : [] }),
+    },
+  });
+  expect(await leaseState(url, 7n, withKeys, OPTIONS)).toEqual({
+    type: "found",
+    ttl: 7,
+    grantedTtl: 9,
+    keys: withKeys ? keys : [],
+  });
+});
+
+test.each([
+  ["notFound", 404, "lease not found\n"],
+  ["notPrimary", 400, "not a primary lessor\n"],
+  ["behind", 408, "waiting for node to catch up its applied index has timed out\n"],
+] as const)("%s is told by status and text", async (type, status, text) => {
+  const url = await servePeers({ leases: refusing(type) });
+  expect(await renewLease(url, 7n, OPTIONS)).toEqual({ type });
+  expect(await leaseState(url, 7n, false, OPTIONS)).toEqual({ type });
+  const answer = await fetch(`${url}/leases`, { method: "POST", body: new Uint8Array([8, 7]) });
+  expect([answer.status, await answer.text()]).toEqual([status, text]);
+});
+
+test("what is no question is refused", async () => {
+  const url = await servePeers();
+  for (const path of ["/leases", "/leases/internal"]) {
+    const answer = await fetch(`${url}${path}`, { method: "POST", body: new Uint8Array([255]) });
+    expect([answer.status, await answer.text()]).toEqual([400, "error unmarshalling request\n"]);
+    const long = await fetch(`${url}${path}`, { method: "POST", body: new Uint8Array(5_000) });
+    expect([long.status, await long.text()]).toEqual([400, "error reading body\n"]);
+  }
+});
+
+test.each([
+  ["another lease", 200, new Uint8Array([16, 9, 24, 60])],
+  ["nothing that can be read", 200, new Uint8Array([255])],
+  ["that it failed", 500, new Uint8Array([16, 7, 24, 60])],
+])("an answer that says %s tells nothing", async (_, status, body) => {
+  const server = createServer((_request, response) => void response.writeHead(status).end(body));
+  const url = `http://127.0.0.1:${await listen(server)}`;
+  expect(await renewLease(url, 7n, OPTIONS)).toEqual({ type: "failed" });
+  expect(await leaseState(url, 7n, false, OPTIONS)).toEqual({ type: "failed" });
+});
+
+test("nor does nobody", async () => {
+  expect(await renewLease("http://127.0.0.1:1", 7n, OPTIONS)).toEqual({ type: "failed" });
+});

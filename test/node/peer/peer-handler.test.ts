@@ -1,0 +1,121 @@
+import { createServer } from "node:http";
+import { expect, test } from "vitest";
+import { silentLogger } from "../../../src/lib/logger.ts";
+import type { Member } from "../../../src/node/membership/member.ts";
+import { createPeerHandler } from "../../../src/node/peer/peer-handler.ts";
+import type { PeerHandlerOptions, PromoteResult } from "../../../src/node/peer/ports.ts";
+import { NO_LEASES } from "./support/leases.ts";
+import { ask } from "./support/request.ts";
+import { listen } from "./support/serve.ts";
+
+const M1: Member = {
+  id: 10501334649042878790n,
+  peerUrls: ["http://a:2380"],
+  isLearner: false,
+  name: "m1",
+  clientUrls: ["http://a:2379"],
+};
+const M2: Member = { id: 7n, peerUrls: ["http://b:2380"], isLearner: true, name: "", clientUrls: [] };
+const LIST =
+  '[{"id":7,"peerURLs":["http://b:2380"],"isLearner":true},' +
+  '{"id":10501334649042878790,"peerURLs":["http://a:2380"],"name":"m1","clientURLs":["http://a:2379"]}]\n';
+
+async function served(options: Partial<PeerHandlerOptions> = {}): Promise<{ readonly port: number }> {
+  const server = createServer(
+    createPeerHandler({
+      transport: { handle: () => false },
+      clusterId: 0xc1a5n,
+      members: () => [M1, M2],
+      clusterVersion: () => "3.5.0",
+      promote: () => Promise.resolve({ type: "promoted", members: [M1] }),
+      isDowngrading: () => false,
+      leases: NO_LEASES,
+      hashKv: () => Promise.resolve({ type: "futureRevision" }),
+      logger: silentLogger,
+      ...options,
+    }),
+  );
+  return { port: await listen(server) };
+}
+
+test("GET /members: by id, with the cluster's id", async () => {
+  const answer = await ask(await served(), "GET", "/members");
+  expect([answer.status, answer.body]).toEqual([200, LIST]);
+  expect(answer.headers).toMatchObject({ "content-type": "application/json", "x-etcd-cluster-id": "c1a5" });
+});
+
+test("GET /version, also before the cluster has agreed on one", async () => {
+  expect((await ask(await served(), "GET", "/version")).body).toBe(
+    '{"etcdserver":"3.5.16","etcdcluster":"3.5.0"}',
+  );
+  const young = await served({ clusterVersion: () => undefined });
+  expect((await ask(young, "GET", "/version")).body).toBe(
+    '{"etcdserver":"3.5.16","etcdcluster":"not_decided"}',
+  );
+});
+
+test.for([
+  ["GET", "/downgrade/enabled", 200, "false"],
+  ["POST", "/leases", 404, "lease not found\n"],
+  ["POST", "/leases/internal", 404, "lease not found\n"],
+  ["GET", "/members/hashkv", 400, "error unmarshalling request\n"],
+  ["GET", "/members/", 404, "404 page not found\n"],
+  ["GET", "/", 404, "404 page not found\n"],
+  ["GET", "/v2/keys", 404, "404 page not found\n"],
+  ["POST", "/members", 405, "Method Not Allowed\n"],
+  ["HEAD", "/version", 405, ""],
+  ["PUT", "/downgrade/enabled", 405, "Method Not Allowed\n"],
+  ["GET", "/leases", 405, "Method Not Allowed\n"],
+  ["GET", "/members/promote/7", 405, "Method Not Allowed\n"],
+  ["POST", "/members/promote/", 404, "member  not found in cluster\n"],
+  ["POST", "/members/promote/7x", 404, "member 7x not found in cluster\n"],
+  [
+    "POST",
+    "/members/promote/18446744073709551616",
+    404,
+    "member 18446744073709551616 not found in cluster\n",
+  ],
+] as const)("%s %s: %i %s", async ([method, path, status, body]) => {
+  const answer = await ask(await served(), method, path);
+  expect([answer.status, answer.body]).toEqual([status, body]);
+});
+
+test.for([
+  ["promoted", { type: "promoted", members: [M2, M1] }, 200, LIST],
+  ["idNotFound", { type: "idNotFound" }, 404, "membership: ID not found\n"],
+  ["notLearner", { type: "notLearner" }, 412, "membership: can only promote a learner member\n"],
+  [
+    "learnerNotReady",
+    { type: "learnerNotReady" },
+    412,
+    "etcdserver: can only promote a learner member which is in sync with leader\n",
+  ],
+  ["failed", { type: "failed", message: "not leader" }, 500, '{"message":"Internal Server Error"}'],
+] as const satisfies readonly (readonly [string, PromoteResult, number, string])[])(
+  "a promotion that ends with %s",
+  async ([, result, status, body]) => {
+    const asked: bigint[] = [];
+    const service = await served({
+      promote: (id) => {
+        asked.push(id);
+        return Promise.resolve(result);
+      },
+    });
+    const answer = await ask(service, "POST", "/members/promote/18446744073709551615");
+    expect([answer.status, answer.body]).toEqual([status, body]);
+    expect(asked).toEqual([2n ** 64n - 1n]);
+  },
+);
+
+test("what the transport takes is not answered here", async () => {
+  const service = await served({
+    transport: {
+      handle: (request, response) => {
+        if (request.url !== "/raft") return false;
+        response.writeHead(204).end();
+        return true;
+      },
+    },
+  });
+  expect((await ask(service, "POST", "/raft")).status).toBe(204);
+});

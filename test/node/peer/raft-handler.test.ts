@@ -1,0 +1,223 @@
+import { once } from "node:events";
+import { request } from "node:http";
+import { describe, expect, test } from "vitest";
+import { type Message, MessageType, message, NO_BYTES } from "../../../src/node/raft/message.ts";
+import { encodeMessage } from "../../../src/node/raft/raftpb.ts";
+import { ask, GOOD, open, without } from "./support/request.ts";
+import { openWire } from "./support/wire.ts";
+
+const MIB = 1024 * 1024;
+const OWN = 1n;
+const STREAM = "/raft/stream/message/3";
+const bytesOf = (from: bigint, to = OWN, type: Message["type"] = MessageType.heartbeat): Uint8Array =>
+  encodeMessage(message(type, from, to, 1));
+
+describe("before anything else", () => {
+  test.for([
+    ["GET", "/raft", "POST"],
+    ["PUT", "/raft/snapshot", "POST"],
+    ["POST", STREAM, "GET"],
+  ] as const)("%s %s: 405, and only %s is allowed", async ([method, path, allowed]) => {
+    const wire = await openWire(OWN);
+    const { status, headers, body } = await ask(wire, method, path, {});
+    expect([status, headers.allow, body]).toEqual([405, allowed, "Method Not Allowed\n"]);
+    expect(headers["x-content-type-options"]).toBe("nosniff");
+  });
+
+  test.for([
+    ["an older minor version", { ...GOOD, "X-Server-Version": "2.3.8" }],
+    ["no version", without("X-Server-Version")],
+    ["no minimum, as etcd 2.0, of a member that old", without("X-Server-Version", "X-Min-Cluster-Version")],
+    ["a minimum above our version", { ...GOOD, "X-Min-Cluster-Version": "3.6.0" }],
+    ["no version number", { ...GOOD, "X-Server-Version": "three" }],
+  ] as const)("%s: 412 incompatible version", async ([, headers]) => {
+    const wire = await openWire(OWN);
+    for (const [method, path] of [
+      ["POST", "/raft"],
+      ["POST", "/raft/snapshot"],
+      ["GET", STREAM],
+    ] as const) {
+      const answer = await ask(wire, method, path, headers);
+      expect([answer.status, answer.body]).toEqual([412, "incompatible version\n"]);
+      expect(answer.headers["x-etcd-cluster-id"]).toBe("c1a5");
+    }
+  });
+
+  test.for([
+    ["another cluster's", { ...GOOD, "X-Etcd-Cluster-Id": "c1a6" }],
+    ["its own with a zero before it", { ...GOOD, "X-Etcd-Cluster-Id": "0c1a5" }],
+    ["no cluster id", without("X-Etcd-Cluster-Id")],
+  ] as const)("%s: 412 cluster ID mismatch, and the sender stays unknown", async ([, headers]) => {
+    const wire = await openWire(OWN);
+    const answer = await ask(wire, "POST", "/raft", headers, bytesOf(3n));
+    expect([answer.status, answer.body]).toEqual([412, "cluster ID mismatch\n"]);
+    expect(wire.sink.delivered).toEqual([]);
+  });
+
+  test("paths below /raft that are none", async () => {
+    const wire = await openWire(OWN);
+    for (const path of ["/raft/", "/raft/nothing", "/raft/stream"]) {
+      expect(await ask(wire, "GET", path)).toMatchObject({ status: 404, body: "404 page not found\n" });
+    }
+    expect(await ask(wire, "GET", "/raftx")).toMatchObject({ status: 404, body: "" });
+  });
+
+  test("a probe is answered with the time, to anybody", async () => {
+    const wire = await openWire(OWN);
+    const { status, body, headers } = await ask(wire, "GET", "/raft/probing", {});
+    expect(status).toBe(200);
+    expect(headers["x-etcd-cluster-id"]).toBeUndefined();
+    const { OK, Now } = JSON.parse(body) as { readonly OK: boolean; readonly Now: string };
+    expect(OK).toBe(true);
+    expect(Math.abs(Date.parse(Now) - Date.now())).toBeLessThan(60_000);
+  });
+});
+
+describe("POST /raft", () => {
+  test("a message is delivered, and 204 says so", async () => {
+    const wire = await openWire(OWN);
+    const answer = await ask(wire, "POST", "/raft?x", GOOD, bytesOf(3n));
+    expect([answer.status, answer.body, answer.headers["x-etcd-cluster-id"]]).toEqual([204, "", "c1a5"]);
+    expect(wire.sink.delivered).toEqual([message(MessageType.heartbeat, 3n, OWN, 1)]);
+    expect(wire.stats.counters(3n).receivedBytes).toBe(bytesOf(3n).length);
+  });
+
+  test("an append counts in the statistics", async () => {
+    const wire = await openWire(OWN);
+    await ask(wire, "POST", "/raft", GOOD, bytesOf(3n, OWN, MessageType.app));
+    expect(JSON.parse(wire.stats.selfJson(Date.now()))).toMatchObject({
+      leaderInfo: { leader: "3" },
+      recvAppendRequestCnt: 1,
+    });
+  });
+
+  test("what is no message: 400", async () => {
+    const wire = await openWire(OWN);
+    const answer = await ask(wire, "POST", "/raft", GOOD, Uint8Array.of(0xff, 0xff));
+    expect([answer.status, answer.body]).toEqual([400, "error unmarshalling raft message\n"]);
+  });
+
+  test.for([
+    ["a removed member", bytesOf(0xdeadn)],
+    ["this member itself", bytesOf(OWN)],
+    ["nobody", bytesOf(0n)],
+    ["the thread that writes", bytesOf(0xffff_ffff_ffff_ffffn)],
+    ["the thread that applies", bytesOf(0xffff_ffff_ffff_fffen)],
+  ] as const)("from %s: 500, never 403, and the connection ends", async ([, body]) => {
+    const wire = await openWire(OWN);
+    wire.sink.removed.add(0xdeadn);
+    const answer = await ask(wire, "POST", "/raft", { ...GOOD, Connection: "keep-alive" }, body);
+    expect([answer.status, answer.body]).toEqual([500, "error processing raft message\n"]);
+    expect(answer.headers.connection).toBe("close");
+    expect(wire.sink.delivered).toEqual([]);
+  });
+
+  test("for another member, or a snapshot without its database: 500", async () => {
+    const wire = await openWire(OWN);
+    expect((await ask(wire, "POST", "/raft", GOOD, bytesOf(3n, 2n))).status).toBe(500);
+    expect((await ask(wire, "POST", "/raft", GOOD, bytesOf(3n, OWN, MessageType.snap))).status).toBe(500);
+    expect(wire.sink.delivered).toEqual([]);
+  });
+
+  test("a body beyond the bound is refused as it comes, and what is left of it is not read", async () => {
+    const wire = await openWire(OWN, { messageBytesMax: MIB });
+    const answer = await ask(wire, "POST", "/raft", GOOD, new Uint8Array(2 * MIB));
+    expect([answer.status, answer.body]).toEqual([400, "error reading raft message\n"]);
+    expect(answer.headers.connection).toBe("close");
+  });
+
+  test("a sender that falls silent is cut off", async () => {
+    const wire = await openWire(OWN, { readTimeoutMs: 150 });
+    const headers = { ...GOOD, "Content-Length": "100" };
+    const options = { host: "127.0.0.1", port: wire.port, method: "POST", path: "/raft", headers };
+    const outgoing = request({ ...options, agent: false });
+    outgoing.write(new Uint8Array(50));
+    const [error] = (await once(outgoing, "error")) as [Error];
+    expect(error.message).toMatch(/hang up|ECONNRESET/);
+  });
+
+  test("many half-sent messages together have a bound", async () => {
+    const wire = await openWire(OWN, { messageBytesMax: MIB, readTimeoutMs: 60_000 });
+    const headers = { ...GOOD, "Content-Length": String(MIB) };
+    const statuses: number[] = [];
+    const options = { host: "127.0.0.1", port: wire.port, method: "POST", path: "/raft", headers };
+    const senders = Array.from({ length: 8 }, () => {
+      const outgoing = request({ ...options, agent: false });
+      outgoing.on("error", () => undefined);
+      outgoing.on("response", (response) => {
+        statuses.push(response.statusCode ?? 0);
+        wire.sink.changed();
+      });
+      outgoing.write(new Uint8Array(MIB - 1));
+      return outgoing;
+    });
+    // Twice one message is what may be under way.
+    await wire.sink.until("refusals", () => statuses.length === 6);
+    expect(statuses).toEqual([503, 503, 503, 503, 503, 503]);
+    for (const sender of senders) sender.destroy();
+  });
+});
+
+describe("streams", () => {
+  test.for([
+    ["/raft/stream/other/3", 404, "invalid path\n"],
+    ["/raft/stream/3", 404, "invalid path\n"],
+    ["/raft/stream/message/three", 404, "invalid from\n"],
+    ["/raft/stream/message/", 404, "invalid from\n"],
+    ["/raft/stream/message/10000000000000000", 404, "invalid from\n"],
+    ["/raft/stream/message/dead", 410, "removed member\n"],
+    ["/raft/stream/message/4", 404, "error sender not found\n"],
+  ] as const)("%s: %i %s", async ([path, status, body]) => {
+    const wire = await openWire(OWN);
+    wire.sink.removed.add(0xdeadn);
+    const answer = await ask(wire, "GET", path);
+    expect([answer.status, answer.body]).toEqual([status, body]);
+    expect(answer.headers["x-server-version"]).toBe("3.5.16");
+  });
+
+  test("for another member: 412, and without saying for whom too", async () => {
+    const wire = await openWire(OWN);
+    wire.transport.addPeer(3n, ["http://127.0.0.1:1"]);
+    for (const headers of [{ ...GOOD, "X-Raft-To": "2" }, without("X-Raft-To")]) {
+      expect(await ask(wire, "GET", STREAM, headers)).toMatchObject({
+        status: 412,
+        body: "to field mismatch\n",
+      });
+    }
+  });
+
+  test("a peer gets its stream: the head at once, then heartbeats of the link", async () => {
+    const wire = await openWire(OWN, { readTimeoutMs: 150 });
+    wire.transport.addPeer(3n, ["http://127.0.0.1:1"]);
+    const response = await open(wire, "GET", "/raft/stream/msgapp/3");
+    expect([response.statusCode, response.headers["transfer-encoding"]]).toEqual([200, "chunked"]);
+    expect(response.headers).toMatchObject({ "x-server-version": "3.5.16", "x-etcd-cluster-id": "c1a5" });
+    const [first] = (await once(response, "data")) as [Buffer];
+    expect([...first]).toEqual([0]);
+    response.destroy();
+  });
+});
+
+test("whoever sends something is known from then on, so that it can be answered", async () => {
+  const wire = await openWire(OWN);
+  const other = await openWire(4n);
+  const headers = { ...GOOD, "X-Server-From": "4", "X-Peerurls": `not a url,${other.url}` };
+  await ask(wire, "GET", "/raft/stream/message/4", headers);
+  wire.transport.send([message(MessageType.appResp, OWN, 4n, 1)]);
+  await other.sink.until("the answer", () => other.sink.delivered.length === 1);
+  expect(other.sink.delivered[0]).toMatchObject({ type: MessageType.appResp, from: OWN });
+});
+
+test("of strangers that are only to be answered there are at most 64, the latest", async () => {
+  const wire = await openWire(OWN);
+  const other = await openWire(0x41n);
+  for (let id = 2; id <= 0x42; id += 1) {
+    const headers = { ...GOOD, "X-Server-From": id.toString(16), "X-Peerurls": other.url };
+    await ask(wire, "POST", "/raft", headers, bytesOf(BigInt(id)));
+  }
+  wire.transport.send(
+    [2n, 0x41n].map((to) => message(MessageType.appResp, OWN, to, 1, { context: NO_BYTES })),
+  );
+  await other.sink.until("the answer to the latest", () => other.sink.delivered.length === 1);
+  expect(other.sink.delivered.map(({ to }) => to)).toEqual([0x41n]);
+});

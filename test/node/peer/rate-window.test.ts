@@ -1,0 +1,28 @@
+import { expect, test } from "vitest";
+import { RateWindow } from "../../../src/node/peer/rate-window.ts";
+
+test("rates are over the last 200 messages", () => {
+  const window = new RateWindow();
+  for (let at = 0; at < 300; at += 1) window.add(at < 100 ? 1_000_000 : 10, at * 10);
+  // 200 messages of 10 bytes, the first of them 1.99 s before the last.
+  expect(window.rates(3_000)).toEqual({ messagesPerSecond: 200 / 1.99, bytesPerSecond: 2_000 / 1.99 });
+});
+
+test("after a second of silence there is no rate, and the past does not come back", () => {
+  const window = new RateWindow();
+  window.add(10, 0);
+  window.add(10, 500);
+  expect(window.rates(1_500)).toEqual({ messagesPerSecond: 4, bytesPerSecond: 40 });
+  expect(window.rates(1_501)).toEqual({ messagesPerSecond: 0, bytesPerSecond: 0 });
+  window.add(10, 2_000);
+  window.add(10, 2_100);
+  expect(window.rates(2_100).messagesPerSecond).toBeCloseTo(20);
+});
+
+test("one message, or several at once, have no rate", () => {
+  const window = new RateWindow();
+  window.add(10, 5);
+  expect(window.rates(5).messagesPerSecond).toBe(0);
+  window.add(10, 5);
+  expect(window.rates(5).messagesPerSecond).toBe(0);
+});

@@ -1,0 +1,73 @@
+/** The bounds of what comes in; the rest is tested with its sender. */
+import { createServer, request } from "node:http";
+import { expect, test } from "vitest";
+import { silentLogger } from "../../../src/lib/logger.ts";
+import { Local } from "../../../src/node/peer/local.ts";
+import { MessageEncoder } from "../../../src/node/peer/message-stream.ts";
+import { SnapshotReceiver } from "../../../src/node/peer/snapshot-receiver.ts";
+import { PeerStats } from "../../../src/node/peer/stats.ts";
+import { EMPTY_CONF_STATE } from "../../../src/node/raft/conf.ts";
+import { MessageType, message, NO_BYTES } from "../../../src/node/raft/message.ts";
+import { frameOf } from "./support/codec.ts";
+import { ask, GOOD } from "./support/request.ts";
+import { listen } from "./support/serve.ts";
+import { Recorder } from "./support/wire.ts";
+
+const snapshot = { index: 7, term: 2, confState: EMPTY_CONF_STATE, data: NO_BYTES };
+const FRAME = frameOf(new MessageEncoder(), message(MessageType.snap, 3n, 1n, 2, { snapshot }));
+
+/** A receiver that takes databases of 1 MiB at the most. */
+async function receiving(sink: Recorder): Promise<{ readonly port: number; readonly begun: () => number }> {
+  let begun = 0;
+  const local = new Local({
+    memberId: 1n,
+    clusterId: 1n,
+    peerUrls: [],
+    sink,
+    tls: undefined,
+    dialTimeoutMs: 1_000,
+    stats: new PeerStats(1n, "m", 0),
+    logger: silentLogger,
+  });
+  const receiver = new SnapshotReceiver(local, 1024 * 1024);
+  const server = createServer((incoming, response) => {
+    const answer = async (): Promise<void> => {
+      const received = receiver.receive(incoming);
+      begun += 1;
+      sink.changed();
+      const { status, text } = await received;
+      response.shouldKeepAlive = false;
+      response.writeHead(status).end(text);
+    };
+    void answer();
+  });
+  return { port: await listen(server), begun: () => begun };
+}
+
+test("a database without end does not fill the disk", async () => {
+  const sink = new Recorder();
+  const service = await receiving(sink);
+  const most = Buffer.concat([FRAME, new Uint8Array(1024 * 1024)]);
+  expect(await ask(service, "POST", "/", GOOD, most)).toMatchObject({ status: 204 });
+  const more = Buffer.concat([most, new Uint8Array(1024 * 1024)]);
+  expect(await ask(service, "POST", "/", GOOD, more)).toMatchObject({
+    status: 500,
+    body: "failed to save KV snapshot (the database is longer than 1048576 bytes)",
+  });
+  expect(sink.delivered).toHaveLength(1);
+});
+
+test("of four that do not come to their end, the fifth is told", async () => {
+  const sink = new Recorder();
+  const service = await receiving(sink);
+  const senders = Array.from({ length: 4 }, () => {
+    const outgoing = request({ host: "127.0.0.1", port: service.port, method: "POST", agent: false });
+    outgoing.on("error", () => undefined);
+    outgoing.write(FRAME.subarray(0, 5));
+    return outgoing;
+  });
+  await sink.until("all four", () => service.begun() === 4);
+  const answer = await ask(service, "POST", "/", GOOD, FRAME);
+  expect(answer).toMatchObject({ status: 503, body: "too many snapshots come in at a time" });
+  for (const outgoing of senders) outgoing.destroy();
+});

@@ -1,0 +1,189 @@
+/** Snapshots, from sender to receiver. */
+import { createServer } from "node:http";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { MessageEncoder } from "../../../src/node/peer/message-stream.ts";
+import { EMPTY_CONF_STATE } from "../../../src/node/raft/conf.ts";
+import { type Message, MessageType, message } from "../../../src/node/raft/message.ts";
+import { frameOf } from "./support/codec.ts";
+import { ask, GOOD } from "./support/request.ts";
+import { listen } from "./support/serve.ts";
+import { connected, openPair, openWire, type Wire } from "./support/wire.ts";
+
+const MIB = 1024 * 1024;
+
+function snapshotOf(from: bigint, to: bigint, index = 7, bytes = 10): Message {
+  const data = new Uint8Array(bytes).fill(0x7b);
+  const snapshot = { index, term: 2, confState: { ...EMPTY_CONF_STATE, voters: [1n, 2n] }, data };
+  return message(MessageType.snap, from, to, 2, { snapshot });
+}
+
+async function* databaseOf(...chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
+  for (const chunk of chunks) yield await Promise.resolve(chunk);
+}
+
+const snapshotsIn = ({ sink }: Wire): Message[] =>
+  sink.delivered.filter(({ type }) => type === MessageType.snap);
+
+test("the database is kept, then the message delivered, then the sender told", async () => {
+  const [one, two] = await openPair();
+  const m = snapshotOf(1n, 2n, 7, 3 * MIB);
+  const chunks = Array.from({ length: 40 }, (_, at) => new Uint8Array(100_000).fill(at));
+  two.sink.removed.add(99n);
+  one.transport.sendSnapshot(m, () => databaseOf(...chunks));
+  await one.sink.until("its end", () => one.sink.snapshots.length > 0);
+  expect(one.sink.snapshots).toEqual(["2 finished"]);
+  expect(Buffer.concat(chunks).equals(two.sink.databases.get(7) ?? new Uint8Array(0))).toBe(true);
+  expect(snapshotsIn(two)).toEqual([m]);
+  expect(one.stats.counters(2n)).toMatchObject({ snapshotSendSuccess: 1, snapshotSendInflights: 0 });
+  expect(two.stats.counters(1n)).toMatchObject({ snapshotReceiveSuccess: 1, snapshotReceiveInflights: 0 });
+  expect(two.stats.counters(1n).snapshotReceiveSeconds.read().count).toBe(1);
+});
+
+test("nobody has to wait while a large database is put together: no receiver does for long", async () => {
+  const [one, two] = await openPair();
+  let waiting = Number.NaN;
+  async function* large(): AsyncGenerator<Uint8Array> {
+    // What was sent before has come by then.
+    await connected(one, two);
+    waiting = two.stats.counters(1n).snapshotReceiveInflights;
+    yield new Uint8Array(10);
+  }
+  one.transport.sendSnapshot(snapshotOf(1n, 2n), large);
+  await one.sink.until("its end", () => one.sink.snapshots.length > 0);
+  expect([one.sink.snapshots, waiting]).toEqual([["2 finished"], 0]);
+});
+
+test("an empty database is one too", async () => {
+  const [one, two] = await openPair();
+  one.transport.sendSnapshot(snapshotOf(1n, 2n), () => databaseOf());
+  await one.sink.until("its end", () => one.sink.snapshots.length > 0);
+  expect(two.sink.databases.get(7)).toHaveLength(0);
+});
+
+test("it counts as on its way for 30 s more, unless it has failed", async () => {
+  const [one] = await openPair();
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  one.transport.addPeer(9n, ["http://127.0.0.1:1"]);
+  one.transport.sendSnapshot(snapshotOf(1n, 9n), () => databaseOf());
+  await expect.poll(() => one.sink.snapshots).toEqual(["9 failed"]);
+  expect(one.transport.snapshotsInFlight).toBe(0);
+  one.transport.sendSnapshot(snapshotOf(1n, 2n), () => databaseOf());
+  await expect.poll(() => one.sink.snapshots).toEqual(["9 failed", "2 finished"]);
+  await vi.advanceTimersByTimeAsync(29_000);
+  expect(one.transport.snapshotsInFlight).toBe(1);
+  await vi.advanceTimersByTimeAsync(1_001);
+  expect(one.transport.snapshotsInFlight).toBe(0);
+});
+
+test("a receiver whose disk is full says so", async () => {
+  const [one, two] = await openPair();
+  two.sink.diskError = new Error("no space left on device");
+  one.transport.sendSnapshot(snapshotOf(1n, 2n), () =>
+    databaseOf(new Uint8Array(8 * MIB), new Uint8Array(8 * MIB)),
+  );
+  await one.sink.until("its end", () => one.sink.snapshots.length > 0);
+  expect(one.sink.snapshots).toEqual(["2 failed"]);
+  expect(one.sink.unreachable).toContain(2n);
+  expect(snapshotsIn(two)).toEqual([]);
+  expect(two.stats.counters(1n).snapshotReceiveFailures).toBe(1);
+});
+
+test("a database that cannot be read to its end is not taken for a whole one", async () => {
+  const [one, two] = await openPair();
+  async function* broken(): AsyncGenerator<Uint8Array> {
+    yield await Promise.resolve(new Uint8Array(1_000));
+    throw new Error("disk");
+  }
+  one.transport.sendSnapshot(snapshotOf(1n, 2n), broken);
+  await one.sink.until("its end", () => one.sink.snapshots.length > 0);
+  expect(one.sink.snapshots).toEqual(["2 failed"]);
+  expect([...two.sink.databases.keys()]).toEqual([]);
+  expect(snapshotsIn(two)).toEqual([]);
+});
+
+test("a receiver that refuses before the end is sent no more", async () => {
+  const [one, two] = await openPair();
+  two.sink.removed.add(1n);
+  let sent = 0;
+  async function* endless(): AsyncGenerator<Uint8Array> {
+    for (;;) {
+      sent += MIB;
+      yield await Promise.resolve(new Uint8Array(MIB));
+    }
+  }
+  one.transport.sendSnapshot(snapshotOf(1n, 2n), endless);
+  await one.sink.until("its end", () => one.sink.snapshots.length > 0);
+  expect(one.sink.snapshots).toEqual(["2 failed"]);
+  expect(sent).toBeLessThan(64 * MIB);
+});
+
+test("to nobody, to one who is gone, and to too many at a time, it fails", async () => {
+  const [one] = await openPair();
+  one.transport.sendSnapshot(snapshotOf(1n, 5n), () => databaseOf());
+  await one.sink.until("its end", () => one.sink.snapshots.includes("5 failed"));
+
+  const server = createServer(() => undefined);
+  one.transport.addPeer(9n, [`http://127.0.0.1:${await listen(server)}`]);
+  for (let i = 0; i < 17; i += 1) one.transport.sendSnapshot(snapshotOf(1n, 9n), () => databaseOf());
+  await one.sink.until(
+    "the seventeenth",
+    () => one.sink.snapshots.filter((text) => text === "9 failed").length === 1,
+  );
+  one.transport.removePeer(9n);
+  await one.sink.until("all", () => one.sink.snapshots.filter((text) => text === "9 failed").length === 17);
+  expect(one.transport.snapshotsInFlight).toBe(0);
+});
+
+test.for([
+  ["no message", Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 2, 0xff, 0xff), 400, "failed to decode raft message"],
+  [
+    "half a message",
+    Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 9, 8, 7),
+    400,
+    "failed to decode raft message (unexpected EOF)",
+  ],
+  ["nothing", new Uint8Array(0), 400, "failed to decode raft message (unexpected EOF)"],
+  ["a length beyond all bounds", new Uint8Array(8).fill(0xff), 400, "failed to decode raft message"],
+  [
+    "another message",
+    frameOf(new MessageEncoder(), message(MessageType.heartbeat, 3n, 1n, 1)),
+    400,
+    "wrong raft message type",
+  ],
+  [
+    "one for another member",
+    frameOf(new MessageEncoder(), snapshotOf(3n, 2n)),
+    500,
+    "failed to process raft message",
+  ],
+  [
+    "one of a removed member",
+    frameOf(new MessageEncoder(), snapshotOf(0xdeadn, 1n)),
+    500,
+    "failed to process raft message",
+  ],
+  [
+    "one of its own",
+    frameOf(new MessageEncoder(), snapshotOf(1n, 1n)),
+    500,
+    "failed to process raft message",
+  ],
+] as const)("a body with %s is refused", async ([, body, status, text]) => {
+  const wire = await openWire(1n);
+  wire.sink.removed.add(0xdeadn);
+  const answer = await ask(wire, "POST", "/raft/snapshot", GOOD, body);
+  expect(answer.status).toBe(status);
+  expect(answer.body).toContain(text);
+  expect(wire.sink.delivered).toEqual([]);
+  expect([...wire.sink.databases]).toEqual([]);
+});
+
+test("a sender that falls silent in the middle is cut off", async () => {
+  const wire = await openWire(1n, { readTimeoutMs: 150 });
+  const frame = frameOf(new MessageEncoder(), snapshotOf(3n, 1n));
+  const headers = { ...GOOD, "Content-Length": String(frame.length + 100) };
+  await expect(ask(wire, "POST", "/raft/snapshot", headers, frame)).rejects.toThrow(/hang up|ECONNRESET/);
+  expect([...wire.sink.databases]).toEqual([]);
+  expect(wire.stats.counters(3n).snapshotReceiveFailures).toBe(1);
+});

@@ -1,0 +1,89 @@
+/** Messages of all kinds, and bytes cut in all ways. */
+import * as fc from "fast-check";
+import { RefusedError } from "../../../../src/lib/errors.ts";
+import type { StreamDecoder, StreamEncoder } from "../../../../src/node/peer/stream-codec.ts";
+import { type Entry, type Message, MessageType, message } from "../../../../src/node/raft/message.ts";
+import { Writer } from "../../../../src/wire/proto/wire.ts";
+
+const anyId = fc.bigInt({ min: 1n, max: 2n ** 64n - 1n });
+const anyIndex = fc.oneof(fc.nat(1_000), fc.maxSafeNat());
+
+export const anyEntry: fc.Arbitrary<Entry> = fc.record({
+  type: fc.constantFrom(0, 1, 2),
+  term: anyIndex,
+  index: anyIndex,
+  data: fc.uint8Array({ maxLength: 40 }),
+});
+
+/** Of any type that travels, but snapshots. */
+export const anyMessage: fc.Arbitrary<Message> = fc
+  .record({
+    type: fc.constantFrom(
+      MessageType.prop,
+      MessageType.app,
+      MessageType.appResp,
+      MessageType.vote,
+      MessageType.heartbeat,
+      MessageType.heartbeatResp,
+      MessageType.timeoutNow,
+      MessageType.readIndex,
+      MessageType.preVoteResp,
+    ),
+    from: anyId,
+    to: anyId,
+    term: anyIndex,
+    logTerm: anyIndex,
+    index: anyIndex,
+    commit: anyIndex,
+    rejectHint: anyIndex,
+    reject: fc.boolean(),
+    context: fc.uint8Array({ maxLength: 10 }),
+    entries: fc.array(anyEntry, { maxLength: 4 }),
+  })
+  .map(({ type, from, to, term, ...fields }) => message(type, from, to, term, fields));
+
+/** One message as the encoder writes it. */
+export function frameOf(encoder: StreamEncoder, m: Message): Uint8Array {
+  const out = new Writer();
+  encoder.encode(m, out);
+  return out.take();
+}
+
+/** A sign of life as the encoder writes it. */
+export function heartbeatOf(encoder: StreamEncoder): Uint8Array {
+  const out = new Writer();
+  encoder.heartbeat(out);
+  return out.take();
+}
+
+/** The frames' bytes in pieces of these lengths, over and over; in one piece without. */
+export function cut(frames: readonly Uint8Array[], lengths: readonly number[]): Uint8Array[] {
+  const bytes = Uint8Array.from(frames.flatMap((frame) => [...frame]));
+  const pieces: Uint8Array[] = [];
+  for (let at = 0, turn = 0; at < bytes.length; turn += 1) {
+    const length = lengths.length === 0 ? bytes.length : 1 + (lengths[turn % lengths.length] ?? 0);
+    pieces.push(bytes.subarray(at, at + length));
+    at += length;
+  }
+  return pieces;
+}
+
+/** All that is there. */
+export function take(decoder: StreamDecoder): Message[] {
+  const messages: Message[] = [];
+  for (let m = decoder.next(); m !== undefined; m = decoder.next()) messages.push(m);
+  return messages;
+}
+
+/** What the decoder ends with; undefined where it waits for more. */
+export function refusalOf(decoder: StreamDecoder): unknown {
+  try {
+    take(decoder);
+    return undefined;
+  } catch (error) {
+    return error;
+  }
+}
+
+/** True unless something else went wrong than the bytes. */
+export const isRefusal = (error: unknown): boolean => error === undefined || error instanceof RefusedError;

@@ -1,0 +1,26 @@
+/** What is served on a listener for peers, by a member of whom nothing is known but what a test says. */
+import { createServer } from "node:http";
+import { silentLogger } from "../../../../src/lib/logger.ts";
+import { createPeerHandler } from "../../../../src/node/peer/peer-handler.ts";
+import type { PeerHandlerOptions } from "../../../../src/node/peer/ports.ts";
+import { NO_LEASES } from "./leases.ts";
+import { listen } from "./serve.ts";
+
+export const CLUSTER_ID = 0xc1a5n;
+
+/** @returns Its peer URL. */
+export async function servePeers(options: Partial<PeerHandlerOptions> = {}): Promise<string> {
+  const handler = createPeerHandler({
+    transport: { handle: () => false },
+    clusterId: CLUSTER_ID,
+    members: () => [],
+    clusterVersion: () => undefined,
+    promote: () => Promise.resolve({ type: "idNotFound" }),
+    isDowngrading: () => false,
+    leases: NO_LEASES,
+    hashKv: () => Promise.resolve({ type: "futureRevision" }),
+    logger: silentLogger,
+    ...options,
+  });
+  return `http://127.0.0.1:${await listen(createServer(handler))}`;
+}

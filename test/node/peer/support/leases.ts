@@ -1,0 +1,7 @@
+/** Whoever asks for a lease is told that there is none. */
+import type { LeaseKeeper } from "../../../../src/node/peer/ports.ts";
+
+export const NO_LEASES: LeaseKeeper = {
+  renew: () => Promise.resolve({ type: "notFound" }),
+  timeToLive: () => Promise.resolve({ type: "notFound" }),
+};

@@ -1,0 +1,250 @@
+/** The least that can be a member: the core, a log in memory, and the transport on a port of 127.0.0.1. */
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { must } from "../../../../src/lib/assert.ts";
+import { silentLogger } from "../../../../src/lib/logger.ts";
+import {
+  type FoundedCluster,
+  foundCluster,
+  foundingEntries,
+} from "../../../../src/node/membership/founding.ts";
+import type { Member } from "../../../../src/node/membership/member.ts";
+import { createPeerHandler } from "../../../../src/node/peer/peer-handler.ts";
+import type { PeerSink, PeerTransport } from "../../../../src/node/peer/ports.ts";
+import { PeerStats } from "../../../../src/node/peer/stats.ts";
+import { createPeerTransport } from "../../../../src/node/peer/transport.ts";
+import { confChangeIn } from "../../../../src/node/raft/conf-entry.ts";
+import { MemoryStorage } from "../../../../src/node/raft/memory-storage.ts";
+import {
+  type Entry,
+  type Message,
+  MessageType,
+  NO_BYTES,
+  type Snapshot,
+} from "../../../../src/node/raft/message.ts";
+import { SILENT } from "../../../../src/node/raft/raft-logger.ts";
+import { RawNode } from "../../../../src/node/raft/raw-node.ts";
+import { NO_LEASES } from "./leases.ts";
+
+const TICK_MS = 100;
+const MIB = 1024 * 1024;
+const PIECE_BYTES = 32 * 1024;
+
+export interface Founder {
+  readonly name: string;
+  readonly peerUrl: string;
+}
+
+const foundedBy = (founders: readonly Founder[]): FoundedCluster =>
+  foundCluster(new Map(founders.map(({ name, peerUrl }) => [name, [peerUrl]])), "etcd-cluster");
+
+async function* piecesOf(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
+  for (let at = 0; at < bytes.length; at += PIECE_BYTES) {
+    yield await Promise.resolve(bytes.subarray(at, at + PIECE_BYTES));
+  }
+}
+
+export interface RaftMemberOptions {
+  readonly name: string;
+  readonly port: number;
+  readonly founders: readonly Founder[];
+  /** False: it lost its disk, and waits for a snapshot. */
+  readonly hasFoundingEntries?: boolean;
+  /** True: it leads when told to, and never campaigns by itself. */
+  readonly isPassive?: boolean;
+}
+
+export class RaftMember implements PeerSink {
+  readonly id: bigint;
+  readonly members: readonly Member[];
+  readonly transport: PeerTransport;
+  readonly node: RawNode;
+  readonly stats: PeerStats;
+  /** What was applied, without changes of the configuration. */
+  readonly applied: Entry[] = [];
+  /** Types of the messages that came in. */
+  readonly received: Set<MessageType> = new Set();
+  snapshot: Snapshot | undefined = undefined;
+  /** The database that came with it. */
+  database: Uint8Array = NO_BYTES;
+  isRemovedSelf = false;
+  readonly #storage = new MemoryStorage();
+  readonly #removed = new Set<bigint>();
+  readonly #closers: (() => unknown)[] = [];
+  readonly #watchers = new Set<() => void>();
+
+  private constructor({ name, founders, hasFoundingEntries = true }: RaftMemberOptions) {
+    const founded = foundedBy(founders);
+    const self = must(
+      founded.members.find((member) => member.name === name),
+      () => `${name} is no founder`,
+    );
+    this.id = self.id;
+    this.members = founded.members;
+    if (hasFoundingEntries) {
+      this.#storage.append(foundingEntries(founded.members));
+      this.#storage.setHardState({ term: 1, vote: 0n, commit: founded.members.length });
+    }
+    this.node = new RawNode({
+      id: this.id,
+      electionTicks: 10,
+      heartbeatTicks: 1,
+      storage: this.#storage,
+      applied: 0,
+      asyncStorageWrites: false,
+      messageBytesMax: MIB,
+      applyingBytesMax: Number.POSITIVE_INFINITY,
+      uncommittedBytesMax: Number.POSITIVE_INFINITY,
+      inflightMessagesMax: 512,
+      inflightBytesMax: 0,
+      checkQuorum: true,
+      preVote: true,
+      readOnly: "safe",
+      disableProposalForwarding: false,
+      disableConfChangeValidation: false,
+      stepDownOnRemoval: true,
+      logger: SILENT,
+      random: (limit) => Math.floor(Math.random() * limit),
+    });
+    this.stats = new PeerStats(this.id, name, Date.now());
+    this.transport = createPeerTransport({
+      memberId: this.id,
+      clusterId: founded.id,
+      peerUrls: self.peerUrls,
+      sink: this,
+      tls: undefined,
+      dialTimeoutMs: 2_000,
+      stats: this.stats,
+      logger: silentLogger,
+    });
+    for (const { id, peerUrls } of founded.members) this.transport.addPeer(id, peerUrls);
+  }
+
+  /** A member that listens, ticks and campaigns. */
+  static async start(options: RaftMemberOptions): Promise<RaftMember> {
+    const member = new RaftMember(options);
+    const handler = createPeerHandler({
+      transport: member.transport,
+      clusterId: foundedBy(options.founders).id,
+      members: () => member.members,
+      clusterVersion: () => undefined,
+      promote: () => Promise.resolve({ type: "idNotFound" }),
+      isDowngrading: () => false,
+      leases: NO_LEASES,
+      hashKv: () => Promise.resolve({ type: "futureRevision" }),
+      logger: silentLogger,
+    });
+    const server = createServer(handler);
+    server.listen(options.port, "127.0.0.1");
+    await once(server, "listening");
+    const ticking = setInterval(() => {
+      if (options.isPassive === true && !member.isLeader) return;
+      member.node.tick();
+      member.crank();
+    }, TICK_MS);
+    member.#closers.push(
+      () => clearInterval(ticking),
+      () => member.transport.close(),
+      () => {
+        server.closeAllConnections();
+        server.close();
+      },
+    );
+    member.crank();
+    return member;
+  }
+
+  /** The id of the founder of this name. */
+  idOf(name: string): bigint {
+    const founder = this.members.find((member) => member.name === name);
+    return must(founder, () => `${name} is no founder`).id;
+  }
+
+  get isLeader(): boolean {
+    return this.node.raft.role === "leader";
+  }
+
+  async close(): Promise<void> {
+    for (const close of this.#closers.splice(0)) await close();
+  }
+
+  /** Does what the core wants done. */
+  crank(): void {
+    while (this.node.hasReady()) {
+      const ready = this.node.ready();
+      this.#send(ready.messages);
+      if (ready.snapshot !== undefined) {
+        this.#storage.applySnapshot(ready.snapshot);
+        this.snapshot = ready.snapshot;
+      }
+      if (ready.hardState !== undefined) this.#storage.setHardState(ready.hardState);
+      this.#storage.append(ready.entries);
+      this.#send(ready.messagesAfterSync);
+      for (const entry of ready.committed) {
+        const change = confChangeIn(entry);
+        if (change === undefined) this.applied.push(entry);
+        else this.node.applyConfChange(change);
+      }
+      this.node.advance();
+    }
+    for (const watch of this.#watchers) watch();
+  }
+
+  /** Waits until something is true of this member; looks after each turn of the crank. */
+  async until(what: string, isTrue: () => boolean, patienceMs = 30_000): Promise<void> {
+    const deadline = AbortSignal.timeout(patienceMs);
+    await new Promise<void>((resolve, reject) => {
+      const look = (): void => {
+        if (isTrue()) resolve();
+        else if (deadline.aborted) reject(new Error(`${patienceMs} ms passed without ${what}`));
+        else return;
+        this.#watchers.delete(look);
+      };
+      this.#watchers.add(look);
+      look();
+    });
+  }
+
+  /** True if an entry with this text in it was applied. */
+  hasApplied(text: string): boolean {
+    return this.applied.some(({ data }) => Buffer.from(data).includes(text));
+  }
+
+  #send(messages: readonly Message[]): void {
+    this.transport.send(messages);
+    for (const m of messages) {
+      if (m.type === MessageType.snap) this.transport.sendSnapshot(m, () => piecesOf(this.database));
+    }
+  }
+
+  deliver(m: Message): void {
+    this.received.add(m.type);
+    this.node.step(m);
+    this.crank();
+  }
+
+  isRemoved(id: bigint): boolean {
+    return this.#removed.has(id);
+  }
+
+  reportUnreachable(id: bigint): void {
+    this.node.reportUnreachable(id);
+    this.crank();
+  }
+
+  reportSnapshot(id: bigint, result: "finished" | "failed"): void {
+    this.node.reportSnapshot(id, result);
+    this.crank();
+  }
+
+  removedSelf(): void {
+    this.isRemovedSelf = true;
+    this.crank();
+  }
+
+  async saveDatabase(_snapshotIndex: number, body: AsyncIterable<Uint8Array>): Promise<void> {
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of body) chunks.push(chunk);
+    this.database = Buffer.concat(chunks);
+  }
+}

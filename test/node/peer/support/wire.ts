@@ -1,0 +1,187 @@
+/** A transport on a port of 127.0.0.1, whose sink writes down what it is told. */
+import { once } from "node:events";
+import { createServer, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import { onTestFinished } from "vitest";
+import { silentLogger } from "../../../../src/lib/logger.ts";
+import type { PeerSink, PeerTransport, PeerTransportOptions } from "../../../../src/node/peer/ports.ts";
+import { PeerStats } from "../../../../src/node/peer/stats.ts";
+import { createPeerTransport } from "../../../../src/node/peer/transport.ts";
+import { type Message, MessageType, message, NO_BYTES } from "../../../../src/node/raft/message.ts";
+
+export const CLUSTER = 0xc1a5n;
+const PATIENCE_MS = 20_000;
+/** What only asks whether there is a connection has this as its commit. */
+const PROBE = 0xbeef;
+
+/** What a sink was told, and a wait for more. */
+export class Recorder implements PeerSink {
+  /** Without probes, which may come late. */
+  readonly delivered: Message[] = [];
+  readonly probes: Message[] = [];
+  readonly unreachable: bigint[] = [];
+  readonly snapshots: string[] = [];
+  readonly removed: Set<bigint> = new Set();
+  readonly databases: Map<number, Uint8Array> = new Map();
+  removedSelfTimes = 0;
+  /** What `saveDatabase` fails with. */
+  diskError: Error | undefined = undefined;
+  members: PeerSink["members"] = [];
+  readonly #watchers = new Set<() => void>();
+
+  deliver(m: Message): void {
+    (m.commit === PROBE ? this.probes : this.delivered).push(m);
+    this.changed();
+  }
+
+  isRemoved(id: bigint): boolean {
+    return this.removed.has(id);
+  }
+
+  reportUnreachable(id: bigint): void {
+    this.unreachable.push(id);
+    this.changed();
+  }
+
+  reportSnapshot(id: bigint, result: "finished" | "failed"): void {
+    this.snapshots.push(`${id} ${result}`);
+    this.changed();
+  }
+
+  removedSelf(): void {
+    this.removedSelfTimes += 1;
+    this.changed();
+  }
+
+  async saveDatabase(snapshotIndex: number, body: AsyncIterable<Uint8Array>): Promise<void> {
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of body) {
+      if (this.diskError !== undefined) throw this.diskError;
+      chunks.push(chunk);
+    }
+    this.databases.set(snapshotIndex, Buffer.concat(chunks));
+  }
+
+  changed(): void {
+    for (const watch of this.#watchers) watch();
+  }
+
+  /** Waits until it is so; looks at each change. */
+  async until(what: string, isTrue: () => boolean): Promise<void> {
+    await new Promise<void>((resolve, reject) => {
+      const timer = setTimeout(
+        () => reject(new Error(`${PATIENCE_MS} ms passed without ${what}`)),
+        PATIENCE_MS,
+      );
+      const look = (): void => {
+        if (!isTrue()) return;
+        clearTimeout(timer);
+        this.#watchers.delete(look);
+        resolve();
+      };
+      this.#watchers.add(look);
+      look();
+    });
+  }
+}
+
+export interface Wire {
+  readonly id: bigint;
+  readonly url: string;
+  readonly port: number;
+  readonly sink: Recorder;
+  readonly transport: PeerTransport;
+  readonly stats: PeerStats;
+  /** Answers that are streams to peers, the ended ones too. */
+  readonly streams: readonly ServerResponse[];
+  /** Breaks all connections that came in. */
+  cut(): void;
+}
+
+export async function openWire(id: bigint, options: Partial<PeerTransportOptions> = {}): Promise<Wire> {
+  const streams: ServerResponse[] = [];
+  const server = createServer((request, response) => {
+    if (request.url?.startsWith("/raft/stream/")) streams.push(response);
+    if (transport.handle(request, response)) return;
+    response.writeHead(404).end();
+  });
+  server.listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  const url = `http://127.0.0.1:${port}`;
+  const sink = new Recorder();
+  const stats = new PeerStats(id, `m${id}`, Date.now());
+  const transport = createPeerTransport({
+    memberId: id,
+    clusterId: CLUSTER,
+    peerUrls: [url],
+    sink,
+    tls: undefined,
+    dialTimeoutMs: 2_000,
+    stats,
+    logger: silentLogger,
+    ...options,
+  });
+  onTestFinished(async () => {
+    await transport.close();
+    server.closeAllConnections();
+    server.close();
+  });
+  const cut = (): void => server.closeAllConnections();
+  return { id, url, port, sink, transport, stats, streams, cut };
+}
+
+/** Two that are each other's peer, with both kinds of streams up. */
+export async function openPair(
+  options: Partial<PeerTransportOptions> = {},
+): Promise<readonly [one: Wire, two: Wire]> {
+  const one = await openWire(1n, options);
+  const two = await openWire(2n, options);
+  one.transport.addPeer(2n, [two.url]);
+  two.transport.addPeer(1n, [one.url]);
+  await connected(one, two);
+  await connected(two, one);
+  return [one, two];
+}
+
+/** Waits until messages of `from` arrive by both streams; until it has them, they may overtake each other. */
+export async function connected(from: Wire, to: Wire): Promise<void> {
+  const before = to.sink.probes.length;
+  const probe = (): void => {
+    const open = from.streams.filter(({ statusCode, destroyed }) => statusCode === 200 && !destroyed);
+    if (open.length < 2) return;
+    from.transport.send([heartbeat(from, to, PROBE), { ...append(from, to, 0), commit: PROBE }]);
+  };
+  const again = setInterval(probe, 20);
+  await to.sink.until("messages by both streams", () => {
+    const types = to.sink.probes.slice(before).map(({ type }) => type);
+    return types.includes(MessageType.heartbeat) && types.includes(MessageType.app);
+  });
+  clearInterval(again);
+}
+
+export function heartbeat(from: Pick<Wire, "id">, to: Pick<Wire, "id">, commit = 0): Message {
+  return message(MessageType.heartbeat, from.id, to.id, 1, { commit });
+}
+
+/** An append of entries after `index`, each of `bytes` bytes. */
+export function append(
+  from: Pick<Wire, "id">,
+  to: Pick<Wire, "id">,
+  index: number,
+  count = 1,
+  bytes = 0,
+): Message {
+  const entries = Array.from({ length: count }, (_, at) => ({
+    type: 0 as const,
+    term: 1,
+    index: index + 1 + at,
+    data: bytes === 0 ? NO_BYTES : new Uint8Array(bytes).fill(at),
+  }));
+  return message(MessageType.app, from.id, to.id, 1, {
+    logTerm: index === 0 ? 0 : 1,
+    index,
+    entries,
+    commit: index,
+  });
+}

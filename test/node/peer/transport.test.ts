@@ -1,0 +1,264 @@
+import { createServer, type ServerResponse } from "node:http";
+import { connect } from "node:net";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { type Message, MessageType, message } from "../../../src/node/raft/message.ts";
+import { messageSize } from "../../../src/node/raft/raftpb.ts";
+import { open } from "./support/request.ts";
+import { listen, listenTcp } from "./support/serve.ts";
+import { append, connected, heartbeat, openPair, openWire } from "./support/wire.ts";
+
+const KIB = 1024;
+const MIB = KIB * KIB;
+
+/** But for those by which `openPair` finds out that there is a connection: the last of them may come late. */
+function appendsIn(delivered: readonly Message[]): Message[] {
+  return delivered.filter(({ type, index }) => type === MessageType.app && index > 0);
+}
+
+test("what is sent in one go arrives whole and in order, in both directions", async () => {
+  const [one, two] = await openPair();
+  for (const [from, to] of [
+    [one, two],
+    [two, one],
+  ] as const) {
+    const batch = Array.from({ length: 500 }, (_, at) => append(from, to, at + 1, 3, 100));
+    from.transport.send(batch);
+    await to.sink.until("all appends", () => appendsIn(to.sink.delivered).length === batch.length);
+    expect(appendsIn(to.sink.delivered)).toEqual(batch);
+  }
+});
+
+test("large and small appends keep their order, also where the connection has to wait", async () => {
+  const [one, two] = await openPair();
+  const sizes = [10, 2 * MIB, 10, 3 * MIB, 10, 2 * MIB, 10];
+  for (const [at, size] of sizes.entries()) one.transport.send([append(one, two, at + 1, 1, size)]);
+  await two.sink.until("all", () => appendsIn(two.sink.delivered).length === sizes.length);
+  expect(appendsIn(two.sink.delivered).map(({ index }) => index)).toEqual([1, 2, 3, 4, 5, 6, 7]);
+  expect(one.sink.unreachable).toEqual([]);
+});
+
+test("an entry that came in is plain bytes, not node's Buffer", async () => {
+  const [one, two] = await openPair();
+  one.transport.send([append(one, two, 7, 1, 5)]);
+  await two.sink.until("it", () => two.sink.delivered.some(({ index }) => index === 7));
+  const data = two.sink.delivered.find(({ index }) => index === 7)?.entries[0]?.data;
+  expect(Buffer.isBuffer(data)).toBe(false);
+});
+
+test("broken connections are made anew, and the peer works in between and after", async () => {
+  const [one, two] = await openPair();
+  const since = one.transport.activeSince(2n);
+  expect(since).toBeLessThanOrEqual(performance.now());
+  for (let i = 0; i < 3; i += 1) {
+    one.cut();
+    two.cut();
+    await connected(one, two);
+    await connected(two, one);
+  }
+  expect(one.stats.counters(2n)).toMatchObject({ active: true });
+  expect(one.stats.counters(2n).disconnected).toBeGreaterThan(0);
+});
+
+test("a peer whose URLs could not be used is one as soon as it has others", async () => {
+  const one = await openWire(1n);
+  const two = await openWire(2n);
+  one.transport.addPeer(2n, ["http://someone@two:2380"]);
+  two.transport.addPeer(1n, [one.url]);
+  one.transport.updatePeer(2n, [two.url]);
+  await connected(one, two);
+  await expect.poll(() => one.transport.activeSince(2n)).toBeDefined();
+});
+
+test("a peer that asks for a stream again gets it in place of the one before", async () => {
+  const one = await openWire(1n);
+  // Asks for streams, but never answers: its port is closed.
+  one.transport.addPeer(3n, ["http://127.0.0.1:1"]);
+  const first = await open(one, "GET", "/raft/stream/message/3");
+  const closed = new Promise((resolve) => first.on("close", resolve));
+  first.resume();
+  const second = await open(one, "GET", "/raft/stream/message/3");
+  await closed;
+  one.transport.send([heartbeat(one, { id: 3n })]);
+  const [bytes] = await new Promise<Buffer[]>((resolve) => second.once("data", (chunk) => resolve([chunk])));
+  expect(bytes?.length).toBeGreaterThan(8);
+  second.destroy();
+});
+
+test("without streams, and without a listener, messages to a peer go by requests, and their loss is told", async () => {
+  const one = await openWire(1n);
+  const two = await openWire(2n);
+  // Two does not know one as a peer: it gives no stream, but takes requests.
+  one.transport.addPeer(2n, [two.url]);
+  one.transport.send([heartbeat(one, two), append(one, two, 3)]);
+  await two.sink.until("both", () => two.sink.delivered.length === 2);
+  one.transport.addPeer(9n, ["http://127.0.0.1:1"]);
+  one.transport.send([heartbeat(one, { id: 9n }), append(one, { id: 9n }, 0)]);
+  await one.sink.until("two losses", () => one.sink.unreachable.filter((id) => id === 9n).length === 2);
+  const { followers } = JSON.parse(one.stats.leaderJson()) as {
+    readonly followers: Record<string, { readonly counts: object }>;
+  };
+  expect(followers["9"]?.counts).toEqual({ fail: 1, success: 0 });
+  expect(followers["2"]?.counts).toEqual({ fail: 0, success: 1 });
+  expect(one.transport.activeSince(9n)).toBeUndefined();
+});
+
+test("more than 64 waiting requests are dropped, and told once a turn, after the turn", async () => {
+  const one = await openWire(1n);
+  const { port } = await listenTcp((socket) => socket.resume());
+  one.transport.addPeer(9n, [`http://127.0.0.1:${port}`]);
+  one.transport.send(Array.from({ length: 100 }, (_, at) => heartbeat(one, { id: 9n }, at)));
+  expect(one.sink.unreachable).toEqual([]);
+  await Promise.resolve();
+  expect(one.sink.unreachable).toEqual([9n]);
+  expect(one.stats.counters(9n).sentFailures).toBe(100 - 64 - 4);
+});
+
+test("what waited for a peer that did not answer is lost after an election, and does not come late", async () => {
+  const one = await openWire(1n, { dialTimeoutMs: 2_000 });
+  const held: ServerResponse[] = [];
+  const port = await listen(
+    createServer((request, response) => {
+      if (request.method === "POST") held.push(response);
+      else response.writeHead(404).end();
+    }),
+  );
+  one.transport.addPeer(9n, [`http://127.0.0.1:${port}`]);
+  vi.useFakeTimers({ toFake: ["performance"] });
+  onTestFinished(() => void vi.useRealTimers());
+  one.transport.send(Array.from({ length: 10 }, () => heartbeat(one, { id: 9n })));
+  await expect.poll(() => held.length).toBe(4);
+  vi.advanceTimersByTime(2_001);
+  one.transport.send([heartbeat(one, { id: 9n })]);
+  for (const response of held) response.writeHead(204).end();
+  await expect.poll(() => held.length).toBe(5);
+  expect(one.sink.unreachable.filter((id) => id === 9n).length).toBe(6);
+});
+
+test.for([1, 500])(
+  "a peer that asks for a stream and does not read takes bounded memory, and is given up on: %i at a time",
+  async (count) => {
+    const one = await openWire(1n, { readTimeoutMs: 300, writeTimeoutMs: 300 });
+    one.transport.addPeer(3n, ["http://127.0.0.1:1"]);
+    const headers =
+      "X-Server-Version: 3.5.16\r\nX-Min-Cluster-Version: 3.0.0\r\nX-Etcd-Cluster-Id: c1a5\r\nX-Raft-To: 1";
+    const deaf = connect(one.port, "127.0.0.1");
+    onTestFinished(() => void deaf.destroy());
+    deaf.write(`GET /raft/stream/msgapp/3 HTTP/1.1\r\nHost: x\r\n${headers}\r\n\r\n`);
+    await new Promise((resolve) => deaf.once("data", resolve));
+    deaf.pause();
+    const data = append(one, { id: 3n }, 0, 1, MIB);
+    const before = process.memoryUsage().arrayBuffers;
+    for (let i = 0; i < 2_000; i += count)
+      one.transport.send(Array.from({ length: count }, (_, at) => ({ ...data, index: i + at })));
+    // 64 MiB wait at the most, as references to one entry; what is given to the connection is a copy.
+    expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(16 * MIB);
+    // Once for what was dropped, once for what was lost with the connection.
+    await one.sink.until("its loss", () => one.sink.unreachable.length >= 2);
+    await new Promise((resolve) => {
+      deaf.on("close", resolve);
+      deaf.on("error", resolve);
+      deaf.resume();
+    });
+    expect(one.stats.counters(3n).sentFailures).toBeGreaterThan(1_900);
+  },
+);
+
+test("a peer moves to another address", async () => {
+  const [one, two] = await openPair();
+  const moved = await openWire(2n);
+  moved.transport.addPeer(1n, [one.url]);
+  await two.transport.close();
+  two.cut();
+  one.transport.updatePeer(2n, [moved.url]);
+  await connected(one, moved);
+  await connected(moved, one);
+  expect(one.transport.activeSince(2n)).toBeDefined();
+});
+
+test("of several URLs, one that works is found", async () => {
+  const one = await openWire(1n);
+  const two = await openWire(2n);
+  two.transport.addPeer(1n, [one.url]);
+  one.transport.addPeer(2n, ["http://127.0.0.1:1", "nonsense", two.url]);
+  await connected(two, one);
+  expect(one.transport.activeSince(2n)).toBeDefined();
+});
+
+test("a peer that is removed is connected to no more, and learns it from whoever still knows", async () => {
+  const [one, two] = await openPair();
+  one.sink.removed.add(2n);
+  one.transport.removePeer(2n);
+  one.transport.removePeer(2n);
+  await two.sink.until("its removal", () => two.sink.removedSelfTimes > 0);
+  expect(one.transport.activeSince(2n)).toBeUndefined();
+  const before = two.sink.delivered.length;
+  one.transport.send([heartbeat(one, two)]);
+  expect(two.sink.delivered.slice(before)).toEqual([]);
+  expect(one.stats.leaderJson()).toContain('"followers":{}');
+});
+
+test("all peers go and come back, as with a snapshot", async () => {
+  const [one, two] = await openPair();
+  one.transport.removeAllPeers();
+  expect(one.transport.activeSince(2n)).toBeUndefined();
+  one.transport.addPeer(2n, [two.url]);
+  await connected(one, two);
+  await connected(two, one);
+  expect(one.transport.activeSince(2n)).toBeDefined();
+});
+
+test("itself is never its own peer or remote", async () => {
+  const one = await openWire(1n);
+  one.transport.addPeer(1n, [one.url]);
+  one.transport.addRemote(1n, [one.url]);
+  one.transport.send([message(MessageType.appResp, 1n, 1n, 1)]);
+  expect(one.transport.activeSince(1n)).toBeUndefined();
+  expect([...one.stats.allCounters().keys()]).toEqual([0n]);
+});
+
+test("after its end nothing is taken up again", async () => {
+  const [one, two] = await openPair();
+  await one.transport.close();
+  one.transport.addPeer(3n, [two.url]);
+  one.transport.addRemote(4n, [two.url]);
+  one.transport.send([heartbeat(one, two), message(MessageType.appResp, 1n, 4n, 1)]);
+  expect(one.transport.activeSince(3n)).toBeUndefined();
+  await one.transport.close();
+});
+
+test("requests say who sends them, where it is, and what it can do, in the case of Go's headers", async () => {
+  const one = await openWire(0xabcn);
+  const seen = new Map<string, readonly string[]>();
+  const port = await listen(
+    createServer((request, response) => {
+      seen.set(request.url ?? "", request.rawHeaders);
+      response.writeHead(request.method === "POST" ? 204 : 404).end();
+      one.sink.changed();
+    }),
+  );
+  one.transport.addPeer(2n, [`http://127.0.0.1:${port}`]);
+  one.transport.send([heartbeat(one, { id: 2n })]);
+  await one.sink.until("requests of all kinds", () => seen.size === 3);
+  const common = ["X-Server-From", "abc", "X-Server-Version", "3.5.16", "X-Min-Cluster-Version", "3.0.0"];
+  const where = ["X-Etcd-Cluster-Id", "c1a5", "X-Peerurls", one.url];
+  const host = ["Host", `127.0.0.1:${port}`];
+  expect(seen.get("/raft")?.slice(0, 16)).toEqual([
+    ...host,
+    ...common,
+    ...where,
+    "Content-Type",
+    "application/protobuf",
+    "Content-Length",
+    String(messageSize(heartbeat(one, { id: 2n }))),
+  ]);
+  for (const type of ["message", "msgapp"]) {
+    const stream = seen.get(`/raft/stream/${type}/abc`)?.slice(0, 14);
+    expect(stream).toEqual([...host, ...common, ...where, "X-Raft-To", "2"]);
+  }
+
+  const moved = ["http://10.0.0.1:2380", "http://10.0.0.2:2380"];
+  one.sink.members = [{ id: one.id, peerUrls: moved, isLearner: false, name: "", clientUrls: [] }];
+  const telling = (): number =>
+    [...seen.values()].filter((headers) => headers.includes(moved.join(","))).length;
+  await one.sink.until("the next attempt at each stream", () => telling() === 2);
+});

@@ -1,0 +1,68 @@
+import { expect, test } from "vitest";
+import { compactionPlan } from "../../../src/node/replica/auto-compaction.ts";
+
+const MINUTE = 60_000;
+const HOUR = 3_600_000;
+
+/** What is compacted when, with a revision a minute, by whoever leads. */
+function compactions(
+  plan: ReturnType<typeof compactionPlan>,
+  untilMs: number,
+  isLeader: (now: number) => boolean = () => true,
+): string[] {
+  const done: string[] = [];
+  for (let now = plan.intervalMs; now <= untilMs; now += plan.intervalMs) {
+    const revision = plan.look(now, Math.floor(now / MINUTE) + 1, isLeader(now));
+    if (revision === undefined) continue;
+    plan.done(now, revision);
+    done.push(`${now / MINUTE} min: ${revision}`);
+  }
+  return done;
+}
+
+test("an hour's history is noted ten times, and compacted once in it", () => {
+  const plan = compactionPlan({ mode: "periodic", periodMs: HOUR }, 0, 1);
+  expect(plan.intervalMs).toBe(6 * MINUTE);
+  expect(compactions(plan, 3 * HOUR)).toEqual(["60 min: 1", "120 min: 55", "180 min: 115"]);
+});
+
+test("a longer history is compacted once an hour, from its end on", () => {
+  const plan = compactionPlan({ mode: "periodic", periodMs: 3 * HOUR }, 0, 1);
+  expect(compactions(plan, 5 * HOUR)).toEqual(["180 min: 1", "240 min: 55", "300 min: 115"]);
+});
+
+test("a shorter one in its own time", () => {
+  const plan = compactionPlan({ mode: "periodic", periodMs: 10 * MINUTE }, 0, 1);
+  expect(compactions(plan, 30 * MINUTE)).toEqual(["10 min: 1", "20 min: 10", "30 min: 20"]);
+});
+
+test("only a leader compacts, but all note", () => {
+  const plan = compactionPlan({ mode: "periodic", periodMs: HOUR }, 0, 1);
+  expect(compactions(plan, 3 * HOUR, (now) => now > 2 * HOUR)).toEqual(["126 min: 61"]);
+});
+
+test("what nobody has written to since is left alone", () => {
+  const plan = compactionPlan({ mode: "periodic", periodMs: HOUR }, 0, 7);
+  const looks = Array.from({ length: 50 }, (_, at) => {
+    const now = (at + 1) * plan.intervalMs;
+    const revision = plan.look(now, 7, true);
+    if (revision !== undefined) plan.done(now, revision);
+    return revision;
+  });
+  expect(looks.filter((revision) => revision !== undefined)).toEqual([7]);
+});
+
+test("a failed one is tried again at the next look", () => {
+  const plan = compactionPlan({ mode: "periodic", periodMs: HOUR }, 0, 1);
+  for (let at = 1; at < 10; at += 1) expect(plan.look(at * plan.intervalMs, at, true)).toBeUndefined();
+  expect(plan.look(HOUR, 10, true)).toBe(1);
+  expect(plan.look(HOUR + plan.intervalMs, 11, true)).toBe(1);
+});
+
+test("by revisions, all but the last so many go every five minutes", () => {
+  const plan = compactionPlan({ mode: "revision", revisions: 10 }, 0, 1);
+  expect(plan.intervalMs).toBe(5 * MINUTE);
+  expect(compactions(plan, 20 * MINUTE)).toEqual(["10 min: 1", "15 min: 6", "20 min: 11"]);
+  expect(plan.look(21 * MINUTE, 21, true)).toBeUndefined();
+  expect(plan.look(26 * MINUTE, 30, false)).toBeUndefined();
+});

@@ -1,0 +1,651 @@
+import { describe, expect, test } from "vitest";
+import { must } from "../../../src/lib/assert.ts";
+import { addedMember } from "../../../src/node/membership/founding.ts";
+import { encodeMemberContext } from "../../../src/node/membership/member-json.ts";
+import { EntryType, MessageType, message, NO_BYTES, proposal } from "../../../src/node/raft/message.ts";
+import type { Outcome } from "../../../src/node/replica/effects.ts";
+import type { Event } from "../../../src/node/state/v2store/event.ts";
+import { V2Error } from "../../../src/node/state/v2store/v2-error.ts";
+import { EMPTY, Group, NO_REQUEST, type Node, put } from "../member/group.ts";
+
+function eventOf(outcome: Outcome): Event {
+  if (outcome.type !== "applied" || outcome.result === undefined || outcome.result instanceof V2Error) {
+    throw new Error(`no event: ${JSON.stringify(outcome)}`);
+  }
+  return outcome.result;
+}
+
+const valueAt = (node: Node, path: string): string | undefined => {
+  const found = node.replica.store.get(path, false, false, 0n);
+  return found instanceof V2Error ? undefined : found.node.value;
+};
+
+/** What is in the tree, but for what a member counts for itself. */
+function treeOf({ replica }: Node): unknown {
+  const saved = JSON.parse(new TextDecoder().decode(replica.store.save())) as Record<string, unknown>;
+  delete saved["Stats"];
+  return saved;
+}
+
+function expectEqualTrees(group: Group): void {
+  const [first, ...others] = [...group.nodes.values()].filter(({ isUp }) => isUp);
+  for (const other of others) {
+    expect(other.replica.applied).toBe(first?.replica.applied);
+    expect(treeOf(other)).toEqual(treeOf(must(first, () => "a node")));
+  }
+}
+
+describe("a new cluster", () => {
+  test("of one member publishes itself and its version", () => {
+    const group = new Group({ size: 1 });
+    const node = group.node(0);
+    group.settle();
+    node.replica.campaign();
+    group.settle();
+    expect(node.effects.map(({ type }) => type).filter((type) => type !== "write")).toEqual([
+      "leader",
+      "published",
+      "askVersions",
+      "clusterVersion",
+    ]);
+    expect(node.replica.cluster.members).toMatchObject([{ name: "m1", clientUrls: ["http://m1:2379"] }]);
+    expect(node.replica.cluster.version).toBe("3.5.0");
+    // The founding entry, the leader's empty one, attributes and version.
+    expect(node.entries.map(({ index, term }) => [index, term])).toEqual([
+      [1, 1],
+      [2, 2],
+      [3, 2],
+      [4, 2],
+    ]);
+    expect(eventOf(group.propose(node, put("/1/foo", "bar"))).etcdIndex).toBe(4);
+  });
+
+  test("of three knows all its members, and the peers it has", () => {
+    const group = new Group();
+    group.ready();
+    for (const node of group.nodes.values()) {
+      expect(node.replica.cluster.members.map(({ name }) => name).toSorted()).toEqual(["m1", "m2", "m3"]);
+      const others = group.members.map(({ id }) => id).filter((id) => id !== node.id);
+      expect(new Set(node.saw("addPeer").map(({ id }) => id))).toEqual(new Set(others));
+      expect(node.saw("published")).toHaveLength(1);
+    }
+    expectEqualTrees(group);
+  });
+
+  test("is of the lowest version among its members, once all are heard of", () => {
+    const group = new Group();
+    const absent = group.node(2);
+    absent.isUp = false;
+    group.settle();
+    group.tick(60);
+    const { leader } = group;
+    expect(leader.replica.cluster.version).toBe("3.0.0");
+    group.versions.set(group.followers[0]?.id ?? 0n, "3.4.23");
+    absent.isUp = true;
+    group.tick(60);
+    expect(leader.replica.cluster.version).toBe("3.4.0");
+    expect(leader.saw("clusterVersion").map(({ from, to }) => [from, to])).toEqual([
+      [undefined, "3.0.0"],
+      ["3.0.0", "3.4.0"],
+    ]);
+  });
+});
+
+describe("a request", () => {
+  test("is answered by the member that was asked, and only there", () => {
+    const group = new Group();
+    const leader = group.ready();
+    const [follower, other] = group.followers;
+    if (follower === undefined || other === undefined) throw new Error("no followers");
+    const before = other.outcomes.size;
+    const event = eventOf(group.propose(follower, put("/1/a", "1")));
+    expect(event).toMatchObject({ action: "set", node: { key: "/1/a", value: "1" } });
+    expect(eventOf(group.propose(leader, { ...put("/1/a", "2"), prevValue: "1" })).action).toBe(
+      "compareAndSwap",
+    );
+    expect(other.outcomes.size).toBe(before);
+    group.tick();
+    for (const node of group.nodes.values()) expect(valueAt(node, "/1/a")).toBe("2");
+    expectEqualTrees(group);
+  });
+
+  test("that the tree refuses is applied all the same", () => {
+    const group = new Group();
+    const outcome = group.propose(group.ready(), { ...NO_REQUEST, method: "DELETE", path: "/1/none" });
+    expect(outcome.type === "applied" && outcome.result).toMatchObject({
+      name: "keyNotFound",
+      cause: "/1/none",
+    });
+  });
+
+  test("is not answered before it is durable on a quorum", () => {
+    const group = new Group();
+    const leader = group.ready();
+    for (const node of group.nodes.values()) node.isDiskFast = false;
+    const ticket = leader.replica.propose(put("/1/a", "1"));
+    group.settle();
+    leader.finishWrites();
+    group.settle();
+    expect(leader.outcomes.has(ticket)).toBe(false);
+    group.followers[0]?.finishWrites();
+    group.settle();
+    expect(leader.outcomes.get(ticket)).toMatchObject({ type: "applied" });
+  });
+
+  test("means the same to who proposed it as to those who read it from the log", () => {
+    const group = new Group();
+    const leader = group.ready();
+    const odd = { ...put("/1/\ud800x", "half \udc00"), expiration: 2n ** 64n + 5n };
+    eventOf(group.propose(leader, odd));
+    group.tick();
+    expectEqualTrees(group);
+    expect(valueAt(leader, "/1/\ufffdx")).toBe("half \ufffd");
+  });
+
+  test("waits while there is no leader, and then goes on", () => {
+    const group = new Group();
+    const old = group.ready();
+    const [follower] = group.followers;
+    if (follower === undefined) throw new Error("no follower");
+    old.isUp = false;
+    group.loses = ({ type }) => type === MessageType.preVote;
+    group.tick(25);
+    expect(follower.replica.leader).toBe(0n);
+    const ticket = follower.replica.propose(put("/1/a", "1"));
+    group.settle();
+    group.loses = () => false;
+    group.tick(30);
+    expect(follower.outcomes.get(ticket)).toMatchObject({ type: "applied" });
+  });
+
+  test("goes to a new leader in portions, where much has waited for one", () => {
+    const group = new Group();
+    group.ready();
+    const [follower] = group.followers;
+    if (follower === undefined) throw new Error("no follower");
+    const megabyte = "x".repeat(2 ** 20);
+    const tickets = Array.from({ length: 40 }, () => follower.replica.propose(put("/1/a", megabyte)));
+    const forwarded = follower.turn().filter(({ type }) => type === MessageType.prop);
+    expect(forwarded).toHaveLength(16);
+    for (const m of forwarded) group.leader.replica.step(m);
+    group.tick(5);
+    for (const ticket of tickets) expect(follower.outcomes.get(ticket)).toMatchObject({ type: "applied" });
+  });
+
+  test("that cannot be done times out in etcd's words, after 5 s and two election timeouts", () => {
+    const group = new Group();
+    group.ready();
+    for (const follower of group.followers) follower.isUp = false;
+    const { leader } = group;
+    group.tick(30);
+    const ticket = leader.replica.propose(put("/1/a", "1"));
+    const hurried = leader.replica.propose(put("/1/a", "1"), 1_000);
+    group.tick(9);
+    expect(leader.outcomes.has(hurried)).toBe(false);
+    group.tick();
+    const timedOut = { type: "failed", reason: "timeout", message: "etcdserver: request timed out" };
+    expect(leader.outcomes.get(hurried)).toEqual(timedOut);
+    group.tick(59);
+    expect(leader.outcomes.has(ticket)).toBe(false);
+    group.tick();
+    expect(leader.outcomes.get(ticket)).toEqual(timedOut);
+  });
+
+  test("is brought to a member that lacks much of the log in portions, not all at once", () => {
+    const group = new Group();
+    const leader = group.ready();
+    const [slow] = group.followers;
+    if (slow === undefined) throw new Error("no follower");
+    slow.isUp = false;
+    const megabyte = "x".repeat(2 ** 20);
+    for (let at = 0; at < 40; at += 1) group.propose(leader, put("/1/a", megabyte));
+    slow.isUp = true;
+    let underWay = 0;
+    let most = 0;
+    group.loses = ({ type, to, from, entries }) => {
+      if (type === MessageType.app && to === slow.id) underWay += entries.length;
+      if (type === MessageType.appResp && from === slow.id) underWay = 0;
+      most = Math.max(most, underWay);
+      return false;
+    };
+    group.tick(5);
+    expect(slow.replica.applied).toBe(leader.replica.applied);
+    expect(most).toBeLessThanOrEqual(20);
+  });
+
+  test("that is too large for the log of an etcd 3.4 is refused", () => {
+    const group = new Group({ size: 1 });
+    const node = group.node(0);
+    const ticket = node.replica.propose(put("/1/a", "x".repeat(10 * 2 ** 20)));
+    group.settle();
+    expect(node.outcomes.get(ticket)).toEqual({
+      type: "failed",
+      reason: "tooLarge",
+      message: "etcdserver: request is too large",
+    });
+    const fits = node.replica.propose(put("/1/a", "x".repeat(3 * 2 ** 20)));
+    node.replica.campaign();
+    group.settle();
+    expect(node.outcomes.get(fits)).toMatchObject({ type: "applied" });
+  });
+
+  test("too many that wait are refused", () => {
+    const group = new Group({ size: 1 });
+    const { replica, outcomes } = group.node(0);
+    for (let at = 0; at < 131_071; at += 1) replica.readIndex();
+    const refused = replica.propose(put("/1/a", "1"));
+    group.settle();
+    expect(outcomes.get(refused)).toEqual({
+      type: "failed",
+      reason: "tooManyRequests",
+      message: "etcdserver: too many requests",
+    });
+  });
+});
+
+describe("a linearizable read", () => {
+  test("is answered on any member when it has applied all that was committed", () => {
+    const group = new Group();
+    group.ready();
+    const [follower] = group.followers;
+    if (follower === undefined) throw new Error("no follower");
+    const tickets = [
+      follower.replica.readIndex(),
+      group.leader.replica.readIndex(),
+      follower.replica.readIndex(),
+    ];
+    group.settle();
+    expect(follower.outcomes.get(tickets[0] ?? 0)).toEqual({ type: "readable" });
+    expect(group.leader.outcomes.get(tickets[1] ?? 0)).toEqual({ type: "readable" });
+    expect(follower.outcomes.get(tickets[2] ?? 0)).toEqual({ type: "readable" });
+  });
+
+  test("waits on a member that has much to catch up with, where a write is refused", () => {
+    const group = new Group();
+    const leader = group.ready();
+    const [follower] = group.followers;
+    if (follower === undefined) throw new Error("no follower");
+    follower.isDiskFast = false;
+    for (let at = 0; at < 6_000; at += 1) leader.replica.propose(put("/1/a", String(at)));
+    group.settle();
+    group.tick();
+    const write = follower.replica.propose(put("/1/b", "1"));
+    const read = follower.replica.readIndex();
+    group.settle();
+    expect(follower.outcomes.get(write)).toMatchObject({ reason: "tooManyRequests" });
+    expect(follower.outcomes.has(read)).toBe(false);
+    follower.finishWrites();
+    follower.isDiskFast = true;
+    group.settle();
+    expect(follower.outcomes.get(read)).toEqual({ type: "readable" });
+    expect(valueAt(follower, "/1/a")).toBe("5999");
+  });
+
+  test("is asked again when the question was lost, and fails without a quorum", () => {
+    const group = new Group();
+    group.ready();
+    const [follower] = group.followers;
+    if (follower === undefined) throw new Error("no follower");
+    group.loses = ({ type }) => type === MessageType.readIndex;
+    const ticket = follower.replica.readIndex();
+    group.settle();
+    expect(follower.outcomes.has(ticket)).toBe(false);
+    group.loses = () => false;
+    group.tick(6);
+    expect(follower.outcomes.get(ticket)).toEqual({ type: "readable" });
+    group.loses = () => true;
+    const lost = group.leader.replica.readIndex(500);
+    group.tick(5);
+    expect([...group.nodes.values()].map(({ outcomes }) => outcomes.get(lost)?.type)).toContain("failed");
+  });
+
+  test("that was asked of a leader who is gone is refused when there is another; the next ones are answered", () => {
+    const group = new Group();
+    const leader = group.ready();
+    const [follower] = group.followers;
+    if (follower === undefined) throw new Error("no follower");
+    leader.isUp = false;
+    const asked = follower.replica.readIndex();
+    group.settle();
+    const waiting = follower.replica.readIndex();
+    group.tick(30);
+    expect(follower.outcomes.get(asked)).toEqual({
+      type: "failed",
+      reason: "leaderChanged",
+      message: "etcdserver: leader changed",
+    });
+    expect(follower.outcomes.get(waiting)).toEqual({ type: "readable" });
+  });
+});
+
+describe("time to live", () => {
+  test("ends by the leader's clock, through the log", () => {
+    const group = new Group();
+    group.ready();
+    const expiration = group.wall + 1_000_000_000n;
+    eventOf(group.propose(group.leader, { ...put("/1/a", "1"), expiration }));
+    const before = group.leader.replica.applied;
+    group.tick(9);
+    expect(valueAt(group.leader, "/1/a")).toBe("1");
+    group.tick(7);
+    for (const node of group.nodes.values()) expect(valueAt(node, "/1/a")).toBeUndefined();
+    // One entry each half second, and none when nothing is left to expire.
+    const { applied } = group.leader.replica;
+    expect(applied - before).toBeLessThanOrEqual(4);
+    group.tick(10);
+    expect(group.leader.replica.applied).toBe(applied);
+    expectEqualTrees(group);
+  });
+});
+
+const add = (name: string, isLearner = false): Parameters<Node["replica"]["proposeConfChange"]>[0] => {
+  const member = addedMember([`http://${name}:2380`], isLearner, 1);
+  const type = isLearner ? "addLearnerNode" : "addNode";
+  return { type, nodeId: member.id, context: encodeMemberContext(member) };
+};
+
+describe("the membership", () => {
+  test("grows from one to three, and shrinks to one", () => {
+    const group = new Group({ size: 1 });
+    group.settle();
+    group.node(0).replica.campaign();
+    group.settle();
+    for (const name of ["m2", "m3"]) {
+      const change = add(name);
+      const { leader } = group;
+      const ticket = leader.replica.proposeConfChange(change);
+      group.settle();
+      const known = leader.replica.cluster.members;
+      group.start({ id: change.nodeId, name }, EMPTY, known);
+      group.tick(5);
+      expect(leader.outcomes.get(ticket)).toEqual({ type: "changed" });
+      expect(leader.saw("addPeer").map(({ id }) => id)).toContain(change.nodeId);
+    }
+    group.ready();
+    expectEqualTrees(group);
+    const leaving = group.followers;
+    for (const follower of leaving) {
+      const ticket = group.leader.replica.proposeConfChange({
+        type: "removeNode",
+        nodeId: follower.id,
+        context: NO_BYTES,
+      });
+      group.tick();
+      expect(group.leader.outcomes.get(ticket)).toEqual({ type: "changed" });
+      expect(follower.saw("removed")).toHaveLength(1);
+      follower.isUp = false;
+    }
+    expect(group.leader.replica.cluster.members).toHaveLength(1);
+    expect(eventOf(group.propose(group.leader, put("/1/a", "1"))).action).toBe("set");
+  });
+
+  test("a change that is refused is answered with the reason, and does not block the next", () => {
+    const group = new Group();
+    const leader = group.ready();
+    const taken = { ...add("m1") };
+    const refused = leader.replica.proposeConfChange(taken);
+    group.settle();
+    expect(leader.outcomes.get(refused)).toEqual({
+      type: "failed",
+      reason: "peerUrlExists",
+      message: "membership: peerURL exists",
+    });
+    const none = leader.replica.proposeConfChange({ type: "removeNode", nodeId: 77n, context: NO_BYTES });
+    group.settle();
+    expect(leader.outcomes.get(none)).toMatchObject({ reason: "idNotFound" });
+    const fine = leader.replica.proposeConfChange(add("m4"));
+    group.settle();
+    expect(leader.outcomes.get(fine)).toEqual({ type: "changed" });
+    expect(leader.replica.status().config.voters).toHaveLength(4);
+  });
+
+  test("is never left without a voter", () => {
+    const group = new Group({ size: 1 });
+    group.settle();
+    const node = group.node(0);
+    node.replica.campaign();
+    group.settle();
+    const ticket = node.replica.proposeConfChange({ type: "removeNode", nodeId: node.id, context: NO_BYTES });
+    group.settle();
+    expect(node.outcomes.get(ticket)).toMatchObject({ type: "failed", reason: "raft" });
+    expect(node.saw("removed")).toEqual([]);
+    expect(node.replica.cluster.members).toHaveLength(1);
+    expect(eventOf(group.propose(node, put("/1/a", "1"))).action).toBe("set");
+  });
+
+  test("an update tells the others where a member is now", () => {
+    const group = new Group();
+    const leader = group.ready();
+    const [moved] = group.followers;
+    if (moved === undefined) throw new Error("no follower");
+    const member = {
+      id: moved.id,
+      peerUrls: ["http://new:2380"],
+      isLearner: false,
+      name: "",
+      clientUrls: [],
+    };
+    leader.replica.proposeConfChange({
+      type: "updateNode",
+      nodeId: moved.id,
+      context: encodeMemberContext(member),
+    });
+    group.tick();
+    expect(leader.saw("updatePeer")).toEqual([
+      { type: "updatePeer", id: moved.id, peerUrls: ["http://new:2380"] },
+    ]);
+    expect(moved.saw("updatePeer")).toEqual([]);
+    expect(leader.replica.cluster.member(moved.id)).toMatchObject({
+      peerUrls: ["http://new:2380"],
+      name: expect.any(String),
+    });
+    expectEqualTrees(group);
+  });
+
+  test("who was removed is not listened to, nor sent anything", () => {
+    const group = new Group();
+    const leader = group.ready();
+    const [gone] = group.followers;
+    if (gone === undefined) throw new Error("no follower");
+    leader.replica.proposeConfChange({ type: "removeNode", nodeId: gone.id, context: NO_BYTES });
+    group.settle();
+    expect(leader.saw("removePeer")).toEqual([{ type: "removePeer", id: gone.id }]);
+    const { term } = leader.replica;
+    leader.replica.step(message(MessageType.appResp, gone.id, leader.id, term + 5, { index: 1 }));
+    expect(leader.turn().filter(({ to }) => to === gone.id)).toEqual([]);
+    expect(leader.replica.term).toBe(term);
+    // Started again, it finds out by itself.
+    gone.restart();
+    gone.effects.length = 0;
+    group.settle();
+    expect(gone.saw("removed")).toHaveLength(1);
+  });
+});
+
+describe("leadership", () => {
+  test("is handed over when asked", () => {
+    const group = new Group();
+    const old = group.ready();
+    const [next] = group.followers;
+    if (next === undefined) throw new Error("no follower");
+    old.replica.transferLeadership(next.id);
+    group.settle();
+    expect(group.leader).toBe(next);
+    expect(old.saw("leader").at(-1)).toMatchObject({ leader: next.id, isSelf: false });
+    expect(next.saw("leader").at(-1)).toMatchObject({ leader: next.id, isSelf: true });
+  });
+
+  test("requests that come while it is handed over are not lost", () => {
+    const group = new Group();
+    const old = group.ready();
+    const [next] = group.followers;
+    if (next === undefined) throw new Error("no follower");
+    group.loses = ({ type }) => type === MessageType.timeoutNow;
+    old.replica.transferLeadership(next.id);
+    const ticket = old.replica.propose(put("/1/a", "1"));
+    group.settle();
+    expect(old.replica.transferee).toBe(next.id);
+    expect(old.outcomes.has(ticket)).toBe(false);
+    // The transfer fails after an election timeout.
+    group.tick(12);
+    expect(old.outcomes.get(ticket)).toMatchObject({ type: "applied" });
+  });
+
+  test("a request that was lost with its leader is told so by the one who leads now", () => {
+    const group = new Group();
+    const old = group.ready();
+    group.tick(70);
+    const { followers } = group;
+    group.loses = ({ type }) => type === MessageType.prop;
+    const tickets = followers.map(({ replica }) => replica.propose(put("/1/a", "1")));
+    group.settle();
+    old.isUp = false;
+    group.loses = () => false;
+    group.tick(71);
+    const timeout = (why: string): Outcome => ({
+      type: "failed",
+      reason: "timeout",
+      message: `etcdserver: request timed out${why}`,
+    });
+    expect(followers.map(({ outcomes }, at) => outcomes.get(tickets[at] ?? 0))).toEqual(
+      followers.map((one) =>
+        timeout(one === group.leader ? ", possibly due to previous leader failure" : ""),
+      ),
+    );
+  });
+});
+
+describe("a version that is too low", () => {
+  test("does not go on when the cluster's is raised", () => {
+    const group = new Group({ size: 1, options: { version: "3.4.23" } });
+    group.settle();
+    const node = group.node(0);
+    node.replica.campaign();
+    group.settle();
+    expect(node.replica.cluster.version).toBe("3.4.0");
+    group.propose(node, put("/0/version", "3.5.0"));
+    expect(node.saw("versionTooLow")).toEqual([{ type: "versionTooLow", clusterVersion: "3.5.0" }]);
+  });
+});
+
+describe("what others send", () => {
+  test("a joint change is not taken from a follower", () => {
+    const group = new Group();
+    const leader = group.ready();
+    const before = leader.entries.length;
+    const joint = proposal(NO_BYTES, EntryType.confChangeV2);
+    leader.replica.step(
+      message(MessageType.prop, group.followers[0]?.id ?? 0n, leader.id, 0, { entries: [joint] }),
+    );
+    group.settle();
+    expect(leader.entries).toHaveLength(before);
+  });
+
+  test("a snapshot that is none is dropped before it is stored", () => {
+    const group = new Group();
+    const leader = group.ready();
+    const [follower] = group.followers;
+    if (follower === undefined) throw new Error("no follower");
+    const confState = leader.replica.status().config;
+    for (const data of ["", "{}", "not json", '{"Root":{"Path":"/","Children":{"0":7}}}']) {
+      const snapshot = { index: 500, term: leader.replica.term, confState, data: Buffer.from(data) };
+      follower.replica.step(
+        message(MessageType.snap, leader.id, follower.id, leader.replica.term, { snapshot }),
+      );
+    }
+    group.settle();
+    expect(follower.snapshot).toBeUndefined();
+    expect(eventOf(group.propose(follower, put("/1/a", "1"))).action).toBe("set");
+  });
+
+  test("an entry that nobody can read is passed over by all alike", () => {
+    const group = new Group();
+    const leader = group.ready();
+    const entries = [proposal(Buffer.from([0xff, 0xff, 0xff])), proposal(Buffer.from("\b\x01\x12\x05WHAT!"))];
+    leader.replica.step(message(MessageType.prop, group.followers[0]?.id ?? 0n, leader.id, 0, { entries }));
+    const before = leader.replica.applied;
+    group.tick();
+    expect(leader.replica.applied).toBe(before + 2);
+    expectEqualTrees(group);
+  });
+});
+
+describe("publication", () => {
+  test("is repeated until it is applied, and at every start", () => {
+    const group = new Group();
+    group.loses = ({ type }) => type === MessageType.prop;
+    group.settle();
+    group.tick(60);
+    const [follower] = group.followers;
+    if (follower === undefined) throw new Error("no follower");
+    expect(follower.saw("published")).toEqual([]);
+    group.loses = () => false;
+    group.tick(75);
+    expect(follower.saw("published")).toHaveLength(1);
+    follower.restart({ attributes: { name: "renamed", clientUrls: ["http://elsewhere:2379"] } });
+    group.tick(30);
+    expect(follower.saw("published")).toHaveLength(2);
+    expect(group.leader.replica.cluster.member(follower.id)).toMatchObject({
+      name: "renamed",
+      clientUrls: ["http://elsewhere:2379"],
+    });
+  });
+
+  test("is repeated, too, where its time is up while a long snapshot is written to the disk", () => {
+    const group = new Group({ size: 1, options: { snapshotCount: 5500, snapshotCatchUpEntries: 0 } });
+    group.settle();
+    const [leader, name] = [group.node(0), "m2"];
+    leader.replica.campaign();
+    // More than a member may have to catch up with and still take requests.
+    for (let count = 0; count < 6000; count++) leader.replica.propose(put("/1/a", "1"));
+    group.settle();
+    const change = add(name);
+    leader.replica.proposeConfChange(change);
+    group.settle();
+    const joining = group.start({ id: change.nodeId, name }, EMPTY, leader.replica.cluster.members);
+    group.loses = ({ type }) => type === MessageType.prop || type === MessageType.snap;
+    group.tick(20);
+    joining.isDiskFast = false;
+    group.loses = ({ type }) => type === MessageType.prop;
+    group.tick(80);
+    expect(joining.writing.some(({ snapshot }) => snapshot !== undefined)).toBe(true);
+    group.loses = () => false;
+    joining.isDiskFast = true;
+    joining.finishWrites();
+    group.tick(80);
+    expect(joining.saw("published")).toHaveLength(1);
+  });
+
+  test("is found in the snapshot that a new member gets, and not waited for", () => {
+    const group = new Group({ size: 1, options: { snapshotCount: 10, snapshotCatchUpEntries: 0 } });
+    group.settle();
+    const leader = group.node(0);
+    leader.replica.campaign();
+    group.settle();
+    const change = add("m2", true);
+    leader.replica.proposeConfChange(change);
+    group.settle();
+    const joining = group.start({ id: change.nodeId, name: "m2" }, EMPTY, leader.replica.cluster.members);
+    // It knows who leads, and says who it is, before it gets anything.
+    group.loses = ({ type, to }) =>
+      to === joining.id && (type === MessageType.app || type === MessageType.snap);
+    group.tick(5);
+    expect(leader.replica.cluster.member(joining.id)).toMatchObject({ name: "m2" });
+    for (let count = 0; count < 20; count++) group.propose(leader, put("/1/a", "1"));
+    group.loses = () => false;
+    group.tick(20);
+    expect(joining.snapshot).toBeDefined();
+    expect(joining.saw("published")).toHaveLength(1);
+  });
+});
+
+test("an order that is reported out of its turn is a bug", () => {
+  const group = new Group({ size: 1 });
+  const node = group.node(0);
+  node.isDiskFast = false;
+  group.settle();
+  node.replica.campaign();
+  group.settle();
+  const order = must(node.writing[0], () => "a write");
+  expect(() => node.replica.written({ ...order })).toThrow(/out of its turn/);
+});

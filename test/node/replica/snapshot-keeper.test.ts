@@ -1,0 +1,174 @@
+/** Snapshots of a whole replica: when they are made, what goes after them, and how members get by with them. */
+import { expect, test } from "vitest";
+import { addedMember } from "../../../src/node/membership/founding.ts";
+import { encodeMemberContext } from "../../../src/node/membership/member-json.ts";
+import { MessageType } from "../../../src/node/raft/message.ts";
+import { EMPTY, Group, type Node, put } from "../member/group.ts";
+
+const SMALL = { snapshotCount: 10, snapshotCatchUpEntries: 5 };
+
+function write(group: Group, count: number, from = 0): void {
+  for (let at = from; at < from + count; at += 1) group.propose(group.leader, put(`/1/k${at % 7}`, `v${at}`));
+}
+
+const firstIndex = (node: Node): number | undefined => node.saw("release").at(-1)?.index;
+const contents = ({ replica }: Node): string => {
+  const { Root } = JSON.parse(new TextDecoder().decode(replica.store.save())) as { Root: unknown };
+  return JSON.stringify(Root);
+};
+
+function expectEqual(group: Group): void {
+  const up = [...group.nodes.values()].filter(({ isUp }) => isUp);
+  expect(new Set(up.map(({ replica }) => replica.applied)).size).toBe(1);
+  expect(new Set(up.map(contents)).size).toBe(1);
+}
+
+test("one is kept when more than so many entries were applied since the last", () => {
+  const group = new Group({ size: 1, options: SMALL });
+  const node = group.node(0);
+  group.settle();
+  node.replica.campaign();
+  group.settle();
+  // Four entries are there from the start.
+  write(group, 6);
+  expect(node.replica.applied).toBe(10);
+  expect(node.saw("saveSnapshot")).toEqual([]);
+  write(group, 1);
+  expect(node.saw("saveSnapshot").map(({ snapshot }) => snapshot.index)).toEqual([11]);
+  expect(node.snapshot).toMatchObject({ index: 11, term: 2, confState: { voters: [node.id] } });
+  expect(firstIndex(node)).toBe(11);
+  write(group, 10);
+  expect(node.saw("saveSnapshot")).toHaveLength(1);
+  write(group, 1);
+  expect(node.saw("saveSnapshot").map(({ snapshot }) => snapshot.index)).toEqual([11, 22]);
+});
+
+test("the hard state that commits it is ordered before it", () => {
+  const group = new Group({ size: 1, options: SMALL });
+  const node = group.node(0);
+  group.settle();
+  node.replica.campaign();
+  group.settle();
+  write(group, 20);
+  let commit = 0;
+  const kept: { readonly index: number; readonly commit: number }[] = [];
+  for (const effect of node.effects) {
+    if (effect.type === "write") commit = effect.order.hardState?.commit ?? commit;
+    if (effect.type === "saveSnapshot") kept.push({ index: effect.snapshot.index, commit });
+  }
+  expect(kept).toEqual([
+    { index: 11, commit: 11 },
+    { index: 22, commit: 22 },
+  ]);
+});
+
+test("a restart goes on from it, with the entries after it", () => {
+  const group = new Group({ size: 1, options: SMALL });
+  const node = group.node(0);
+  group.settle();
+  node.replica.campaign();
+  group.settle();
+  write(group, 15);
+  const before = contents(node);
+  const { applied } = node.replica;
+  node.restart();
+  group.settle();
+  expect(node.replica.applied).toBe(applied);
+  expect(contents(node)).toBe(before);
+  expect(node.replica.cluster.version).toBe("3.5.0");
+});
+
+test("a member that lags a little catches up by the log, one that lags much by a snapshot of now", () => {
+  const group = new Group({ options: SMALL });
+  group.ready();
+  write(group, 12);
+  const [slow] = group.followers;
+  if (slow === undefined) throw new Error("no follower");
+  slow.isUp = false;
+  write(group, 4);
+  slow.isUp = true;
+  group.tick(5);
+  expectEqual(group);
+  expect(slow.saw("resetPeers")).toEqual([]);
+
+  slow.isUp = false;
+  write(group, 40);
+  const kept = group.leader.saw("saveSnapshot").at(-1)?.snapshot.index ?? 0;
+  write(group, 3);
+  slow.isUp = true;
+  group.tick(5);
+  expectEqual(group);
+  const [reset] = slow.saw("resetPeers");
+  expect(reset?.members.map(({ name }) => name).toSorted()).toEqual(["m1", "m2", "m3"]);
+  // Not the one that was kept: that was made before the last writes.
+  expect(reset?.index).toBeGreaterThan(kept);
+  expect(slow.snapshot?.index).toBe(reset?.index);
+  // What it has got it keeps over a restart.
+  slow.restart();
+  group.tick(5);
+  expectEqual(group);
+});
+
+test("a member that joins after one was made gets one", () => {
+  const group = new Group({ options: SMALL });
+  const leader = group.ready();
+  write(group, 20);
+  const { id, peerUrls } = addedMember(["http://m4:2380"], false, 1);
+  const member = { id, peerUrls, isLearner: false, name: "", clientUrls: [] };
+  leader.replica.proposeConfChange({ type: "addNode", nodeId: id, context: encodeMemberContext(member) });
+  group.settle();
+  const joined = group.start({ id, name: "m4" }, EMPTY, leader.replica.cluster.members);
+  group.tick(20);
+  expect(joined.saw("resetPeers")).toHaveLength(1);
+  expect(joined.saw("published")).toHaveLength(1);
+  expectEqual(group);
+});
+
+test("one that gets lost is let go with what was kept for it, and another one is sent", () => {
+  const group = new Group({ options: SMALL });
+  const leader = group.ready();
+  const [slow] = group.followers;
+  if (slow === undefined) throw new Error("no follower");
+  slow.isUp = false;
+  write(group, 40);
+  slow.isUp = true;
+  let lost = 0;
+  group.loses = ({ type }) => type === MessageType.snap && (lost += 1) <= 2;
+  const before = leader.effects.length;
+  group.tick(10);
+  expectEqual(group);
+  const steps = leader.effects.slice(before).flatMap((effect) => {
+    if (effect.type === "gatherSnapshot" && effect.isForPeers) return ["made"];
+    if (effect.type === "sendSnapshot") return ["sent"];
+    return effect.type === "dropSnapshot" ? ["let go"] : [];
+  });
+  const failed = ["made", "sent", "let go"];
+  expect(steps).toEqual([...failed, ...failed, "made", "sent"]);
+});
+
+test("the log is not cut while one is on its way", () => {
+  const inFlight = { activeSince: () => 0, snapshotsInFlight: 1 };
+  const group = new Group({ options: { ...SMALL, connections: inFlight } });
+  group.ready();
+  const [slow] = group.followers;
+  if (slow === undefined) throw new Error("no follower");
+  slow.isUp = false;
+  write(group, 40);
+  slow.isUp = true;
+  group.tick(5);
+  expectEqual(group);
+  expect(slow.saw("resetPeers")).toEqual([]);
+  // And is cut as soon as it has arrived.
+  slow.isUp = false;
+  inFlight.snapshotsInFlight = 0;
+  write(group, 1);
+  group.tick(1);
+  slow.isUp = true;
+  write(group, 12);
+  slow.isUp = false;
+  write(group, 20);
+  slow.isUp = true;
+  group.tick(5);
+  expectEqual(group);
+  expect(slow.saw("resetPeers")).toHaveLength(1);
+});

@@ -1,0 +1,48 @@
+import { expect, test } from "vitest";
+import { bytesOfLatin1 } from "../../../src/lib/latin1.ts";
+import { Alarms } from "../../../src/node/state/alarms.ts";
+import { MemoryBackend } from "../../../src/node/storage/backend/memory-backend.ts";
+import { AlarmType } from "../../../src/wire/proto/gen/rpc.ts";
+
+const { none, nospace, corrupt } = AlarmType;
+
+test("an alarm of a member is raised once, and over when just that is taken back", () => {
+  const alarms = new Alarms(new MemoryBackend());
+  expect(alarms.activate(2n, nospace)).toEqual({ memberId: 2n, alarm: nospace });
+  expect(alarms.activate(2n, nospace)).toEqual({ memberId: 2n, alarm: nospace });
+  alarms.activate(1n, nospace);
+  alarms.activate(9n, corrupt);
+  expect(alarms.get(none).map(({ memberId, alarm }) => [memberId, alarm])).toEqual([
+    [1n, nospace],
+    [2n, nospace],
+    [9n, corrupt],
+  ]);
+  expect(alarms.get(corrupt)).toEqual([{ memberId: 9n, alarm: corrupt }]);
+  expect(alarms.deactivate(2n, corrupt)).toBeUndefined();
+  expect(alarms.deactivate(0n, none)).toBeUndefined();
+  expect(alarms.deactivate(2n, nospace)).toEqual({ memberId: 2n, alarm: nospace });
+  expect(alarms.isActive(nospace)).toBe(true);
+  alarms.deactivate(1n, nospace);
+  expect(alarms.isActive(nospace)).toBe(false);
+});
+
+test("what no member knows is not raised", () => {
+  const alarms = new Alarms(new MemoryBackend());
+  expect(alarms.activate(1n, none)).toBeUndefined();
+  expect(alarms.activate(1n, 7)).toBeUndefined();
+  expect(alarms.get(none)).toEqual([]);
+});
+
+test("alarms are kept as etcd keeps them, and outlive the process", () => {
+  const backend = new MemoryBackend();
+  const alarms = new Alarms(backend);
+  alarms.activate(0x8e9e_05c5_2164_694dn, nospace);
+  alarms.activate(1n, corrupt);
+  alarms.deactivate(1n, corrupt);
+  expect(
+    backend
+      .entries("alarm")
+      .map(([key, value]) => [Buffer.from(bytesOfLatin1(key)).toString("hex"), value.length]),
+  ).toEqual([["08cdd291 8bd2b8 81 cf8e01 1001".replaceAll(" ", ""), 0]]);
+  expect(new Alarms(backend).get(none)).toEqual([{ memberId: 0x8e9e_05c5_2164_694dn, alarm: nospace }]);
+});

@@ -1,0 +1,347 @@
+import { expect, test } from "vitest";
+import { bytesOfLatin1 } from "../../../../src/lib/latin1.ts";
+import { AuthStore } from "../../../../src/node/state/auth/auth-store.ts";
+import { NOBODY } from "../../../../src/node/state/auth/caller.ts";
+import { SimpleTokens } from "../../../../src/node/state/auth/simple-tokens.ts";
+import { MemoryBackend } from "../../../../src/node/storage/backend/memory-backend.ts";
+import { PermissionType } from "../../../../src/wire/proto/gen/auth.ts";
+import {
+  newAuthRoleGrantPermissionRequest,
+  newAuthRoleRevokePermissionRequest,
+  newAuthUserAddRequest,
+  newAuthUserChangePasswordRequest,
+} from "../../../../src/wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
+
+const { read, write, readwrite } = PermissionType;
+const HASH = Buffer.from("$2a$10$hash").toString("base64");
+
+interface Store {
+  readonly auth: AuthStore;
+  readonly backend: MemoryBackend;
+  readonly add: (name: string, noPassword?: boolean) => void;
+  readonly grant: (role: string, permType: number, key: string, rangeEnd?: string) => void;
+}
+
+function storeOn(backend: MemoryBackend, tokens: SimpleTokens | undefined = new SimpleTokens(1000)): Store {
+  const auth = new AuthStore(backend, { tokens, hashPassword: (password) => `hash of ${password}` });
+  return {
+    auth,
+    backend,
+    add: (name, noPassword = false) => {
+      auth.addUser(newAuthUserAddRequest({ name, hashedPassword: HASH, options: { noPassword } }));
+    },
+    grant: (name, permType, key, rangeEnd = "") => {
+      const perm = { permType, key: bytesOfLatin1(key), rangeEnd: bytesOfLatin1(rangeEnd) };
+      auth.grantPermission(newAuthRoleGrantPermissionRequest({ name, perm }));
+    },
+  };
+}
+
+const store = (): Store => storeOn(new MemoryBackend());
+
+/** With root and auth enabled, and alice, who is a reader. */
+function enabled(): Store {
+  const made = store();
+  made.add("root");
+  made.auth.grantRole("root", "root");
+  made.auth.addRole("reader");
+  made.grant("reader", read, "a", "c");
+  made.add("alice");
+  made.auth.grantRole("alice", "reader");
+  made.auth.enable();
+  return made;
+}
+
+const kept = (
+  backend: MemoryBackend,
+  bucket: "auth" | "authUsers" | "authRoles",
+): readonly (readonly string[])[] =>
+  backend.entries(bucket).map(([key, value]) => [key, Buffer.from(value).toString("hex")]);
+
+const hexOf = (text: string): string => Buffer.from(text).toString("hex");
+
+test("a fresh store begins with revision 1, which is kept", () => {
+  const { auth, backend } = store();
+  expect([auth.revision, auth.isEnabled]).toEqual([1, false]);
+  expect(kept(backend, "auth")).toEqual([["authRevision", "0000000000000001"]]);
+  expect(storeOn(backend).auth.revision).toBe(1);
+});
+
+test("auth is enabled when root is there and has role root; it raises the revision only when it is disabled", () => {
+  const { auth, backend, add } = store();
+  expect(() => {
+    auth.enable();
+  }).toThrow(RPC_ERRORS.rootUserNotExist);
+  add("root");
+  expect(() => {
+    auth.enable();
+  }).toThrow(RPC_ERRORS.rootRoleNotExist);
+  auth.grantRole("root", "root");
+  expect(auth.revision).toBe(3);
+  auth.enable();
+  auth.enable();
+  expect([auth.revision, auth.isEnabled]).toEqual([3, true]);
+  expect(kept(backend, "auth")).toEqual([
+    ["authEnabled", "01"],
+    ["authRevision", "0000000000000003"],
+  ]);
+  expect(storeOn(backend).auth.isEnabled).toBe(true);
+  auth.disable();
+  auth.disable();
+  expect([auth.revision, auth.isEnabled]).toEqual([4, false]);
+  expect(kept(backend, "auth")[0]).toEqual(["authEnabled", "00"]);
+  expect(storeOn(backend).auth.isEnabled).toBe(false);
+});
+
+test("users are kept as etcd keeps them: with options even if there were none, and roles in order", () => {
+  const { auth, backend, add } = store();
+  auth.addUser(newAuthUserAddRequest({ name: "bob", hashedPassword: HASH }));
+  add("cät", true);
+  auth.addRole("zebra");
+  auth.addRole("ant");
+  auth.grantRole("bob", "zebra");
+  auth.grantRole("bob", "ant");
+  const name = `0a03${hexOf("bob")}120b${hexOf("$2a$10$hash")}`;
+  expect(kept(backend, "authUsers")).toEqual([
+    ["bob", `${name}1a03${hexOf("ant")}1a05${hexOf("zebra")}2200`],
+    ["c\xc3\xa4t", `0a04${hexOf("cät")}22020801`],
+  ]);
+  const again = storeOn(backend).auth;
+  expect([again.userNames, again.roleNames]).toEqual([
+    ["bob", "cät"],
+    ["ant", "zebra"],
+  ]);
+  expect(again.rolesOf("bob")).toEqual(["ant", "zebra"]);
+});
+
+test("names are in the order of their bytes, not of UTF-16", () => {
+  const { auth, add } = store();
+  for (const name of ["\u{1f600}", "\uff5e", "z"]) {
+    add(name);
+    auth.addRole(name);
+  }
+  for (const role of ["\u{1f600}", "\uff5e", "z"]) auth.grantRole("z", role);
+  expect(auth.userNames).toEqual(["z", "\uff5e", "\u{1f600}"]);
+  expect(auth.roleNames).toEqual(["z", "\uff5e", "\u{1f600}"]);
+  expect(auth.rolesOf("z")).toEqual(["z", "\uff5e", "\u{1f600}"]);
+});
+
+test("what cannot be done with users and roles", () => {
+  const { auth, add, grant } = enabled();
+  const before = auth.revision;
+  const refusals: readonly (readonly [() => void, Error])[] = [
+    [() => add(""), RPC_ERRORS.userEmpty],
+    [() => add("alice"), RPC_ERRORS.userAlreadyExist],
+    [
+      () => auth.addUser(newAuthUserAddRequest({ name: "x", hashedPassword: "%%%" })),
+      RPC_ERRORS.noPasswordUser,
+    ],
+    [() => auth.deleteUser("root"), RPC_ERRORS.invalidAuthManagement],
+    [() => auth.deleteUser("x"), RPC_ERRORS.userNotFound],
+    [() => auth.changePassword(newAuthUserChangePasswordRequest({ name: "x" })), RPC_ERRORS.userNotFound],
+    [
+      () => auth.changePassword(newAuthUserChangePasswordRequest({ name: "alice", hashedPassword: "%%%" })),
+      RPC_ERRORS.noPasswordUser,
+    ],
+    [() => auth.grantRole("x", "reader"), RPC_ERRORS.userNotFound],
+    [() => auth.grantRole("alice", "x"), RPC_ERRORS.roleNotFound],
+    [() => auth.revokeRole("root", "root"), RPC_ERRORS.invalidAuthManagement],
+    [() => auth.revokeRole("x", "reader"), RPC_ERRORS.userNotFound],
+    [() => auth.revokeRole("alice", "x"), RPC_ERRORS.roleNotGranted],
+    [() => auth.addRole(""), RPC_ERRORS.roleEmpty],
+    [() => auth.addRole("reader"), RPC_ERRORS.roleAlreadyExist],
+    [() => auth.deleteRole("root"), RPC_ERRORS.invalidAuthManagement],
+    [() => auth.deleteRole("x"), RPC_ERRORS.roleNotFound],
+    [
+      () => auth.grantPermission(newAuthRoleGrantPermissionRequest({ name: "reader" })),
+      RPC_ERRORS.permissionNotGiven,
+    ],
+    [() => grant("reader", read, "b", "a"), RPC_ERRORS.invalidAuthManagement],
+    [() => grant("reader", read, ""), RPC_ERRORS.invalidAuthManagement],
+    [() => grant("x", read, "a"), RPC_ERRORS.roleNotFound],
+    [() => auth.revokePermission(newAuthRoleRevokePermissionRequest({ role: "x" })), RPC_ERRORS.roleNotFound],
+    [
+      () =>
+        auth.revokePermission(
+          newAuthRoleRevokePermissionRequest({ role: "reader", key: bytesOfLatin1("a") }),
+        ),
+      RPC_ERRORS.permissionNotGranted,
+    ],
+    [() => auth.rolesOf("x"), RPC_ERRORS.userNotFound],
+    [() => auth.permissionsOf("x"), RPC_ERRORS.roleNotFound],
+  ];
+  for (const [act, refusal] of refusals) expect(act).toThrow(refusal);
+  // What is held already is fine, and no change.
+  auth.grantRole("alice", "reader");
+  expect(auth.revision).toBe(before);
+});
+
+test("while auth is not enabled root is a user like any other", () => {
+  const { auth, add } = store();
+  add("root");
+  auth.grantRole("root", "root");
+  auth.addRole("root");
+  auth.revokeRole("root", "root");
+  auth.deleteRole("root");
+  auth.deleteUser("root");
+  expect([auth.userNames, auth.roleNames]).toEqual([[], []]);
+});
+
+test("a role that is deleted is lost to all who hold it", () => {
+  const { auth, backend } = enabled();
+  auth.deleteRole("reader");
+  expect(auth.rolesOf("alice")).toEqual([]);
+  expect(storeOn(backend).auth.rolesOf("alice")).toEqual([]);
+  expect(() => {
+    auth.checkRead(auth.callerNamed("alice"), bytesOfLatin1("a"));
+  }).toThrow(RPC_ERRORS.permissionDenied);
+});
+
+test("permissions are kept by key; only the first of a key is given anew, as in etcd", () => {
+  const { auth, backend, grant } = store();
+  auth.addRole("r");
+  grant("r", read, "k", "p");
+  grant("r", read, "k", "m");
+  grant("r", write, "b");
+  grant("r", readwrite, "k", "p");
+  grant("r", readwrite, "k", "m");
+  const shown = (): unknown =>
+    auth
+      .permissionsOf("r")
+      .map(({ permType, key, rangeEnd }) => [
+        permType,
+        `${String.fromCharCode(...key)}-${String.fromCharCode(...rangeEnd)}`,
+      ]);
+  expect(shown()).toEqual([
+    [write, "b-"],
+    [readwrite, "k-p"],
+    [read, "k-m"],
+    [readwrite, "k-m"],
+  ]);
+  expect(kept(backend, "authRoles")).toEqual([
+    [
+      "r",
+      `0a0172${[`0801${hexOf("\x12\x01b")}`, `0802${hexOf("\x12\x01k\x1a\x01p")}`, hexOf("\x12\x01k\x1a\x01m"), `0802${hexOf("\x12\x01k\x1a\x01m")}`].map((perm) => `12${(perm.length / 2).toString(16).padStart(2, "0")}${perm}`).join("")}`,
+    ],
+  ]);
+  auth.revokePermission(
+    newAuthRoleRevokePermissionRequest({ role: "r", key: bytesOfLatin1("k"), rangeEnd: bytesOfLatin1("m") }),
+  );
+  expect(shown()).toEqual([
+    [write, "b-"],
+    [readwrite, "k-p"],
+  ]);
+});
+
+test("a password of an etcd 3.4 is hashed here, a hash is taken as it is, and none stays none", () => {
+  const { auth, add } = enabled();
+  const hashOf = (name: string): string => auth.passwordHash(name).hash;
+  auth.addUser(newAuthUserAddRequest({ name: "old", password: "secret" }));
+  auth.addUser(newAuthUserAddRequest({ name: "both", password: "secret", hashedPassword: HASH }));
+  auth.addUser(newAuthUserAddRequest({ name: "empty" }));
+  expect([hashOf("old"), hashOf("both"), hashOf("empty")]).toEqual(["hash of secret", "$2a$10$hash", ""]);
+  auth.changePassword(newAuthUserChangePasswordRequest({ name: "both", password: "other" }));
+  expect(hashOf("both")).toBe("hash of other");
+  add("none", true);
+  auth.changePassword(newAuthUserChangePasswordRequest({ name: "none", password: "secret" }));
+  expect(() => hashOf("none")).toThrow(RPC_ERRORS.noPasswordUser);
+  expect(() => hashOf("x")).toThrow(RPC_ERRORS.authFailed);
+  auth.disable();
+  expect(() => hashOf("old")).toThrow(RPC_ERRORS.authNotEnabled);
+});
+
+test("who logs in gets a token, until they change or it is not used", () => {
+  const { auth, add } = enabled();
+  add("none", true);
+  expect(auth.authenticate("alice", "AbC", 18, 0)).toBe("AbC.17");
+  // As an etcd 3.5 and an etcd 3.4 number it.
+  for (const token of ["AbC.17", "AbC.18"]) {
+    expect(auth.callerOfToken(token, 0)).toEqual({ username: "alice", authRevision: auth.revision });
+  }
+  for (const token of ["AbC.16", "AbC.19", "AbC", ""]) {
+    expect(() => auth.callerOfToken(token, 0)).toThrow(RPC_ERRORS.invalidAuthToken);
+  }
+  for (const name of ["x", "none"])
+    expect(() => auth.authenticate(name, "p", 1, 0)).toThrow(RPC_ERRORS.authFailed);
+  expect(() => auth.callerOfToken("AbC.17", 1000)).toThrow(RPC_ERRORS.invalidAuthToken);
+  auth.authenticate("alice", "D", 18, 0);
+  auth.changePassword(newAuthUserChangePasswordRequest({ name: "alice", hashedPassword: HASH }));
+  expect(() => auth.callerOfToken("D.18", 0)).toThrow(RPC_ERRORS.invalidAuthToken);
+  auth.authenticate("alice", "E", 19, 0);
+  auth.deleteUser("alice");
+  expect(() => auth.callerOfToken("E.19", 0)).toThrow(RPC_ERRORS.invalidAuthToken);
+  auth.authenticate("root", "F", 20, 0);
+  auth.disable();
+  expect(() => auth.authenticate("root", "G", 21, 0)).toThrow(RPC_ERRORS.authNotEnabled);
+  auth.enable();
+  expect(() => auth.callerOfToken("F.20", 0)).toThrow(RPC_ERRORS.invalidAuthToken);
+});
+
+test("tokens outlive a snapshot while auth stays enabled, and mean nothing where others are in use", () => {
+  const tokens = new SimpleTokens(1000);
+  const { backend, add } = store();
+  add("root");
+  const { auth } = storeOn(backend, tokens);
+  auth.grantRole("root", "root");
+  auth.enable();
+  auth.authenticate("root", "A", 1, 0);
+  expect(storeOn(backend, tokens).auth.callerOfToken("A.1", 0).username).toBe("root");
+  storeOn(new MemoryBackend(), tokens);
+  expect(tokens.size).toBe(0);
+  const other = new AuthStore(backend, { tokens: undefined, hashPassword: () => "" });
+  expect(other.authenticate("root", "A", 1, 0)).toBe("");
+  expect(() => other.callerOfToken("A.1", 0)).toThrow(RPC_ERRORS.invalidAuthToken);
+});
+
+test("callers may do what their roles say, in the revision in which they were checked", () => {
+  const { auth, grant } = enabled();
+  const alice = auth.callerNamed("alice");
+  const key = bytesOfLatin1("b");
+  auth.checkRead(alice, key);
+  auth.checkRead(alice, key, bytesOfLatin1("c"));
+  auth.checkKey(alice, "read", "b");
+  auth.checkWrite(auth.callerNamed("root"), key, bytesOfLatin1("\0"));
+  expect(() => {
+    auth.checkWrite(alice, key);
+  }).toThrow(RPC_ERRORS.permissionDenied);
+  expect(() => {
+    auth.checkRead(alice, key, bytesOfLatin1("c\0"));
+  }).toThrow(RPC_ERRORS.permissionDenied);
+  expect(() => {
+    auth.checkRead(NOBODY, key);
+  }).toThrow(RPC_ERRORS.userEmpty);
+  expect(() => {
+    auth.checkRead(auth.callerNamed("x"), key);
+  }).toThrow(RPC_ERRORS.permissionDenied);
+  grant("reader", readwrite, "b");
+  expect(() => {
+    auth.checkRead(alice, key);
+  }).toThrow(RPC_ERRORS.authOldRevision);
+  auth.checkWrite(auth.callerNamed("alice"), key);
+  auth.disable();
+  auth.checkWrite(NOBODY, key);
+});
+
+test("root's work needs role root, whatever the revision", () => {
+  const { auth, grant } = enabled();
+  const root = auth.callerNamed("root");
+  grant("reader", read, "z");
+  auth.checkAdmin(root);
+  const check = (name: string) => (): void => {
+    auth.checkAdmin(auth.callerNamed(name));
+  };
+  expect(check("alice")).toThrow(RPC_ERRORS.permissionDenied);
+  expect(check("x")).toThrow(RPC_ERRORS.userNotFound);
+  expect(check("")).toThrow(RPC_ERRORS.userEmpty);
+  expect(["root", "alice", "x", ""].map((name) => auth.isAdmin(auth.callerNamed(name)))).toEqual([
+    true,
+    false,
+    false,
+    false,
+  ]);
+  expect(["reader", "root"].map((role) => auth.hasRole("alice", role))).toEqual([true, false]);
+  auth.disable();
+  check("")();
+  expect(auth.isAdmin(NOBODY)).toBe(true);
+});

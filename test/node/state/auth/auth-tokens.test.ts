@@ -1,0 +1,27 @@
+import { mkdtempSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { openAuthTokens } from "../../../../src/node/state/auth/auth-tokens.ts";
+
+function opened(flag: string): { readonly kinds: readonly string[]; readonly warnings: readonly string[] } {
+  const warnings: string[] = [];
+  const { simple, jwt } = openAuthTokens(flag, 300, (message, fields) => {
+    warnings.push(`${message} ${JSON.stringify(fields)}`);
+  });
+  return { kinds: [...(simple ? ["simple"] : []), ...(jwt ? ["jwt"] : [])], warnings };
+}
+
+test("the flag decides which tokens there are, and what is warned of", () => {
+  const secret = join(mkdtempSync(join(tmpdir(), "quorate-tokens-")), "secret");
+  writeFileSync(secret, "secret");
+  expect(opened("simple")).toEqual({
+    kinds: ["simple"],
+    warnings: ["simple token is not cryptographically signed {}"],
+  });
+  expect(opened("")).toEqual({ kinds: [], warnings: [] });
+  expect(opened(`jwt,sign-method=HS256,priv-key=${secret},colour=red`)).toEqual({
+    kinds: ["jwt"],
+    warnings: ['unknown JWT options {"keys":["colour"]}'],
+  });
+});

@@ -1,0 +1,163 @@
+import { createHmac, generateKeyPairSync, type KeyObject } from "node:crypto";
+import { mkdtempSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, expect, test, vi } from "vitest";
+import { type JwtTokens, openJwtTokens } from "../../../../src/node/state/auth/jwt-tokens.ts";
+import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "quorate-jwt-"));
+
+function file(name: string, content: string | Buffer): string {
+  const path = join(folder, name);
+  writeFileSync(path, content);
+  return path;
+}
+
+const pem = (key: KeyObject, type: "pkcs8" | "spki" | "pkcs1" | "sec1"): string =>
+  key.export({ format: "pem", type } as never) as string;
+
+const rsa = generateKeyPairSync("rsa", { modulusLength: 2048 });
+const ec256 = generateKeyPairSync("ec", { namedCurve: "P-256" });
+const ec521 = generateKeyPairSync("ec", { namedCurve: "P-521" });
+const secret = file("secret", "a secret of some bytes, any of them\0");
+
+const KEYS = {
+  RS: {
+    publicKeyFile: file("rsa.pub", pem(rsa.publicKey, "spki")),
+    privateKeyFile: file("rsa", pem(rsa.privateKey, "pkcs1")),
+  },
+  PS: {
+    publicKeyFile: file("rsa1.pub", pem(rsa.publicKey, "pkcs1")),
+    privateKeyFile: file("rsa8", pem(rsa.privateKey, "pkcs8")),
+  },
+  ES: {
+    publicKeyFile: file("ec.pub", pem(ec256.publicKey, "spki")),
+    privateKeyFile: file("ec", pem(ec256.privateKey, "sec1")),
+  },
+  HS: { publicKeyFile: "", privateKeyFile: secret },
+};
+
+interface Given {
+  readonly publicKeyFile?: string;
+  readonly privateKeyFile?: string;
+  readonly ttlMs?: number;
+}
+
+function open(signMethod: string, given: Given = {}): JwtTokens {
+  const keys = KEYS[signMethod.slice(0, 2) as keyof typeof KEYS];
+  return openJwtTokens({ type: "jwt", signMethod, ttlMs: 60_000, unknown: [], ...keys, ...given });
+}
+
+afterEach(() => {
+  vi.useRealTimers();
+});
+
+test.each(["RS256", "RS512", "PS384", "ES256", "HS256", "HS512"])(
+  "%s: what is signed says who shows it",
+  async (method) => {
+    const tokens = open(method);
+    const token = await tokens.sign("alice", 17);
+    const [header, claims] = token
+      .split(".", 2)
+      .map((part) => JSON.parse(Buffer.from(part, "base64url").toString()));
+    expect(header).toEqual({ alg: method, typ: "JWT" });
+    expect(claims).toEqual({ username: "alice", revision: 17, exp: expect.any(Number) });
+    expect(await tokens.callerOf(token)).toEqual({ username: "alice", authRevision: 17 });
+    // It is remembered.
+    expect(tokens.callerOf(token)).toEqual({ username: "alice", authRevision: 17 });
+    await expect(tokens.callerOf(`${token.slice(0, -4)}AAAA`)).rejects.toBe(RPC_ERRORS.invalidAuthToken);
+  },
+);
+
+test("a token is good until it expires, remembered or not", async () => {
+  vi.useFakeTimers({ toFake: ["Date"] });
+  const tokens = open("HS256", { ttlMs: 10_000 });
+  const token = await tokens.sign("alice", 1);
+  await tokens.callerOf(token);
+  vi.advanceTimersByTime(8000);
+  expect(tokens.callerOf(token)).toEqual({ username: "alice", authRevision: 1 });
+  vi.advanceTimersByTime(3000);
+  await expect(tokens.callerOf(token)).rejects.toBe(RPC_ERRORS.invalidAuthToken);
+});
+
+test("a token of another method, key or shape is refused", async () => {
+  const tokens = open("RS256");
+  const refused = [
+    await open("PS256").sign("root", 1),
+    await open("ES256").sign("root", 1),
+    "",
+    "abc.17",
+    "a.b.c",
+  ];
+  for (const token of refused) await expect(tokens.callerOf(token)).rejects.toBe(RPC_ERRORS.invalidAuthToken);
+});
+
+test("the public key of RS256 is no secret to sign HS256 with", async () => {
+  const tokens = open("RS256");
+  const head = [
+    { alg: "HS256", typ: "JWT" },
+    { username: "root", revision: 1 },
+  ]
+    .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))
+    .join(".");
+  const forged = `${head}.${createHmac("sha256", pem(rsa.publicKey, "spki")).update(head).digest("base64url")}`;
+  await expect(tokens.callerOf(forged)).rejects.toBe(RPC_ERRORS.invalidAuthToken);
+  const unsigned = `${Buffer.from('{"alg":"none"}').toString("base64url")}.${head.split(".")[1]}.`;
+  await expect(tokens.callerOf(unsigned)).rejects.toBe(RPC_ERRORS.invalidAuthToken);
+});
+
+test("claims of other types are refused", async () => {
+  const tokens = open("HS256");
+  const sign = (claims: unknown): string => {
+    const head = [{ alg: "HS256" }, claims]
+      .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))
+      .join(".");
+    return `${head}.${createHmac("sha256", "a secret of some bytes, any of them\0").update(head).digest("base64url")}`;
+  };
+  expect(await tokens.callerOf(sign({ username: "alice", revision: 3 }))).toEqual({
+    username: "alice",
+    authRevision: 3,
+  });
+  for (const claims of [
+    { username: 1, revision: 3 },
+    { username: "alice", revision: "3" },
+    { revision: 3 },
+    {},
+  ]) {
+    await expect(tokens.callerOf(sign(claims))).rejects.toBe(RPC_ERRORS.invalidAuthToken);
+  }
+});
+
+test("with a public key alone tokens are verified, not signed", async () => {
+  const signer = open("ES256");
+  const verifier = open("ES256", { privateKeyFile: "" });
+  expect(await verifier.callerOf(await signer.sign("alice", 2))).toEqual({
+    username: "alice",
+    authRevision: 2,
+  });
+  await expect(verifier.sign("alice", 2)).rejects.toBe(RPC_ERRORS.verifyOnly);
+});
+
+test("keys that cannot be used are refused at the start, with the file", () => {
+  const missing = join(folder, "nowhere");
+  const other = file("other.pub", pem(generateKeyPairSync("rsa", { modulusLength: 2048 }).publicKey, "spki"));
+  const weak = file("weak", pem(generateKeyPairSync("rsa", { modulusLength: 1024 }).privateKey, "pkcs8"));
+  const large = file("large", pem(ec521.privateKey, "sec1"));
+  expect(() => open("RS256", { publicKeyFile: "", privateKeyFile: "" })).toThrow(
+    "auth: missing key data: RS256 needs",
+  );
+  expect(() => open("HS256", { privateKeyFile: "" })).toThrow(
+    "auth: missing key data: HS256 needs priv-key=FILE",
+  );
+  expect(() => open("HS256", { privateKeyFile: file("empty", "") })).toThrow("auth: missing key data");
+  expect(() => open("RS256", { privateKeyFile: missing })).toThrow(`${missing}: ENOENT`);
+  expect(() => open("RS256", { privateKeyFile: secret })).toThrow("it holds no such key in PEM");
+  expect(() => open("RS256", KEYS.ES)).toThrow("RS256 takes an RSA key");
+  expect(() => open("ES256", KEYS.RS)).toThrow("ES256 takes a key on the curve prime256v1");
+  expect(() => open("ES256", { privateKeyFile: large })).toThrow("ES256 takes a key on the curve prime256v1");
+  expect(() => open("RS256", { privateKeyFile: weak, publicKeyFile: "" })).toThrow(
+    "its 1024 bits are too few",
+  );
+  expect(() => open("RS256", { publicKeyFile: other })).toThrow("auth: public and private keys don't match");
+});

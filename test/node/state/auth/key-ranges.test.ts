@@ -1,0 +1,80 @@
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import { isKeyRange, KeyRanges } from "../../../../src/node/state/auth/key-ranges.ts";
+
+test("what ranges hold, by example", () => {
+  const ranges = new KeyRanges([
+    ["foo", ""],
+    ["a", "c"],
+    ["c", "d"],
+    ["x", "\0"],
+  ]);
+  expect(ranges.holds("foo", "")).toBe(true);
+  expect(ranges.holds("foo\0", "")).toBe(false);
+  expect(ranges.holds("fo", "")).toBe(false);
+  expect(ranges.holds("foo", "foo\0")).toBe(true);
+  // Ranges that touch are one.
+  expect(ranges.holds("b", "cc")).toBe(true);
+  expect(ranges.holds("b", "d\0")).toBe(false);
+  expect(ranges.holds("y", "\0")).toBe(true);
+  expect(ranges.holds("w", "\0")).toBe(false);
+  expect(ranges.holds("\0", "\0")).toBe(false);
+  expect(new KeyRanges([["\0", "\0"]]).holds("\0", "\0")).toBe(true);
+  expect(new KeyRanges([]).holds("a", "")).toBe(false);
+});
+
+/** Each was answered by etcd's own tree. */
+test("a range that ends before it begins is inside by the shape of the tree", () => {
+  const ranges = new KeyRanges([
+    ["d", "j"],
+    ["k", "lx"],
+    ["c", "dx"],
+    ["b", "kx"],
+    ["f", "g"],
+    ["l", "ox"],
+  ]);
+  const held = [
+    ["f", "a"],
+    ["k", "k"],
+    ["m", "l"],
+    ["m", "h"],
+    ["k", "b"],
+    ["z", "b"],
+  ].map(([key = "", end = ""]) => ranges.holds(key, end));
+  expect(held).toEqual([true, true, true, false, false, false]);
+});
+
+test("what a permission can be given for", () => {
+  expect(isKeyRange("a", "")).toBe(true);
+  expect(isKeyRange("a", "b")).toBe(true);
+  expect(isKeyRange("a", "\0")).toBe(true);
+  expect(isKeyRange("\0", "\0")).toBe(true);
+  expect(isKeyRange("a", "a")).toBe(false);
+  expect(isKeyRange("b", "a")).toBe(false);
+  expect(isKeyRange("", "a")).toBe(false);
+  expect(isKeyRange("", "")).toBe(false);
+});
+
+/** All keys there are, for a test: up to three characters of three. The first of what is left out of ranges is one of them. */
+const ALPHABET = ["\0", "a", "b"];
+const KEYS = ALPHABET.flatMap((a) => [
+  a,
+  ...ALPHABET.flatMap((b) => [a + b, ...ALPHABET.map((c) => a + b + c)]),
+]);
+
+const contains = ([key, end]: readonly [string, string], one: string): boolean =>
+  end === "" ? one === key : one >= key && (end === "\0" || one < end);
+
+test("against a list of all keys: a range is inside if each of its keys is", () => {
+  const short = fc.constantFrom(...KEYS.filter(({ length }) => length <= 2));
+  const range = fc.tuple(short, fc.oneof(fc.constant(""), fc.constant("\0"), short));
+  fc.assert(
+    fc.property(fc.array(range, { maxLength: 6 }), range, (ranges, asked) => {
+      const wanted = KEYS.filter((key) => contains(asked, key));
+      fc.pre(wanted.length > 0);
+      const expected = wanted.every((key) => ranges.some((one) => contains(one, key)));
+      expect(new KeyRanges(ranges).holds(asked[0], asked[1])).toBe(expected);
+    }),
+    { numRuns: 3000 },
+  );
+});

@@ -1,0 +1,61 @@
+import { expect, test } from "vitest";
+import { indexOfToken, SimpleTokens } from "../../../../src/node/state/auth/simple-tokens.ts";
+
+test("a token lives for a while after its last use", () => {
+  const tokens = new SimpleTokens(1000);
+  tokens.assign("alice", "a.1", 0);
+  expect(tokens.userOf("a.1", 999)).toBe("alice");
+  expect(tokens.userOf("a.1", 1998)).toBe("alice");
+  expect(tokens.userOf("a.1", 2998)).toBeUndefined();
+  expect(tokens.userOf("b.1", 0)).toBeUndefined();
+});
+
+test("without a time to live there is etcd's: five minutes", () => {
+  const tokens = new SimpleTokens(0);
+  tokens.assign("alice", "a.1", 0);
+  expect(tokens.userOf("a.1", 299_999)).toBe("alice");
+});
+
+test("what nobody uses any more is forgotten when others come", () => {
+  const tokens = new SimpleTokens(1000);
+  tokens.assign("alice", "a.1", 0);
+  tokens.assign("bob", "b.2", 500);
+  tokens.userOf("a.1", 900);
+  tokens.assign("carol", "c.3", 1600);
+  expect(tokens.size).toBe(2);
+  expect(tokens.userOf("a.1", 1600)).toBe("alice");
+});
+
+test("tokens of a user who changed are forgotten, and all of them with auth", () => {
+  const tokens = new SimpleTokens(1000);
+  tokens.assign("alice", "a.1", 0);
+  tokens.assign("alice", "a.2", 0);
+  tokens.assign("bob", "b.3", 0);
+  tokens.forgetUser("alice");
+  expect([tokens.userOf("a.1", 0), tokens.userOf("a.2", 0), tokens.userOf("b.3", 0)]).toEqual([
+    undefined,
+    undefined,
+    "bob",
+  ]);
+  tokens.forgetAll();
+  expect(tokens.size).toBe(0);
+});
+
+test("there are at most so many, and those that were not used for longest go first", () => {
+  const tokens = new SimpleTokens(1000);
+  tokens.assign("alice", "kept.0", 0);
+  tokens.assign("alice", "gone.0", 0);
+  tokens.userOf("kept.0", 0);
+  for (let index = 2; index <= 100_000; index += 1) tokens.assign("bob", `b.${index}`, 0);
+  expect(tokens.size).toBe(100_000);
+  expect(tokens.userOf("gone.0", 0)).toBeUndefined();
+  expect(tokens.userOf("kept.0", 0)).toBe("alice");
+});
+
+test("the number in a token is an index of the log", () => {
+  expect(indexOfToken("AbCd.17")).toBe(17);
+  expect(indexOfToken(".0")).toBe(0);
+  for (const none of ["", "abc", "abc.", "abc.x", "abc.-1", "a.b.1", "abc.1 ", "abc.99999999999999999999"]) {
+    expect(indexOfToken(none)).toBeUndefined();
+  }
+});

@@ -1,0 +1,261 @@
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import { bytesOfLatin1 } from "../../../../src/lib/latin1.ts";
+import { Lessor, type LessorOptions } from "../../../../src/node/state/lease/lessor.ts";
+import { MemoryBackend } from "../../../../src/node/storage/backend/memory-backend.ts";
+import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
+
+const OPTIONS: LessorOptions = { minTtl: 2, retryMs: 7000, checkpointMs: undefined, isCheckpointKept: false };
+const CHECKPOINTS: LessorOptions = { ...OPTIONS, checkpointMs: 300_000, isCheckpointKept: true };
+
+const lessorOf = (options = OPTIONS, backend = new MemoryBackend()): Lessor => new Lessor(backend, options);
+
+function primary(options = OPTIONS, backend = new MemoryBackend()): Lessor {
+  const lessor = lessorOf(options, backend);
+  lessor.promote(0, 0);
+  return lessor;
+}
+
+test("a lease is granted once, for no less than the least and no more than the most", () => {
+  const lessor = lessorOf();
+  expect(lessor.grant(1n, 60, 0)).toBe(60);
+  expect(lessor.grant(2n, 1, 0)).toBe(2);
+  expect(lessor.grant(3n, -5, 0)).toBe(2);
+  expect(lessor.grant(4n, 9_000_000_000, 0)).toBe(9_000_000_000);
+  expect(() => lessor.grant(1n, 60, 0)).toThrow(RPC_ERRORS.leaseExists);
+  expect(() => lessor.grant(5n, 9_000_000_001, 0)).toThrow(RPC_ERRORS.leaseTtlTooLarge);
+  expect(() => lessor.grant(0n, 60, 0)).toThrow(RPC_ERRORS.leaseNotFound);
+  expect(lessor.list()).toHaveLength(4);
+});
+
+test("leases are kept as etcd keeps them, and outlive the process", () => {
+  const backend = new MemoryBackend();
+  const lessor = lessorOf(OPTIONS, backend);
+  lessor.grant(0x694d_8f1a_2b3c_4d5en, 300, 0);
+  lessor.grant(-2n, 5, 0);
+  expect(backend.entries("lease").map(([key, value]) => [hex(bytesOfLatin1(key)), hex(value)])).toEqual([
+    ["694d8f1a2b3c4d5e", "08de9af1d9a2e3e3a66910ac02"],
+    ["fffffffffffffffe", "08feffffffffffffffff011005"],
+  ]);
+  const again = lessorOf({ ...OPTIONS, minTtl: 10 }, backend);
+  expect(again.list()).toEqual([-2n, 0x694d_8f1a_2b3c_4d5en]);
+  expect(again.timeToLive(-2n, 0)?.grantedTtl).toBe(10);
+  again.revoke(-2n);
+  expect(backend.entries("lease")).toHaveLength(1);
+  expect(() => again.revoke(-2n)).toThrow(RPC_ERRORS.leaseNotFound);
+});
+
+test("a key belongs to the lease that it was attached to last", () => {
+  const lessor = lessorOf();
+  lessor.grant(1n, 60, 0);
+  lessor.grant(2n, 60, 0);
+  for (const key of ["b", "a\xff", "a"]) lessor.attach(1n, key);
+  expect(lessor.keysOf(1n)).toEqual(["a", "a\xff", "b"]);
+  lessor.attach(2n, "a");
+  lessor.detach("b");
+  lessor.detach("nobody's");
+  expect(lessor.keysOf(1n)).toEqual(["a\xff"]);
+  expect(lessor.keysOf(2n)).toEqual(["a"]);
+  expect(lessor.keysOf(3n)).toBeUndefined();
+  lessor.revoke(2n);
+  // Of the one that is gone nothing is left to detach it from.
+  lessor.attach(1n, "a");
+  expect(lessor.keysOf(1n)).toEqual(["a", "a\xff"]);
+});
+
+test("a lessor that is not primary neither renews nor lets anything expire", () => {
+  const lessor = lessorOf();
+  lessor.grant(1n, 2, 0);
+  expect(lessor.renew(1n, 0)).toEqual({ type: "notPrimary" });
+  expect(lessor.takeExpired(1e12)).toEqual([]);
+  expect(lessor.timeToLive(1n, 0)).toEqual({ ttl: Number.MAX_SAFE_INTEGER, grantedTtl: 2 });
+});
+
+test("a lease expires when its time is over, is offered until it is gone, and lives on by being renewed", () => {
+  const lessor = primary();
+  lessor.grant(1n, 10, 1000);
+  lessor.grant(2n, 5, 1000);
+  expect(lessor.takeExpired(5999)).toEqual([]);
+  expect(lessor.renew(2n, 5999)).toEqual({ type: "renewed", ttl: 5 });
+  expect(lessor.takeExpired(10_998)).toEqual([]);
+  expect(lessor.timeToLive(1n, 10_001)).toEqual({ ttl: 0, grantedTtl: 10 });
+  expect(lessor.takeExpired(11_000)).toEqual([2n, 1n]);
+  expect(lessor.renew(1n, 11_000)).toEqual({ type: "expired" });
+  expect(lessor.takeExpired(17_999)).toEqual([]);
+  lessor.revoke(2n);
+  expect(lessor.takeExpired(18_000)).toEqual([1n]);
+  lessor.revoke(1n);
+  expect(lessor.takeExpired(1e9)).toEqual([]);
+  expect(lessor.renew(1n, 1e9)).toEqual({ type: "notFound" });
+  expect(lessor.timeToLive(1n, 1e9)).toBeUndefined();
+});
+
+test("what expired long ago has a time to live below zero, in whole seconds", () => {
+  const lessor = primary();
+  lessor.grant(1n, 2, 0);
+  expect(lessor.timeToLive(1n, 2999)?.ttl).toBe(0);
+  expect(lessor.timeToLive(1n, 4500)?.ttl).toBe(-2);
+});
+
+test("no more than 500 are offered at once; the others come next", () => {
+  const lessor = primary();
+  for (let id = 1n; id <= 700n; id += 1n) lessor.grant(id, 2, 0);
+  expect(lessor.takeExpired(2000)).toHaveLength(500);
+  expect(lessor.takeExpired(2000)).toHaveLength(200);
+  expect(lessor.takeExpired(2000)).toHaveLength(0);
+});
+
+test("a new leader gives each lease all of its time and an election timeout", () => {
+  const lessor = primary();
+  lessor.grant(1n, 10, 0);
+  lessor.demote();
+  expect(lessor.isPrimary).toBe(false);
+  expect(lessor.takeExpired(1e9)).toEqual([]);
+  lessor.promote(1e9, 1000);
+  expect(lessor.takeExpired(1e9 + 10_999)).toEqual([]);
+  expect(lessor.timeToLive(1n, 1e9)?.ttl).toBe(11);
+  // Renewed, it has no more than its own time: sooner than it would have been.
+  expect(lessor.renew(1n, 1e9)).toEqual({ type: "renewed", ttl: 10 });
+  expect(lessor.takeExpired(1e9 + 9999)).toEqual([]);
+  expect(lessor.takeExpired(1e9 + 10_000)).toEqual([1n]);
+});
+
+test("leases are listed in the order in which they expire", () => {
+  const lessor = primary();
+  lessor.grant(3n, 30, 0);
+  lessor.grant(2n, 20, 0);
+  lessor.grant(1n, 20, 0);
+  lessor.grant(4n, 15, 0);
+  lessor.renew(4n, 12_000);
+  expect(lessor.list()).toEqual([1n, 2n, 4n, 3n]);
+});
+
+test("from a thousand leases on, no more than 750 expire within a second after a change of leaders", () => {
+  const lessor = lessorOf();
+  for (let id = 1n; id <= 3000n; id += 1n) lessor.grant(id, 10, 0);
+  lessor.promote(0, 0);
+  const counts = Array.from({ length: 5 }, (_, second) => {
+    let count = 0;
+    for (let taken = lessor.takeExpired(9999 + second * 1000); taken.length > 0; ) {
+      count += taken.length;
+      taken = lessor.takeExpired(9999 + second * 1000);
+    }
+    return count;
+  });
+  expect(counts).toEqual([0, 750, 750, 750, 750]);
+  const few = lessorOf();
+  for (let id = 1n; id < 1000n; id += 1n) few.grant(id, 10, 0);
+  few.promote(0, 0);
+  expect([...few.takeExpired(10_000), ...few.takeExpired(10_000)]).toHaveLength(999);
+});
+
+test("checkpoints tell a new leader how much is left, until the lease is renewed", () => {
+  const lessor = primary(CHECKPOINTS);
+  lessor.grant(1n, 1000, 0);
+  lessor.grant(2n, 300, 0);
+  expect(lessor.takeCheckpoints(299_999)).toEqual([]);
+  expect(lessor.takeCheckpoints(300_000)).toEqual([{ id: 1n, remainingTtl: 700 }]);
+  // It got lost: the next one comes in time.
+  expect(lessor.takeCheckpoints(599_999)).toEqual([]);
+  expect(lessor.takeCheckpoints(600_000)).toEqual([{ id: 1n, remainingTtl: 400 }]);
+  lessor.checkpoint(1n, 400, 600_000);
+  lessor.checkpoint(7n, 400, 600_000);
+  expect(lessor.renew(1n, 610_000)).toEqual({ type: "checkpointed" });
+  lessor.demote();
+  lessor.promote(700_000, 1000);
+  expect(lessor.timeToLive(1n, 700_000)).toEqual({ ttl: 401, grantedTtl: 1000 });
+  lessor.checkpoint(1n, 0, 700_000);
+  expect(lessor.renew(1n, 700_000)).toEqual({ type: "renewed", ttl: 1000 });
+  expect(lessor.takeCheckpoints(1_000_500)).toEqual([{ id: 1n, remainingTtl: 700 }]);
+});
+
+test("a lease that was renewed just now is written down when it is older", () => {
+  const lessor = primary(CHECKPOINTS);
+  lessor.grant(1n, 1000, 0);
+  lessor.renew(1n, 299_999);
+  expect(lessor.takeCheckpoints(300_000)).toEqual([]);
+  expect(lessor.takeCheckpoints(600_000)).toEqual([{ id: 1n, remainingTtl: 700 }]);
+});
+
+test("a lease is not renewed beside a checkpoint that is on its way: a new leader would go by that", () => {
+  const lessor = primary(CHECKPOINTS);
+  lessor.grant(1n, 1000, 0);
+  expect(lessor.takeCheckpoints(300_000)).toHaveLength(1);
+  expect(lessor.renew(1n, 300_001)).toEqual({ type: "checkpointed" });
+  // Nor is another one sent after what takes it back.
+  expect(lessor.takeCheckpoints(600_001)).toEqual([]);
+  lessor.checkpoint(1n, 700, 600_002);
+  expect(lessor.renew(1n, 600_002)).toEqual({ type: "checkpointed" });
+  lessor.checkpoint(1n, 0, 600_003);
+  expect(lessor.renew(1n, 600_003)).toEqual({ type: "renewed", ttl: 1000 });
+  expect(lessor.takeCheckpoints(900_003)).toEqual([{ id: 1n, remainingTtl: 700 }]);
+  // What was on its way when this one led before has come, or never will.
+  lessor.demote();
+  lessor.promote(900_004, 0);
+  expect(lessor.renew(1n, 900_004)).toEqual({ type: "renewed", ttl: 1000 });
+});
+
+test("no more than 1000 checkpoints are taken at once", () => {
+  const lessor = primary(CHECKPOINTS);
+  for (let id = 1n; id <= 1500n; id += 1n) lessor.grant(id, 1000, 0);
+  expect(lessor.takeCheckpoints(300_000)).toHaveLength(1000);
+  expect(lessor.takeCheckpoints(300_000)).toHaveLength(500);
+});
+
+test("a checkpoint outlives a restart only where it is kept", () => {
+  for (const [isCheckpointKept, ttl] of [
+    [true, 700],
+    [false, 1000],
+  ] as const) {
+    const backend = new MemoryBackend();
+    const options = { ...CHECKPOINTS, isCheckpointKept };
+    const lessor = lessorOf(options, backend);
+    lessor.grant(1n, 1000, 0);
+    lessor.checkpoint(1n, 700, 0);
+    const again = primary(options, backend);
+    expect(again.timeToLive(1n, 0)?.ttl).toBe(ttl);
+  }
+});
+
+/** The lessor's own promise, whatever happens: nothing is offered before its time, and nothing that is due is kept back. */
+test("against a list of all leases: none is offered too early, none is missed", () => {
+  const id = fc.bigInt(1n, 8n);
+  const step = fc.oneof(
+    fc.record({ type: fc.constant("grant" as const), id, ttl: fc.integer({ min: 2, max: 20 }) }),
+    fc.record({ type: fc.constant("revoke" as const), id }),
+    fc.record({ type: fc.constant("renew" as const), id }),
+    fc.record({ type: fc.constant("promote" as const), extend: fc.integer({ min: 0, max: 2000 }) }),
+    fc.record({ type: fc.constant("demote" as const) }),
+    fc.record({ type: fc.constant("pass" as const), ms: fc.integer({ min: 1, max: 9000 }) }),
+  );
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
+      const lessor = lessorOf({ ...OPTIONS, retryMs: 1 });
+      const ends = new Map<bigint, { ttl: number; at: number }>();
+      let now = 0;
+      for (const one of steps) {
+        if (one.type === "pass") now += one.ms;
+        else if (one.type === "grant" && !ends.has(one.id)) {
+          lessor.grant(one.id, one.ttl, now);
+          ends.set(one.id, { ttl: one.ttl, at: lessor.isPrimary ? now + one.ttl * 1000 : Infinity });
+        } else if (one.type === "revoke" && ends.delete(one.id)) lessor.revoke(one.id);
+        else if (one.type === "renew" && lessor.renew(one.id, now).type === "renewed") {
+          const ttl = ends.get(one.id)?.ttl ?? 0;
+          ends.set(one.id, { ttl, at: now + ttl * 1000 });
+        } else if (one.type === "promote") {
+          lessor.promote(now, one.extend);
+          for (const [lease, { ttl }] of ends) ends.set(lease, { ttl, at: now + one.extend + ttl * 1000 });
+        } else if (one.type === "demote") {
+          lessor.demote();
+          for (const [lease, { ttl }] of ends) ends.set(lease, { ttl, at: Infinity });
+        }
+        now += 1;
+        const due = [...ends].filter(([, { at }]) => at <= now).map(([lease]) => lease);
+        expect(new Set(lessor.takeExpired(now))).toEqual(new Set(due));
+      }
+    }),
+    { numRuns: 300 },
+  );
+});
+
+const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");

@@ -1,0 +1,144 @@
+import { describe, expect, test } from "vitest";
+import { KeySpace } from "../../../../src/node/state/mvcc/key-space.ts";
+import { NEVER_COMPACTED } from "../../../../src/node/state/mvcc/key-store.ts";
+import { MemoryBackend } from "../../../../src/node/storage/backend/memory-backend.ts";
+import { decodeRevisionKey } from "../../../../src/node/storage/backend/revision-key.ts";
+import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
+import { PlainLeases } from "./support/leases.ts";
+import { deleteOf, putOf, rangeOf } from "./support/requests.ts";
+
+const open = (backend: MemoryBackend): KeySpace => KeySpace.open(backend, new PlainLeases(new Set()));
+
+function finish(space: KeySpace): void {
+  while (space.compactSlice());
+}
+
+/** `2 3t`: what is stored. */
+const storedIn = (backend: MemoryBackend): string =>
+  [...backend.revisions(0)].map(({ main, isTombstone }) => `${main}${isTombstone ? "t" : ""}`).join(" ");
+
+function markIn(backend: MemoryBackend, key: string): number | undefined {
+  const value = backend.get("meta", key);
+  return value === undefined ? undefined : decodeRevisionKey(value).main;
+}
+
+/** a at 2, 3 and 5, deleted at 4 and 6. */
+function filled(backend: MemoryBackend): KeySpace {
+  const space = open(backend);
+  for (const step of ["put", "put", "delete", "put", "delete"])
+    if (step === "put") space.put(putOf("a"));
+    else space.deleteRange(deleteOf("a"));
+  space.put(putOf("b"));
+  return space;
+}
+
+describe("what is left of a key", () => {
+  test.each([
+    [2, "2 3 4t 5 6t 7"],
+    [3, "3 4t 5 6t 7"],
+    [4, "4t 5 6t 7"],
+    [5, "5 6t 7"],
+    [6, "6t 7"],
+    [7, "7"],
+  ])("compacted at %i", (revision, expected) => {
+    const backend = new MemoryBackend();
+    const space = filled(backend);
+    space.compact(revision);
+    finish(space);
+    expect(storedIn(backend)).toBe(expected);
+    expect(space.finishedCompactRevision).toBe(revision);
+    const restarted = open(backend);
+    expect([restarted.revision, restarted.compactRevision, restarted.keyCount]).toEqual([7, revision, 1]);
+    restarted.put(putOf("c"));
+    restarted.compact(8);
+    finish(restarted);
+    expect(storedIn(backend)).toBe("7 8");
+  });
+});
+
+describe("which revisions can be compacted", () => {
+  test("0 once, before any other", () => {
+    const space = filled(new MemoryBackend());
+    expect(space.compactRevision).toBe(NEVER_COMPACTED);
+    expect(space.compact(0).header?.revision).toBe(7);
+    expect(() => space.compact(0)).toThrow(RPC_ERRORS.compacted);
+    finish(space);
+    expect(space.finishedCompactRevision).toBe(0);
+  });
+
+  test("none twice, none of the future", () => {
+    const space = filled(new MemoryBackend());
+    space.compact(7);
+    expect(() => space.compact(7)).toThrow(RPC_ERRORS.compacted);
+    expect(() => space.compact(6)).toThrow(RPC_ERRORS.compacted);
+    expect(() => space.compact(8)).toThrow(RPC_ERRORS.futureRevision);
+  });
+});
+
+describe("marks in the backend", () => {
+  test("say what is to be done at once, and that it is done when it is", () => {
+    const backend = new MemoryBackend();
+    const space = filled(backend);
+    space.compact(5);
+    expect([markIn(backend, "scheduledCompactRev"), markIn(backend, "finishedCompactRev")]).toEqual([
+      5,
+      undefined,
+    ]);
+    finish(space);
+    expect([markIn(backend, "scheduledCompactRev"), markIn(backend, "finishedCompactRev")]).toEqual([5, 5]);
+  });
+
+  test("a compaction that a crash has cut short is done to its end", () => {
+    const backend = new MemoryBackend();
+    filled(backend).compact(5);
+    const restarted = open(backend);
+    expect([restarted.compactRevision, restarted.finishedCompactRevision]).toEqual([5, NEVER_COMPACTED]);
+    expect(() => restarted.range(rangeOf("a", "", { revision: 4 }))).toThrow(RPC_ERRORS.compacted);
+    finish(restarted);
+    expect(storedIn(backend)).toBe("5 6t 7");
+    expect(markIn(backend, "finishedCompactRev")).toBe(5);
+  });
+
+  test("the current revision is not lost with the last tombstones", () => {
+    const backend = new MemoryBackend();
+    const space = open(backend);
+    space.put(putOf("a"));
+    space.deleteRange(deleteOf("a"));
+    space.compact(3);
+    finish(space);
+    backend.deleteRevisions([{ main: 3, sub: 0 }]);
+    expect(open(backend).revision).toBe(3);
+  });
+});
+
+test("another compaction waits for the first one", () => {
+  const backend = new MemoryBackend();
+  const space = open(backend);
+  for (let at = 0; at < 6000; at += 1) space.put(putOf(String(at % 5000)));
+  space.compact(3000);
+  space.compactSlice();
+  space.compact(6001);
+  const finished = new Set<number>();
+  for (let isMore = true; isMore; ) {
+    isMore = space.compactSlice();
+    finished.add(space.finishedCompactRevision);
+  }
+  expect([...finished]).toEqual([NEVER_COMPACTED, 3000, 6001]);
+  expect([...backend.revisions(0)].length).toBe(5000);
+});
+
+test("no slice removes more than some", () => {
+  const backend = new MemoryBackend();
+  const space = open(backend);
+  for (let at = 0; at < 5000; at += 1) space.put(putOf("a"));
+  space.compact(space.revision);
+  let before = 5000;
+  let most = 0;
+  while (space.compactSlice()) {
+    const now = [...backend.revisions(0)].length;
+    most = Math.max(most, before - now);
+    before = now;
+  }
+  expect(before).toBe(1);
+  expect(most).toBe(1000);
+});

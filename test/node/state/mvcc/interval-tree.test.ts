@@ -1,0 +1,57 @@
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import { type End, IntervalTree } from "../../../../src/node/state/mvcc/interval-tree.ts";
+
+const key = fc.string({ minLength: 1, maxLength: 2, unit: fc.constantFrom("a", "b", "c", "d") });
+const range = fc.record({ start: key, end: fc.option(key, { nil: undefined }), isDeleted: fc.boolean() });
+
+test("the ranges around a key are those that a list of them has", () => {
+  fc.assert(
+    fc.property(fc.array(range, { maxLength: 60, size: "max" }), fc.array(key), (ranges, keys) => {
+      const tree = new IntervalTree<string>();
+      const list = new Map<string, { readonly start: string; readonly end: End }>();
+      for (const { start, end, isDeleted } of ranges) {
+        const name = `${start} to ${end}`;
+        if (isDeleted) tree.delete(start, end);
+        else tree.set(start, end, name);
+        if (isDeleted) list.delete(name);
+        else list.set(name, { start, end });
+        expect(tree.get(start, end)).toBe(isDeleted ? undefined : name);
+      }
+      expect(tree.size).toBe(list.size);
+      for (const at of keys) {
+        const around: string[] = [];
+        tree.visitAround(at, (name) => around.push(name) > 0);
+        const expected = [...list].filter(
+          ([, { start, end }]) => start <= at && (end === undefined || at < end),
+        );
+        expect(around.toSorted()).toEqual(expected.map(([name]) => name).toSorted());
+        expect(tree.hasAround(at)).toBe(expected.length > 0);
+      }
+      const all: string[] = [];
+      tree.forEach((_start, _end, name) => all.push(name));
+      expect(all.toSorted()).toEqual([...list.keys()].toSorted());
+    }),
+  );
+});
+
+test("a visit ends when it is told to", () => {
+  const tree = new IntervalTree<number>();
+  for (const end of ["b", "c", "d", undefined]) tree.set("a", end, 1);
+  let visits = 0;
+  tree.visitAround("a", () => {
+    visits += 1;
+    return visits < 2;
+  });
+  expect(visits).toBe(2);
+});
+
+test("ten thousand ranges in order do not make a list of the tree", () => {
+  const tree = new IntervalTree<number>();
+  for (let at = 0; at < 10_000; at += 1)
+    tree.set(String(at).padStart(5, "0"), `${String(at).padStart(5, "0")}~`, at);
+  const found: number[] = [];
+  // A list would be as deep as it is long, and recursion along it as deep.
+  tree.visitAround("04711/x", (at) => found.push(at) > 0);
+  expect(found).toEqual([4711]);
+});

@@ -1,0 +1,114 @@
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import { must } from "../../../../src/lib/assert.ts";
+import type { KeyHistory } from "../../../../src/node/state/mvcc/key-history.ts";
+import { KeyIndex } from "../../../../src/node/state/mvcc/key-index.ts";
+
+const keyOf = (number: number): string => String(number).padStart(6, "0");
+
+function keysFrom(index: KeyIndex, start: string, end: string | undefined): string[] {
+  const keys: string[] = [];
+  index.visit(start, end, ({ key, isLive }) => !isLive || keys.push(key) > 0);
+  return keys;
+}
+
+function put(index: KeyIndex, key: string, main: number): void {
+  const there = index.get(key);
+  if (there === undefined) index.add(key, main, 0);
+  else index.put(there, main, 0);
+}
+
+const historyOf = (index: KeyIndex, key: string): KeyHistory =>
+  must(index.get(key), () => `there is no ${key}`);
+
+/** Compacts everything, some histories at a time. */
+function compactAll(index: KeyIndex, revision: number, most: number): number {
+  let [next, dropped]: [string | undefined, number] = ["", 0];
+  while (next !== undefined)
+    next = index.compact(next, most, (history) => {
+      const gone: number[][] = [];
+      const isEmpty = history.compact(revision, gone);
+      dropped += gone.flat().length / 2;
+      return isEmpty;
+    });
+  return dropped;
+}
+
+test("thousands of keys, put and deleted in any order, are in order and counted", () => {
+  const numbers = fc.integer({ min: 0, max: 3000 });
+  fc.assert(
+    fc.property(
+      fc.array(fc.record({ number: numbers, isDeleted: fc.boolean() }), { minLength: 1500, maxLength: 4000 }),
+      fc.array(fc.record({ from: numbers, to: fc.option(numbers, { nil: undefined }) }), { maxLength: 10 }),
+      (changes, ranges) => {
+        const index = new KeyIndex();
+        const live = new Set<string>();
+        let main = 1;
+        for (const { number, isDeleted } of changes) {
+          const key = keyOf(number);
+          main += 1;
+          if (!isDeleted) put(index, key, main);
+          else if (live.has(key)) index.tombstone(historyOf(index, key), main, 0);
+          if (isDeleted) live.delete(key);
+          else live.add(key);
+        }
+        const check = (): void => {
+          const sorted = [...live].toSorted();
+          expect(index.live).toBe(live.size);
+          expect(keysFrom(index, "", undefined)).toEqual(sorted);
+          for (const { from, to } of ranges) {
+            const end = to === undefined ? undefined : keyOf(to);
+            const inside = sorted.filter((key) => key >= keyOf(from) && (end === undefined || key < end));
+            expect(keysFrom(index, keyOf(from), end)).toEqual(inside);
+            const count = end === undefined || end > keyOf(from) ? index.countLive(keyOf(from), end) : 0;
+            expect(count).toBe(inside.length);
+          }
+        };
+        check();
+        compactAll(index, main + 1, 100);
+        expect(index.size).toBe(live.size);
+        check();
+        expect(compactAll(index, main + 1, 100)).toBe(0);
+      },
+    ),
+    { numRuns: 30 },
+  );
+});
+
+test("keys that come in order are found in any part of it", () => {
+  const index = new KeyIndex();
+  for (let number = 0; number < 2000; number += 1) index.add(keyOf(number), number + 2, 0);
+  expect(keysFrom(index, keyOf(1023), keyOf(1026))).toEqual([keyOf(1023), keyOf(1024), keyOf(1025)]);
+  expect(index.countLive(keyOf(10), keyOf(1990))).toBe(1980);
+  expect(index.countLive("", undefined)).toBe(2000);
+});
+
+test("an index without keys has no ranges, counts and compactions", () => {
+  const index = new KeyIndex();
+  expect(keysFrom(index, "", undefined)).toEqual([]);
+  expect(index.countLive("a", "b")).toBe(0);
+  expect(compactAll(index, 10, 1)).toBe(0);
+});
+
+test("what has only one revision is not looked at by a compaction", () => {
+  const index = new KeyIndex();
+  for (let number = 0; number < 1000; number += 1) index.add(keyOf(number), number + 2, 0);
+  put(index, keyOf(500), 2000);
+  let looks = 0;
+  let next: string | undefined = "";
+  while (next !== undefined)
+    next = index.compact(next, 10, () => {
+      looks += 1;
+      return false;
+    });
+  expect(looks).toBeLessThan(300);
+});
+
+test("a deletion of what is not there, and a revision out of order, are bugs", () => {
+  const index = new KeyIndex();
+  index.add("a", 5, 1);
+  const history = historyOf(index, "a");
+  expect(() => index.put(history, 5, 1)).toThrow("revision 5 (2) of a key comes after 5 (2)");
+  index.tombstone(history, 6, 0);
+  expect(() => index.tombstone(history, 7, 0)).toThrow("a key that is not there is deleted at revision 7");
+});

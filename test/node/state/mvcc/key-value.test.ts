@@ -1,0 +1,82 @@
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import {
+  compareBytes,
+  indexedFields,
+  keyOf,
+  withoutValue,
+} from "../../../../src/node/state/mvcc/key-value.ts";
+import { decodeKeyValue, encodeKeyValue, newKeyValue } from "../../../../src/wire/proto/gen/kv.ts";
+
+const bytes = fc.uint8Array({ maxLength: 300, size: "max" });
+const number = fc.nat(Number.MAX_SAFE_INTEGER);
+const keyValue = fc
+  .record({
+    key: fc.uint8Array({ minLength: 1, maxLength: 300, size: "max" }),
+    createRevision: number,
+    modRevision: number,
+    version: number,
+    value: bytes,
+    lease: fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }),
+  })
+  .map(newKeyValue);
+
+test("what is stored loses its value and nothing else", () => {
+  fc.assert(
+    fc.property(keyValue, (kv) => {
+      const without = encodeKeyValue({ ...kv, value: new Uint8Array(0) });
+      expect(withoutValue(encodeKeyValue(kv))).toEqual(without);
+    }),
+  );
+});
+
+test("the key is read from what is stored", () => {
+  fc.assert(
+    fc.property(keyValue, (kv) => {
+      expect([...keyOf(encodeKeyValue(kv))]).toEqual([...kv.key]);
+    }),
+  );
+  expect(keyOf(new Uint8Array(0)).length).toBe(0);
+});
+
+test("what the index is built from is read from what is stored", () => {
+  const leases = fc.oneof(fc.constant(0n), fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }));
+  fc.assert(
+    fc.property(keyValue, leases, (kv, lease) => {
+      const { key, createRevision, version } = kv;
+      expect(indexedFields(encodeKeyValue({ ...kv, lease }))).toEqual({
+        key: Buffer.from(key).toString("latin1"),
+        createRevision,
+        version,
+        lease,
+      });
+    }),
+  );
+  expect(indexedFields(new Uint8Array(0))).toEqual({ key: "", createRevision: 0, version: 0, lease: 0n });
+});
+
+test("what is stored and cut off is refused, or was whole up to there", () => {
+  fc.assert(
+    fc.property(keyValue, fc.nat(), (kv, at) => {
+      const stored = encodeKeyValue(kv);
+      const part = stored.subarray(0, at % stored.length);
+      const outcome = (read: (bytes: Uint8Array) => { version: number }): number | string => {
+        try {
+          return read(part).version;
+        } catch (error) {
+          return String(error);
+        }
+      };
+      expect(outcome(indexedFields)).toBe(outcome(decodeKeyValue));
+    }),
+  );
+});
+
+test("bytes are in order as numbers, then by their length", () => {
+  fc.assert(
+    fc.property(bytes, bytes, (a, b) => {
+      expect(Math.sign(compareBytes(a, b))).toBe(Buffer.compare(a, b));
+    }),
+  );
+  expect(compareBytes(Uint8Array.of(1, 2), Uint8Array.of(1, 2, 0))).toBeLessThan(0);
+});

@@ -1,0 +1,199 @@
+/** One test for each rule of a range; what they make together is held to a model in against-model.test.ts. */
+import { describe, expect, test } from "vitest";
+import { latin1Of } from "../../../../src/lib/latin1.ts";
+import { KeySpace } from "../../../../src/node/state/mvcc/key-space.ts";
+import { MemoryBackend } from "../../../../src/node/storage/backend/memory-backend.ts";
+import { decodeKeyValue } from "../../../../src/wire/proto/gen/kv.ts";
+import type { RangeRequest, RangeResponse } from "../../../../src/wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
+import { PlainLeases } from "./support/leases.ts";
+import { deleteOf, putOf, rangeOf } from "./support/requests.ts";
+
+function keySpace(): KeySpace {
+  return KeySpace.open(new MemoryBackend(), new PlainLeases(new Set()));
+}
+
+/** `a=1 b=2 of 5 more @7`: what there is, of how many, whether there is more, and the header's revision. */
+function textOf({ kvs, count, more, header }: RangeResponse): string {
+  const items = kvs.map((kv) => {
+    const { key, value } = "encoded" in kv ? decodeKeyValue(kv.encoded) : kv;
+    return `${latin1Of(key)}=${latin1Of(value)}`;
+  });
+  return [...items, "of", String(count), ...(more ? ["more"] : []), `@${header?.revision}`].join(" ");
+}
+
+/** a to d, put at 2 to 5; c again at 6, a deleted at 7. Values are against the order of the keys. */
+function filled(): KeySpace {
+  const space = keySpace();
+  for (const [key, value] of [
+    ["a", "4"],
+    ["b", "3"],
+    ["c", "2"],
+    ["d", "1"],
+  ] as const)
+    space.put(putOf(key, value));
+  space.put(putOf("c", "0"));
+  space.deleteRange(deleteOf("a"));
+  return space;
+}
+
+const ALL = ["\0", "\0"] as const;
+const ask = (
+  space: KeySpace,
+  more: Partial<RangeRequest> = {},
+  [key, end] = ALL as readonly [string, string],
+): string => textOf(space.range(rangeOf(key, end, more)));
+
+describe("which keys", () => {
+  const space = filled();
+
+  test.each([
+    [["b", ""], "b=3 of 1 @7"],
+    [["a", ""], "of 0 @7"],
+    [["b", "d"], "b=3 c=0 of 2 @7"],
+    [["c", "\0"], "c=0 d=1 of 2 @7"],
+    [["d", "b"], "of 0 @7"],
+    [["b", "b"], "of 0 @7"],
+    [ALL, "b=3 c=0 d=1 of 3 @7"],
+  ] as const)("%j", ([key, end], expected) => {
+    expect(ask(space, {}, [key, end])).toBe(expected);
+    expect(ask(space, { countOnly: true }, [key, end])).toBe(expected.slice(expected.indexOf("of")));
+  });
+});
+
+describe("which revision", () => {
+  test("0 and less is the current one; the header always has this", () => {
+    const space = filled();
+    expect(ask(space, { revision: 0 })).toBe("b=3 c=0 d=1 of 3 @7");
+    expect(ask(space, { revision: -5 })).toBe("b=3 c=0 d=1 of 3 @7");
+    expect(ask(space, { revision: 5 })).toBe("a=4 b=3 c=2 d=1 of 4 @7");
+    expect(ask(space, { revision: 1 })).toBe("of 0 @7");
+    expect(ask(space, { revision: 5, countOnly: true })).toBe("of 4 @7");
+  });
+
+  test("one that is not there yet, or not any more, is refused; the compacted one itself is not", () => {
+    const space = filled();
+    expect(() => ask(space, { revision: 8 })).toThrow(RPC_ERRORS.futureRevision);
+    space.compact(5);
+    expect(() => ask(space, { revision: 4 })).toThrow(RPC_ERRORS.compacted);
+    expect(() => ask(space, { revision: 4 }, ["x", ""])).toThrow(RPC_ERRORS.compacted);
+    expect(ask(space, { revision: 5 })).toBe("a=4 b=3 c=2 d=1 of 4 @7");
+  });
+});
+
+describe("which of them", () => {
+  const space = filled();
+
+  test("a limit says whether there is more, and counts all", () => {
+    expect(ask(space, { limit: 2 })).toBe("b=3 c=0 of 3 more @7");
+    expect(ask(space, { limit: 3 })).toBe("b=3 c=0 d=1 of 3 @7");
+    expect(ask(space, { limit: -1 })).toBe("b=3 c=0 d=1 of 3 @7");
+    expect(ask(space, { limit: 1, revision: 5 })).toBe("a=4 of 4 more @7");
+  });
+
+  test("the count is taken before the filters, the limit after them", () => {
+    expect(ask(space, { minModRevision: 5 })).toBe("c=0 d=1 of 3 @7");
+    expect(ask(space, { maxModRevision: 5 })).toBe("b=3 d=1 of 3 @7");
+    expect(ask(space, { minCreateRevision: 4 })).toBe("c=0 d=1 of 3 @7");
+    expect(ask(space, { maxCreateRevision: 4 })).toBe("b=3 c=0 of 3 @7");
+    expect(ask(space, { minModRevision: 5, limit: 1 })).toBe("c=0 of 3 more @7");
+    expect(ask(space, { minModRevision: 6, limit: 1 })).toBe("c=0 of 3 @7");
+    expect(ask(space, { minModRevision: 7 }, ["b", ""])).toBe("of 1 @7");
+  });
+
+  test("keys only: the value is gone, all else is there", () => {
+    const { kvs } = space.range(rangeOf("c", "", { keysOnly: true }));
+    const [kv] = kvs.map((item) => ("encoded" in item ? decodeKeyValue(item.encoded) : item));
+    expect(kv).toMatchObject({ createRevision: 4, modRevision: 6, version: 2, lease: 0n });
+    expect(kv?.value.length).toBe(0);
+  });
+});
+
+describe("in which order", () => {
+  const space = filled();
+
+  test.each([
+    ["keys down", { sortOrder: 2 }, "d=1 c=0 b=3 of 3 @7"],
+    ["values up", { sortOrder: 1, sortTarget: 4 }, "c=0 d=1 b=3 of 3 @7"],
+    ["versions down, equal ones by key", { sortOrder: 2, sortTarget: 1 }, "c=0 b=3 d=1 of 3 @7"],
+    ["creation down", { sortOrder: 2, sortTarget: 2 }, "d=1 c=0 b=3 of 3 @7"],
+    ["modification up", { sortOrder: 1, sortTarget: 3 }, "b=3 d=1 c=0 of 3 @7"],
+    ["no order but a target: up", { sortTarget: 4 }, "c=0 d=1 b=3 of 3 @7"],
+    ["an unknown order: as the keys are", { sortOrder: 7, sortTarget: 4 }, "b=3 c=0 d=1 of 3 @7"],
+    ["all are sorted before the limit", { sortOrder: 1, sortTarget: 4, limit: 1 }, "c=0 of 3 more @7"],
+    [
+      "without an order only what was fetched is",
+      { sortTarget: 4, limit: 1, revision: 4 },
+      "b=3 of 3 more @7",
+    ],
+  ])("%s", (_what, request, expected) => {
+    expect(ask(space, request)).toBe(expected);
+  });
+
+  test("an unknown target is refused before all else", () => {
+    for (const sortTarget of [-1, 5]) {
+      expect(() => ask(space, { sortTarget, revision: 99 })).toThrow(RPC_ERRORS.invalidSortOption);
+      expect(() => ask(space, { sortTarget, countOnly: true }, ["b", ""])).toThrow(
+        RPC_ERRORS.invalidSortOption,
+      );
+    }
+  });
+});
+
+describe("in slices", () => {
+  const COUNT = 25_000;
+  const keyOf = (at: number): string => String(at).padStart(5, "0");
+
+  function large(): KeySpace {
+    const space = keySpace();
+    for (let at = 0; at < COUNT; at += 1) space.put(putOf(keyOf(at), "old"));
+    return space;
+  }
+
+  test.each([
+    ["all", {}],
+    ["of an old revision", { revision: 20_000 }],
+    ["some", { limit: 12_345 }],
+    ["counted", { countOnly: true, revision: 20_000 }],
+  ])("%s: the same answer as at once, whatever changes between the slices", (_what, request) => {
+    const space = large();
+    const expected = space.range(rangeOf(...ALL, request));
+    const slices = space.rangeInSlices(rangeOf(...ALL, request));
+    let count = 0;
+    let next = slices.next();
+    for (; next.done !== true; next = slices.next()) {
+      space.put(putOf(keyOf((count * 17) % COUNT), "new"));
+      space.put(putOf(`${keyOf((count * 29) % COUNT)}+`, "new"));
+      space.deleteRange(deleteOf(keyOf(count * 3)));
+      if (count === 1) space.compact(space.revision);
+      space.compactSlice();
+      count += 1;
+    }
+    expect(textOf(next.value)).toBe(textOf(expected));
+    expect(count).toBeGreaterThan(1);
+    while (space.compactSlice());
+    expect(space.finishedCompactRevision).toBe(space.compactRevision);
+  });
+
+  test("a compaction waits for one that was begun before it, until it is ended", () => {
+    const space = large();
+    const slices = space.rangeInSlices(rangeOf(...ALL));
+    slices.next();
+    for (let at = 0; at < 3; at += 1) space.put(putOf(keyOf(at), "new"));
+    space.compact(space.revision);
+    for (let at = 0; at < 100; at += 1) expect(space.compactSlice()).toBe(true);
+    slices.return({ header: undefined, kvs: [], more: false, count: 0 });
+    while (space.compactSlice());
+    expect(space.finishedCompactRevision).toBe(space.compactRevision);
+  });
+
+  test("what is refused at once is refused at the first slice", () => {
+    const space = large();
+    expect(() => space.rangeInSlices(rangeOf(...ALL, { revision: COUNT + 2 })).next()).toThrow(
+      RPC_ERRORS.futureRevision,
+    );
+    expect(() => space.rangeInSlices(rangeOf(...ALL, { sortTarget: 9 })).next()).toThrow(
+      RPC_ERRORS.invalidSortOption,
+    );
+  });
+});

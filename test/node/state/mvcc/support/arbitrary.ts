@@ -1,0 +1,109 @@
+/** Requests of all kinds on few keys, so that they meet. */
+import * as fc from "fast-check";
+import { bytesOfLatin1 } from "../../../../../src/lib/latin1.ts";
+import {
+  type Compare,
+  type DeleteRangeRequest,
+  newCompare,
+  newDeleteRangeRequest,
+  newPutRequest,
+  newRangeRequest,
+  newRequestOp,
+  newTxnRequest,
+  type PutRequest,
+  type RangeRequest,
+  type RequestOp,
+  type TxnRequest,
+} from "../../../../../src/wire/proto/gen/rpc.ts";
+
+export const KEYS: readonly string[] = ["\0", "a", "a\0", "ab", "b", "c", "\xff", "\xff\xff"];
+/** The last one is granted to nobody. */
+export const LEASES: readonly bigint[] = [1n, -2n, 7n];
+
+export const key: fc.Arbitrary<string> = fc.constantFrom(...KEYS);
+/** None, open, or another key: also one that is not greater. */
+export const rangeEnd: fc.Arbitrary<string> = fc.oneof(fc.constantFrom("", "\0", "\0"), key);
+const bytes = (text: fc.Arbitrary<string>): fc.Arbitrary<Uint8Array> => text.map(bytesOfLatin1);
+const value = bytes(fc.constantFrom("", "x", "y", "\xff"));
+/** Of a history of some dozen; 0 most often. */
+const revision = fc.oneof(fc.constant(0), fc.constant(0), fc.integer({ min: -1, max: 40 }));
+const rarely = fc.integer({ max: 4, min: 0 }).map((chance) => chance === 0);
+
+export const range: fc.Arbitrary<RangeRequest> = fc
+  .record({
+    key: bytes(key),
+    rangeEnd: bytes(rangeEnd),
+    limit: fc.integer({ min: -1, max: 4 }),
+    revision,
+    sortOrder: fc.integer({ min: 0, max: 3 }),
+    sortTarget: fc.oneof({ weight: 40, arbitrary: fc.integer({ min: 0, max: 4 }) }, fc.constantFrom(-1, 5)),
+    keysOnly: rarely,
+    countOnly: rarely,
+    minModRevision: revision,
+    maxModRevision: revision,
+    minCreateRevision: revision,
+    maxCreateRevision: revision,
+  })
+  .map(newRangeRequest);
+
+export const put: fc.Arbitrary<PutRequest> = fc
+  .record({
+    key: bytes(key),
+    value,
+    lease: fc.oneof({ weight: 3, arbitrary: fc.constant(0n) }, fc.constantFrom(...LEASES)),
+    prevKv: fc.boolean(),
+    ignoreValue: rarely,
+    ignoreLease: rarely,
+  })
+  .map(newPutRequest);
+
+export const deleteRange: fc.Arbitrary<DeleteRangeRequest> = fc
+  .record({ key: bytes(key), rangeEnd: bytes(rangeEnd), prevKv: fc.boolean() })
+  .map(newDeleteRangeRequest);
+
+const compare: fc.Arbitrary<Compare> = fc
+  .record({
+    key: bytes(key),
+    rangeEnd: bytes(fc.oneof({ weight: 2, arbitrary: fc.constant("") }, rangeEnd)),
+    result: fc.integer({ min: 0, max: 4 }),
+    target: fc.integer({ min: 0, max: 5 }),
+  })
+  .chain((fields) =>
+    fc
+      .oneof(
+        fc.constant({}),
+        fc.integer({ min: 0, max: 3 }).map((version) => ({ version })),
+        fc.integer({ min: 0, max: 20 }).map((createRevision) => ({ createRevision })),
+        fc.integer({ min: 0, max: 20 }).map((modRevision) => ({ modRevision })),
+        value.map((given) => ({ value: given })),
+        fc.constantFrom(0n, ...LEASES).map((lease) => ({ lease })),
+      )
+      .map((union) => newCompare({ ...fields, ...union })),
+  );
+
+const leaf: fc.Arbitrary<RequestOp> = fc.oneof(
+  range.map((requestRange) => newRequestOp({ requestRange })),
+  put.map((requestPut) => newRequestOp({ requestPut })),
+  put.map((requestPut) => newRequestOp({ requestPut })),
+  deleteRange.map((requestDeleteRange) => newRequestOp({ requestDeleteRange })),
+);
+
+const txnOf = (op: fc.Arbitrary<RequestOp>): fc.Arbitrary<TxnRequest> =>
+  fc
+    .record({
+      compare: fc.array(compare, { maxLength: 2 }),
+      success: fc.array(op, { maxLength: 4 }),
+      failure: fc.array(op, { maxLength: 3 }),
+    })
+    .map(newTxnRequest);
+const withTxn = (op: fc.Arbitrary<RequestOp>): fc.Arbitrary<RequestOp> =>
+  fc.oneof(
+    { weight: 3, arbitrary: leaf },
+    txnOf(op).map((requestTxn) => newRequestOp({ requestTxn })),
+  );
+
+export const txn: fc.Arbitrary<TxnRequest> = txnOf(withTxn(withTxn(leaf)));
+
+export const readTxn: fc.Arbitrary<TxnRequest> = txnOf(
+  range.map((requestRange) => newRequestOp({ requestRange })),
+);

@@ -1,0 +1,24 @@
+/** Leases that are there or not, and which keys they have. */
+import type { KeyLeases } from "../../../../../src/node/state/mvcc/leases.ts";
+
+export class PlainLeases implements KeyLeases {
+  readonly ids: ReadonlySet<bigint>;
+  readonly leaseOf: Map<string, bigint> = new Map();
+
+  constructor(ids: ReadonlySet<bigint>) {
+    this.ids = ids;
+  }
+
+  exists(lease: bigint): boolean {
+    return this.ids.has(lease);
+  }
+
+  attach(lease: bigint, key: string): void {
+    if (!this.exists(lease)) throw new Error(`there is no lease ${lease}`);
+    this.leaseOf.set(key, lease);
+  }
+
+  detach(key: string): void {
+    this.leaseOf.delete(key);
+  }
+}

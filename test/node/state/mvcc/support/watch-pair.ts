@@ -1,0 +1,280 @@
+/** A keyspace with watches and a model of its history, which says what they are to be told. */
+import assert from "node:assert/strict";
+import * as fc from "fast-check";
+import { bytesOfLatin1 } from "../../../../../src/lib/latin1.ts";
+import { KeySpace } from "../../../../../src/node/state/mvcc/key-space.ts";
+import { checkTxn } from "../../../../../src/node/state/mvcc/txn-check.ts";
+import type { WatchOptions } from "../../../../../src/node/state/mvcc/watch-group.ts";
+import { type Watch, WatchHub } from "../../../../../src/node/state/mvcc/watch-hub.ts";
+import { MemoryBackend } from "../../../../../src/node/storage/backend/memory-backend.ts";
+import { newKeyValue } from "../../../../../src/wire/proto/gen/kv.ts";
+import type { DeleteRangeRequest, PutRequest, TxnRequest } from "../../../../../src/wire/proto/gen/rpc.ts";
+import { RpcError } from "../../../../../src/wire/proto/rpc-error.ts";
+import * as arbitrary from "./arbitrary.ts";
+import { PlainLeases } from "./leases.ts";
+import { Model } from "./model.ts";
+import { eventLine, Watcher } from "./watcher.ts";
+
+const RECEIVERS = 2;
+
+export type WatchStep =
+  | { readonly type: "put"; readonly request: PutRequest }
+  | { readonly type: "deleteRange"; readonly request: DeleteRangeRequest }
+  | { readonly type: "txn"; readonly request: TxnRequest }
+  | { readonly type: "compact"; readonly revision: number }
+  | { readonly type: "install"; readonly requests: readonly PutRequest[] }
+  | { readonly type: "watch"; readonly options: WatchOptions; readonly receiver: number }
+  | { readonly type: "cancel"; readonly at: number }
+  | { readonly type: "block" | "resume"; readonly receiver: number }
+  | { readonly type: "flush" | "catchUp" | "compactSlice" };
+
+const receiverNumber = fc.integer({ min: 0, max: RECEIVERS - 1 });
+const watchOptions: fc.Arbitrary<WatchOptions> = fc
+  .record({
+    key: arbitrary.key,
+    rangeEnd: arbitrary.rangeEnd,
+    startRevision: fc.oneof(fc.constant(0), fc.integer({ min: 1, max: 30 })),
+    noPut: fc.boolean(),
+    noDelete: fc.boolean(),
+    prevKv: fc.boolean(),
+  })
+  .filter(({ key, rangeEnd }) => rangeEnd === "" || rangeEnd === "\0" || rangeEnd > key);
+
+export const watchSteps: fc.Arbitrary<WatchStep> = fc.oneof(
+  { weight: 10, arbitrary: arbitrary.put.map((request) => ({ type: "put", request }) as const) },
+  {
+    weight: 4,
+    arbitrary: arbitrary.deleteRange.map((request) => ({ type: "deleteRange", request }) as const),
+  },
+  { weight: 3, arbitrary: arbitrary.txn.map((request) => ({ type: "txn", request }) as const) },
+  {
+    weight: 1,
+    arbitrary: fc.integer({ min: 0, max: 25 }).map((revision) => ({ type: "compact", revision }) as const),
+  },
+  {
+    weight: 1,
+    arbitrary: fc
+      .array(arbitrary.put, { maxLength: 3 })
+      .map((requests) => ({ type: "install", requests }) as const),
+  },
+  {
+    weight: 5,
+    arbitrary: fc
+      .record({ options: watchOptions, receiver: receiverNumber })
+      .map((watch) => ({ type: "watch", ...watch }) as const),
+  },
+  { weight: 1, arbitrary: fc.nat({ max: 10 }).map((at) => ({ type: "cancel", at }) as const) },
+  {
+    weight: 4,
+    arbitrary: fc.record({
+      type: fc.constantFrom("block" as const, "resume" as const),
+      receiver: receiverNumber,
+    }),
+  },
+  {
+    weight: 8,
+    arbitrary: fc
+      .constantFrom("flush", "flush", "catchUp", "catchUp", "compactSlice")
+      .map((type) => ({ type }) as const),
+  },
+);
+
+interface Promised {
+  readonly watch: Watch;
+  readonly options: WatchOptions;
+  /** Of the first event that it may see. */
+  readonly from: number;
+  readonly receiver: Watcher;
+  isCancelled: boolean;
+}
+
+export class WatchPair {
+  readonly backend: MemoryBackend = new MemoryBackend();
+  readonly ids: ReadonlySet<bigint> = new Set(arbitrary.LEASES);
+  readonly model: Model = new Model(this.ids);
+  keySpace: KeySpace = this.#opened();
+  readonly hub: WatchHub = new WatchHub(this.keySpace);
+  readonly receivers: readonly Watcher[] = Array.from({ length: RECEIVERS }, () => new Watcher());
+  readonly watches: Promised[] = [];
+
+  do(step: WatchStep): void {
+    const { keySpace, model, hub } = this;
+    switch (step.type) {
+      case "put":
+        this.#both(
+          () => keySpace.put(step.request),
+          () => model.put(step.request),
+        );
+        break;
+      case "deleteRange":
+        this.#both(
+          () => keySpace.deleteRange(step.request),
+          () => model.deleteRange(step.request),
+        );
+        break;
+      case "txn":
+        this.#both(
+          () => {
+            checkTxn(step.request, 128);
+            keySpace.txn(step.request, false);
+          },
+          () => model.txn(step.request, false),
+        );
+        break;
+      case "compact":
+        this.#both(
+          () => keySpace.compact(step.revision),
+          () => model.compact(step.revision),
+        );
+        break;
+      case "install":
+        this.#install(step.requests);
+        break;
+      case "watch":
+        this.#watch(step.options, step.receiver);
+        break;
+      case "cancel":
+        this.#cancel(step.at);
+        break;
+      case "block":
+        this.#receiver(step.receiver).isReady = false;
+        break;
+      case "resume":
+        this.#resume(this.#receiver(step.receiver));
+        break;
+      case "flush":
+        hub.flush();
+        break;
+      case "catchUp":
+        hub.catchUp();
+        break;
+      case "compactSlice":
+        keySpace.compactSlice();
+        break;
+    }
+    for (const promised of this.watches) this.#check(promised);
+    const open = this.watches.filter(
+      ({ watch, receiver, isCancelled }) => !isCancelled && !receiver.compactedAt.has(watch),
+    );
+    assert.deepEqual(hub.watchCount, open.length);
+  }
+
+  finish(): void {
+    for (const receiver of this.receivers) this.#resume(receiver);
+    this.hub.flush();
+    while (this.hub.catchUp());
+    assert.deepEqual(this.hub.unsyncedCount, 0);
+    for (const promised of this.watches) {
+      this.#check(promised);
+      const { watch, receiver, isCancelled } = promised;
+      if (!isCancelled && !receiver.compactedAt.has(watch)) assert.deepEqual(watch.isSynced, true);
+    }
+  }
+
+  /** What is told is the beginning of what is to be told, revision by revision; if it is synced, all of it. */
+  #check(promised: Promised): void {
+    const { watch, receiver, from } = promised;
+    const revisions = [...new Set(this.model.history.map(({ main }) => main))].filter((main) => main >= from);
+    const batches = receiver.told.filter((batch) => batch.watch === watch);
+    const lines = batches.flatMap((batch) => batch.lines);
+    let expected = 0;
+    const ends = new Set([0]);
+    for (const main of revisions) {
+      for (const { line, withoutPrevious } of this.#linesAt(promised, main)) {
+        const told = lines[expected];
+        if (told !== undefined && (told !== withoutPrevious || main > this.model.compactRevision))
+          assert.deepEqual(told, line);
+        expected += 1;
+      }
+      ends.add(expected);
+    }
+    // No batch ends within a revision.
+    let end = 0;
+    for (const batch of batches) {
+      assert.ok(batch.lines.length > 0);
+      end += batch.lines.length;
+      assert.ok(ends.has(end), `a batch ends within a revision, at event ${end}`);
+    }
+    if (watch.isSynced) assert.deepEqual(lines.length, expected);
+    const compactedAt = receiver.compactedAt.get(watch);
+    if (compactedAt !== undefined) assert.ok(watch.next < compactedAt);
+  }
+
+  /** What was before is not told where it is compacted. */
+  #linesAt(
+    { options }: Promised,
+    main: number,
+  ): readonly { readonly line: string; readonly withoutPrevious: string }[] {
+    const { model } = this;
+    const end = options.rangeEnd;
+    return model.history
+      .filter((change) => change.main === main)
+      .filter(({ key }) =>
+        end === "" ? key === options.key : key >= options.key && (end === "\0" || key < end),
+      )
+      .filter(({ kv }) => (kv === undefined ? !options.noDelete : !options.noPut))
+      .map(({ key, kv }) => {
+        const isCreate = kv?.createRevision === main;
+        const before = options.prevKv && !isCreate ? model.newest(key, main - 1)?.kv : undefined;
+        const type = kv === undefined ? "delete" : "put";
+        const now = kv ?? newKeyValue({ key: bytesOfLatin1(key), modRevision: main });
+        return { line: eventLine(type, now, before), withoutPrevious: eventLine(type, now, undefined) };
+      });
+  }
+
+  /** A snapshot of a member that has applied more. */
+  #install(requests: readonly PutRequest[]): void {
+    this.keySpace = this.#opened();
+    for (const request of requests)
+      this.#both(
+        () => this.keySpace.put(request),
+        () => this.model.put(request),
+      );
+    this.hub.moveTo(this.keySpace);
+  }
+
+  #watch(options: WatchOptions, at: number): void {
+    const { revision } = this.keySpace;
+    const receiver = this.#receiver(at);
+    const watch = this.hub.watch(options, receiver);
+    const from = options.startRevision === 0 ? revision + 1 : options.startRevision;
+    this.watches.push({ watch, options, from, receiver, isCancelled: false });
+  }
+
+  #cancel(at: number): void {
+    const promised = this.watches[at];
+    if (promised === undefined || promised.isCancelled) return;
+    this.hub.cancel(promised.watch);
+    promised.isCancelled = true;
+    const before = promised.receiver.linesOf(promised.watch).length;
+    this.hub.flush();
+    this.hub.catchUp();
+    assert.deepEqual(promised.receiver.linesOf(promised.watch).length, before);
+  }
+
+  #resume(receiver: Watcher): void {
+    receiver.isReady = true;
+    this.hub.resume(receiver);
+  }
+
+  #receiver(at: number): Watcher {
+    const found = this.receivers[at];
+    if (found === undefined) throw new Error(`there is no receiver ${at}`);
+    return found;
+  }
+
+  #opened(): KeySpace {
+    return KeySpace.open(this.backend, new PlainLeases(this.ids));
+  }
+
+  /** Refused by ours: not done by the model, either. */
+  #both(ours: () => unknown, theirs: () => unknown): void {
+    try {
+      ours();
+    } catch (error) {
+      if (error instanceof RpcError) return;
+      throw error;
+    }
+    theirs();
+  }
+}

@@ -1,0 +1,49 @@
+/** A client's stream that notes what its watches are told, as short lines. */
+import { latin1Of } from "../../../../../src/lib/latin1.ts";
+import type { Watch, WatchBatch, WatchReceiver } from "../../../../../src/node/state/mvcc/watch-hub.ts";
+import type { Event, KeyValue } from "../../../../../src/wire/proto/gen/kv.ts";
+import { decodeWatchResponse } from "../../../../../src/wire/proto/gen/rpc.ts";
+import { decoded } from "../../../../../src/wire/proto/wire.ts";
+
+export interface Told {
+  readonly watch: Watch;
+  readonly revision: number;
+  readonly lines: readonly string[];
+}
+
+/** `put a=x @3 v2` or `delete a @4`, and ` was x @2` behind it where the event says what was before. */
+export function eventLine(type: "put" | "delete", kv: KeyValue, prevKv: KeyValue | undefined): string {
+  const text =
+    type === "put" ? `=${latin1Of(kv.value)} @${kv.modRevision} v${kv.version}` : ` @${kv.modRevision}`;
+  const before = prevKv === undefined ? "" : ` was ${latin1Of(prevKv.value)} @${prevKv.modRevision}`;
+  return `${type} ${latin1Of(kv.key)}${text}${before}`;
+}
+
+function lineOf(event: Event): string {
+  const kv = decoded(event.kv);
+  if (kv === undefined) throw new Error("an event is about nothing");
+  return eventLine(event.type === 0 ? "put" : "delete", kv, decoded(event.prevKv));
+}
+
+export class Watcher implements WatchReceiver {
+  isReady = true;
+  readonly told: Told[] = [];
+  readonly compactedAt: Map<Watch, number> = new Map();
+  /** Called with each batch, before it is noted. */
+  onEvents: ((watch: Watch, batch: WatchBatch) => void) | undefined;
+
+  events(watch: Watch, batch: WatchBatch): void {
+    if (!this.isReady) throw new Error("told while it takes nothing");
+    this.onEvents?.(watch, batch);
+    const { events } = decodeWatchResponse(batch.fields);
+    this.told.push({ watch, revision: batch.revision, lines: events.map(lineOf) });
+  }
+
+  compacted(watch: Watch, compactRevision: number): void {
+    this.compactedAt.set(watch, compactRevision);
+  }
+
+  linesOf(watch: Watch): readonly string[] {
+    return this.told.filter((told) => told.watch === watch).flatMap(({ lines }) => lines);
+  }
+}

@@ -1,0 +1,213 @@
+/** One test for each rule of transactions; what they make together is held to a model in against-model.test.ts. */
+import { describe, expect, test } from "vitest";
+import { latin1Of } from "../../../../src/lib/latin1.ts";
+import { KeySpace } from "../../../../src/node/state/mvcc/key-space.ts";
+import { MemoryBackend } from "../../../../src/node/storage/backend/memory-backend.ts";
+import {
+  type Compare,
+  CompareResult,
+  CompareTarget,
+  decodeTxnResponse,
+  encodeTxnResponse,
+  newRequestOp,
+  type ResponseOp,
+  type TxnRequest,
+  type TxnResponse,
+} from "../../../../src/wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
+import { decoded } from "../../../../src/wire/proto/wire.ts";
+import { PlainLeases } from "./support/leases.ts";
+import { compareOf, deleteOp, putOf, putOp, rangeOp, txnOf, txnOp } from "./support/requests.ts";
+
+const LEASE = 7n;
+
+function keySpace(...keys: readonly string[]): KeySpace {
+  const space = KeySpace.open(new MemoryBackend(), new PlainLeases(new Set([LEASE])));
+  for (const key of keys) space.put(putOf(key, key.toUpperCase()));
+  return space;
+}
+
+/** Revisions as the headers have them; `range` with what was found. */
+function lineOf({ responseRange, responsePut, responseDeleteRange, responseTxn }: ResponseOp): string {
+  if (responseTxn !== undefined) return `${responseTxn.header?.revision}:${textOf(responseTxn)}`;
+  if (responsePut !== undefined) return `put @${responsePut.header?.revision}`;
+  if (responseDeleteRange !== undefined)
+    return `deleted ${responseDeleteRange.deleted} @${responseDeleteRange.header?.revision}`;
+  const kvs = responseRange?.kvs.map((kv) => {
+    const { key, value } = decoded(kv) ?? { key: new Uint8Array(0), value: new Uint8Array(0) };
+    return `${latin1Of(key)}=${latin1Of(value)}`;
+  });
+  return `found ${kvs?.join(",")} @${responseRange?.header?.revision}`;
+}
+
+const textOf = ({ succeeded, responses }: TxnResponse): string =>
+  `${succeeded ? "then" : "else"}(${responses.map(lineOf).join("; ")})`;
+
+/** As a client reads it. */
+function run(space: KeySpace, request: TxnRequest, isServing = true): string {
+  const outcome = space.txn(request, isServing);
+  if ("error" in outcome) return outcome.error.message;
+  const response = decodeTxnResponse(encodeTxnResponse(outcome.response));
+  return `${response.header?.revision}:${textOf(response)}`;
+}
+
+describe("revisions", () => {
+  test("all changes share one; what comes after a change sees it", () => {
+    const space = keySpace("a", "b");
+    const request = txnOf([
+      rangeOp("a"),
+      deleteOp("x"),
+      putOp("c", "1"),
+      rangeOp("a", "\0"),
+      deleteOp("a"),
+      deleteOp("x"),
+    ]);
+    expect(run(space, request)).toBe(
+      "4:then(found a=A @3; deleted 0 @3; put @4; found a=A,b=B,c=1 @4; deleted 1 @4; deleted 0 @4)",
+    );
+    expect(space.revision).toBe(4);
+  });
+
+  test("without a change there is no revision", () => {
+    const space = keySpace("a");
+    expect(run(space, txnOf([deleteOp("x"), txnOp(txnOf([]))]))).toBe("2:then(deleted 0 @2; 0:then())");
+    expect(space.revision).toBe(2);
+  });
+
+  test("the answer of a transaction inside has an empty header", () => {
+    const outcome = keySpace().txn(txnOf([txnOp(txnOf([putOp("a")]))]), true);
+    expect(outcome).toMatchObject({
+      response: { responses: [{ responseTxn: { header: { revision: 0 } } }] },
+    });
+  });
+});
+
+describe("conditions", () => {
+  /** a of version 2, b with a lease. */
+  function filled(): KeySpace {
+    const space = keySpace("a", "a");
+    space.put(putOf("b", "B", { lease: LEASE }));
+    return space;
+  }
+  const { equal, greater, less, notEqual } = CompareResult;
+  const { version, create, mod, value, lease } = CompareTarget;
+  const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
+
+  test.each<readonly [string, Partial<Compare>, string, string, boolean]>([
+    ["version", { target: version, result: equal, version: 2 }, "a", "", true],
+    ["version of another", { target: version, result: greater, version: 1 }, "b", "", false],
+    ["creation", { target: create, result: equal, createRevision: 2 }, "a", "", true],
+    ["modification", { target: mod, result: less, modRevision: 3 }, "a", "", false],
+    ["value", { target: value, result: greater, value: bytes("@") }, "a", "", true],
+    ["lease", { target: lease, result: equal, lease: LEASE }, "b", "", true],
+    ["no lease", { target: lease, result: notEqual, lease: 0n }, "a", "", false],
+    ["what is not there has version 0", { target: version, result: equal, version: 0 }, "x", "", true],
+    ["what is not there has no lease", { target: lease, result: equal, lease: 0n }, "x", "", true],
+    [
+      "what is not there has no value, whatever is asked",
+      { target: value, result: notEqual },
+      "x",
+      "",
+      false,
+    ],
+    ["nor has a range without keys", { target: value, result: equal }, "x", "z", false],
+    ["a range without keys is like one key", { target: mod, result: equal, modRevision: 0 }, "x", "z", true],
+    ["all keys of a range", { target: mod, result: greater, modRevision: 1 }, "a", "\0", true],
+    ["all keys of a range, but one", { target: version, result: equal, version: 2 }, "a", "\0", false],
+    ["nothing given is 0", { target: version, result: greater }, "a", "", true],
+    [
+      "what is given for another target is not looked at",
+      { target: version, result: greater, modRevision: 9 },
+      "a",
+      "",
+      true,
+    ],
+    ["an unknown operator holds", { target: version, result: 9, version: 5 }, "a", "", true],
+  ])("%s", (_what, more, key, end, expected) => {
+    const request = txnOf([], [compareOf(key, more, end)]);
+    expect(run(filled(), request)).toBe(`4:${expected ? "then" : "else"}()`);
+  });
+
+  test("of transactions inside, too, are held against what was before", () => {
+    const isThere = compareOf("n", { target: version, result: greater, version: 0 });
+    const inner = txnOf([rangeOp("n")], [isThere], [putOp("m")]);
+    expect(run(keySpace(), txnOf([putOp("n", "new"), txnOp(inner)]))).toBe("2:then(put @2; 0:else(put @2))");
+  });
+});
+
+describe("what is refused changes nothing", () => {
+  test.each([
+    ["a lease that is not there", [putOp("x"), putOp("y", "", { lease: 8n })], RPC_ERRORS.leaseNotFound],
+    [
+      "a value to keep that is not there",
+      [putOp("x"), putOp("y", "", { ignoreValue: true })],
+      RPC_ERRORS.keyNotFound,
+    ],
+    [
+      "a lease to keep, of a key that is put just now",
+      [putOp("y", "", { ignoreLease: true })],
+      RPC_ERRORS.keyNotFound,
+    ],
+    ["deep inside", [putOp("x"), txnOp(txnOf([putOp("y", "", { lease: 8n })]))], RPC_ERRORS.leaseNotFound],
+    [
+      "a range inside, of the future",
+      [putOp("x"), txnOp(txnOf([rangeOp("y", "", { revision: 9 })]))],
+      RPC_ERRORS.futureRevision,
+    ],
+    [
+      "puts are looked at before ranges",
+      [txnOp(txnOf([rangeOp("y", "", { revision: 9 })])), putOp("x", "", { lease: 8n })],
+      RPC_ERRORS.leaseNotFound,
+    ],
+  ] as const)("%s", (_what, ops, error) => {
+    for (const isServing of [true, false]) {
+      const space = keySpace("a");
+      expect(() => run(space, txnOf(ops), isServing)).toThrow(error);
+      expect([space.revision, space.keyCount]).toEqual([2, 1]);
+    }
+  });
+
+  test("on the path that is not taken nothing is looked at", () => {
+    const request = txnOf([putOp("x")], [], [putOp("y", "", { lease: 8n })]);
+    expect(run(keySpace(), request)).toBe("2:then(put @2)");
+  });
+});
+
+describe("a range of the outermost level that cannot be read", () => {
+  const request = txnOf([putOp("x", "1"), rangeOp("a", "", { revision: 1 }), deleteOp("a")]);
+
+  test("is told where somebody waits, and all the rest is done as everywhere", () => {
+    const [serving, other] = [keySpace("a", "b"), keySpace("a", "b")];
+    for (const space of [serving, other]) space.compact(2);
+    expect(run(serving, request)).toBe(RPC_ERRORS.compacted.message);
+    expect(run(other, request, false)).toBe("4:then(put @4; found undefined @undefined; deleted 1 @4)");
+    expect([serving.revision, serving.keyCount]).toEqual([other.revision, other.keyCount]);
+  });
+
+  test("a transaction of nothing but ranges is refused as one range is", () => {
+    const space = keySpace("a", "b");
+    space.compact(2);
+    expect(() => space.readTxn(txnOf([rangeOp("a", "", { revision: 1 })]))).toThrow(RPC_ERRORS.compacted);
+    expect(space.readTxn(txnOf([rangeOp("a", "", { revision: 2 })])).header?.revision).toBe(3);
+  });
+});
+
+test("a value and a lease are kept", () => {
+  const space = keySpace();
+  space.put(putOf("a", "1", { lease: LEASE }));
+  expect(run(space, txnOf([putOp("a", "", { ignoreValue: true, ignoreLease: true }), rangeOp("a")]))).toBe(
+    "3:then(put @3; found a=1 @3)",
+  );
+  const request = txnOf([rangeOp("a")], [compareOf("a", { target: CompareTarget.lease, lease: LEASE })]);
+  expect(run(space, request)).toBe("3:then(found a=1 @3)");
+});
+
+test("a value to keep that the transaction itself has deleted is empty, and nobody stops", () => {
+  const space = keySpace("a");
+  const request = txnOf([deleteOp("a", "\0"), putOp("a", "", { ignoreValue: true }), rangeOp("a")]);
+  expect(run(space, request)).toBe("3:then(deleted 1 @3; put @3; found a= @3)");
+});
+
+test("an operation that is none has an answer that is none", () => {
+  expect(keySpace().txn(txnOf([newRequestOp()]), true)).toMatchObject({ response: { responses: [{}] } });
+});

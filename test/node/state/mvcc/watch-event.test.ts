@@ -1,0 +1,64 @@
+import { describe, expect, test } from "vitest";
+import {
+  BATCH_BYTES,
+  BATCH_REVISIONS,
+  batchesOf,
+  WatchBatch,
+  type WatchEvent,
+} from "../../../../src/node/state/mvcc/watch-event.ts";
+
+const event = (modRevision: number, bytes = 4): WatchEvent => ({
+  modRevision,
+  field: new Uint8Array(bytes).fill(modRevision),
+});
+
+const revisionsOf = (batches: readonly WatchBatch[]): number[][] =>
+  batches.map(({ events }) => events.map(({ modRevision }) => modRevision));
+
+describe("batches", () => {
+  test("what is short is one, of the same list", () => {
+    const events = [event(2), event(2), event(3)];
+    const [batch, ...others] = batchesOf(9, events);
+    expect(batch?.events).toBe(events);
+    expect(batch?.revision).toBe(9);
+    expect(others).toEqual([]);
+    expect(batchesOf(9, [])).toEqual([]);
+  });
+
+  test("one that has enough bytes takes no further revision, but ends the one that it is in", () => {
+    const half = BATCH_BYTES / 2;
+    const events = [
+      event(2, half),
+      event(3, half),
+      event(3),
+      event(4),
+      event(5, BATCH_BYTES),
+      event(5),
+      event(6),
+    ];
+    expect(revisionsOf(batchesOf(9, events))).toEqual([[2, 3, 3], [4, 5, 5], [6]]);
+  });
+
+  test("one that has enough revisions takes no further one", () => {
+    const events = Array.from({ length: BATCH_REVISIONS + 1 }, (_, at) => event(at + 2));
+    expect(batchesOf(9, events).map((batch) => batch.events.length)).toEqual([BATCH_REVISIONS, 1]);
+  });
+});
+
+describe("one batch", () => {
+  const batch = new WatchBatch(9, [event(2), event(3), event(3)]);
+
+  test("has the fields of all its events, encoded once", () => {
+    expect([...batch.fields]).toEqual([2, 2, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3]);
+    expect(batch.fields).toBe(batch.fields);
+    const single = event(2);
+    expect(new WatchBatch(9, [single]).fields).toBe(single.field);
+  });
+
+  test("is itself for who wants all of it, less for others, nothing for who wants none", () => {
+    expect(batch.from(1)).toBe(batch);
+    expect(batch.from(2)).toBe(batch);
+    expect(batch.from(3)?.events.length).toBe(2);
+    expect(batch.from(4)).toBeUndefined();
+  });
+});

@@ -1,0 +1,328 @@
+/** One test for each rule of watches; what they make together is held to a model in watches-against-model.test.ts. */
+import { describe, expect, test } from "vitest";
+import { KeySpace } from "../../../../src/node/state/mvcc/key-space.ts";
+import type { WatchBatch } from "../../../../src/node/state/mvcc/watch-event.ts";
+import type { WatchOptions } from "../../../../src/node/state/mvcc/watch-group.ts";
+import { type Watch, WatchHub } from "../../../../src/node/state/mvcc/watch-hub.ts";
+import { MemoryBackend } from "../../../../src/node/storage/backend/memory-backend.ts";
+import { PlainLeases } from "./support/leases.ts";
+import { deleteOf, deleteOp, putOf, putOp, txnOf } from "./support/requests.ts";
+import { Watcher } from "./support/watcher.ts";
+
+class Lab {
+  readonly backend: MemoryBackend = new MemoryBackend();
+  readonly space: KeySpace = KeySpace.open(this.backend, new PlainLeases(new Set()));
+  readonly hub: WatchHub = new WatchHub(this.space);
+
+  watch(watcher: Watcher, key: string, more: Partial<WatchOptions> = {}): Watch {
+    const options = { rangeEnd: "", startRevision: 0, noPut: false, noDelete: false, prevKv: false, ...more };
+    return this.hub.watch({ ...options, key }, watcher);
+  }
+
+  put(key: string, value = ""): void {
+    this.space.put(putOf(key, value));
+  }
+
+  /** @returns slices that it took. */
+  catchUp(): number {
+    let slices = 1;
+    while (this.hub.catchUp()) slices += 1;
+    return slices;
+  }
+}
+
+describe("what is told", () => {
+  test("puts and deletes of the key, from now on, when it is flushed", () => {
+    const [lab, watcher] = [new Lab(), new Watcher()];
+    lab.put("a", "0");
+    const watch = lab.watch(watcher, "a");
+    lab.put("a", "1");
+    lab.put("b", "x");
+    lab.space.deleteRange(deleteOf("a"));
+    expect([watcher.told.length, watch.isSynced]).toEqual([0, false]);
+    lab.hub.flush();
+    expect(watcher.told).toEqual([{ watch, revision: 5, lines: ["put a=1 @3 v2", "delete a @5"] }]);
+    expect(watch.isSynced).toBe(true);
+    lab.hub.flush();
+    expect(watcher.told.length).toBe(1);
+  });
+
+  test("what was before, if it is asked for, and there was anything", () => {
+    const [lab, watcher] = [new Lab(), new Watcher()];
+    lab.watch(watcher, "a", { rangeEnd: "\0", prevKv: true });
+    lab.put("a", "1");
+    lab.put("a", "2");
+    lab.space.deleteRange(deleteOf("a"));
+    lab.put("a", "3");
+    lab.hub.flush();
+    expect(watcher.told[0]?.lines).toEqual([
+      "put a=1 @2 v1",
+      "put a=2 @3 v2 was 1 @2",
+      "delete a @4 was 2 @3",
+      "put a=3 @5 v1",
+    ]);
+  });
+
+  test("of the history, what was before is left out where it is compacted", () => {
+    const [lab, watcher] = [new Lab(), new Watcher()];
+    for (const value of ["1", "2", "3"]) lab.put("a", value);
+    lab.space.compact(3);
+    lab.watch(watcher, "a", { startRevision: 3, prevKv: true });
+    lab.catchUp();
+    expect(watcher.told[0]?.lines).toEqual(["put a=2 @3 v2", "put a=3 @4 v3 was 2 @3"]);
+  });
+
+  test("neither puts nor deletes that are filtered, nor that there were any", () => {
+    const [lab, puts, deletes] = [new Lab(), new Watcher(), new Watcher()];
+    lab.watch(puts, "a", { noDelete: true });
+    lab.watch(deletes, "a", { noPut: true });
+    lab.put("a", "1");
+    lab.hub.flush();
+    expect([puts.told.length, deletes.told.length]).toEqual([1, 0]);
+    lab.space.deleteRange(deleteOf("a"));
+    lab.hub.flush();
+    expect([puts.told.length, deletes.told[0]?.lines]).toEqual([1, ["delete a @3"]]);
+  });
+
+  test("the changes of a transaction together, in their order", () => {
+    const [lab, watcher] = [new Lab(), new Watcher()];
+    lab.put("c");
+    lab.watch(watcher, "a", { rangeEnd: "d" });
+    lab.space.txn(txnOf([putOp("b", "1"), deleteOp("c"), putOp("a", "2"), putOp("d", "3")]), false);
+    lab.hub.flush();
+    expect(watcher.told[0]?.lines).toEqual(["put b=1 @3 v1", "delete c @3", "put a=2 @3 v1"]);
+  });
+
+  test("nothing before the revision that it wants to begin with", () => {
+    const [lab, watcher] = [new Lab(), new Watcher()];
+    const watch = lab.watch(watcher, "a", { startRevision: 4 });
+    expect(watch.isSynced).toBe(true);
+    for (const value of ["1", "2", "3", "4"]) lab.put("a", value);
+    lab.hub.flush();
+    expect(watcher.told[0]?.lines).toEqual(["put a=3 @4 v3", "put a=4 @5 v4"]);
+  });
+
+  test("nothing that happened before it was made, although that was not flushed yet", () => {
+    const [lab, first, second] = [new Lab(), new Watcher(), new Watcher()];
+    lab.watch(first, "a");
+    lab.put("a", "1");
+    lab.watch(second, "a");
+    lab.put("a", "2");
+    lab.hub.flush();
+    expect([first.told[0]?.lines.length, second.told[0]?.lines]).toEqual([2, ["put a=2 @3 v2"]]);
+  });
+
+  test("a thousand who watch the same get the same batch", () => {
+    const lab = new Lab();
+    const batches = new Set<WatchBatch>();
+    let count = 0;
+    for (let at = 0; at < 1000; at += 1) {
+      const watcher = new Watcher();
+      watcher.onEvents = (_watch, batch) => {
+        batches.add(batch);
+        count += 1;
+      };
+      lab.watch(watcher, "a");
+    }
+    lab.put("a", "1");
+    lab.hub.flush();
+    expect([count, batches.size]).toEqual([1000, 1]);
+  });
+});
+
+describe("a receiver that takes nothing", () => {
+  test("is told all of it later, from the history", () => {
+    const [lab, watcher] = [new Lab(), new Watcher()];
+    const watch = lab.watch(watcher, "a");
+    lab.put("a", "1");
+    lab.hub.flush();
+    watcher.isReady = false;
+    lab.put("a", "2");
+    lab.hub.flush();
+    lab.put("a", "3");
+    lab.hub.flush();
+    expect([watch.isSynced, lab.hub.unsyncedCount, lab.hub.watchCount]).toEqual([false, 1, 1]);
+    expect(lab.hub.catchUp()).toBe(false);
+    watcher.isReady = true;
+    let wakes = 0;
+    lab.hub.onBehind = () => {
+      wakes += 1;
+    };
+    lab.hub.resume(watcher);
+    expect(wakes).toBe(1);
+    lab.catchUp();
+    expect(watcher.linesOf(watch)).toEqual(["put a=1 @2 v1", "put a=2 @3 v2", "put a=3 @4 v3"]);
+    expect([watch.isSynced, lab.hub.unsyncedCount]).toEqual([true, 0]);
+  });
+
+  test("stays synced while there is nothing for it", () => {
+    const [lab, watcher] = [new Lab(), new Watcher()];
+    const watch = lab.watch(watcher, "a");
+    watcher.isReady = false;
+    lab.put("b");
+    lab.hub.flush();
+    expect(watch.isSynced).toBe(true);
+  });
+
+  test("is told of a compaction when it takes something again", () => {
+    const [lab, watcher] = [new Lab(), new Watcher()];
+    const watch = lab.watch(watcher, "a");
+    watcher.isReady = false;
+    for (const value of ["1", "2", "3"]) lab.put("a", value);
+    lab.hub.flush();
+    lab.space.compact(3);
+    lab.catchUp();
+    expect(watcher.compactedAt.size).toBe(0);
+    watcher.isReady = true;
+    lab.hub.resume(watcher);
+    lab.catchUp();
+    expect(watcher.compactedAt).toEqual(new Map([[watch, 3]]));
+    expect([watcher.told.length, lab.hub.watchCount, watch.isSynced]).toEqual([0, 0, false]);
+    lab.hub.cancel(watch);
+    expect(lab.hub.watchCount).toBe(0);
+  });
+
+  test("may fill up in the middle of a flush, or of a slice", () => {
+    const [lab, watcher] = [new Lab(), new Watcher()];
+    const watches = [lab.watch(watcher, "a"), lab.watch(watcher, "a"), lab.watch(watcher, "a")];
+    const fillUp = (): void => {
+      watcher.isReady = false;
+    };
+    watcher.onEvents = fillUp;
+    lab.put("a", "1");
+    lab.hub.flush();
+    expect([watcher.told.length, lab.hub.unsyncedCount]).toEqual([1, 2]);
+    for (const expected of [2, 3]) {
+      watcher.isReady = true;
+      lab.hub.resume(watcher);
+      lab.catchUp();
+      expect(watcher.told.length).toBe(expected);
+    }
+    for (const watch of watches) expect(watcher.linesOf(watch)).toEqual(["put a=1 @2 v1"]);
+    expect(lab.hub.unsyncedCount).toBe(0);
+  });
+});
+
+describe("the history", () => {
+  test("is told in slices, and everyone has their turn", () => {
+    const [lab, slow, near] = [new Lab(), new Watcher(), new Watcher()];
+    for (let at = 0; at < 5000; at += 1) lab.put("a", String(at));
+    const first = lab.watch(slow, "a", { startRevision: 2 });
+    const second = lab.watch(near, "a", { startRevision: 5000 });
+    lab.hub.catchUp();
+    expect([slow.linesOf(first).length, near.linesOf(second).length]).toEqual([1000, 0]);
+    lab.hub.catchUp();
+    expect([slow.linesOf(first).length, near.linesOf(second).length]).toEqual([1000, 2]);
+    expect(lab.catchUp()).toBe(4);
+    expect(slow.linesOf(first).length).toBe(5000);
+    expect(slow.told.every(({ lines, revision }) => lines.length === 1000 && revision === 5001)).toBe(true);
+  });
+
+  test("one slice is read for all who are near each other", () => {
+    const lab = new Lab();
+    for (let at = 0; at < 900; at += 1) lab.put("a", String(at));
+    const watchers = Array.from({ length: 100 }, () => new Watcher());
+    const watches = watchers.map((watcher, at) => lab.watch(watcher, "a", { startRevision: 2 + at }));
+    expect(lab.catchUp()).toBe(1);
+    expect(watches.map((watch, at) => watchers[at]?.linesOf(watch).length)).toEqual(
+      watches.map((_, at) => 900 - at),
+    );
+  });
+
+  test("a slice is bounded by the bytes that it reads", () => {
+    const [lab, watcher] = [new Lab(), new Watcher()];
+    for (let at = 0; at < 10; at += 1) lab.put("a", "x".repeat(400_000));
+    lab.watch(watcher, "a", { startRevision: 2 });
+    lab.catchUp();
+    expect(watcher.told.map(({ lines }) => lines.length)).toEqual([3, 3, 3, 1]);
+  });
+
+  test("more are behind than a slice looks at", () => {
+    const lab = new Lab();
+    lab.put("a", "1");
+    const watchers = Array.from({ length: 1200 }, () => new Watcher());
+    for (const watcher of watchers) lab.watch(watcher, "a", { startRevision: 2 });
+    expect(lab.catchUp()).toBe(3);
+    expect(watchers.every(({ told }) => told.length === 1)).toBe(true);
+  });
+
+  test("a start that is compacted is told so, the compacted revision itself is not", () => {
+    const [lab, watcher] = [new Lab(), new Watcher()];
+    for (const value of ["1", "2", "3"]) lab.put("a", value);
+    lab.space.compact(3);
+    while (lab.space.compactSlice());
+    const tooOld = lab.watch(watcher, "a", { startRevision: 2 });
+    const oldEnough = lab.watch(watcher, "a", { startRevision: 3 });
+    lab.catchUp();
+    expect([...watcher.compactedAt]).toEqual([[tooOld, 3]]);
+    expect(watcher.linesOf(oldEnough)).toEqual(["put a=2 @3 v2", "put a=3 @4 v3"]);
+  });
+});
+
+describe("a watch that is cancelled", () => {
+  test("while another one is told, is told nothing more", () => {
+    const [lab, watcher] = [new Lab(), new Watcher()];
+    const watches = [lab.watch(watcher, "a"), lab.watch(watcher, "a")];
+    const old = [
+      lab.watch(watcher, "b", { startRevision: 1 }),
+      lab.watch(watcher, "b", { startRevision: 1 }),
+    ];
+    watcher.onEvents = (told) => {
+      for (const watch of [...watches, ...old]) if (watch !== told) lab.hub.cancel(watch);
+    };
+    lab.put("b");
+    lab.catchUp();
+    expect(watcher.told.map(({ watch }) => watch)).toEqual([old[0]]);
+    const again = [lab.watch(watcher, "a"), lab.watch(watcher, "a")];
+    watches.push(...again);
+    lab.put("a");
+    lab.hub.flush();
+    expect(watcher.told.map(({ watch }) => watch)).toEqual([old[0], again[0]]);
+    expect(lab.hub.watchCount).toBe(1);
+  });
+
+  test("wherever it is, is gone", () => {
+    const [lab, watcher] = [new Lab(), new Watcher()];
+    lab.put("a");
+    const synced = lab.watch(watcher, "a");
+    const blocked = lab.watch(watcher, "b");
+    const behind = lab.watch(new Watcher(), "a", { startRevision: 2 });
+    watcher.isReady = false;
+    lab.put("b");
+    lab.hub.flush();
+    expect([lab.hub.watchCount, lab.hub.unsyncedCount]).toEqual([3, 2]);
+    for (const watch of [synced, blocked, behind]) lab.hub.cancel(watch);
+    for (const watch of [synced, blocked, behind]) lab.hub.cancel(watch);
+    expect([lab.hub.watchCount, lab.hub.unsyncedCount]).toEqual([0, 0]);
+  });
+});
+
+test("a watch that is made while another one is told sees what comes next", () => {
+  const [lab, watcher, late] = [new Lab(), new Watcher(), new Watcher()];
+  lab.watch(watcher, "a");
+  watcher.onEvents = () => {
+    watcher.onEvents = undefined;
+    lab.watch(late, "a");
+  };
+  lab.put("a", "1");
+  lab.hub.flush();
+  lab.put("a", "2");
+  lab.hub.flush();
+  expect(late.told.map(({ lines }) => lines)).toEqual([["put a=2 @3 v2"]]);
+});
+
+test("when a snapshot takes the place of the keyspace, all that it has more is told", () => {
+  const [lab, watcher] = [new Lab(), new Watcher()];
+  const watch = lab.watch(watcher, "a", { rangeEnd: "\0" });
+  const future = lab.watch(watcher, "a", { startRevision: 9 });
+  lab.put("a", "1");
+  const other = KeySpace.open(lab.backend, new PlainLeases(new Set()));
+  other.put(putOf("b", "2"));
+  lab.hub.moveTo(other);
+  expect([watch.isSynced, future.isSynced]).toEqual([false, true]);
+  lab.catchUp();
+  other.put(putOf("c", "3"));
+  lab.hub.flush();
+  expect(watcher.linesOf(watch)).toEqual(["put a=1 @2 v1", "put b=2 @3 v1", "put c=3 @4 v1"]);
+  expect(watcher.linesOf(future)).toEqual([]);
+});

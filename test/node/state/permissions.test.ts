@@ -1,0 +1,301 @@
+import { expect, test } from "vitest";
+import { type Caller, NOBODY } from "../../../src/node/state/auth/caller.ts";
+import type { V3Command } from "../../../src/node/state/command.ts";
+import {
+  checkApplied,
+  checkProposal,
+  checkReads,
+  isBeyondApplied,
+} from "../../../src/node/state/permissions.ts";
+import { newInternalRaftRequest } from "../../../src/wire/proto/gen/raft-internal.ts";
+import {
+  AlarmAction,
+  newAlarmRequest,
+  newAuthUserAddRequest,
+  newAuthUserChangePasswordRequest,
+  newCompactionRequest,
+  newCompare,
+  newDeleteRangeRequest,
+  newLeaseGrantRequest,
+  newLeaseRevokeRequest,
+  newPutRequest,
+  newRangeRequest,
+  newRequestOp,
+  newTxnRequest,
+  type PutRequest,
+  type RequestOp,
+} from "../../../src/wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "../../../src/wire/proto/rpc-error.ts";
+import { bytes, Member } from "./support/member.ts";
+
+/** Alice reads [a, b), writes [a, c), and holds lease 1 with key `a`; lease 2 has key `z`, which is not hers. */
+const member = new Member();
+for (const name of ["root", "alice"]) member.must("authUserAdd", newAuthUserAddRequest({ name }));
+member.must("authUserGrantRole", { user: "root", role: "root" });
+member.must("authRoleAdd", { name: "r" });
+member.must("authRoleAdd", { name: "other" });
+const grant = (permType: number, rangeEnd: string): void => {
+  const perm = { permType, key: bytes("a"), rangeEnd: bytes(rangeEnd) };
+  member.must("authRoleGrantPermission", { name: "r", perm });
+};
+grant(2, "b");
+grant(1, "c");
+member.must("authUserGrantRole", { user: "alice", role: "r" });
+for (const [id, key] of [
+  [1n, "a"],
+  [2n, "z"],
+] as const) {
+  member.must("leaseGrant", newLeaseGrantRequest({ id, ttl: 60 }));
+  member.must("put", newPutRequest({ key: bytes(key), lease: id }));
+}
+member.must("authEnable", {});
+const by = member.machine;
+const alice = member.as("alice");
+const root = member.as("root");
+
+const putOf = (key: string, more: Partial<PutRequest> = {}): PutRequest =>
+  newPutRequest({ key: bytes(key), ...more });
+const put = (key: string, more: Partial<PutRequest> = {}): V3Command => ({
+  kind: "put",
+  request: putOf(key, more),
+});
+const range = (key: string, rangeEnd = ""): V3Command => ({
+  kind: "range",
+  request: newRangeRequest({ key: bytes(key), rangeEnd: bytes(rangeEnd) }),
+});
+const deletion = (key: string, prevKv = false): V3Command => ({
+  kind: "deleteRange",
+  request: newDeleteRangeRequest({ key: bytes(key), prevKv }),
+});
+const txn = (...success: readonly RequestOp[]): V3Command & { kind: "txn" } => ({
+  kind: "txn",
+  request: newTxnRequest({ success }),
+});
+const opPut = (key: string, more: Partial<PutRequest> = {}): RequestOp =>
+  newRequestOp({ requestPut: putOf(key, more) });
+const opDelete = (key: string, prevKv = false): RequestOp =>
+  newRequestOp({ requestDeleteRange: newDeleteRangeRequest({ key: bytes(key), prevKv }) });
+const opRange = (key: string): RequestOp =>
+  newRequestOp({ requestRange: newRangeRequest({ key: bytes(key) }) });
+const opTxn = (command: { readonly request: object }): RequestOp =>
+  newRequestOp({ requestTxn: newTxnRequest(command.request) });
+
+type Verdict = "allowed" | Error;
+
+function verdict(check: () => void): Verdict {
+  try {
+    check();
+    return "allowed";
+  } catch (error) {
+    return error as Error;
+  }
+}
+
+const applied = (command: V3Command, caller: Caller = alice): Verdict =>
+  verdict(() => {
+    checkApplied(by, caller, command);
+  });
+const proposed = (command: V3Command, caller: Caller = alice): Verdict =>
+  verdict(() => {
+    checkProposal(by, caller, command);
+  });
+
+const denied = RPC_ERRORS.permissionDenied;
+
+test.each<[string, V3Command, Verdict]>([
+  ["a range that may be read", range("a"), "allowed"],
+  ["a range that may be written alone", range("b"), denied],
+  ["a range of more than that", range("a", "b\0"), denied],
+  ["a put", put("b"), "allowed"],
+  ["a put elsewhere", put("c"), denied],
+  ["a put that shows what was there", put("a", { prevKv: true }), "allowed"],
+  ["a put that shows what must not be read", put("b", { prevKv: true }), denied],
+  ["a put with a lease whose keys may be written", put("b", { lease: 1n }), "allowed"],
+  ["a put with a lease that has another's key", put("b", { lease: 2n }), denied],
+  ["a put with a lease that is not there", put("b", { lease: 3n }), "allowed"],
+  ["a deletion", deletion("b"), "allowed"],
+  ["a deletion that shows what must not be read", deletion("b", true), denied],
+  ["a deletion elsewhere", deletion("z"), denied],
+  ["a lease's end", { kind: "leaseRevoke", request: newLeaseRevokeRequest({ id: 1n }) }, "allowed"],
+  [
+    "a lease's end with another's key",
+    { kind: "leaseRevoke", request: newLeaseRevokeRequest({ id: 2n }) },
+    denied,
+  ],
+  ["the end of no lease", { kind: "leaseRevoke", request: newLeaseRevokeRequest({ id: 3n }) }, "allowed"],
+  ["a grant", { kind: "leaseGrant", request: newLeaseGrantRequest() }, "allowed"],
+  ["themselves", { kind: "authUserGet", request: { name: "alice" } }, "allowed"],
+  ["another", { kind: "authUserGet", request: { name: "root" } }, denied],
+  ["a role of theirs", { kind: "authRoleGet", request: { role: "r" } }, "allowed"],
+  ["another role", { kind: "authRoleGet", request: { role: "other" } }, denied],
+  ["all users", { kind: "authUserList", request: {} }, denied],
+  [
+    "their own password",
+    { kind: "authUserChangePassword", request: newAuthUserChangePasswordRequest({ name: "alice" }) },
+    denied,
+  ],
+])("alice asks for %s", (_, command, expected) => {
+  expect(applied(command)).toBe(expected);
+  expect(proposed(command)).toBe(expected);
+  expect(applied(command, root)).toBe("allowed");
+  expect(proposed(command, root)).toBe("allowed");
+});
+
+/** What etcd leaves unchecked in transactions is checked before it is proposed, and only then. */
+test.each<[string, V3Command & { kind: "txn" }, Verdict, Verdict]>([
+  ["puts", txn(opPut("a"), opPut("b")), "allowed", "allowed"],
+  ["a put elsewhere", txn(opPut("a"), opPut("c")), denied, denied],
+  ["a deletion", txn(opDelete("b")), "allowed", "allowed"],
+  ["a deletion that shows what must not be read", txn(opDelete("b", true)), denied, denied],
+  ["a put that shows what must not be read", txn(opPut("b", { prevKv: true })), "allowed", denied],
+  ["a put with a lease that has another's key", txn(opPut("b", { lease: 2n })), "allowed", denied],
+  ["a put elsewhere, in a transaction inside", txn(opTxn(txn(opPut("c")))), "allowed", denied],
+  ["a range elsewhere, in one inside of that", txn(opTxn(txn(opTxn(txn(opRange("b")))))), "allowed", denied],
+  ["a deletion elsewhere, in a transaction inside", txn(opTxn(txn(opDelete("c")))), "allowed", denied],
+  [
+    "what may be done, in a transaction inside",
+    txn(opTxn(txn(opPut("b"), opRange("a")))),
+    "allowed",
+    "allowed",
+  ],
+])("alice asks for a transaction of %s", (_, command, whenApplied, whenProposed) => {
+  expect(applied(command)).toBe(whenApplied);
+  expect(proposed(command)).toBe(whenProposed);
+  const otherBranch: V3Command = {
+    kind: "txn",
+    request: newTxnRequest({ failure: command.request.success }),
+  };
+  expect(applied(otherBranch)).toBe(whenApplied);
+  expect(proposed(otherBranch)).toBe(whenProposed);
+  // There may be more that is not checked when applied, with nothing wrong in it.
+  expect(whenApplied === whenProposed || isBeyondApplied(command)).toBe(true);
+});
+
+test("conditions of transactions are reads", () => {
+  const compare = [newCompare({ key: bytes("b") })];
+  const outer: V3Command = { kind: "txn", request: newTxnRequest({ compare }) };
+  expect([applied(outer), proposed(outer)]).toEqual([denied, denied]);
+  const inner = txn(opTxn(outer));
+  expect([applied(inner), proposed(inner)]).toEqual(["allowed", denied]);
+});
+
+test("ranges of the outermost level are looked at on their own, where somebody waits", () => {
+  const command = txn(opRange("b"), opPut("a"));
+  expect(applied(command)).toBe("allowed");
+  expect(proposed(command)).toBe(denied);
+  expect(
+    verdict(() => {
+      checkReads(by, alice, command.request);
+    }),
+  ).toBe(denied);
+  expect(
+    verdict(() => {
+      checkReads(by, alice, txn(opRange("a"), opPut("z")).request);
+    }),
+  ).toBe("allowed");
+});
+
+test("alarms are root's to raise and to take back, and everybody's to see; all members let them pass", () => {
+  const alarm = (action: number): V3Command => ({ kind: "alarm", request: newAlarmRequest({ action }) });
+  const { get, activate, deactivate } = AlarmAction;
+  expect([get, activate, deactivate].map((action) => proposed(alarm(action)))).toEqual([
+    "allowed",
+    denied,
+    denied,
+  ]);
+  expect([activate, deactivate].map((action) => proposed(alarm(action), NOBODY))).toEqual(
+    Array(2).fill(RPC_ERRORS.userEmpty),
+  );
+  expect([activate, deactivate].map((action) => proposed(alarm(action), root))).toEqual([
+    "allowed",
+    "allowed",
+  ]);
+  expect([get, activate, deactivate].map((action) => applied(alarm(action)))).toEqual(
+    Array(3).fill("allowed"),
+  );
+  expect([get, activate, deactivate].map((action) => isBeyondApplied(alarm(action)))).toEqual([
+    false,
+    true,
+    true,
+  ]);
+});
+
+test("a compaction is root's to ask for; all members let it pass", () => {
+  const compaction: V3Command = { kind: "compaction", request: newCompactionRequest() };
+  expect([NOBODY, alice, root].map((caller) => proposed(compaction, caller))).toEqual([
+    RPC_ERRORS.userEmpty,
+    denied,
+    "allowed",
+  ]);
+  expect([NOBODY, alice].map((caller) => applied(compaction, caller))).toEqual(["allowed", "allowed"]);
+  expect(isBeyondApplied(compaction)).toBe(true);
+});
+
+test("what some members do not look at needs a state that is not old", () => {
+  for (const op of [opPut("b", { prevKv: true }), opPut("b", { lease: 2n }), opTxn(txn())])
+    expect(isBeyondApplied(txn(op))).toBe(true);
+  expect(isBeyondApplied(txn(opPut("a"), opRange("a"), opDelete("a", true)))).toBe(false);
+  expect(isBeyondApplied(put("a", { prevKv: true, lease: 1n }))).toBe(false);
+});
+
+test("leases are for somebody; members end them, and let all of that pass", () => {
+  for (const command of [
+    { kind: "leaseGrant", request: newLeaseGrantRequest() },
+    { kind: "leaseRevoke", request: newLeaseRevokeRequest({ id: 3n }) },
+  ] as const) {
+    expect(proposed(command, NOBODY)).toBe(RPC_ERRORS.userEmpty);
+    expect(applied(command, NOBODY)).toBe("allowed");
+  }
+});
+
+test("nobody may do nothing but what needs no permission", () => {
+  expect(applied(put("a"), NOBODY)).toBe(RPC_ERRORS.userEmpty);
+  expect(proposed(txn(opPut("a")), NOBODY)).toBe(RPC_ERRORS.userEmpty);
+  expect(applied(txn(), NOBODY)).toBe("allowed");
+  expect(applied({ kind: "authDisable", request: {} }, NOBODY)).toBe(RPC_ERRORS.userEmpty);
+});
+
+test("who was checked before the last change has to be checked again", () => {
+  const late = { ...alice, authRevision: alice.authRevision - 1 };
+  expect(applied(put("a"), late)).toBe(RPC_ERRORS.authOldRevision);
+  expect(proposed(txn(opTxn(txn(opPut("a")))), late)).toBe(RPC_ERRORS.authOldRevision);
+});
+
+test("while auth is not enabled everybody may everything", () => {
+  const open = new Member().machine;
+  for (const command of [
+    put("z"),
+    txn(opTxn(txn(opPut("z")))),
+    { kind: "authDisable", request: {} } as const,
+  ]) {
+    for (const check of [checkApplied, checkProposal]) {
+      expect(
+        verdict(() => {
+          check(open, NOBODY, command);
+        }),
+      ).toBe("allowed");
+    }
+  }
+});
+
+test("beside members of etcd 3.4 a lease is not ended on behalf of a root who was asked before something changed", () => {
+  const cluster = new Member();
+  cluster.must("authUserAdd", newAuthUserAddRequest({ name: "root" }));
+  cluster.must("authUserGrantRole", { user: "root", role: "root" });
+  for (const id of [1n, 2n]) {
+    cluster.must("leaseGrant", newLeaseGrantRequest({ id, ttl: 60 }));
+    cluster.must("put", newPutRequest({ key: bytes(`k${id}`), lease: id }));
+  }
+  cluster.must("authEnable", {});
+  const before = cluster.as("root");
+  cluster.must("authRoleAdd", { name: "new" }, before);
+  const end = (id: bigint, hasOldMembers: boolean, caller: Caller): unknown => {
+    const header = { id: 1n, ...caller };
+    const request = newInternalRaftRequest({ header, leaseRevoke: newLeaseRevokeRequest({ id }) });
+    const outcome = cluster.apply(request, { hasOldMembers });
+    return outcome.type === "refused" ? outcome.error : outcome.type;
+  };
+  expect(end(1n, true, before)).toBe(RPC_ERRORS.authOldRevision);
+  expect(end(1n, true, cluster.as("root"))).toBe("answered");
+  expect(end(2n, false, before)).toBe("answered");
+});

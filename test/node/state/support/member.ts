@@ -1,0 +1,92 @@
+/** One member's state machines, and what they leave in their backend. */
+
+import { bytesOfLatin1 } from "../../../../src/lib/latin1.ts";
+import type { Caller } from "../../../../src/node/state/auth/caller.ts";
+import { SimpleTokens } from "../../../../src/node/state/auth/simple-tokens.ts";
+import {
+  type AppliedEntry,
+  V3Machine,
+  type V3Options,
+  type V3Outcome,
+} from "../../../../src/node/state/v3-machine.ts";
+import { type Backend, BUCKETS } from "../../../../src/node/storage/backend/backend.ts";
+import { MemoryBackend } from "../../../../src/node/storage/backend/memory-backend.ts";
+import {
+  type InternalRaftRequest,
+  newInternalRaftRequest,
+} from "../../../../src/wire/proto/gen/raft-internal.ts";
+import type { V3Kind, V3Requests, V3Response } from "../../../../src/wire/proto/v3-requests.ts";
+
+export const OPTIONS: V3Options = {
+  leases: { minTtl: 2, retryMs: 7000, checkpointMs: undefined, isCheckpointKept: true },
+  auth: { tokens: new SimpleTokens(300_000), hashPassword: (password) => `hash of ${password}` },
+  quotaBytes: Number.POSITIVE_INFINITY,
+};
+
+const NOBODY: Caller = { username: "", authRevision: 0 };
+
+export class Member {
+  readonly backend: MemoryBackend = new MemoryBackend();
+  readonly options: V3Options;
+  machine: V3Machine;
+  private index = 0;
+
+  constructor(options: Partial<V3Options> = {}) {
+    this.options = { ...OPTIONS, auth: { ...OPTIONS.auth, tokens: new SimpleTokens(300_000) }, ...options };
+    this.machine = V3Machine.open(this.backend, this.options);
+  }
+
+  restart(): void {
+    this.machine = V3Machine.open(this.backend, this.options);
+  }
+
+  /** As the member that is asked does it. */
+  serve<K extends V3Kind>(kind: K, request: V3Requests[K], caller: Caller = NOBODY): V3Outcome {
+    return this.apply(requestOf(kind, request, caller), { isServing: true });
+  }
+
+  apply(request: InternalRaftRequest, entry: Partial<AppliedEntry>): V3Outcome {
+    this.index += 1;
+    return this.machine.apply(request, { index: this.index, now: 0, isServing: false, ...entry });
+  }
+
+  /** @throws RpcError what it is refused with. */
+  must<K extends V3Kind>(kind: K, request: V3Requests[K], caller?: Caller): V3Response {
+    const outcome = this.serve(kind, request, caller);
+    if (outcome.type === "refused") throw outcome.error;
+    if (outcome.type !== "answered") throw new Error(`${kind} was ${outcome.type}`);
+    return outcome.response;
+  }
+
+  as(username: string): Caller {
+    return this.machine.auth.callerNamed(username);
+  }
+
+  get contents(): readonly string[] {
+    return contentsOf(this.backend);
+  }
+}
+
+export function requestOf<K extends V3Kind>(
+  kind: K,
+  request: V3Requests[K],
+  caller: Caller = NOBODY,
+): InternalRaftRequest {
+  return newInternalRaftRequest({ header: { id: 1n, ...caller }, [kind]: request });
+}
+
+/** All buckets, one line for each item. */
+export function contentsOf(backend: Backend): readonly string[] {
+  const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
+  const keys = [...backend.revisions(0)].map(
+    ({ main, sub, isTombstone, value }) => `key ${main}_${sub}${isTombstone ? "t" : ""} ${hex(value)}`,
+  );
+  return [
+    ...BUCKETS.flatMap((bucket) =>
+      backend.entries(bucket).map(([key, value]) => `${bucket} ${JSON.stringify(key)} ${hex(value)}`),
+    ),
+    ...keys,
+  ];
+}
+
+export const bytes = (text: string): Uint8Array => bytesOfLatin1(text);

@@ -1,0 +1,75 @@
+/** Which request does what to the store (etcd `apply_v2.go`); what comes of it is in the transcripts. */
+import { expect, test } from "vitest";
+import { applyRequest } from "../../../../src/node/state/v2store/apply.ts";
+import type { Event } from "../../../../src/node/state/v2store/event.ts";
+import { TreeStore } from "../../../../src/node/state/v2store/tree-store.ts";
+import { V2Error } from "../../../../src/node/state/v2store/v2-error.ts";
+import type { Request } from "../../../../src/wire/proto/request.ts";
+import { request } from "./support/transcript.ts";
+
+const NOW = 1_700_000_000_000_000_000n;
+
+function outcome(store: TreeStore, fields: Partial<Request>): string {
+  const result: Event | V2Error | undefined = applyRequest(store, request({ path: "/1/a", ...fields }), NOW);
+  if (result === undefined) return "nothing";
+  return result instanceof V2Error ? result.name : `${result.action} ${result.node.key}`;
+}
+
+function storeWithFile(): TreeStore {
+  const store = new TreeStore();
+  store.set("/1/a", false, "v", { expiration: undefined, refresh: false }, NOW);
+  return store;
+}
+
+test.each<[string, Partial<Request>, string]>([
+  ["PUT sets", { method: "PUT" }, "set /1/a"],
+  ["… creates", { method: "PUT", prevExist: false }, "nodeExist"],
+  ["… creates, whatever is to be compared", { prevExist: false, prevValue: "v", prevIndex: 1 }, "nodeExist"],
+  ["… updates", { method: "PUT", prevExist: true }, "update /1/a"],
+  ["… swaps by value", { method: "PUT", prevExist: true, prevValue: "v" }, "compareAndSwap /1/a"],
+  ["… swaps by index", { method: "PUT", prevIndex: 1 }, "compareAndSwap /1/a"],
+  ["POST makes a child", { method: "POST", path: "/1/q" }, "create /1/q/00000000000000000002"],
+  ["DELETE deletes", { method: "DELETE" }, "delete /1/a"],
+  ["… compares", { method: "DELETE", prevIndex: 7 }, "compareFailed"],
+  ["… deletes what is the same", { method: "DELETE", prevValue: "v" }, "compareAndDelete /1/a"],
+  ["QGET reads", { method: "QGET" }, "get /1/a"],
+  ["SYNC answers nothing", { method: "SYNC", time: NOW }, "nothing"],
+  ["GET has no place in the log", { method: "GET" }, "nothing"],
+])("%s", (_, fields, expected) => {
+  expect(outcome(storeWithFile(), fields)).toBe(expected);
+});
+
+test("an expiration of 0 is none, and SYNC expires what is due at its time", () => {
+  const store = storeWithFile();
+  expect(store.hasTtlKeys).toBe(false);
+  outcome(store, { path: "/1/b", expiration: NOW + 5n });
+  expect(store.hasTtlKeys).toBe(true);
+  outcome(store, { method: "SYNC", time: NOW + 4n });
+  expect(outcome(store, { method: "QGET", path: "/1/b" })).toBe("get /1/b");
+  outcome(store, { method: "SYNC", time: NOW + 5n });
+  expect(outcome(store, { method: "QGET", path: "/1/b" })).toBe("keyNotFound");
+  expect(store.hasTtlKeys).toBe(false);
+});
+
+test("a new node that would have expired before 2000 never does: some clients send nonsense", () => {
+  const store = storeWithFile();
+  outcome(store, { path: "/1/b", expiration: 5n });
+  expect(store.hasTtlKeys).toBe(false);
+});
+
+test("a refresh keeps the value and is no news", () => {
+  const store = storeWithFile();
+  const told: string[] = [];
+  const onEvent = ({ action }: Event): number => told.push(action);
+  store.watch({ path: "/1", recursive: true, stream: true, since: 0, onEvent, onEnd: () => undefined });
+  for (const more of [{}, { prevExist: true }, { prevValue: "v" }]) {
+    const result = applyRequest(
+      store,
+      request({ path: "/1/a", expiration: NOW + 9n, refresh: true, ...more }),
+      NOW,
+    );
+    expect(result).toMatchObject({ node: { value: "v" }, refresh: true });
+  }
+  expect(told).toEqual([]);
+  expect(outcome(store, { path: "/1/none", refresh: true })).toBe("keyNotFound");
+});

@@ -1,0 +1,89 @@
+/** Transcripts asked of a real etcd: see `transcript.ts`. */
+import { once } from "node:events";
+import { type ClientRequest, get, request as httpRequest, type IncomingMessage } from "node:http";
+import { createInterface } from "node:readline";
+import type { Directive } from "../../../raft/datadriven.ts";
+import { withoutReads, withoutTimes } from "./transcript.ts";
+
+interface LiveWatch {
+  readonly request: ClientRequest;
+  readonly lines: AsyncIterator<string>;
+}
+
+/** One etcd that has just started, and the watches that are open on it. */
+export class LiveStore {
+  readonly #url: string;
+  readonly #watches = new Map<string, LiveWatch>();
+
+  constructor(clientUrl: string) {
+    this.#url = clientUrl;
+  }
+
+  async run({ command, args, input }: Directive): Promise<string> {
+    const [name = "", ...rest] = args.map(({ key }) => key);
+    if (command === "requests") {
+      const answers: string[] = [];
+      for (const line of input.split("\n")) answers.push(await this.#ask(line));
+      return answers.join("\n");
+    }
+    if (command === "watch") return this.#watch(name, input);
+    if (command === "events") return this.#events(name, Number(rest[0]));
+    if (command === "expire") {
+      for (const key of rest) while ((await this.#ask(`GET ${key}`)).startsWith("200")) continue;
+      return "";
+    }
+    if (command === "stats") return withoutReads(await textOf(await this.#get("/v2/stats/store")));
+    throw new Error(`unknown command ${command}`);
+  }
+
+  close(): void {
+    for (const { request } of this.#watches.values()) request.destroy();
+  }
+
+  async #ask(line: string): Promise<string> {
+    const [method = "", target = "", form = ""] = line.split(" ");
+    const request = httpRequest(`${this.#url}/v2/keys${target}`, {
+      method,
+      headers: { "Content-Type": "application/x-www-form-urlencoded" },
+    });
+    request.end(form);
+    const [response] = (await once(request, "response")) as [IncomingMessage];
+    return `${response.statusCode} ${withoutTimes((await textOf(response)).trimEnd())}`;
+  }
+
+  async #watch(name: string, line: string): Promise<string> {
+    const [, target = ""] = line.split(" ");
+    const request = get(`${this.#url}/v2/keys${target}`);
+    const [response] = (await once(request, "response")) as [IncomingMessage];
+    if (response.statusCode !== 200) return `${response.statusCode} ${(await textOf(response)).trimEnd()}`;
+    const lines = createInterface({ input: response })[Symbol.asyncIterator]();
+    // Closed at the end, when it may still be open.
+    response.on("error", () => undefined);
+    request.on("error", () => undefined);
+    this.#watches.set(name, { request, lines });
+    return "";
+  }
+
+  async #events(name: string, count: number): Promise<string> {
+    const events: string[] = [];
+    for (let missing = count; missing > 0; missing -= 1) {
+      const next = await this.#watches.get(name)?.lines.next();
+      if (next === undefined || next.done === true)
+        throw new Error(`watch ${name} ended: ${events.join("\n")}`);
+      events.push(withoutTimes(next.value));
+    }
+    return events.join("\n");
+  }
+
+  async #get(path: string): Promise<IncomingMessage> {
+    const [response] = (await once(get(`${this.#url}${path}`), "response")) as [IncomingMessage];
+    return response;
+  }
+}
+
+async function textOf(response: IncomingMessage): Promise<string> {
+  let text = "";
+  response.setEncoding("utf8");
+  for await (const chunk of response) text += String(chunk);
+  return text;
+}

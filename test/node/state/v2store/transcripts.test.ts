@@ -1,0 +1,12 @@
+/** What etcd 3.4.23 answered, asked of our store. `test/interop/v2-transcripts.test.ts` asks etcd itself. */
+import { readFileSync } from "node:fs";
+import { basename } from "node:path";
+import { expect, test } from "vitest";
+import { runScript } from "../../raft/datadriven.ts";
+import { transcripts } from "./support/transcript.ts";
+import { TRANSCRIPTS } from "./support/transcript-files.ts";
+
+test.each(TRANSCRIPTS.map((file) => ({ name: basename(file), file })))("$name", ({ name, file }) => {
+  const text = readFileSync(file, "utf8");
+  expect(runScript(name, text, [transcripts]).text).toBe(text);
+});

@@ -1,0 +1,148 @@
+/** The tree against a slow and obvious model, on random requests. What etcd itself answers is in the transcripts. */
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import type { Event } from "../../../../src/node/state/v2store/event.ts";
+import { renderError, renderEvent } from "../../../../src/node/state/v2store/render.ts";
+import { TreeStore } from "../../../../src/node/state/v2store/tree-store.ts";
+import { V2Error } from "../../../../src/node/state/v2store/v2-error.ts";
+import { Model } from "./support/model.ts";
+
+const START = 1_700_000_000_000_000_000n;
+const SECOND = 1_000_000_000n;
+
+/** Few names, so that requests meet; one that is hidden. */
+const path = fc
+  .array(fc.constantFrom("a", "b", "_h"), { maxLength: 3 })
+  .map((parts) => ["/1", ...parts].join("/"));
+const value = fc.constantFrom("", "x", "y");
+const flag = fc.boolean();
+const ttl = fc.record({
+  expiration: fc.option(
+    fc.bigInt(-3n, 9n).map((s) => START + s * SECOND),
+    { nil: undefined },
+  ),
+  refresh: fc.boolean(),
+});
+/** An index that may be one of the last. */
+const recent = fc.nat(6);
+
+type Step = (
+  store: TreeStore,
+  model: Model,
+  now: bigint,
+) => [actual: Event | V2Error | undefined, expected: string];
+
+const step: fc.Arbitrary<Step> = fc.oneof(
+  fc.tuple(path, flag).map(
+    ([at, recursive]): Step =>
+      (store, model, now) => [
+        store.get(at, recursive, true, now),
+        model.answer((each) => each.get(at, recursive, now)),
+      ],
+  ),
+  fc.tuple(path, flag, value, ttl).map(
+    ([at, dir, text, life]): Step =>
+      (store, model, now) => [
+        store.set(at, dir, text, life, now),
+        model.answer((each) => each.set(at, dir, text, life, now)),
+      ],
+  ),
+  fc.tuple(path, flag, value, flag, ttl).map(
+    ([at, dir, text, unique, life]): Step =>
+      (store, model, now) => [
+        store.create(at, dir, text, unique, life, now),
+        model.answer((each) => each.create(at, dir, text, unique, life, now)),
+      ],
+  ),
+  fc.tuple(path, value, ttl).map(
+    ([at, text, life]): Step =>
+      (store, model, now) => [
+        store.update(at, text, life, now),
+        model.answer((each) => each.update(at, text, life, now)),
+      ],
+  ),
+  fc.tuple(path, value, recent, value, ttl).map(
+    ([at, prev, ago, text, life]): Step =>
+      (store, model, now) => {
+        const index = ago === 0 ? 0 : Math.max(0, store.index - ago + 1);
+        return [
+          store.compareAndSwap(at, prev, index, text, life, now),
+          model.answer((each) => each.swap(at, prev, index, text, life, now)),
+        ];
+      },
+  ),
+  fc.tuple(path, flag, flag).map(
+    ([at, dir, recursive]): Step =>
+      (store, model, now) => [
+        store.delete(at, dir, recursive, now),
+        model.answer((each) => each.delete(at, dir, recursive, now)),
+      ],
+  ),
+  fc.tuple(path, value, recent).map(
+    ([at, prev, ago]): Step =>
+      (store, model, now) => {
+        const index = ago === 0 ? 0 : Math.max(0, store.index - ago + 1);
+        return [
+          store.compareAndDelete(at, prev, index, now),
+          model.answer((each) => each.compareAndDelete(at, prev, index, now)),
+        ];
+      },
+  ),
+  fc.constant<Step>((store, model, now) => {
+    store.deleteExpired(now);
+    model.expire(now);
+    return [undefined, ""];
+  }),
+  fc.tuple(path, flag).map(
+    ([at, recursive]): Step =>
+      (store, model) => {
+        const told: string[] = [];
+        const onEvent = (event: Event): number => told.push(renderEvent(event));
+        store.watch({ path: at, recursive, stream: true, since: 0, onEvent, onEnd: () => undefined });
+        model.watches.push({ path: at, recursive, told: [] });
+        TOLD.push(told);
+        return [undefined, ""];
+      },
+  ),
+);
+
+/** What the watches of the run were told, in the order in which they began. */
+const TOLD: string[][] = [];
+
+function textOf(result: Event | V2Error | undefined): string {
+  if (result === undefined) return "";
+  return result instanceof V2Error ? renderError(result) : renderEvent(result);
+}
+
+test("every answer, every event and the index are the model's", () => {
+  fc.assert(
+    fc.property(fc.array(fc.tuple(step, fc.bigInt(0n, 2n)), { maxLength: 60 }), (steps) => {
+      const [store, model] = [new TreeStore(), new Model()];
+      TOLD.length = 0;
+      let now = START;
+      for (const [run, seconds] of steps) {
+        now += seconds * SECOND;
+        const [actual, expected] = run(store, model, now);
+        expect(textOf(actual)).toBe(expected);
+        expect(store.index).toBe(model.index);
+        expect(store.hasTtlKeys).toBe(
+          [...model.entries.values()].some((each) => each.expiration !== undefined),
+        );
+      }
+      expect(TOLD).toEqual(model.watches.map((watch) => watch.told));
+    }),
+    { numRuns: 1000 },
+  );
+});
+
+test("every path is cleaned", () => {
+  const store = new TreeStore();
+  const life = { expiration: undefined, refresh: false };
+  store.set("1//a/../b/", false, "x", life, START);
+  expect(textOf(store.get("/1/./b/", false, false, START))).toContain('"key":"/b"');
+  store.compareAndSwap("/1/b/.", "x", 0, "y", life, START);
+  store.update("//1/b", "z", life, START);
+  expect(store.compareAndDelete("/1/b//", "z", 0, START)).not.toBeInstanceOf(V2Error);
+  store.create("/1/c/", false, "", false, life, START);
+  expect(store.delete("/1/x/../c", false, false, START)).not.toBeInstanceOf(V2Error);
+});

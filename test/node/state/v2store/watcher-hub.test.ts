@@ -1,0 +1,136 @@
+/** Beyond the transcripts: how a watch ends, and what a reader may do while it is told. */
+import { describe, expect, test } from "vitest";
+import type { Watch, WatchRequest } from "../../../../src/node/state/v2store/store.ts";
+import { TreeStore } from "../../../../src/node/state/v2store/tree-store.ts";
+import { V2Error } from "../../../../src/node/state/v2store/v2-error.ts";
+
+const FOR_EVER = { expiration: undefined, refresh: false };
+
+interface Told {
+  readonly lines: string[];
+  readonly watch: Watch;
+}
+
+function watch(store: TreeStore, request: Partial<WatchRequest>): Told {
+  const lines: string[] = [];
+  const begun = store.watch({
+    path: "/1",
+    recursive: true,
+    stream: true,
+    since: 0,
+    onEvent: ({ action, node }) => lines.push(`${action} ${node.key} ${node.modifiedIndex}`),
+    onEnd: (reason) => lines.push(`end ${reason}`),
+    ...request,
+  });
+  if (begun instanceof V2Error) throw new Error(`refused: ${begun.cause}`);
+  return { lines, watch: begun };
+}
+
+const put = (store: TreeStore, key: string): unknown => store.set(`/1/${key}`, false, "", FOR_EVER, 0n);
+
+describe("a watch", () => {
+  test("of one event is done with it, also when it comes from the past", () => {
+    const store = new TreeStore();
+    const first = watch(store, { stream: false });
+    put(store, "a");
+    put(store, "b");
+    expect(first.lines).toEqual(["set /1/a 1", "end done"]);
+    const late = watch(store, { stream: false, since: 2 });
+    expect(late.lines).toEqual(["set /1/b 2", "end done"]);
+    expect([late.watch.startIndex, store.metrics.watchers]).toEqual([2, 0]);
+  });
+
+  test("that streams goes on after what it is told of the past, which etcd's does not", () => {
+    const store = new TreeStore();
+    for (const key of ["a", "b", "c"]) put(store, key);
+    const { lines } = watch(store, { since: 2 });
+    put(store, "d");
+    expect(lines).toEqual(["set /1/b 2", "set /1/c 3", "set /1/d 4"]);
+  });
+
+  test("from the future waits for that index", () => {
+    const store = new TreeStore();
+    const { lines } = watch(store, { since: 3 });
+    for (const key of ["a", "b", "c"]) put(store, key);
+    expect(lines).toEqual(["set /1/c 3"]);
+  });
+
+  test("that is cancelled is told nothing more, not even of the end", () => {
+    const store = new TreeStore();
+    const told = watch(store, {});
+    put(store, "a");
+    told.watch.cancel();
+    told.watch.cancel();
+    put(store, "b");
+    store.recover(new TreeStore().save());
+    expect([told.lines, store.metrics.watchers]).toEqual([["set /1/a 1"], 0]);
+  });
+
+  test("ends when the store is replaced by a saved one", () => {
+    const store = new TreeStore();
+    const [one, other] = [watch(store, {}), watch(store, { path: "/1/x", stream: false })];
+    store.recover(new TreeStore().save());
+    put(store, "x");
+    expect([one.lines, other.lines]).toEqual([["end recovered"], ["end recovered"]]);
+    expect(store.metrics.watchers).toBe(0);
+  });
+
+  test("is refused where what it asks for is not kept any more", () => {
+    const store = new TreeStore();
+    for (let n = 0; n < 1010; n += 1) put(store, "a");
+    const refused = store.watch({
+      path: "/1/a",
+      recursive: false,
+      stream: false,
+      since: 10,
+      onEvent: () => undefined,
+      onEnd: () => undefined,
+    });
+    expect(refused).toEqual(
+      new V2Error("eventIndexCleared", "the requested history has been cleared [11/10]", 1010),
+    );
+  });
+});
+
+describe("a reader", () => {
+  test("sees the change complete, and may watch again at once without being told of it twice", () => {
+    const store = new TreeStore();
+    const lines: string[] = [];
+    const again = (): void => {
+      store.watch({
+        path: "/1/a",
+        recursive: false,
+        stream: false,
+        since: 0,
+        onEvent: ({ node }) => {
+          lines.push(`${node.modifiedIndex} of ${store.index}`);
+          again();
+        },
+        onEnd: () => undefined,
+      });
+    };
+    again();
+    put(store, "a");
+    put(store, "a");
+    store.update("/1/a", "x", FOR_EVER, 0n);
+    expect(lines).toEqual(["1 of 1", "2 of 2", "3 of 3"]);
+  });
+
+  test("may cancel another one that is about to be told", () => {
+    const store = new TreeStore();
+    const others: Watch[] = [];
+    watch(store, { onEvent: () => others.forEach((other) => other.cancel()) });
+    const other = watch(store, {});
+    others.push(other.watch);
+    put(store, "a");
+    expect(other.lines).toEqual([]);
+  });
+
+  test("may write: the others are told in the order of the changes", () => {
+    const store = new TreeStore();
+    watch(store, { path: "/1/a", stream: false, onEvent: () => put(store, "b") });
+    const { lines } = watch(store, {});
+    put(store, "a");
+    expect(lines).toEqual(["set /1/a 1", "set /1/b 2"]);
+  });
+});

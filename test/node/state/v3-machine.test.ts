@@ -1,0 +1,313 @@
+import { expect, test } from "vitest";
+import { newInternalRaftRequest } from "../../../src/wire/proto/gen/raft-internal.ts";
+import {
+  AlarmAction,
+  AlarmType,
+  newAlarmRequest,
+  newAuthUserAddRequest,
+  newCompactionRequest,
+  newDeleteRangeRequest,
+  newLeaseCheckpointRequest,
+  newLeaseGrantRequest,
+  newLeaseRevokeRequest,
+  newPutRequest,
+  newRangeRequest,
+  newRequestOp,
+  newTxnRequest,
+  type TxnRequest,
+} from "../../../src/wire/proto/gen/rpc.ts";
+import { RPC_ERRORS } from "../../../src/wire/proto/rpc-error.ts";
+import { bytes, Member, requestOf } from "./support/member.ts";
+
+const put = (key: string, more: Partial<ReturnType<typeof newPutRequest>> = {}) =>
+  newPutRequest({ key: bytes(key), value: bytes("v"), ...more });
+const rangeOf = (key: string, rangeEnd = "") =>
+  newRangeRequest({ key: bytes(key), rangeEnd: bytes(rangeEnd) });
+const grant = (id: bigint, ttl = 60) => newLeaseGrantRequest({ id, ttl });
+const alarm = (action: number, type: number, memberId = 1n) =>
+  newAlarmRequest({ action, alarm: type, memberId });
+const { activate, deactivate, get } = AlarmAction;
+const { nospace, corrupt, none } = AlarmType;
+
+/** Root, alice who writes in [a, c) and reads in [a, b), and auth enabled. */
+function withUsers(member = new Member()): Member {
+  for (const name of ["root", "alice"])
+    member.must("authUserAdd", newAuthUserAddRequest({ name, hashedPassword: "aGFzaA==" }));
+  member.must("authUserGrantRole", { user: "root", role: "root" });
+  member.must("authRoleAdd", { name: "r" });
+  for (const [permType, rangeEnd] of [
+    [1, "c"],
+    [2, "b"],
+  ] as const) {
+    member.must("authRoleGrantPermission", {
+      name: "r",
+      perm: { permType, key: bytes("a"), rangeEnd: bytes(rangeEnd) },
+    });
+  }
+  member.must("authUserGrantRole", { user: "alice", role: "r" });
+  member.must("authEnable", {});
+  return member;
+}
+
+test("an answer has the revision of the store and nothing else in its header", () => {
+  const member = new Member();
+  const header = (revision: number): object => ({ clusterId: 0n, memberId: 0n, revision, raftTerm: 0 });
+  expect(member.must("leaseGrant", grant(7n, 1))).toEqual({ header: header(1), id: 7n, ttl: 2, error: "" });
+  expect(member.must("put", put("a")).header).toEqual(header(2));
+  expect(member.must("compaction", newCompactionRequest({ revision: 2 })).header).toEqual(header(2));
+  expect(member.must("leaseCheckpoint", newLeaseCheckpointRequest()).header).toEqual(header(2));
+  expect(member.must("authStatus", {})).toEqual({ header: header(2), enabled: false, authRevision: 1 });
+  expect(member.must("authUserAdd", newAuthUserAddRequest({ name: "u" })).header).toEqual(header(2));
+  expect(member.must("authUserGet", { name: "u" })).toEqual({ header: header(2), roles: [] });
+});
+
+test("a lease that is revoked takes its keys with it, sorted, in one revision; without keys there is none", () => {
+  const member = new Member();
+  member.must("leaseGrant", grant(1n));
+  member.must("leaseGrant", grant(2n));
+  for (const key of ["b", "a", "c"]) member.must("put", put(key, { lease: 1n }));
+  member.must("put", put("c"));
+  expect(member.must("leaseRevoke", newLeaseRevokeRequest({ id: 2n })).header?.revision).toBe(5);
+  expect(member.must("leaseRevoke", newLeaseRevokeRequest({ id: 1n })).header?.revision).toBe(6);
+  expect(member.contents.filter((line) => line.startsWith("key 6_"))).toEqual([
+    "key 6_0t 0a0161",
+    "key 6_1t 0a0162",
+  ]);
+  expect(member.serve("leaseRevoke", newLeaseRevokeRequest({ id: 1n }))).toEqual({
+    type: "refused",
+    error: RPC_ERRORS.leaseNotFound,
+  });
+  expect(member.serve("put", put("a", { lease: 1n }))).toEqual({
+    type: "refused",
+    error: RPC_ERRORS.leaseNotFound,
+  });
+});
+
+test("after a restart leases have their keys again", () => {
+  const member = new Member();
+  member.must("leaseGrant", grant(1n));
+  member.must("put", put("a", { lease: 1n }));
+  member.must("put", put("b", { lease: 1n }));
+  member.must("put", put("b"));
+  member.restart();
+  expect(member.machine.lessor.keysOf(1n)).toEqual(["a"]);
+  member.must("leaseRevoke", newLeaseRevokeRequest({ id: 1n }));
+  expect(member.must("range", rangeOf("\0", "\0"))).toMatchObject({ count: 1 });
+});
+
+test("checkpoints of many leases come in one entry", () => {
+  const member = new Member({
+    leases: { minTtl: 2, retryMs: 1, checkpointMs: 1000, isCheckpointKept: true },
+  });
+  member.must("leaseGrant", grant(1n));
+  member.must("leaseGrant", grant(2n));
+  member.must("leaseCheckpoint", {
+    checkpoints: [
+      { id: 1n, remainingTtl: 30 },
+      { id: 9n, remainingTtl: 30 },
+      { id: 2n, remainingTtl: 20 },
+    ],
+  });
+  member.restart();
+  member.machine.lessor.promote(0, 0);
+  expect([1n, 2n].map((id) => member.machine.lessor.timeToLive(id, 0)?.ttl)).toEqual([30, 20]);
+});
+
+test("what only reads is left out where nobody waits", () => {
+  const member = new Member();
+  expect(member.apply(requestOf("range", rangeOf("a")), {})).toEqual({ type: "skipped" });
+  for (const kind of ["authUserGet", "authRoleGet"] as const) {
+    expect(member.apply(requestOf(kind, { name: "x", role: "x" }), {})).toEqual({ type: "skipped" });
+  }
+  expect(member.apply(requestOf("authStatus", {}), {})).toEqual({ type: "skipped" });
+  expect(member.apply(requestOf("authUserList", {}), {}).type).toBe("answered");
+});
+
+test("what is about the members is handed on; what nobody knows is told", () => {
+  const member = new Member();
+  const request = { ver: "3.5.0" };
+  expect(member.apply(requestOf("clusterVersionSet", request), {})).toEqual({
+    type: "membership",
+    command: { kind: "clusterVersionSet", request },
+  });
+  expect(member.apply(newInternalRaftRequest(), {})).toEqual({ type: "unknown" });
+  // Of several the first counts in etcd's order.
+  const both = newInternalRaftRequest({
+    put: put("a"),
+    deleteRange: newDeleteRangeRequest(),
+    authEnable: {},
+  });
+  expect(member.apply(both, {})).toMatchObject({ type: "answered", response: { header: { revision: 2 } } });
+});
+
+test("a request without a header is nobody's", () => {
+  const member = withUsers();
+  expect(member.apply(newInternalRaftRequest({ put: put("a") }), {})).toEqual({
+    type: "refused",
+    error: RPC_ERRORS.userEmpty,
+  });
+});
+
+test("who logs in gets a token with the index before the entry's, as etcd 3.5 counts", () => {
+  const member = withUsers();
+  const answer = member.apply(
+    requestOf("authenticate", { name: "alice", password: "", simpleToken: "AbC" }),
+    { index: 40 },
+  );
+  expect(answer).toMatchObject({ type: "answered", response: { token: "AbC.39" } });
+  expect(member.machine.auth.callerOfToken("AbC.39", 0).username).toBe("alice");
+});
+
+test("a write beyond the quota is done, and refused all the same", () => {
+  const member = new Member({ quotaBytes: 400 });
+  expect(member.serve("put", put("a")).type).toBe("answered");
+  expect(member.serve("put", put("b", { value: new Uint8Array(100) }))).toEqual({
+    type: "refused",
+    error: RPC_ERRORS.noSpace,
+  });
+  expect(member.machine.kv.revision).toBe(3);
+  const txn = newTxnRequest({ success: [newRequestOp({ requestPut: put("c") })] });
+  expect(member.serve("txn", txn)).toEqual({ type: "refused", error: RPC_ERRORS.noSpace });
+  expect(member.machine.kv.revision).toBe(4);
+  expect(member.serve("deleteRange", newDeleteRangeRequest({ key: bytes("a") })).type).toBe("answered");
+  // What is wrong anyway is refused for that.
+  expect(member.serve("put", put("a", { lease: 5n }))).toEqual({
+    type: "refused",
+    error: RPC_ERRORS.leaseNotFound,
+  });
+});
+
+test("without space nothing is put and nothing granted, all else goes on", () => {
+  const member = new Member();
+  member.must("put", put("a"));
+  member.must("leaseGrant", grant(1n));
+  expect(member.must("alarm", alarm(activate, nospace))).toMatchObject({
+    alarms: [{ memberId: 1n, alarm: nospace }],
+  });
+  const refused = { type: "refused", error: RPC_ERRORS.noSpace };
+  const writing = [newRequestOp({ requestPut: put("b") })];
+  const inside = newTxnRequest({ success: writing });
+  expect(member.serve("put", put("b"))).toEqual(refused);
+  expect(member.serve("leaseGrant", grant(2n))).toEqual(refused);
+  expect(member.serve("txn", inside)).toEqual(refused);
+  expect(member.serve("txn", newTxnRequest({ failure: writing }))).toEqual(refused);
+  // A transaction in a transaction is not looked into, by no member.
+  expect(member.serve("txn", newTxnRequest({ success: [newRequestOp({ requestTxn: inside })] })).type).toBe(
+    "answered",
+  );
+  expect(member.machine.kv.revision).toBe(3);
+  expect(member.serve("leaseRevoke", newLeaseRevokeRequest({ id: 1n })).type).toBe("answered");
+  expect(member.serve("compaction", newCompactionRequest({ revision: 2 })).type).toBe("answered");
+  expect(member.serve("deleteRange", newDeleteRangeRequest({ key: bytes("a") })).type).toBe("answered");
+  member.must("alarm", alarm(deactivate, nospace));
+  expect(member.serve("put", put("b")).type).toBe("answered");
+});
+
+test("where data differ nothing is written, and the alarm outlives a restart", () => {
+  const member = new Member();
+  member.must("leaseGrant", grant(1n));
+  member.must("alarm", alarm(activate, corrupt));
+  member.restart();
+  const before = member.contents;
+  const refused = { type: "refused", error: RPC_ERRORS.corrupt };
+  const outcomes = [
+    member.serve("put", put("b")),
+    member.serve("range", rangeOf("b")),
+    member.serve("deleteRange", newDeleteRangeRequest({ key: bytes("a") })),
+    member.serve("txn", newTxnRequest()),
+    member.serve("compaction", newCompactionRequest()),
+    member.serve("leaseGrant", grant(2n)),
+    member.serve("leaseRevoke", newLeaseRevokeRequest({ id: 1n })),
+  ];
+  for (const outcome of outcomes) expect(outcome).toEqual(refused);
+  expect(member.contents).toEqual(before);
+  expect(member.serve("leaseCheckpoint", newLeaseCheckpointRequest()).type).toBe("answered");
+  expect(member.serve("authUserList", {}).type).toBe("answered");
+});
+
+test("an alarm that is over leaves another in force", () => {
+  const member = new Member();
+  for (const kind of [corrupt, nospace]) member.must("alarm", alarm(activate, kind));
+  member.must("alarm", alarm(deactivate, nospace));
+  expect(member.serve("put", put("a"))).toEqual({ type: "refused", error: RPC_ERRORS.corrupt });
+});
+
+test("alarms are listed, raised and taken back; what nobody knows does nothing", () => {
+  const member = new Member();
+  const alarms = (request: ReturnType<typeof alarm>): unknown => member.must("alarm", request);
+  alarms(alarm(activate, nospace, 2n));
+  expect(alarms(alarm(activate, nospace, 2n))).toMatchObject({ alarms: [{ memberId: 2n, alarm: nospace }] });
+  expect(alarms(alarm(get, none, 9n))).toMatchObject({ alarms: [{ memberId: 2n, alarm: nospace }] });
+  expect(alarms(alarm(get, corrupt))).toMatchObject({ alarms: [] });
+  for (const request of [
+    alarm(deactivate, nospace, 1n),
+    alarm(deactivate, none, 0n),
+    alarm(activate, none),
+    alarm(activate, 9),
+    alarm(9, nospace),
+  ]) {
+    expect(alarms(request)).toMatchObject({ alarms: [] });
+  }
+  expect(alarms(alarm(deactivate, nospace, 2n))).toMatchObject({
+    alarms: [{ memberId: 2n, alarm: nospace }],
+  });
+  expect(alarms(alarm(get, none))).toMatchObject({ alarms: [] });
+});
+
+test("an alarm does not take permissions out of force", () => {
+  const member = withUsers();
+  member.must("alarm", alarm(activate, nospace));
+  expect(member.serve("authDisable", {})).toEqual({ type: "refused", error: RPC_ERRORS.userEmpty });
+  expect(member.serve("deleteRange", newDeleteRangeRequest({ key: bytes("a") }), member.as("x"))).toEqual({
+    type: "refused",
+    error: RPC_ERRORS.permissionDenied,
+  });
+});
+
+// --- transactions whose reads fail on the member that is asked, while the others leave them out ---
+
+/** Puts `a`, and reads what makes trouble. */
+const putAndRead = (read: ReturnType<typeof rangeOf>): TxnRequest =>
+  newTxnRequest({ success: [newRequestOp({ requestRange: read }), newRequestOp({ requestPut: put("a") })] });
+
+test.each([
+  [
+    "of a revision to come",
+    () => newRangeRequest({ key: bytes("a"), revision: 99 }),
+    RPC_ERRORS.futureRevision,
+  ],
+  ["of what is compacted", () => newRangeRequest({ key: bytes("a"), revision: 2 }), RPC_ERRORS.compacted],
+  ["of what alice may not read", () => rangeOf("b"), RPC_ERRORS.permissionDenied],
+  [
+    "in an order that there is not",
+    () => newRangeRequest({ key: bytes("a"), sortTarget: 9 }),
+    RPC_ERRORS.invalidSortOption,
+  ],
+])("a read %s is refused, and the writes beside it are done", (_, read, error) => {
+  const members = [withUsers(), withUsers()] as const;
+  for (const member of members) {
+    for (const key of ["a", "a", "a"]) member.must("put", put(key), member.as("root"));
+    member.must("compaction", newCompactionRequest({ revision: 3 }));
+  }
+  const [asked, other] = members;
+  const request = requestOf("txn", putAndRead(read()), asked.as("alice"));
+  expect(asked.apply(request, { isServing: true })).toEqual({ type: "refused", error });
+  expect(other.apply(request, { isServing: false }).type).toBe("answered");
+  expect(asked.machine.kv.revision).toBe(5);
+  expect(asked.contents).toEqual(other.contents);
+});
+
+test("where the writes are refused, too, nothing is done anywhere", () => {
+  const [asked, other] = [withUsers(), withUsers()];
+  const before = asked.contents;
+  for (const denied of [put("x"), put("a", { lease: 9n })]) {
+    const txn = newTxnRequest({
+      success: [newRequestOp({ requestRange: rangeOf("b") }), newRequestOp({ requestPut: denied })],
+    });
+    const request = requestOf("txn", txn, asked.as("alice"));
+    expect(asked.apply(request, { isServing: true }).type).toBe("refused");
+    expect(other.apply(request, {}).type).toBe("refused");
+  }
+  expect(asked.contents).toEqual(before);
+  expect(other.contents).toEqual(before);
+});

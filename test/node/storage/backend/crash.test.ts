@@ -1,0 +1,119 @@
+/** A process that is killed at any moment, and disks that do not do what they should. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { globSync, openSync, readFileSync, truncateSync, writeSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { EnvironmentError } from "../../../../src/lib/errors.ts";
+import { silentLogger } from "../../../../src/lib/logger.ts";
+import { openBackend } from "../../../../src/node/storage/backend/open-backend.ts";
+import type { SqliteBackend } from "../../../../src/node/storage/backend/sqlite-backend.ts";
+import { fill, snapFolder } from "./support/files.ts";
+import { write } from "./support/key-values.ts";
+import { objectionToWindow } from "./support/window.ts";
+
+const PROGRAM = join(import.meta.dirname, "support/window-program.ts");
+const KILLS = 6;
+
+const open = (folder: string): Promise<SqliteBackend> =>
+  openBackend({ folder, logger: silentLogger }, { isNew: false, snapshotIndex: 0 });
+
+/** Runs until it has said so many lines that begin with `durable`, and is killed. @returns the last it said. */
+async function killedAfter(folder: string, lines: number): Promise<{ opened: number; durable: number }> {
+  const child = spawn(process.execPath, [PROGRAM, folder], { stdio: ["ignore", "pipe", "inherit"] });
+  const ended = once(child, "exit");
+  let said = "";
+  for await (const chunk of child.stdout) {
+    said += String(chunk);
+    if ((said.match(/^durable \d+$/gm)?.length ?? 0) >= lines) break;
+  }
+  child.kill("SIGKILL");
+  await ended;
+  const last = (word: string): number =>
+    Number([...said.matchAll(new RegExp(`^${word} (\\d+)$`, "gm"))].at(-1)?.[1]);
+  return { opened: last("opened"), durable: last("durable") };
+}
+
+test("what was durable is there after a kill, and nothing by halves", async () => {
+  const folder = snapFolder();
+  let before = 0;
+  for (let kill = 0; kill < KILLS; kill += 1) {
+    const { opened, durable } = await killedAfter(folder, 1 + 9 * (kill % 3));
+    expect(opened).toBe(before);
+    const backend = await open(folder);
+    expect(backend.consistentIndex).toBeGreaterThanOrEqual(durable);
+    expect(objectionToWindow(backend)).toBeUndefined();
+    before = backend.consistentIndex;
+    await backend.close();
+  }
+});
+
+/** Everything that was written and not moved into the file, as a crash leaves it. */
+async function crashed(): Promise<{ readonly folder: string; readonly log: string }> {
+  const folder = snapFolder();
+  await killedAfter(folder, 3);
+  const [log = ""] = globSync("*-wal", { cwd: folder });
+  return { folder, log: join(folder, log) };
+}
+
+test("a log of SQLite's that is cut off takes back whole transactions", async () => {
+  const { folder, log } = await crashed();
+  const { length } = readFileSync(log);
+  expect(length).toBeGreaterThan(0);
+  truncateSync(log, Math.floor(length * 0.6));
+  const backend = await open(folder);
+  onTestFinished(() => backend.close());
+  expect(objectionToWindow(backend)).toBeUndefined();
+});
+
+test("a log of SQLite's in which something is changed takes back all from there on", async () => {
+  const { folder, log } = await crashed();
+  const { length } = readFileSync(log);
+  const file = openSync(log, "r+");
+  writeSync(file, Buffer.from("damaged"), 0, undefined, Math.floor(length * 0.4));
+  const backend = await open(folder);
+  onTestFinished(() => backend.close());
+  expect(objectionToWindow(backend)).toBeUndefined();
+});
+
+test("a file that is damaged is told when it is read, and so is what to do", async () => {
+  const folder = snapFolder();
+  const first = await open(folder);
+  fill(5000, 5000)(first);
+  await first.close();
+  const [name = ""] = globSync("*.sqlite", { cwd: folder });
+  const path = join(folder, name);
+  const { length } = readFileSync(path);
+  const file = openSync(path, "r+");
+  for (let at = 4096 * 4; at < length; at += 4096) writeSync(file, Buffer.alloc(64, 0xff), 0, undefined, at);
+  let failure: unknown;
+  try {
+    const backend = await open(folder);
+    onTestFinished(() => backend.close());
+    for (const _ of backend.revisions(0));
+  } catch (error) {
+    failure = error;
+  }
+  expect(failure).toBeInstanceOf(EnvironmentError);
+  expect(failure).toMatchObject({
+    code: "backend_damaged",
+    message: expect.stringContaining(path) as string,
+  });
+  expect(String(failure)).toContain("remove this member from the cluster and add it again");
+});
+
+test("a transaction beyond bounds ends with the entry that makes it so, and waits for the disk", async () => {
+  const folder = snapFolder();
+  const backend = await open(folder);
+  onTestFinished(() => backend.close());
+  const value = "v".repeat(1_000_000);
+  for (let index = 2; index < 400; index += 1) {
+    write(backend, index, 0, value);
+    backend.setConsistentIndex(index, 1);
+  }
+  // Never committed by whoever uses it, and nearly all of it is.
+  expect(backend.changes).toBeLessThan(100);
+  await backend.makeDurable();
+  expect([...backend.revisions(0)]).toHaveLength(398);
+  expect(backend.size).toBeGreaterThan(398_000_000);
+});

@@ -1,0 +1,47 @@
+import { createHash } from "node:crypto";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { silentLogger } from "../../../../src/lib/logger.ts";
+import type { Backend } from "../../../../src/node/storage/backend/backend.ts";
+import { exportForEtcd, exportSnapshot } from "../../../../src/node/storage/backend/export-backend.ts";
+import { openBackend } from "../../../../src/node/storage/backend/open-backend.ts";
+import { bboltOf, fill, snapFolder, writeBbolt } from "./support/files.ts";
+
+async function folderWith(filling: (backend: Backend) => void): Promise<string> {
+  const folder = snapFolder();
+  const backend = await openBackend({ folder, logger: silentLogger }, { isNew: true, snapshotIndex: 0 });
+  filling(backend);
+  await backend.close();
+  return folder;
+}
+
+test("what goes to an etcd is what came from one", async () => {
+  const folder = await folderWith(fill(3000, 3100));
+  const path = join(folder, "db");
+  const expected = await bboltOf(fill(3000, 3100));
+  const exported = { path, revision: 3000, consistentIndex: 3100, bytes: expected.length };
+  expect(await exportForEtcd(folder)).toEqual(exported);
+  expect(readFileSync(path)).toEqual(expected);
+  expect(await exportForEtcd(folder)).toEqual(exported);
+  await writeBbolt(path, fill(3001, 3101));
+  await expect(exportForEtcd(folder)).rejects.toThrow("is of entry 3101, ours of 3100");
+});
+
+test("a snapshot ends with the hash of all before", async () => {
+  const folder = await folderWith(fill(30, 31));
+  const path = join(folder, "..", "saved");
+  const { bytes } = await exportSnapshot(folder, path);
+  const saved = readFileSync(path);
+  expect(saved.length).toBe(bytes + 32);
+  expect(saved.subarray(bytes)).toEqual(createHash("sha256").update(saved.subarray(0, bytes)).digest());
+  await expect(exportSnapshot(folder, path)).rejects.toThrow("is there already");
+});
+
+test("where there is nothing to export nothing is written", async () => {
+  const folder = snapFolder();
+  await expect(exportForEtcd(folder)).rejects.toThrow("there is no v3 database of a quorate");
+  writeFileSync(join(folder, "v3-0000000000000001.sqlite"), "damaged");
+  await expect(exportForEtcd(folder)).rejects.toThrow("it is no SQLite database");
+  expect(readdirSync(folder)).toEqual(["v3-0000000000000001.sqlite"]);
+});

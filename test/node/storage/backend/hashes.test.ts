@@ -1,0 +1,106 @@
+import { crc32c } from "@node-rs/crc32";
+import { expect, test } from "vitest";
+import { MemoryBackend } from "../../../../src/node/storage/backend/memory-backend.ts";
+import { encodeRevisionKey } from "../../../../src/node/storage/backend/revision-key.ts";
+import { keyValue } from "./support/key-values.ts";
+
+type Change = readonly [main: number, key: string, value?: string];
+
+/** A change without a value is a deletion. */
+function backendOf(changes: readonly Change[]): MemoryBackend {
+  const backend = new MemoryBackend();
+  for (const [main, key, value] of changes)
+    backend.putRevision(main, 0, value === undefined, keyValue(key, value));
+  return backend;
+}
+
+/** Of exactly these changes. */
+function hashOfAll(changes: readonly Change[]): number {
+  const parts = changes.flatMap(([main, key, value]) => [
+    encodeRevisionKey(main, 0, value === undefined),
+    keyValue(key, value),
+  ]);
+  return crc32c(Buffer.concat([Buffer.from("key"), ...parts]));
+}
+
+const HISTORY: readonly Change[] = [
+  [2, "a", "1"],
+  [3, "b", "1"],
+  [4, "a", "2"],
+  [5, "b"],
+  [6, "c", "1"],
+  [7, "a", "3"],
+  [8, "b", "2"],
+];
+
+const hashKv = (changes: readonly Change[], revision: number, compact: number): Promise<number> =>
+  backendOf(changes).takeView().hashKv(revision, compact);
+
+test("before any compaction, all revisions up to the one asked for count", async () => {
+  for (let revision = 1; revision <= 8; revision += 1)
+    expect(await hashKv(HISTORY, revision, -1)).toBe(hashOfAll(HISTORY.filter(([main]) => main <= revision)));
+});
+
+test.each([
+  { compact: 4, revision: 4, counted: [3, 4] },
+  { compact: 4, revision: 5, counted: [4, 5] },
+  { compact: 4, revision: 8, counted: [5, 6, 7, 8] },
+  { compact: 5, revision: 5, counted: [4] },
+  { compact: 5, revision: 6, counted: [4, 6] },
+  { compact: 7, revision: 8, counted: [6, 7, 8] },
+])("compacted to $compact, at $revision: $counted", async ({ compact, revision, counted }) => {
+  const expected = hashOfAll(HISTORY.filter(([main]) => counted.includes(main)));
+  expect(await hashKv(HISTORY, revision, compact)).toBe(expected);
+  // The same where what was compacted is removed already.
+  const removed = HISTORY.filter(([main]) => main > compact || keptByCompaction(main, compact));
+  expect(await hashKv(removed, revision, compact)).toBe(expected);
+});
+
+/** The newest of its key up to there, and no older tombstone. */
+function keptByCompaction(main: number, compact: number): boolean {
+  const [, key, value] = HISTORY.find(([each]) => each === main) ?? [0, ""];
+  const newer = HISTORY.some(([each, other]) => other === key && each > main && each <= compact);
+  return !newer && (value !== undefined || main === compact);
+}
+
+test("where all keys are gone, nothing that is compacted counts", async () => {
+  const gone: readonly Change[] = [
+    [2, "a", "1"],
+    [3, "a"],
+  ];
+  expect(await hashKv(gone, 3, 3)).toBe(hashOfAll([]));
+});
+
+test("where all keys are gone that were there when it was compacted, all of them count again, as in etcd", async () => {
+  const gone: readonly Change[] = [
+    [2, "a", "1"],
+    [3, "b", "1"],
+    [4, "a"],
+    [5, "b"],
+  ];
+  expect(await hashKv(gone, 4, 3)).toBe(hashOfAll(gone.slice(1, 3)));
+  expect(await hashKv(gone, 5, 3)).toBe(hashOfAll(gone));
+  const another: readonly Change[] = [...gone, [6, "c", "1"]];
+  expect(await hashKv(another, 6, 3)).toBe(hashOfAll(another.slice(2)));
+});
+
+test("for a compaction, a key that was deleted at its very revision is left, as in etcd", async () => {
+  const gone: readonly Change[] = [
+    [2, "a", "1"],
+    [3, "b", "1"],
+    [4, "a"],
+    [5, "b"],
+  ];
+  const view = backendOf(gone).takeView();
+  expect(await view.hashKv(5, 3)).toBe(hashOfAll(gone));
+  expect(await view.hashKv(5, 3, true)).toBe(hashOfAll(gone.slice(2)));
+});
+
+test("the hash of all leaves out where the member stands in the log", async () => {
+  const backend = backendOf(HISTORY);
+  const before = await backend.takeView().hash();
+  backend.setConsistentIndex(12, 3);
+  expect(await backend.takeView().hash()).toBe(before);
+  backend.put("meta", "scheduledCompactRev", new Uint8Array(17));
+  expect(await backend.takeView().hash()).not.toBe(before);
+});

@@ -1,0 +1,28 @@
+import { expect, test } from "vitest";
+import { decodeRevisionKey, encodeRevisionKey } from "../../../../src/node/storage/backend/revision-key.ts";
+
+const hex = (key: Uint8Array): string => Buffer.from(key).toString("hex");
+
+test("a key is main and sub, and t after a tombstone's", () => {
+  expect(hex(encodeRevisionKey(2, 1, false))).toBe("00000000000000025f0000000000000001");
+  expect(hex(encodeRevisionKey(0x1234_5678_9abc, 0, true))).toBe("0000123456789abc5f000000000000000074");
+});
+
+test("a key is read back", () => {
+  for (const [main, sub, isTombstone] of [
+    [2, 0, false],
+    [255, 256, true],
+    [Number.MAX_SAFE_INTEGER, 2 ** 32 + 7, false],
+  ] as const)
+    expect(decodeRevisionKey(encodeRevisionKey(main, sub, isTombstone))).toEqual({ main, sub, isTombstone });
+});
+
+test.each([
+  ["nothing", ""],
+  ["too short", "00000000000000025f00000000000000"],
+  ["another separator", "00000000000000025e0000000000000001"],
+  ["another mark", "00000000000000025f000000000000000175"],
+  ["a number that is none of ours", "ff000000000000025f0000000000000001"],
+])("%s is no key", (_, text) => {
+  expect(() => decodeRevisionKey(Buffer.from(text, "hex"))).toThrow("there is no revision with the key");
+});

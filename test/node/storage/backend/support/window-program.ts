@@ -1,0 +1,45 @@
+/**
+ * Writes into a backend until it is killed, or until the disk is full. Entry `n` puts revision `n` and takes away the one
+ * that is `WINDOW` before it; so what is there can be told from the consistent index. Says what is durable.
+ */
+import { mkdirSync } from "node:fs";
+import { setImmediate } from "node:timers/promises";
+import { silentLogger } from "../../../../../src/lib/logger.ts";
+import type { Backend } from "../../../../../src/node/storage/backend/backend.ts";
+import { openBackend } from "../../../../../src/node/storage/backend/open-backend.ts";
+import { write } from "./key-values.ts";
+import { objectionToWindow, WINDOW } from "./window.ts";
+
+const [folder = "", valueBytes = "200"] = process.argv.slice(2);
+const value = "v".repeat(Number(valueBytes));
+
+mkdirSync(folder, { recursive: true });
+const backend: Backend = await openBackend(
+  { folder, logger: silentLogger },
+  { isNew: false, snapshotIndex: 0 },
+);
+const stopped = new AbortController();
+async function tellFailure(): Promise<void> {
+  const { code, message } = await backend.failed;
+  console.log(`failed ${code} ${message}`);
+  stopped.abort();
+}
+void tellFailure();
+console.log(`opened ${backend.consistentIndex}`);
+console.log(objectionToWindow(backend) ?? "intact");
+
+async function tellDurable(): Promise<void> {
+  console.log(`durable ${await backend.makeDurable()}`);
+}
+
+for (let index = Math.max(1, backend.consistentIndex) + 1; !stopped.signal.aborted; index += 1) {
+  write(backend, index, 0, value);
+  if (index - WINDOW > 1) backend.deleteRevisions([{ main: index - WINDOW, sub: 0 }]);
+  backend.put("lease", "\u0001", Buffer.from(`${index}`));
+  backend.setConsistentIndex(index, 1);
+  if (index % 37 === 0) backend.commit();
+  if (index % 211 === 0) tellDurable().catch(() => {});
+  if (index % 701 === 0) backend.defragment().catch(() => {});
+  if (index % 20 === 0) await setImmediate();
+}
+await backend.close();

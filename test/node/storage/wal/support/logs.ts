@@ -1,0 +1,59 @@
+/** Logs on disk, for tests. */
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll } from "vitest";
+import type { LogFields, Logger } from "../../../../../src/lib/logger.ts";
+import { silentLogger } from "../../../../../src/lib/logger.ts";
+import { type Entry, EntryType } from "../../../../../src/node/raft/message.ts";
+import type { WalOptions } from "../../../../../src/node/storage/wal/file-wal.ts";
+import { formatSegmentName, type SegmentName } from "../../../../../src/node/storage/wal/segment-name.ts";
+
+export const METADATA = { nodeId: 0x8e9e05c52164694dn, clusterId: 0xcdf818194e3a8c32n };
+
+const all = mkdtempSync(join(tmpdir(), "quorate-wal-"));
+afterAll(() => rmSync(all, { recursive: true, force: true }));
+
+/** A folder that goes when the tests of the file are over. */
+export function temporaryFolder(): string {
+  return mkdtempSync(join(all, "folder-"));
+}
+
+export function optionsFor(directory: string, more: Partial<WalOptions> = {}): WalOptions {
+  return { directory, logger: silentLogger, ...more };
+}
+
+/** An entry whose data say which it is. */
+export function entryAt(index: number, term = 1, bytes = 40): Entry {
+  const data = new Uint8Array(bytes).fill(1 + (index % 250));
+  return { type: EntryType.normal, term, index, data };
+}
+
+/** Entries `[from, to]`. */
+export function entriesFrom(from: number, to: number, term = 1, bytes = 40): Entry[] {
+  return Array.from({ length: to - from + 1 }, (_, i) => entryAt(from + i, term, bytes));
+}
+
+export function segmentPath(directory: string, name: SegmentName): string {
+  return join(directory, formatSegmentName(name));
+}
+
+/** Writes a log of one segment. @returns its folder. */
+export function oneSegment(bytes: Uint8Array): string {
+  const directory = temporaryFolder();
+  writeFileSync(segmentPath(directory, { sequence: 0, index: 0 }), bytes);
+  return directory;
+}
+
+/** A segment that a real etcd wrote, without the zeros at its end. */
+export function golden(version: "3.4.23" | "3.5.16"): Uint8Array {
+  return new Uint8Array(readFileSync(join(import.meta.dirname, `../golden/etcd-${version}.wal`)));
+}
+
+/** A log of lines that can be looked at. */
+export function recordingLogger(): { readonly logger: Logger; readonly lines: [string, LogFields][] } {
+  const lines: [string, LogFields][] = [];
+  const write = (msg: string, fields: LogFields = {}): void => void lines.push([msg, fields]);
+  const logger: Logger = { ...silentLogger, info: write, warn: write, error: write, named: () => logger };
+  return { logger, lines };
+}

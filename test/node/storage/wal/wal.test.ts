@@ -1,0 +1,400 @@
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { join } from "node:path";
+import * as fc from "fast-check";
+import { describe, expect, test } from "vitest";
+import type { Entry } from "../../../../src/node/raft/message.ts";
+import { readContents } from "../../../../src/node/storage/wal/contents.ts";
+import { listSegments, readRecords } from "../../../../src/node/storage/wal/log-reader.ts";
+import type { Wal, WalContents, WalWrite } from "../../../../src/node/storage/wal/ports.ts";
+import { RecordType } from "../../../../src/node/storage/wal/record.ts";
+import { createWal, openWal, validMarks, walExists } from "../../../../src/node/storage/wal/wal.ts";
+import {
+  entriesFrom,
+  entryAt,
+  golden,
+  METADATA,
+  oneSegment,
+  optionsFor,
+  recordingLogger,
+  segmentPath,
+  temporaryFolder,
+} from "./support/logs.ts";
+
+const START = { index: 0, term: 0 };
+const FIRST = { sequence: 0, index: 0 };
+
+const newFolder = (): string => join(temporaryFolder(), "wal");
+
+const save = (entries: readonly Entry[], commit: number, term = 1): WalWrite => ({
+  entries,
+  hardState: { term, vote: 3n, commit },
+});
+
+async function contentsOf(directory: string, start = START): Promise<WalContents> {
+  const { wal, contents } = await openWal(optionsFor(directory), start);
+  await wal.close();
+  return contents;
+}
+
+async function withWal<T>(wal: Wal, work: () => Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } finally {
+    await wal.close();
+  }
+}
+
+describe("a new log", () => {
+  test("begins with what it was founded on, or is not there at all", async () => {
+    const directory = newFolder();
+    expect(walExists(directory)).toBe(false);
+    mkdirSync(`${directory}.tmp`);
+    writeFileSync(`${directory}.tmp/left-over`, "");
+    const founding = save(entriesFrom(1, 3), 3);
+    await (await createWal(optionsFor(directory), METADATA, founding)).close();
+    expect(walExists(directory)).toBe(true);
+    expect(existsSync(`${directory}.tmp`)).toBe(false);
+    expect(readdirSync(directory)).toEqual(["0000000000000000-0000000000000000.wal"]);
+    expect(statSync(directory).mode & 0o777).toBe(0o700);
+    const file = statSync(segmentPath(directory, FIRST));
+    expect([file.size, file.mode & 0o777]).toEqual([64_000_000, 0o600]);
+    expect(await contentsOf(directory)).toEqual({ metadata: METADATA, ...founding });
+    expect(validMarks(directory)).toEqual([{ ...START, confState: undefined }]);
+  });
+
+  test("takes the place of an empty folder, and of no other", async () => {
+    const directory = newFolder();
+    mkdirSync(directory);
+    await (await createWal(optionsFor(directory), METADATA)).close();
+    expect(walExists(directory)).toBe(true);
+    const full = newFolder();
+    mkdirSync(full);
+    writeFileSync(join(full, "notes.txt"), "");
+    await expect(createWal(optionsFor(full), METADATA)).rejects.toMatchObject({
+      code: "wal_open",
+      message: expect.stringContaining(full),
+    });
+  });
+});
+
+describe("a log that goes on", () => {
+  test("has in order what was written over several starts", async () => {
+    const directory = newFolder();
+    const first = await createWal(optionsFor(directory), METADATA);
+    await first.append([save(entriesFrom(1, 3), 2), save([entryAt(4)], 3)], true);
+    await first.close();
+    const second = await openWal(optionsFor(directory), START);
+    expect(second.contents.entries).toEqual(entriesFrom(1, 4));
+    await second.wal.append([save(entriesFrom(3, 6, 2), 4, 2)], true);
+    await second.wal.append([{ entries: [], hardState: { term: 2, vote: 3n, commit: 6 } }], false);
+    await second.wal.mark({ index: 5, term: 2, confState: undefined });
+    await second.wal.append([save([entryAt(7, 2)], 6, 2)], true);
+    await second.wal.close();
+    expect(await contentsOf(directory)).toEqual({
+      metadata: METADATA,
+      hardState: { term: 2, vote: 3n, commit: 6 },
+      entries: [...entriesFrom(1, 2), ...entriesFrom(3, 6, 2), entryAt(7, 2)],
+    });
+    expect(validMarks(directory).map(({ index }) => index)).toEqual([0, 5]);
+    expect((await contentsOf(directory, { index: 5, term: 2 })).entries).toEqual([
+      entryAt(6, 2),
+      entryAt(7, 2),
+    ]);
+  });
+
+  test("goes on after a snapshot that lies beyond its end", async () => {
+    const directory = newFolder();
+    const wal = await createWal(optionsFor(directory), METADATA, save(entriesFrom(1, 3), 3));
+    await withWal(wal, async () => {
+      const confState = {
+        voters: [1n, 2n],
+        votersOutgoing: [],
+        learners: [3n],
+        learnersNext: [],
+        autoLeave: false,
+      };
+      await wal.mark({ index: 100, term: 2, confState });
+      await wal.append([save([entryAt(101, 2)], 101, 2)], true);
+    });
+    expect(validMarks(directory).at(-1)?.confState?.learners).toEqual([3n]);
+    expect((await contentsOf(directory, { index: 100, term: 2 })).entries).toEqual([entryAt(101, 2)]);
+  });
+
+  test("is one that etcd began", async () => {
+    for (const version of ["3.4.23", "3.5.16"] as const) {
+      const directory = oneSegment(golden(version));
+      const { wal, contents } = await openWal(optionsFor(directory), { index: 21, term: 2 });
+      const { index = 0, term = 0 } = contents.entries.at(-1) ?? {};
+      await wal.append([save([entryAt(index + 1, term)], index, term)], true);
+      await wal.close();
+      expect((await contentsOf(directory)).entries).toHaveLength(index + 1);
+    }
+  });
+
+  test("writes no entry that leaves a gap: that is a fault of ours", async () => {
+    const wal = await createWal(optionsFor(newFolder()), METADATA);
+    await withWal(wal, async () => {
+      await expect(wal.append([save([entryAt(2)], 0)], true)).rejects.toThrow("a log has no gaps");
+    });
+  });
+});
+
+test("a commit index that nothing follows is soon on the disk, for those who read a running member's log", async () => {
+  const directory = newFolder();
+  const wal = await createWal(optionsFor(directory), METADATA);
+  await withWal(wal, async () => {
+    await wal.append([save([entryAt(1)], 0)], true);
+    await wal.append([save([], 1)], false);
+    await expect.poll(() => readContents(directory, START).contents.hardState.commit).toBe(1);
+  });
+});
+
+describe("one sync serves many", () => {
+  test("calls that come while one is under way share the next", async () => {
+    let syncs = 0;
+    const options = optionsFor(newFolder(), { onSync: () => (syncs += 1) });
+    const wal = await createWal(options, METADATA);
+    syncs = 0;
+    await withWal(wal, async () => {
+      const order: number[] = [];
+      const calls = Array.from({ length: 100 }, async (_, i) => {
+        await wal.append([save([entryAt(i + 1)], i)], true);
+        order.push(i);
+      });
+      await Promise.all(calls);
+      expect(syncs).toBe(2);
+      expect(order).toEqual(calls.map((_, i) => i));
+    });
+    expect((await contentsOf(options.directory)).entries).toEqual(entriesFrom(1, 100));
+  });
+
+  test("what needs no sync gets none, and --unsafe-no-fsync gives none to anybody", async () => {
+    let syncs = 0;
+    const count = { onSync: () => (syncs += 1) };
+    const directory = newFolder();
+    const wal = await createWal(optionsFor(directory, count), METADATA);
+    syncs = 0;
+    await wal.append([save([], 0, 2)], false);
+    expect(syncs).toBe(0);
+    // It waits for what must be durable, and for the end at the latest.
+    await wal.close();
+    expect((await contentsOf(directory)).hardState).toMatchObject({ term: 2 });
+    syncs = 0;
+    const unsafe = await createWal(optionsFor(newFolder(), { ...count, unsafeNoFsync: true }), METADATA);
+    await unsafe.append([save([entryAt(1)], 0)], true);
+    await unsafe.close();
+    expect(syncs).toBe(0);
+  });
+});
+
+describe("segments", () => {
+  /** Some sixteen segments, with 4 entries each. */
+  async function manySegments(): Promise<{ readonly directory: string; readonly wal: Wal }> {
+    const directory = newFolder();
+    const wal = await createWal(optionsFor(directory, { segmentBytes: 2048 }), METADATA);
+    const calls: Promise<void>[] = [];
+    for (let index = 1; index <= 64; index += 1)
+      calls.push(wal.append([save([entryAt(index, 1, 400)], index - 1)], true));
+    await Promise.all(calls);
+    return { directory, wal };
+  }
+
+  test("end where they are full, and each says whose log it is and what the state was", async () => {
+    const { directory, wal } = await manySegments();
+    await wal.close();
+    const segments = listSegments(directory);
+    expect(segments.length).toBeGreaterThan(12);
+    expect(segments.map(({ sequence }) => sequence)).toEqual(segments.map((_, i) => i));
+    for (const [i, name] of segments.entries()) {
+      const records = [...readRecords(directory, segments.slice(i))].filter(({ path }) =>
+        path.endsWith(segmentPath("", name)),
+      );
+      const head = [RecordType.crc, RecordType.metadata, i === 0 ? RecordType.snapshot : RecordType.state];
+      expect(records.slice(0, 3).map(({ type }) => type)).toEqual(head);
+      // Full ones are cut off after their last record, a state of 24 bytes; the last one has what is reserved.
+      const { size } = statSync(segmentPath(directory, name));
+      expect(size).toBe(i < segments.length - 1 ? (records.at(-1)?.offset ?? 0) + 24 : 2048);
+    }
+    expect((await contentsOf(directory)).entries).toEqual(entriesFrom(1, 64, 1, 400));
+    expect(readdirSync(directory)).toHaveLength(segments.length);
+  });
+
+  test("are removed once nobody needs them, the oldest first, and never the ones that are needed", async () => {
+    const { directory, wal } = await manySegments();
+    await withWal(wal, async () => {
+      const all = listSegments(directory);
+      await wal.purge(1);
+      expect(listSegments(directory)).toEqual(all);
+      await wal.append([save([], 64)], true);
+      await wal.mark({ index: 30, term: 1, confState: undefined });
+      wal.release(30);
+      await wal.purge(0);
+      expect(listSegments(directory)).toEqual(all);
+      await wal.purge(all.length - 2);
+      expect(listSegments(directory)).toEqual(all.slice(2));
+      await wal.purge(1);
+      const needed = all.findLastIndex(({ index }) => index < 30);
+      expect(listSegments(directory)).toEqual(all.slice(needed));
+      wal.release(10);
+      await wal.purge(1);
+      expect(listSegments(directory)).toEqual(all.slice(needed));
+    });
+    expect((await contentsOf(directory, { index: 30, term: 1 })).entries).toEqual(
+      entriesFrom(31, 64, 1, 400),
+    );
+    await expect(openWal(optionsFor(directory), START)).rejects.toThrow(
+      "no segment that could hold the entry at index 0",
+    );
+  });
+
+  test("that a start does not need may be removed after it", async () => {
+    const { directory, wal } = await manySegments();
+    await wal.append([save([], 64)], true);
+    await wal.mark({ index: 60, term: 1, confState: undefined });
+    await wal.close();
+    const again = await openWal(optionsFor(directory), { index: 60, term: 1 });
+    await withWal(again.wal, async () => {
+      await again.wal.purge(1);
+      expect(listSegments(directory).length).toBeLessThan(3);
+    });
+  });
+
+  test("one that is missing in the middle is named", async () => {
+    const { directory, wal } = await manySegments();
+    await wal.close();
+    const third = listSegments(directory)[3];
+    renameSync(segmentPath(directory, third ?? FIRST), join(directory, "gone"));
+    await expect(openWal(optionsFor(directory), START)).rejects.toMatchObject({
+      code: "wal_mismatch",
+      message: expect.stringContaining("segment 3 is missing before 0000000000000004-"),
+    });
+  });
+
+  test("one that was still being made when the machine stopped is made again", async () => {
+    const { directory, wal } = await manySegments();
+    await wal.close();
+    writeFileSync(join(directory, "0.tmp"), "a segment without its end");
+    await contentsOf(directory);
+    expect(existsSync(join(directory, "0.tmp"))).toBe(false);
+  });
+});
+
+describe("a loss of power", () => {
+  const BASE = 5;
+
+  /** The bytes of a log with 5 durable entries, and of the same log after one more write of many entries. */
+  async function beforeAndAfter(bytesEach: number): Promise<readonly [Uint8Array, Uint8Array]> {
+    const directory = newFolder();
+    const options = optionsFor(directory, { segmentBytes: 20_000 });
+    const wal = await createWal(options, METADATA, save(entriesFrom(1, BASE, 1, bytesEach), BASE));
+    const path = segmentPath(directory, FIRST);
+    const before = new Uint8Array(readFileSync(path));
+    await wal.append([save(entriesFrom(BASE + 1, BASE + 8, 1, bytesEach), BASE + 3)], true);
+    await wal.close();
+    return [before, new Uint8Array(readFileSync(path))];
+  }
+
+  test("leaves out any sectors of the last write: all that was durable is there, and nothing wrong", async () => {
+    for (const bytesEach of [10, 300, 1500]) {
+      const [before, after] = await beforeAndAfter(bytesEach);
+      const complete = entriesFrom(1, BASE + 8, 1, bytesEach);
+      await fc.assert(
+        fc.asyncProperty(fc.array(fc.boolean(), { minLength: 40, maxLength: 40 }), async (written) => {
+          const disk = after.slice();
+          for (const [sector, isWritten] of written.entries()) {
+            const [from, to] = [sector * 512, Math.min((sector + 1) * 512, disk.length)];
+            if (!isWritten && from < disk.length) disk.set(before.subarray(from, to), from);
+          }
+          const directory = oneSegment(disk);
+          const { entries, hardState } = await contentsOf(directory);
+          expect(entries.length).toBeGreaterThanOrEqual(BASE);
+          expect(entries).toEqual(complete.slice(0, entries.length));
+          // Nothing comes back of what was cut off, also after new writes.
+          const { wal } = await openWal(optionsFor(directory), START);
+          await wal.append([save([entryAt(entries.length + 1, 2, 7)], hardState.commit, 2)], true);
+          await wal.close();
+          expect((await contentsOf(directory)).entries).toEqual([
+            ...entries,
+            entryAt(entries.length + 1, 2, 7),
+          ]);
+        }),
+        { numRuns: 100 },
+      );
+    }
+  });
+
+  test("is told, and what was cut off is kept beside it", async () => {
+    const [, after] = await beforeAndAfter(1500);
+    const torn = after.slice();
+    torn.fill(0, 18_944, 20_000);
+    const directory = oneSegment(torn);
+    const { logger, lines } = recordingLogger();
+    const { wal } = await openWal({ directory, logger }, START);
+    await wal.close();
+    const path = segmentPath(directory, FIRST);
+    expect(lines.map(([msg]) => msg)).toEqual([
+      "repairing",
+      "repaired: the last write was cut off, and was not acknowledged to anybody",
+    ]);
+    expect(lines[1]?.[1]).toMatchObject({ path, "broken-path": `${path}.broken` });
+    expect(new Uint8Array(readFileSync(`${path}.broken`))).toEqual(torn);
+    lines.length = 0;
+    await (await openWal({ directory, logger }, START)).wal.close();
+    expect(lines).toEqual([]);
+  });
+
+  test("does not explain damage in what was durable: that is refused, and nothing is changed", async () => {
+    const [, after] = await beforeAndAfter(300);
+    after[400] = (after[400] ?? 0) ^ 1;
+    const directory = oneSegment(after);
+    await expect(openWal(optionsFor(directory), START)).rejects.toMatchObject({
+      code: "wal_corrupt",
+      message: expect.stringMatching(
+        /0000000000000000-0000000000000000\.wal at offset \d+: the checksum is /,
+      ),
+    });
+    expect(readdirSync(directory)).toHaveLength(1);
+    expect(new Uint8Array(readFileSync(segmentPath(directory, FIRST)))).toEqual(after);
+  });
+});
+
+describe("a write that fails", () => {
+  test("is the last: nobody knows what is on the disk after it", async () => {
+    const directory = newFolder();
+    const wal = await createWal(optionsFor(directory, { segmentBytes: 1000 }), METADATA);
+    // The next segment cannot be made.
+    renameSync(directory, `${directory}.moved`);
+    const failing = [
+      wal.append([save([entryAt(1, 1, 2000)], 0)], true),
+      wal.append([save([entryAt(2)], 0)], true),
+    ];
+    for (const call of failing)
+      await expect(call).rejects.toMatchObject({
+        code: "wal_write",
+        message: expect.stringMatching(
+          /cannot write the log in .*: ENOENT.*check the disk, then start this member again/,
+        ),
+      });
+    renameSync(`${directory}.moved`, directory);
+    await expect(wal.append([save([entryAt(3)], 0)], true)).rejects.toMatchObject({ code: "wal_write" });
+    await expect(wal.mark({ index: 1, term: 1, confState: undefined })).rejects.toMatchObject({
+      code: "wal_write",
+    });
+    await wal.close();
+    expect((await contentsOf(directory)).entries).toEqual([entryAt(1, 1, 2000)]);
+  });
+
+  test("a log that is closed takes nothing", async () => {
+    const wal = await createWal(optionsFor(newFolder()), METADATA);
+    await wal.close();
+    await expect(wal.append([save([entryAt(1)], 0)], true)).rejects.toThrow("is closed");
+  });
+});

@@ -1,0 +1,96 @@
+/** What people are told who ask at the wrong place, or in the wrong way. */
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import { createServer as createTlsServer, type TlsOptions } from "node:tls";
+import { expect, onTestFinished, test } from "vitest";
+import { diagnose } from "../../../src/tools/ctl/diagnose.ts";
+import { openTls, type TlsFlags } from "../../../src/tools/ctl/tls.ts";
+import { HAS_OPENSSL, makeAuthority } from "../../support/certificates.ts";
+
+const NO_FILES: TlsFlags = { cert: "", key: "", cacert: "", insecureSkipTlsVerify: false, serverName: "" };
+const FLAGS = { authority: "--cacert=FILE", certificate: "--cert=FILE --key=FILE" };
+
+/** @returns what is said about it, with HERE for its address. */
+async function told(
+  scheme: string,
+  server: Server,
+  files: Partial<TlsFlags> = {},
+): Promise<string | undefined> {
+  server.on("connection", (socket: Socket) => socket.on("error", () => undefined)).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  onTestFinished(() => void server.close());
+  const here = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const tls = await openTls({ ...NO_FILES, ...files });
+  return (await diagnose(`${scheme}://${here}`, { tls, flags: FLAGS, environment: {} }))?.replaceAll(
+    here,
+    "HERE",
+  );
+}
+
+const answering = (answer: string): Server =>
+  createServer((socket) => socket.once("data", () => socket.end(answer)));
+
+test.for([
+  ["HTTP/1.1 404 Not Found\r\n\r\n", undefined],
+  [
+    'HTTP/1.1 200 OK\r\n\r\n[{"id":1}]',
+    "HERE is where members reach each other: clients have another port, mostly 2379",
+  ],
+  ["-ERR unknown command\r\n", "HERE is no etcd"],
+  [
+    "\x15\x03\x01\0\x02\x02\x46",
+    "HERE speaks TLS: --endpoints=https://HERE, with --cacert=FILE of its authority",
+  ],
+] as const)("somebody who answers %j", async ([answer, hint]) => {
+  expect(await told("http", answering(answer))).toBe(hint);
+});
+
+test("a port where nobody listens", async () => {
+  const server = createServer().listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  server.close();
+  await once(server, "close");
+  const asked = { tls: await openTls(NO_FILES), flags: FLAGS, environment: {} };
+  expect(await diagnose(`http://127.0.0.1:${port}`, asked)).toContain(`nothing listens on 127.0.0.1:${port}`);
+});
+
+test("somebody who takes connections and says nothing", async () => {
+  expect(await told("http", createServer())).toContain("HERE takes connections and says nothing");
+});
+
+test("a proxy on the way is named", async () => {
+  const environment = { HTTPS_PROXY: "http://proxy.example:3128" };
+  const asked = { tls: await openTls(NO_FILES), flags: FLAGS, environment };
+  expect(await diagnose("http://10.0.0.1:2379", asked)).toContain("the proxy proxy.example:3128");
+});
+
+test.skipIf(!HAS_OPENSSL)("what TLS can have against us", async () => {
+  const authority = makeAuthority();
+  const { certFile, keyFile } = authority.issue("server");
+  const own = { cert: readFileSync(certFile), key: readFileSync(keyFile) };
+  const https = (options: TlsOptions = {}): Server =>
+    createTlsServer({ ...own, ...options }, (socket) => {
+      socket.on("error", () => undefined).once("data", () => socket.end("\0\0\0\x04"));
+    });
+  const cacert = authority.caFile;
+  expect(await told("https", https(), { cacert })).toBeUndefined();
+  expect(await told("https", https(), { insecureSkipTlsVerify: true })).toBeUndefined();
+  expect(await told("https", https())).toContain("of an unknown authority: --cacert=FILE names it");
+  expect(await told("https", answering("HTTP/1.1 400 Bad Request\r\n\r\n"), { cacert })).toBe(
+    "HERE speaks no TLS: --endpoints=http://HERE, without --cacert=FILE and --cert=FILE --key=FILE",
+  );
+  // As etcd's port for clients: whatever is neither HTTP nor expected is cut off without a word.
+  const curt = createServer((socket) =>
+    socket.once("data", (bytes) => {
+      if (bytes[0] === 0x16) socket.destroy();
+      else socket.end("HTTP/1.1 404 Not Found\r\n\r\n");
+    }),
+  );
+  expect(await told("https", curt, { cacert })).toContain("HERE speaks no TLS");
+  const strict = https({ ca: readFileSync(cacert), requestCert: true, rejectUnauthorized: true });
+  expect(await told("https", strict, { cacert })).toBe(
+    "HERE wants a certificate that its authority has signed: --cert=FILE --key=FILE",
+  );
+});

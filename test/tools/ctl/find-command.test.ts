@@ -1,0 +1,47 @@
+import { expect, test } from "vitest";
+import type { CommandGroup } from "../../../src/tools/ctl/command.ts";
+import { findCommand } from "../../../src/tools/ctl/find-command.ts";
+import { toggle, word } from "../../../src/tools/ctl/flags.ts";
+
+const leaf = { summary: "", load: (): never => expect.unreachable() };
+const ROOT: CommandGroup<undefined> = {
+  summary: "",
+  commands: {
+    get: leaf,
+    member: { summary: "", commands: { add: leaf, list: leaf } },
+    "make-mirror": leaf,
+  },
+};
+const FLAGS = { endpoints: word(""), "write-out": word("", "", "w"), hex: toggle("") };
+
+test.each([
+  ["get a", "get", "a"],
+  ["--endpoints x get a", "get", "--endpoints x a"],
+  ["--endpoints=x --hex get a", "get", "--endpoints=x --hex a"],
+  ["-w json member --hex list b", "member list", "-w json --hex b"],
+  // A command's own flags may stand ahead of it, too.
+  ["--data-dir x get a", "get", "--data-dir x a"],
+  ["member --learner add a", "member add", "--learner a"],
+  ["--prefix --rev 5 get a", "get", "--prefix --rev 5 a"],
+  // As far as it is clear which one is meant.
+  ["g a", "get", "a"],
+  ["mem l", "member list", ""],
+])("%s is %s with %s", (line, words, rest) => {
+  expect(findCommand(ROOT, FLAGS, line.split(" "))).toMatchObject({
+    words: words.split(" "),
+    entry: leaf,
+    rest: rest.split(" ").filter((each) => each !== ""),
+  });
+});
+
+test("a line that ends early names a group, and one that goes wrong the word that did", () => {
+  expect(findCommand(ROOT, FLAGS, ["member", "--help"])).toMatchObject({
+    words: ["member"],
+    rest: ["--help"],
+  });
+  for (const [line, words, unknown] of [
+    ["m", [], "m"],
+    ["member lst", ["member"], "lst"],
+  ] as const)
+    expect(findCommand(ROOT, FLAGS, line.split(" "))).toMatchObject({ words, unknown });
+});

@@ -1,0 +1,70 @@
+import { expect, test } from "vitest";
+import { readFlags, time, toggle, valuesOf, whole, word, words } from "../../../src/tools/ctl/flags.ts";
+
+const FLAGS = {
+  prefix: toggle("", false),
+  "keys-only": toggle(""),
+  limit: whole(""),
+  timeout: time("", "5s"),
+  endpoints: words("", ["one"]),
+  "write-out": word("", "simple", "w"),
+  interactive: toggle("", false, "i"),
+};
+
+const read = (line: string): unknown => {
+  const { given, args } = readFlags(FLAGS, line.split(" "));
+  return { args, ...Object.fromEntries(given) };
+};
+
+test("flags stand anywhere, long and short, with their value behind a blank, a = or nothing", () => {
+  expect(read("a --prefix b --limit 5 c")).toEqual({ args: ["a", "b", "c"], prefix: true, limit: 5 });
+  expect(read("--limit=-5 --prefix=false")).toEqual({ args: [], prefix: false, limit: -5 });
+  for (const short of ["-w json", "-w=json", "-wjson", "-iwjson", "-i -w json", "-write-out json"])
+    expect(read(short)).toMatchObject({ "write-out": "json" });
+  expect(read("-i=false -")).toEqual({ args: ["-"], interactive: false });
+  expect(read("a -- --prefix -- b")).toEqual({ args: ["a", "--prefix", "--", "b"] });
+});
+
+test("a list grows, of another flag the last counts", () => {
+  expect(read("--endpoints a,b --endpoints c --timeout 1s --timeout 1m")).toMatchObject({
+    endpoints: ["a", "b", "c"],
+    timeout: 60_000,
+  });
+});
+
+test("what is not given has its default, under its camel-case name", () => {
+  const { given } = readFlags(FLAGS, ["--keys-only"]);
+  expect(valuesOf(FLAGS, given)).toEqual({
+    prefix: false,
+    keysOnly: true,
+    limit: 0,
+    timeout: 5000,
+    endpoints: ["one"],
+    writeOut: "simple",
+    interactive: false,
+  });
+});
+
+test("help is asked for before anything is checked", () => {
+  for (const line of ["--help", "-h", "a --help --nonsense"])
+    expect(readFlags(FLAGS, line.split(" ")).isHelp).toBe(true);
+});
+
+test.each([
+  ["--nonsense", "unknown flag: --nonsense"],
+  ["--limt 1", "unknown flag: --limt"],
+  ["---x", "bad flag syntax: ---x"],
+  ["--=x", "bad flag syntax: --=x"],
+  ["-5", "unknown shorthand flag: '5' in -5"],
+  ["-ix", "unknown shorthand flag: 'x' in -x"],
+  ["--limit", "flag needs an argument: --limit"],
+  ["-w", "flag needs an argument: 'w' in -w"],
+  ["--limit x", 'invalid argument "x" for "--limit" flag: strconv.ParseInt: parsing "x": invalid syntax'],
+  [
+    "-i=x",
+    'invalid argument "x" for "-i, --interactive" flag: strconv.ParseBool: parsing "x": invalid syntax',
+  ],
+  ["--timeout 5", 'invalid argument "5" for "--timeout" flag: time: missing unit in duration "5"'],
+])("%s is refused in the words of etcdctl's library: %s", (line, message) => {
+  expect(() => read(line)).toThrow(expect.objectContaining({ name: "FlagError", message }));
+});

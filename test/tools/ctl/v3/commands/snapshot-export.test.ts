@@ -1,0 +1,81 @@
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { silentLogger } from "../../../../../src/lib/logger.ts";
+import type { Backend } from "../../../../../src/node/storage/backend/backend.ts";
+import { openBackend } from "../../../../../src/node/storage/backend/open-backend.ts";
+import { lockDataDir } from "../../../../../src/node/storage/snap/data-dir-lock.ts";
+import { quorate } from "../../../../cli/support/command.ts";
+import { bboltOf, fill, writeBbolt } from "../../../../node/storage/backend/support/files.ts";
+
+/** A data directory with a database. */
+async function dataDirWith(filling: (backend: Backend) => void): Promise<string> {
+  const dataDir = mkdtempSync(join(tmpdir(), "quorate-export-"));
+  onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }));
+  const folder = join(dataDir, "member/snap");
+  mkdirSync(folder, { recursive: true });
+  const backend = await openBackend({ folder, logger: silentLogger }, { isNew: true, snapshotIndex: 0 });
+  filling(backend);
+  await backend.close();
+  return dataDir;
+}
+
+const exported = async (...args: readonly string[]): ReturnType<typeof quorate> =>
+  quorate(["ctl", "snapshot", "export", ...args]);
+
+test("for an etcd: the same file as of the same data in memory", async () => {
+  const dataDir = await dataDirWith(fill(300, 40));
+  const db = join(dataDir, "member/snap/db");
+  const { code, stdout, stderr } = await exported("--data-dir", dataDir);
+  const expected = await bboltOf(fill(300, 40));
+  expect([code, stderr]).toEqual([0, ""]);
+  expect(stdout).toBe(`exported ${db}: ${expected.length} bytes, revision 300, up to entry 40 of the log\n`);
+  expect(readFileSync(db)).toEqual(expected);
+  // Again, in place of what it has written.
+  expect((await exported("--data-dir", dataDir)).code).toBe(0);
+});
+
+test("a database that an etcd has gone on with is not overwritten", async () => {
+  const dataDir = await dataDirWith(fill(300, 40));
+  const db = join(dataDir, "member/snap/db");
+  await writeBbolt(db, fill(301, 41));
+  const before = readFileSync(db);
+  const { code, stderr } = await exported("--data-dir", dataDir);
+  expect(code).toBe(1);
+  expect(stderr).toContain("db is of entry 41, ours of 40: an etcd has gone on there");
+  expect(readFileSync(db)).toEqual(before);
+});
+
+test("as a snapshot, with its hash", async () => {
+  const dataDir = await dataDirWith(fill(300, 40));
+  const file = join(dataDir, "saved");
+  expect((await exported("--data-dir", dataDir, file)).code).toBe(0);
+  expect(readFileSync(file).length % 512).toBe(32);
+  const restored = join(dataDir, "restored");
+  expect((await quorate(["ctl", "snapshot", "restore", file, "--data-dir", restored])).code).toBe(0);
+  const again = await exported("--data-dir", dataDir, file);
+  expect([again.code, again.stderr]).toEqual([
+    1,
+    `Error: ${file} is there already: name another file, or move it away\n`,
+  ]);
+});
+
+test("not while somebody works on the directory", async () => {
+  const dataDir = await dataDirWith(fill(300, 40));
+  const lock = lockDataDir(dataDir);
+  onTestFinished(() => lock.release());
+  const { code, stderr } = await exported("--data-dir", dataDir);
+  expect(code).toBe(1);
+  expect(stderr).toContain("is in use");
+  expect(readdirSync(join(dataDir, "member/snap"))).not.toContain("db");
+});
+
+test("a directory without a database, or none", async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), "quorate-export-"));
+  onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }));
+  expect((await exported("--data-dir", dataDir)).stderr).toContain("name the data directory of a member");
+  mkdirSync(join(dataDir, "member/snap"), { recursive: true });
+  expect((await exported("--data-dir", dataDir)).stderr).toContain("there is no v3 database of a quorate");
+  expect(await exported()).toMatchObject({ code: 128, stderr: expect.stringContaining("needs --data-dir") });
+});

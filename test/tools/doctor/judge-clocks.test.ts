@@ -1,0 +1,23 @@
+/** Whose clock is wrong, where there are several to compare. */
+import { expect, test } from "vitest";
+import { judgeClocks } from "../../../src/tools/doctor/judge-clocks.ts";
+
+const said = (uncertainMs: number, ...aheadMs: readonly number[]): string[] =>
+  judgeClocks(aheadMs.map((ahead, at) => ({ who: `m${at}`, aheadMs: ahead, uncertainMs }))).map(
+    ({ what }) => what,
+  );
+
+test("a clock may be off by a second, and by what is not known of it", () => {
+  expect(said(50, 1040, -1040)).toEqual([]);
+  expect(said(500, 1490, -1490)).toEqual([]);
+  expect(said(0, 0, -1050)).toEqual(["the clock of m1 is 1.1 s behind this machine's"]);
+  expect(said(500, 10_200, 0)).toEqual(["the clock of m0 is 10 s ahead of this machine's"]);
+});
+
+test("where all others agree it is this machine's", () => {
+  expect(said(50, 9000, 9040, 9900)).toEqual([
+    "the clock of this machine is 9.0 s behind those of all others",
+  ]);
+  expect(said(50, -9000, -9040)).toEqual(["the clock of this machine is 9.0 s ahead of those of all others"]);
+  expect(said(50, 9000, -9000)).toHaveLength(2);
+});

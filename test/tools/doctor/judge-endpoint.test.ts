@@ -1,0 +1,47 @@
+/** What is said of members that do not answer: what was seen, and a thing to type. */
+import { expect, test } from "vitest";
+import { judgeEndpoint } from "../../../src/tools/doctor/judge-endpoint.ts";
+import type { Connection } from "../../../src/wire/net/ask-connection.ts";
+import { newMember } from "../../../src/wire/proto/gen/rpc.ts";
+
+const URL = "http://10.0.0.1:2379";
+const MEMBER = newMember({ id: 0xabcn, name: "infra1", clientUrls: [URL] });
+
+/** @returns `CODE: what; fix` */
+function said(connection: Connection, reason = ""): string | undefined {
+  const endpoint = {
+    url: URL,
+    connection,
+    status: undefined,
+    reason,
+    laterIndex: undefined,
+    metrics: new Map<string, number>(),
+    clock: undefined,
+  };
+  const [found] = judgeEndpoint({ endpoint, member: MEMBER, voters: 3, isAutoTls: false, now: new Date() });
+  return found && `${found.code}: ${found.what}; ${found.fix}`;
+}
+
+const CONNECTED: Connection = { type: "connected", shown: undefined, answer: "" };
+
+test.for<[connection: Connection, ...parts: string[]]>([
+  [{ type: "refused" }, "member_down: infra1 (http://10.0.0.1:2379) does not run", "member remove abc`"],
+  [{ type: "silent" }, "member_down: infra1", "3 members bear the loss of 1", "firewall"],
+  [{ type: "mute" }, "endpoint_mute: infra1", "says nothing: it hangs"],
+  [{ type: "nameless" }, "endpoint_nameless: the name in infra1", "--advertise-client-urls"],
+  [{ type: "tls" }, "endpoint_scheme: infra1", "ask https://10.0.0.1:2379 with --cacert"],
+  [{ type: "failed", reason: "broken pipe" }, "endpoint_failed: infra1", "cannot be asked: broken pipe"],
+])("%j", ([connection, ...parts]) => {
+  for (const part of parts) expect(said(connection)).toContain(part);
+});
+
+test("what answers, and is no member", () => {
+  expect(said(CONNECTED, "unknown service etcdserverpb.Maintenance")).toContain(
+    "endpoint_foreign: http://10.0.0.1:2379 is no etcd",
+  );
+  expect(said(CONNECTED, "too late")).toContain("endpoint_unwilling: ");
+  const members = 'HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n[{"id":1}]';
+  expect(said({ ...CONNECTED, answer: members }, "No connection established.")).toContain(
+    "endpoint_peer_port: http://10.0.0.1:2379 is where members reach each other; give the URL",
+  );
+});

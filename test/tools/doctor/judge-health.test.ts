@@ -1,0 +1,126 @@
+/** What a cluster tells of itself when its data differ, or nothing at all. */
+import { expect, test } from "vitest";
+import type { EndpointFacts } from "../../../src/tools/doctor/ask-health.ts";
+import { judgeHealth } from "../../../src/tools/doctor/judge-health.ts";
+import {
+  newMember,
+  newResponseHeader,
+  newStatusResponse,
+  type StatusResponse,
+} from "../../../src/wire/proto/gen/rpc.ts";
+
+const NOW = new Date("2026-03-01T12:00:00Z");
+
+function endpoint(errors: readonly string[], metrics: Readonly<Record<string, number>> = {}): EndpointFacts {
+  const header = newResponseHeader({ clusterId: 1n, memberId: 7n, revision: 42 });
+  return {
+    url: "http://a:2379",
+    connection: { type: "connected", shown: undefined, answer: "" },
+    status: newStatusResponse({
+      header,
+      version: "3.5.16",
+      leader: 7n,
+      raftIndex: 9,
+      raftAppliedIndex: 9,
+      errors,
+    }),
+    reason: "",
+    laterIndex: undefined,
+    metrics: new Map(Object.entries(metrics)),
+    clock: undefined,
+  };
+}
+
+const codes = (one: EndpointFacts): string[] =>
+  judgeHealth({
+    endpoints: [one],
+    members: [newMember({ id: 7n, name: "a", clientUrls: ["http://a:2379"] })],
+    now: NOW,
+    isAutoTls: false,
+  }).findings.map(({ code }) => code);
+
+test("an alarm that data differ", () => {
+  expect(codes(endpoint([]))).toEqual([]);
+  expect(codes(endpoint(["memberID:7 alarm:CORRUPT "]))).toEqual(["alarm_corrupt"]);
+  // Of no member in particular.
+  expect(codes(endpoint(["alarm:CORRUPT "]))).toEqual(["alarm_corrupt"]);
+});
+
+test("a learner that has never started is no part of the majority", () => {
+  const added = (isLearner: boolean): string | undefined =>
+    judgeHealth({
+      endpoints: [endpoint([])],
+      members: [
+        newMember({ id: 7n, name: "a" }),
+        newMember({ id: 8n, peerUrls: ["http://b:2380"], isLearner }),
+      ],
+      now: NOW,
+      isAutoTls: false,
+    }).findings.find(({ code }) => code === "member_unstarted")?.what;
+  expect(added(false)).toContain("counts for the majority");
+  expect(added(true)).toMatch(/has never started$/);
+});
+
+test("who leads is said, also where nobody says who the members are", () => {
+  const seen = (leader: bigint): string => {
+    const one = endpoint([]);
+    const status = newStatusResponse({ ...one.status, leader });
+    return judgeHealth({ endpoints: [{ ...one, status }], members: [], now: NOW, isAutoTls: false }).seen;
+  };
+  expect(seen(0xabcn)).toContain("abc leads");
+  expect(seen(0n)).toContain("none leads");
+});
+
+/** Three members of which these answer. */
+const ofThree = (...statuses: readonly Partial<StatusResponse>[]): string[] =>
+  judgeHealth({
+    endpoints: statuses.map((status, at) => {
+      const one = endpoint([], { etcd_server_quota_backend_bytes: 1000 });
+      const header = newResponseHeader({ clusterId: 1n, memberId: BigInt(at + 1) });
+      return {
+        ...one,
+        url: `http://${at + 1}:2379`,
+        status: newStatusResponse({ ...one.status, header, leader: 1n, ...status }),
+        laterIndex: status.raftAppliedIndex,
+      };
+    }),
+    members: [1, 2, 3].map((n) =>
+      newMember({ id: BigInt(n), name: `${n}`, clientUrls: [`http://${n}:2379`] }),
+    ),
+    now: NOW,
+    isAutoTls: false,
+  }).findings.map(({ code }) => code);
+
+test("who has no leader, and who is behind", () => {
+  expect(ofThree({}, {}, {})).toEqual([]);
+  expect(ofThree({}, {}, { leader: 0n, raftIndex: 5, raftAppliedIndex: 5 })).toEqual([
+    "member_cut_off",
+    "member_behind",
+  ]);
+  expect(ofThree({ leader: 0n })).toEqual(["no_leader"]);
+});
+
+test("a database that is nearly full, and one that is", () => {
+  const question = { members: [], now: NOW, isAutoTls: false };
+  const { findings } = judgeHealth({ ...question, endpoints: [endpoint(["memberID:7 alarm:NOSPACE "])] });
+  expect(findings[0]?.fix).toContain("`etcdctl compact 42`");
+  expect(ofThree({ dbSize: 799 })).toEqual([]);
+  expect(ofThree({ dbSize: 800 })).toEqual(["quota_near"]);
+  expect(
+    ofThree({ errors: ["memberID:1 alarm:NOSPACE "] }, { errors: ["memberID:1 alarm:NOSPACE "] }),
+  ).toEqual(["alarm_nospace"]);
+});
+
+test("leaders that change: now and then, and all the time", () => {
+  const changes = (count: number, hours: number): string[] =>
+    codes(
+      endpoint([], {
+        etcd_server_leader_changes_seen_total: count,
+        process_start_time_seconds: NOW.getTime() / 1000 - hours * 3600,
+      }),
+    );
+  expect(changes(4, 0.1)).toEqual([]);
+  expect(changes(5, 0.1)).toEqual(["leader_changes"]);
+  expect(changes(50, 24)).toEqual([]);
+  expect(changes(200, 24)).toEqual(["leader_changes"]);
+});

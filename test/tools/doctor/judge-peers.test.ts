@@ -1,0 +1,50 @@
+/** Distances and versions that one machine does not have. */
+import { expect, test } from "vitest";
+import type { PeerAnswer, PeerFacts } from "../../../src/tools/doctor/ask-peers.ts";
+import { judgePeers } from "../../../src/tools/doctor/judge-peers.ts";
+
+function peer(name: string, answer: Partial<PeerAnswer>): PeerFacts {
+  return {
+    name,
+    url: `http://${name}:2380`,
+    connection: { type: "connected", shown: undefined, answer: "" },
+    answer: { clusterId: 1n, members: [], version: "3.5.16", roundTripMs: 1, aheadMs: 0, ...answer },
+    reason: "",
+  };
+}
+
+const findings = (...peers: readonly PeerFacts[]): Record<string, string> =>
+  Object.fromEntries(
+    judgePeers({
+      peers,
+      identity: undefined,
+      newcomer: undefined,
+      isIncomplete: false,
+      srvDomain: undefined,
+      isAutoTls: false,
+      electionMs: 1000,
+      now: new Date(),
+    }).findings.map(({ code, what }) => [code, what]),
+  );
+
+test("versions may be one minor apart, while a cluster is upgraded", () => {
+  const [old, older] = [peer("a", { version: "3.4.23" }), peer("b", { version: "3.3.27" })];
+  expect(findings(old, peer("c", {}))).toEqual({});
+  expect(findings(old, older, peer("c", {}))).toEqual({
+    version_skew: "b runs etcd 3.3.27 and c 3.5.16: more than one minor version apart",
+  });
+});
+
+test("an election takes ten round trips at least", () => {
+  expect(findings(peer("near", { roundTripMs: 100 }))).toEqual({});
+  expect(findings(peer("near", {}), peer("far", { roundTripMs: 180 }))).toEqual({
+    election_timeout_short: expect.stringContaining("far (http://far:2380) is 180 ms away") as string,
+  });
+});
+
+test("a clock may be off by a second, and by what the way takes", () => {
+  expect(findings(peer("a", { aheadMs: 1040, roundTripMs: 100 }))).toEqual({});
+  expect(findings(peer("a", { aheadMs: -1050 }))).toEqual({
+    clock_skew: expect.stringContaining("is 1.1 s behind this machine's") as string,
+  });
+});

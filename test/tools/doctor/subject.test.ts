@@ -1,0 +1,68 @@
+/** What a person has, told by its form. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { readSubject, type Subject } from "../../../src/tools/doctor/subject.ts";
+
+const NOTHING: Subject = { tokenUrls: [], domains: [], endpoints: [], dataDirs: [], nodes: [] };
+
+test.each<[thing: string, what: Partial<Subject>]>([
+  ["http://10.0.1.5:8087/d1f3", { tokenUrls: ["http://10.0.1.5:8087/d1f3"] }],
+  ["https://d.example.com/v2/keys/discovery/x", { tokenUrls: ["https://d.example.com/v2/keys/discovery/x"] }],
+  ["example.com", { domains: ["example.com"] }],
+  [
+    "https://10.0.1.11:2379/,10.0.1.12:2379",
+    { endpoints: ["https://10.0.1.11:2379", "http://10.0.1.12:2379"] },
+  ],
+  ["10.0.1.11", { endpoints: ["http://10.0.1.11:2379"] }],
+  ["[::1]:2379", { endpoints: ["http://[::1]:2379"] }],
+  [tmpdir(), { dataDirs: [tmpdir()] }],
+])("%s", (thing, what) => {
+  expect(readSubject([thing], undefined, { ETCD_NAME: "of this shell" })).toEqual({ ...NOTHING, ...what });
+});
+
+test("a unit of systemd is told by its command", () => {
+  const folder = mkdtempSync(join(tmpdir(), "quorate-subject-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const unit = join(folder, "etcd.service");
+  writeFileSync(unit, "[Service]\nExecStart=-/usr/bin/etcd --name a \\\n  --data-dir /b\nRestart=always\n");
+  expect(() => readSubject([unit], undefined, {})).toThrow(
+    /: quorate doctor -- \/usr\/bin\/etcd --name a --data-dir \/b$/,
+  );
+});
+
+test("without any, the variables of this shell, or the endpoint that everybody has", () => {
+  expect(readSubject([], undefined, {}).endpoints).toEqual(["http://127.0.0.1:2379"]);
+  expect(readSubject([], undefined, { ETCD_NAME: "infra1" })).toMatchObject({
+    endpoints: [],
+    nodes: [{ name: "infra1" }],
+  });
+});
+
+test("a node, by its command line, its file, or a file of its variables", () => {
+  const folder = mkdtempSync(join(tmpdir(), "quorate-subject-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const file = (name: string, text: string): string => {
+    writeFileSync(join(folder, name), text);
+    return join(folder, name);
+  };
+  const nodes = [
+    readSubject([], ["/usr/bin/etcd", "--name", "infra1"], {}),
+    readSubject([], ["quorate", "node", "--name=infra1"], {}),
+    readSubject([file("etcd.yml", "name: infra1\n")], undefined, {}),
+    readSubject(
+      [file("etcd", '# of a package\nETCD_NAME="infra1"\nexport ETCD_ELECTION_TIMEOUT=1000\n')],
+      undefined,
+      {},
+    ),
+  ];
+  for (const subject of nodes) expect(subject).toMatchObject({ ...NOTHING, nodes: [{ name: "infra1" }] });
+  expect(readSubject([], ["etcd", "--nmae", "x"], {}).nodes).toEqual([expect.stringContaining("-nmae")]);
+});
+
+test("what is none of them is bad usage", () => {
+  expect(() => readSubject(["infra1"], undefined, {})).toThrow(
+    /"infra1" is no token's URL, domain, endpoint/,
+  );
+});

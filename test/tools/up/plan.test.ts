@@ -1,0 +1,58 @@
+import { expect, test } from "vitest";
+import { hintsFor } from "../../../src/tools/up/hints.ts";
+import {
+  memberFlags,
+  memberNames,
+  memberVariables,
+  newTokenPath,
+  type Plan,
+} from "../../../src/tools/up/plan.ts";
+
+const plan: Plan = {
+  size: 2,
+  members: memberNames(3).map((name, at) => ({ name, clientPort: 2379 + 10 * at, peerPort: 2380 + 10 * at })),
+  bootstrap: "token",
+  etcd: "",
+  servicePort: 8087,
+  dnsPort: 8053,
+  discoveryUrl: "http://127.0.0.1:8087/abc",
+};
+const byDns: Plan = { ...plan, bootstrap: "dns" };
+
+function flagsOf(of: Plan, at: number): readonly string[] {
+  const member = of.members[at];
+  if (member === undefined) throw new Error(`no member ${at}`);
+  return memberFlags(of, member, "up/data", ["--more"]);
+}
+
+test("members by token have addresses, and all the same URL", () => {
+  expect(newTokenPath(plan)).toBe("/new?size=2");
+  expect(flagsOf(plan, 1)).toEqual([
+    "--name=infra2",
+    "--data-dir=up/data",
+    "--listen-peer-urls=http://127.0.0.1:2390",
+    "--initial-advertise-peer-urls=http://127.0.0.1:2390",
+    "--listen-client-urls=http://127.0.0.1:2389",
+    "--advertise-client-urls=http://127.0.0.1:2389",
+    "--discovery=http://127.0.0.1:8087/abc",
+    "--more",
+  ]);
+  expect(memberVariables(plan)).toEqual({});
+});
+
+test("members by DNS are declared by a name, and those it does not name are proxies", () => {
+  const declared = new URL(newTokenPath(byDns), "http://service").searchParams.getAll("member");
+  expect(declared).toEqual(["infra1=http://localhost:2380", "infra2=http://localhost:2390"]);
+  expect(flagsOf(byDns, 1)).toContain("--initial-advertise-peer-urls=http://localhost:2390");
+  expect(flagsOf(byDns, 1).slice(-2)).toEqual(["--discovery-srv=abc.discovery.internal", "--more"]);
+  expect(flagsOf(byDns, 2).slice(-2)).toEqual(["--proxy=on", "--more"]);
+  expect(memberVariables(byDns)).toEqual({ QUORATE_NAME_SERVER: "127.0.0.1:8053" });
+});
+
+test("hints name the members, and the folder where it is not the usual one", () => {
+  const hints = hintsFor({ ...plan, size: 3 }, "bin/quorate", " --data x");
+  expect(hints).toContain("  export ETCDCTL_ENDPOINTS=127.0.0.1:2379,127.0.0.1:2389,127.0.0.1:2399");
+  expect(hints).toContain("  bin/quorate up --data x --kill leader");
+  // Of two, none may fail.
+  expect(hintsFor(plan, "quorate", "").join("\n")).not.toContain("--kill");
+});

@@ -1,0 +1,17 @@
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import { decodeBinary } from "../../../src/wire/grpc/binary-metadata.ts";
+
+test("base64 comes back as bytes, padded or not", () => {
+  fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
+      const padded = Buffer.from(bytes).toString("base64");
+      expect(decodeBinary(padded)).toEqual(bytes);
+      expect(decodeBinary(padded.replace(/=+$/, ""))).toEqual(bytes);
+    }),
+  );
+});
+
+test.each(["a", "aaaaa", "a b=", "ab-_", "ab=", "=", "===="])("%j is no base64", (text) => {
+  expect(decodeBinary(text)).toBeUndefined();
+});

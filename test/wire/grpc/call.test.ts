@@ -1,0 +1,259 @@
+/** One call, frame by frame: what a client may send, and what it is answered. */
+import { gunzipSync, gzipSync } from "node:zlib";
+import { expect, test } from "vitest";
+import { FrameType } from "../../../src/wire/grpc/http2.ts";
+import { bidiStream, type Methods, serverStream, unary } from "../../../src/wire/grpc/service.ts";
+import { Code, RpcError } from "../../../src/wire/proto/rpc-error.ts";
+import { ECHO } from "./support/echo.ts";
+import { call, data, frame, grpcHeaders, headers, message } from "./support/frames.ts";
+import { RawClient } from "./support/raw-client.ts";
+import { serve } from "./support/serving.ts";
+
+const same = (bytes: Uint8Array): Uint8Array => bytes;
+const NOTHING = Buffer.alloc(0);
+const one = message(Buffer.from("one"));
+
+async function connect(methods?: Methods): Promise<RawClient> {
+  return RawClient.connect((await serve(methods === undefined ? {} : { methods })).port);
+}
+
+test.each([
+  ["no message", [headers(1, grpcHeaders("Echo"), true)], "13", "unexpected EOF"],
+  ["half a message", [headers(1, grpcHeaders("Echo")), data(1, one.subarray(0, 6))], "13", "unexpected EOF"],
+  ["half a prefix", [headers(1, grpcHeaders("Chat")), data(1, one.subarray(0, 3))], "13", "unexpected EOF"],
+  [
+    "a message too many",
+    [headers(1, grpcHeaders("Echo")), data(1, Buffer.concat([one, one]))],
+    "13",
+    "grpc: a second message came where one is all there is",
+  ],
+  [
+    "a compressed message without a word of it",
+    [headers(1, grpcHeaders("Echo")), data(1, message(gzipSync("x"), 1))],
+    "13",
+    "grpc: compressed flag set with identity or empty encoding",
+  ],
+  [
+    "a message of another kind",
+    [headers(1, grpcHeaders("Echo")), data(1, message(NOTHING, 2))],
+    "13",
+    "grpc: received unexpected payload format 2",
+  ],
+  [
+    "a compression that is not known",
+    [headers(1, grpcHeaders("Echo", "grpc-encoding", "snappy")), data(1, message(NOTHING, 1))],
+    "12",
+    'grpc: Decompressor is not installed for grpc-encoding "snappy"',
+  ],
+  [
+    "no deadline to meet",
+    [headers(1, grpcHeaders("Echo", "grpc-timeout", "0m")), data(1, one)],
+    "4",
+    "context deadline exceeded",
+  ],
+  [
+    "a deadline that is none",
+    [headers(1, grpcHeaders("Echo", "grpc-timeout", "5x")), data(1, one)],
+    "13",
+    'malformed grpc-timeout: transport: timeout unit is not recognized: "5x"',
+  ],
+])("%s", async (_what, frames, code, text) => {
+  const client = await connect();
+  client.send(...frames);
+  const trailers = await client.trailers(1);
+  expect(trailers).toMatchObject({ "grpc-status": code, "grpc-message": text });
+  // What has no message has its headers and trailers in one.
+  expect(client.of("headers", 1)).toHaveLength(1);
+});
+
+test("what is no gzip is said to be none", async () => {
+  const client = await connect();
+  client.send(
+    headers(1, grpcHeaders("Echo", "grpc-encoding", "gzip")),
+    data(1, message(Buffer.from("no gzip"), 1)),
+  );
+  expect((await client.trailers(1))["grpc-message"]).toMatch(
+    /^grpc: failed to decompress the received message: /,
+  );
+});
+
+test("an answer is compressed for who sends it so and takes it so", async () => {
+  const client = await connect();
+  const body = Buffer.alloc(5000, "x");
+  const ask = (id: number, ...more: string[]): void =>
+    client.send(
+      headers(id, grpcHeaders("Echo", "grpc-encoding", "gzip", ...more)),
+      data(id, message(gzipSync(body), 1)),
+    );
+  ask(1, "grpc-accept-encoding", "identity,deflate,gzip");
+  expect(await client.trailers(1)).toMatchObject({ "grpc-encoding": "gzip", "grpc-status": "0" });
+  const [packed] = client.of("data", 1);
+  expect(packed?.payload[0]).toBe(1);
+  expect(gunzipSync(packed?.payload.subarray(5) ?? NOTHING).equals(body)).toBe(true);
+  ask(3, "grpc-accept-encoding", "identity");
+  expect(await client.trailers(3)).not.toHaveProperty("grpc-encoding");
+  expect(client.of("data", 3)[0]?.payload.length).toBe(5005);
+});
+
+test("the answer has the content type of the question", async () => {
+  const client = await connect();
+  const list = grpcHeaders("Echo").with(9, "application/grpc+proto");
+  client.send(headers(1, list), data(1, one));
+  expect(await client.trailers(1)).toMatchObject({ "content-type": "application/grpc+proto" });
+});
+
+test("a deadline passes: the client is told, and so is the handler", async () => {
+  const reasons: RpcError[] = [];
+  const methods: Methods = new Map([
+    [
+      `${ECHO}/Wait`,
+      unary(same, same, (_message, circumstances) => {
+        circumstances.onCancel((reason) => reasons.push(reason));
+        return new Promise<Uint8Array>(() => {});
+      }),
+    ],
+  ]);
+  const client = await connect(methods);
+  client.send(headers(1, grpcHeaders("Wait", "grpc-timeout", "30m")), data(1, one));
+  expect(await client.trailers(1)).toMatchObject({
+    "grpc-status": "4",
+    "grpc-message": "context deadline exceeded",
+  });
+  expect(reasons.map(({ code }) => code)).toEqual([Code.deadlineExceeded]);
+});
+
+test("details of a status go out as they are given", async () => {
+  const detailed: Methods = new Map([
+    [
+      `${ECHO}/Detailed`,
+      unary(same, same, (_message, circumstances): Uint8Array => {
+        circumstances.setTrailer("grpc-status-details-bin", Buffer.from("why").toString("base64"));
+        throw new RpcError(Code.aborted, "naïve\n");
+      }),
+    ],
+  ]);
+  const client = await connect(detailed);
+  client.send(call(1, "Detailed"));
+  expect(await client.trailers(1)).toEqual({
+    ":status": "200",
+    "content-type": "application/grpc",
+    "grpc-status": "10",
+    "grpc-message": "na%C3%AFve%0A",
+    "grpc-status-details-bin": "d2h5",
+  });
+});
+
+test("metadata of bytes", async () => {
+  const methods: Methods = new Map([
+    [
+      `${ECHO}/Bytes`,
+      unary(same, same, (_message, circumstances) => circumstances.metadataBytes("x-bin") ?? NOTHING),
+    ],
+  ]);
+  const client = await connect(methods);
+  client.send(headers(1, grpcHeaders("Bytes", "x-bin", "AAH/")), data(1, one));
+  await client.trailers(1);
+  expect(client.of("data", 1)[0]?.payload.subarray(5)).toEqual(Buffer.from([0, 1, 255]));
+});
+
+test("a stream that is paused hands on nothing, and its end comes last", async () => {
+  const seen: string[] = [];
+  let go: (() => void) | undefined;
+  const methods: Methods = new Map([
+    [
+      `${ECHO}/Slow`,
+      bidiStream(same, same, (stream) => {
+        stream.onMessage((bytes) => {
+          seen.push(Buffer.from(bytes).toString());
+          stream.pause();
+        });
+        stream.onEnd(() => {
+          seen.push("end");
+          stream.end();
+        });
+        go = () => stream.resume();
+      }),
+    ],
+  ]);
+  const client = await connect(methods);
+  client.send(headers(1, grpcHeaders("Slow")), data(1, Buffer.concat([one, message(Buffer.from("two"))])));
+  await client.settled();
+  expect(seen).toEqual(["one"]);
+  go?.();
+  expect(seen).toEqual(["one", "two"]);
+  go?.();
+  expect(seen).toEqual(["one", "two", "end"]);
+  expect(await client.trailers(1)).toMatchObject({ "grpc-status": "0" });
+});
+
+test("listeners may come late, and throw", async () => {
+  let listen: (() => void) | undefined;
+  const methods: Methods = new Map([
+    [
+      `${ECHO}/Late`,
+      bidiStream(same, same, (stream) => {
+        listen = () =>
+          stream.onMessage(() => {
+            throw new RpcError(Code.failedPrecondition, "too late");
+          });
+      }),
+    ],
+  ]);
+  const client = await connect(methods);
+  client.send(headers(1, grpcHeaders("Late")), data(1, one, false));
+  await client.settled();
+  listen?.();
+  expect(await client.trailers(1)).toMatchObject({ "grpc-status": "9", "grpc-message": "too late" });
+  // The client had not ended its half.
+  expect(await client.reset(1)).toBe("noError");
+});
+
+test("pings that follow what was sent are no offence: clients measure by them", async () => {
+  let say: (() => void) | undefined;
+  const methods: Methods = new Map([
+    [
+      `${ECHO}/Watch`,
+      serverStream(same, same, (bytes, stream) => {
+        say = () => void stream.write(bytes);
+      }),
+    ],
+  ]);
+  const client = await connect(methods);
+  client.send(call(1, "Watch"));
+  await client.settled();
+  for (let times = 1; times <= 10; times++) {
+    say?.();
+    await client.until(() => client.of("data", 1).length === times);
+    client.send(frame(FrameType.ping, 0, 0, "0000000000000001"));
+    await client.until(() => client.of("ping").length === times);
+  }
+  expect(client.of("goAway")).toEqual([]);
+});
+
+test("what a handler does once its client is gone has no effect", async () => {
+  const done: boolean[] = [];
+  let finish: (() => void) | undefined;
+  const methods: Methods = new Map([
+    [
+      `${ECHO}/Watch`,
+      serverStream(same, same, (bytes, stream) => {
+        stream.sendHeaders();
+        finish = () => {
+          done.push(stream.write(bytes), stream.call.isCanceled);
+          stream.end();
+          stream.fail(new RpcError(Code.aborted, "x"));
+        };
+      }),
+    ],
+  ]);
+  const client = await connect(methods);
+  client.send(call(1, "Watch"));
+  await client.until(({ streamId }) => streamId === 1);
+  client.send(frame(FrameType.rstStream, 0, 1, "00000008"));
+  await client.settled();
+  finish?.();
+  await client.settled();
+  expect(done).toEqual([true, true]);
+  expect(client.of("data")).toEqual([]);
+  expect(client.of("headers", 1)).toHaveLength(1);
+});

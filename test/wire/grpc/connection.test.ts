@@ -1,0 +1,312 @@
+/** A connection on its own: how it writes, waits, drains and ends. */
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import { type CallHost, GrpcCall } from "../../../src/wire/grpc/call.ts";
+import type { ConnectionHost } from "../../../src/wire/grpc/connection.ts";
+import { Deadlines } from "../../../src/wire/grpc/deadlines.ts";
+import { Flag, FrameType, Setting } from "../../../src/wire/grpc/http2.ts";
+import { RefusedRequest } from "../../../src/wire/grpc/refused-request.ts";
+import { echoMethods } from "./support/echo.ts";
+import {
+  block,
+  call,
+  data,
+  frame,
+  grpcHeaders,
+  HELLO,
+  headers,
+  message,
+  settings,
+} from "./support/frames.ts";
+import { Pipe } from "./support/pipe.ts";
+import { codeOf } from "./support/raw-client.ts";
+
+const methods = [...echoMethods()].map(([path, method]) => [path, { method, metrics: undefined }] as const);
+const calls: CallHost = {
+  methods: new Map(methods),
+  services: new Set(["test.Echo"]),
+  receiveBytesMax: 100_000,
+  deadlines: new Deadlines(),
+};
+const accept: ConnectionHost["accept"] = (connection, id, head) =>
+  head?.grpc === undefined
+    ? new RefusedRequest(connection, id, [":status", "404"])
+    : new GrpcCall(connection, id, head, head.grpc, calls, performance.now());
+
+const kinds = (pipe: Pipe): string[] => pipe.seen.map(({ type, streamId }) => `${type} ${streamId}`);
+
+test("the answers of one turn leave in one write", async () => {
+  const pipe = new Pipe({ accept });
+  pipe.receive(HELLO);
+  await pipe.settled();
+  const before = pipe.writes;
+  pipe.receive(...Array.from({ length: 50 }, (_, at) => call(at * 2 + 1, at % 2 === 0 ? "Echo" : "Later")));
+  await pipe.settled();
+  // Those that are known at once, and those that are a promise's.
+  expect(pipe.writes - before).toBe(2);
+  expect(pipe.seen.filter(({ type, isLast }) => type === "headers" && isLast)).toHaveLength(50);
+});
+
+test("an answer that comes later is three frames, and two of them a few bytes", async () => {
+  const pipe = new Pipe({ accept });
+  pipe.receive(HELLO, call(1, "Echo"));
+  await pipe.settled();
+  const before = pipe.seen.length;
+  pipe.receive(call(3, "Echo", Buffer.from("hello")));
+  await pipe.settled();
+  const [head, body, trailers] = pipe.seen.slice(before);
+  expect(head).toMatchObject({ headers: [":status", "200", "content-type", "application/grpc"] });
+  expect(head?.payload.toString("hex")).toBe("88bf");
+  expect(body?.payload.toString("latin1")).toBe("\0\0\0\0\u0005hello");
+  expect(trailers).toMatchObject({ headers: ["grpc-status", "0"], isLast: true });
+  expect(trailers?.payload.toString("hex")).toBe("be");
+});
+
+test("a client that does not read what it has us say is read no further, until it does", async () => {
+  const pipe = new Pipe({ accept, streamsMax: 0 });
+  pipe.receive(HELLO);
+  await pipe.settled();
+  pipe.stall();
+  const list = block(["x", "y"]);
+  const refused = (from: number): Buffer[] =>
+    Array.from({ length: 1000 }, (_, at) => frame(FrameType.headers, Flag.endHeaders, from + at * 2, list));
+  let from = 1;
+  for (let times = 0; times < 9 && !pipe.isPaused; times++, from += 2000) {
+    pipe.receive(...refused(from));
+    await pipe.settled();
+  }
+  expect(pipe.isPaused).toBe(true);
+  // Thirteen bytes for each: the bound is 64 KiB.
+  expect(from).toBe(12_001);
+  pipe.read();
+  await pipe.settled();
+  expect(pipe.isPaused).toBe(false);
+  expect(pipe.failures).toEqual([]);
+});
+
+test("a client that reads is read on, though word of what has left always comes late, as with TLS", async () => {
+  const pipe = new Pipe({ accept, streamsMax: 0 });
+  pipe.receive(HELLO);
+  await pipe.settled();
+  const list = block(["x", "y"]);
+  for (let from = 1; from < 14_001; from += 2000) {
+    pipe.stall();
+    pipe.receive(
+      ...Array.from({ length: 1000 }, (_, at) =>
+        frame(FrameType.headers, Flag.endHeaders, from + at * 2, list),
+      ),
+    );
+    await pipe.settled();
+    pipe.read();
+    await pipe.settled();
+    expect(pipe.isPaused).toBe(false);
+  }
+});
+
+test("a message of half a window has room, wherever in the window it begins", async () => {
+  const pipe = new Pipe({ accept });
+  const send = (bytes: Buffer): void => {
+    for (let at = 0; at < bytes.length; at += 16_384) {
+      pipe.receive(data(1, bytes.subarray(at, at + 16_384), false));
+    }
+  };
+  pipe.receive(HELLO, headers(1, grpcHeaders("Chat")));
+  send(message(Buffer.alloc(32_762)));
+  // All that the window lets through: four bytes are missing.
+  send(message(Buffer.alloc(32_767)).subarray(0, 32_768));
+  await pipe.settled();
+  expect(kinds(pipe)).toContain("windowUpdate 1");
+});
+
+test("one that never says what it allows is given up after ten seconds", () => {
+  const pipe = new Pipe({}, 1000);
+  pipe.connection.look(10_999);
+  expect(pipe.failures).toEqual([]);
+  pipe.connection.look(11_000);
+  expect(pipe.failures).toEqual(["no SETTINGS came"]);
+});
+
+test("a silent one is pinged, and closed when it does not answer", async () => {
+  const start = performance.now();
+  const pipe = new Pipe({ keepalive: { minTimeMs: 0, intervalMs: 1000, timeoutMs: 500 } }, start);
+  pipe.receive(HELLO);
+  await pipe.settled();
+  pipe.connection.look(start + 2000);
+  await pipe.settled();
+  const ping = pipe.seen.find(({ type }) => type === "ping");
+  pipe.receive(frame(FrameType.ping, Flag.ack, 0, ping?.payload));
+  await pipe.settled();
+  pipe.connection.look(start + 2600);
+  await pipe.settled();
+  expect(pipe.isClosed).toBe(false);
+  pipe.connection.look(start + 4000);
+  pipe.connection.look(start + 4500);
+  await pipe.settled();
+  expect(pipe.isClosed).toBe(true);
+});
+
+test("a drain: no new calls from when the client has heard of it, and the end with the last answer", async () => {
+  const pipe = new Pipe({ accept });
+  pipe.receive(HELLO, headers(1, grpcHeaders("Chat")));
+  await pipe.settled();
+  pipe.connection.drain();
+  await pipe.settled();
+  const ping = pipe.seen.find(({ type }) => type === "ping");
+  const [first] = pipe.seen.filter(({ type }) => type === "goAway");
+  expect(first?.payload.readUInt32BE()).toBe(2 ** 31 - 1);
+  // Sent before it could know.
+  pipe.receive(call(3, "Echo"), frame(FrameType.ping, Flag.ack, 0, ping?.payload));
+  await pipe.settled();
+  expect(pipe.seen.some(({ streamId, isLast }) => streamId === 3 && isLast)).toBe(true);
+  const [, last] = pipe.seen.filter(({ type }) => type === "goAway");
+  expect(last?.payload.readUInt32BE()).toBe(3);
+  // Sent although it knows.
+  pipe.receive(call(5, "Echo"));
+  await pipe.settled();
+  expect(kinds(pipe)).not.toContain("headers 5");
+  expect(pipe.isClosed).toBe(false);
+  pipe.receive(data(1, Buffer.alloc(0)));
+  await pipe.settled();
+  expect(kinds(pipe).at(-1)).toBe("headers 1");
+  expect(pipe.connection.socket.writableEnded).toBe(true);
+});
+
+test("what comes of streams that a drain has cut off is read past", async () => {
+  const pipe = new Pipe({ accept });
+  pipe.receive(HELLO, headers(1, grpcHeaders("Chat")));
+  await pipe.settled();
+  pipe.connection.drain();
+  await pipe.settled();
+  const ping = pipe.seen.find(({ type }) => type === "ping");
+  pipe.receive(frame(FrameType.ping, Flag.ack, 0, ping?.payload));
+  pipe.receive(
+    headers(3, grpcHeaders("Chat")),
+    data(3, message(Buffer.alloc(5)), false),
+    data(3, Buffer.alloc(0)),
+  );
+  await pipe.settled();
+  expect(pipe.failures).toEqual([]);
+  expect(kinds(pipe).filter((kind) => kind.endsWith(" 3"))).toEqual([]);
+});
+
+test("DATA beyond the connection's window ends it", async () => {
+  const pipe = new Pipe({ accept });
+  // All in one piece, so that the window cannot be opened in between. Of streams that are refused, it counts all the same.
+  const flood = Array.from({ length: 260 }, () => data(1, Buffer.alloc(16_384), false));
+  pipe.receive(HELLO, headers(1, grpcHeaders("Nothing")), ...flood);
+  await pipe.settled();
+  expect(pipe.failures).toEqual(["more DATA came than the connection's window allows"]);
+  const end = pipe.seen.at(-1);
+  expect(end?.type).toBe("goAway");
+  expect(end === undefined ? "" : codeOf(end)).toBe("flowControlError");
+});
+
+test("what a lost connection held is given back", async () => {
+  const held = { bytes: 0, bytesMax: 1_000_000 };
+  const open = { streams: 0, streamsMax: 1000 };
+  const pipe = new Pipe({ accept, held, open });
+  const half = message(Buffer.alloc(50_000)).subarray(0, 16_000);
+  pipe.receive(
+    HELLO,
+    ...[1, 3, 5].map((id) => Buffer.concat([headers(id, grpcHeaders("Echo")), data(id, half, false)])),
+  );
+  await pipe.settled();
+  expect([held.bytes, open.streams]).toEqual([48_000, 3]);
+  pipe.break();
+  await pipe.settled();
+  expect([held.bytes, open.streams]).toEqual([0, 0]);
+  expect(pipe.isClosed).toBe(true);
+});
+
+test("when too much waits for all clients together, calls of those that have much waiting wait, too", async () => {
+  const unsent = { bytes: 0, bytesMax: 250_000 };
+  const slow = [0, 1, 2].map(() => new Pipe({ accept, unsent }));
+  const closed = settings([Setting.initialWindowSize, 0]);
+  const large = [
+    message(Buffer.alloc(16_000)).subarray(0, 16_000),
+    message(Buffer.alloc(16_000)).subarray(16_000),
+  ] as const;
+  const ask = (id: number): Buffer =>
+    Buffer.concat([headers(id, grpcHeaders("Echo")), data(id, large[0], false), data(id, large[1])]);
+  for (const pipe of slow) {
+    pipe.receive(HELLO, closed);
+    for (let at = 0; at < 10; at++) pipe.receive(ask(at * 2 + 1));
+    await pipe.settled();
+  }
+  const begun = slow.map((pipe) => pipe.seen.filter(({ type }) => type === "headers").length);
+  // Ten and six fill what there is for all; the others are let in as far as is fair.
+  expect(begun).toEqual([10, 6, 5]);
+  const quick = new Pipe({ accept, unsent });
+  quick.receive(HELLO, ask(1));
+  await quick.settled();
+  expect(quick.seen.filter(({ type, isLast }) => type === "headers" && isLast)).toHaveLength(1);
+  slow[0]?.break();
+  await slow[0]?.settled();
+  slow[2]?.receive(settings([Setting.initialWindowSize, 65_535]));
+  await slow[2]?.settled();
+  expect(slow[2]?.seen.filter(({ type }) => type === "headers").length).toBeGreaterThan(5);
+  for (const pipe of slow) pipe.break();
+  await quick.settled();
+  expect(unsent.bytes).toBe(0);
+});
+
+/** Frames as clients send them, and as they should not. */
+const streamId = fc.constantFrom(0, 1, 2, 3, 5, 7, 9, 2 ** 31 - 1);
+const anyFrame = fc
+  .tuple(
+    fc.nat(11),
+    fc.constantFrom(0, 1, 4, 5, 8, 0x20, 0x2d, 255),
+    streamId,
+    fc.uint8Array({ maxLength: 40 }),
+  )
+  .map(([type, flags, id, payload]) => frame(type, flags, id, payload));
+const goodFrame = fc.oneof(
+  fc
+    .tuple(streamId, fc.constantFrom("Echo", "Chat", "Never", "Many", "Fail", "No"), fc.boolean())
+    .map(([id, method, isLast]) => headers(id, grpcHeaders(method), isLast)),
+  fc
+    .tuple(streamId, fc.uint8Array({ maxLength: 300 }), fc.boolean())
+    .map(([id, bytes, isLast]) => data(id, message(bytes), isLast)),
+  fc.tuple(fc.nat(6), fc.nat()).map(([setting, value]) => settings([setting, value])),
+  fc.nat(70_000).map((size) => settings([Setting.initialWindowSize, size])),
+  fc.tuple(streamId, fc.integer({ min: 1, max: 2 ** 31 - 1 })).map(([id, bytes]) => {
+    const payload = Buffer.alloc(4);
+    payload.writeUInt32BE(bytes);
+    return frame(FrameType.windowUpdate, 0, id, payload);
+  }),
+  streamId.map((id) => frame(FrameType.rstStream, 0, id, "00000008")),
+);
+const frames = fc.array(fc.oneof({ weight: 4, arbitrary: goodFrame }, { weight: 1, arbitrary: anyFrame }), {
+  maxLength: 40,
+});
+/** Where to change a byte, and to what; and where to cut. */
+const mutations = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 3 });
+const cuts = fc.array(fc.nat(), { maxLength: 5 });
+
+test("whatever comes, nothing is thrown, nothing is left behind, and what is sent is HTTP/2", async () => {
+  await fc.assert(
+    fc.asyncProperty(frames, mutations, cuts, async (list, changes, places) => {
+      const held = { bytes: 0, bytesMax: 1_000_000 };
+      const unsent = { bytes: 0, bytesMax: 100_000 };
+      const open = { streams: 0, streamsMax: 1000 };
+      const pipe = new Pipe({ accept, held, open, unsent });
+      const bytes = Buffer.concat(list);
+      for (const [at, value] of changes) if (bytes.length > 0) bytes[at % bytes.length] = value;
+      pipe.receive(HELLO);
+      let from = 0;
+      for (const to of [...places.map((place) => place % (bytes.length + 1)), bytes.length].toSorted(
+        (a, b) => a - b,
+      )) {
+        if (to > from) pipe.receive(bytes.subarray(from, to));
+        from = to;
+      }
+      await pipe.settled();
+      pipe.break();
+      await pipe.settled();
+      expect([held.bytes, open.streams, unsent.bytes]).toEqual([0, 0, 0]);
+      expect(pipe.isClosed).toBe(true);
+      expect(pipe.failures.length).toBeLessThan(2);
+    }),
+    { numRuns: Number(process.env["FUZZ_RUNS"] ?? 200) },
+  );
+});

@@ -1,0 +1,399 @@
+/** Clients that mean harm: what each can make the server keep, or do, has a bound, and others are served meanwhile. */
+import { once } from "node:events";
+import { setTimeout as pause } from "node:timers/promises";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { gzipSync } from "node:zlib";
+import { expect, test } from "vitest";
+import { ErrorCode, Flag, FrameType, Setting } from "../../../src/wire/grpc/http2.ts";
+import { bidiStream, type Call, type Methods, serverStream, unary } from "../../../src/wire/grpc/service.ts";
+import { ECHO, echoMethods } from "./support/echo.ts";
+import {
+  block,
+  call,
+  data,
+  frame,
+  grpcHeaders,
+  HELLO,
+  headers,
+  message,
+  rstStream,
+  settings,
+  windowUpdate,
+} from "./support/frames.ts";
+import { RawClient } from "./support/raw-client.ts";
+import { RECEIVE_BYTES_MAX, type Serving, serve } from "./support/serving.ts";
+
+const EMPTY = Buffer.alloc(0);
+const MEBIBYTE = 1024 * 1024;
+const same = (bytes: Uint8Array): Uint8Array => bytes;
+const odd = (at: number): number => at * 2 + 1;
+
+setFlagsFromString("--expose-gc");
+const collectGarbage = runInNewContext("gc") as () => void;
+
+/** Of all buffers that somebody still has. V8 gives the others back some time after it has found them. */
+async function bufferBytes(): Promise<number> {
+  for (let last = Number.POSITIVE_INFINITY; ; ) {
+    collectGarbage();
+    await pause(50);
+    const { arrayBuffers } = process.memoryUsage();
+    if (arrayBuffers >= last) return last;
+    last = arrayBuffers;
+  }
+}
+
+/** Somebody else is served as if nothing were. */
+async function expectServed({ port }: Serving): Promise<void> {
+  const client = await RawClient.connect(port);
+  client.send(call(1, "Echo"));
+  expect(await client.trailers(1)).toMatchObject({ "grpc-status": "0" });
+}
+
+/** Notes how many calls have begun. */
+async function servingCounted(streamsMax = 2 ** 32 - 1): Promise<Serving & { readonly begun: Call[] }> {
+  const begun: Call[] = [];
+  const limits = { receiveBytesMax: RECEIVE_BYTES_MAX, concurrentStreamsMax: streamsMax };
+  return { ...(await serve({ limits, methods: echoMethods((each) => begun.push(each)) })), begun };
+}
+
+test("rapid reset (CVE-2023-44487): resets free no place while handlers work", async () => {
+  const serving = await servingCounted(10);
+  const client = await RawClient.connect(serving.port);
+  for (let at = 0; at < 200; at++) client.send(call(odd(at), "Ignore"), rstStream(odd(at)));
+  await client.settled();
+  expect(serving.begun).toHaveLength(10);
+  expect(client.of("rstStream")).toHaveLength(190);
+  await expectServed(serving);
+});
+
+test("rapid reset: whoever goes on is sent away", async () => {
+  const serving = await servingCounted();
+  const client = await RawClient.connect(serving.port);
+  const pair = (at: number): Buffer => Buffer.concat([call(odd(at), "Never"), rstStream(odd(at))]);
+  client.send(...Array.from({ length: 12_000 }, (_, at) => pair(at)));
+  expect(await client.goAway()).toEqual(["enhanceYourCalm", "too many streams were reset"]);
+  expect(serving.begun.length).toBeLessThan(11_500);
+  await expectServed(serving);
+});
+
+test("MadeYouReset (CVE-2025-8671): resets that the client has us send count, too", async () => {
+  const serving = await servingCounted();
+  const client = await RawClient.connect(serving.port);
+  const pair = (at: number): Buffer => Buffer.concat([call(odd(at), "Never"), windowUpdate(odd(at), 0)]);
+  client.send(...Array.from({ length: 12_000 }, (_, at) => pair(at)));
+  expect(await client.goAway()).toEqual(["enhanceYourCalm", "too many streams were reset"]);
+  expect(serving.begun.every(({ isCanceled }) => isCanceled)).toBe(true);
+  await expectServed(serving);
+});
+
+test("streams without end: those beyond the limit are refused, and may be tried again", async () => {
+  const serving = await servingCounted(5);
+  const client = await RawClient.connect(serving.port);
+  client.send(...Array.from({ length: 8 }, (_, at) => call(odd(at), "Never")));
+  expect(await client.reset(odd(7))).toBe("refusedStream");
+  expect(serving.begun).toHaveLength(5);
+  const [announced] = client.of("settings");
+  expect(announced?.payload.toString("hex")).toContain("000300000005");
+  client.send(rstStream(1));
+  await client.settled();
+  client.send(call(odd(8), "Never"));
+  await client.settled();
+  expect(serving.begun).toHaveLength(6);
+});
+
+test("without a limit there is one all the same", async () => {
+  const serving = await servingCounted();
+  const client = await RawClient.connect(serving.port);
+  await client.settled();
+  expect(client.of("settings")[0]?.payload.toString("hex")).toContain("000300010000");
+  // Without a body, and so without an end.
+  const list = block(grpcHeaders("Stuck"));
+  const streams = Array.from({ length: 65_600 }, (_, at) =>
+    frame(FrameType.headers, Flag.endHeaders, odd(at), list),
+  );
+  client.send(...streams);
+  expect(await client.reset(odd(65_536))).toBe("refusedStream");
+  expect(serving.begun).toHaveLength(65_536);
+  client.socket.destroy();
+  await expect.poll(() => serving.begun.every(({ isCanceled }) => isCanceled)).toBe(true);
+});
+
+test("CONTINUATION without end (CVE-2024-27316)", async () => {
+  const serving = await serve();
+  const client = await RawClient.connect(serving.port);
+  const more = Array.from({ length: 100 }, () => frame(FrameType.continuation, 0, 1, "82"));
+  client.send(frame(FrameType.headers, 0, 1, "82"), ...more);
+  expect(await client.goAway()).toEqual(["enhanceYourCalm", "a header block is too long"]);
+  const other = await RawClient.connect(serving.port);
+  const large = Array.from({ length: 10 }, () => frame(FrameType.continuation, 0, 1, Buffer.alloc(16_384)));
+  other.send(frame(FrameType.headers, 0, 1, Buffer.alloc(16_384)), ...large);
+  expect(await other.goAway()).toEqual(["enhanceYourCalm", "a header block is too long"]);
+  await expectServed(serving);
+});
+
+test("an HPACK bomb and a long list of headers are refused, and the connection goes on", async () => {
+  const serving = await serve();
+  const client = await RawClient.connect(serving.port);
+  const value = Buffer.alloc(3000, "x");
+  const start = Buffer.concat([
+    block(grpcHeaders("Echo")),
+    Buffer.from("400161 7fb916".replaceAll(" ", ""), "hex"),
+    value,
+  ]);
+  const bomb = Buffer.concat([start, Buffer.alloc(12_000, 0xbe)]);
+  client.send(frame(FrameType.headers, Flag.endHeaders | Flag.endStream, 1, bomb));
+  expect(await client.trailers(1)).toEqual({ ":status": "431" });
+  // What the bomb has put into the table is there.
+  const next = Buffer.concat([block(grpcHeaders("Echo")), Buffer.from("be", "hex")]);
+  client.send(frame(FrameType.headers, Flag.endHeaders, 3, next), data(3, message(EMPTY)));
+  expect(await client.trailers(3)).toMatchObject({ "grpc-status": "0" });
+});
+
+test.each([
+  ["SETTINGS", () => settings([Setting.initialWindowSize, 1])],
+  ["PRIORITY", () => frame(FrameType.priority, 0, 1, "0000000000")],
+  ["frames of no kind", () => frame(200)],
+  ["GOAWAY", () => frame(FrameType.goAway, 0, 0, "0000000000000000")],
+  ["answers to pings that were never sent", () => frame(FrameType.ping, Flag.ack, 0, "0102030405060708")],
+  ["resets of what is over", () => rstStream(1)],
+  ["empty DATA", () => data(3, EMPTY, false)],
+])("a flood of %s is stopped", async (_what, flood) => {
+  const serving = await serve();
+  const client = await RawClient.connect(serving.port);
+  client.send(call(1, "Echo"), headers(3, grpcHeaders("Stuck")));
+  await client.trailers(1);
+  const frames = Buffer.concat(Array.from({ length: 12_000 }, flood));
+  client.send(frames);
+  expect(await client.goAway()).toEqual(["enhanceYourCalm", "too many frames that ask for nothing"]);
+  await expectServed(serving);
+});
+
+test("empty frames that each end a call are no flood", async () => {
+  const client = await RawClient.connect((await serve()).port);
+  const list = block(grpcHeaders("Echo"));
+  const ask = (id: number): Buffer =>
+    Buffer.concat([
+      frame(FrameType.headers, Flag.endHeaders, id, list),
+      data(id, message(EMPTY), false),
+      data(id, EMPTY),
+    ]);
+  client.send(...Array.from({ length: 12_000 }, (_, at) => ask(odd(at))));
+  expect(await client.trailers(odd(11_999))).toMatchObject({ "grpc-status": "0" });
+});
+
+test("a flood of pings is stopped as grpc-go stops it", async () => {
+  const client = await RawClient.connect((await serve()).port);
+  client.send(...Array.from({ length: 10 }, () => frame(FrameType.ping, 0, 0, "0000000000000001")));
+  expect(await client.goAway()).toEqual(["enhanceYourCalm", "too_many_pings"]);
+  expect(client.of("ping")).toHaveLength(3);
+});
+
+/** A server whose answers are a mebibyte each. */
+async function servingLarge(): Promise<Serving & { readonly begun: () => number }> {
+  let begun = 0;
+  const large = new Uint8Array(MEBIBYTE);
+  const methods: Methods = new Map([
+    [
+      `${ECHO}/Large`,
+      unary(same, same, () => {
+        begun++;
+        return large;
+      }),
+    ],
+    [`${ECHO}/Echo`, unary(same, same, (bytes) => bytes)],
+  ]);
+  return { ...(await serve({ methods })), begun: () => begun };
+}
+
+test("a window that stays closed: few answers are made for it", async () => {
+  const serving = await servingLarge();
+  const client = await RawClient.connect(serving.port);
+  client.send(settings([Setting.initialWindowSize, 0]));
+  for (let at = 0; at < 200; at++) client.send(call(odd(at), "Large"));
+  await client.settled();
+  expect(serving.begun()).toBeLessThanOrEqual(17);
+  await expectServed(serving);
+  // Whoever reads after all is served after all.
+  client.send(settings([Setting.initialWindowSize, 2 * MEBIBYTE]), windowUpdate(0, 2 ** 31 - 1 - 65_535));
+  expect(await client.trailers(odd(199))).toMatchObject({ "grpc-status": "0" });
+  expect(serving.begun()).toBe(200);
+});
+
+test("calls that are reset before they were begun leave no message behind", async () => {
+  const serving = await servingLarge();
+  const client = await RawClient.connect(serving.port);
+  client.send(settings([Setting.initialWindowSize, 0]));
+  for (let at = 0; at < 20; at++) client.send(call(odd(at), "Large"));
+  await client.settled();
+  const begun = serving.begun();
+  const before = await bufferBytes();
+  const body = message(Buffer.alloc(4 * 16_000 - 5));
+  const pieces = [0, 1, 2, 3].map((at) => body.subarray(at * 16_000, (at + 1) * 16_000));
+  for (let at = 20; at < 3020; at++) {
+    const id = odd(at);
+    const frames = pieces.map((piece, n) => data(id, piece, n === 3));
+    client.send(headers(id, grpcHeaders("Large")), ...frames, rstStream(id));
+    if (at % 50 === 0) await client.settled();
+  }
+  await client.settled();
+  expect(serving.begun()).toBe(begun);
+  // All together they had 180 MB.
+  expect((await bufferBytes()) - before).toBeLessThan(50 * MEBIBYTE);
+});
+
+test("a socket that is not read: few answers are made for it", async () => {
+  const serving = await servingLarge();
+  const client = await RawClient.connect(serving.port);
+  const wide = settings([Setting.initialWindowSize, 2 ** 31 - 1]);
+  client.send(wide, windowUpdate(0, 2 ** 31 - 1 - 65_535));
+  await client.settled();
+  client.socket.pause();
+  for (let at = 0; at < 300; at++) client.send(call(odd(at), "Large"));
+  await expectServed(serving);
+  await expectServed(serving);
+  // What the system's buffers hold, and the bound.
+  expect(serving.begun()).toBeLessThan(60);
+  client.socket.resume();
+  expect(await client.trailers(odd(299))).toMatchObject({ "grpc-status": "0" });
+});
+
+test("a handler that writes on and on to a client that does not read is broken off", async () => {
+  const begun: Call[] = [];
+  let written = 0;
+  const piece = new Uint8Array(MEBIBYTE);
+  const methods: Methods = new Map([
+    [
+      `${ECHO}/Pour`,
+      serverStream(same, same, (_message, stream) => {
+        begun.push(stream.call);
+        while (!stream.call.isCanceled && written < 1000) {
+          written++;
+          stream.write(piece);
+        }
+      }),
+    ],
+  ]);
+  const client = await RawClient.connect((await serve({ methods })).port);
+  client.send(settings([Setting.initialWindowSize, 0]), call(1, "Pour"));
+  expect(await client.reset(1)).toBe("enhanceYourCalm");
+  expect(written).toBeLessThanOrEqual(66);
+  expect(begun[0]?.isCanceled).toBe(true);
+});
+
+test("messages that nobody reads are held within the stream's window", async () => {
+  const serving = await servingCounted();
+  const client = await RawClient.connect(serving.port);
+  client.send(headers(1, grpcHeaders("Stuck")));
+  client.send(...Array.from({ length: 6 }, () => data(1, message(Buffer.alloc(10_000)), false)));
+  await client.settled();
+  expect(client.of("windowUpdate", 1)).toEqual([]);
+});
+
+test("bodies that are never complete: what all of them hold has a bound", async () => {
+  const serving = await servingCounted();
+  const client = await RawClient.connect(serving.port);
+  const list = block(grpcHeaders("Stuck"));
+  const part = Buffer.concat([message(Buffer.alloc(16_000)), Buffer.alloc(0)]);
+  let refused: number | undefined;
+  // Four of them to a stream: nearly its window.
+  for (let at = 0; at < 1200 && refused === undefined; at++) {
+    const body = Array.from({ length: 4 }, () => data(odd(at), part, false));
+    client.send(frame(FrameType.headers, Flag.endHeaders, odd(at), list), ...body);
+    if (client.socket.writableNeedDrain) await once(client.socket, "drain");
+    refused = client.of("rstStream")[0]?.streamId;
+  }
+  const first = await client.until(({ type }) => type === "rstStream");
+  expect(first.payload.readUInt32BE()).toBe(ErrorCode.refusedStream);
+  expect(first.streamId).toBe(odd(Math.floor((64 * MEBIBYTE) / (4 * 16_000))));
+  await expectServed(serving);
+});
+
+test("a message of single bytes is a message", async () => {
+  const serving = await serve();
+  const client = await RawClient.connect(serving.port);
+  const whole = message(Buffer.alloc(20_000, 5));
+  const bytes = Array.from(whole, (_, at) => data(1, whole.subarray(at, at + 1), at === whole.length - 1));
+  client.send(headers(1, grpcHeaders("Echo")), ...bytes);
+  expect(await client.trailers(1)).toMatchObject({ "grpc-status": "0" });
+  const answer = Buffer.concat(client.of("data", 1).map(({ payload }) => payload));
+  expect(answer.equals(whole)).toBe(true);
+});
+
+test("a message that announces more than it may is refused before it comes", async () => {
+  const client = await RawClient.connect((await serve()).port);
+  client.send(headers(1, grpcHeaders("Echo")), data(1, Buffer.from("00ffffffff", "hex"), false));
+  expect(await client.trailers(1)).toMatchObject({
+    "grpc-status": "8",
+    "grpc-message": `grpc: received message larger than max (4294967295 vs. ${RECEIVE_BYTES_MAX})`,
+  });
+  expect(client.of("windowUpdate", 1)).toEqual([]);
+});
+
+test("a decompression bomb goes off in a small room", async () => {
+  const client = await RawClient.connect((await serve()).port);
+  const bomb = gzipSync(Buffer.alloc(50 * MEBIBYTE));
+  client.send(headers(1, grpcHeaders("Echo", "grpc-encoding", "gzip")));
+  const body = message(bomb, 1);
+  for (let at = 0; at < body.length; at += 16_000) {
+    client.send(data(1, body.subarray(at, at + 16_000), at + 16_000 >= body.length));
+  }
+  expect(await client.trailers(1)).toMatchObject({
+    "grpc-status": "8",
+    "grpc-message": expect.stringContaining("after decompression larger than max") as string,
+  });
+});
+
+test("one that opens and says nothing, and one that says nothing more, hold up nobody", async () => {
+  const serving = await serve();
+  await RawClient.connect(serving.port, EMPTY);
+  await RawClient.connect(serving.port, HELLO.subarray(0, 30));
+  const half = await RawClient.connect(serving.port);
+  half.send(headers(1, grpcHeaders("Echo")), data(1, message(Buffer.alloc(10)).subarray(0, 7), false));
+  await expectServed(serving);
+  // Half a connection is none: the call is given up.
+  half.socket.end();
+  await once(half.socket, "close");
+  expect(half.of("headers")).toEqual([]);
+});
+
+test("requests that are no gRPC: so many at once, and no more", async () => {
+  const client = await RawClient.connect((await serve({ fallback: () => {} })).port);
+  const list = block([
+    ":method",
+    "GET",
+    ":scheme",
+    "http",
+    ":path",
+    "/v2/keys?wait=true",
+    ":authority",
+    "test",
+  ]);
+  const ask = (at: number): Buffer =>
+    frame(FrameType.headers, Flag.endHeaders | Flag.endStream, odd(at), list);
+  client.send(...Array.from({ length: 1000 }, (_, at) => ask(at)));
+  await client.settled();
+  expect(client.of("headers")).toEqual([]);
+  client.send(ask(1000));
+  expect(await client.trailers(odd(1000))).toEqual({ ":status": "503" });
+});
+
+test("a stream whose client is gone is told so", async () => {
+  const lost: string[] = [];
+  const methods: Methods = new Map([
+    [
+      `${ECHO}/Watch`,
+      bidiStream(same, same, (stream) => {
+        stream.call.onCancel(({ message: text }) => lost.push(text));
+        stream.sendHeaders();
+      }),
+    ],
+  ]);
+  const client = await RawClient.connect((await serve({ methods })).port);
+  client.send(headers(1, grpcHeaders("Watch")), headers(3, grpcHeaders("Watch")));
+  await client.until(({ streamId }) => streamId === 3);
+  client.send(rstStream(1));
+  await expect.poll(() => lost).toEqual(["context canceled"]);
+  client.socket.destroy();
+  await expect.poll(() => lost).toHaveLength(2);
+});

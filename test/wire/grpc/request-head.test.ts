@@ -1,0 +1,89 @@
+import { expect, test } from "vitest";
+import { readHead, valuesOf } from "../../../src/wire/grpc/request-head.ts";
+
+const base = [":method", "POST", ":scheme", "http", ":path", "/a.B/C", ":authority", "host:1"];
+const grpc = (...fields: string[]): ReturnType<typeof readHead> =>
+  readHead([...base, "content-type", "application/grpc", ...fields]);
+
+test("a gRPC request", () => {
+  const head = grpc(
+    "te",
+    "trailers",
+    "grpc-timeout",
+    "5S",
+    "grpc-encoding",
+    "gzip",
+    "grpc-accept-encoding",
+    "identity, gzip",
+  );
+  expect(head).toMatchObject({
+    method: "POST",
+    path: "/a.B/C",
+    authority: "host:1",
+    grpc: {
+      contentType: "application/grpc",
+      timeoutMs: 5000,
+      encoding: "gzip",
+      acceptsGzip: true,
+      refusal: undefined,
+    },
+  });
+  expect(valuesOf(head?.fields ?? [], "te")).toEqual(["trailers"]);
+});
+
+test.each([
+  ["application/grpc+proto", "application/grpc+proto"],
+  ["application/grpc;proto", "application/grpc+proto"],
+  ["application/grpc", "application/grpc"],
+  ["application/grpc-web", undefined],
+  ["application/json", undefined],
+  ["", undefined],
+])("content-type %j is answered with %j", (type, answered) => {
+  expect(readHead([...base, "content-type", type])?.grpc?.contentType).toBe(answered);
+});
+
+/** RFC 9113 §8.2, §8.3. */
+test.each([
+  ["a capital in a name", [...base, "X-A", "1"]],
+  ["a space in a name", [...base, "x a", "1"]],
+  ["an empty name", [...base, "", "1"]],
+  ["a line break in a value", [...base, "x-a", "1\r\n2"]],
+  ["a NUL in a value", [...base, "x-a", "\0"]],
+  ["a space before a value", [...base, "x-a", " 1"]],
+  ["a header of HTTP/1.1's connections", [...base, "connection", "close"]],
+  ["another te than trailers", [...base, "te", "gzip"]],
+  ["a pseudo-header behind others", [...base.slice(0, 6), "x-a", "1", ":authority", "h"]],
+  ["a pseudo-header twice", [...base, ":path", "/"]],
+  ["one of an answer", [...base, ":status", "200"]],
+  ["one that nobody knows", [...base, ":protocol", "websocket"]],
+  ["no method", base.slice(2)],
+  ["no scheme", [":method", "GET", ":path", "/"]],
+  ["no path", [":method", "GET", ":scheme", "http"]],
+  ["an empty path", [":method", "GET", ":scheme", "http", ":path", ""]],
+  ["CONNECT with a path", [":method", "CONNECT", ":authority", "h", ":path", "/"]],
+  ["two lengths", [...base, "content-length", "1", "content-length", "2"]],
+  ["a length that is none", [...base, "content-length", "-1"]],
+])("malformed: %s", (_what, headers) => {
+  expect(readHead(headers)).toBeUndefined();
+});
+
+test.each([
+  [["grpc-timeout", "5"], "400", 'malformed grpc-timeout: transport: timeout string is too short: "5"'],
+  [["x-bin", "*"], "400", 'malformed binary metadata "*" in header "x-bin"'],
+  [["host", "a", "host", "b"], "400", "num values of host: 2, must only have 1 value as per HTTP/2 spec"],
+])("refused: %j", (fields, httpStatus, message) => {
+  expect(grpc(...fields)?.grpc?.refusal).toMatchObject({ httpStatus, message });
+});
+
+test("gRPC is asked for by POST", () => {
+  const head = readHead([":method", "GET", ...base.slice(2), "content-type", "application/grpc"]);
+  expect(head?.grpc?.refusal).toMatchObject({
+    httpStatus: "405",
+    message: 'Received a HEADERS frame with :method "GET" which should be POST',
+  });
+});
+
+test("a Host header stands in for :authority", () => {
+  expect(readHead([...base.slice(0, 6), "host", "h"])?.authority).toBe("h");
+  expect(readHead([":method", "CONNECT", ":authority", "h"])?.authority).toBe("h");
+});

@@ -1,0 +1,135 @@
+/** The whole server, as a client of another make sees it. */
+import { compressionAlgorithms, Metadata, status } from "@grpc/grpc-js";
+import { expect, test } from "vitest";
+import type { MethodMetrics } from "../../../src/wire/grpc/metrics.ts";
+import type { Call } from "../../../src/wire/grpc/service.ts";
+import { echoMethods, MANY } from "./support/echo.ts";
+import { EchoClient } from "./support/echo-client.ts";
+import { RECEIVE_BYTES_MAX, serve } from "./support/serving.ts";
+
+const bytes = (length: number, fill = 7): Uint8Array => new Uint8Array(length).fill(fill);
+
+test("a message comes back, whatever its length", async () => {
+  const client = new EchoClient((await serve()).address);
+  for (const length of [0, 1, 16_379, 16_380, 65_531, 70_000, 1_500_000, RECEIVE_BYTES_MAX]) {
+    const { message } = await client.ask("Echo", bytes(length));
+    expect(message.length).toBe(length);
+    expect(Buffer.compare(message, bytes(length))).toBe(0);
+  }
+  expect((await client.ask("Later", bytes(3))).message).toHaveLength(3);
+});
+
+test("many calls at once, long and short, are each answered with their own", async () => {
+  const client = new EchoClient((await serve()).address);
+  const lengths = Array.from({ length: 60 }, (_, at) => (at % 3 === 0 ? 1_000_000 + at : at));
+  const answers = await Promise.all(lengths.map((length) => client.ask("Echo", bytes(length))));
+  expect(answers.map(({ message }) => message.length)).toEqual(lengths);
+});
+
+test("metadata goes both ways", async () => {
+  const client = new EchoClient((await serve()).address);
+  const metadata = new Metadata();
+  metadata.add("x-sent", "one");
+  metadata.add("x-sent", "two");
+  const answer = await client.ask("Echo", bytes(1), {}, metadata);
+  expect(answer.metadata.get("x-head")).toEqual(["one"]);
+  expect(answer.trailers.get("x-trail")).toEqual(["one+two"]);
+});
+
+test("streams of all kinds", async () => {
+  const client = new EchoClient((await serve()).address);
+  const many = await client.many(bytes(10_000));
+  expect(many).toHaveLength(MANY);
+  expect(many.every((message) => message.length === 10_000)).toBe(true);
+  expect(await client.count([bytes(100_000), bytes(0), bytes(2_000_000)])).toBe("2100000");
+  const lengths = [0, 1, 70_000, 2_000_000, 5];
+  expect((await client.chat(lengths.map((length) => bytes(length)))).map(({ length }) => length)).toEqual(
+    lengths,
+  );
+});
+
+test("refusals say what grpc-go says", async () => {
+  const client = new EchoClient((await serve()).address);
+  const refusal = (method: string, length: number): Promise<unknown> =>
+    client.ask(method, bytes(length)).catch(({ code, details }) => [code, details]);
+  expect(await refusal("Fail", 2)).toEqual([status.NOT_FOUND, "nothing of 2 bytes: 100 % ü"]);
+  expect(await refusal("Nothing", 0)).toEqual([
+    status.UNIMPLEMENTED,
+    "unknown method Nothing for service test.Echo",
+  ]);
+  expect(await refusal("/test.Other/Echo", 0)).toEqual([status.UNIMPLEMENTED, "unknown service test.Other"]);
+  expect(await refusal("Echo", RECEIVE_BYTES_MAX + 1)).toEqual([
+    status.RESOURCE_EXHAUSTED,
+    `grpc: received message larger than max (${RECEIVE_BYTES_MAX + 1} vs. ${RECEIVE_BYTES_MAX})`,
+  ]);
+});
+
+test("gzip, when the client sends it", async () => {
+  const { address } = await serve();
+  const client = new EchoClient(address, {
+    "grpc.default_compression_algorithm": compressionAlgorithms.gzip,
+  });
+  const answer = await client.ask("Echo", bytes(100_000));
+  expect(answer.message).toHaveLength(100_000);
+  expect((await client.chat([bytes(3), bytes(50_000), bytes(4)])).map(({ length }) => length)).toEqual([
+    3, 50_000, 4,
+  ]);
+  const tooLong = await client.ask("Echo", bytes(RECEIVE_BYTES_MAX + 1)).catch(({ details }) => details);
+  expect(tooLong).toBe(
+    `grpc: received message after decompression larger than max (${RECEIVE_BYTES_MAX + 1} vs. ${RECEIVE_BYTES_MAX})`,
+  );
+});
+
+test("a deadline ends a call for its handler, too", async () => {
+  const never: Call[] = [];
+  const client = new EchoClient((await serve({ methods: echoMethods((call) => never.push(call)) })).address);
+  const refused = await client
+    .ask("Never", bytes(1), { deadline: Date.now() + 50 })
+    .catch(({ code }) => code);
+  expect(refused).toBe(status.DEADLINE_EXCEEDED);
+  await expect.poll(() => never[0]?.isCanceled).toBe(true);
+  expect(never[0]?.signal.aborted).toBe(true);
+});
+
+test("a close lets calls in flight end, and takes no new ones", async () => {
+  const waiting: Call[] = [];
+  const { server, address } = await serve({ methods: echoMethods((call) => waiting.push(call)) });
+  const client = new EchoClient(address);
+  const pending = client.ask("Never", bytes(1), { deadline: Date.now() + 300 }).catch(({ code }) => code);
+  await expect.poll(() => waiting.length).toBe(1);
+  const closing = server.close(10_000);
+  expect(await pending).toBe(status.DEADLINE_EXCEEDED);
+  await closing;
+});
+
+test("a close cuts what is open at its end", async () => {
+  const waiting: Call[] = [];
+  const { server, address } = await serve({ methods: echoMethods((call) => waiting.push(call)) });
+  const pending = new EchoClient(address).ask("Never", bytes(1)).catch(({ code }) => code);
+  await expect.poll(() => waiting.length).toBe(1);
+  await server.close(10);
+  expect(await pending).toBe(status.UNAVAILABLE);
+  expect(waiting[0]?.isCanceled).toBe(true);
+});
+
+test("each call is counted, from its start to its status", async () => {
+  const seen: string[] = [];
+  const metrics = (path: string): MethodMetrics => ({
+    started: () => seen.push(`${path} started`),
+    received: (length) => seen.push(`received ${length}`),
+    sent: (length) => seen.push(`sent ${length}`),
+    handled: (code) => seen.push(`handled ${code}`),
+  });
+  const client = new EchoClient((await serve({ metrics })).address);
+  await client.ask("Echo", bytes(5));
+  await client.ask("Fail", bytes(6)).catch(() => undefined);
+  expect(seen).toEqual([
+    "/test.Echo/Echo started",
+    "received 5",
+    "sent 5",
+    "handled 0",
+    "/test.Echo/Fail started",
+    "received 6",
+    "handled 5",
+  ]);
+});

@@ -1,0 +1,102 @@
+/** A service that gives back what it is given, in all the ways there are. */
+
+import { bytesOfLatin1 } from "../../../../src/lib/latin1.ts";
+import {
+  bidiStream,
+  type Call,
+  clientStream,
+  type Method,
+  type Methods,
+  serverStream,
+  unary,
+} from "../../../../src/wire/grpc/service.ts";
+import { Code, RpcError } from "../../../../src/wire/proto/rpc-error.ts";
+
+export const ECHO = "/test.Echo";
+/** Messages of one `Many`. */
+export const MANY = 1000;
+
+const same = (bytes: Uint8Array): Uint8Array => bytes;
+
+/**
+ * @param onNever Told of each call that will not be answered: `Never` as long as its client waits, `Stuck`, a stream that
+ * reads nothing, and `Ignore`, whose handler does not mind its client.
+ */
+export function echoMethods(onNever: (call: Call) => void = () => {}): Methods {
+  return new Map<string, Method>([
+    [`${ECHO}/Empty`, unary(same, same, () => new Uint8Array(0))],
+    [
+      `${ECHO}/Echo`,
+      unary(same, same, (message, call) => {
+        const sent = call.metadata("x-sent");
+        if (sent !== undefined) {
+          call.setHeader("x-head", sent);
+          call.setTrailer("x-trail", call.metadataAll("x-sent").join("+"));
+        }
+        return message;
+      }),
+    ],
+    [`${ECHO}/Later`, unary(same, same, (message) => Promise.resolve().then(() => message))],
+    [
+      `${ECHO}/Never`,
+      unary(same, same, (_message, call) => {
+        onNever(call);
+        return new Promise<Uint8Array>((_resolve, reject) => {
+          call.onCancel(reject);
+        });
+      }),
+    ],
+    [
+      `${ECHO}/Ignore`,
+      unary(same, same, (_message, call) => {
+        onNever(call);
+        return new Promise<Uint8Array>(() => {});
+      }),
+    ],
+    [`${ECHO}/Stuck`, bidiStream(same, same, (stream) => onNever(stream.call))],
+    [
+      `${ECHO}/Fail`,
+      unary(same, same, (message) => {
+        throw new RpcError(Code.notFound, `nothing of ${message.length} bytes: 100 % ü`);
+      }),
+    ],
+    [
+      `${ECHO}/Many`,
+      serverStream(same, same, (message, stream) => {
+        let sent = 0;
+        const go = (): void => {
+          while (sent < MANY) {
+            sent++;
+            if (!stream.write(message)) return;
+          }
+          stream.end();
+        };
+        stream.onDrain(go);
+        go();
+      }),
+    ],
+    [
+      `${ECHO}/Count`,
+      clientStream(same, bytesOfLatin1, (stream) => {
+        let bytes = 0;
+        stream.onMessage((message) => {
+          bytes += message.length;
+        });
+        stream.onEnd(() => {
+          stream.write(String(bytes));
+          stream.end();
+        });
+      }),
+    ],
+    [
+      `${ECHO}/Chat`,
+      bidiStream(same, same, (stream) => {
+        stream.onDrain(() => stream.resume());
+        stream.onMessage((message) => {
+          if (!stream.write(message)) stream.pause();
+        });
+        stream.onEnd(() => stream.end());
+      }),
+    ],
+  ]);
+}

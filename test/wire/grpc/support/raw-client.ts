@@ -1,0 +1,162 @@
+/** A client that sends what it is told, and notes what comes. */
+import { once } from "node:events";
+import { connect, type Socket } from "node:net";
+import { onTestFinished } from "vitest";
+import { FrameReader, type FrameSink } from "../../../../src/wire/grpc/frame-reader.ts";
+import { HpackDecoder } from "../../../../src/wire/grpc/hpack-decoder.ts";
+import { ErrorCode, Flag, FrameType, PREFACE } from "../../../../src/wire/grpc/http2.ts";
+import { HELLO, settings } from "./frames.ts";
+
+export interface Seen {
+  /** `headers`, `data` … */
+  readonly type: string;
+  readonly streamId: number;
+  readonly isLast: boolean;
+  readonly payload: Buffer;
+  /** Of HEADERS: names and values in turn. */
+  readonly headers: readonly string[];
+}
+
+const TYPES = Object.fromEntries(Object.entries(FrameType).map(([name, type]) => [type, name]));
+const CODES = Object.fromEntries(Object.entries(ErrorCode).map(([name, code]) => [code, name]));
+
+/** What a server sends, frame by frame. */
+export class FrameLog {
+  readonly seen: Seen[] = [];
+  readonly #decoder = new HpackDecoder(1_000_000);
+  readonly #reader: FrameReader;
+  #data: Buffer[] = [];
+  #dataStream = 0;
+
+  constructor() {
+    const sink: FrameSink = {
+      dataBegins: (streamId) => {
+        this.#dataStream = streamId;
+        this.#data = [];
+      },
+      dataPiece: (bytes, from, to) => {
+        this.#data.push(Buffer.from(bytes.subarray(from, to)));
+      },
+      dataEnds: (isLast) => this.#note(FrameType.data, isLast, this.#dataStream, Buffer.concat(this.#data)),
+      frame: (type, flags, streamId, payload) =>
+        this.#note(type, (flags & Flag.endStream) !== 0, streamId, Buffer.from(payload)),
+    };
+    this.#reader = new FrameReader(sink, 2 ** 24 - 1);
+    // A server has no preface.
+    this.#reader.read(Buffer.from(PREFACE));
+  }
+
+  read(bytes: Uint8Array): void {
+    this.#reader.read(bytes);
+  }
+
+  #note(type: number, isLast: boolean, streamId: number, payload: Buffer): void {
+    const headers = type === FrameType.headers ? (this.#decoder.decode(payload) ?? []) : [];
+    this.seen.push({ type: TYPES[type] ?? String(type), streamId, isLast, payload, headers });
+  }
+}
+
+/** Of RST_STREAM and GOAWAY. */
+export function codeOf({ type, payload }: Seen): string {
+  return CODES[payload.readUInt32BE(type === "goAway" ? 4 : 0)] ?? "?";
+}
+
+export class RawClient {
+  readonly socket: Socket;
+  readonly #log = new FrameLog();
+  /** SETTINGS that were sent, each of which is acknowledged. */
+  #settingsSent = 0;
+  #wake: () => void = () => {};
+
+  private constructor(socket: Socket) {
+    this.socket = socket;
+    socket.on("data", (bytes: Buffer) => {
+      this.#log.read(bytes);
+      this.#wake();
+    });
+    socket.on("close", () => this.#wake());
+    socket.on("error", () => {});
+  }
+
+  /** @param hello undefined: nothing. */
+  static async connect(port: number, hello: Uint8Array | undefined = HELLO): Promise<RawClient> {
+    const socket = connect(port, "127.0.0.1");
+    onTestFinished(() => {
+      socket.destroy();
+    });
+    await once(socket, "connect");
+    const client = new RawClient(socket);
+    if (hello !== undefined) socket.write(hello);
+    if (hello === HELLO) client.#settingsSent = 1;
+    return client;
+  }
+
+  get seen(): readonly Seen[] {
+    return this.#log.seen;
+  }
+
+  send(...frames: readonly Uint8Array[]): void {
+    const bytes = Buffer.concat(frames);
+    for (let at = 0; at + 9 <= bytes.length; at += 9 + bytes.readUIntBE(at, 3)) {
+      if (bytes[at + 3] === FrameType.settings && ((bytes[at + 4] ?? 0) & Flag.ack) === 0)
+        this.#settingsSent++;
+    }
+    this.socket.write(bytes);
+  }
+
+  /** All frames of a type, of all streams or of one. */
+  of(type: string, streamId?: number): Seen[] {
+    return this.seen.filter((each) => each.type === type && (streamId ?? each.streamId) === each.streamId);
+  }
+
+  /** @returns the first frame that fits, as soon as it has come. @throws when the connection ends before. */
+  async until(fits: (seen: Seen) => boolean): Promise<Seen> {
+    for (;;) {
+      const found = this.seen.find(fits);
+      if (found !== undefined) return found;
+      if (this.socket.readableEnded || this.socket.destroyed) {
+        throw new Error(`the connection ended after ${JSON.stringify(this.seen.map(({ type }) => type))}`);
+      }
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve;
+      });
+    }
+  }
+
+  /** The headers that end a stream, names and values by name. */
+  async trailers(streamId: number): Promise<Readonly<Record<string, string>>> {
+    const last = await this.until(
+      (seen) => seen.streamId === streamId && seen.isLast && seen.type === "headers",
+    );
+    const all = this.of("headers", streamId).flatMap(({ headers }) => headers);
+    expectNever(last.headers.length === 0, "a stream ends without trailers");
+    return Object.fromEntries(all.flatMap((name, at) => (at % 2 === 0 ? [[name, all[at + 1] ?? ""]] : [])));
+  }
+
+  /** @returns the code of the RST_STREAM of a stream. */
+  async reset(streamId: number): Promise<string> {
+    return codeOf(await this.until((seen) => seen.streamId === streamId && seen.type === "rstStream"));
+  }
+
+  /** @returns code and text of the GOAWAY that ends the connection. */
+  async goAway(): Promise<readonly [code: string, text: string]> {
+    const seen = await this.until(({ type, payload }) => type === "goAway" && payload.readUInt32BE(4) !== 0);
+    if (!this.socket.destroyed) {
+      this.socket.end();
+      await once(this.socket, "close");
+    }
+    return [codeOf(seen), seen.payload.toString("utf8", 8)];
+  }
+
+  /** A round trip: all that was sent before has been read. */
+  async settled(): Promise<void> {
+    this.send(settings());
+    const acknowledged = (): number =>
+      this.of("settings").filter(({ payload }) => payload.length === 0).length;
+    await this.until(() => acknowledged() === this.#settingsSent);
+  }
+}
+
+function expectNever(isWrong: boolean, what: string): void {
+  if (isWrong) throw new Error(what);
+}

@@ -1,0 +1,42 @@
+/** A gRPC server on a port of its own, for one test. */
+
+import type { AddressInfo } from "node:net";
+import { createServer } from "node:net";
+import { onTestFinished } from "vitest";
+import { silentLogger } from "../../../../src/lib/logger.ts";
+import {
+  createGrpcServer,
+  type GrpcServer,
+  type GrpcServerOptions,
+} from "../../../../src/wire/grpc/server.ts";
+import { echoMethods } from "./echo.ts";
+
+export const RECEIVE_BYTES_MAX = 2_097_152;
+
+export interface Serving {
+  readonly server: GrpcServer;
+  readonly port: number;
+  /** `127.0.0.1:PORT`. */
+  readonly address: string;
+}
+
+export async function serve(options: Partial<GrpcServerOptions> = {}): Promise<Serving> {
+  const server = createGrpcServer({
+    methods: echoMethods(),
+    limits: { receiveBytesMax: RECEIVE_BYTES_MAX, concurrentStreamsMax: 2 ** 32 - 1 },
+    keepalive: { minTimeMs: 5000, intervalMs: 0, timeoutMs: 0 },
+    fallback: undefined,
+    logger: silentLogger,
+    ...options,
+  });
+  const listener = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => server.serve(socket));
+  await new Promise<void>((resolve) => {
+    listener.listen(0, "127.0.0.1", resolve);
+  });
+  onTestFinished(async () => {
+    listener.close();
+    await server.close(0).catch(() => undefined);
+  });
+  const { port } = listener.address() as AddressInfo;
+  return { server, port, address: `127.0.0.1:${port}` };
+}

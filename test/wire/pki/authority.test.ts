@@ -1,0 +1,289 @@
+/** An authority in a folder: what it signs is accepted by Node, and by openssl where that is installed. */
+import { execFileSync } from "node:child_process";
+import { X509Certificate } from "node:crypto";
+import {
+  appendFileSync,
+  chmodSync,
+  copyFileSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
+import {
+  type Authority,
+  certificateFiles,
+  createAuthority,
+  filesOf,
+  isRevoked,
+  issuePair,
+  openAuthority,
+  readCertificates,
+  renewCertificate,
+  revoke,
+} from "../../../src/wire/pki/authority.ts";
+import type { KeyPairFiles } from "../../../src/wire/pki/key-pair.ts";
+import { revokedSerials } from "../../../src/wire/pki/revocation-list.ts";
+import { HAS_OPENSSL } from "../../support/certificates.ts";
+
+const DAY_MS = 24 * 3_600_000;
+const NOW = new Date("2026-03-01T12:00:00Z");
+
+function emptyFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), "quorate-authority-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  return folder;
+}
+
+const authorityIn = (folder: string, days = 100, now = NOW): Authority =>
+  createAuthority(folder, "test authority", days * DAY_MS, now);
+
+function issue(authority: Authority, folder: string, name: string, days = 10, now = NOW): KeyPairFiles {
+  const files = filesOf(folder, name);
+  const wanted = {
+    commonName: name,
+    hosts: ["a.example", "10.0.0.1"],
+    usages: ["server", "client"],
+  } as const;
+  issuePair(authority, files, wanted, days * DAY_MS, now);
+  return files;
+}
+
+const only = (file: string): X509Certificate => {
+  const [certificate, ...more] = readCertificates(file);
+  if (certificate === undefined || more.length > 0)
+    throw new Error(`${file} holds ${more.length + 1} certificates`);
+  return certificate;
+};
+
+test("a pair is signed, for its hosts and usages, and its key is nobody else's to read", () => {
+  const folder = join(emptyFolder(), "pki");
+  const { certFile, keyFile } = issue(authorityIn(folder), folder, "infra1");
+  const certificate = only(certFile);
+  const authority = only(join(folder, "ca.pem"));
+  expect(certificate.verify(authority.publicKey)).toBe(true);
+  expect([authority.ca, certificate.ca]).toEqual([true, false]);
+  expect(certificate.subject).toBe("CN=infra1");
+  expect(certificate.checkHost("a.example")).toBe("a.example");
+  expect(certificate.checkIP("10.0.0.1")).toBe("10.0.0.1");
+  expect(certificate.validToDate).toEqual(new Date(NOW.getTime() + 10 * DAY_MS));
+  expect([folder, keyFile, join(folder, "ca.key")].map((path) => statSync(path).mode & 0o777)).toEqual([
+    0o700, 0o600, 0o600,
+  ]);
+  expect(certificateFiles(folder)).toEqual([join(folder, "ca.pem"), certFile]);
+});
+
+test("nothing takes the place of another", () => {
+  const folder = emptyFolder();
+  const authority = authorityIn(folder);
+  const { certFile, keyFile } = issue(authority, folder, "infra1");
+  const before = [certFile, keyFile, authority.caFile].map((file) => readFileSync(file, "utf8"));
+  expect(() => issue(authority, folder, "infra1")).toThrow(/infra1\.pem is there already/);
+  expect(() => authorityIn(folder)).toThrow(/ca\.pem is there already.* signs on without init/);
+  rmSync(certFile);
+  expect(() => issue(authority, folder, "infra1")).toThrow(/infra1\.key is there already/);
+  expect(existsSync(certFile)).toBe(false);
+  expect([keyFile, authority.caFile].map((file) => readFileSync(file, "utf8"))).toEqual(before.slice(1));
+  expect(() => authorityIn(keyFile)).toThrow(/cannot write \S+infra1\.key\/ca\.key: EEXIST/);
+});
+
+test("beside the list of an old authority none is made", () => {
+  const folder = emptyFolder();
+  const { crlFile, caFile } = authorityIn(folder);
+  rmSync(caFile);
+  rmSync(filesOf(folder, "ca").keyFile);
+  expect(() => authorityIn(folder)).toThrow(`${crlFile} is there already and stays as it is; move it away`);
+  expect(existsSync(caFile)).toBe(false);
+});
+
+test("a certificate is renewed for as long as it was made for, with its names, key, owner and mode", () => {
+  const folder = emptyFolder();
+  const authority = authorityIn(folder);
+  const { certFile } = issue(authority, folder, "infra1");
+  chmodSync(certFile, 0o644);
+  // As where root's is stricter than that of who made it.
+  const umask = process.umask(0o077);
+  onTestFinished(() => void process.umask(umask));
+  const before = only(certFile);
+  const later = new Date(NOW.getTime() + 9 * DAY_MS);
+  const after = renewCertificate(authority, certFile, later);
+  expect(only(certFile).raw).toEqual(after.raw);
+  expect(after.validToDate).toEqual(new Date(later.getTime() + 10 * DAY_MS));
+  expect(after.serialNumber).not.toBe(before.serialNumber);
+  expect(after.publicKey.equals(before.publicKey)).toBe(true);
+  expect([after.subject, after.subjectAltName, after.keyUsage]).toEqual([
+    before.subject,
+    before.subjectAltName,
+    before.keyUsage,
+  ]);
+  expect(statSync(certFile).mode & 0o777).toBe(0o644);
+  const other = emptyFolder();
+  expect(() => renewCertificate(authorityIn(other), certFile, later)).toThrow(
+    /was signed by CN=test authority, not/,
+  );
+});
+
+test("a key in the file of its certificate is still there when that is renewed", () => {
+  const folder = emptyFolder();
+  const authority = authorityIn(folder);
+  const { certFile, keyFile } = issue(authority, folder, "infra1");
+  const key = readFileSync(keyFile, "utf8");
+  appendFileSync(certFile, key);
+  const renewed = renewCertificate(authority, certFile, NOW);
+  expect(readFileSync(certFile, "utf8")).toBe(String(renewed) + key);
+});
+
+test("nothing outlives its authority; that is renewed, and what it had signed still counts", () => {
+  const folder = emptyFolder();
+  const authority = authorityIn(folder, 5);
+  const { certFile } = issue(authority, folder, "infra1");
+  expect(only(certFile).validToDate).toEqual(authority.certificate.validToDate);
+  const later = new Date(NOW.getTime() + 6 * DAY_MS);
+  expect(() => issue(authority, folder, "infra2", 10, later)).toThrow(
+    /expired on 2026-03-06: renew it first/,
+  );
+  const renewed = renewCertificate(authority, authority.caFile, later);
+  expect(renewed.validToDate).toEqual(new Date(later.getTime() + 5 * DAY_MS));
+  expect(only(certFile).verify(renewed.publicKey)).toBe(true);
+  issue(openAuthority(folder), folder, "infra2", 1, later);
+});
+
+test("revoked certificates stay on the list when others come", () => {
+  const folder = emptyFolder();
+  const authority = authorityIn(folder);
+  const [one, two] = ["one", "two"].map((name) => only(issue(authority, folder, name).certFile));
+  const listed = (): bigint[] => {
+    const { crlFile: path } = authority;
+    return [...revokedSerials({ path, content: readFileSync(path) })];
+  };
+  const serials = [one, two].map((each) => BigInt(`0x${each?.serialNumber}`));
+  expect(listed()).toEqual([]);
+  revoke(authority, one === undefined ? [] : [one], NOW);
+  revoke(
+    authority,
+    [one, two].flatMap((each) => each ?? []),
+    NOW,
+  );
+  expect(listed()).toEqual(serials);
+  rmSync(authority.crlFile);
+  revoke(authority, two === undefined ? [] : [two], NOW);
+  expect(listed()).toEqual(serials.slice(1));
+});
+
+test("with a certificate those are revoked that it was renewed from", () => {
+  const folder = emptyFolder();
+  const authority = authorityIn(folder);
+  const { certFile } = issue(authority, folder, "infra1");
+  const other = only(issue(authority, folder, "infra2").certFile);
+  const [first, second, third] = [
+    only(certFile),
+    renewCertificate(authority, certFile, NOW),
+    renewCertificate(authority, certFile, NOW),
+  ];
+  revoke(authority, [second], NOW);
+  expect([first, second, third, other].map((each) => isRevoked(authority, each))).toEqual([
+    true,
+    true,
+    false,
+    false,
+  ]);
+  revoke(authority, [third, third], NOW);
+  expect([first, second, third, other].map((each) => isRevoked(authority, each))).toEqual([
+    true,
+    true,
+    true,
+    false,
+  ]);
+  const { crlFile: path } = authority;
+  expect(revokedSerials({ path, content: readFileSync(path) }).size).toBe(3);
+});
+
+test("what was revoked is not renewed, and a list is only for what its authority has signed", () => {
+  const [folder, other] = [emptyFolder(), emptyFolder()];
+  const authority = authorityIn(folder);
+  const { certFile } = issue(authority, folder, "infra1");
+  const certificate = only(certFile);
+  const strangers = authorityIn(other);
+  expect(() => revoke(strangers, [certificate], NOW)).toThrow(/CN=infra1 was not signed by the authority in/);
+  expect(() => revoke(strangers, [strangers.certificate], NOW)).toThrow(/no list keeps out/);
+  revoke(authority, [certificate], NOW);
+  expect(isRevoked(authority, certificate)).toBe(true);
+  expect(() => renewCertificate(authority, certFile, NOW)).toThrow(/infra1\.pem was revoked/);
+  expect(only(certFile).raw).toEqual(certificate.raw);
+});
+
+test("what is no authority is named", () => {
+  const folder = emptyFolder();
+  expect(() => openAuthority(folder)).toThrow(/there is no authority in .*`quorate pki init` makes one/);
+  const authority = authorityIn(folder);
+  const { certFile, keyFile } = issue(authority, folder, "infra1");
+  copyFileSync(keyFile, join(folder, "ca.key"));
+  expect(() => openAuthority(folder)).toThrow(
+    /ca\.key is not the key of the first certificate in \S+ca\.pem/,
+  );
+  copyFileSync(certFile, join(folder, "ca.pem"));
+  expect(() => openAuthority(folder)).toThrow(/may not sign others: it is the certificate of CN=infra1/);
+});
+
+describe.skipIf(!HAS_OPENSSL)("with openssl", () => {
+  const openssl = (folder: string, ...args: string[]): string =>
+    execFileSync("openssl", args, { cwd: folder, encoding: "utf8", stdio: "pipe" });
+
+  test("certificates and lists pass its strictest checks", () => {
+    const folder = emptyFolder();
+    const now = new Date();
+    const authority = authorityIn(folder, 100, now);
+    issue(authority, folder, "good", 10, now);
+    revoke(authority, [only(issue(authority, folder, "bad", 10, now).certFile)], now);
+    const strict = ["verify", "-x509_strict", "-crl_check", "-CRLfile", "crl.pem", "-CAfile", "ca.pem"];
+    for (const purpose of ["sslserver", "sslclient"])
+      expect(openssl(folder, ...strict, "-purpose", purpose, "good.pem")).toBe("good.pem: OK\n");
+    expect(() => openssl(folder, ...strict, "bad.pem")).toThrow(/certificate revoked/);
+  });
+
+  test("an authority from elsewhere, RSA, below another one, signs as well", () => {
+    const folder = emptyFolder();
+    const rsa = ["-newkey", "rsa:2048", "-nodes"];
+    openssl(
+      folder,
+      "req",
+      "-x509",
+      ...rsa,
+      "-subj",
+      "/CN=root",
+      "-days",
+      "9",
+      "-keyout",
+      "root.key",
+      "-out",
+      "root.crt",
+    );
+    openssl(folder, "req", ...rsa, "-subj", "/O=Company/CN=middle", "-keyout", "ca.key", "-out", "ca.csr");
+    appendFileSync(join(folder, "ext"), "basicConstraints=critical,CA:TRUE\n");
+    const signing = [
+      "-CA",
+      "root.crt",
+      "-CAkey",
+      "root.key",
+      "-CAcreateserial",
+      "-days",
+      "9",
+      "-extfile",
+      "ext",
+    ];
+    openssl(folder, "x509", "-req", "-in", "ca.csr", ...signing, "-out", "ca.pem");
+    appendFileSync(join(folder, "ca.pem"), readFileSync(join(folder, "root.crt")));
+    issue(openAuthority(folder), folder, "leaf", 10, new Date());
+    // Who trusts the root alone finds the way by what stands below the leaf.
+    expect(readCertificates(join(folder, "leaf.pem")).map(({ subject }) => subject)).toEqual([
+      "CN=leaf",
+      "O=Company\nCN=middle",
+    ]);
+    const verify = ["verify", "-CAfile", "root.crt", "-untrusted", "leaf.pem", "leaf.pem"];
+    expect(openssl(folder, ...verify)).toBe("leaf.pem: OK\n");
+  });
+});

@@ -1,0 +1,54 @@
+/** `--cipher-suites`, from Go's names to OpenSSL's. */
+import { createSecureContext } from "node:tls";
+import { expect, test } from "vitest";
+import { UsageError } from "../../../src/lib/errors.ts";
+import { opensslCiphers } from "../../../src/wire/pki/cipher-suites.ts";
+
+const TLS13 = "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
+
+test("no list is the library's own", () => {
+  expect(opensslCiphers([])).toBeUndefined();
+});
+
+test("the order is kept, and TLS 1.3 has its suites whatever the list says", () => {
+  const names = ["TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384", "TLS_RSA_WITH_AES_128_CBC_SHA"];
+  expect(opensslCiphers(names)).toBe(`${TLS13}:ECDHE-RSA-AES256-GCM-SHA384:AES128-SHA`);
+  expect(opensslCiphers(["TLS_AES_128_GCM_SHA256"])).toBe(TLS13);
+});
+
+test("all that can be had are suites that OpenSSL takes", () => {
+  const names = [
+    "TLS_RSA_WITH_AES_128_CBC_SHA",
+    "TLS_RSA_WITH_AES_256_CBC_SHA",
+    "TLS_RSA_WITH_AES_128_GCM_SHA256",
+    "TLS_RSA_WITH_AES_256_GCM_SHA384",
+    "TLS_RSA_WITH_AES_128_CBC_SHA256",
+    "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA",
+    "TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA",
+    "TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA",
+    "TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA",
+    "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA256",
+    "TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA256",
+    "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
+    "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384",
+    "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",
+    "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384",
+    "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256",
+    "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305",
+  ];
+  const ciphers = opensslCiphers(names);
+  expect(ciphers?.split(":")).toHaveLength(names.length + 3);
+  expect(() => createSecureContext({ ciphers })).not.toThrow();
+});
+
+test("a name that Go does not know is refused in etcd's words", () => {
+  expect(() => opensslCiphers(["TLS_NONE"])).toThrow(UsageError);
+  expect(() => opensslCiphers(["ECDHE-RSA-AES128-SHA"])).toThrow(
+    'unexpected TLS cipher suite "ECDHE-RSA-AES128-SHA"',
+  );
+  expect(() => opensslCiphers(["__proto__"])).toThrow("unexpected TLS cipher suite");
+});
+
+test("a suite that Go has and OpenSSL has no more is refused", () => {
+  expect(() => opensslCiphers(["TLS_RSA_WITH_RC4_128_SHA"])).toThrow(/is too weak.*take it out/);
+});

@@ -1,0 +1,40 @@
+/** For which hosts a certificate is, as Go sees it. */
+import { X509Certificate } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { describe, expect, test } from "vitest";
+import { alternativeNames, isFor } from "../../../src/wire/pki/host-name.ts";
+import { HAS_OPENSSL, makeAuthority } from "../../support/certificates.ts";
+
+function certificate(name: string, names: string): X509Certificate {
+  return new X509Certificate(readFileSync(makeAuthority().issue(name, 1, names).certFile));
+}
+
+describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
+  test("names, wildcards and addresses", () => {
+    const one = certificate("c", "DNS:a.test,DNS:*.b.test,IP:10.0.0.1,IP:fd00::1");
+    const hosts = ["a.test", "A.TEST", "x.b.test", "10.0.0.1", "fd00::1", "[fd00::1]", "fd00:0::1"];
+    expect(hosts.filter((host) => isFor(one, host))).toEqual(hosts);
+    const others = ["b.test", "x.y.b.test", "a.test.evil", "10.0.0.2", "fd00::2", "", "c"];
+    expect(others.filter((host) => isFor(one, host))).toEqual([]);
+    expect(alternativeNames(one)).toEqual({
+      dns: ["a.test", "*.b.test"],
+      ip: ["10.0.0.1", "FD00:0:0:0:0:0:0:1"],
+    });
+  });
+
+  test("the common name does not count, not even where there is no other", () => {
+    const one = certificate("a.test", "");
+    expect(isFor(one, "a.test")).toBe(false);
+    expect(alternativeNames(one)).toEqual({ dns: [], ip: [] });
+  });
+
+  test("a star counts for a whole label only", () => {
+    expect(isFor(certificate("c", "DNS:a*.b.test"), "ax.b.test")).toBe(false);
+  });
+
+  test("a name that would look like two is one", () => {
+    const names = certificate("c", "@all\n[all]\nURI.1=u://x/, DNS:evil.test\nDNS.1=a.test");
+    expect(names.subjectAltName).toContain("DNS:evil.test");
+    expect(alternativeNames(names).dns).toEqual(["a.test"]);
+  });
+});

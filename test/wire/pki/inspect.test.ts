@@ -1,0 +1,99 @@
+/** What is wrong with a certificate, and with what lies beside it. */
+import { appendFileSync, chmodSync, copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import {
+  type Authority,
+  createAuthority,
+  filesOf,
+  issuePair,
+  readCertificates,
+  revoke,
+} from "../../../src/wire/pki/authority.ts";
+import { certificateFaults } from "../../../src/wire/pki/certificate-faults.ts";
+import { inspectFile } from "../../../src/wire/pki/inspect.ts";
+
+const DAY_MS = 24 * 3_600_000;
+const NOW = new Date("2026-03-01T12:00:00Z");
+const after = (days: number): Date => new Date(NOW.getTime() + days * DAY_MS);
+
+interface Made {
+  readonly folder: string;
+  readonly authority: Authority;
+  readonly issue: (name: string, usages?: readonly ("server" | "client")[]) => string;
+}
+
+function make(): Made {
+  const folder = mkdtempSync(join(tmpdir(), "quorate-inspect-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const authority = createAuthority(folder, "test authority", 1000 * DAY_MS, NOW);
+  return {
+    folder,
+    authority,
+    issue(name, usages = ["server", "client"]) {
+      const files = filesOf(folder, name);
+      issuePair(authority, files, { commonName: name, hosts: ["10.0.0.1"], usages }, 100 * DAY_MS, NOW);
+      return files.certFile;
+    },
+  };
+}
+
+const codes = (file: string, now = NOW): string[] =>
+  inspectFile(file, now).flatMap(({ faults }) => faults.map(({ code }) => code));
+
+test("nothing is wrong with what was just made", () => {
+  const { authority, issue } = make();
+  const peer = issue("infra1-peer");
+  expect([peer, authority.caFile].flatMap((file) => codes(file))).toEqual([]);
+  expect(inspectFile(peer, NOW)).toMatchObject([
+    {
+      subject: "CN=infra1-peer",
+      issuer: "CN=test authority",
+      usages: ["server", "client"],
+      names: ["10.0.0.1"],
+    },
+  ]);
+});
+
+test("dates", () => {
+  const file = make().issue("infra1");
+  expect(codes(file, after(69))).toEqual([]);
+  expect(codes(file, after(70.5))).toEqual(["expires_soon"]);
+  expect(codes(file, after(100))).toEqual(["expired"]);
+  expect(codes(file, after(-1))).toEqual(["not_yet_valid"]);
+});
+
+test("usages and hosts", () => {
+  const { issue } = make();
+  expect(codes(issue("infra1-peer", ["server"]))).toEqual(["usage_missing"]);
+  const [certificate] = readCertificates(issue("infra2"));
+  if (certificate === undefined) throw new Error("none was made");
+  const faults = certificateFaults(certificate, { now: NOW, usages: [], hosts: ["10.0.0.1", "a.example"] });
+  expect(faults).toMatchObject([
+    { code: "name_missing", what: "is not for a.example: its names are 10.0.0.1" },
+  ]);
+});
+
+test("the key beside it", () => {
+  const { folder, issue } = make();
+  const [one, two] = [issue("one"), issue("two")];
+  copyFileSync(join(folder, "one.key"), join(folder, "two.key"));
+  chmodSync(join(folder, "one.key"), 0o644);
+  expect([codes(one), codes(two)]).toEqual([["key_readable"], ["key_differs"]]);
+});
+
+test("the authority and the list beside it", () => {
+  const { folder, authority, issue } = make();
+  const revoked = issue("revoked");
+  revoke(authority, readCertificates(revoked), NOW);
+  expect(codes(revoked)).toEqual(["revoked"]);
+  const other = make();
+  const stray = join(folder, "stray.pem");
+  copyFileSync(other.issue("stray"), stray);
+  expect(codes(stray)).toEqual(["other_authority"]);
+  appendFileSync(authority.caFile, readCertificates(other.authority.caFile).join(""));
+  expect(codes(stray)).toEqual([]);
+  writeFileSync(authority.crlFile, "lost");
+  expect(() => codes(stray)).toThrow(/crl\.pem: it holds no list of revoked certificates/);
+});

@@ -1,0 +1,73 @@
+/** `--auto-tls`: what is made, kept and used again. */
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
+import { alternativeNames } from "../../../src/wire/pki/host-name.ts";
+import { selfSigned } from "../../../src/wire/pki/self-signed.ts";
+
+function emptyFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), "quorate-auto-tls-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  return folder;
+}
+
+const DAY_MS = 24 * 3_600_000;
+
+test("a pair that browsers understand, for its hosts, signed by itself, and nobody else's to read", async () => {
+  const folder = join(emptyFolder(), "fixtures", "peer");
+  const lines: string[] = [];
+  const logger = createLogger("info", (line) => lines.push(line));
+  const hosts = ["10.0.0.1", "::1", "localhost", ""];
+  const { certFile, keyFile } = await selfSigned(folder, hosts, 2, logger);
+  expect([certFile, keyFile]).toEqual([join(folder, "cert.pem"), join(folder, "key.pem")]);
+  const certificate = new X509Certificate(readFileSync(certFile));
+  const key = createPrivateKey(readFileSync(keyFile));
+  expect(readFileSync(keyFile, "utf8")).toMatch(/^-----BEGIN EC PRIVATE KEY-----/);
+  expect(key.asymmetricKeyDetails?.namedCurve).toBe("prime256v1");
+  expect(certificate.checkPrivateKey(key)).toBe(true);
+  expect(certificate.verify(certificate.publicKey)).toBe(true);
+  expect(certificate.subject).toBe("O=etcd");
+  expect(certificate.issuer).toBe("O=etcd");
+  expect(certificate.ca).toBe(false);
+  expect(certificate.keyUsage).toEqual(["1.3.6.1.5.5.7.3.1"]);
+  expect(alternativeNames(certificate)).toEqual({ dns: ["localhost"], ip: ["10.0.0.1", "0:0:0:0:0:0:0:1"] });
+  const life = certificate.validToDate.getTime() - certificate.validFromDate.getTime();
+  expect(life).toBe(2 * 365 * DAY_MS);
+  expect(certificate.serialNumber).toMatch(/^[4-7][0-9A-F]{31}$/);
+  expect(statSync(folder).mode & 0o777).toBe(0o700);
+  expect(statSync(keyFile).mode & 0o777).toBe(0o600);
+  expect(lines.map((line) => (JSON.parse(line) as { msg: string }).msg)).toEqual([
+    "automatically generate certificates",
+    "created key file",
+    "created cert file",
+  ]);
+});
+
+test("a pair that is there is used again; half a pair is made anew", async () => {
+  const folder = emptyFolder();
+  const { certFile, keyFile } = await selfSigned(folder, ["127.0.0.1"], 1, silentLogger);
+  const first = readFileSync(certFile);
+  await selfSigned(folder, ["127.0.0.1"], 1, silentLogger);
+  expect(readFileSync(certFile).equals(first)).toBe(true);
+  rmSync(certFile);
+  await selfSigned(folder, ["127.0.0.1"], 1, silentLogger);
+  expect(readFileSync(certFile).equals(first)).toBe(false);
+  const pair = new X509Certificate(readFileSync(certFile));
+  expect(pair.checkPrivateKey(createPrivateKey(readFileSync(keyFile)))).toBe(true);
+});
+
+test("without a host it is for none", async () => {
+  const { certFile } = await selfSigned(emptyFolder(), [], 1, silentLogger);
+  expect(new X509Certificate(readFileSync(certFile)).subjectAltName).toBeUndefined();
+});
+
+test("a folder that cannot be made is named", async () => {
+  const file = join(emptyFolder(), "file");
+  writeFileSync(file, "");
+  await expect(selfSigned(join(file, "peer"), [], 1, silentLogger)).rejects.toThrow(
+    /cannot keep the automatic certificate in \S+\/file\/peer: ENOTDIR/,
+  );
+});

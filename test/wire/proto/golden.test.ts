@@ -1,0 +1,34 @@
+/** What an etcd 3.5.16 has written to its log and its database: read, and written again, it is the same to the byte. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { decodeRole, decodeUser, encodeRole, encodeUser } from "../../../src/wire/proto/gen/auth.ts";
+import { decodeKeyValue, encodeKeyValue } from "../../../src/wire/proto/gen/kv.ts";
+import { encodeInternalRaftRequest } from "../../../src/wire/proto/gen/raft-internal.ts";
+import { decodePayload } from "../../../src/wire/proto/payload.ts";
+import { encodeRequest } from "../../../src/wire/proto/request-codec.ts";
+
+const again: Readonly<Record<string, (bytes: Uint8Array) => Uint8Array>> = {
+  log(bytes) {
+    const payload = decodePayload(bytes);
+    if (payload.type === "empty") return new Uint8Array(0);
+    return payload.type === "v3"
+      ? encodeInternalRaftRequest(payload.request)
+      : encodeRequest(payload.request);
+  },
+  "mvccpb.KeyValue": (bytes) => encodeKeyValue(decodeKeyValue(bytes)),
+  "authpb.User": (bytes) => encodeUser(decodeUser(bytes)),
+  "authpb.Role": (bytes) => encodeRole(decodeRole(bytes)),
+};
+
+const lines = readFileSync(join(import.meta.dirname, "golden/etcd-3.5.16.txt"), "utf8")
+  .trimEnd()
+  .split("\n");
+
+test.each(lines.map((line, at) => [at + 1, ...(line.split(" ") as [string, string])] as const))(
+  "line %i, of %s",
+  (_at, kind, hex) => {
+    const bytes = new Uint8Array(Buffer.from(hex, "hex"));
+    expect(Buffer.from(again[kind]?.(bytes) ?? []).toString("hex")).toBe(hex);
+  },
+);

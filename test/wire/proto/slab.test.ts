@@ -1,0 +1,24 @@
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import { Slab } from "../../../src/wire/proto/slab.ts";
+
+test("copies are what was copied, whatever comes after", () => {
+  fc.assert(
+    fc.property(fc.array(fc.uint8Array({ maxLength: 40 })), (given) => {
+      const slab = new Slab(128);
+      const copies = given.map((bytes) => slab.copy(bytes));
+      expect(copies).toEqual(given);
+      for (const bytes of given) bytes.fill(0);
+      for (const copy of copies) copy.fill(1);
+      expect(copies.every((copy) => copy.every((byte) => byte === 1))).toBe(true);
+    }),
+  );
+});
+
+test("short copies share memory, long ones do not", () => {
+  const slab = new Slab(128);
+  const [a, b] = [slab.copy(new Uint8Array(16)), slab.copy(new Uint8Array(16))];
+  expect(a.buffer).toBe(b.buffer);
+  expect(slab.copy(new Uint8Array(17)).buffer.byteLength).toBe(17);
+  expect(slab.copy(new Uint8Array(0))).toHaveLength(0);
+});

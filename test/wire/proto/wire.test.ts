@@ -1,0 +1,151 @@
+import * as fc from "fast-check";
+import { describe, expect, test } from "vitest";
+import { RefusedError } from "../../../src/lib/errors.ts";
+import { Reader, varintSize, varintSize64, Writer } from "../../../src/wire/proto/wire.ts";
+
+const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
+/** Hex with blanks between its parts. */
+const plain = (text: string): string => text.replaceAll(" ", "");
+const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text.replaceAll(" ", ""), "hex"));
+
+const safe = fc.oneof(
+  fc.nat(300),
+  fc.maxSafeNat(),
+  fc.integer({ min: 0, max: 52 }).map((n) => 2 ** n),
+);
+const uint64 = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
+
+/** The first field of a message. */
+function first(text: string | Uint8Array): Reader {
+  const reader = new Reader(typeof text === "string" ? bytes(text) : text, "test");
+  expect(reader.next()).toBe(true);
+  return reader;
+}
+
+describe("numbers", () => {
+  test("take seven bits a byte, the lowest first", () => {
+    const writer = new Writer();
+    writer.uint(1, 300);
+    writer.uint(16, 0);
+    writer.uint64(2, 2n ** 64n - 1n);
+    writer.uint64(3, -1n);
+    writer.bool(4, true);
+    expect(hex(writer.finish())).toBe(
+      plain("08ac02 800100 10ffffffffffffffffff01 18ffffffffffffffffff01 2001"),
+    );
+  });
+
+  test("safe integers go there and back, in as many bytes as were foretold", () => {
+    fc.assert(
+      fc.property(safe, (value) => {
+        const writer = new Writer();
+        writer.uint(1, value);
+        expect(writer.length).toBe(1 + varintSize(value));
+        expect(first(writer.finish()).uint()).toBe(value);
+      }),
+    );
+  });
+
+  test("numbers of 64 bits go there and back, with a sign and without", () => {
+    fc.assert(
+      fc.property(uint64, (value) => {
+        const writer = new Writer();
+        writer.uint64(1, value);
+        expect(writer.length).toBe(1 + varintSize64(value));
+        const written = writer.finish();
+        expect(first(written).uint64()).toBe(value);
+        expect(first(written).int64()).toBe(BigInt.asIntN(64, value));
+        expect(first(written).bool()).toBe(value !== 0n);
+      }),
+    );
+  });
+
+  test("one that is no safe integer is refused where it would count something", () => {
+    expect(first("08ffffffffffffff0f").uint()).toBe(Number.MAX_SAFE_INTEGER);
+    expect(() => first("088080808080808010").uint()).toThrow("field 1 is beyond 2^53");
+  });
+});
+
+describe("text and bytes", () => {
+  test("carry their length", () => {
+    const writer = new Writer();
+    writer.string(1, "testing");
+    writer.bytes(2, bytes("00ff"));
+    writer.string(3, "");
+    expect(hex(writer.finish())).toBe(plain("0a0774657374696e67 120200ff 1a00"));
+  });
+
+  test("text of any length and script goes there and back", () => {
+    fc.assert(
+      fc.property(fc.string({ unit: "grapheme", maxLength: 400 }), fc.nat(200), (text, field) => {
+        const writer = new Writer(1);
+        writer.string(field + 1, text);
+        writer.uint(1, 7);
+        const reader = first(writer.finish());
+        expect(reader.string()).toBe(text);
+        expect(reader.next()).toBe(true);
+        expect(reader.uint()).toBe(7);
+      }),
+    );
+  });
+
+  test("a message in a message ends where its length says", () => {
+    const reader = first("0a02 0805 1001");
+    const inner = reader.message("inner");
+    expect([inner.next(), inner.uint(), inner.next()]).toEqual([true, 5, false]);
+    expect([reader.next(), reader.field, reader.uint(), reader.next()]).toEqual([true, 2, 1, false]);
+  });
+
+  test("a writer that begins again forgets what it wrote, also after a large message", () => {
+    const writer = new Writer();
+    writer.bytes(1, new Uint8Array(3_000_000));
+    expect(writer.finish()).toHaveLength(3_000_005);
+    writer.uint(1, 1);
+    expect(hex(writer.view())).toBe("0801");
+    writer.uint(1, 2);
+    expect(hex(writer.take())).toBe("0802");
+  });
+});
+
+describe("what is no message is refused, and says why", () => {
+  const all = (text: string): (() => void) => {
+    return () => {
+      const reader = new Reader(bytes(text), "test");
+      while (reader.next()) reader.skip();
+    };
+  };
+
+  test.each([
+    ["ends within a number", "08", "it ends within a number"],
+    ["ends within a number of many bytes", "08ff", "it ends within a number"],
+    ["ends within a field", "0a05aa", "it ends within a field"],
+    ["ends within a fixed field", "0901020304050607", "it ends within a field"],
+    ["ends within a short fixed field", "0d010203", "it ends within a field"],
+    ["a length beyond all memory", "0affffffffffffffffff01", "it ends within a field"],
+    ["a number without end", "08ffffffffffffffffffff01", "more than ten bytes"],
+    ["field 0", "0001", "there is no field 0"],
+    ["a field with too high a number", "808080801001", "there is no field 536870912"],
+    ["a group", "0b0c", "unknown wire type 3"],
+    ["a wire type that does not exist", "0f", "unknown wire type 7"],
+  ])("%s", (_, text, reason) => {
+    expect(all(text)).toThrow(RefusedError);
+    expect(all(text)).toThrow(`malformed test: `);
+    expect(all(text)).toThrow(reason);
+  });
+
+  test("a field of another kind", () => {
+    expect(() => first("0a00").uint()).toThrow("field 1 is not a number");
+    expect(() => first("0a00").bool()).toThrow("field 1 is not a number");
+    expect(() => first("0800").bytes()).toThrow("field 1 is not bytes");
+    expect(() => first("0900").string()).toThrow("field 1 is not bytes");
+  });
+
+  test("nothing outside of the part that is read is looked at", () => {
+    const reader = new Reader(bytes("0a05 aabbccddee"), "test", 0, 4);
+    reader.next();
+    expect(() => reader.bytes()).toThrow("it ends within a field");
+    const number = new Reader(bytes("08ff01"), "test", 0, 2);
+    number.next();
+    expect(() => number.uint()).toThrow("it ends within a number");
+  });
+});

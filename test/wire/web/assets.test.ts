@@ -1,0 +1,20 @@
+import { readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { assetName, findAsset } from "../../../src/wire/web/assets.ts";
+
+test("a file is served for ever, under a name that holds its content", () => {
+  const name = assetName("page.css");
+  expect(name).toMatch(/^page\.[0-9a-f]{8}\.css$/);
+  const asset = findAsset(name);
+  expect(Buffer.from(asset?.body ?? [])).toEqual(readFileSync("public/page.css"));
+  expect(asset?.headers).toMatchObject({
+    "Content-Type": "text/css; charset=utf-8",
+    "Cache-Control": "public, max-age=31536000, immutable",
+  });
+});
+
+test("nothing else is served: not without its hash, nor with another's", () => {
+  for (const name of ["page.css", "page.00000000.css", "../package.json", ""])
+    expect(findAsset(name)).toBeUndefined();
+  expect(() => assetName("absent.css")).toThrow("there is no public/absent.css");
+});

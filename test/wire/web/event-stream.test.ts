@@ -1,0 +1,141 @@
+/** Streams of server-sent events as a browser reads them. The views are the test's. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { expect, test } from "vitest";
+import { type EventStreamOptions, EventStreams, type View } from "../../../src/wire/web/event-stream.ts";
+
+const options: EventStreamOptions = {
+  streamsMax: 100,
+  topicStreamsMax: 100,
+  refreshMs: 3_600_000,
+  onError: (error) => {
+    throw error;
+  },
+};
+
+const unnoticed = () => () => undefined;
+
+/** Reads one chunk after the other; undefined: the stream has ended. */
+function reading(response: Response): () => Promise<string | undefined> {
+  const reader = (response.body ?? new ReadableStream()).getReader();
+  return async () => {
+    const { value } = await reader.read();
+    return value === undefined ? undefined : new TextDecoder().decode(value as Uint8Array);
+  };
+}
+
+/** A view that the test changes, and that counts how often it was looked at. */
+function changeable(content: string): { now: View; looks: number; look: () => Promise<View> } {
+  const view = {
+    now: { content, over: false },
+    looks: 0,
+    look: () => {
+      view.looks++;
+      return Promise.resolve(view.now);
+    },
+  };
+  return view;
+}
+
+const event = (content: string, name = "view"): string =>
+  `event: ${name}\ndata: ${JSON.stringify(content)}\n\n`;
+
+test("a page is told at once what there is, then what is new, and a view is made once for all pages", async () => {
+  const streams = new EventStreams(options);
+  const view = changeable("one\nline");
+  const pages = [1, 2, 3].map(() => reading(streams.open("t", "", view.look, unnoticed)));
+  for (const next of pages) expect(await next()).toBe(`retry: 2000\n${event("one\nline")}`);
+  const before = view.looks;
+  view.now = { content: "two", over: false };
+  // Many changes of one turn are one piece of news.
+  for (let n = 0; n < 50; n++) streams.changed("t");
+  streams.changed("other");
+  for (const next of pages) expect(await next()).toBe(event("two"));
+  expect(view.looks - before).toBe(1);
+});
+
+test("what will never change again is the last news", async () => {
+  const streams = new EventStreams(options);
+  const view = changeable("gone");
+  view.now = { content: "gone", over: true };
+  const next = reading(streams.open("t", "", view.look, unnoticed));
+  expect(await next()).toBe(`retry: 2000\n${event("gone", "over")}`);
+  expect(await next()).toBeUndefined();
+  expect(streams.size).toBe(0);
+});
+
+test("a quiet stream shows that it lives, and time that has passed", async () => {
+  const streams = new EventStreams({ ...options, refreshMs: 1 });
+  const view = changeable("a minute ago");
+  const next = reading(streams.open("t", "", view.look, unnoticed));
+  await next();
+  expect(await next()).toBe(": still here\n\n");
+  view.now = { content: "2 minutes ago", over: false };
+  await expect.poll(next, { interval: 1 }).toBe(event("2 minutes ago"));
+  expect(view.looks).toBeGreaterThan(1);
+});
+
+test("nothing is looked at when nobody looks", async () => {
+  const streams = new EventStreams({ ...options, refreshMs: 1 });
+  const view = changeable("x");
+  const { body } = streams.open("t", "", view.look, unnoticed);
+  const reader = (body ?? new ReadableStream()).getReader();
+  await reader.read();
+  await reader.cancel();
+  // What had begun may end.
+  await sleep(5);
+  const { looks } = view;
+  streams.changed("t");
+  await sleep(20);
+  expect([view.looks - looks, streams.size]).toEqual([0, 0]);
+});
+
+test("who reads slowly gets the newest, not all", async () => {
+  const streams = new EventStreams(options);
+  const view = changeable("0");
+  const next = reading(streams.open("t", "", view.look, unnoticed));
+  await next();
+  for (let n = 1; n <= 5; n++) {
+    view.now = { content: String(n), over: false };
+    const before = view.looks;
+    streams.changed("t");
+    await expect.poll(() => view.looks, { interval: 1 }).toBeGreaterThan(before);
+  }
+  expect(await next()).toBe(event("1"));
+  expect(await next()).toBe(event("5"));
+});
+
+test("beyond the bounds the oldest stream ends, and all of them end when the service stops", async () => {
+  const ends = new Set<() => void>();
+  const opened = (end: () => void): (() => void) => {
+    ends.add(end);
+    return () => ends.delete(end);
+  };
+  const streams = new EventStreams({ ...options, streamsMax: 3, topicStreamsMax: 2 });
+  const open = (topic: string): ReturnType<typeof reading> =>
+    reading(streams.open(topic, "", changeable(topic).look, opened));
+  const [a1, a2] = [open("a"), open("a")];
+  await a1();
+  open("a");
+  expect(await a1()).toBeUndefined();
+  open("b");
+  expect(streams.size).toBe(3);
+  await a2();
+  open("c");
+  expect(await a2()).toBeUndefined();
+  expect([streams.size, ends.size]).toEqual([3, 3]);
+  for (const end of ends) end();
+  expect([streams.size, ends.size]).toEqual([0, 0]);
+});
+
+test("a view that cannot be made leaves its pages as they are until it can", async () => {
+  const errors: unknown[] = [];
+  const streams = new EventStreams({ ...options, onError: (error) => errors.push(error) });
+  let broken = true;
+  const look = (): Promise<View> =>
+    broken ? Promise.reject(new Error("disk")) : Promise.resolve({ content: "back", over: false });
+  const next = reading(streams.open("t", "", look, unnoticed));
+  await expect.poll(() => errors, { interval: 1 }).toHaveLength(1);
+  broken = false;
+  streams.changed("t");
+  expect(await next()).toBe(`retry: 2000\n${event("back")}`);
+});
