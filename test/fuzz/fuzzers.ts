@@ -1,0 +1,13 @@
+/** The table of fuzzers that `npm test` runs briefly and `npm run fuzz` runs for as long as you like. */
+
+/**
+ * Runs one round of about a second. The seed determines every input.
+ * @returns The number of operations.
+ * @throws On a finding.
+ */
+export type Fuzzer = (seed: number) => Promise<number>;
+
+/** Each fuzzer is loaded on first use, so that `--only` does not load the others. */
+export const FUZZERS: Readonly<Record<string, Fuzzer>> = {
+  json: async (seed) => (await import("./json.ts")).fuzzJson(seed),
+};
