@@ -5,12 +5,19 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { unreachable } from "../../lib/assert.ts";
+import type { Logger } from "../../lib/logger.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
 import type { NodeMetrics } from "../api/v2/node-metrics.ts";
 import { addedMember } from "../membership/founding.ts";
 import type { Member } from "../membership/member.ts";
 import { encodeMemberContext, encodePromoteContext } from "../membership/member-json.ts";
-import { type ClusterHealth, checkAdd, checkPromote, checkRemove } from "../membership/reconfig-check.ts";
+import {
+  type ClusterHealth,
+  checkAdd,
+  checkPromote,
+  checkRemove,
+  lacksQuorum,
+} from "../membership/reconfig-check.ts";
 import { CHECK_REFUSALS, type CheckRefusal } from "../membership/refusal.ts";
 import type { PeerTransport, PromoteResult } from "../peer/ports.ts";
 import { NO_BYTES, type NodeId } from "../raft/message.ts";
@@ -35,6 +42,7 @@ export interface MemberChangesOptions {
   readonly requestTimeoutMs: number;
   readonly metrics: Pick<NodeMetrics, "learnerPromoted" | "learnerNotPromoted">;
   readonly electionMs: number;
+  readonly logger: Logger;
   /** What becomes of a promotion that the leader is asked for, at one of its peer URLs. Never rejects. */
   readonly askPromote: (peerUrl: string, id: NodeId, token: string | undefined) => Promise<PromoteResult>;
 }
@@ -63,6 +71,12 @@ export class MemberChanges {
       nodeId: member.id,
       context: encodeMemberContext(member),
     });
+    if (lacksQuorum(this.engine.replica.cluster.members.filter((each) => !each.isLearner))) {
+      this.options.logger.warn(
+        "the cluster has no quorum until the new member starts; to undo this, restart this member once with --force-new-cluster",
+        { "added-peer-peer-urls": member.peerUrls },
+      );
+    }
     return member;
   }
 

@@ -186,6 +186,7 @@ class Node implements RunningNode {
       requestTimeoutMs,
       electionMs: config.electionMs,
       metrics,
+      logger: this.log,
       askPromote: (url, id, token) => promoteMember(url, id, token, asking),
     });
     const leases = new LeaseService({

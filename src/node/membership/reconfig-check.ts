@@ -64,10 +64,15 @@ export function checkPromote(
   return isStrict && started < quorumOf(voters.length + 1) ? "notEnoughStarted" : undefined;
 }
 
+/** Whether too few of these voting members have ever started to form a quorum. */
+export function lacksQuorum(voters: readonly Pick<Member, "name">[]): boolean {
+  return voters.filter(isStarted).length < quorumOf(voters.length);
+}
+
 const quorumOf = (size: number): number => Math.trunc(size / 2) + 1;
 const votersOf = (members: readonly Member[]): Member[] => members.filter(({ isLearner }) => !isLearner);
 /** It has published itself at least once. */
-const isStarted = ({ name }: Member): boolean => name !== "";
+const isStarted = ({ name }: Pick<Member, "name">): boolean => name !== "";
 
 function healthyCount(voters: readonly Member[], health: ClusterHealth): number {
   return voters.filter(({ id }) => {

@@ -1,13 +1,13 @@
 /** What a request has failed with, and what to do about it. */
 import type { Explained } from "../command.ts";
 import { diagnoseAll } from "../diagnose.ts";
+import { RESTORE_QUORUM } from "../quorum-advice.ts";
 import { tlsOf } from "./connect.ts";
 import { ClusterError, DeadlineError, NetworkError, RequestError } from "./failures.ts";
 import type { Session } from "./session.ts";
 
 const FLAGS = { authority: "--ca-file=FILE", certificate: "--cert-file=FILE --key-file=FILE" };
-const NO_MAJORITY =
-  "a cluster needs more than half of its members: 'cluster-health' says which of them answer";
+const NO_MAJORITY = `a cluster needs more than half of its members: 'cluster-health' says which of them answer. ${RESTORE_QUORUM}`;
 
 /** @returns undefined for what is no failure of a request. */
 export async function explain(session: Session, error: unknown): Promise<Explained | undefined> {

@@ -1,6 +1,6 @@
 /** The members that a command asks one by one. Source: etcd `etcdctl/ctlv3/command/ep_command.go` (endpointsFromCluster). */
 import { ExitCode, failingWith } from "../exit.ts";
-import * as rpc from "./rpc.ts";
+import { listMembers } from "./list-members.ts";
 import type { Session } from "./session.ts";
 
 /** Those that were named, or all of the cluster. */
@@ -14,7 +14,7 @@ export async function endpointsOf(session: Session, isCluster: boolean): Promise
       exitCode: ExitCode.error,
       message: (why) => `failed to fetch endpoints from etcd cluster member list: ${why}`,
     },
-    client.call(rpc.memberList, { linearizable: true }, session),
+    listMembers(client, session),
   );
   return members.flatMap(({ clientUrls }) => clientUrls);
 }

@@ -2,6 +2,7 @@
 import { readEndpoint } from "../../../wire/grpc/endpoint-url.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import { CallFailure } from "../exit.ts";
+import { RESTORE_QUORUM } from "../quorum-advice.ts";
 import { openTls } from "../tls.ts";
 import { usesTls } from "./connect.ts";
 import type { Session } from "./session.ts";
@@ -28,8 +29,7 @@ function goText({ code, message }: RpcError): string {
   return `rpc error: code = ${name.slice(0, 1).toUpperCase()}${name.slice(1)} desc = ${message}`;
 }
 
-const NO_MAJORITY =
-  "a cluster needs more than half of its members: 'endpoint status --cluster' says which of them answer and who leads";
+const NO_MAJORITY = `a cluster needs more than half of its members: 'member list' shows them, and 'endpoint status --cluster' shows which ones answer. ${RESTORE_QUORUM}`;
 const WRONG_USER = "is it the right --user=NAME:PASSWORD (or ETCDCTL_USER)?";
 const MEMBERS = "'member list' prints the members and their ids";
 

@@ -5,7 +5,8 @@ import { parseUrls } from "../../../../lib/flags/go-url.ts";
 import { quoted } from "../../../../lib/go-quote.ts";
 import { type Command, command } from "../../command.ts";
 import { write } from "../../output.ts";
-import { refusePlainly } from "../failures.ts";
+import { warnOfLostQuorum } from "../../quorum-advice.ts";
+import { RequestError, refusePlainly } from "../failures.ts";
 import { addMember, leaderOf, listMembers, removeMember, updateMember } from "../members.ts";
 import type { Session } from "../session.ts";
 
@@ -17,12 +18,16 @@ export const memberList: Command<Session> = command({
     const client = await session.connect();
     const limits = session.limits();
     const members = await listMembers(client, limits);
-    const leader = await leaderOf(client, limits);
+    const leader = await leaderOf(client, limits).catch((error: unknown) => {
+      if (!(error instanceof RequestError)) throw error;
+      process.stderr.write("warning: no member named a leader, so the member list may be out of date\n");
+      return undefined;
+    });
     for (const { id, name, peerURLs, clientURLs } of members)
       write(
         name === ""
           ? `${id}[unstarted]: peerURLs=${peerURLs.join(",")}\n`
-          : `${id}: name=${name} peerURLs=${peerURLs.join(",")} clientURLs=${clientURLs.join(",")} isLeader=${id === leader.id}\n`,
+          : `${id}: name=${name} peerURLs=${peerURLs.join(",")} clientURLs=${clientURLs.join(",")} isLeader=${id === leader?.id}\n`,
       );
   },
 });
@@ -48,6 +53,7 @@ ETCD_NAME=${quoted(newName)}
 ETCD_INITIAL_CLUSTER=${quoted(cluster.join(","))}
 ETCD_INITIAL_CLUSTER_STATE="existing"
 `);
+    warnOfLostQuorum(newName, members);
   },
 });
 

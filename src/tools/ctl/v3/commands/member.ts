@@ -5,7 +5,9 @@ import { parseUrls } from "../../../../lib/flags/go-url.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure, refuse } from "../../exit.ts";
 import { toggle, word } from "../../flags.ts";
+import { warnOfLostQuorum } from "../../quorum-advice.ts";
 import { memberId } from "../ids.ts";
+import { listMembers } from "../list-members.ts";
 import * as rpc from "../rpc.ts";
 import type { Session } from "../session.ts";
 
@@ -17,7 +19,7 @@ export const memberList: Command<Session> = command({
   flags: {},
   async run(session) {
     const { client, show } = await session.connect();
-    show("memberList", { response: await client.call(rpc.memberList, { linearizable: true }, session) });
+    show("memberList", { response: await listMembers(client, session) });
   },
 });
 
@@ -37,6 +39,10 @@ export const memberAdd: Command<Session> = command({
     const request = { peerUrls: checked(peerUrls), isLearner: flags.learner };
     const response = await client.call(rpc.memberAdd, request, session);
     show("memberAdd", { response, name, peerUrls: flags.peerUrls });
+    warnOfLostQuorum(
+      name,
+      response.members.filter(({ isLearner }) => !isLearner),
+    );
   },
 });
 

@@ -1,0 +1,23 @@
+/** The member list, also from a cluster that has lost its quorum. */
+import type { MemberListResponse } from "../../../wire/proto/gen/rpc.ts";
+import { Code, RpcError } from "../../../wire/proto/rpc-error.ts";
+import type { CallLimits, Client } from "./client.ts";
+import * as rpc from "./rpc.ts";
+
+/** Falls back to the member's local list, with a warning, if no quorum confirms it in time. @throws RpcError */
+export async function listMembers(client: Client, limits: CallLimits): Promise<MemberListResponse> {
+  // The local list comes first, so that an unreachable member costs one timeout and not two.
+  const local = await client.call(rpc.memberList, { linearizable: false }, limits);
+  try {
+    return await client.call(rpc.memberList, { linearizable: true }, limits);
+  } catch (error) {
+    if (!isUnconfirmed(error)) throw error;
+    process.stderr.write("warning: no quorum confirmed the member list, so it may be out of date\n");
+    return local;
+  }
+}
+
+/** etcd reports an expired deadline with the code Unknown if it notices before the client does. */
+const isUnconfirmed = (error: unknown): boolean =>
+  error instanceof RpcError &&
+  (error.code === Code.unavailable || error.message === "context deadline exceeded");
