@@ -43,7 +43,7 @@ import { createKeys, KEYS_PREFIX } from "./keys.ts";
 import { createLogLevel } from "./log-level.ts";
 import { createMembers } from "./members.ts";
 import { type NodePort } from "./node-port.ts";
-import { createMachines, createStats, createVersion } from "./pages.ts";
+import { createMachines, createStats, createV2Disabled, createVersion } from "./pages.ts";
 import { createRoutes, type Routes } from "./routes.ts";
 import { createVars } from "./vars.ts";
 
@@ -102,6 +102,7 @@ export function createV2Api(options: V2ApiOptions): V2Api {
   const access = createAccess(options.cors, options.hostWhitelist);
   const warnOfHost = throttledLog((msg, fields) => logger.warn(msg, fields));
   const streams = new Set<Outgoing>();
+  let isClosed = false;
 
   const health = { node, metrics, logger };
   const rangeHealth = createHealth(rangeProbe(node), health);
@@ -141,7 +142,7 @@ export function createV2Api(options: V2ApiOptions): V2Api {
       .set("/v2/auth/users/*", auth.users)
       .set("/v2/auth/roles/*", auth.roles)
       .set("/v2/auth/enable", auth.enable);
-  }
+  } else clientTable.set("/v2/*", createV2Disabled(logger));
   const keys = enableV2 ? createKeys({ node, gate, bodies, metrics, share, logger }) : undefined;
   const clientRoutes = createRoutes(clientTable);
   const metricsRoutes = createRoutes(
@@ -153,6 +154,7 @@ export function createV2Api(options: V2ApiOptions): V2Api {
       streams.add(outgoing);
       whenClosed(outgoing, () => streams.delete(outgoing));
       sendStream(outgoing, made, extra);
+      if (isClosed) outgoing.destroy();
     } else if ("pieces" in made) sendLong(outgoing, made, extra, share);
     else sendAnswer(outgoing, made, extra);
   };
@@ -250,7 +252,9 @@ export function createV2Api(options: V2ApiOptions): V2Api {
       else byRoute(metricsRoutes, incoming, outgoing, target, []);
     },
     async close() {
-      for (const outgoing of streams) outgoing.end();
+      isClosed = true;
+      // Clients take a watch that ends in order for an empty event. Like etcd, break the connection instead.
+      for (const outgoing of streams) outgoing.destroy();
       ui?.close();
       await passwords.close();
     },

@@ -85,6 +85,14 @@ test("a connection that stays is not mentioned, unless it is one of HTTP/1.0", a
   expect(await exchange(port, request("1.0", "keep-alive"))).toMatch(/^Connection: keep-alive\r$/im);
 });
 
+test("a v2 client learns that the v2 API is disabled, and the log says so once", async () => {
+  const { url, logged } = await serveApi({ enableV2: false });
+  expect(await (await fetch(`${url}/v20`)).text()).toBe("404 page not found\n");
+  for (const path of ["/v2/keys/a", "/v2/members"])
+    expect(await (await fetch(url + path)).text()).toContain("start the members with --enable-v2");
+  expect(logged).toEqual([expect.stringContaining("the v2 API is disabled")]);
+});
+
 test("without the v2 API its paths are not there, and the health pages of 3.5 are", async () => {
   const { url } = await serveApi({ enableV2: false });
   const status = async (path: string): Promise<number> => (await fetch(`${url}${path}`)).status;

@@ -151,7 +151,7 @@ test("a reader that catches up misses nothing", async () => {
   ).toEqual(Array.from({ length: 60 }, (_, at) => at));
 });
 
-test("watches end when the tree is replaced, and when the API closes", async () => {
+test("watches end when the tree is replaced", async () => {
   const served = await serveApi();
   const first = new Wire(served.port);
   first.ask("/a?wait=true");
@@ -159,12 +159,19 @@ test("watches end when the tree is replaced, and when the API closes", async () 
   served.node.store.recover(served.node.store.save());
   // No event: an empty body.
   expect(await first.until(/\r\n0\r\n\r\n$/)).not.toContain("{");
-  const second = new Wire(served.port);
-  second.ask("/a?wait=true&stream=true");
-  await second.until(/\r\n\r\n/);
-  const closed = served.api.close();
-  await second.until(/\r\n0\r\n\r\n$/);
-  await closed;
+  await whenUnwatched(served);
+});
+
+test("a stopping node breaks the connections of open watches and of watches that arrive later", async () => {
+  const served = await serveApi();
+  const open = new Wire(served.port);
+  open.ask("/a?wait=true");
+  await open.until(/\r\n\r\n/);
+  await served.api.close();
+  await expect(open.until(/\r\n0\r\n\r\n$/)).rejects.toThrow("closed without");
+  const late = new Wire(served.port);
+  late.ask("/a?wait=true");
+  await expect(late.until(/\r\n0\r\n\r\n$/)).rejects.toThrow("closed without");
   await whenUnwatched(served);
 });
 
