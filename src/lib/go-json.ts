@@ -1,4 +1,5 @@
 /** Strings and times as Go's `encoding/json` writes them. Pure. */
+import { utf8Decode, utf8Encode } from "./utf8.ts";
 
 /** What cannot stand in a JSON string of Go's: it also escapes HTML, and U+2028 and U+2029. */
 // oxlint-disable-next-line no-control-regex -- these are the characters that have to be escaped
@@ -21,12 +22,41 @@ const SHORT: Readonly<Record<string, string>> = {
  */
 export function goString(text: string): string {
   if (!SPECIAL.test(text)) return `"${text}"`;
-  return `"${text
-    .replace(ESCAPED, (c) => SHORT[c] ?? `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`)
-    .replace(LONE_SURROGATE, "\\ufffd")}"`;
+  const whole = text.toWellFormed();
+  return `"${whole.length < LONG_TEXT ? whole.replace(ESCAPED, escapeOf) : escapeLong(whole)}"`;
 }
 
-const LONE_SURROGATE = /[\ud800-\udbff](?![\udc00-\udfff])|(?<![\ud800-\udbff])[\udc00-\udfff]/g;
+const escapeOf = (c: string): string => SHORT[c] ?? `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`;
+
+/** From this length on, a callback for each escaped character could block the event loop. */
+const LONG_TEXT = 65_536;
+
+/** Copies the UTF-8 bytes of the text, and takes the escapes from a table. */
+function escapeLong(text: string): string {
+  const ascii = Array.from({ length: 0x80 }, (_, code) => String.fromCharCode(code)).map((c) =>
+    SPECIAL.test(c) ? utf8Encode(escapeOf(c)) : undefined,
+  );
+  const wide = new Map([
+    [0xe280a8, utf8Encode("\\u2028")],
+    [0xe280a9, utf8Encode("\\u2029")],
+    [0xefbfbd, utf8Encode("\\ufffd")],
+  ]);
+  const bytes = utf8Encode(text);
+  const escaped = new Uint8Array(text.length * 6);
+  let length = 0;
+  for (let at = 0; at < bytes.length; at += 1) {
+    const byte = bytes[at] ?? 0;
+    const escape =
+      byte < 0x80 ? ascii[byte] : wide.get((byte << 16) | ((bytes[at + 1] ?? 0) << 8) | (bytes[at + 2] ?? 0));
+    if (escape === undefined) escaped[length++] = byte;
+    else {
+      for (let next = 0; next < escape.length; next += 1) escaped[length + next] = escape[next] ?? 0;
+      length += escape.length;
+      if (byte >= 0x80) at += 2;
+    }
+  }
+  return utf8Decode(escaped, 0, length);
+}
 
 const SECOND = 1_000_000_000n;
 

@@ -106,10 +106,10 @@ export class JsonReader {
     return text === "" ? rest : (text + rest).toWellFormed();
   }
 
-  /** A whole number of any size. */
+  /** A whole number of up to 100 digits: the time to parse a bigint grows faster than its length. */
   integer(): bigint {
     const text = this.#word();
-    if (!/^-?\d+$/.test(text)) throw this.#refused("a whole number");
+    if (!/^-?\d{1,100}$/.test(text)) throw this.#refused("a whole number");
     return BigInt(text);
   }
 

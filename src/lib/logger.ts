@@ -2,7 +2,9 @@
  * The one logger: JSON lines on standard error with etcd's field names (`level`, `ts`, `caller`, `msg`), so that
  * log pipelines and probes written for etcd read quorate's too. Source: etcd `server/embed/config_logging.go`.
  */
+
 import { clockMicroseconds, formatTimestamp } from "./timestamp.ts";
+import { truncate } from "./truncate.ts";
 
 export const LOG_LEVELS = ["debug", "info", "warn", "error"] as const;
 export type LogLevel = (typeof LOG_LEVELS)[number];
@@ -10,6 +12,9 @@ export type LogLevel = (typeof LOG_LEVELS)[number];
 /** The least level that is written. From `panic` on, nothing but the line that says why the process ends. */
 export const LOG_THRESHOLDS = ["debug", "info", "warn", "error", "panic", "fatal"] as const;
 export type LogThreshold = (typeof LOG_THRESHOLDS)[number];
+
+/** Longer text is truncated: many fields quote a client, which may send megabytes. A stack trace fits. */
+const FIELD_LENGTH_MAX = 8192;
 
 export type LogFields = Readonly<Record<string, unknown>>;
 
@@ -32,7 +37,8 @@ function line(level: LogThreshold, caller: string, msg: string, fields: LogField
 /** Errors become their message and bigints their digits: JSON.stringify alone would lose the one and throw on the other. */
 function jsonSafe(_key: string, value: unknown): unknown {
   if (typeof value === "bigint") return value.toString();
-  return value instanceof Error ? value.message : value;
+  const shown = value instanceof Error ? value.message : value;
+  return typeof shown === "string" ? truncate(shown, FIELD_LENGTH_MAX) : shown;
 }
 
 /**

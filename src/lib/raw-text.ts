@@ -7,41 +7,60 @@ import { utf8Decode, utf8Encode } from "./utf8.ts";
 const REPLACEMENT = "\ufffd";
 /** What stands for a byte that is not UTF-8, from U+DC80 on. */
 const ESCAPE = 0xdc00;
-const ESCAPED = /(?<![\ud800-\udbff])[\udc80-\udcff]/g;
+const ESCAPED = /(?<![\ud800-\udbff])[\udc80-\udcff]/;
+/** Text is built in chunks of this many code units: appending them one by one costs an allocation each. */
+const CHUNK_UNITS = 4096;
 
 /** `bytes[start, end)` as text: no two texts are the same whose bytes are not. */
 export function textOfRaw(bytes: Uint8Array, start = 0, end: number = bytes.length): string {
   const text = utf8Decode(bytes, start, end);
   if (!text.includes(REPLACEMENT)) return text;
-  let raw = "";
+  return decodeReplacing(bytes, start, end, (byte) => ESCAPE + byte);
+}
+
+/** As Go reads text: each byte that is not UTF-8 becomes one U+FFFD, where TextDecoder makes one of several bytes. */
+export function decodeLikeGo(bytes: Uint8Array): string {
+  return decodeReplacing(bytes, 0, bytes.length, () => 0xfffd);
+}
+
+/** @param replace Returns the code unit for a byte that is not UTF-8. */
+function decodeReplacing(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  replace: (byte: number) => number,
+): string {
+  let text = "";
   for (let at = start; at < end; ) {
-    const length = lengthOf(bytes[at] ?? 0);
-    const code = at + length <= end ? characterAt(bytes, at, length) : undefined;
-    if (code === undefined) raw += String.fromCharCode(ESCAPE + (bytes[at] ?? 0));
-    else raw += String.fromCodePoint(code);
-    at += code === undefined ? 1 : length;
+    const units: number[] = [];
+    while (at < end && units.length < CHUNK_UNITS) {
+      const first = bytes[at] ?? 0;
+      const length = lengthOf(first);
+      const code = at + length <= end ? characterAt(bytes, at, length) : undefined;
+      if (code === undefined || code <= 0xffff) units.push(code ?? replace(first));
+      else units.push(0xd7c0 + (code >> 10), 0xdc00 + (code & 0x3ff));
+      at += code === undefined ? 1 : length;
+    }
+    text += String.fromCharCode(...units);
   }
-  return raw;
+  return text;
 }
 
 /** The bytes that `textOfRaw` has read. A half of a surrogate pair that stands for no byte becomes U+FFFD. */
 export function rawOfText(text: string): Uint8Array {
   const bytes = utf8Encode(text);
   if (text.search(ESCAPED) === -1) return bytes;
-  const pieces: Uint8Array[] = [];
-  let from = 0;
-  for (const { index } of text.matchAll(ESCAPED)) {
-    pieces.push(utf8Encode(text.slice(from, index)), Uint8Array.of(text.charCodeAt(index) - ESCAPE));
-    from = index + 1;
+  // Each escape was encoded as the three bytes of U+FFFD. Replace them in place.
+  let length = 0;
+  for (let at = 0, unit = 0; at < bytes.length; ) {
+    const size = lengthOf(bytes[at] ?? 0);
+    const code = text.charCodeAt(unit);
+    if (code >= ESCAPE + 0x80 && code <= ESCAPE + 0xff) bytes[length++] = code - ESCAPE;
+    else for (let next = at; next < at + size; next += 1) bytes[length++] = bytes[next] ?? 0;
+    at += size;
+    unit += size === 4 ? 2 : 1;
   }
-  pieces.push(utf8Encode(text.slice(from)));
-  const all = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0));
-  let at = 0;
-  for (const piece of pieces) {
-    all.set(piece, at);
-    at += piece.length;
-  }
-  return all;
+  return bytes.slice(0, length);
 }
 
 /** Of the character that begins with this byte, if one does. */

@@ -41,6 +41,8 @@ const TESTED_BY: Readonly<Record<string, string>> = {
   "node/api/v2/log-level.ts": "node/api/v2/vars.test.ts",
   "node/api/v2/node-metrics.ts": "node/api/v2/api-metrics.test.ts",
   "node/api/v2/node-port.ts": "node/api/v2/keys.test.ts",
+  "node/api/peer-urls.ts": "node/api/request-bounds.test.ts",
+  "node/api/v3/bounded-txn.ts": "node/api/request-bounds.test.ts",
   "node/api/v2/now.ts": "node/api/v2/keys.test.ts",
   "node/api/v2/pages.ts": "node/api/v2/transcripts.test.ts",
   "node/api/v3/admins.ts": "node/api/v3/cluster.test.ts",

@@ -16,6 +16,9 @@ test.each([
   ["\ude00\ud83d😀<", '"\\ufffd\\ufffd😀\\u003c"'],
 ])("%j is written as %s", (text, json) => {
   expect(goString(text)).toBe(json);
+  // Long text takes another path.
+  const padding = "x".repeat(70_000);
+  expect(goString(padding + text).replace(padding, "")).toBe(json);
 });
 
 test("every string can be read again", () => {

@@ -74,3 +74,10 @@ test("the level can change while the log is in use", () => {
 test("the silent one takes everything", () => {
   expect(() => silentLogger.named("x").error("x")).not.toThrow();
 });
+
+test("long text is cut, in fields and in errors", () => {
+  const { log, written } = lines();
+  const long = "x".repeat(100_000);
+  log.warn("rejected", { host: long, error: new Error(long) });
+  expect(written[0]?.length).toBeLessThan(20_000);
+});

@@ -9,6 +9,11 @@ export class GoJsonError extends Error {}
 /** Values within values; Go stops there, too. */
 const DEPTH_MAX = 10_000;
 
+/** A number with more characters is rejected at once. No field holds more than 20 digits. */
+export const NUMBER_LENGTH_MAX = 4096;
+
+export const NUMBER_TOO_LONG: string = `exceeded max of ${NUMBER_LENGTH_MAX} characters in numeric literal`;
+
 const State = {
   value: 0,
   valueOrEnd: 1,
@@ -55,8 +60,15 @@ export class GoJsonScanner {
   #open: boolean[] = [];
   #isKey = false;
   #word = "";
-  /** Characters of the literal that were read, or hexadecimal digits that are to come. */
+  /** Characters of the literal or number that were read, or hexadecimal digits that are to come. */
   #count = 0;
+  readonly #valuesMax: number;
+  #values = 0;
+
+  /** @param valuesMax A top-level value that contains more values is rejected: each costs its reader an allocation. */
+  constructor(valuesMax: number = Number.POSITIVE_INFINITY) {
+    this.#valuesMax = valuesMax;
+  }
 
   /**
    * Goes on to the end of the value that it is in, or of the next one; then it may be asked for another.
@@ -65,9 +77,12 @@ export class GoJsonScanner {
    */
   scan(bytes: Uint8Array, from: number): number {
     for (let at = from; at < bytes.length; at += 1) {
+      if (this.#state === State.string) at = skipPlainText(bytes, at);
+      else if (this.#state <= State.after) at = skipSpace(bytes, at);
       const ended = this.#step(bytes[at] ?? 0);
       if (ended !== "") {
         this.#state = State.value;
+        this.#values = 0;
         return ended === "here" ? at + 1 : at;
       }
     }
@@ -123,6 +138,9 @@ export class GoJsonScanner {
   }
 
   #begin(c: number): "" {
+    this.#values += 1;
+    if (this.#values > this.#valuesMax) throw new GoJsonError(`exceeded max of ${this.#valuesMax} values`);
+    this.#count = 0;
     switch (c) {
       case OPEN_OBJECT:
       case OPEN_ARRAY:
@@ -163,6 +181,8 @@ export class GoJsonScanner {
 
   #number(c: number): "" | "here" | "before" {
     const { digits, zero, point, fraction, exponent, exponentSign, exponentDigits } = State;
+    this.#count += 1;
+    if (this.#count > NUMBER_LENGTH_MAX) throw new GoJsonError(NUMBER_TOO_LONG);
     switch (this.#state) {
       case State.minus:
         if (!isDigit(c)) fail(c, " in numeric literal");
@@ -219,6 +239,24 @@ export class GoJsonScanner {
     this.#state = state;
     return "";
   }
+}
+
+/** @returns The position of the next byte that is special inside a string, or of the last byte. */
+function skipPlainText(bytes: Uint8Array, from: number): number {
+  const last = bytes.length - 1;
+  for (let at = from; at < last; at += 1) {
+    const c = bytes[at] ?? 0;
+    if (c === QUOTE || c === BACKSLASH || c < SPACE) return at;
+  }
+  return last;
+}
+
+/** @returns The position of the next byte that is not white space, or of the last byte. */
+function skipSpace(bytes: Uint8Array, from: number): number {
+  const last = bytes.length - 1;
+  let at = from;
+  while (at < last && isSpace(bytes[at] ?? 0)) at += 1;
+  return at;
 }
 
 /** @throws GoJsonError */

@@ -2,7 +2,6 @@
  * Request targets as Go's server and its `ServeMux` read them: paths are decoded, and one that is not clean is
  * answered with the way to the clean one. Pure. Source: Go `net/http/server.go` cleanPath, Redirect; `net/url/url.go`.
  */
-import { utf8Encode } from "../../../lib/utf8.ts";
 import { cleanPath } from "../../state/v2store/path.ts";
 import { unescapePercent } from "./go-query.ts";
 
@@ -35,13 +34,11 @@ export function muxPath(path: string): string {
 
 /** What `Location` says of a decoded path. */
 export function locationOf(path: string, query: string): string {
-  let text = "";
-  for (const byte of utf8Encode(path)) {
-    const character = String.fromCharCode(byte);
-    text += /[A-Za-z0-9\-_.~$&+,/:;=@]/.test(character)
-      ? character
-      : `%${byte.toString(16).toUpperCase().padStart(2, "0")}`;
-  }
+  // Go escapes a few characters that `encodeURI` keeps.
+  const text = encodeURI(path.toWellFormed()).replace(
+    /[!#'()*?]/g,
+    (character) => `%${character.charCodeAt(0).toString(16).toUpperCase()}`,
+  );
   return query === "" ? text : `${text}?${query}`;
 }
 

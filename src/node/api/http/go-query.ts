@@ -2,7 +2,9 @@
  * Parameters as Go's `net/url`, `net/http`, `mime` and `strconv` read them, with their words for what is wrong: v2
  * clients are shown those. Pure. Source: Go `net/url/url.go` parseQuery, `net/http/request.go` parsePostForm.
  */
-import { utf8Encode } from "../../../lib/utf8.ts";
+
+import { decodeLikeGo } from "../../../lib/raw-text.ts";
+import { utf8Decode, utf8Encode } from "../../../lib/utf8.ts";
 
 /** Names to their first values; `error` is in Go's words. */
 export interface Parameters {
@@ -10,14 +12,19 @@ export interface Parameters {
   readonly error: string | undefined;
 }
 
+/** A query or form with more parameters is rejected. The API knows fewer than 20 names. */
+const PARAMETERS_MAX = 1000;
+
 const NONE: Parameters = { values: new Map(), error: undefined };
 
 /** `a=1&b=2`, as in a query or an urlencoded body. */
 export function parseParameters(text: string): Parameters {
   if (text === "") return NONE;
+  const pieces = text.split("&", PARAMETERS_MAX + 1);
+  if (pieces.length > PARAMETERS_MAX) return { ...NONE, error: `more than ${PARAMETERS_MAX} parameters` };
   const values = new Map<string, string>();
   let error: string | undefined;
-  for (const piece of text.split("&")) {
+  for (const piece of pieces) {
     if (piece.includes(";")) {
       error = "invalid semicolon separator in query";
       continue;
@@ -36,7 +43,7 @@ export function parseParameters(text: string): Parameters {
 /** All values of one name in a query, as far as it can be read. */
 export function parameterValues(query: string, name: string): readonly string[] {
   return query
-    .split("&")
+    .split("&", PARAMETERS_MAX)
     .map((piece) => parseParameters(piece).values.get(name))
     .filter((value) => value !== undefined);
 }
@@ -57,7 +64,14 @@ const BROKEN_ESCAPE = /%(?![0-9a-f]{2})/i;
 
 /** A part of a query: `+` is a space. */
 function unescapeQuery(text: string): string | BrokenEscape {
-  return unescapePercent(text.includes("+") ? text.replaceAll("+", " ") : text, text);
+  return unescapePercent(text.includes("+") ? plusToSpace(text) : text, text);
+}
+
+/** Works on bytes, because `replaceAll` allocates for each of what may be millions of matches. */
+function plusToSpace(text: string): string {
+  const bytes = utf8Encode(text);
+  for (let at = 0; at < bytes.length; at++) if (bytes[at] === PLUS) bytes[at] = SPACE;
+  return utf8Decode(bytes);
 }
 
 /** @param shown What a broken escape is quoted from. Bytes that are no UTF-8 become U+FFFD. */
@@ -66,7 +80,7 @@ export function unescapePercent(text: string, shown: string = text): string | Br
   const broken = BROKEN_ESCAPE.exec(text);
   if (broken !== null) {
     return {
-      message: `invalid URL escape ${quoteBytes(utf8Encode(shown.slice(broken.index)).subarray(0, 3))}`,
+      message: `invalid URL escape ${quoteBytes(utf8Encode(shown.slice(broken.index, broken.index + 4)).subarray(0, 3))}`,
     };
   }
   try {
@@ -83,25 +97,18 @@ function bytesOf(text: string): Uint8Array {
   for (let at = 0; at < source.length; at++) {
     const byte = source[at] ?? 0;
     if (byte === PERCENT) {
-      bytes[length++] = Number.parseInt(String.fromCharCode(source[at + 1] ?? 0, source[at + 2] ?? 0), 16);
+      bytes[length++] = hexValue(source[at + 1]) * 16 + hexValue(source[at + 2]);
       at += 2;
     } else bytes[length++] = byte;
   }
   return bytes.subarray(0, length);
 }
 
+const SPACE = 0x20;
 const PERCENT = 0x25;
+const PLUS = 0x2b;
 
-/** Every byte that is no part of a character becomes one U+FFFD, where the web platform makes one of several. */
-function decodeLikeGo(bytes: Uint8Array): string {
-  let text = "";
-  for (let at = 0; at < bytes.length; ) {
-    const [character, length] = characterAt(bytes, at);
-    text += character;
-    at += length;
-  }
-  return text;
-}
+const hexValue = (digit = 0): number => (digit & 0xf) + (digit > 0x39 ? 9 : 0);
 
 /** Go `unicode/utf8` DecodeRune. */
 function characterAt(bytes: Uint8Array, at: number): readonly [character: string, length: number] {
@@ -198,7 +205,7 @@ function parametersError(given: string): string | undefined {
   while (rest !== "") {
     const match = MEDIA_PARAMETER.exec(rest);
     // A last semicolon with nothing behind it is let pass.
-    if (match === null) return /^\s*;?\s*$/.test(rest) ? undefined : "mime: invalid media parameter";
+    if (match === null) return ["", ";"].includes(rest.trim()) ? undefined : "mime: invalid media parameter";
     const name = (match[1] ?? "").toLowerCase();
     if (seen.has(name)) return "mime: duplicate parameter name";
     seen.add(name);

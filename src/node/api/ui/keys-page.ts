@@ -1,8 +1,9 @@
 /** Keys, level by level, and one with its value; for either API. */
 import { html } from "hono/html";
 import { humanBytes } from "../../../lib/human-bytes.ts";
+import { truncate } from "../../../lib/truncate.ts";
 import type { Markup } from "../../../wire/web/page.ts";
-import type { KeyView, Level } from "./keys.ts";
+import { KEY_LENGTH_MAX, type KeyView, type Level } from "./keys.ts";
 
 export interface Content {
   readonly title: string;
@@ -11,6 +12,10 @@ export interface Content {
 
 /** Characters of a value that are shown; only what is shown whole can be changed here. */
 const SHOWN_MAX = 16_000;
+/** Each link to a parent folder repeats the path before it, so only this many of the nearest folders get one. */
+const CRUMBS_MAX = 12;
+/** Characters that a listing shows of a key that is too long to open. */
+const LONG_KEY_SHOWN = 100;
 
 export function levelPage(folder: string, { entries, next }: Level, mayWrite: boolean): Content {
   const title = folder === "" || folder === "/" ? "Keys" : folder;
@@ -19,11 +24,12 @@ export function levelPage(folder: string, { entries, next }: Level, mayWrite: bo
     main: html`${crumbs(folder)}<h1>${title}</h1>
 ${finder(folder)}
 ${entries.length === 0 ? html`<p>There is nothing here.</p>` : ""}
-<ul class="keys">${entries.map(
-      ({ key, isFolder }) =>
-        html`<li><a href="${addressOf(isFolder ? { folder: key } : { key })}">${key.slice(folder.length) || key}</a></li>`,
+<ul class="keys">${entries.map(({ key, isFolder }) =>
+      key.length > KEY_LENGTH_MAX
+        ? html`<li>${truncate(key.slice(folder.length), LONG_KEY_SHOWN)}</li>`
+        : html`<li><a href="${addressOf(isFolder ? { folder: key } : { key })}">${key.slice(folder.length) || key}</a></li>`,
     )}</ul>
-${next === undefined ? "" : html`<p><a href="${addressOf({ folder, from: next })}">More</a></p>`}
+${next === undefined ? "" : html`<p><a href="${addressOf({ folder, from: next.slice(0, KEY_LENGTH_MAX) })}">More</a></p>`}
 ${mayWrite ? newKey(folder) : ""}`,
   };
 }
@@ -59,7 +65,9 @@ export function missingPage(key: string, mayWrite: boolean): Content {
 
 /** Each folder above, as a way back. */
 function crumbs(key: string): Markup {
-  const above = [...key.slice(0, -1).matchAll(/(?<=.)\//g)].map(({ index }) => key.slice(0, index + 1));
+  const above = [...key.slice(0, -1).matchAll(/(?<=.)\//g)]
+    .slice(-CRUMBS_MAX)
+    .map(({ index }) => key.slice(0, index + 1));
   return html`<nav class="crumbs" aria-label="Above"><a href="?">Keys</a>${above.map((folder, at) => html` <a href="${addressOf({ folder })}">${folder.slice(above[at - 1]?.length ?? 0)}</a>`)}</nav>`;
 }
 

@@ -33,6 +33,9 @@ export interface Keys {
 /** Entries of a level on one page. */
 export const LEVEL_MAX = 100;
 
+/** A key with more characters is listed in part, and cannot be opened or changed on a page. */
+export const KEY_LENGTH_MAX = 4096;
+
 export class KeysRefusal extends Error {
   /** `signIn`: nobody is signed in, or not any more; `denied`: this user may not. */
   readonly reason: "signIn" | "denied" | "failed";

@@ -1,12 +1,15 @@
 /** The pages as the client listener holds them: loaded for the first browser that asks, and nothing to a node before. */
 import type { IncomingMessage } from "node:http";
 import type { Http2ServerRequest } from "node:http2";
-import type { Headers } from "../http/answer.ts";
-import type { Outgoing } from "../http/send.ts";
+import { type Headers, plainError } from "../http/answer.ts";
+import { type Outgoing, sendAnswer } from "../http/send.ts";
 import type { Ui, UiOptions, V2Access } from "./ui.ts";
 
 /** All pages are below it. */
 export const UI_PREFIX = "/ui/";
+
+/** A longer URL is rejected before it is parsed. */
+const URL_LENGTH_MAX = 40_000;
 
 export interface LazyUi {
   /** @param v2 Undefined: the v2 API is not served. @param extra Headers that every answer has. */
@@ -26,6 +29,14 @@ export function createLazyUi(options: UiOptions): LazyUi {
   let isClosed = false;
   return {
     handle(incoming, outgoing, v2, extra) {
+      if ((incoming.url ?? "").length > URL_LENGTH_MAX) {
+        sendAnswer(
+          outgoing,
+          plainError(414, `the URL of a page may have up to ${URL_LENGTH_MAX} characters`),
+          extra,
+        );
+        return;
+      }
       loading ??= import("./ui.ts").then(({ createUi }) => {
         loaded = createUi(options, v2);
         if (isClosed) loaded.close();

@@ -17,7 +17,7 @@ import type { Outgoing } from "../http/send.ts";
 import type { NodePort } from "../v2/node-port.ts";
 import type { V3NodePort } from "../v3/node-port.ts";
 import { History } from "./history.ts";
-import { type Keys, KeysRefusal } from "./keys.ts";
+import { KEY_LENGTH_MAX, type Keys, KeysRefusal } from "./keys.ts";
 import { addressOf, type Content, keyPage, levelPage, missingPage } from "./keys-page.ts";
 import { UI_PREFIX } from "./lazy-ui.ts";
 import { type CallsOptions, OwnCalls } from "./own-calls.ts";
@@ -51,6 +51,8 @@ const REFRESH_MS = 2000;
 const STREAMS_MAX = 100;
 /** Of a form: a value that can be changed here has 16,000 characters, each of which may be sent as nine. */
 const FORM_BYTES_MAX = 160_000;
+
+const KEY_TOO_LONG = `These pages handle keys of up to ${KEY_LENGTH_MAX} characters. Use etcdctl for longer keys.`;
 
 const STATUS = "status";
 
@@ -113,6 +115,8 @@ export function createUi(options: UiOptions, v2: V2Access | undefined): Ui {
 
   const show = async (c: UiContext, keys: Keys): Promise<Response> => {
     const { key, folder = "", from = "" } = c.req.query();
+    if ([key ?? "", folder, from].some(({ length }) => length > KEY_LENGTH_MAX))
+      return refuse(c, 414, KEY_TOO_LONG);
     if (key === undefined) return answer(c, levelPage(folder, await keys.level(folder, from), mayWrite));
     const found = await keys.find(key);
     return found === undefined
@@ -127,6 +131,7 @@ export function createUi(options: UiOptions, v2: V2Access | undefined): Ui {
     const [key, revision] = [form.get("key") ?? "", Number(form.get("revision"))];
     if (!Number.isSafeInteger(revision) || revision < 0)
       return refuse(c, 400, "The form does not say which revision of the key it changes.");
+    if (key.length > KEY_LENGTH_MAX) return refuse(c, 400, KEY_TOO_LONG);
     const isDeletion = form.has("delete");
     const value = (form.get("value") ?? "").replaceAll("\r\n", "\n");
     if (await keys.change(key, revision, isDeletion ? undefined : value)) {

@@ -5,7 +5,7 @@ import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import { plain } from "../v3/own-client.ts";
 import { listLevel } from "./folders.ts";
 import { keyOfText, textOfKey, textOfValue } from "./key-text.ts";
-import { type Keys, KeysRefusal, LEVEL_MAX } from "./keys.ts";
+import { KEY_LENGTH_MAX, type Keys, KeysRefusal, LEVEL_MAX } from "./keys.ts";
 import type { OwnCalls } from "./own-calls.ts";
 
 export function v3Keys(calls: OwnCalls): Keys {
@@ -15,7 +15,7 @@ export function v3Keys(calls: OwnCalls): Keys {
         const [prefix, start] = [folder, from].map((text) => latin1Of(keyOfText(text)));
         const ask = calls.range.bind(calls);
         const { entries, next } = await listLevel(ask, prefix ?? "", start ?? "", LEVEL_MAX);
-        const text = (key: string): string => textOfKey(bytesOfLatin1(key));
+        const text = (key: string): string => textOfKey(bytesOfLatin1(key.slice(0, KEY_LENGTH_MAX + 1)));
         return {
           entries: entries.map(({ key, isFolder }) => ({ key: text(key), isFolder })),
           next: next === undefined ? undefined : text(next),

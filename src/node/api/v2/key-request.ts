@@ -22,6 +22,12 @@ const NANOSECONDS = 1_000_000_000n;
 const MAX_SAFE = BigInt(Number.MAX_SAFE_INTEGER);
 
 /**
+ * Listings and snapshots repeat the full path of every directory, so a key costs the square of its depth. A write is
+ * rejected if those paths exceed this length together, which allows about 500 levels of one letter.
+ */
+const PARENT_PATHS_LENGTH_MAX = 256 * 1024;
+
+/**
  * @param path Below the users' root: `/1/foo`.
  * @param now Nanoseconds since 1970; asked for only where there is a time to live.
  */
@@ -32,6 +38,11 @@ export function parseKeyRequest(
   now: () => bigint,
 ): KeyRequest | V2Error {
   if (parameters.error !== undefined) return refuse("invalidForm", parameters.error);
+  if ((method === "PUT" || method === "POST") && isTooDeep(path))
+    return refuse(
+      "invalidField",
+      `the key is nested too deeply: the paths of its directories exceed ${PARENT_PATHS_LENGTH_MAX} characters in total`,
+    );
   if (parameters.values.size === 0)
     return { request: { ...EMPTY_REQUEST, method: methodOf(method, false), path }, noValueOnSuccess: false };
   const reader = new Reader(parameters.values);
@@ -77,6 +88,13 @@ export function parseKeyRequest(
     refresh,
   };
   return { request, noValueOnSuccess };
+}
+
+function isTooDeep(path: string): boolean {
+  let total = 0;
+  for (let end = 0; end !== -1 && total <= PARENT_PATHS_LENGTH_MAX; end = path.indexOf("/", end + 1))
+    total += end;
+  return total > PARENT_PATHS_LENGTH_MAX;
 }
 
 function methodOf(method: KeyMethod, quorum: boolean): RequestMethod {

@@ -1,5 +1,5 @@
 /** `/v2/members`. Source: etcd `server/etcdserver/api/v2http/client.go` membersHandler, `httptypes/member.go`. */
-import { parseUrl } from "../../../lib/flags/go-url.ts";
+
 import { goString } from "../../../lib/go-json.ts";
 import type { Logger } from "../../../lib/logger.ts";
 import type { Member } from "../../membership/member.ts";
@@ -14,6 +14,7 @@ import {
 } from "../http/answer.ts";
 import { type BodyBudget, JSON_BYTES_MAX } from "../http/body-budget.ts";
 import type { Exchange, Handler } from "../http/exchange.ts";
+import { parsePeerUrls } from "../peer-urls.ts";
 import type { Gate } from "./auth/gate.ts";
 import { fieldOf, isObject, type Json, kindOf, unmarshalJson } from "./go-json-scan.ts";
 import { type NodePort } from "./node-port.ts";
@@ -160,9 +161,8 @@ function checkedUrls(json: Json): string[] | BadBody {
   const texts: readonly Json[] = given ?? [];
   const bad = texts.find((text) => typeof text !== "string" && text !== null);
   if (bad !== undefined) return wrongType(bad, "string");
-  if (texts.length === 0) return refuse("no valid URLs given");
   try {
-    return texts.map((text) => parseUrl(typeof text === "string" ? text.trim() : "").text).toSorted();
+    return parsePeerUrls(texts.map((text) => (typeof text === "string" ? text : "")));
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     return refuse(error.message);

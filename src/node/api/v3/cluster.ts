@@ -1,5 +1,5 @@
 /** `etcdserverpb.Cluster`. Source: etcd `server/etcdserver/api/v3rpc/member.go`, `client/pkg/types/urls.go`. */
-import { parseUrl } from "../../../lib/flags/go-url.ts";
+
 import type { Call } from "../../../wire/grpc/service.ts";
 import type {
   Member,
@@ -16,6 +16,7 @@ import type {
 } from "../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
 import type { Member as ClusterMember } from "../../membership/member.ts";
+import { parsePeerUrls } from "../peer-urls.ts";
 import type { Admins } from "./admins.ts";
 import { tokenOf } from "./callers.ts";
 import type { Headers } from "./headers.ts";
@@ -77,9 +78,8 @@ function shown({ id, name, peerUrls, clientUrls, isLearner }: ClusterMember): Me
 
 /** @throws RpcError memberBadUrls */
 function checkedUrls(texts: readonly string[]): readonly string[] {
-  if (texts.length === 0) throw RPC_ERRORS.memberBadUrls;
   try {
-    return texts.map((text) => parseUrl(text.trim()).text).toSorted();
+    return parsePeerUrls(texts);
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     throw RPC_ERRORS.memberBadUrls;

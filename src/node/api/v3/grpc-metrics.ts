@@ -16,6 +16,8 @@ import { goCodeName } from "./go-error-text.ts";
 const SLOW_SECONDS = 0.3;
 /** Versions that clients say they are of are told apart up to so many: they may say anything. */
 const VERSIONS_MAX = 100;
+/** A longer version is counted as "other", because every scrape repeats it. */
+const VERSION_LENGTH_MAX = 64;
 const CODES = Object.values(Code);
 
 export interface GrpcMetrics extends ClientRequests {
@@ -154,7 +156,10 @@ function requestCounter(registry: Registry): ClientRequests["countRequest"] {
   });
   return (type, version = "unknown") => {
     const versions = counts[type];
-    const shown = versions.has(version) || versions.size < VERSIONS_MAX ? version : "other";
+    const shown =
+      versions.has(version) || (versions.size < VERSIONS_MAX && version.length <= VERSION_LENGTH_MAX)
+        ? version
+        : "other";
     versions.set(shown, (versions.get(shown) ?? 0) + 1);
   };
 }

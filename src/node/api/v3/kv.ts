@@ -25,6 +25,7 @@ import {
   isReadOnlyTxn,
 } from "../../state/mvcc/txn-check.ts";
 import { checkProposal } from "../../state/permissions.ts";
+import { decodeBoundedTxn } from "./bounded-txn.ts";
 import type { Callers } from "./callers.ts";
 import type { V3NodePort } from "./node-port.ts";
 import type { Proposer } from "./proposer.ts";
@@ -72,6 +73,10 @@ export class Kv {
   deleteRange(request: DeleteRangeRequest, call: Call): Promise<DeleteRangeResponse> {
     checkDeleteRequest(request);
     return this.#proposer.propose("deleteRange", request, call);
+  }
+
+  decodeTxn(bytes: Uint8Array): TxnRequest {
+    return decodeBoundedTxn(bytes, this.#maxTxnOps);
   }
 
   txn(request: TxnRequest, call: Call): TxnResponse | Promise<TxnResponse> {

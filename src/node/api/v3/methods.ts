@@ -77,8 +77,11 @@ function addKv(table: MethodTable, kv: Kv, filling: Filling): void {
     filling(rpc.encodeDeleteRangeResponse),
     (request, call) => kv.deleteRange(request, call),
   );
-  table.unary(path("Txn"), rpc.decodeTxnRequest, filling(rpc.encodeTxnResponse), (request, call) =>
-    kv.txn(request, call),
+  table.unary(
+    path("Txn"),
+    (bytes) => kv.decodeTxn(bytes),
+    filling(rpc.encodeTxnResponse),
+    (request, call) => kv.txn(request, call),
   );
   table.unary(
     path("Compact"),

@@ -51,6 +51,8 @@ export class KeyStore {
   /** Of the last entry that changed something. */
   revision: number = FIRST_REVISION;
   compactRevision: number = NEVER_COMPACTED;
+  /** The cost of reads since a transaction reset it: bytes of stored values, and a fixed amount for each visited key. */
+  readBytes = 0;
   /** Told of each change when it is made, before the entry ends. */
   onChange: ((change: Change) => void) | undefined;
   /** Changes of the entry that is being done. */
@@ -115,11 +117,13 @@ export class KeyStore {
 
   /** The stored KeyValue of a revision that the index has. */
   stored(main: number, sub: number): Uint8Array {
-    return must(
+    const stored = must(
       this.backend.getRevision(main, sub),
       () =>
         `the backend has no revision ${main}/${sub}, which the index has: was the file changed by another program?`,
     );
+    this.readBytes += stored.length;
+    return stored;
   }
 
   /** Of a key that is there. */

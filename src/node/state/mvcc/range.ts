@@ -22,6 +22,8 @@ const SLICE_KEYS = 10_000;
 /** Bytes of keys and values that are read in one slice, and how many there may be of them. */
 const SLICE_BYTES = 1024 * 1024;
 const SLICE_VALUES = 1000;
+/** What visiting a key adds to `KeyStore.readBytes`. */
+const VISIT_BYTES = 256;
 
 /** @throws RpcError invalidSortOption: of an unknown target; it ends the process of a real etcd. */
 export function checkSort({ sortTarget }: RangeRequest): void {
@@ -134,6 +136,7 @@ function* collect(
     start = undefined;
     looked = 0;
     store.index.visit(from, range.end, visit);
+    store.readBytes += looked * VISIT_BYTES;
     if (start !== undefined) yield;
   }
   return { revisions, count: known ?? count };

@@ -7,16 +7,32 @@
 import {
   newResponseHeader,
   newResponseOp,
+  type RangeRequest,
   type RequestOp,
   type ResponseOp,
   type TxnRequest,
   type TxnResponse,
 } from "../../../wire/proto/gen/rpc.ts";
-import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
+import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import { holds } from "./compare.ts";
 import type { KeyStore } from "./key-store.ts";
 import { checkRange, readRange } from "./range.ts";
 import { checkIgnored, checkLease, deleteRange, put } from "./write.ts";
+
+/**
+ * Once the ranges of a transaction have read this much, its remaining ranges are skipped and the client gets an error.
+ * Thousands of ranges could otherwise each read the whole keyspace. Writes still happen, as on every other member.
+ */
+const READ_BYTES_MAX = 64 * 2 ** 20;
+const READS_TOO_MUCH = new RpcError(
+  Code.resourceExhausted,
+  `etcdserver: the ranges of the txn read more than ${READ_BYTES_MAX / 2 ** 20} MiB; its writes were applied; send the ranges separately`,
+);
+
+interface ReadBudget {
+  bytesLeft: number;
+  hasSkipped: boolean;
+}
 
 /** Which way a transaction goes. */
 interface Path {
@@ -40,7 +56,7 @@ export function doTxn(store: KeyStore, request: TxnRequest, isServing: boolean):
   const error = isServing ? refusalOf(store, path.ops) : undefined;
   const isAnswered = isServing && error === undefined;
   const responses = doCounted(store, path, isAnswered);
-  if (error !== undefined) return { error };
+  if (error !== undefined || responses === undefined) return { error: error ?? READS_TOO_MUCH };
   return {
     response: {
       header: newResponseHeader({ revision: store.visible }),
@@ -62,15 +78,18 @@ export function readTxn(store: KeyStore, request: TxnRequest): TxnResponse {
   const path = pathOf(store, request);
   check(path, (op) => checkRangeOp(store, op));
   const responses = doCounted(store, path, true);
+  if (responses === undefined) throw READS_TOO_MUCH;
   return { header: newResponseHeader({ revision: store.visible }), succeeded: path.succeeded, responses };
 }
 
-function doCounted(store: KeyStore, path: Path, isAnswered: boolean): readonly ResponseOp[] {
+/** @returns undefined if a range was skipped. */
+function doCounted(store: KeyStore, path: Path, isAnswered: boolean): readonly ResponseOp[] | undefined {
   const { counts } = store;
   const before = counts.ranges + counts.puts + counts.deletes;
-  const responses = doAll(store, path, isAnswered);
+  const budget: ReadBudget = { bytesLeft: READ_BYTES_MAX, hasSkipped: false };
+  const responses = doAll(store, path, isAnswered, budget);
   if (counts.ranges + counts.puts + counts.deletes > before + 1) counts.txns += 1;
-  return responses;
+  return budget.hasSkipped ? undefined : responses;
 }
 
 function pathOf(store: KeyStore, request: TxnRequest): Path {
@@ -116,19 +135,33 @@ function refusalOf(store: KeyStore, ops: readonly RequestOp[]): RpcError | undef
 }
 
 /** @param areRangesRead Those of this level; where not, nobody sees the answer. */
-function doAll(store: KeyStore, { ops, nested }: Path, areRangesRead: boolean): readonly ResponseOp[] {
+function doAll(
+  store: KeyStore,
+  { ops, nested }: Path,
+  areRangesRead: boolean,
+  budget: ReadBudget,
+): readonly ResponseOp[] {
   const paths = nested.values();
   return ops.map((op) => {
     if (op.requestRange !== undefined)
-      return newResponseOp(areRangesRead ? { responseRange: readRange(store, op.requestRange) } : {});
+      return areRangesRead ? readWithin(budget, store, op.requestRange) : newResponseOp();
     if (op.requestPut !== undefined) return newResponseOp({ responsePut: put(store, op.requestPut) });
     if (op.requestDeleteRange !== undefined)
       return newResponseOp({ responseDeleteRange: deleteRange(store, op.requestDeleteRange) });
     const path = op.requestTxn === undefined ? undefined : paths.next().value;
     if (path === undefined) return newResponseOp();
-    const responses = doAll(store, path, true);
+    const responses = doAll(store, path, true, budget);
     return newResponseOp({
       responseTxn: { header: newResponseHeader(), succeeded: path.succeeded, responses },
     });
   });
+}
+
+function readWithin(budget: ReadBudget, store: KeyStore, request: RangeRequest): ResponseOp {
+  budget.hasSkipped = budget.bytesLeft < 0;
+  if (budget.hasSkipped) return newResponseOp();
+  store.readBytes = 0;
+  const responseRange = readRange(store, request);
+  budget.bytesLeft -= store.readBytes;
+  return newResponseOp({ responseRange });
 }

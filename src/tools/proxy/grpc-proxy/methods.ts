@@ -1,4 +1,6 @@
 /** Which calls a gRPC proxy serves, and how. Source: etcd `server/etcdmain/grpc_proxy.go` (newGRPCProxyServer). */
+
+import { decodeBoundedTxn } from "../../../node/api/v3/bounded-txn.ts";
 import { bidiStream, type Method, type Methods, unary } from "../../../wire/grpc/service.ts";
 import * as rpc from "../../../wire/proto/gen/rpc.ts";
 import { forwardBidiStream, forwardServerStream, forwardUnary } from "./forward.ts";
@@ -6,6 +8,9 @@ import type { Kv } from "./kv.ts";
 import type { Namespace } from "./namespace.ts";
 import type { Passed, Upstream } from "./upstream.ts";
 import type { WatchProxy } from "./watch.ts";
+
+/** The proxy does not know the members' `--max-txn-ops`. This value allows 131,072 operations in total. */
+const ASSUMED_MAX_TXN_OPS = 1024;
 
 export interface MethodsOptions {
   readonly upstream: Upstream;
@@ -78,7 +83,14 @@ export function createMethods({ upstream, namespace, kv, watch, listMembers }: M
       "/etcdserverpb.KV/DeleteRange",
       unary(rpc.decodeDeleteRangeRequest, same, (request, call) => kv.deleteRange(request, call)),
     ],
-    ["/etcdserverpb.KV/Txn", unary(rpc.decodeTxnRequest, same, (request, call) => kv.txn(request, call))],
+    [
+      "/etcdserverpb.KV/Txn",
+      unary(
+        (bytes) => decodeBoundedTxn(bytes, ASSUMED_MAX_TXN_OPS),
+        same,
+        (request, call) => kv.txn(request, call),
+      ),
+    ],
     [
       "/etcdserverpb.KV/Compact",
       unary(rpc.decodeCompactionRequest, same, (request, call) => kv.compact(request, call)),

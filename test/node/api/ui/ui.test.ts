@@ -7,8 +7,11 @@ import { createLogger } from "../../../../src/lib/logger.ts";
 import { createLazyUi } from "../../../../src/node/api/ui/lazy-ui.ts";
 import type { UiOptions } from "../../../../src/node/api/ui/ui.ts";
 import type { V2Api } from "../../../../src/node/api/v2/api.ts";
+import { newPutRequest } from "../../../../src/wire/proto/gen/rpc.ts";
 import { createOneMemberNode, type OneMemberNode } from "../../../support/one-member-node.ts";
 import { serveApi } from "../v2/support/serve.ts";
+import { ask } from "../v3/support/calls.ts";
+import { PUT } from "../v3/support/methods.ts";
 import { enableAuth, type Opened, openApi, valueOf } from "../v3/support/open.ts";
 
 interface Served {
@@ -236,4 +239,21 @@ test("the rules of the client port hold for pages, too", async () => {
   );
   expect((await from("http://b.example:80")).headers.get("access-control-allow-origin")).toBeNull();
   expect((await fetch(`${allowed.url}/ui/v2`)).status).toBe(404);
+});
+
+test("a page grows in proportion to its key, and a very long key is rejected", async () => {
+  const { get } = await serveUi();
+  const size = async (slashes: number): Promise<number> =>
+    (await get(`/ui/keys?key=${"/".repeat(slashes)}`))[2].length;
+  expect(await size(2000)).toBeLessThan(2.1 * (await size(1000)));
+  for (const page of ["keys?key", "keys?folder", "keys?from", "v2?key"])
+    expect((await get(`/ui/${page}=${"/".repeat(5000)}`))[0]).toBe(414);
+});
+
+test("a listing shows only the start of a very long key", async () => {
+  const { get, v3 } = await serveUi();
+  await ask(v3.api, PUT, newPutRequest({ key: Buffer.alloc(100_000, "k") }));
+  const [, , page] = await get("/ui/keys");
+  expect(page.length).toBeLessThan(10_000);
+  expect(page).toContain("kkk…");
 });

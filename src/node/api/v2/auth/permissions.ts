@@ -110,10 +110,11 @@ function grant(old: KeyPatterns, added: KeyPatterns): KeyPatterns {
 
 /** What was not granted is not revoked, and nobody is told. */
 function revoke(old: KeyPatterns, taken: KeyPatterns): KeyPatterns {
-  const take = (kind: "read" | "write"): Names =>
-    [...new Set(old[kind] ?? [])]
-      .filter((pattern) => taken[kind]?.includes(pattern) !== true)
-      .toSorted(compareAsBytes);
+  const take = (kind: "read" | "write"): Names => {
+    const patterns = new Set(old[kind] ?? []);
+    for (const pattern of taken[kind] ?? []) patterns.delete(pattern);
+    return [...patterns].toSorted(compareAsBytes);
+  };
   return { read: take("read"), write: take("write") };
 }
 

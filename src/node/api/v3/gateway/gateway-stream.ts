@@ -7,10 +7,10 @@ import type { Call, ServerStream } from "../../../../wire/grpc/service.ts";
 import type { MessageDescriptor } from "../../../../wire/proto/descriptor.ts";
 import { Code, RpcError } from "../../../../wire/proto/rpc-error.ts";
 import type { Headers } from "../../http/answer.ts";
-import { GoJsonError, GoJsonScanner } from "../../http/go-json-scanner.ts";
+import { GoJsonError, type GoJsonScanner } from "../../http/go-json-scanner.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import { httpStatusOf } from "./http-status.ts";
-import { fieldsOfJson } from "./json-message.ts";
+import { fieldsOfJson, requestScanner } from "./json-message.ts";
 import { errorChunk, resultLine } from "./message-json.ts";
 
 /** Unsent bytes of one stream at which a client that reads too slowly is left. */
@@ -38,7 +38,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
   readonly #options: GatewayStreamOptions;
   readonly #body: Writable;
   readonly #incoming: Readable;
-  readonly #scanner = new GoJsonScanner();
+  readonly #scanner: GoJsonScanner;
   /** Of the value that has begun. */
   #pieces: Uint8Array[] = [];
   #pieceBytes = 0;
@@ -56,6 +56,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
 
   constructor(incoming: Readable, body: Writable, options: GatewayStreamOptions) {
     this.#options = options;
+    this.#scanner = requestScanner(options.jsonBytesMax);
     this.#incoming = incoming;
     this.#body = body;
     this.call = new GatewayCall(options, (error) => this.#sendError(error));

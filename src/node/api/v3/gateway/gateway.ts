@@ -16,14 +16,14 @@ import { Code, RPC_ERRORS, RpcError } from "../../../../wire/proto/rpc-error.ts"
 import { type Answer, type Headers, jsonAnswer, plainError } from "../../http/answer.ts";
 import { createBodyBudget } from "../../http/body-budget.ts";
 import { NodeExchange } from "../../http/exchange.ts";
-import { GoJsonError, GoJsonScanner } from "../../http/go-json-scanner.ts";
+import { GoJsonError } from "../../http/go-json-scanner.ts";
 import { type Outgoing, sendAnswer, writeHead } from "../../http/send.ts";
 import { CallPlaces } from "./call-places.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import { metadataOf } from "./gateway-metadata.ts";
 import { GatewayStream, guarded, isWhole, UNEXPECTED_END } from "./gateway-stream.ts";
 import { httpStatusOf } from "./http-status.ts";
-import { fieldsOfJson } from "./json-message.ts";
+import { fieldsOfJson, requestScanner } from "./json-message.ts";
 import { errorJson, messageJson } from "./message-json.ts";
 import { GATEWAY_ROUTES } from "./routes.ts";
 import { createWebSockets, headersOfWebSocket, type WebSocketStream } from "./web-socket.ts";
@@ -143,7 +143,7 @@ export function createGateway(options: GatewayOptions): Gateway {
     };
     call.start(() => {
       try {
-        const message = request.encode(firstValue(body, request));
+        const message = request.encode(firstValue(body, request, jsonBytesMax));
         if (message.length > options.receiveBytesMax) throw tooLarge(message.length);
         call.metrics.received(message.length);
         const answered = method.answer(message, call);
@@ -259,8 +259,12 @@ function callOptions(
 }
 
 /** Of the first value in a body; an empty body has no fields. @throws RpcError invalidArgument */
-function firstValue(body: Uint8Array, request: MessageDescriptor): Readonly<Record<string, unknown>> {
-  const scanner = new GoJsonScanner();
+function firstValue(
+  body: Uint8Array,
+  request: MessageDescriptor,
+  jsonBytesMax: number,
+): Readonly<Record<string, unknown>> {
+  const scanner = requestScanner(jsonBytesMax);
   let end: number;
   try {
     end = scanner.scan(body, 0);

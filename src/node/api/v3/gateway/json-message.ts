@@ -3,15 +3,35 @@
  * number; what is not known is passed over, and of two the last one counts. What is wrong is said in Go's words, since clients
  * are shown those. Source: github.com/golang/protobuf `jsonpb/decode.go`; Go `encoding/json/decode.go`, `encoding/base64`.
  */
+
 import { must } from "../../../../lib/assert.ts";
+import { truncate } from "../../../../lib/truncate.ts";
 import { utf8Encode } from "../../../../lib/utf8.ts";
 import type { FieldDescriptor, MessageDescriptor } from "../../../../wire/proto/descriptor.ts";
 import { ENUMS, MESSAGES } from "../../../../wire/proto/gen/descriptors.ts";
 import { Code, RpcError } from "../../../../wire/proto/rpc-error.ts";
-import { GoJsonError, GoJsonScanner, quoteByte } from "../../http/go-json-scanner.ts";
+import {
+  GoJsonError,
+  GoJsonScanner,
+  NUMBER_LENGTH_MAX,
+  NUMBER_TOO_LONG,
+  quoteByte,
+} from "../../http/go-json-scanner.ts";
 
 /** Messages within messages; as deep as bytes of messages are read (src/wire/proto/wire.ts). */
 const DEPTH_MAX = 600;
+
+/** Characters of an unknown name that an error message repeats. */
+const QUOTED_LENGTH_MAX = 100;
+
+/** A request may hold one JSON value for every so many bytes of its size limit: 65,536 values by default. */
+const BYTES_PER_VALUE = 128;
+const VALUES_MIN = 1024;
+
+/** A scanner for requests of up to `jsonBytesMax` bytes. */
+export function requestScanner(jsonBytesMax: number): GoJsonScanner {
+  return new GoJsonScanner(Math.max(VALUES_MIN, Math.floor(jsonBytesMax / BYTES_PER_VALUE)));
+}
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -136,10 +156,13 @@ class JsonMessage {
   }
 
   #space(): void {
-    while (" \t\r\n".includes(this.#text[this.#at] ?? "x")) this.#at += 1;
+    if (this.#text.charCodeAt(this.#at) > 0x20) return;
+    SPACE.lastIndex = this.#at;
+    if (SPACE.test(this.#text)) this.#at = SPACE.lastIndex;
   }
 }
 
+const SPACE = /[ \t\r\n]+/y;
 /** A number, or a word. */
 const WORD = /[-+.\w]+/y;
 
@@ -198,12 +221,14 @@ function numberOfName(raw: string, type = ""): number {
   const numbers = ENUMS[type] ?? {};
   const name = raw.slice(1, -1);
   const number = Object.hasOwn(numbers, name) ? numbers[name] : undefined;
-  if (number === undefined) throw refused(`unknown value ${JSON.stringify(raw)} for enum ${type}`);
+  if (number === undefined)
+    throw refused(`unknown value ${JSON.stringify(truncate(raw, QUOTED_LENGTH_MAX))} for enum ${type}`);
   return number;
 }
 
 /** What is in quotes is read as if it were not. */
 function integerOf(raw: string, kind: keyof typeof RANGES): bigint {
+  if (raw.length > NUMBER_LENGTH_MAX) throw refused(NUMBER_TOO_LONG);
   const json = raw.startsWith('"') ? valueOf(raw.slice(1, -1)) : raw;
   if (json === "null") return 0n;
   if (!/^[-\d]/.test(json)) throw mismatch(json, GO_TYPES[kind]);
@@ -237,33 +262,32 @@ function saturated(value: bigint): number {
 
 /** Line breaks are passed over. */
 function bytesOfBase64(text: string): Uint8Array {
-  const digits = text.replaceAll(/[\r\n]/g, "");
-  const padding = /^[A-Za-z0-9+/]*(={0,2})$/.exec(digits)?.[1]?.length;
-  const isWhole = digits.length % 4 === 0 && padding !== undefined;
-  if (!isWhole) throw refused(`illegal base64 data at input byte ${faultOfBase64(text)}`);
-  return new Uint8Array(Buffer.from(digits, "base64"));
+  const fault = faultOfBase64(text);
+  if (fault !== undefined) throw refused(`illegal base64 data at input byte ${fault}`);
+  return new Uint8Array(Buffer.from(text, "base64"));
 }
 
-/** Where Go finds that it is none. */
-function faultOfBase64(text: string): number {
-  const behindBreaks = (from: number): number => {
-    let at = from;
-    while (text[at] === "\n" || text[at] === "\r") at += 1;
-    return at;
-  };
-  let digits = 0;
-  for (let at = behindBreaks(0); at < text.length; at = behindBreaks(at + 1)) {
-    if (/[A-Za-z0-9+/]/.test(text.charAt(at))) {
-      digits += 1;
-      continue;
-    }
-    if (text[at] !== "=" || digits % 4 < 2) return at;
-    const next = behindBreaks(at + 1);
-    if (digits % 4 === 3) return next;
+/** @returns The position at which Go rejects the text, or undefined for valid base64. */
+function faultOfBase64(text: string): number | undefined {
+  const afterBreaks = (from: number): number => from + text.slice(from).search(/[^\r\n]|$/);
+  const end = /^[A-Za-z0-9+/\r\n]*/.exec(text)?.[0].length ?? 0;
+  const partial = (end - countLineBreaks(text.slice(0, end))) % 4;
+  if (end === text.length) return partial === 0 ? undefined : end - partial;
+  if (text[end] !== "=" || partial < 2) return end;
+  let next = afterBreaks(end + 1);
+  if (partial === 2) {
     if (next === text.length) return next;
-    return text[next] === "=" ? behindBreaks(next + 1) : next - 1;
+    if (text[next] !== "=") return next - 1;
+    next = afterBreaks(next + 1);
   }
-  return text.length - (digits % 4);
+  return next === text.length ? undefined : next;
+}
+
+function countLineBreaks(text: string): number {
+  if (!text.includes("\n") && !text.includes("\r")) return 0;
+  let count = 0;
+  for (let at = 0; at < text.length; at += 1) if (text[at] === "\n" || text[at] === "\r") count += 1;
+  return count;
 }
 
 /** @param raw As it is written. @param detail Behind the word for it. */

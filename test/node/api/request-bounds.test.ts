@@ -1,0 +1,97 @@
+/** Requests that would cost far more than their size are rejected, or are served in linear time. */
+import { expect, test } from "vitest";
+import { rawOfText } from "../../../src/lib/raw-text.ts";
+import { parseMediaType } from "../../../src/node/api/http/go-query.ts";
+import { mergeRole, ROOT_ROLE } from "../../../src/node/api/v2/auth/permissions.ts";
+import {
+  newPutRequest,
+  newRangeRequest,
+  newRequestOp,
+  newTxnRequest,
+  type RequestOp,
+} from "../../../src/wire/proto/gen/rpc.ts";
+import { serveApi } from "./v2/support/serve.ts";
+import { serveGateway } from "./v3/gateway/support/serve.ts";
+import { ask, refusalOf } from "./v3/support/calls.ts";
+import { PUT, TXN } from "./v3/support/methods.ts";
+import { bytes, openApi, valueOf } from "./v3/support/open.ts";
+
+const DIGITS = "9".repeat(100_000);
+const times = <T>(length: number, item: T): T[] => Array.from({ length }, () => item);
+
+test.each([
+  ["a long number", "kv/range", `{"limit":${DIGITS}}`, "characters in numeric literal"],
+  ["a long quoted number", "kv/range", `{"limit":"${DIGITS}"}`, "characters in numeric literal"],
+  ["a long number in a stream", "lease/keepalive", `{"ID":${DIGITS}}`, "characters in numeric literal"],
+  ["a long enum name", "kv/range", `{"sort_order":"${DIGITS}"}`, "unknown value"],
+  ["too many values", "kv/txn", JSON.stringify({ success: times(70_000, {}) }), "max of 65536 values"],
+  [
+    "too many peer URLs",
+    "cluster/member/add",
+    JSON.stringify({ peerURLs: times(65, "http://a:1") }),
+    "URLs are invalid",
+  ],
+])("the gateway rejects %s with a short message", async (_title, path, body, message) => {
+  const { url } = await serveGateway();
+  const response = await fetch(`${url}/v3/${path}`, { method: "POST", body });
+  const text = await response.text();
+  expect(text.length).toBeLessThan(500);
+  expect([response.status, text]).toEqual([400, expect.stringContaining(message)]);
+});
+
+test.each([
+  ["400 levels", 201, "/a".repeat(400)],
+  ["600 levels", 400, "/a".repeat(600)],
+  ["50 levels below a long name", 400, `/${"a".repeat(8000)}${"/a".repeat(50)}`],
+  ["2,000 parameters", 400, `/a?${"x&".repeat(2000)}`],
+])("a v2 write with %s gets status %i", async (_title, status, key) => {
+  const { url } = await serveApi();
+  for (const method of ["PUT", "POST"])
+    expect((await fetch(`${url}/v2/keys/${method}${key}`, { method })).status).toBe(status);
+});
+
+const READ = newRequestOp({ requestRange: newRangeRequest({ key: bytes("a") }) });
+const nest = (success: RequestOp[]): RequestOp => newRequestOp({ requestTxn: newTxnRequest({ success }) });
+
+test("the operations of nested transactions are limited in total", async () => {
+  const { api } = openApi();
+  const cube = (side: number) =>
+    newTxnRequest({ success: times(side, nest(times(side, nest(times(side, READ))))) });
+  expect((await ask(api, TXN, cube(20))).succeeded).toBe(true);
+  expect(await refusalOf(ask(api, TXN, cube(26)))).toContain("too many operations");
+});
+
+test("a transaction stops reading after 64 MiB, and still applies its writes", async () => {
+  const { api } = openApi();
+  await ask(api, PUT, newPutRequest({ key: bytes("a"), value: new Uint8Array(2 ** 20) }));
+  const write = newRequestOp({ requestPut: newPutRequest({ key: bytes("b"), value: bytes("written") }) });
+  for (const success of [times(70, READ), [nest(times(70, READ)), write]])
+    expect(await refusalOf(ask(api, TXN, newTxnRequest({ success })))).toContain("read more than 64 MiB");
+  expect(await valueOf(api, "b")).toBe("written");
+  expect((await ask(api, TXN, newTxnRequest({ success: [READ] }))).responses).toHaveLength(1);
+});
+
+/** The shortest of several runs, which other load on the machine hardly changes. */
+function costOf(work: () => unknown): number {
+  return Math.min(
+    ...times(7, work).map((run) => {
+      const start = performance.now();
+      run();
+      return performance.now() - start;
+    }),
+  );
+}
+
+const SIZE = 20_000;
+const patterns = { read: Array.from({ length: SIZE }, (_, at) => `/${at}`), write: null };
+
+test.each([
+  ["a Content-Type with many spaces", () => parseMediaType(`a/b;c=d${" ".repeat(SIZE)}x`)],
+  ["a name that is not UTF-8", () => rawOfText("\udcff".repeat(5 * SIZE))],
+  [
+    "revoking many v2 permissions",
+    () => mergeRole({ ...ROOT_ROLE, permissions: patterns }, { ...ROOT_ROLE, revoke: patterns }),
+  ],
+])("%s costs about as much as other linear work", (_title, work) => {
+  expect(costOf(work)).toBeLessThan(20 * costOf(() => new Set(patterns.read)));
+});
