@@ -194,6 +194,7 @@ class Starting {
       concurrentStreamsMax: v3.maxConcurrentStreams,
       clientCertAuth: clientTls.clientCertAuth,
       isAuthEnabled: () => node.v3Port.machine.auth.isEnabled,
+      logger: this.#log.logger.named("api/gateway"),
     });
   }
 

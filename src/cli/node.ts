@@ -22,6 +22,7 @@ import { startMember } from "./node-member.ts";
 import type { Command } from "./run.ts";
 import { tellStartFailure } from "./start-failure.ts";
 import { stopSignal } from "./stop-signal.ts";
+import { surviveExceptions } from "./survive-exceptions.ts";
 
 /** What a proxy has in flight when it is told to stop has this long to end. */
 const PROXY_DEADLINE_MS = 5000;
@@ -182,6 +183,7 @@ async function asProxy(
   // Of a member's memory it is no part.
   const { startProxy } = await import("../tools/proxy/start.ts");
   const proxy = await startProxy(config, findPeers, log.logger.named(CALLER));
+  surviveExceptions(log.logger.named(CALLER));
   log.logger.named(CALLER).info("ready to proxy client requests", { "client-urls": proxy.clientUrls });
   return { stopped: new Promise(() => {}), stop: () => proxy.close(PROXY_DEADLINE_MS) };
 }

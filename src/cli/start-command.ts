@@ -7,6 +7,7 @@ import { endBySignal } from "./end-by-signal.ts";
 import { initDaemon } from "./init-daemon.ts";
 import type { Command } from "./run.ts";
 import { stopSignal } from "./stop-signal.ts";
+import { surviveExceptions } from "./survive-exceptions.ts";
 
 export interface Started {
   readonly logger: Logger;
@@ -63,6 +64,7 @@ function firstWord(argv: readonly string[]): number {
 
 async function untilSignal(started: Started): Promise<never> {
   const { logger } = started;
+  surviveExceptions(logger);
   const systemd = initDaemon(process.env, logger.named("etcdmain/main.go"));
   await systemd.tell("READY=1");
   const signal = await stopSignal(endBySignal);

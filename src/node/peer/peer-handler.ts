@@ -1,5 +1,6 @@
 /** What is served on the listeners for peers (etcd `api/etcdhttp/peer.go`), Raft's own paths included. */
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
+import { failRequest } from "../../wire/net/fail-request.ts";
 import { ETCD_VERSION } from "../../wire/proto/etcd-version.ts";
 import { renderMembers } from "../membership/member-json.ts";
 import { allowMethod, pathOf, sendError, sendJson, sendNotFound } from "./answers.ts";
@@ -24,19 +25,22 @@ export function createPeerHandler(options: PeerHandlerOptions): RequestListener 
   return (request, response) => {
     request.on("error", () => response.destroy());
     response.on("error", () => response.destroy());
-    if (!options.transport.handle(request, response)) answer(options, request, response, limits);
+    answer(options, request, response, limits).catch((error: unknown) =>
+      failRequest(options.logger, response, error),
+    );
   };
 }
 
-function answer(
+async function answer(
   options: PeerHandlerOptions,
   request: IncomingMessage,
   response: ServerResponse,
   limits: Limits,
-): void {
+): Promise<void> {
+  if (options.transport.handle(request, response)) return;
   const path = pathOf(request);
   if (path.startsWith(PROMOTE)) {
-    void promote(options, path.slice(PROMOTE.length), request, response);
+    await promote(options, path.slice(PROMOTE.length), request, response);
     return;
   }
   switch (path) {
@@ -56,17 +60,16 @@ function answer(
       return;
     case LEASES_PATH:
     case LEASES_INTERNAL_PATH:
-      void answerOnLeases(options.leases, path, request, response, limits);
+      await answerOnLeases(options.leases, path, request, response, limits);
       return;
     case HASH_KV_PATH:
-      void answerHashKv(options.hashKv, options.clusterId, request, response, limits);
+      await answerHashKv(options.hashKv, options.clusterId, request, response, limits);
       return;
     default:
       sendNotFound(response);
   }
 }
 
-/** Never rejects. */
 async function promote(
   options: PeerHandlerOptions,
   text: string,

@@ -7,6 +7,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { RefusedError } from "../../lib/errors.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
+import { failRequest } from "../../wire/net/fail-request.ts";
 import { ETCD_VERSION } from "../../wire/proto/etcd-version.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Message } from "../raft/message.ts";
@@ -50,15 +51,15 @@ export class RaftHandler {
     const path = pathOf(request);
     if (path !== "/raft" && !path.startsWith("/raft/")) return false;
     request.on("error", () => response.destroy());
-    if (path === "/raft") void this.#post(request, response);
-    else if (path === "/raft/snapshot") void this.#snapshot(request, response);
+    const fail = (error: unknown): void => failRequest(this.#local.logger, response, error);
+    if (path === "/raft") this.#post(request, response).catch(fail);
+    else if (path === "/raft/snapshot") this.#snapshot(request, response).catch(fail);
     else if (path === "/raft/probing") sendTime(response);
     else if (path.startsWith("/raft/stream/")) this.#stream(path, request, response);
     else sendNotFound(response);
     return true;
   }
 
-  /** Never rejects. */
   async #post(request: IncomingMessage, response: ServerResponse): Promise<void> {
     if (!allowMethod(request, response, "POST") || !this.#admit(request, response)) return;
     const { messageBytesMax: bytesMax, readTimeoutMs: silenceMs } = this.#local;

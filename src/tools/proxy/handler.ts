@@ -4,6 +4,7 @@
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { goString } from "../../lib/go-json.ts";
+import type { Logger } from "../../lib/logger.ts";
 import type { Access } from "../../node/api/http/access.ts";
 import {
   type Answer,
@@ -14,6 +15,7 @@ import {
 } from "../../node/api/http/answer.ts";
 import { muxPath, parseTarget } from "../../node/api/http/go-path.ts";
 import { sendAnswer, sendBadRequest } from "../../node/api/http/send.ts";
+import { failRequest } from "../../wire/net/fail-request.ts";
 import type { Endpoints } from "./endpoints.ts";
 import type { ProxyMetrics } from "./metrics.ts";
 import type { Forward } from "./reverse.ts";
@@ -25,6 +27,7 @@ export interface HandlerOptions {
   readonly metrics: ProxyMetrics;
   /** `--proxy readonly`: only GET. */
   readonly isReadonly: boolean;
+  readonly logger: Logger;
 }
 
 export function createHandler(
@@ -59,12 +62,7 @@ export function createHandler(
     else await options.forward(incoming, outgoing, cors);
   };
   return (incoming, outgoing) => {
-    answer(incoming, outgoing).catch((error: Error) => {
-      // Out of the promise, so that nothing on the way catches our own bug.
-      setImmediate(() => {
-        throw error;
-      });
-    });
+    answer(incoming, outgoing).catch((error: unknown) => failRequest(options.logger, outgoing, error));
   };
 }
 

@@ -78,6 +78,7 @@ export async function startProxy(
     access: createAccess(config.cors, []),
     metrics,
     isReadonly,
+    logger,
   });
   const serving = {
     onRequest,

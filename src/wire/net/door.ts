@@ -11,6 +11,7 @@ import { http } from "../../lib/node-http.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
 import type { ServerTls } from "../pki/tls.ts";
 import { holdToDeadlines } from "./deadlines.ts";
+import { failRequest } from "./fail-request.ts";
 import { whenProtocolIsKnown } from "./first-bytes.ts";
 import { boundTo, type DoorAddress, listen } from "./listen.ts";
 import { admit, inTurn } from "./pipeline.ts";
@@ -102,8 +103,12 @@ export async function openDoor(options: DoorOptions): Promise<Door> {
   let closing = false;
 
   const serveRequest = (incoming: IncomingMessage, outgoing: ServerResponse): void => {
-    if (options.hostOptional !== true && lacksHost(incoming)) writeRefusal(outgoing, refusalOf("noHost"));
-    else options.onRequest?.(incoming, outgoing);
+    try {
+      if (options.hostOptional !== true && lacksHost(incoming)) writeRefusal(outgoing, refusalOf("noHost"));
+      else options.onRequest?.(incoming, outgoing);
+    } catch (error) {
+      failRequest(logger, outgoing, error);
+    }
   };
   const server = http.createServer(
     {

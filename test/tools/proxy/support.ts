@@ -99,6 +99,7 @@ export async function openProxy(urls: readonly string[], options: TestProxyOptio
     access: createAccess(["*"], []),
     metrics,
     isReadonly,
+    logger: silentLogger,
   });
   const door = await openDoor({
     address: { host: "127.0.0.1", port: 0 },

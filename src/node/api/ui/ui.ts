@@ -4,7 +4,7 @@ import type { Http2ServerRequest } from "node:http2";
 import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { type Context, Hono } from "hono";
 import { html } from "hono/html";
-import { InvariantError } from "../../../lib/errors.ts";
+import { logBug } from "../../../lib/log-bug.ts";
 import type { Logger } from "../../../lib/logger.ts";
 import { RpcError } from "../../../wire/proto/rpc-error.ts";
 import { wantedBy } from "../../../wire/web/ask.ts";
@@ -65,7 +65,7 @@ export function createUi(options: UiOptions, v2: V2Access | undefined): Ui {
     streamsMax: STREAMS_MAX,
     topicStreamsMax: STREAMS_MAX,
     refreshMs: REFRESH_MS,
-    onError: (error) => logger.error("an open page could not be brought up to date", { error }),
+    onError: (error) => logBug(logger, `GET ${UI_PREFIX}`, error),
   });
   const links: readonly Link[] = [
     ["quorate", ""],
@@ -227,13 +227,9 @@ export function createUi(options: UiOptions, v2: V2Access | undefined): Ui {
       : new Response(text, { headers: { "Content-Type": "text/plain; charset=utf-8" } });
   });
   app.notFound((c) => refuse(c, 404, "There is no such page."));
-  // A page that is wrong is no reason for a member to stop, but for one who notices what must never be.
   app.onError((error, c) => {
-    if (error instanceof InvariantError)
-      setImmediate(() => {
-        throw error;
-      });
-    logger.error("a page could not be made", { error, stack: error.stack });
+    if (error instanceof KeysRefusal) return refuse(c, 400, error.message);
+    logBug(logger, `${c.req.method} ${c.req.path}`, error);
     return refuse(c, 500, "Something went wrong here; the log of this node says what.");
   });
 

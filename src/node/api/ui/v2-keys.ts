@@ -29,8 +29,14 @@ export function v2Keys(node: NodePort, { gate, keys, share }: V2Access, exchange
   const read = async (given: string): Promise<Event | undefined> => {
     const key = muxPath(given);
     if (!(await gate.mayAccessKey(as(exchange, "GET"), key, false))) throw unauthorized(exchange);
-    const found = await new Promise<Event | V2Error>((resolve) =>
-      share.whenTime(() => resolve(node.store.get(USERS_ROOT + key, false, true, nowNanoseconds()))),
+    const found = await new Promise<Event | V2Error>((resolve, reject) =>
+      share.whenTime(() => {
+        try {
+          resolve(node.store.get(USERS_ROOT + key, false, true, nowNanoseconds()));
+        } catch (error) {
+          reject(error);
+        }
+      }),
     );
     if (!(found instanceof V2Error)) return found;
     if (found.name === "keyNotFound") return undefined;
@@ -102,7 +108,7 @@ function answerTo(keys: KeysHandler, exchange: Exchange): Promise<{ status: numb
         if ("body" in answer) resolve(answer);
         else reject(new Error("a change was answered by a listing"));
       },
-      () => reject(new Error("a body that is there was lost")),
+      reject,
     );
   });
 }

@@ -8,6 +8,7 @@ import type { Logger, LogLevel } from "../../../lib/logger.ts";
 import type { Registry } from "../../../lib/prom-client.ts";
 import { throttledLog } from "../../../lib/throttled-log.ts";
 import { TimeShare } from "../../../lib/time-share.ts";
+import { failRequest } from "../../../wire/net/fail-request.ts";
 import { ApiError } from "../../replica/api-error.ts";
 import { DEFAULT_COST } from "../../state/auth/bcrypt.ts";
 import { createAccess } from "../http/access.ts";
@@ -149,13 +150,39 @@ export function createV2Api(options: V2ApiOptions): V2Api {
     new Map([["/metrics", metricsPage], ["/health", rangeHealth], ...checks]),
   );
 
+  const fail = (outgoing: Outgoing, error: unknown): void => {
+    if (error instanceof BodyLostError) outgoing.destroy();
+    else failRequest(logger, outgoing, error);
+  };
+
+  /** The listeners are also called for HTTP/2 requests, and for requests that waited for the start. */
+  const guarded =
+    (listener: RequestListener): RequestListener =>
+    (incoming, outgoing) => {
+      try {
+        listener(incoming, outgoing);
+      } catch (error) {
+        fail(outgoing, error);
+      }
+    };
+
+  /** The pieces of a long answer are made in later turns of the event loop. */
+  function* guardedPieces(outgoing: Outgoing, { pieces }: LongAnswer): Generator<string, void, void> {
+    try {
+      yield* { [Symbol.iterator]: () => pieces };
+    } catch (error) {
+      fail(outgoing, error);
+    }
+  }
+
   const send = (outgoing: Outgoing, made: AnyAnswer, extra: Headers): void => {
     if ("start" in made) {
       streams.add(outgoing);
       whenClosed(outgoing, () => streams.delete(outgoing));
       sendStream(outgoing, made, extra);
       if (isClosed) outgoing.destroy();
-    } else if ("pieces" in made) sendLong(outgoing, made, extra, share);
+    } else if ("pieces" in made)
+      sendLong(outgoing, { ...made, pieces: guardedPieces(outgoing, made) }, extra, share);
     else sendAnswer(outgoing, made, extra);
   };
 
@@ -165,14 +192,7 @@ export function createV2Api(options: V2ApiOptions): V2Api {
     if (!(made instanceof Promise)) sendAnswer(outgoing, made, extra);
     else {
       const sendSettled = (settled: Answer): void => sendAnswer(outgoing, settled, extra);
-      made.then(sendSettled, (error: unknown) => {
-        outgoing.destroy();
-        if (error instanceof BodyLostError) return;
-        // A bug of ours: out of the promise, so that nothing on the way catches it.
-        setImmediate(() => {
-          throw error;
-        });
-      });
+      made.then(sendSettled).catch((error: unknown) => fail(outgoing, error));
     }
   };
 
@@ -208,7 +228,7 @@ export function createV2Api(options: V2ApiOptions): V2Api {
       keys(
         exchange,
         (made) => send(outgoing, made, extra),
-        () => outgoing.destroy(),
+        (error) => fail(outgoing, error),
       );
     } else if (ui !== undefined && routes === clientRoutes && `${path}/`.startsWith(UI_PREFIX)) {
       const v2 = keys === undefined ? undefined : { gate, keys, share };
@@ -218,7 +238,7 @@ export function createV2Api(options: V2ApiOptions): V2Api {
   };
 
   return {
-    listener(incoming, outgoing) {
+    listener: guarded((incoming, outgoing) => {
       const url = incoming.url ?? "";
       const target = url === "*" ? WHOLE_SERVER : withoutBeta(parseTarget(url));
       if (target === undefined) {
@@ -245,12 +265,12 @@ export function createV2Api(options: V2ApiOptions): V2Api {
       else if (target === WHOLE_SERVER)
         sendAnswer(outgoing, emptyAnswer(400, ["Connection", "close"]), extra);
       else byRoute(clientRoutes, incoming, outgoing, target, extra);
-    },
-    metricsListener(incoming, outgoing) {
+    }),
+    metricsListener: guarded((incoming, outgoing) => {
       const target = parseTarget(incoming.url ?? "");
       if (target === undefined) sendBadRequest(outgoing);
       else byRoute(metricsRoutes, incoming, outgoing, target, []);
-    },
+    }),
     async close() {
       isClosed = true;
       // Clients take a watch that ends in order for an empty event. Like etcd, break the connection instead.

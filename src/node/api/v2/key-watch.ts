@@ -83,11 +83,17 @@ class Reader {
     if (sink === undefined) return;
     if (this.#ended) {
       this.#sink = undefined;
-      sink.end(this.#waiting.splice(0).join(""));
+      const final = this.#waiting.pop() ?? "";
+      this.#writeWaiting(sink);
+      sink.end(final);
       return;
     }
-    if (this.#isBehind || this.#waiting.length === 0) return;
-    this.#isBehind = !sink.write(this.#waiting.splice(0).join(""));
+    if (!this.#isBehind) this.#writeWaiting(sink);
+  }
+
+  /** Line by line: joined, the lines could exceed the longest string that the runtime allows. */
+  #writeWaiting(sink: StreamSink): void {
+    for (const line of this.#waiting.splice(0)) this.#isBehind = !sink.write(line);
   }
 }
 

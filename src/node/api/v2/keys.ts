@@ -46,28 +46,30 @@ export interface KeysOptions {
 
 type KeysAnswer = Answer | LongAnswer | StreamAnswer;
 type Send = (answer: KeysAnswer) => void;
+/** Takes a BodyLostError or an unexpected exception. */
+type Fail = (error: unknown) => void;
 
-/** Answers once, or says that the client has gone: with promises for every step it would take longer. */
-export type KeysHandler = (exchange: Exchange, send: Send, lost: () => void) => void;
+/** Calls `send` or `fail`. Callbacks are faster here than a promise for every step. */
+export type KeysHandler = (exchange: Exchange, send: Send, fail: Fail) => void;
 
 export function createKeys({ node, gate, bodies, metrics, share, logger }: KeysOptions): KeysHandler {
   const clusterHeaders: Headers = ["X-Etcd-Cluster-Id", node.clusterId.toString(16)];
 
   const refuse = (error: V2Error): Answer => v2ErrorAnswer(error, clusterHeaders);
 
-  const handle: KeysHandler = (exchange, send, lost) => {
+  const handle: KeysHandler = (exchange, send, fail) => {
     const { method } = exchange;
     if (!isKeyMethod(method)) {
       send(methodNotAllowed(ALLOW));
       return;
     }
     if (method !== "PUT" && method !== "POST") {
-      proceed(exchange, method, undefined, send);
+      proceed(exchange, method, undefined, send, fail);
       return;
     }
     const { type, error } = mediaTypeOf(exchange.header("content-type"));
     if (type !== FORM_TYPE) {
-      proceed(exchange, method, { values: new Map(), error }, send);
+      proceed(exchange, method, { values: new Map(), error }, send, fail);
       return;
     }
     const take = (body: Buffer | undefined | "busy"): void => {
@@ -76,13 +78,19 @@ export function createKeys({ node, gate, bodies, metrics, share, logger }: KeysO
         send(v2ErrorAnswer(TOO_LARGE, [...clusterHeaders, "Connection", "close"]));
       } else {
         const form = parseParameters(body.toString());
-        proceed(exchange, method, error === undefined ? form : { ...form, error }, send);
+        proceed(exchange, method, error === undefined ? form : { ...form, error }, send, fail);
       }
     };
-    bodies.take(exchange, FORM_BYTES_MAX, take, lost);
+    bodies.take(exchange, FORM_BYTES_MAX, catching(take, fail), fail);
   };
 
-  const proceed = (exchange: Exchange, method: KeyMethod, form: Parameters | undefined, send: Send): void => {
+  const proceed = (
+    exchange: Exchange,
+    method: KeyMethod,
+    form: Parameters | undefined,
+    send: Send,
+    fail: Fail,
+  ): void => {
     const query = parseParameters(exchange.query);
     const key = exchange.path.slice(KEYS_PREFIX.length);
     const parsed = parseKeyRequest(
@@ -98,25 +106,28 @@ export function createKeys({ node, gate, bodies, metrics, share, logger }: KeysO
     const label = parsed.request.method === "QGET" ? "QGET" : method;
     const allowed = gate.mayAccessKey(exchange, key, parsed.request.recursive);
     const decide = (is: boolean): void => {
-      if (is) perform(parsed, label, send);
+      if (is) perform(parsed, label, send, fail);
       else send(refuse(UNAUTHORIZED));
     };
     if (typeof allowed === "boolean") decide(allowed);
-    else allowed.then(decide, (error: unknown) => send(internal(error)));
+    else allowed.then(decide, (error: unknown) => send(internal(error))).catch(fail);
   };
 
-  const perform = (parsed: KeyRequest, label: string, send: Send): void => {
+  const perform = (parsed: KeyRequest, label: string, send: Send, fail: Fail): void => {
     const { request } = parsed;
     if (request.method !== "GET") {
       const startedAt = performance.now();
       metrics.received(label);
-      node.propose(request).then(
-        (result) => send(finish(parsed, label, startedAt, result)),
-        (error: unknown) => {
-          metrics.failed(label, 500);
-          send(internal(error));
-        },
-      );
+      node
+        .propose(request)
+        .then(
+          (result) => send(finish(parsed, label, startedAt, result)),
+          (error: unknown) => {
+            metrics.failed(label, 500);
+            send(internal(error));
+          },
+        )
+        .catch(fail);
       return;
     }
     if (request.wait) {
@@ -126,7 +137,7 @@ export function createKeys({ node, gate, bodies, metrics, share, logger }: KeysO
     }
     metrics.received(label);
     if (share.hasTime) send(read(parsed, label));
-    else share.whenTime(() => send(read(parsed, label)));
+    else share.whenTime(catching<void>(() => send(read(parsed, label)), fail));
   };
 
   const read = (parsed: KeyRequest, label: string): Answer | LongAnswer => {
@@ -191,6 +202,17 @@ export function createKeys({ node, gate, bodies, metrics, share, logger }: KeysO
   ];
 
   return handle;
+}
+
+/** Wraps a callback that runs in a later turn, where no caller would catch its exception. */
+function catching<T>(callback: (value: T) => void, fail: Fail): (value: T) => void {
+  return (value) => {
+    try {
+      callback(value);
+    } catch (error) {
+      fail(error);
+    }
+  };
 }
 
 /** What was found in a directory: in one piece, where that is short. */

@@ -16,6 +16,7 @@ import { Cluster } from "./cluster.ts";
 import { Election } from "./election.ts";
 import { Gate } from "./gate.ts";
 import { createGrpcMetrics, type GrpcMetrics } from "./grpc-metrics.ts";
+import { guardMethods } from "./guard-methods.ts";
 import { Headers } from "./headers.ts";
 import { Health } from "./health.ts";
 import { Kv } from "./kv.ts";
@@ -89,15 +90,16 @@ export function createV3Api(options: V3ApiOptions): V3Api {
       node,
       callers,
       headers,
+      logger,
       progressMs: Math.max(options.watchProgressMs, PROGRESS_MS_MIN),
       fragmentBytes: options.maxRequestBytes + GRPC_OVERHEAD_BYTES,
     },
     streams,
   );
-  const leases = new Leases({ node, callers, proposer, headers, streams });
+  const leases = new Leases({ node, callers, proposer, headers, streams, logger });
   const durations = registerDurations(registry);
   const maintenance = new Maintenance({ node, proposer, admins, headers, streams, durations, logger });
-  const client = new OwnClient({ node, kv, leases, headers, streams });
+  const client = new OwnClient({ node, kv, leases, headers, streams, logger });
   registerV3Metrics(registry, {
     node,
     watchStreams: () => watch.streamCount,
@@ -115,12 +117,12 @@ export function createV3Api(options: V3ApiOptions): V3Api {
     cluster: new Cluster(node, admins, headers),
     maintenance,
     locks: new Lock(client),
-    elections: new Election(client, headers, streams),
+    elections: new Election(client, headers, streams, logger),
     health: new Health({ node, stopsOnDefragment: options.stopsOnDefragment, streams }),
     headers,
   });
   return {
-    methods: new Map([...table.methods, ...reflectionMethods(table.methods)]),
+    methods: guardMethods(new Map([...table.methods, ...reflectionMethods(table.methods)]), logger),
     ofMethod: metrics.ofMethod,
     async close() {
       streams.close();

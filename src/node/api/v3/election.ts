@@ -4,6 +4,7 @@
  */
 
 import { bytesOfLatin1, latin1Of } from "../../../lib/latin1.ts";
+import type { Logger } from "../../../lib/logger.ts";
 import type { Call, ServerStream } from "../../../wire/grpc/service.ts";
 import type {
   CampaignRequest,
@@ -25,6 +26,7 @@ import {
 } from "../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import { candidacy, createRevisionOf, ifCreatedAt } from "./candidacy.ts";
+import { statusOfError } from "./guard-methods.ts";
 import type { Headers } from "./headers.ts";
 import { Observation } from "./observation.ts";
 import type { OpenStreams } from "./open-streams.ts";
@@ -34,11 +36,13 @@ export class Election {
   readonly #client: OwnClient;
   readonly #headers: Headers;
   readonly #streams: OpenStreams;
+  readonly #logger: Logger;
 
-  constructor(client: OwnClient, headers: Headers, streams: OpenStreams) {
+  constructor(client: OwnClient, headers: Headers, streams: OpenStreams, logger: Logger) {
     this.#client = client;
     this.#headers = headers;
     this.#streams = streams;
+    this.#logger = logger;
   }
 
   campaign({ name, lease, value }: CampaignRequest, call: Call): Promise<CampaignResponse> {
@@ -60,7 +64,9 @@ export class Election {
 
   observe({ name }: LeaderRequest, stream: ServerStream<never, LeaderResponse>): void {
     const observation = new Observation(prefixOf(name), stream, this.#client, this.#headers, this.#streams);
-    void observation.run();
+    observation
+      .run()
+      .catch((error: unknown) => stream.fail(statusOfError(this.#logger, stream.call.path, error)));
   }
 
   async resign({ leader }: ResignRequest, call: Call): Promise<ResignResponse> {

@@ -2,9 +2,12 @@
  * A stream of keep-alives: each is answered, in the order in which they came. They are done side by side, so that the
  * leader confirms for many at once that it is still the leader. Source: etcd `server/etcdserver/api/v3rpc/lease.go`.
  */
+
+import type { Logger } from "../../../lib/logger.ts";
 import type { ServerStream } from "../../../wire/grpc/service.ts";
 import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
+import { statusOfError } from "./guard-methods.ts";
 import type { Headers } from "./headers.ts";
 import type { OpenStream } from "./open-streams.ts";
 
@@ -13,6 +16,7 @@ const WAITING_MAX = 256;
 
 export interface KeepAliveOptions {
   readonly headers: Headers;
+  readonly logger: Logger;
   /** @returns the seconds that it has from now on. @throws RpcError, by the promise */
   readonly renew: (lease: bigint) => Promise<number>;
   readonly onClose: (stream: KeepAliveStream) => void;
@@ -62,7 +66,7 @@ export class KeepAliveStream implements OpenStream {
   }
 
   #renew(id: bigint): void {
-    const { headers, renew } = this.#options;
+    const { headers, renew, logger } = this.#options;
     // As of now, not of when it is answered: the lease may be revoked in between, at a later revision.
     const header = headers.filled();
     const place: Place = { outcome: undefined };
@@ -74,8 +78,11 @@ export class KeepAliveStream implements OpenStream {
     renew(id).then(
       (ttl) => settle({ header, id, ttl }),
       (error: unknown) => {
-        if (!(error instanceof RpcError)) throw error;
-        settle(error === RPC_ERRORS.leaseNotFound ? { header, id, ttl: 0 } : error);
+        settle(
+          error === RPC_ERRORS.leaseNotFound
+            ? { header, id, ttl: 0 }
+            : statusOfError(logger, this.#stream.call.path, error),
+        );
       },
     );
     this.#regulate();

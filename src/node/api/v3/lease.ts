@@ -1,5 +1,6 @@
 /** `etcdserverpb.Lease`. Source: etcd `server/etcdserver/api/v3rpc/lease.go`, `server/etcdserver/v3_server.go`. */
 
+import type { Logger } from "../../../lib/logger.ts";
 import type { Call, ServerStream } from "../../../wire/grpc/service.ts";
 import type {
   LeaseGrantRequest,
@@ -29,6 +30,7 @@ export interface LeasesOptions {
   readonly proposer: Proposer;
   readonly headers: Headers;
   readonly streams: OpenStreams;
+  readonly logger: Logger;
 }
 
 /** Headers of the answers have at most the revision, but for those to keep-alives. */
@@ -72,9 +74,10 @@ export class Leases {
   }
 
   keepAlive(stream: ServerStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>): void {
-    const { headers, streams } = this.#options;
+    const { headers, streams, logger } = this.#options;
     const opened = new KeepAliveStream(stream, {
       headers,
+      logger,
       renew: (id) => this.#renew(id, stream.call),
       onClose: (closed) => streams.delete(closed),
     });

@@ -47,9 +47,9 @@ export class Observation implements OpenStream {
       // Whatever ends it, etcd says no more than that it has ended.
       if (!(error instanceof RpcError)) throw error;
     } finally {
-      this.#stream.end();
       this.#streams.delete(this);
     }
+    this.#stream.end();
   }
 
   fail(error: RpcError): void {

@@ -5,6 +5,8 @@
  */
 
 import { bytesOfLatin1, latin1Of } from "../../../lib/latin1.ts";
+import { logBug } from "../../../lib/log-bug.ts";
+import type { Logger } from "../../../lib/logger.ts";
 import type { Call } from "../../../wire/grpc/service.ts";
 import { decodeKeyValue, EventType, type KeyValue } from "../../../wire/proto/gen/kv.ts";
 import {
@@ -37,6 +39,7 @@ export interface OwnClientOptions {
   readonly leases: Leases;
   readonly headers: Headers;
   readonly streams: OpenStreams;
+  readonly logger: Logger;
 }
 
 /** A whole header. */
@@ -74,12 +77,12 @@ export class OwnClient {
   /** Runs with the lease that the caller has named, or one that ends some time after. */
   async withLease<T>(lease: bigint, call: Call, run: (lease: bigint) => Promise<T>): Promise<T> {
     if (lease !== 0n) return run(lease);
-    const { node, leases } = this.#options;
+    const { node, leases, logger } = this.#options;
     const { id } = await passingOn(() => leases.grant({ id: 0n, ttl: SESSION_TTL }, call));
     const renewing = setInterval(() => {
       // Who cannot renew it now may next time; else the lease ends, and what hangs on it tells.
       node.leaseKeepAlive(id).catch((error: unknown) => {
-        if (!(error instanceof RpcError)) throw error;
+        if (!(error instanceof RpcError)) logBug(logger, call.path, error);
       });
     }, RENEW_MS);
     renewing.unref();

@@ -5,6 +5,7 @@
  */
 
 import { latin1Of } from "../../../lib/latin1.ts";
+import type { Logger } from "../../../lib/logger.ts";
 import { timerMs } from "../../../lib/timer-ms.ts";
 import type { ServerStream } from "../../../wire/grpc/service.ts";
 import {
@@ -18,6 +19,7 @@ import type { Caller } from "../../state/auth/caller.ts";
 import type { Watch, WatchBatch, WatchReceiver } from "../../state/mvcc/watch-hub.ts";
 import type { Callers } from "./callers.ts";
 import { goErrorText } from "./go-error-text.ts";
+import { statusOfError } from "./guard-methods.ts";
 import type { Headers } from "./headers.ts";
 import type { V3NodePort } from "./node-port.ts";
 import type { OpenStream } from "./open-streams.ts";
@@ -49,6 +51,7 @@ export interface WatchStreamOptions {
   readonly node: V3NodePort;
   readonly callers: Callers;
   readonly headers: Headers;
+  readonly logger: Logger;
   /** Between two notes of progress to who has asked for them. */
   readonly progressMs: number;
   /** An answer of as many bytes is sent in fragments, to who has asked for that. */
@@ -101,7 +104,20 @@ export class WatchStream implements WatchReceiver, OpenStream {
     return this.#isReading;
   }
 
+  /** Never throws: the store calls it, and an exception there would stop the node. */
   events(watch: Watch, batch: WatchBatch): void {
+    try {
+      this.#sendEvents(watch, batch);
+    } catch (error) {
+      this.#failWith(error);
+    }
+  }
+
+  #failWith(error: unknown): void {
+    this.fail(statusOfError(this.#options.logger, this.#stream.call.path, error));
+  }
+
+  #sendEvents(watch: Watch, batch: WatchBatch): void {
     const open = this.#byWatch.get(watch);
     if (open === undefined) return;
     const header = this.#options.headers.at(batch.revision);
@@ -154,10 +170,12 @@ export class WatchStream implements WatchReceiver, OpenStream {
       then();
       this.#regulate();
     };
-    asked.then(
-      (caller) => settled(() => this.#createAs(request, caller)),
-      (error: unknown) => settled(() => this.#refuse(error)),
-    );
+    asked
+      .then(
+        (caller) => settled(() => this.#createAs(request, caller)),
+        (error: unknown) => settled(() => this.#refuse(error)),
+      )
+      .catch((error: unknown) => this.#failWith(error));
   }
 
   #createAs(request: WatchCreateRequest, caller: Caller): void {

@@ -8,6 +8,7 @@ import { isIP } from "node:net";
 import type { Logger } from "../../../lib/logger.ts";
 import type { Registry } from "../../../lib/prom-client.ts";
 import { utf8Encode } from "../../../lib/utf8.ts";
+import { failRequest } from "../../../wire/net/fail-request.ts";
 import type { ClientTls } from "../../../wire/pki/tls.ts";
 import * as rpc from "../../../wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
@@ -67,7 +68,7 @@ export function createPages(
     else if (path.endsWith("/health") && incoming.method !== "GET") {
       outgoing.setHeader("Allow", "GET");
       plain(outgoing, 405, "Method Not Allowed");
-    } else void page(outgoing);
+    } else page(outgoing).catch((error: unknown) => failRequest(logger, outgoing, error));
   };
 }
 

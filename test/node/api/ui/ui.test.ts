@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
+import { must } from "../../../../src/lib/assert.ts";
 import { createLogger } from "../../../../src/lib/logger.ts";
 import { createLazyUi } from "../../../../src/node/api/ui/lazy-ui.ts";
 import type { UiOptions } from "../../../../src/node/api/ui/ui.ts";
@@ -256,4 +257,10 @@ test("a listing shows only the start of a very long key", async () => {
   const [, , page] = await get("/ui/keys");
   expect(page.length).toBeLessThan(10_000);
   expect(page).toContain("kkk…");
+});
+
+test("a failed assertion in a page answers 500", async () => {
+  const { get, node } = await serveUi();
+  node.store.get = () => must<never>(undefined, () => "a planted bug");
+  expect((await get("/ui/v2"))[0]).toBe(500);
 });

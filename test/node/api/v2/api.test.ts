@@ -161,18 +161,6 @@ test("over HTTP/2 the answers are the same", async () => {
   expect(large).toEqual([400, "0", expect.stringContaining("POST too large")]);
 });
 
-test("a bug of ours stops the process and does not become an answer", async () => {
-  const { url, node } = await serveApi({ enableV2: false });
-  const bug = new Error("a bug");
-  node.linearize = () => Promise.reject(bug);
-  const thrown = new Promise((resolve) => {
-    process.setUncaughtExceptionCaptureCallback(resolve);
-  });
-  onTestFinished(() => process.setUncaughtExceptionCaptureCallback(null));
-  await expect(fetch(`${url}/health`)).rejects.toThrow("fetch failed");
-  expect(await thrown).toBe(bug);
-});
-
 const METHODS = ["GET", "PUT", "POST", "DELETE", "HEAD", "OPTIONS", "PATCH", "TRACE"];
 const NAMES = [
   ["value", "dir", "ttl", "prevExist", "prevValue", "prevIndex", "refresh", "recursive", "sorted", "quorum"],

@@ -3,11 +3,13 @@
  * grpc-gateway `runtime/handler.go` (ForwardResponseStream).
  */
 import type { Readable, Writable } from "node:stream";
+import type { Logger } from "../../../../lib/logger.ts";
 import type { Call, ServerStream } from "../../../../wire/grpc/service.ts";
 import type { MessageDescriptor } from "../../../../wire/proto/descriptor.ts";
 import { Code, RpcError } from "../../../../wire/proto/rpc-error.ts";
 import type { Headers } from "../../http/answer.ts";
 import { GoJsonError, type GoJsonScanner } from "../../http/go-json-scanner.ts";
+import { statusOfError } from "../guard-methods.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import { httpStatusOf } from "./http-status.ts";
 import { fieldsOfJson, requestScanner } from "./json-message.ts";
@@ -31,6 +33,7 @@ export interface GatewayStreamOptions extends GatewayCallOptions {
   readonly jsonBytesMax: number;
   /** Before the first line. */
   readonly sendHead: (status: number, headers: Headers) => void;
+  readonly logger: Logger;
 }
 
 export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
@@ -196,8 +199,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     try {
       message = request.encode(fieldsOfJson(value, request));
     } catch (error) {
-      if (!(error instanceof RpcError)) throw error;
-      this.#stopReading(error);
+      this.#stopReading(statusOfError(this.#options.logger, this.call.path, error));
       return;
     }
     this.call.metrics.received(message.length);

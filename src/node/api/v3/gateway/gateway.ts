@@ -6,6 +6,8 @@ import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import type { Http2ServerRequest } from "node:http2";
 import type { Readable, Writable } from "node:stream";
 import { must } from "../../../../lib/assert.ts";
+import { logBug } from "../../../../lib/log-bug.ts";
+import type { Logger } from "../../../../lib/logger.ts";
 import type { MethodMetrics } from "../../../../wire/grpc/metrics.ts";
 import type { Method, Methods, MethodType, UnaryMethod } from "../../../../wire/grpc/service.ts";
 import { parseTimeout } from "../../../../wire/grpc/timeout.ts";
@@ -18,6 +20,7 @@ import { createBodyBudget } from "../../http/body-budget.ts";
 import { NodeExchange } from "../../http/exchange.ts";
 import { GoJsonError } from "../../http/go-json-scanner.ts";
 import { type Outgoing, sendAnswer, writeHead } from "../../http/send.ts";
+import { statusOfError } from "../guard-methods.ts";
 import { CallPlaces } from "./call-places.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import { metadataOf } from "./gateway-metadata.ts";
@@ -41,6 +44,7 @@ export interface GatewayOptions {
   /** `--client-cert-auth`. */
   readonly clientCertAuth: boolean;
   readonly isAuthEnabled: () => boolean;
+  readonly logger: Logger;
 }
 
 export interface Gateway {
@@ -129,17 +133,15 @@ export function createGateway(options: GatewayOptions): Gateway {
     const call = new GatewayCall(given, refuse);
     onClose(() => call.lost());
     const failed = (error: unknown): void => {
-      // A bug of ours: out of the promise, so that nothing on the way catches it.
-      if (!(error instanceof RpcError))
-        setImmediate(() => {
-          throw error;
-        });
-      else if (call.over(error.code)) refuse(error);
+      const status = statusOfError(options.logger, call.path, error);
+      if (call.over(status.code)) refuse(status);
     };
     const succeeded = (bytes: Uint8Array): void => {
-      if (!call.over(Code.ok)) return;
+      if (call.isOver) return;
+      const json = messageJson(response.decode(bytes), response);
+      call.over(Code.ok);
       call.metrics.sent(bytes.length);
-      send(messageJson(response.decode(bytes), response), call.headers);
+      send(json, call.headers);
     };
     call.start(() => {
       try {
@@ -147,7 +149,7 @@ export function createGateway(options: GatewayOptions): Gateway {
         if (message.length > options.receiveBytesMax) throw tooLarge(message.length);
         call.metrics.received(message.length);
         const answered = method.answer(message, call);
-        if (answered instanceof Promise) answered.then(succeeded, failed);
+        if (answered instanceof Promise) answered.then(succeeded).catch(failed);
         else succeeded(answered);
       } catch (error) {
         failed(error);
@@ -173,9 +175,21 @@ export function createGateway(options: GatewayOptions): Gateway {
     given: GatewayCallOptions,
     sendHead: (status: number, headers: Headers) => void,
   ): void => {
-    const opened = new GatewayStream(incoming, body, { ...given, request, response, jsonBytesMax, sendHead });
+    const opened = new GatewayStream(incoming, body, {
+      ...given,
+      request,
+      response,
+      jsonBytesMax,
+      sendHead,
+      logger: options.logger,
+    });
     opened.call.start(() => {
-      if (method.type === "server_stream") opened.onMessage((message) => method.open(message, opened));
+      if (method.type === "server_stream")
+        opened.onMessage((message) => {
+          // The method takes one request. Further values in the body must not start it again.
+          opened.onMessage(() => undefined);
+          method.open(message, opened);
+        });
       else if (method.type !== "unary") guarded(opened, () => method.open(opened));
     });
   };
@@ -218,7 +232,12 @@ export function createGateway(options: GatewayOptions): Gateway {
       const served = routes.get(path);
       const upgrade = takeUpgrade(incoming, outgoing);
       if (upgrade !== undefined)
-        void webSockets.accept(upgrade, (opened) => overWebSocket(incoming, opened, served));
+        webSockets
+          .accept(upgrade, (opened) => overWebSocket(incoming, opened, served))
+          .catch((error: unknown) => {
+            logBug(options.logger, `WebSocket ${path}`, error);
+            upgrade.socket.destroy();
+          });
       else if (served === undefined) sendAnswer(outgoing, plainError(404, "Not Found"), extra);
       else if (incoming.method !== "POST") sendAnswer(outgoing, plainError(405, "Method Not Allowed"), extra);
       else if (served.method.type === "unary") unary(incoming, outgoing, served, served.method, extra);

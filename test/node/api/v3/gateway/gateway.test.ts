@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { type ClientRequest, type IncomingMessage, request } from "node:http";
 import { expect, test } from "vitest";
+import { silentLogger } from "../../../../../src/lib/logger.ts";
 import { createGateway } from "../../../../../src/node/api/v3/gateway/gateway.ts";
 import {
   bidiStream,
@@ -198,6 +199,7 @@ test("whose certificate has a name is refused while auth is on, since it would n
   const { api } = openApi();
   let isAuthEnabled = true;
   const gateway = createGateway({
+    logger: silentLogger,
     methods: api.methods,
     metrics: api.ofMethod,
     receiveBytesMax: 1,

@@ -1,4 +1,6 @@
 /** The gateway in front of the v3 API of a cluster of one member in memory, on a real port. */
+
+import { silentLogger } from "../../../../../../src/lib/logger.ts";
 import { createGateway, type GatewayOptions } from "../../../../../../src/node/api/v3/gateway/gateway.ts";
 import type { Methods, MethodType } from "../../../../../../src/wire/grpc/service.ts";
 import type { Code } from "../../../../../../src/wire/proto/rpc-error.ts";
@@ -46,6 +48,7 @@ export async function serveGateway(
     concurrentStreamsMax: 100,
     clientCertAuth: false,
     isAuthEnabled: () => node.machine.auth.isEnabled,
+    logger: silentLogger,
     ...options,
   });
   const { port, url } = await serveApi({ gateway });

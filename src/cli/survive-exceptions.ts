@@ -1,0 +1,9 @@
+/** The last line of defence of a proxy, which has no log or store that an exception could corrupt. */
+import { logBug } from "../lib/log-bug.ts";
+import type { Logger } from "../lib/logger.ts";
+
+/** From now on, an exception that no request handler catches is logged and does not end the process. */
+export function surviveExceptions(logger: Logger): void {
+  process.removeAllListeners("uncaughtException");
+  process.on("uncaughtException", (error) => logBug(logger, "unknown", error));
+}
