@@ -5,6 +5,7 @@
 
 import { flushCompileCache } from "node:module";
 import { EnvironmentError, RefusedError, UsageError } from "../lib/errors.ts";
+import { loadLate } from "../lib/installation.ts";
 import { createLogger, type Logger } from "../lib/logger.ts";
 import { VERSION } from "../lib/version.ts";
 import { type BootstrapTools, proxyPeerUrls } from "../node/bootstrap/bootstrap.ts";
@@ -181,7 +182,7 @@ async function asProxy(
   log: NodeLog,
 ): Promise<Serving> {
   // Of a member's memory it is no part.
-  const { startProxy } = await import("../tools/proxy/start.ts");
+  const { startProxy } = await loadLate(() => import("../tools/proxy/start.ts"));
   const proxy = await startProxy(config, findPeers, log.logger.named(CALLER));
   surviveExceptions(log.logger.named(CALLER));
   log.logger.named(CALLER).info("ready to proxy client requests", { "client-urls": proxy.clientUrls });

@@ -269,9 +269,9 @@ const TESTED_BY: Readonly<Record<string, string>> = {
 /** Not imported but run: as a thread, or as the program itself. */
 const RUN_ONLY: Readonly<Record<string, string>> = {
   "tools/ctl/quorum-advice.ts": "interop/lost-quorum.test.ts",
+  "lib/installation.ts": "cli/upgrade.test.ts",
   "node/bootstrap/by-token-v3.ts": "interop/discovery-v3.test.ts",
   "node/bootstrap/token-v3-rpc.ts": "interop/discovery-v3.test.ts",
-  "node/api/password-thread.ts": "node/api/passwords.test.ts",
   "node/storage/backend/import-thread.ts": "node/storage/backend/open-backend.test.ts",
   "node/storage/backend/sqlite-writer.ts": "node/storage/backend/sqlite-backend.test.ts",
   "node/storage/backend/view-thread.ts": "node/storage/backend/sqlite-backend.test.ts",

@@ -7,10 +7,12 @@
  */
 import type { Worker } from "node:worker_threads";
 import { EnvironmentError } from "../../lib/errors.ts";
-import { startThread } from "../../lib/start-thread.ts";
+import { threadStarter } from "../../lib/start-thread.ts";
 import { answerCall, type RegistryCall, type RegistryResult } from "./registry-port.ts";
 import type { ClusterSource, ResponderStats } from "./responder.ts";
 import type { DatagramCounts, RateSettings, ZoneSettings } from "./serving.ts";
+
+const startThread = threadStarter(import.meta.url, "udp-thread");
 
 /** Only there does the kernel spread datagrams over sockets that share a port. */
 export const CAN_SHARE_PORTS: boolean = process.platform === "linux";
@@ -108,7 +110,7 @@ function listenOnThread(
   discovery: ClusterSource,
   onError: (error: unknown) => void,
 ): Thread {
-  const worker = startThread(import.meta.url, "udp-thread", { workerData, name: "dns-udp" });
+  const worker = startThread({ workerData, name: "dns-udp" });
   const listening = Promise.withResolvers<void>();
   const ended = new Promise<void>((resolve) => {
     worker.once("exit", () => resolve());

@@ -3,7 +3,7 @@
  * with. A view is kept while its snapshot may be sent, and while it is being sent.
  */
 
-import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
+import { EnvironmentError, InvariantError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import type { Backend, BackendView } from "../storage/backend/backend.ts";
 
@@ -27,8 +27,8 @@ export class PeerDatabases {
     try {
       this.held.set(index, { view: backend.takeView(), readers: 0, isDropped: false });
     } catch (error) {
-      // Too much is read from it at a time: the member asks again.
-      if (!(error instanceof RefusedError)) throw error;
+      // Too many views are open, or no thread can be started. The member asks again.
+      if (error instanceof InvariantError) throw error;
       this.log.warn("cannot keep a database for a snapshot", { "snapshot-index": index, error });
     }
   }

@@ -23,33 +23,28 @@ export interface Asset {
   readonly body: Uint8Array<ArrayBuffer>;
 }
 
-/** Read when the first page is asked for. */
-let read: readonly (readonly [name: string, asset: Asset])[] | undefined;
-
-function all(): readonly (readonly [name: string, asset: Asset])[] {
-  read ??= readdirSync(FOLDER).map((file) => {
-    const body = new Uint8Array(readFileSync(join(FOLDER, file)));
-    const hash = createHash("sha256").update(body).digest("hex").slice(0, 8);
-    const { name, ext } = parse(file);
-    const headers = {
-      "Content-Type": must(TYPES[extname(file)], () => `public/${file} is of a type that has no name here`),
-      "Cache-Control": "public, max-age=31536000, immutable",
-      "X-Content-Type-Options": "nosniff",
-    };
-    return [file, { hashedName: `${name}.${hash}${ext}`, headers, body }];
-  });
-  return read;
-}
+/** Read with this module, so that an upgrade cannot change them under a running process. */
+const ASSETS: readonly (readonly [name: string, asset: Asset])[] = readdirSync(FOLDER).map((file) => {
+  const body = new Uint8Array(readFileSync(join(FOLDER, file)));
+  const hash = createHash("sha256").update(body).digest("hex").slice(0, 8);
+  const { name, ext } = parse(file);
+  const headers = {
+    "Content-Type": must(TYPES[extname(file)], () => `public/${file} is of a type that has no name here`),
+    "Cache-Control": "public, max-age=31536000, immutable",
+    "X-Content-Type-Options": "nosniff",
+  };
+  return [file, { hashedName: `${name}.${hash}${ext}`, headers, body }];
+});
 
 /** @param file In `public/`. @returns the name it is served by. */
 export function assetName(file: string): string {
   return must(
-    all().find(([name]) => name === file),
+    ASSETS.find(([name]) => name === file),
     () => `there is no public/${file}`,
   )[1].hashedName;
 }
 
 /** @returns undefined when there is no such file, or not with this content. */
 export function findAsset(hashedName: string): Asset | undefined {
-  return all().find(([, asset]) => asset.hashedName === hashedName)?.[1];
+  return ASSETS.find(([, asset]) => asset.hashedName === hashedName)?.[1];
 }

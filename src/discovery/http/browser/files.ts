@@ -12,8 +12,8 @@ export const asset: HttpHandler = (c) => {
     : new Response(found.body, { headers: found.headers });
 };
 
-export const document: HttpHandler = async (c) => {
-  const text = await findDocument(nameOf(c));
+export const document: HttpHandler = (c) => {
+  const text = findDocument(nameOf(c));
   return text === undefined
     ? plainError(404, "no such document; /docs/README.md lists them")
     : new Response(text, { headers: { "Content-Type": "text/plain; charset=utf-8" } });

@@ -220,8 +220,8 @@ export function createUi(options: UiOptions, v2: V2Access | undefined): Ui {
     const asset = findAsset(c.req.param("name"));
     return asset === undefined ? c.notFound() : new Response(asset.body, { headers: asset.headers });
   });
-  app.get("/ui/docs/:name", async (c) => {
-    const text = await findDocument(c.req.param("name"));
+  app.get("/ui/docs/:name", (c) => {
+    const text = findDocument(c.req.param("name"));
     return text === undefined
       ? c.notFound()
       : new Response(text, { headers: { "Content-Type": "text/plain; charset=utf-8" } });

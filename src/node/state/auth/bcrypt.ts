@@ -2,12 +2,8 @@
  * Hashes of passwords, as Go writes them. A password may have any bytes (`lib/raw-text.ts`). One hash takes some 50 ms of
  * nothing else: see who may ask for it.
  */
-import { createRequire } from "node:module";
+import { hash as hashAsync, hashSync, verify } from "@node-rs/bcrypt";
 import { rawOfText } from "../../../lib/raw-text.ts";
-
-const require = createRequire(import.meta.url);
-/** Loaded when there is a password: the members that only hand them on to a thread start without it. */
-const bcrypt = (): typeof import("@node-rs/bcrypt") => require("@node-rs/bcrypt");
 
 /** Go's `bcrypt.DefaultCost`. */
 export const DEFAULT_COST = 10;
@@ -21,14 +17,19 @@ export function isCost(cost: number): boolean {
 }
 
 /**
- * Blocks: for threads, and for the applying of what an etcd 3.4 proposed, where etcd blocks, too, and nothing may come in
+ * Blocks: for the applying of what an etcd 3.4 proposed, where etcd blocks, too, and nothing may come in
  * between.
  */
 export function hashPassword(password: string, cost: number): string {
-  return bcrypt().hashSync(rawOfText(password), { cost, version: "2a" });
+  return hashSync(rawOfText(password), { cost, version: "2a" });
 }
 
-/** Whether the hash is the password's; of what is no hash, nothing is. Blocks. */
-export function isPassword(password: string, hash: string): boolean {
-  return bcrypt().verifySync(rawOfText(password), hash);
+/** Runs in Node's thread pool. */
+export function hashPasswordAsync(password: string, cost: number): Promise<string> {
+  return hashAsync(rawOfText(password), { cost, version: "2a" });
+}
+
+/** Runs in Node's thread pool. No password matches an invalid hash. */
+export function isPassword(password: string, hash: string): Promise<boolean> {
+  return verify(rawOfText(password), hash);
 }

@@ -5,6 +5,7 @@
  */
 import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { LRUCache } from "lru-cache";
 import { EnvironmentError, messageOf, UsageError } from "../../../lib/errors.ts";
 import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
@@ -15,8 +16,7 @@ import type { JwtOptions } from "./token-flag.ts";
 const REMEMBERED_MAX = 10_000;
 /** jose refuses to use less. */
 const RSA_BITS_MIN = 2048;
-/** A node without such tokens, as most are, starts without its files. */
-const jose = (): Promise<typeof import("jose")> => import("jose");
+const require = createRequire(import.meta.url);
 const CURVES: Readonly<Record<string, string>> = {
   ES256: "prime256v1",
   ES384: "secp384r1",
@@ -44,11 +44,12 @@ interface Keys {
 
 /** @throws UsageError, EnvironmentError key_file */
 export function openJwtTokens({ signMethod, publicKeyFile, privateKeyFile, ttlMs }: JwtOptions): JwtTokens {
+  // Loaded at the start, and only by nodes that use such tokens.
+  const { errors, jwtVerify, SignJWT } = require("jose") as typeof import("jose");
   const keys = keysOf(signMethod, publicKeyFile, privateKeyFile);
   const right = new LRUCache<string, Remembered>({ max: REMEMBERED_MAX });
 
   const verify = async (token: string): Promise<Caller> => {
-    const { errors, jwtVerify } = await jose();
     const { payload } = await jwtVerify(token, keys.verify, { algorithms: [signMethod] }).catch(
       (error: unknown) => {
         if (error instanceof errors.JOSEError) throw RPC_ERRORS.invalidAuthToken;
@@ -65,7 +66,6 @@ export function openJwtTokens({ signMethod, publicKeyFile, privateKeyFile, ttlMs
   return {
     async sign(username, authRevision) {
       if (keys.sign === undefined) throw RPC_ERRORS.verifyOnly;
-      const { SignJWT } = await jose();
       const token = await new SignJWT({ username, revision: authRevision })
         .setProtectedHeader({ alg: signMethod, typ: "JWT" })
         .setExpirationTime(Math.floor((Date.now() + ttlMs) / 1000))

@@ -8,7 +8,7 @@ import type Database from "better-sqlite3";
 import { assert } from "../../../lib/assert.ts";
 import { type EnvironmentError, RefusedError } from "../../../lib/errors.ts";
 import { bytesOfLatin1 } from "../../../lib/latin1.ts";
-import { startThread } from "../../../lib/start-thread.ts";
+import { threadStarter } from "../../../lib/start-thread.ts";
 import type { Backend, BackendView, Bucket, BucketEntry, RevisionId, StoredRevision } from "./backend.ts";
 import { BatchWriter } from "./batch.ts";
 import { CONSISTENT_INDEX, readConsistentIndex, TERM } from "./consistent-index.ts";
@@ -30,6 +30,8 @@ import {
   type WriterMessage,
   type WriterOrder,
 } from "./writer-protocol.ts";
+
+const startThread = threadStarter(import.meta.url, "writer-thread");
 
 /** Of revisions put lately, and of values read lately; with what is on its way to the file, this is what a backend takes. */
 const RECENT_BYTES = 32 * 1024 * 1024;
@@ -139,7 +141,7 @@ export class SqliteBackend implements Backend {
     state.words[WORD.generation] = options.generation;
     const { folder, generation, unsafeNoFsync = false } = options;
     const workerData: WriterData = { folder, generation, shared, unsafeNoFsync };
-    const worker = startThread(import.meta.url, "writer-thread", {
+    const worker = startThread({
       workerData,
       name: "v3-writer",
     });
@@ -295,7 +297,7 @@ export class SqliteBackend implements Backend {
     return this.#views.size;
   }
 
-  /** @throws RefusedError too_many_views */
+  /** @throws RefusedError too_many_views; InstallationChangedError */
   takeView(): BackendView {
     if (this.#views.size >= VIEWS_MAX)
       throw new RefusedError(

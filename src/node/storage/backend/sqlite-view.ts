@@ -4,11 +4,13 @@ import { join } from "node:path";
 import type { Worker } from "node:worker_threads";
 import { nanoid } from "nanoid";
 import { EnvironmentError } from "../../../lib/errors.ts";
-import { startThread } from "../../../lib/start-thread.ts";
+import { threadStarter } from "../../../lib/start-thread.ts";
 import type { BackendView, BboltStream } from "./backend.ts";
 import { fromFailure, sqliteFailure } from "./sqlite-failure.ts";
 import type { ViewAnswer, ViewData, ViewOrder, ViewQuestion } from "./view-protocol.ts";
 import { GATE, GATE_STATE } from "./writer-protocol.ts";
+
+const startThread = threadStarter(import.meta.url, "view-thread");
 
 const CHUNK_BYTES = 64 * 1024;
 
@@ -25,6 +27,7 @@ export class SqliteView implements BackendView {
   readonly #onClose: () => void;
   #calls = 0;
   #isClosed = false;
+  #failure: EnvironmentError | undefined;
 
   /** @param gate That the writer of the backend comes to at the right moment. */
   constructor(folder: string, gate: SharedArrayBuffer, onClose: () => void) {
@@ -32,11 +35,14 @@ export class SqliteView implements BackendView {
     this.#gate = new Int32Array(gate);
     this.#onClose = onClose;
     const workerData: ViewData = { folder, gate };
-    this.#worker = startThread(import.meta.url, "view-thread", { workerData, name: "v3-view" });
+    this.#worker = startThread({ workerData, name: "v3-view" });
     this.#worker.on("message", (answer: ViewAnswer) => this.#take(answer));
-    // Nothing throws there but our own bugs, and those stop the process.
-    this.#worker.on("error", (error) => {
-      throw error;
+    // A view only reads, so the node can go on without it. Closing it releases the writer, which may wait at the gate.
+    this.#worker.on("error", (cause) => {
+      this.#failure = new EnvironmentError("view_failed", `cannot read the v3 database: ${cause.message}`, {
+        cause,
+      });
+      this.close();
     });
   }
 
@@ -72,7 +78,7 @@ export class SqliteView implements BackendView {
     Atomics.store(this.#gate, GATE_STATE, GATE.ended);
     Atomics.notify(this.#gate, GATE_STATE);
     this.#order({ type: "close" });
-    for (const { reject } of this.#waiting.values()) reject(closed());
+    for (const { reject } of this.#waiting.values()) reject(this.#failure ?? closed());
     this.#waiting.clear();
     this.#onClose();
   }
@@ -93,7 +99,7 @@ export class SqliteView implements BackendView {
   }
 
   #ask(question: ViewQuestion): Promise<number> {
-    if (this.#isClosed) return Promise.reject(closed());
+    if (this.#isClosed) return Promise.reject(this.#failure ?? closed());
     const { promise, resolve, reject } = Promise.withResolvers<number>();
     this.#calls += 1;
     this.#waiting.set(this.#calls, { resolve, reject });

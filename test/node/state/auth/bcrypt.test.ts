@@ -2,20 +2,20 @@ import { expect, test } from "vitest";
 import { textOfRaw } from "../../../../src/lib/raw-text.ts";
 import { hashPassword, isCost, isPassword } from "../../../../src/node/state/auth/bcrypt.ts";
 
-test("hashes have the prefix that Go writes, their cost and a salt of their own", () => {
+test("hashes have the prefix that Go writes, their cost and a salt of their own", async () => {
   const [one, other] = [hashPassword("päss", 4), hashPassword("päss", 4)];
   expect(one).toMatch(/^\$2a\$04\$.{53}$/);
   expect(one).not.toBe(other);
-  expect(isPassword("päss", one)).toBe(true);
-  expect(isPassword("pass", one)).toBe(false);
+  expect(await isPassword("päss", one)).toBe(true);
+  expect(await isPassword("pass", one)).toBe(false);
 });
 
-test("a password may have any bytes", () => {
+test("a password may have any bytes", async () => {
   const [one, other] = ["70ff", "70fe"].map((hex) => textOfRaw(Buffer.from(hex, "hex")));
   const hash = hashPassword(one ?? "", 4);
-  expect(isPassword(one ?? "", hash)).toBe(true);
-  expect(isPassword(other ?? "", hash)).toBe(false);
-  expect(isPassword("p\ufffd", hash)).toBe(false);
+  expect(await isPassword(one ?? "", hash)).toBe(true);
+  expect(await isPassword(other ?? "", hash)).toBe(false);
+  expect(await isPassword("p\ufffd", hash)).toBe(false);
 });
 
 test("costs are those that Go takes", () => {

@@ -6,6 +6,8 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { Readable, Writable } from "node:stream";
 import type { WebSocketServer } from "ws";
+import { InstallationChangedError, loadLate } from "../../../../lib/installation.ts";
+import { refuse } from "../../../../wire/net/refusal.ts";
 import type { Upgrade } from "../../../../wire/net/upgrade.ts";
 
 /** The two halves of a stream. */
@@ -25,13 +27,23 @@ const BEARER = "Bearer";
 
 /** @param messageBytesMax Of one that a client sends; who sends more is left, with the code 1009. */
 export function createWebSockets(messageBytesMax: number): WebSockets {
-  let server: Promise<WebSocketServer> | undefined;
+  let server: WebSocketServer | undefined;
   return {
     async accept({ request, socket, head }, open) {
       // Until the library listens to it. What was wrong, `close` tells then.
       socket.on("error", () => undefined);
-      server ??= openServer(messageBytesMax);
-      (await server).handleUpgrade(request, socket, head, (webSocket) => {
+      try {
+        server ??= await openServer(messageBytesMax);
+      } catch (error) {
+        if (!(error instanceof InstallationChangedError)) throw error;
+        refuse(socket, {
+          status: "503 Service Unavailable",
+          contentType: "text/plain; charset=utf-8",
+          body: `${error.message}\n`,
+        });
+        return;
+      }
+      server.handleUpgrade(request, socket, head, (webSocket) => {
         const incoming = new Readable({ read: () => webSocket.resume() });
         const body = new Writable({
           decodeStrings: false,
@@ -61,7 +73,7 @@ export function createWebSockets(messageBytesMax: number): WebSockets {
 
 /** For the first one who asks: with the library comes Node's whole web client (see `lib/node-http.ts`). */
 async function openServer(messageBytesMax: number): Promise<WebSocketServer> {
-  const { WebSocketServer: Server } = await import("ws");
+  const { WebSocketServer: Server } = await loadLate(() => import("ws"));
   return new Server({
     noServer: true,
     clientTracking: false,

@@ -1,0 +1,37 @@
+/** An upgrade replaces files under running processes. See "Upgrades" in docs/architecture.md. */
+import { expect, test } from "vitest";
+import { linesMatching, tracked } from "./support/files.ts";
+
+/** Commands that end after one task. */
+const SHORT_LIVED = /^src\/tools\/(?:ctl|doctor)\//;
+
+/** These files load code or read installed files, but only before the process serves requests. */
+const AT_START = [
+  "src/cli/node.ts",
+  "src/cli/run.ts",
+  "src/discovery/stores/migrations.ts",
+  "src/lib/flags/yaml.ts",
+  "src/lib/prom-client.ts",
+  "src/lib/version.ts",
+  "src/main.ts",
+  "src/node/bootstrap/bootstrap.ts",
+  "src/node/state/auth/jwt-tokens.ts",
+  "src/wire/pki/revocation.ts",
+  "src/wire/pki/self-signed.ts",
+  "src/wire/web/assets.ts",
+  "src/wire/web/documents.ts",
+];
+
+/** The guards themselves, and `up`, which starts whole processes and reports a start that fails. */
+const GUARDED = ["src/cli/up.ts", "src/lib/installation.ts", "src/lib/start-thread.ts"];
+
+const LOADS =
+  /(?<!typeof |loadLate\(\(\) => )\bimport\((?!"node:)|createRequire\(|new Worker\(|\(PACKAGE_FOLDER/;
+
+test("a server loads its files at the start, or with loadLate or threadStarter", () => {
+  const loading = tracked.filter(
+    (file) =>
+      /^src\/.*\.ts$/.test(file) && !SHORT_LIVED.test(file) && linesMatching([file], LOADS).length > 0,
+  );
+  expect(loading.toSorted()).toEqual([...AT_START, ...GUARDED].toSorted());
+});
