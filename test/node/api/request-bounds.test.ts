@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { rawOfText } from "../../../src/lib/raw-text.ts";
 import { parseMediaType } from "../../../src/node/api/http/go-query.ts";
 import { mergeRole, ROOT_ROLE } from "../../../src/node/api/v2/auth/permissions.ts";
+import type { Method } from "../../../src/wire/grpc/service.ts";
 import {
   newPutRequest,
   newRangeRequest,
@@ -48,6 +49,24 @@ test.each([
   const { url } = await serveApi();
   for (const method of ["PUT", "POST"])
     expect((await fetch(`${url}/v2/keys/${method}${key}`, { method })).status).toBe(status);
+});
+
+test("the gateway lets others run between the many requests of one body", async () => {
+  let count = 0;
+  let countAtNextTurn = 0;
+  const counting: Method = {
+    type: "bidi_stream",
+    open(stream) {
+      stream.onMessage(() => {
+        if (count++ === 0) setImmediate(() => (countAtNextTurn = count));
+      });
+      stream.onEnd(() => stream.end());
+    },
+  };
+  const { url } = await serveGateway({}, new Map([["/etcdserverpb.Watch/Watch", counting]]));
+  await fetch(`${url}/v3/watch`, { method: "POST", body: "{}".repeat(5000) });
+  expect(count).toBe(5000);
+  expect(countAtNextTurn).toBeLessThan(1000);
 });
 
 const READ = newRequestOp({ requestRange: newRangeRequest({ key: bytes("a") }) });

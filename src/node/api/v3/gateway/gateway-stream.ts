@@ -18,6 +18,9 @@ import { errorChunk, resultLine } from "./message-json.ts";
 /** Unsent bytes of one stream at which a client that reads too slowly is left. */
 const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
 
+/** One WebSocket message can hold millions of requests. After this many, other clients get a turn. */
+const VALUES_PER_TURN = 256;
+
 const RESULT_HEADERS: Headers = [
   "Content-Type",
   "application/json",
@@ -149,7 +152,16 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
   #read(): void {
     if (this.#isReading || this.#onMessage === undefined) return;
     this.#isReading = true;
-    while (!this.#isPaused && !this.call.isOver && this.#rest.length > 0) this.#readValue();
+    for (let count = 0; !this.#isPaused && !this.call.isOver && this.#rest.length > 0; count += 1) {
+      if (count === VALUES_PER_TURN) {
+        setImmediate(() => {
+          this.#isReading = false;
+          this.#read();
+        });
+        return;
+      }
+      this.#readValue();
+    }
     this.#isReading = false;
     if (this.#isPaused || this.call.isOver) return;
     if (!this.#isEnded) this.#incoming.resume();
