@@ -3,7 +3,7 @@ import { InvariantError } from "./errors.ts";
 /**
  * Checks what must hold if our own code is right; stays on in production.
  * @param message A function, so that a check that holds costs no string.
- * @throws InvariantError: the process is meant to stop on it.
+ * @throws InvariantError
  */
 export function assert(condition: boolean, message: () => string): asserts condition {
   if (!condition) throw new InvariantError(message());

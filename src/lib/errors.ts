@@ -1,6 +1,6 @@
 /**
  * The three ways things go wrong. Which one it is decides what happens next:
- * `InvariantError` is our own bug (stop the process), `RefusedError` is bad or late input (nothing changed, the
+ * `InvariantError` is our own bug (see "Failures" in docs/architecture.md), `RefusedError` is bad or late input (nothing changed, the
  * caller is told why), `EnvironmentError` is the machine (disk, port, certificate: a message and an exit code).
  */
 abstract class QuorateError extends Error {
@@ -10,7 +10,7 @@ abstract class QuorateError extends Error {
   }
 }
 
-/** A violated invariant: a bug in quorate. Never caught to go on. */
+/** A violated invariant: a bug in quorate. It fails a request, or stops the process if the log or the store was being changed. */
 export class InvariantError extends QuorateError {}
 
 /**
