@@ -20,7 +20,7 @@ export interface ClientAddresses {
    */
   addressOf(c: HttpContext): string;
   /** The same for a gRPC call; proxies write the header there, too. */
-  addressOfCall(call: Pick<Call, "remoteAddress" | "metadata">): string;
+  addressOfCall(call: Pick<Call, "remoteAddress" | "metadataAll">): string;
   /** The other end of a connection; undefined for a trusted proxy, which brings many clients. */
   neighbourOf(socket: Pick<Socket, "remoteAddress">): string | undefined;
   /** The request as the outermost trusted proxy saw it; undefined when it did not come through one. */
@@ -60,7 +60,7 @@ export function createClientAddresses(trusted: readonly string[]): ClientAddress
     addressOfCall(call) {
       const address = normalise(withoutPort(call.remoteAddress));
       if (!isTrusted(address)) return isOfThisMachine(address) ? LOOPBACK : address;
-      return behind(address, call.metadata("x-forwarded-for") ?? "");
+      return behind(address, call.metadataAll("x-forwarded-for").join(","));
     },
     neighbourOf({ remoteAddress = "" }) {
       const address = normalise(remoteAddress);

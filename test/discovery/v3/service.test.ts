@@ -456,11 +456,13 @@ test("a client's address: its own, or what a trusted proxy says", async () => {
       "10.0.0.0/8",
     ]),
   };
-  const from = (remoteAddress: string, forwarded?: string): string =>
-    clients.addressOfCall({ remoteAddress, metadata: () => forwarded });
+  const from = (remoteAddress: string, ...forwarded: string[]): string =>
+    clients.addressOfCall({ remoteAddress, metadataAll: () => forwarded });
   expect(from("127.0.0.1:5")).toBe("127.0.0.1");
   expect(from("[::ffff:192.0.2.7]:5")).toBe("192.0.2.7");
   expect(from("192.0.2.7:5", "198.51.100.1")).toBe("192.0.2.7");
   expect(from("10.1.1.1:5", "198.51.100.1, 10.2.2.2")).toBe("198.51.100.1");
+  // HAProxy adds a header line of its own after the one that the client has forged.
+  expect(from("10.1.1.1:5", "203.0.113.9", "198.51.100.1")).toBe("198.51.100.1");
   expect(from("")).toBe("");
 });
