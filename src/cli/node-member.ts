@@ -5,6 +5,7 @@
 
 import type { Logger } from "../lib/logger.ts";
 import { Registry } from "../lib/prom-client.ts";
+import { KEYSPACE_LIMITS, SlowClientBudget } from "../lib/slow-client-budget.ts";
 import { VERSION } from "../lib/version.ts";
 import { createLazyUi, type LazyUi } from "../node/api/ui/lazy-ui.ts";
 import { createV2Api, type V2Api } from "../node/api/v2/api.ts";
@@ -102,7 +103,8 @@ class Starting {
     const calls = holdConnections();
     this.#calls = calls;
     this.#logger.info("configuring peer listeners", { "listen-peer-urls": texts(config.listenPeerUrls) });
-    const serving = { onHttp2: calls.onHttp2, endsEmptyBodies: true, ...clients };
+    const budget = new SlowClientBudget(KEYSPACE_LIMITS, this.#logger);
+    const serving = { budget, onHttp2: calls.onHttp2, endsEmptyBodies: true, ...clients };
     this.#peerDoors.push(
       ...(await openPeerDoors(config, peerTls, { onHttp2: undefined, ...peers }, this.#logger)),
     );
@@ -148,7 +150,14 @@ class Starting {
     this.#api = api;
     const grpc = this.#openGrpc(v3Api, api);
     peers.release(node.handlePeer);
-    this.#clientDoors.push(...(await openMetricsDoors(config, clientTls, api.metricsListener, this.#logger)));
+    this.#clientDoors.push(
+      ...(await openMetricsDoors(
+        config,
+        clientTls,
+        { onRequest: api.metricsListener, budget },
+        this.#logger,
+      )),
+    );
     this.#tellServing(node);
     if ((await whicheverFirst(node, signal)) === "ready") {
       clients.release(api.listener);

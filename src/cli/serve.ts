@@ -24,6 +24,7 @@ import { openBackupDoor } from "../discovery/stores/backup-door.ts";
 import { openSqliteStore } from "../discovery/stores/sqlite.ts";
 import { createV3Face } from "../discovery/v3/service.ts";
 import { createLogger, type Logger } from "../lib/logger.ts";
+import { DISCOVERY_LIMITS, SlowClientBudget } from "../lib/slow-client-budget.ts";
 import { VERSION } from "../lib/version.ts";
 import { hostText } from "../wire/net/host-text.ts";
 import { openServerTls } from "../wire/pki/server-tls.ts";
@@ -96,9 +97,10 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
     opened.push(() => discovery.close());
     const backups = await openBackupDoor(store, registry, logger.named("discovery/backup"));
     opened.push(() => backups.close());
-    const dns = await openDns(options, discovery, logger);
+    const budget = new SlowClientBudget(DISCOVERY_LIMITS, logger);
+    const dns = await openDns(options, discovery, budget, logger);
     if (dns !== undefined) opened.push(() => dns.close());
-    const http = await openHttp(options, discovery, tls, dns, logger);
+    const http = await openHttp(options, discovery, tls, dns, budget, logger);
     opened.push(() => http.close(SHUTDOWN_DEADLINE_MS));
 
     const dnsAddresses = (dns?.addresses ?? []).map(({ host, port }) => `${hostText(host)}:${port}`);
@@ -132,6 +134,7 @@ async function openDiscovery(options: ServeOptions, store: Store, logger: Logger
 async function openDns(
   options: ServeOptions,
   discovery: Discovery,
+  budget: SlowClientBudget,
   logger: Logger,
 ): Promise<DnsServer | undefined> {
   if (options.listenDns.length === 0) return undefined;
@@ -147,6 +150,7 @@ async function openDns(
     nameServers: options.dnsNameServers,
     nameServerAddresses: options.dnsNameServerAddresses,
     discovery,
+    budget,
     logger: logger.named("dns"),
   });
 }
@@ -156,6 +160,7 @@ async function openHttp(
   discovery: Discovery,
   tls: ServerTls | undefined,
   dns: DnsServer | undefined,
+  budget: SlowClientBudget,
   logger: Logger,
 ): Promise<HttpServer> {
   const [first] = options.listenHttp;
@@ -189,6 +194,7 @@ async function openHttp(
     accessLog: options.logLevel === "debug" ? createAccessLog(logger.named("http"), clients) : undefined,
   });
   return startHttp({
+    budget,
     app,
     listen: options.listenHttp,
     tls,

@@ -6,6 +6,7 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { ClientPlaces } from "../../lib/client-places.ts";
 import { plainAddress } from "../../lib/networks.ts";
+import type { Meter, SlowClientBudget } from "../../lib/slow-client-budget.ts";
 import { FrameReader, frame } from "./framing.ts";
 import { HEADER_BYTES } from "./protocol.ts";
 import type { Reply } from "./responder.ts";
@@ -28,6 +29,8 @@ export interface TcpLimits {
   readonly idleMs: number;
   /** Queries of one connection that wait for their answers; beyond that nothing more is read from it. */
   readonly inFlightMax: number;
+  /** Charged with unsent replies and unfinished queries. */
+  readonly budget?: SlowClientBudget | undefined;
 }
 
 export const TCP_LIMITS: TcpLimits = {
@@ -117,6 +120,7 @@ class Connection {
   readonly #socket: Socket;
   readonly #client: string;
   readonly #shared: Shared;
+  readonly #meter: Meter | undefined;
   #reader = new FrameReader();
   #inFlight = 0;
   /** No further query is taken: the client has said its last, or what makes no sense, or we are closing. */
@@ -127,6 +131,9 @@ class Connection {
     this.#socket = socket;
     this.#client = client;
     this.#shared = shared;
+    this.#meter = shared.limits.budget
+      ?.open(socket)
+      .meter(() => socket.writableLength + this.#reader.pending);
     shared.connections.add(this);
     // A reset by the client is its way to say goodbye; "close" follows and cleans up.
     socket.on("error", () => {});
@@ -185,6 +192,7 @@ class Connection {
       this.#take(query);
     }
     socket.uncork();
+    this.#meter?.update();
     if (this.#saturated) {
       socket.pause();
       return;

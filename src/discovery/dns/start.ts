@@ -7,6 +7,7 @@ import { must } from "../../lib/assert.ts";
 import { InvariantError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { createNetworks } from "../../lib/networks.ts";
+import type { SlowClientBudget } from "../../lib/slow-client-budget.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
 import type { Cluster } from "../cluster.ts";
 import { createScopes } from "./answers.ts";
@@ -23,7 +24,7 @@ import {
   type ResponderStats,
   randomSeed,
 } from "./responder.ts";
-import { type AnswerStream, createTcpServer, type TcpServer } from "./server-tcp.ts";
+import { type AnswerStream, createTcpServer, TCP_LIMITS, type TcpServer } from "./server-tcp.ts";
 import { createUdpServer, type UdpServer } from "./server-udp.ts";
 import { createDatagramAnswer, createServingResponder, type Respond, respondAlways } from "./serving.ts";
 import { snapshotting } from "./snapshot.ts";
@@ -50,6 +51,8 @@ export interface DnsOptions {
   readonly rateLimit: number;
   /** Threads that answer UDP; 0: the one that does everything else. Where ports cannot be shared, 1 at most. */
   readonly udpThreads: number;
+  /** Charged with the bytes that wait for TCP clients. */
+  readonly budget?: SlowClientBudget;
   /** IP addresses and ports. They get a NOTIFY for every change, and may transfer the zones. */
   readonly secondaries: readonly Endpoint[];
   /** Networks (`10.0.0.0/8`, `2001:db8::/32`, or single addresses) that may transfer the zones as well. */
@@ -136,7 +139,11 @@ export async function startDns(options: DnsOptions): Promise<DnsServer> {
       await Promise.all(bound.map(({ tcp }) => tcp.close(CLOSE_GRACE_MS)));
     });
     for (const endpoint of options.listen) {
-      bound.push(...(await listenTcp(endpoint, () => createTcpServer(answerTcp, onError))));
+      bound.push(
+        ...(await listenTcp(endpoint, () =>
+          createTcpServer(answerTcp, onError, { ...TCP_LIMITS, budget: options.budget }),
+        )),
+      );
     }
     // Later errors (out of file descriptors at accept) concern one client, not the server.
     for (const { tcp } of bound) tcp.server.on("error", onError);

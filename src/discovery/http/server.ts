@@ -2,11 +2,14 @@
  * The application on its doors: several addresses, plain or TLS, HTTP/1.1 and HTTP/2 on each, with the limits and
  * time-outs of a service that faces strangers, and a shutdown that breaks no answer.
  */
+
+import type { RequestListener } from "node:http";
 import { Http2ServerRequest, Http2ServerResponse } from "node:http2";
 import type { Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
 import { ClientPlaces, type Places } from "../../lib/client-places.ts";
 import type { Logger } from "../../lib/logger.ts";
+import type { SlowClientBudget } from "../../lib/slow-client-budget.ts";
 import { createGrpcServer } from "../../wire/grpc/server.ts";
 import { connectionLimit } from "../../wire/net/connection-limit.ts";
 import { type Door, type DoorLimits, openDoor } from "../../wire/net/door.ts";
@@ -21,7 +24,6 @@ import type { ClientAddresses } from "./client-address.ts";
 import type { Connection } from "./context.ts";
 import { hostRefusal } from "./host-header.ts";
 import type { OpenPolls } from "./open-polls.ts";
-import { UnsentAnswers } from "./unsent-answers.ts";
 import { JSON_TYPE, type V2ErrorName, v2Error, v2ErrorBody } from "./v2-error.ts";
 
 /** Bytes of a request's line and headers. */
@@ -38,9 +40,6 @@ const KEEP_ALIVE_MS = 75_000;
 const STALLED_MS = 60_000;
 /** Connections to one address of ours; more are closed at once. One that waits costs some 30 KB (measured). */
 const CONNECTIONS_MAX = 20_000;
-
-/** Answers that clients have not taken yet, of all connections: beyond it the oldest are broken off. */
-const UNSENT_BYTES_MAX = 256 * 1024 * 1024;
 
 /** Of a gRPC message that is received: a registration has some hundred bytes. */
 const MESSAGE_BYTES_MAX = 64 * 1024;
@@ -62,6 +61,7 @@ export interface HttpServerOptions {
   /** Needed when an address is https. */
   readonly tls: ServerTls | undefined;
   readonly polls: OpenPolls;
+  readonly budget?: SlowClientBudget;
   readonly clients: Pick<ClientAddresses, "neighbourOf">;
   /** Connections, and HTTP/2 requests, that one client may have open; 0: no limit. More are refused. */
   readonly clientLimit: number;
@@ -89,13 +89,12 @@ export interface HttpServer {
 /** @throws EnvironmentError when an address cannot be listened on; none is left open then. */
 export async function startHttp(options: HttpServerOptions): Promise<HttpServer> {
   const { timeouts = TIMEOUTS, waitTimeoutMs, logger } = options;
-  const unsent = new UnsentAnswers(UNSENT_BYTES_MAX);
   const listener = getRequestListener(options.app.fetch, {
     // What the request line or the Host header made impossible: no route has seen it.
     errorHandler: () =>
       v2Error("invalidField", "the request's target and its host make no valid URL", options.index()),
   });
-  const onRequest = (incoming: Connection["incoming"], outgoing: Connection["outgoing"]): void => {
+  const respond = (incoming: Connection["incoming"], outgoing: Connection["outgoing"]): Promise<void> => {
     if (!(outgoing instanceof Http2ServerResponse)) {
       const refusal = hostRefusal(incoming.rawHeaders, incoming.httpVersion);
       if (refusal !== undefined) {
@@ -108,7 +107,7 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
           "X-Etcd-Index": options.index(),
         });
         outgoing.end(body);
-        return;
+        return Promise.resolve();
       }
     }
     // HTTP/1.0, as simple health probes still speak it, has no Host header: the address it came to stands in.
@@ -119,8 +118,9 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
     if (incoming instanceof Http2ServerRequest) incoming.headers.host = incoming.authority;
     // `OPTIONS *` asks about the server as a whole (RFC 9110 §9.3.7).
     if (incoming.url === "*" && incoming.method === "OPTIONS") incoming.url = "/";
-    void listener(incoming, outgoing).then(() => unsent.add(outgoing));
+    return listener(incoming, outgoing);
   };
+  const onRequest: RequestListener = (incoming, outgoing) => void respond(incoming, outgoing);
 
   const connections = new ClientPlaces(options.clientLimit);
   const requests = new ClientPlaces(options.clientLimit);
@@ -141,7 +141,8 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
   };
 
   const http2 = createHttp2({
-    onRequest,
+    onRequest: respond,
+    onFlood: (socket) => grpc.serve(socket),
     // As many as HTTP/1.1 can have: there it is one on each connection.
     requestsMax: CONNECTIONS_MAX,
     placesOf,
@@ -189,6 +190,7 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
         plain: !secure,
         tls: secure ? options.tls : undefined,
         limits,
+        budget: options.budget,
         admits,
         onRequest,
         onHttp2: (socket) => split.serve(socket),

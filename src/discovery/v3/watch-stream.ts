@@ -44,6 +44,7 @@ export class WatchStream {
   #nextId = 0;
   /** The client reads what it is sent. */
   isReading = true;
+  #isCreating = false;
   #isClosed = false;
   #progress: NodeJS.Timeout | undefined;
 
@@ -70,8 +71,9 @@ export class WatchStream {
   }
 
   send(fields: Partial<WatchResponse>): void {
-    if (!this.#stream.write(newWatchResponse({ header: headerAt(this.revision), ...fields })))
-      this.isReading = false;
+    if (this.#stream.write(newWatchResponse({ header: headerAt(this.revision), ...fields }))) return;
+    this.isReading = false;
+    this.#regulate();
   }
 
   get revision(): number {
@@ -81,9 +83,13 @@ export class WatchStream {
   #request({ createRequest, cancelRequest, progressRequest }: WatchRequest): void {
     if (createRequest !== undefined) {
       // One at a time: the answers come in the order of the requests.
-      this.#stream.pause();
+      this.#isCreating = true;
+      this.#regulate();
       this.#create(createRequest)
-        .then(() => this.#stream.resume())
+        .finally(() => {
+          this.#isCreating = false;
+          this.#regulate();
+        })
         .catch((error: unknown) => this.fail(rpcErrorOf(error)));
     } else if (cancelRequest !== undefined) {
       const { watchId } = cancelRequest;
@@ -127,6 +133,19 @@ export class WatchStream {
   #drained(): void {
     this.isReading = true;
     for (const watch of this.#watches.values()) this.#catchUp(watch);
+    this.#regulate();
+  }
+
+  /** Every request gets a response, so no request is read while the client does not read. */
+  #regulate(): void {
+    if (this.isReading && !this.#isCreating) this.#stream.resume();
+    else this.#stream.pause();
+  }
+
+  /** Whether a batch of events should be built now. After false, the watches catch up when the stream drains. */
+  checkRoom(): boolean {
+    if (this.#stream.call.flow?.checkRoom() === false) this.isReading = false;
+    return this.isReading;
   }
 
   #catchUp(watch: OpenWatch): void {
@@ -185,7 +204,7 @@ class OpenWatch implements TokenWatch {
   }
 
   changed(cluster: Cluster): void {
-    if (!this.#stream.isReading) return;
+    if (!this.#stream.checkRoom()) return;
     const pairs = pairsIn(cluster, this.#range, this.#next).toSorted((a, b) => a.revision - b.revision);
     const wanted = this.#request.filters.includes(FilterType.noput) ? [] : pairs;
     for (let from = 0; from < wanted.length && this.#stream.isReading; from += EVENTS_MAX) {
@@ -197,7 +216,7 @@ class OpenWatch implements TokenWatch {
 
   /** As etcd tells of keys that were deleted at once. A member that waits takes no notice; other clients may. */
   gone(before: Cluster): void {
-    if (!this.#stream.isReading) {
+    if (!this.#stream.checkRoom()) {
       this.#deleted ??= before;
       return;
     }

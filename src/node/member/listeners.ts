@@ -8,6 +8,7 @@ import type { Socket } from "node:net";
 import { UsageError } from "../../lib/errors.ts";
 import type { ListenUrl } from "../../lib/flags/go-url.ts";
 import type { Logger } from "../../lib/logger.ts";
+import type { SlowClientBudget } from "../../lib/slow-client-budget.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
 import { connectionLimit } from "../../wire/net/connection-limit.ts";
 import { type Door, type DoorLimits, type DoorOptions, openDoor } from "../../wire/net/door.ts";
@@ -44,6 +45,7 @@ export interface Serving {
   readonly onHttp2: ((socket: Socket) => void) | undefined;
   /** See `DoorOptions`. */
   readonly endsEmptyBodies?: boolean;
+  readonly budget?: SlowClientBudget;
   readonly preferHttp1?: boolean;
   readonly refusal?: (reason: RefusalReason) => Refusal;
 }
@@ -192,7 +194,7 @@ export async function openPeerDoors(
 export async function openMetricsDoors(
   config: DoorsConfig,
   tls: TlsSide,
-  onRequest: Serving["onRequest"],
+  serving: Pick<Serving, "onRequest" | "budget">,
   logger: Logger,
 ): Promise<Door[]> {
   const limits = { ...CLIENT_LIMITS, connectionsMax: connectionLimit() };
@@ -212,7 +214,7 @@ export async function openMetricsDoors(
         tls: secure ? tls.server : undefined,
         reusePort: config.socketReusePort,
         limits,
-        onRequest,
+        ...serving,
         onHttp2: undefined,
         onRejected,
         logger,

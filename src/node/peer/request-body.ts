@@ -1,5 +1,6 @@
 /** The bodies of requests that other members send, with bounds on their silence and on what they take in memory. */
 import type { IncomingMessage } from "node:http";
+import { BodyBuffer } from "../../lib/body-buffer.ts";
 import { plainBytes } from "../../wire/net/dial.ts";
 
 /** The other side stopped sending, or sends more than is allowed. */
@@ -79,7 +80,7 @@ export async function readRequest(
   limits: { readonly bytesMax: number; readonly silenceMs: number; readonly budget: ByteBudget },
 ): Promise<Uint8Array> {
   const { bytesMax, silenceMs, budget } = limits;
-  const chunks: Uint8Array[] = [];
+  const body = new BodyBuffer();
   let bytes = 0;
   try {
     for await (const chunk of chunksOf(request, silenceMs)) {
@@ -88,9 +89,9 @@ export async function readRequest(
       }
       if (!budget.take(chunk.length)) throw new BodyError("noMemory", "too many messages come in at a time");
       bytes += chunk.length;
-      chunks.push(chunk);
+      body.push(chunk);
     }
-    return plainBytes(Buffer.concat(chunks, bytes));
+    return plainBytes(body.take());
   } finally {
     budget.give(bytes);
   }

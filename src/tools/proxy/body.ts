@@ -1,56 +1,29 @@
-/** Whole bodies, since a request may have to be sent again to another member; with a bound on each and on all. */
+/**
+ * Reads a whole request body, because the request may have to be sent again to another member. The slow-client budget
+ * limits all bodies together.
+ */
 import type { IncomingMessage } from "node:http";
+import { BodyBuffer } from "../../lib/body-buffer.ts";
 import { messageOf } from "../../lib/errors.ts";
 
-/** Of one request. etcd takes 1.5 MiB (`--max-request-bytes`); through its JSON gateway that is a third more. */
+/** etcd accepts 1.5 MiB by default (`--max-request-bytes`), and a third more through its JSON gateway. */
 export const BODY_BYTES_MAX: number = 32 * 1024 * 1024;
-/** Of all requests under way. */
-const TOTAL_BYTES_MAX = 256 * 1024 * 1024;
 
 export type Body =
-  | { readonly type: "body"; readonly bytes: Buffer; readonly release: () => void }
+  | { readonly type: "body"; readonly bytes: Buffer }
   | { readonly type: "tooLong" }
-  /** All bodies together would be more than may be held. */
-  | { readonly type: "busy" }
-  /** It broke off. */
   | { readonly type: "failed"; readonly message: string };
 
-export interface Bodies {
-  /** @returns what has to be released when it is needed no more. */
-  read(incoming: IncomingMessage): Promise<Body>;
-}
-
-export function createBodies(
-  bytesMax: number = BODY_BYTES_MAX,
-  totalBytesMax: number = TOTAL_BYTES_MAX,
-): Bodies {
-  let held = 0;
-  return {
-    async read(incoming) {
-      const chunks: Buffer[] = [];
-      let bytes = 0;
-      const release = (): void => {
-        held -= bytes;
-        bytes = 0;
-      };
-      try {
-        // Not destroyed when it is too much: there is an answer to give.
-        for await (const chunk of incoming.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
-          bytes += chunk.length;
-          held += chunk.length;
-          if (bytes <= bytesMax && held <= totalBytesMax) {
-            chunks.push(chunk);
-            continue;
-          }
-          const type = bytes > bytesMax ? "tooLong" : "busy";
-          release();
-          return { type };
-        }
-        return { type: "body", bytes: Buffer.concat(chunks, bytes), release };
-      } catch (error) {
-        release();
-        return { type: "failed", message: messageOf(error) };
-      }
-    },
-  };
+export async function readRequestBody(incoming: IncomingMessage): Promise<Body> {
+  const body = new BodyBuffer();
+  try {
+    // A request that is too long is not destroyed, because it still gets a response.
+    for await (const chunk of incoming.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+      body.push(chunk);
+      if (body.length > BODY_BYTES_MAX) return { type: "tooLong" };
+    }
+    return { type: "body", bytes: body.take() };
+  } catch (error) {
+    return { type: "failed", message: messageOf(error) };
+  }
 }

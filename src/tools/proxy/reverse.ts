@@ -11,7 +11,7 @@ import { type Answer, messageError } from "../../node/api/http/answer.ts";
 import { parseTarget } from "../../node/api/http/go-path.ts";
 import { sendAnswer } from "../../node/api/http/send.ts";
 import { hostText } from "../../wire/net/host-text.ts";
-import { BODY_BYTES_MAX, type Bodies, type Body } from "./body.ts";
+import { BODY_BYTES_MAX, type Body, readRequestBody } from "./body.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
 import type { ProxyMetrics } from "./metrics.ts";
 import { requestHeaders, responseHeaders } from "./request-headers.ts";
@@ -20,7 +20,6 @@ import { hostOf, type Outbound, type Upstream } from "./upstream.ts";
 export interface ReverseOptions {
   readonly endpoints: Pick<Endpoints, "available">;
   readonly upstream: Upstream;
-  readonly bodies: Bodies;
   readonly metrics: ProxyMetrics;
   readonly logger: Logger;
 }
@@ -33,7 +32,7 @@ export type Forward = (
 ) => Promise<void>;
 
 export function createForward(options: ReverseOptions): Forward {
-  const { endpoints, bodies, metrics, logger } = options;
+  const { endpoints, metrics, logger } = options;
   const info = throttledLog((msg, fields) => logger.info(msg, fields));
 
   /** The first answer of a member, whatever its status; undefined when nobody answers, or nobody waits any more. */
@@ -60,7 +59,7 @@ export function createForward(options: ReverseOptions): Forward {
     const { method = "" } = incoming;
     metrics.received(method);
     const startedAt = performance.now();
-    const body = await bodies.read(incoming);
+    const body = await readRequestBody(incoming);
     if (body.type !== "body") {
       // What is left of the body is not waited for.
       outgoing.shouldKeepAlive = false;
@@ -74,7 +73,6 @@ export function createForward(options: ReverseOptions): Forward {
       ({ url }) => outboundOf(incoming, hostOf(url), body.bytes, signal),
       signal,
     );
-    body.release();
     if (answer !== undefined) {
       metrics.handled(method, answer.statusCode ?? 0, (performance.now() - startedAt) / 1000);
       await passOn(answer, outgoing, extra);
@@ -102,8 +100,6 @@ function bodyRefusal(body: Exclude<Body, { readonly type: "body" }>): Answer {
   switch (body.type) {
     case "tooLong":
       return proxyError(413, `the request body is longer than ${BODY_BYTES_MAX} bytes`);
-    case "busy":
-      return proxyError(503, "too many request bodies are under way; ask again");
     case "failed":
       return proxyError(500, `failed to read request body: ${body.message}`);
     default:

@@ -4,13 +4,13 @@
  */
 import { join } from "node:path";
 import type { Logger } from "../../lib/logger.ts";
+import { KEYSPACE_LIMITS, SlowClientBudget } from "../../lib/slow-client-budget.ts";
 import { createAccess } from "../../node/api/http/access.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
 import { openClientDoors } from "../../node/member/listeners.ts";
 import { isEmpty, openTlsSide } from "../../node/member/tls-side.ts";
 import { plainRefusal, type Refusal, type RefusalReason } from "../../wire/net/refusal.ts";
 import type { ClientTls } from "../../wire/pki/tls.ts";
-import { createBodies } from "./body.ts";
 import { ClusterFile } from "./cluster-file.ts";
 import { connectTo } from "./connect.ts";
 import { Endpoints } from "./endpoints.ts";
@@ -73,7 +73,7 @@ export async function startProxy(
     logger,
   });
   const onRequest = createHandler({
-    forward: createForward({ endpoints, upstream, bodies: createBodies(), metrics, logger }),
+    forward: createForward({ endpoints, upstream, metrics, logger }),
     endpoints,
     access: createAccess(config.cors, []),
     metrics,
@@ -88,7 +88,8 @@ export async function startProxy(
     refusal: refusalOf,
   };
   try {
-    const doors = await openClientDoors(config, front, serving, logger);
+    const budget = new SlowClientBudget(KEYSPACE_LIMITS, logger);
+    const doors = await openClientDoors(config, front, { ...serving, budget }, logger);
     const clientUrls = doors.flatMap(({ urls }) => urls);
     for (const host of clientUrls) logger.info("v2 proxy started listening on client requests", { host });
     return {

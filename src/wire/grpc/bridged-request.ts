@@ -3,11 +3,15 @@
  * by whom ALPN let choose it. node's own HTTP/1.1 client and server talk to each other in between, so that the listener
  * sees a request like any other. Source: etcd `server/embed/serve.go` grpcHandlerFunc; RFC 9113 §8.2.2, §8.3.1.
  */
-import type { ClientRequest, IncomingMessage, RequestListener, Server } from "node:http";
+import type { ClientRequest, IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { type Duplex, duplexPair } from "node:stream";
 import type { TLSSocket } from "node:tls";
+import { BodyBuffer } from "../../lib/body-buffer.ts";
+import { Http1Meter } from "../../lib/http1-meter.ts";
 import { http } from "../../lib/node-http.ts";
+import type { Meter } from "../../lib/slow-client-budget.ts";
+import type { Bridge, QueuedRequest } from "./bridge.ts";
 import type { Connection } from "./connection.ts";
 import { ErrorCode } from "./http2.ts";
 import { CONNECTION_FIELDS, type RequestHead } from "./request-head.ts";
@@ -16,36 +20,70 @@ import { Stream } from "./stream.ts";
 /** Unsent bytes of one answer at which no more of it is asked for. */
 const UNSENT_BYTES_MAX = 131_072;
 
-/** The HTTP/1.1 end, which listens nowhere: connections are handed to it. */
-export function createBridge(listener: RequestListener, headerListBytesMax: number): Server {
-  const server = http.createServer(
-    { maxHeaderSize: headerListBytesMax * 2, requireHostHeader: false, keepAliveTimeout: 1 },
-    listener,
-  );
-  server.maxHeadersCount = 0;
-  // The stream has its own limits, and is as quiet as it likes.
-  server.requestTimeout = 0;
-  server.headersTimeout = 0;
-  return server;
-}
+/** Resetting a request that has started wastes about as much work as resetting this many gRPC calls. */
+const STARTED_RESET_COST = 10;
 
-export class BridgedRequest extends Stream {
+export class BridgedRequest extends Stream implements QueuedRequest {
   readonly #head: RequestHead;
-  readonly #bridge: Server;
-  readonly #all: { open: number };
+  readonly #bridge: Bridge;
+  /** The part of the body that has not been passed on. */
+  readonly #body = new BodyBuffer();
+  #hasBody = false;
+  #isWriting = false;
   #request: ClientRequest | undefined;
   #response: IncomingMessage | undefined;
+  #serverEnd: Duplex | undefined;
+  #meter: Meter | undefined;
 
-  /** @param all Counts those that are open. */
-  constructor(connection: Connection, id: number, head: RequestHead, bridge: Server, all: { open: number }) {
+  constructor(connection: Connection, id: number, head: RequestHead, bridge: Bridge) {
     super(connection, id, head.contentLength);
     this.#head = head;
     this.#bridge = bridge;
-    this.#all = all;
-    all.open++;
+  }
+
+  override get resetCost(): number {
+    return this.#request === undefined ? 1 : STARTED_RESET_COST;
   }
 
   begun(): void {
+    this.#hasBody = !this.isRemoteEnded;
+    this.#bridge.add(this);
+  }
+
+  start(): void {
+    if (this.connection.isOverfull) this.connection.park(this, () => this.#bridge.enqueue(this));
+    else this.#connect();
+  }
+
+  received(bytes: Uint8Array, from: number, to: number): void {
+    // A copy does not pin the whole buffer that the socket has read.
+    if (this.hold(to - from)) this.#body.push(Buffer.from(bytes.subarray(from, to)));
+  }
+
+  receivedAll(): void {
+    this.#passBodyOn();
+  }
+
+  settle(): void {
+    this.#passBodyOn();
+  }
+
+  lost(): void {
+    this.#disconnect();
+  }
+
+  drained(): void {
+    if (this.out.queuedBytes < UNSENT_BYTES_MAX) this.#response?.resume();
+  }
+
+  closed(): void {
+    this.#bridge.delete(this);
+    this.#meter?.close();
+    // The body may go on while the answer is complete; nobody reads it.
+    if (this.#request?.writableEnded === false) this.#disconnect();
+  }
+
+  #connect(): void {
     const [near, far] = duplexPair();
     const { method, path } = this.#head;
     let request: ClientRequest;
@@ -60,45 +98,42 @@ export class BridgedRequest extends Stream {
     } catch {
       // Characters that HTTP/1.1 cannot carry.
       this.connection.sender.end(this, [":status", "400"]);
+      this.connection.wake();
       return;
     }
     this.#request = request;
     request.on("response", (response) => this.#answer(response));
     // Whoever answers has broken it off, as one does with a stream of node:http2.
     request.on("error", () => this.reset(ErrorCode.cancel));
-    this.#bridge.emit("connection", asSocket(far, this.connection.socket));
+    const { socket, account } = this.connection;
+    this.#serverEnd = asSocket(far, socket);
+    const counted = Object.defineProperty(far, "bytesRead", { get: () => this.bodyBytes }) as Socket;
+    if (account !== undefined) this.#meter = Http1Meter.attach(counted, account);
+    this.#bridge.serve(far);
+    this.#passBodyOn();
   }
 
-  received(bytes: Uint8Array, from: number, to: number): void {
-    const request = this.#request;
-    if (request === undefined || request.writableEnded || request.destroyed) return;
-    this.hold(to - from);
-    const piece = bytes.subarray(from, to);
-    request.write(piece, () => {
-      if (this.isClosed) return;
-      this.release(piece.length);
-      this.restoreWindow();
-    });
-  }
-
-  receivedAll(): void {
-    this.#request?.end();
-  }
-
-  settle(): void {}
-
-  lost(): void {
+  #disconnect(): void {
     this.#request?.destroy();
+    this.#serverEnd?.destroy();
   }
 
-  drained(): void {
-    if (this.out.queuedBytes < UNSENT_BYTES_MAX) this.#response?.resume();
-  }
-
-  closed(): void {
-    this.#all.open--;
-    // The body may go on while the answer is complete; nobody reads it.
-    if (!this.isRemoteEnded) this.#request?.destroy();
+  /** Keeps one write in flight, so that a body of tiny frames becomes few chunks. */
+  #passBodyOn(): void {
+    const request = this.#request;
+    if (request === undefined || request.writableEnded || request.destroyed || this.#isWriting) return;
+    if (this.#body.length > 0) {
+      const piece = this.#body.take();
+      this.#isWriting = true;
+      request.write(piece, () => {
+        this.#isWriting = false;
+        if (this.isClosed) return;
+        this.release(piece.length);
+        this.restoreWindow();
+        this.#passBodyOn();
+      });
+    }
+    if (this.isRemoteEnded) request.end();
   }
 
   #headers(): string[] {
@@ -112,7 +147,7 @@ export class BridgedRequest extends Stream {
       else if (name !== "host" && name !== "te") headers.push(name, value);
     }
     if (cookies.length > 0) headers.push("cookie", cookies.join("; "));
-    if (!this.isRemoteEnded && contentLength === undefined) headers.push("Transfer-Encoding", "chunked");
+    if (this.#hasBody && contentLength === undefined) headers.push("Transfer-Encoding", "chunked");
     headers.push("Connection", "close");
     return headers;
   }

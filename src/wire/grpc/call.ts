@@ -2,12 +2,15 @@
  * One gRPC call: a stream of which the body is messages and the end a status. It is also what handlers are given, as
  * `Call` and as `ServerStream`. Source: gRPC `doc/PROTOCOL-HTTP2.md`; grpc-go `server.go`, `rpc_util.go`.
  */
+
 import { Code, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";
 import { CallContext } from "./call-context.ts";
+import { CallFlow } from "./call-flow.ts";
 import { COMPRESSED_BYTES_MIN, compress, decompressed } from "./compression.ts";
 import type { Connection } from "./connection.ts";
 import type { Deadlines, Expiring } from "./deadlines.ts";
 import { ErrorCode, INITIAL_WINDOW } from "./http2.ts";
+import { MessageQueue } from "./message-queue.ts";
 import { MessageReader, type MessageSink, PREFIX_BYTES } from "./message-reader.ts";
 import type { MethodMetrics } from "./metrics.ts";
 import type { LongMessage } from "./receive-budget.ts";
@@ -18,9 +21,8 @@ import { percentEncode } from "./status-message.ts";
 /** Unsent bytes of one stream at which `write` says that it is enough, and below which it may go on. */
 const WRITE_BYTES_MAX = 131_072;
 const WRITE_BYTES_LOW = 32_768;
-/** Unsent bytes of one stream, and of one connection, at which a stream that is written to all the same is broken off. */
+/** Unsent bytes of one stream at which another write resets it. */
 const STREAM_BYTES_MAX = 64 * 1024 * 1024;
-const CONNECTION_BYTES_MAX = 256 * 1024 * 1024;
 
 /** What all calls of a server share. */
 export interface CallHost {
@@ -45,13 +47,12 @@ export class GrpcCall
   extends CallContext
   implements ServerStream<Uint8Array, Uint8Array>, MessageSink, Expiring
 {
+  readonly flow: CallFlow = new CallFlow(this);
   readonly #host: CallHost;
   readonly #reader = new MessageReader(this);
   #served: ServedMethod | undefined;
   #startedAt = 0;
-  /** Messages that came and were not handed on. */
-  #messages: Uint8Array[] = [];
-  #messageBytes = 0;
+  readonly #messages = new MessageQueue();
   #longMessage: LongMessage | undefined;
   #isPaused = false;
   #isDelivering = false;
@@ -64,7 +65,6 @@ export class GrpcCall
   /** What has to be compressed before more can be sent. */
   #compressing: Promise<void> | undefined;
   #compressingBytes = 0;
-  #wantsDrain = false;
   #onMessage: ((message: Uint8Array) => void) | undefined;
   #onEnd: (() => void) | undefined;
   #onDrain: (() => void) | undefined;
@@ -123,7 +123,8 @@ export class GrpcCall
 
   settle(): void {
     if (this.isClosed) return;
-    const change = this.#reader.partialBytes + this.#messageBytes - this.heldBytes;
+    this.#messages.unpin();
+    const change = this.#reader.partialBytes + this.#messages.bytes - this.heldBytes;
     if (change > 0) this.hold(change);
     else if (change < 0) this.release(-change);
   }
@@ -157,7 +158,6 @@ export class GrpcCall
       return !this.#isHandled;
     }
     this.#messages.push(message);
-    this.#messageBytes += message.length;
     const type = this.#served?.method.type;
     if (this.#messages.length > 1 && (type === "unary" || type === "server_stream")) {
       this.fail(new RpcError(Code.internal, "grpc: a second message came where one is all there is"));
@@ -169,13 +169,12 @@ export class GrpcCall
     if (this.#isHandled) return;
     const method = this.#served?.method;
     if (method?.type === "unary" || method?.type === "server_stream") {
-      const [message] = this.#messages;
-      if (message === undefined || this.#reader.partialBytes > 0) this.fail(CUT_SHORT);
-      else if (this.connection.sender.isOverfull) {
+      if (this.#messages.length === 0 || this.#reader.partialBytes > 0) this.fail(CUT_SHORT);
+      else if (this.connection.isOverfull) {
         // It counts as held until then, which may be more than there is room for.
         this.settle();
-        if (!this.isClosed) this.connection.park(this, () => this.#begin(method, message));
-      } else this.#begin(method, message);
+        if (!this.isClosed) this.connection.park(this, () => this.receivedAll());
+      } else this.#begin(method, this.#messages.shift() ?? NOTHING);
       return;
     }
     if (this.#reader.partialBytes > 0) this.fail(CUT_SHORT);
@@ -197,8 +196,8 @@ export class GrpcCall
   }
 
   drained(): void {
-    if (!this.#wantsDrain || this.out.queuedBytes + this.#compressingBytes > WRITE_BYTES_LOW) return;
-    this.#wantsDrain = false;
+    if (!this.flow.wantsDrain || this.out.queuedBytes + this.#compressingBytes > WRITE_BYTES_LOW) return;
+    this.flow.wantsDrain = false;
     const listener = this.#onDrain;
     if (listener !== undefined) this.#guarded(listener);
   }
@@ -206,7 +205,8 @@ export class GrpcCall
   closed(): void {
     this.#reader.stop();
     this.#endLong();
-    this.#messages = [];
+    this.#messages.clear();
+    this.flow.release();
     this.#host.deadlines.delete(this);
     if (this.#isAtWork) this.connection.streams.abandon(1);
   }
@@ -241,7 +241,7 @@ export class GrpcCall
   writeEncoded(message: Uint8Array): boolean {
     const { out, connection } = this;
     if (this.#isHandled) return true;
-    if (out.queuedBytes > STREAM_BYTES_MAX || connection.sender.queuedBytes > CONNECTION_BYTES_MAX) {
+    if (out.queuedBytes > STREAM_BYTES_MAX || connection.socket.destroyed) {
       this.#breakOff();
       return true;
     }
@@ -250,8 +250,8 @@ export class GrpcCall
     this.#send(message);
     connection.wake();
     const isRoom = out.queuedBytes + this.#compressingBytes < WRITE_BYTES_MAX;
-    if (!isRoom) this.#wantsDrain = true;
-    return isRoom;
+    if (!isRoom) this.flow.wantsDrain = true;
+    return this.flow.checkRoom() && isRoom;
   }
 
   sendHeaders(): void {
@@ -288,8 +288,6 @@ export class GrpcCall
   /** The one message of a call is there. */
   #begin(method: Exclude<Method, { type: "client_stream" | "bidi_stream" }>, message: Uint8Array): void {
     if (this.#isHandled) return;
-    this.#messages = [];
-    this.#messageBytes = 0;
     this.settle();
     if (method.type === "server_stream") {
       this.#guarded(() => method.open(message, this));
@@ -326,10 +324,7 @@ export class GrpcCall
 
   #answer(message: Uint8Array): void {
     if (this.#isHandled) return;
-    if (this.connection.sender.queuedBytes > CONNECTION_BYTES_MAX) {
-      this.fail(TOO_MUCH_UNSENT);
-      return;
-    }
+    this.flow.release();
     this.#served?.metrics?.sent(message.length);
     this.sendHeaders();
     this.#send(message);
@@ -343,6 +338,7 @@ export class GrpcCall
       return;
     }
     this.#compressingBytes += message.length;
+    this.connection.reservedBytes += message.length;
     const sent = this.#sendCompressed(message, this.#compressing).then(() => {
       if (this.#compressing === sent) this.#compressing = undefined;
       return undefined;
@@ -353,6 +349,7 @@ export class GrpcCall
   async #sendCompressed(message: Uint8Array, before: Promise<void> | undefined): Promise<void> {
     const [packed] = await Promise.all([compress(message), before]);
     this.#compressingBytes -= message.length;
+    this.connection.reservedBytes -= message.length;
     const { sender } = this.connection;
     sender.sendMessage(this, 1, packed);
     this.connection.wake();
@@ -425,7 +422,6 @@ export class GrpcCall
     const hadMessages = this.#messages.length > 0;
     while (this.#messages.length > 0 && this.#canDeliver) {
       const message = this.#messages.shift() ?? NOTHING;
-      this.#messageBytes -= message.length;
       this.#deliver(message);
     }
     if (hadMessages && !this.isClosed) {
@@ -476,5 +472,5 @@ const NOTHING: Uint8Array = new Uint8Array(0);
 const CUT_SHORT = new RpcError(Code.internal, "unexpected EOF");
 const TOO_MUCH_UNSENT = new RpcError(
   Code.resourceExhausted,
-  "grpc: too much waits to be sent on this connection: the client reads too slowly",
+  "grpc: too much waits to be sent on this stream: the client reads too slowly",
 );

@@ -4,6 +4,7 @@
  */
 import type { Socket } from "node:net";
 import type { Places } from "../../lib/client-places.ts";
+import { type Account, accountOf, type Meter } from "../../lib/slow-client-budget.ts";
 import { utf8Encode } from "../../lib/utf8.ts";
 import { ClientIdentity } from "./client-identity.ts";
 import { FloodGuard } from "./flood-guard.ts";
@@ -11,9 +12,9 @@ import { type FrameContext, FrameHandler } from "./frame-handler.ts";
 import { FrameReader } from "./frame-reader.ts";
 import { ConnectionError, ErrorCode, Setting, STREAM_ID_MAX } from "./http2.ts";
 import { Keepalive, type KeepaliveTimes } from "./keepalive.ts";
-import { type HeldBytes, ReceiveBudget } from "./receive-budget.ts";
+import { ReceiveBudget } from "./receive-budget.ts";
 import type { RequestHead } from "./request-head.ts";
-import { Sender, type UnsentBytes } from "./sender.ts";
+import { Sender } from "./sender.ts";
 import type { Stream } from "./stream.ts";
 import { type OpenStreams, StreamTable } from "./stream-table.ts";
 
@@ -21,6 +22,15 @@ import { type OpenStreams, StreamTable } from "./stream-table.ts";
 const SETTINGS_MS = 10_000;
 /** A client that was told that its connection ends has this long to close it. */
 const LINGER_MS = 1000;
+
+/** While more response bytes than this wait, the connection produces no further responses. */
+const UNSENT_BYTES_MAX = 16 * 1024 * 1024;
+/** The same limit while the slow-client budget is exceeded. Clients that keep up with their responses stay below it. */
+const UNSENT_BYTES_FAIR = 65_536;
+/** Headers up to this size are part of a stream's fixed cost. */
+const ORDINARY_HEAD_BYTES = 2048;
+/** A connection whose input has taken this long is not read again before the next turn of the event loop. */
+const READ_SLICE_MS = 5;
 
 const KEEPALIVE_PING: Uint8Array = new Uint8Array(8);
 /** Asks whether the client has read that its connection ends. */
@@ -33,8 +43,6 @@ export interface ConnectionHost {
   readonly headerListBytesMax: number;
   readonly keepalive: KeepaliveTimes;
   /** Kept by the connections. */
-  readonly held: HeldBytes;
-  readonly unsent: UnsentBytes;
   readonly open: OpenStreams;
   /** What of those a client may have; undefined: all. */
   readonly placesOf: ((socket: Socket) => Places | undefined) | undefined;
@@ -54,15 +62,22 @@ export class Connection implements FrameContext {
   readonly budget: ReceiveBudget;
   readonly client: ClientIdentity;
   readonly headerListBytesMax: number;
+  readonly account: Account | undefined;
+  /** The size of responses that have been built but have not reached the sender yet. */
+  reservedBytes = 0;
   now: number;
+  readonly #meter: Meter | undefined;
   readonly #host: ConnectionHost;
   readonly #handler: FrameHandler;
   readonly #reader: FrameReader;
   readonly #startedAt: number;
-  /** Calls that have not begun, because too much waits to be sent already. */
+  /** Work that waits until the connection is no longer overfull. */
   readonly #parked = new Map<Stream, () => void>();
   #isFlushPlanned = false;
   #isPaused = false;
+  #isYielding = false;
+  #readMs = 0;
+  #headBytes = 0;
   /** "draining": streams that are open may end, no new ones begin. */
   #state: "open" | "draining" | "over" = "open";
   /** The client has been told which streams are served to their end. */
@@ -75,11 +90,15 @@ export class Connection implements FrameContext {
     this.now = now;
     this.#startedAt = now;
     this.headerListBytesMax = host.headerListBytesMax;
-    this.sender = new Sender(socket, host.unsent);
+    this.sender = new Sender(socket);
     this.streams = new StreamTable(host.streamsMax, host.open, host.placesOf?.(socket));
     this.guard = new FloodGuard(now);
     this.keepalive = new Keepalive(host.keepalive, now);
-    this.budget = new ReceiveBudget(host.held);
+    this.budget = new ReceiveBudget();
+    this.account = accountOf(socket);
+    this.#meter = this.account?.meter(
+      () => this.#unsentBytes + socket.writableLength + this.budget.heldBytes + this.#headBytes,
+    );
     this.client = new ClientIdentity(socket);
     this.#handler = new FrameHandler(this);
     this.#reader = new FrameReader(this.#handler);
@@ -101,6 +120,18 @@ export class Connection implements FrameContext {
     socket.resume();
   }
 
+  /** Whether further responses should wait until the client has read earlier ones. */
+  get isOverfull(): boolean {
+    const bytes = this.#unsentBytes;
+    if (bytes <= UNSENT_BYTES_FAIR) return false;
+    this.#meter?.update();
+    return bytes > UNSENT_BYTES_MAX || this.account?.budget.isExceeded === true || this.socket.destroyed;
+  }
+
+  get #unsentBytes(): number {
+    return this.sender.queuedBytes + this.reservedBytes;
+  }
+
   /** Begins the work of a stream when fewer answers wait to be sent, if it is still there. */
   park(stream: Stream, work: () => void): void {
     this.#parked.set(stream, work);
@@ -114,7 +145,12 @@ export class Connection implements FrameContext {
   }
 
   accept(id: number, head: RequestHead | undefined): Stream {
-    return this.#host.accept(this, id, head);
+    const stream = this.#host.accept(this, id, head);
+    if (head !== undefined && head.bytes > ORDINARY_HEAD_BYTES) {
+      stream.headBytes = head.bytes;
+      this.#headBytes += head.bytes;
+    }
+    return stream;
   }
 
   remove(stream: Stream, mayHear: boolean): void {
@@ -122,6 +158,7 @@ export class Connection implements FrameContext {
     stream.isClosed = true;
     this.streams.delete(stream);
     this.#parked.delete(stream);
+    this.#headBytes -= stream.headBytes;
     this.sender.forget(stream);
     if (stream.heldBytes > 0) stream.release(stream.heldBytes);
     if (mayHear) this.streams.remember(stream.id);
@@ -158,6 +195,8 @@ export class Connection implements FrameContext {
       this.#fail(new ConnectionError(ErrorCode.settingsTimeout, "no SETTINGS came"));
       return;
     }
+    // Other connections may have freed the budget.
+    if (this.#parked.size > 0) this.wake();
     const due = this.keepalive.due(now);
     if (due === "close") this.destroy();
     else if (due === "ping") {
@@ -188,6 +227,19 @@ export class Connection implements FrameContext {
     }
     this.#isFlushPlanned = wasPlanned;
     if (!wasPlanned) this.#flush();
+    this.#readMs += performance.now() - this.now;
+    if (this.#readMs >= READ_SLICE_MS) this.#yield();
+  }
+
+  /** Lets other connections run. libuv would otherwise deliver up to 2 MiB from this one in a single turn. */
+  #yield(): void {
+    this.#readMs = 0;
+    this.#isYielding = true;
+    this.socket.pause();
+    setImmediate(() => {
+      this.#isYielding = false;
+      if (!this.#isPaused) this.socket.resume();
+    });
   }
 
   #flush(): void {
@@ -201,6 +253,7 @@ export class Connection implements FrameContext {
       this.#unpark();
     } while (sender.canPump || sender.output.pendingBytes > 0);
     this.#isFlushPlanned = false;
+    this.#meter?.update();
     if (socket.writableLength === 0) guard.isRead();
     // TLS says later what has left, and only a socket that was full says when it is empty.
     else if (guard.isUnread && socket.writableNeedDrain && !this.#isPaused) {
@@ -213,14 +266,14 @@ export class Connection implements FrameContext {
     this.guard.isRead();
     if (this.#isPaused && this.#state !== "over") {
       this.#isPaused = false;
-      this.socket.resume();
+      if (!this.#isYielding) this.socket.resume();
     }
     this.#flush();
   }
 
   #unpark(): void {
     for (const [stream, work] of this.#parked) {
-      if (!this.sender.isAlmostEmpty) return;
+      if (this.isOverfull) return;
       this.#parked.delete(stream);
       work();
     }

@@ -24,8 +24,8 @@ export class FloodGuard {
   }
 
   /** A stream was reset, by the client or for what it did. */
-  reset(now: number): void {
-    if (!this.#resets.take(now)) throw calm("too many streams were reset");
+  reset(now: number, cost = 1): void {
+    if (!this.#resets.take(now, cost)) throw calm("too many streams were reset");
   }
 
   /** @param cost In frames of the cheapest kind. */

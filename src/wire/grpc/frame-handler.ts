@@ -18,6 +18,7 @@ import type { StreamTable } from "./stream-table.ts";
 const CONNECTION_WINDOW = 4 * 1024 * 1024;
 /** SETTINGS may make all streams be looked at. */
 const SETTINGS_COST = 10;
+const STREAMS_PER_COST = 100;
 const RST_STREAM_BYTES: number = FRAME_HEAD_BYTES + 4;
 
 /** The connection, as far as its frames concern it. */
@@ -208,7 +209,7 @@ export class FrameHandler implements FrameSink {
       this.#idleFrame();
       return;
     }
-    guard.reset(now);
+    guard.reset(now, stream.resetCost);
     this.#context.remove(stream, false);
     stream.lost();
   }
@@ -217,11 +218,12 @@ export class FrameHandler implements FrameSink {
     if (streamId !== 0) throw failure("SETTINGS on a stream");
     if ((flags & Flag.ack) !== 0) {
       expectBytes(payload, 0, "an acknowledgement of SETTINGS");
+      this.#idleFrame();
       return;
     }
     this.hasSettings = true;
     const { sender, guard, streams, now } = this.#context;
-    guard.idleFrame(now, SETTINGS_COST);
+    guard.idleFrame(now, SETTINGS_COST + streams.size / STREAMS_PER_COST);
     const { headerTableSize, initialWindowSize, maxFrameSize } = readSettings(payload);
     if (headerTableSize !== undefined) sender.encoder.limitTable(headerTableSize);
     if (maxFrameSize !== undefined) sender.setFrameBytesMax(maxFrameSize);
@@ -285,7 +287,7 @@ export class FrameHandler implements FrameSink {
   /** The client has made a mistake on a stream. */
   #resetFor(stream: Stream, code: ErrorCode): void {
     const { guard, now } = this.#context;
-    guard.reset(now);
+    guard.reset(now, stream.resetCost);
     guard.answered(RST_STREAM_BYTES);
     stream.reset(code);
     stream.lost();

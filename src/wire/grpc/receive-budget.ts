@@ -9,12 +9,6 @@ const HELD_BYTES_MAX = 64 * 1024 * 1024;
 /** Long messages under way on one connection; more wait until there is room. */
 const LONG_MESSAGE_BYTES_MAX = 32 * 1024 * 1024;
 
-/** Received and not consumed, of all connections. */
-export interface HeldBytes {
-  bytes: number;
-  readonly bytesMax: number;
-}
-
 /** One that has room set aside, or waits for it. */
 export interface LongMessage {
   readonly bytes: number;
@@ -23,26 +17,23 @@ export interface LongMessage {
 
 /** Of one connection. */
 export class ReceiveBudget {
-  readonly #all: HeldBytes;
   #held = 0;
   #long = 0;
   /** The first has its turn next. */
   readonly #waiting = new Set<LongMessage>();
 
-  constructor(all: HeldBytes) {
-    this.#all = all;
+  get heldBytes(): number {
+    return this.#held;
   }
 
   /** @returns false: it is too much; it counts until `release` all the same. */
   hold(bytes: number): boolean {
     this.#held += bytes;
-    this.#all.bytes += bytes;
-    return this.#held <= HELD_BYTES_MAX && this.#all.bytes <= this.#all.bytesMax;
+    return this.#held <= HELD_BYTES_MAX;
   }
 
   release(bytes: number): void {
     this.#held -= bytes;
-    this.#all.bytes -= bytes;
   }
 
   /**

@@ -13,6 +13,8 @@ export interface RequestHead {
   /** All but the pseudo-headers: names and values in turn, in the client's order. */
   readonly fields: readonly string[];
   readonly contentLength: number | undefined;
+  /** The size of all headers (RFC 9113 §6.5.2). */
+  readonly bytes: number;
   /** undefined: no gRPC. */
   readonly grpc: GrpcHead | undefined;
 }
@@ -78,8 +80,14 @@ export function readHead(headers: readonly string[]): RequestHead | undefined {
     authority,
     fields,
     contentLength: length === undefined ? undefined : Number(length),
+    bytes: headerListBytes(headers),
     grpc: readGrpc(method, fields),
   };
+}
+
+/** @param headers Names and values in turn. @returns their lengths plus 32 bytes a pair (RFC 9113 §6.5.2). */
+export function headerListBytes(headers: readonly string[]): number {
+  return headers.reduce((bytes, text) => bytes + text.length + 16, 0);
 }
 
 /** @returns the values of a header, in their order. @param name In lower case. */

@@ -15,18 +15,8 @@ const SOCKET_BYTES_MAX = 524_288;
 const DATA_FRAME_BYTES_MAX = 65_536;
 /** What an answer costs to keep besides its bytes, about. */
 const OVERHEAD_BYTES = 256;
-
-/** Unsent answers of one connection from which on new calls wait, and up to which they have waited enough. */
-const UNSENT_BYTES_MAX = 16 * 1024 * 1024;
-const UNSENT_BYTES_LOW = 8 * 1024 * 1024;
-/** When all connections together have too much, those wait that have more than this: slow clients hold up each other only. */
-const UNSENT_BYTES_FAIR = 65_536;
-
-/** Unsent answers of all connections. */
-export interface UnsentBytes {
-  bytes: number;
-  readonly bytesMax: number;
-}
+/** A larger message counts as this size, so that a single huge response always fits into the slow-client budget. */
+const PIECE_COST_MAX = 512 * 1024 * 1024;
 
 /** A stream's sending side. */
 export interface OutStream {
@@ -65,31 +55,15 @@ export class Sender {
   /** Streams that have something to send, as far as they know; the first has its turn next. */
   readonly #waiting = new Set<OutStream>();
   readonly #socket: Writable;
-  readonly #unsent: UnsentBytes;
   #queuedBytes = 0;
 
-  constructor(socket: Writable, unsent: UnsentBytes) {
+  constructor(socket: Writable) {
     this.#socket = socket;
-    this.#unsent = unsent;
   }
 
   /** Of all streams that wait, with what each costs besides. */
   get queuedBytes(): number {
     return this.#queuedBytes;
-  }
-
-  /** So much waits that new calls should rather not be begun. */
-  get isOverfull(): boolean {
-    const { bytes, bytesMax } = this.#unsent;
-    return (
-      this.#queuedBytes > UNSENT_BYTES_MAX || (bytes > bytesMax && this.#queuedBytes > UNSENT_BYTES_FAIR)
-    );
-  }
-
-  /** So little waits that calls that were not begun may be. */
-  get isAlmostEmpty(): boolean {
-    const { bytes, bytesMax } = this.#unsent;
-    return this.#queuedBytes <= (bytes > bytesMax ? UNSENT_BYTES_FAIR : UNSENT_BYTES_LOW);
   }
 
   /** The socket has more than it should: data has to wait for its `drain`. */
@@ -152,7 +126,8 @@ export class Sender {
     const { out } = stream;
     out.isOver = true;
     this.#waiting.delete(stream);
-    this.#count(-out.queuedBytes - overheadOf(out));
+    this.#count(-overheadOf(out));
+    for (const piece of out.queue) this.#count(-costOf(piece));
     out.queue.length = 0;
     out.queuedBytes = 0;
     out.headers = undefined;
@@ -257,12 +232,11 @@ export class Sender {
     if (bytes.length === 0) return;
     stream.out.queue.push(bytes);
     stream.out.queuedBytes += bytes.length;
-    this.#wait(stream, bytes.length);
+    this.#wait(stream, costOf(bytes));
   }
 
   #count(bytes: number): void {
     this.#queuedBytes += bytes;
-    this.#unsent.bytes += bytes;
   }
 
   #wait(stream: OutStream, bytes: number): void {
@@ -290,6 +264,7 @@ export class Sender {
       out.from += piece.length;
       if (out.from < first.length) break;
       out.from = 0;
+      this.#count(-costOf(first));
       done++;
       if (left === 0) break;
     }
@@ -297,7 +272,6 @@ export class Sender {
     this.#window -= bytes;
     out.used += bytes;
     out.queuedBytes -= bytes;
-    this.#count(-bytes);
     return bytes;
   }
 
@@ -327,6 +301,11 @@ export class Sender {
       type = FrameType.continuation;
     }
   }
+}
+
+/** A piece stays in memory until its last byte has been sent. */
+function costOf(piece: Uint8Array): number {
+  return Math.min(piece.length, PIECE_COST_MAX) + OVERHEAD_BYTES;
 }
 
 function overheadOf(out: OutState): number {

@@ -8,7 +8,8 @@ import { assert } from "../../lib/assert.ts";
 import type { Places } from "../../lib/client-places.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
-import { BridgedRequest, createBridge } from "./bridged-request.ts";
+import { Bridge } from "./bridge.ts";
+import { BridgedRequest } from "./bridged-request.ts";
 import { type CallHost, GrpcCall, type ServedMethod } from "./call.ts";
 import { Connection, type ConnectionHost } from "./connection.ts";
 import { Deadlines } from "./deadlines.ts";
@@ -55,12 +56,6 @@ export interface GrpcServer {
 const STREAMS_MAX = 65_536;
 /** Open on all of them. */
 const ALL_STREAMS_MAX = 1_000_000;
-/** Received and not consumed, of all connections. */
-const HELD_BYTES_MAX = 1024 * 1024 * 1024;
-/** Answers that wait for slow clients, of all connections, from which on those wait longer that have any. */
-const UNSENT_BYTES_MAX = 512 * 1024 * 1024;
-/** Open requests that are no gRPC: each has a connection of HTTP/1.1 for itself, within this process. */
-const BRIDGED_MAX = 1000;
 /** Of a request's headers, as SETTINGS_MAX_HEADER_LIST_SIZE counts them: tokens may be long. */
 const HEADER_LIST_BYTES_MAX = 65_536;
 /** How often connections are looked at for pings that are due, at most. */
@@ -74,8 +69,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
   const logger = options.logger.named("grpc/server");
   const connections = new Set<Connection>();
   const calls = callHost(options);
-  const bridge = options.fallback && createBridge(options.fallback, HEADER_LIST_BYTES_MAX);
-  const bridged = { open: 0 };
+  const bridge = options.fallback && new Bridge(options.fallback, HEADER_LIST_BYTES_MAX);
   const warnOfClient = throttledLog((msg, fields) => logger.warn(msg, fields));
   let looking: NodeJS.Timeout | undefined;
   let closed: (() => void) | undefined;
@@ -86,15 +80,13 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
     if (grpc !== undefined) return new GrpcCall(connection, id, head, grpc, calls, performance.now());
     if (bridge === undefined) return new RefusedRequest(connection, id, notGrpc(head));
     if (head.method === "CONNECT") return new RefusedRequest(connection, id, NO_TUNNEL);
-    if (bridged.open >= BRIDGED_MAX) return new RefusedRequest(connection, id, BUSY);
-    return new BridgedRequest(connection, id, head, bridge, bridged);
+    if (!bridge.hasRoomFor(connection)) return new RefusedRequest(connection, id, BUSY);
+    return new BridgedRequest(connection, id, head, bridge);
   };
   const host: ConnectionHost = {
     streamsMax: Math.min(limits.concurrentStreamsMax, STREAMS_MAX),
     headerListBytesMax: HEADER_LIST_BYTES_MAX,
     keepalive,
-    held: { bytes: 0, bytesMax: HELD_BYTES_MAX },
-    unsent: { bytes: 0, bytesMax: UNSENT_BYTES_MAX },
     open: { streams: 0, streamsMax: ALL_STREAMS_MAX },
     placesOf: options.placesOf,
     accept,

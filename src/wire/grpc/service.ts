@@ -38,6 +38,16 @@ export interface Call {
   setHeader(name: string, value: string): void;
   /** Metadata after the answer, beside the status. */
   setTrailer(name: string, value: string): void;
+  /** Absent where a call has its connection to itself, as in the JSON gateway. */
+  readonly flow?: ResponseFlow;
+}
+
+/** Lets a handler delay a large response until the client has read the earlier responses on its connection. */
+export interface ResponseFlow {
+  /** After false, a stream's `onDrain` listener is called when there is room again. */
+  checkRoom(): boolean;
+  /** Builds a unary response as soon as there is room for it. Rejects if the call is cancelled first. */
+  whenRoom<T>(build: () => T | Promise<T>): T | Promise<T>;
 }
 
 /**

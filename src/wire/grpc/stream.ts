@@ -17,12 +17,19 @@ export abstract class Stream implements OutStream {
   heldBytes = 0;
   /** Of the body, as far as it has come, to compare with content-length. */
   bodyBytes = 0;
+  /** The size of unusually large headers, which count as the connection's debt while the stream is open. */
+  headBytes = 0;
   readonly contentLength: number | undefined;
 
   constructor(connection: Connection, id: number, contentLength: number | undefined) {
     this.connection = connection;
     this.id = id;
     this.contentLength = contentLength;
+  }
+
+  /** The work that a reset wastes, in gRPC calls. */
+  get resetCost(): number {
+    return 1;
   }
 
   /** It is one of the connection's now, and may be answered. */

@@ -6,8 +6,10 @@ import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { assert } from "../../lib/assert.ts";
+import { Http1Meter, MeteredResponse } from "../../lib/http1-meter.ts";
 import type { LogFields, Logger } from "../../lib/logger.ts";
 import { http } from "../../lib/node-http.ts";
+import type { SlowClientBudget } from "../../lib/slow-client-budget.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
 import type { ServerTls } from "../pki/tls.ts";
 import { holdToDeadlines } from "./deadlines.ts";
@@ -53,6 +55,8 @@ export interface DoorOptions {
   /** Asked for each connection as it comes; false: it is closed at once. */
   readonly admits?: (socket: Socket) => boolean;
   readonly limits: DoorLimits;
+  /** Charged with the bytes that wait for these connections. Connections between members have their own limits. */
+  readonly budget?: SlowClientBudget | undefined;
   /** HTTP/1.1; undefined: such connections are closed. */
   readonly onRequest: ((incoming: IncomingMessage, outgoing: ServerResponse) => void) | undefined;
   /**
@@ -95,7 +99,7 @@ const PROBE_MS = 30_000;
 
 /** @throws EnvironmentError when the address cannot be listened on. */
 export async function openDoor(options: DoorOptions): Promise<Door> {
-  const { limits, tls, plain, onHttp2, logger } = options;
+  const { limits, tls, plain, onHttp2, budget, logger } = options;
   const refusalOf = options.refusal ?? plainRefusal;
   const sockets = new Set<Socket>();
   /** Of those, the ones on which nothing was asked yet, not even in which protocol. */
@@ -114,6 +118,7 @@ export async function openDoor(options: DoorOptions): Promise<Door> {
     {
       ...(options.webSockets === true && CHOOSES_UPGRADES),
       ...(options.endsEmptyBodies === true && OPTIMIZE_EMPTY_REQUESTS),
+      ServerResponse: MeteredResponse,
       maxHeaderSize: limits.headerBytesMax,
       headersTimeout: limits.headersMs,
       requestTimeout: limits.requestMs,
@@ -147,11 +152,13 @@ export async function openDoor(options: DoorOptions): Promise<Door> {
       return;
     }
     holdToDeadlines(socket, { ...limits, reading: () => isWaiting(reading.get(socket)) });
+    if (budget !== undefined) Http1Meter.attach(socket, budget.open(socket));
     http1(socket);
     // Looking at the first bytes has paused it; TLS and HTTP/2 take what is there, and then the handle below.
     socket.resume();
   };
   const serveHttp2 = (socket: Socket): void => {
+    budget?.open(socket);
     if (onHttp2 === undefined) socket.destroy();
     else onHttp2(socket);
   };

@@ -6,6 +6,7 @@
  * no gRPC, too: so it also gets those who have not acknowledged yet, and may never before they have their answer (kdig).
  */
 import type { Socket } from "node:net";
+import { accountOf } from "../../lib/slow-client-budget.ts";
 import { HeadCache } from "../grpc/head-cache.ts";
 import { HeaderBlock } from "../grpc/header-block.ts";
 import {
@@ -62,11 +63,13 @@ export function splitHttp2(options: SplitOptions): Http2Split {
 /** @returns what ends the connection, as long as nothing was asked. */
 function look(socket: Socket, { grpc, http, headersMs }: SplitOptions, decided: () => void): () => void {
   const first = new FirstRequest();
+  const meter = accountOf(socket)?.meter(() => socket.bytesRead);
   let isSettingsSent = false;
   const forget = (): void => {
     clearTimeout(timer);
     clearTimeout(hesitating);
     socket.off("data", onData).off("end", drop).off("error", drop).off("close", forget);
+    meter?.close();
     decided();
   };
   const drop = (): void => {

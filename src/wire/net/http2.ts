@@ -1,6 +1,6 @@
 /**
  * HTTP/2 for connections that ask for it, with bounds that hold per connection as HTTP/1.1's do. Framing, header
- * compression and flow control are node:http2's, and so are its guards: rapid resets, CONTINUATION floods, unread
+ * compression and flow control are node:http2's, and so are its guards: CONTINUATION floods, unread
  * SETTINGS and PING acknowledgements and invalid frames each end the connection.
  */
 import {
@@ -13,20 +13,33 @@ import {
   type ServerHttp2Stream,
 } from "node:http2";
 import type { Socket } from "node:net";
-import type { Places } from "../../lib/client-places.ts";
+import { LRUCache } from "lru-cache";
+import { clientKey, type Places } from "../../lib/client-places.ts";
 import type { Logger } from "../../lib/logger.ts";
+import { accountOf } from "../../lib/slow-client-budget.ts";
+import { Allowance } from "../grpc/allowance.ts";
+import { INITIAL_WINDOW } from "../grpc/http2.ts";
+import { headerListBytes } from "../grpc/request-head.ts";
 
 /** Requests of one connection that are being answered; RFC 9113 §6.5.2 asks for no fewer. Polls count, too. */
 const STREAMS_MAX = 100;
 /** Streams, compression tables and unsent answers of one connection; above it, new requests on it are refused. */
 const SESSION_MEGABYTES_MAX = 4;
-/** Of a name and its value. */
-const HEADER_OVERHEAD_BYTES = 32;
+/**
+ * Requests that one client may abandon, on all its connections: at once, and per second. node:http2 builds a stream for
+ * each, and its own limit starts again with every connection.
+ */
+const ABANDONED = { burst: 500, perSecond: 50 } as const;
+/** The clients whose abandoned requests are counted, and how long one over the limit is remembered. */
+const CLIENTS = { max: 10_000, ttl: 60_000 } as const;
 /** A client that was told that its connection ends has this long to close it. */
 const LINGER_MS = 2000;
 
 export interface Http2Options {
-  readonly onRequest: (incoming: Http2ServerRequest, outgoing: Http2ServerResponse) => void;
+  /** May return a promise, which resolves when the response has been written. */
+  readonly onRequest: (incoming: Http2ServerRequest, outgoing: Http2ServerResponse) => unknown;
+  /** Takes the new connections of a client that has abandoned too many requests. It must handle resets cheaply. */
+  readonly onFlood?: (socket: Socket) => void;
   /** Requests being answered, of all connections; more are refused in the way that says: ask again (RFC 9113 §8.7). */
   readonly requestsMax: number;
   /** What of those the client at the other end of a connection may have, on all of its; undefined: all. */
@@ -54,7 +67,18 @@ export interface Http2 {
 
 export function createHttp2(options: Http2Options): Http2 {
   let requests = 0;
-  const placesOf = new WeakMap<Http2Session, Places>();
+  const connections = new WeakMap<Http2Session, { socket: Socket; places: Places | undefined }>();
+  const allowances = new LRUCache<string, Allowance>(CLIENTS);
+  const flooders = new LRUCache<string, true>(CLIENTS);
+  /** @returns false if the client has abandoned too many requests. */
+  const countAbandoned = (client: string): boolean => {
+    const now = performance.now();
+    const allowance = allowances.get(client) ?? new Allowance(ABANDONED.burst, ABANDONED.perSecond, now);
+    allowances.set(client, allowance);
+    if (allowance.take(now)) return true;
+    flooders.set(client, true);
+    return false;
+  };
   // Never listens: connections are handed to it.
   const server = createServer(
     {
@@ -65,20 +89,22 @@ export function createHttp2(options: Http2Options): Http2 {
     (incoming, outgoing) => {
       const { stream } = outgoing;
       // node holds a client to the announced size only from when it has acknowledged it.
-      if (sizeOf(incoming.rawHeaders) > options.headerBytesMax) {
+      if (headerListBytes(incoming.rawHeaders) > options.headerBytesMax) {
         stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
         return;
       }
-      const places = stream.session && placesOf.get(stream.session);
+      const { socket, places } = (stream.session && connections.get(stream.session)) ?? {};
       if (requests >= options.requestsMax || places?.take() === false) {
         stream.close(constants.NGHTTP2_REFUSED_STREAM);
       } else {
         requests++;
+        const meter = socket && accountOf(socket)?.meter(() => debtOf(stream));
         stream.once("close", () => {
           requests--;
           places?.leave();
+          meter?.close();
         });
-        options.onRequest(incoming, outgoing);
+        void Promise.resolve(options.onRequest(incoming, outgoing)).then(() => meter?.update());
       }
     },
   );
@@ -88,12 +114,22 @@ export function createHttp2(options: Http2Options): Http2 {
   let closing = false;
   return {
     serve(socket) {
+      const client = clientKey(socket.remoteAddress ?? "");
+      if (options.onFlood !== undefined && flooders.has(client)) {
+        options.onFlood(socket);
+        return;
+      }
       // A client that has said all cannot be told anything either: HTTP/2 has no use for half a connection.
       socket.allowHalfOpen = false;
       const begin = (session: ServerHttp2Session): void => {
-        const places = options.placesOf?.(socket);
-        if (places !== undefined) placesOf.set(session, places);
+        connections.set(session, { socket, places: options.placesOf?.(socket) });
         const retire = watch(session, socket, options);
+        session.on("stream", (stream) =>
+          stream.once("close", () => {
+            const isAbandoned = stream.aborted || stream.rstCode !== constants.NGHTTP2_NO_ERROR;
+            if (isAbandoned && !countAbandoned(client)) retire();
+          }),
+        );
         retirements.add(retire);
         socket.once("close", () => retirements.delete(retire));
         if (closing) retire();
@@ -110,9 +146,9 @@ export function createHttp2(options: Http2Options): Http2 {
   };
 }
 
-/** @param rawHeaders Names and values in turn. @returns bytes, as RFC 9113 §6.5.2 counts them. */
-function sizeOf(rawHeaders: readonly string[]): number {
-  return rawHeaders.reduce((bytes, text) => bytes + text.length + HEADER_OVERHEAD_BYTES / 2, 0);
+/** node:http2 does not count the bytes that a stream has received, so an unfinished body counts as a full window. */
+function debtOf(stream: ServerHttp2Stream): number {
+  return stream.writableLength + (stream.endAfterHeaders || stream.readableEnded ? 0 : INITIAL_WINDOW);
 }
 
 /** Sees to it that a connection ends when nothing is asked on it. @returns ends it as soon as all is answered. */

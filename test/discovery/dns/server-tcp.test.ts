@@ -1,6 +1,6 @@
 /** What TCP clients do, and what they may do: RFC 7766, and abuse. */
 import { once } from "node:events";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import {
   type AnswerStream,
@@ -8,6 +8,8 @@ import {
   TCP_LIMITS,
   type TcpServer,
 } from "../../../src/discovery/dns/server-tcp.ts";
+import { silentLogger } from "../../../src/lib/logger.ts";
+import { SlowClientBudget } from "../../../src/lib/slow-client-budget.ts";
 import { TcpClient, withLength } from "./support/ask.ts";
 
 interface Running {
@@ -255,4 +257,14 @@ test("closing answers what is in flight, and cuts off who does not go", async ()
   expect(await stubborn.next()).toBeUndefined();
   await closed;
   expect(tcp.connections).toBe(0);
+});
+
+test("unread replies count against the slow-client budget", async () => {
+  const budget = new SlowClientBudget({ softBytes: 1000, hardBytes: 1000 }, silentLogger);
+  const { tcp } = await serve(() => Buffer.alloc(60_000), { budget, idleMs: 3_600_000 });
+  const socket = connect((tcp.server.address() as AddressInfo).port, "127.0.0.1").on("error", () => {});
+  onTestFinished(() => void socket.destroy());
+  await once(tcp.server, "connection");
+  socket.write(Buffer.concat(Array.from({ length: 1000 }, (_, at) => withLength(numbered(at)))));
+  await expect.poll(() => tcp.connections).toBe(0);
 });

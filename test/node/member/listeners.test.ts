@@ -101,7 +101,7 @@ describe("plans", () => {
     await expect(openPeerDoors(secure, NO_TLS, SERVING, silentLogger)).rejects.toThrow(
       "cannot listen on TLS for https://127.0.0.1:1: KeyFile and CertFile are not presented",
     );
-    await expect(openMetricsDoors(secure, NO_TLS, SERVING.onRequest, silentLogger)).rejects.toThrow(
+    await expect(openMetricsDoors(secure, NO_TLS, SERVING, silentLogger)).rejects.toThrow(
       "client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url",
     );
   });
@@ -147,9 +147,7 @@ test("when one of several addresses fails, none is left open", async () => {
 test("peers and metrics", async () => {
   const flags = ["--listen-peer-urls=http://127.0.0.1:0", "--listen-metrics-urls=http://127.0.0.1:0"];
   const [peer = ""] = await kept(openPeerDoors(config(...flags), NO_TLS, SERVING, silentLogger));
-  const [metrics = ""] = await kept(
-    openMetricsDoors(config(...flags), NO_TLS, SERVING.onRequest, silentLogger),
-  );
+  const [metrics = ""] = await kept(openMetricsDoors(config(...flags), NO_TLS, SERVING, silentLogger));
   expect(await answerOf(peer, GET)).toContain("h1 /a");
   expect(await answerOf(metrics, GET)).toContain("h1 /a");
   expect(await answerOf(metrics, PREFACE)).toBe("");

@@ -1,7 +1,7 @@
 /** What a proxy answers itself, and what it says of the members' answers. */
 import { type AddressInfo, connect, createServer } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { createBodies } from "../../../src/tools/proxy/body.ts";
+import { BODY_BYTES_MAX } from "../../../src/tools/proxy/body.ts";
 import { deadUrl, exchange, openMember, openProxy, type TestProxy } from "./support.ts";
 
 const CORS = {
@@ -278,27 +278,13 @@ describe("bodies", () => {
 
   test("one that is too long is refused, and nothing is sent on", async () => {
     const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
-    const { url } = await openProxy([member.url], { bodies: createBodies(1000, 10_000) });
-    expect(await put(url, 1000)).toEqual([200, "got"]);
-    expect(await put(url, 1001)).toEqual([
+    const { url } = await openProxy([member.url]);
+    expect(await put(url, BODY_BYTES_MAX)).toEqual([200, "got"]);
+    expect(await put(url, BODY_BYTES_MAX + 1)).toEqual([
       413,
       '{"message":"httpproxy: the request body is longer than 33554432 bytes"}',
     ]);
     expect(member.seen).toHaveLength(1);
-  });
-
-  test("all together have a bound, which is free again afterwards", async () => {
-    const arrived = Promise.withResolvers<() => void>();
-    const member = await openMember((_incoming, outgoing) => arrived.resolve(() => outgoing.end("got")));
-    const { url } = await openProxy([member.url], { bodies: createBodies(1000, 1000) });
-    const first = put(url, 900);
-    const release = await arrived.promise;
-    expect(await put(url, 200)).toEqual([
-      503,
-      '{"message":"httpproxy: too many request bodies are under way; ask again"}',
-    ]);
-    release();
-    expect(await first).toEqual([200, "got"]);
   });
 
   test("one that breaks off is not sent on", async () => {

@@ -4,7 +4,6 @@ import { type AddressInfo, connect, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
 import { silentLogger } from "../../../src/lib/logger.ts";
 import { createAccess } from "../../../src/node/api/http/access.ts";
-import { type Bodies, createBodies } from "../../../src/tools/proxy/body.ts";
 import { connectTo } from "../../../src/tools/proxy/connect.ts";
 import type { Endpoint } from "../../../src/tools/proxy/endpoints.ts";
 import { createHandler } from "../../../src/tools/proxy/handler.ts";
@@ -66,7 +65,6 @@ export interface TestProxy {
 }
 
 export interface TestProxyOptions extends Partial<Omit<UpstreamOptions, "tls">> {
-  readonly bodies?: Bodies;
   readonly isReadonly?: boolean;
 }
 
@@ -82,7 +80,7 @@ export async function openProxy(urls: readonly string[], options: TestProxyOptio
           return { url, fail: () => failed.push(text) };
         }),
   };
-  const { bodies = createBodies(), isReadonly = false } = options;
+  const { isReadonly = false } = options;
   const tls = { options: () => ({}) };
   const timeouts = { dialTimeoutMs: 1000, writeTimeoutMs: 5000, readTimeoutMs: 0, ...options };
   const upstream = createUpstream({ tls, ...timeouts });
@@ -94,7 +92,7 @@ export async function openProxy(urls: readonly string[], options: TestProxyOptio
     logger: silentLogger,
   });
   const onRequest = createHandler({
-    forward: createForward({ endpoints, upstream, bodies, metrics, logger: silentLogger }),
+    forward: createForward({ endpoints, upstream, metrics, logger: silentLogger }),
     endpoints,
     access: createAccess(["*"], []),
     metrics,

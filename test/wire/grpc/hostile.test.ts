@@ -16,6 +16,7 @@ import {
   grpcHeaders,
   HELLO,
   headers,
+  httpHeaders,
   message,
   rstStream,
   settings,
@@ -152,6 +153,7 @@ test("an HPACK bomb and a long list of headers are refused, and the connection g
 
 test.each([
   ["SETTINGS", () => settings([Setting.initialWindowSize, 1])],
+  ["SETTINGS acknowledgements", () => frame(FrameType.settings, Flag.ack)],
   ["PRIORITY", () => frame(FrameType.priority, 0, 1, "0000000000")],
   ["frames of no kind", () => frame(200)],
   ["GOAWAY", () => frame(FrameType.goAway, 0, 0, "0000000000000000")],
@@ -396,4 +398,43 @@ test("a stream whose client is gone is told so", async () => {
   await expect.poll(() => lost).toEqual(["context canceled"]);
   client.socket.destroy();
   await expect.poll(() => lost).toHaveLength(2);
+});
+
+const get = (id: number, path: string): Buffer => headers(id, httpHeaders("GET", path), true);
+
+test("HTTP requests that are reset at once never reach their handler", async () => {
+  const paths: unknown[] = [];
+  const { port } = await serve({ fallback: ({ url }, outgoing) => outgoing.end(String(paths.push(url))) });
+  const client = await RawClient.connect(port);
+  const pairs = Array.from({ length: 200 }, (_, at) => [get(odd(at), "/reset"), rstStream(odd(at))]);
+  client.send(...pairs.flat(), get(odd(200), "/wanted"));
+  await client.until(({ streamId, isLast }) => streamId === odd(200) && isLast);
+  expect(paths).toEqual(["/wanted"]);
+});
+
+test("connections full of waiting HTTP requests neither delay nor lock out another connection", async () => {
+  let started = 0;
+  const { port } = await serve({
+    fallback({ url }, outgoing) {
+      if (url === "/wait") started++;
+      else outgoing.end();
+    },
+  });
+  for (const greedy of [await RawClient.connect(port), await RawClient.connect(port)]) {
+    greedy.send(...Array.from({ length: 1000 }, (_, at) => get(odd(at), "/wait")));
+    await greedy.settled();
+  }
+  const client = await RawClient.connect(port);
+  client.send(get(1, "/health"));
+  const response = await client.until(({ type }) => type === "headers");
+  expect(response.headers.slice(0, 2)).toEqual([":status", "200"]);
+  expect(started).toBeLessThan(2000);
+});
+
+test("empty messages that nobody reads do not reopen the stream's window", async () => {
+  const client = await RawClient.connect((await serve()).port);
+  client.send(headers(1, grpcHeaders("Stuck")));
+  client.send(...Array.from({ length: 6 }, () => data(1, Buffer.alloc(10_000), false)));
+  await client.settled();
+  expect(client.of("windowUpdate", 1)).toEqual([]);
 });

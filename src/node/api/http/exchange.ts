@@ -3,6 +3,7 @@ import type { IncomingMessage } from "node:http";
 import type { Http2ServerRequest } from "node:http2";
 import type { Socket } from "node:net";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
+import { BodyBuffer } from "../../../lib/body-buffer.ts";
 import type { Answer } from "./answer.ts";
 
 export interface Exchange {
@@ -74,21 +75,19 @@ export class NodeExchange implements Exchange {
       lost(new BodyLostError());
       return;
     }
-    let first = EMPTY;
-    let rest: Buffer[] | undefined;
+    const body = new BodyBuffer();
     let bytes = 0;
     let isOver = false;
     incoming.on("data", (chunk: Buffer) => {
       bytes += chunk.length;
       // What still comes is read and thrown away, so that the answer can be taken.
-      if (bytes > bytesMax) rest = undefined;
-      else if (first === EMPTY) first = chunk;
-      else (rest ??= [first]).push(chunk);
+      if (bytes > bytesMax) body.clear();
+      else body.push(chunk);
     });
     incoming.on("end", () => {
       isOver = true;
       if (bytes > bytesMax) done(undefined);
-      else done(rest === undefined ? first : Buffer.concat(rest));
+      else done(body.take());
     });
     const fail = (cause?: Error): void => {
       if (isOver) return;

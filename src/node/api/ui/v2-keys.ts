@@ -1,5 +1,6 @@
 /** The keys of the v2 API, for pages. Who may see them is asked of the same gate, by password or certificate. */
 
+import { deferred } from "../../../lib/deferred.ts";
 import type { TimeShare } from "../../../lib/time-share.ts";
 import type { Event } from "../../state/v2store/event.ts";
 import { V2_ERRORS, V2Error } from "../../state/v2store/v2-error.ts";
@@ -29,14 +30,9 @@ export function v2Keys(node: NodePort, { gate, keys, share }: V2Access, exchange
   const read = async (given: string): Promise<Event | undefined> => {
     const key = muxPath(given);
     if (!(await gate.mayAccessKey(as(exchange, "GET"), key, false))) throw unauthorized(exchange);
-    const found = await new Promise<Event | V2Error>((resolve, reject) =>
-      share.whenTime(() => {
-        try {
-          resolve(node.store.get(USERS_ROOT + key, false, true, nowNanoseconds()));
-        } catch (error) {
-          reject(error);
-        }
-      }),
+    const found = await deferred(
+      (run) => share.whenTime(run),
+      () => node.store.get(USERS_ROOT + key, false, true, nowNanoseconds()),
     );
     if (!(found instanceof V2Error)) return found;
     if (found.name === "keyNotFound") return undefined;

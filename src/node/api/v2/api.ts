@@ -21,7 +21,6 @@ import {
   redirect,
   type StreamAnswer,
 } from "../http/answer.ts";
-import { createBodyBudget } from "../http/body-budget.ts";
 import {
   BodyLostError,
   type Exchange,
@@ -95,7 +94,6 @@ export function createV2Api(options: V2ApiOptions): V2Api {
   const { node, enableV2, registry, gateway, ui, setLogLevel } = options;
   const logger = options.logger.named("v2http/client");
   const metrics = createApiMetrics(registry, node);
-  const bodies = createBodyBudget();
   const share = new TimeShare();
   const passwords = createPasswords(DEFAULT_COST, PASSWORD_REFUSALS);
   const store = createAuthStore(node, passwords, logger);
@@ -118,15 +116,15 @@ export function createV2Api(options: V2ApiOptions): V2Api {
     ["/version", createVersion(node)],
     ["/metrics", metricsPage],
     ["/debug/vars", createVars(node)],
-    ["/config/local/log", createLogLevel(setLogLevel, bodies, logger)],
+    ["/config/local/log", createLogLevel(setLogLevel, logger)],
     ["/health", enableV2 ? createHealth(v2Probe(node), health) : rangeHealth],
     ...(enableV2 ? [] : checks),
   ]);
   if (enableV2) {
     const { clusterId } = node;
-    const auth = createAuthRoutes({ store, gate, bodies, clusterId, logger });
+    const auth = createAuthRoutes({ store, gate, clusterId, logger });
     clientTable
-      .set("/v2/members/*", createMembers({ node, gate, bodies, logger }))
+      .set("/v2/members/*", createMembers({ node, gate, logger }))
       .set("/v2/machines", createMachines(node))
       .set(
         "/v2/stats/self",
@@ -144,7 +142,7 @@ export function createV2Api(options: V2ApiOptions): V2Api {
       .set("/v2/auth/roles/*", auth.roles)
       .set("/v2/auth/enable", auth.enable);
   } else clientTable.set("/v2/*", createV2Disabled(logger));
-  const keys = enableV2 ? createKeys({ node, gate, bodies, metrics, share, logger }) : undefined;
+  const keys = enableV2 ? createKeys({ node, gate, metrics, share, logger }) : undefined;
   const clientRoutes = createRoutes(clientTable);
   const metricsRoutes = createRoutes(
     new Map([["/metrics", metricsPage], ["/health", rangeHealth], ...checks]),

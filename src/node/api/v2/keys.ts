@@ -18,7 +18,6 @@ import {
   type StreamAnswer,
   v2ErrorAnswer,
 } from "../http/answer.ts";
-import { type BodyBudget, FORM_BYTES_MAX } from "../http/body-budget.ts";
 import type { Exchange } from "../http/exchange.ts";
 import { joinParameters, type Parameters, parseMediaType, parseParameters } from "../http/go-query.ts";
 import type { ApiMetrics } from "./api-metrics.ts";
@@ -30,6 +29,8 @@ import { nowNanoseconds } from "./now.ts";
 
 export const KEYS_PREFIX = "/v2/keys";
 const USERS_ROOT = "/1";
+/** Go's limit on a form (`net/http` maxFormSize). */
+const FORM_BYTES_MAX = 10 * 1024 * 1024;
 const FORM_TYPE = "application/x-www-form-urlencoded";
 const METHODS: ReadonlySet<string> = new Set(["HEAD", "GET", "PUT", "POST", "DELETE"]);
 const ALLOW = [...METHODS].join(",");
@@ -37,7 +38,6 @@ const ALLOW = [...METHODS].join(",");
 export interface KeysOptions {
   readonly node: NodePort;
   readonly gate: Gate;
-  readonly bodies: BodyBudget;
   readonly metrics: ApiMetrics;
   /** For reading directories: the tree does not know beforehand how long it takes. */
   readonly share: TimeShare;
@@ -52,7 +52,7 @@ type Fail = (error: unknown) => void;
 /** Calls `send` or `fail`. Callbacks are faster here than a promise for every step. */
 export type KeysHandler = (exchange: Exchange, send: Send, fail: Fail) => void;
 
-export function createKeys({ node, gate, bodies, metrics, share, logger }: KeysOptions): KeysHandler {
+export function createKeys({ node, gate, metrics, share, logger }: KeysOptions): KeysHandler {
   const clusterHeaders: Headers = ["X-Etcd-Cluster-Id", node.clusterId.toString(16)];
 
   const refuse = (error: V2Error): Answer => v2ErrorAnswer(error, clusterHeaders);
@@ -72,16 +72,15 @@ export function createKeys({ node, gate, bodies, metrics, share, logger }: KeysO
       proceed(exchange, method, { values: new Map(), error }, send, fail);
       return;
     }
-    const take = (body: Buffer | undefined | "busy"): void => {
-      if (body === "busy") send(internal(new ApiError("tooManyRequests", TOO_MANY_REQUESTS)));
-      else if (body === undefined) {
+    const take = (body: Buffer | undefined): void => {
+      if (body === undefined) {
         send(v2ErrorAnswer(TOO_LARGE, [...clusterHeaders, "Connection", "close"]));
       } else {
         const form = parseParameters(body.toString());
         proceed(exchange, method, error === undefined ? form : { ...form, error }, send, fail);
       }
     };
-    bodies.take(exchange, FORM_BYTES_MAX, catching(take, fail), fail);
+    exchange.readBody(FORM_BYTES_MAX, catching(take, fail), fail);
   };
 
   const proceed = (

@@ -1,8 +1,8 @@
 /** `PUT /config/local/log`, as etcd 3.4 has it. Source: etcd `etcdserver/api/etcdhttp/base.go` logHandleFunc. */
 import type { Logger, LogLevel } from "../../../lib/logger.ts";
 import { emptyAnswer, messageError, methodNotAllowed } from "../http/answer.ts";
-import { type BodyBudget, JSON_BYTES_MAX } from "../http/body-budget.ts";
 import type { Handler } from "../http/exchange.ts";
+import { readJsonBody } from "../http/json-body.ts";
 import { fieldOf, isObject, scanJson } from "./go-json-scan.ts";
 
 /** Names, letters and numbers of capnslog's levels, and ours in their place. */
@@ -29,14 +29,10 @@ const LEVELS: ReadonlyMap<string, LogLevel> = new Map<string, LogLevel>([
   ["5", "debug"],
 ]);
 
-export function createLogLevel(
-  setLogLevel: (level: LogLevel) => void,
-  bodies: BodyBudget,
-  logger: Logger,
-): Handler {
+export function createLogLevel(setLogLevel: (level: LogLevel) => void, logger: Logger): Handler {
   return async (exchange) => {
     if (exchange.method !== "PUT") return methodNotAllowed("PUT");
-    const body = await bodies.read(exchange, JSON_BYTES_MAX);
+    const body = await readJsonBody(exchange);
     const json = body instanceof Buffer ? scanJson(body.toString()) : undefined;
     if (json?.type !== "value" || (json.value !== null && !isObject(json.value)))
       return messageError(400, "Invalid json body");

@@ -12,8 +12,8 @@ import {
   messageError,
   methodNotAllowed,
 } from "../http/answer.ts";
-import { type BodyBudget, JSON_BYTES_MAX } from "../http/body-budget.ts";
 import type { Exchange, Handler } from "../http/exchange.ts";
+import { readJsonBody } from "../http/json-body.ts";
 import { parsePeerUrls } from "../peer-urls.ts";
 import type { Gate } from "./auth/gate.ts";
 import { fieldOf, isObject, type Json, kindOf, unmarshalJson } from "./go-json-scan.ts";
@@ -25,11 +25,10 @@ const METHODS = ["GET", "POST", "DELETE", "PUT"];
 export interface MembersOptions {
   readonly node: NodePort;
   readonly gate: Gate;
-  readonly bodies: BodyBudget;
   readonly logger: Logger;
 }
 
-export function createMembers({ node, gate, bodies, logger }: MembersOptions): Handler {
+export function createMembers({ node, gate, logger }: MembersOptions): Handler {
   const clusterHeaders: Headers = ["X-Etcd-Cluster-Id", node.clusterId.toString(16)];
   const refuse = (status: number, message: string): Answer => messageError(status, message, clusterHeaders);
 
@@ -47,7 +46,7 @@ export function createMembers({ node, gate, bodies, logger }: MembersOptions): H
 
   const add = async (exchange: Exchange): Promise<Answer> => {
     try {
-      const urls = await peerUrlsOf(exchange, bodies);
+      const urls = await peerUrlsOf(exchange);
       if (!Array.isArray(urls)) return refuse(urls.status, urls.message);
       const member = await node.addMember(urls, false);
       return jsonAnswer(201, `${encodeMember(member)}\n`, clusterHeaders);
@@ -61,7 +60,7 @@ export function createMembers({ node, gate, bodies, logger }: MembersOptions): H
     try {
       if (isRemoval) await node.removeMember(id);
       else {
-        const urls = await peerUrlsOf(exchange, bodies);
+        const urls = await peerUrlsOf(exchange);
         if (!Array.isArray(urls)) return refuse(urls.status, urls.message);
         await node.updateMember(id, urls);
       }
@@ -129,13 +128,12 @@ interface BadBody {
   readonly message: string;
 }
 
-async function peerUrlsOf(exchange: Exchange, bodies: BodyBudget): Promise<string[] | BadBody> {
+async function peerUrlsOf(exchange: Exchange): Promise<string[] | BadBody> {
   const type = mediaTypeOf(exchange.header("content-type"));
   if (type !== "application/json") {
     return { status: 415, message: `Bad Content-Type ${type}, accept application/json` };
   }
-  const body = await bodies.read(exchange, JSON_BYTES_MAX);
-  if (body === "busy") throw new ApiError("tooManyRequests", "etcdserver: too many requests");
+  const body = await readJsonBody(exchange);
   if (body === undefined) return { status: 400, message: "http: request body too large" };
   const result = unmarshalJson(body.toString());
   if (result.type === "error") return { status: 400, message: result.message };

@@ -1,5 +1,6 @@
 /** `etcdserverpb.KV`. Source: etcd `server/etcdserver/api/v3rpc/key.go`, `server/etcdserver/v3_server.go`. */
 
+import { deferred } from "../../../lib/deferred.ts";
 import { TimeShare } from "../../../lib/time-share.ts";
 import type { Call } from "../../../wire/grpc/service.ts";
 import type {
@@ -33,6 +34,8 @@ import { whenKnown } from "./settled.ts";
 
 /** A range of more keys than this may take longer than others should have to wait: it is read in slices. */
 const SHORT_RANGE_KEYS = 1000;
+/** Long ranges that are read at the same time. Each holds all its values until it is complete, so the others wait. */
+const LONG_RANGES_MAX = 4;
 
 export interface KvOptions {
   readonly node: V3NodePort;
@@ -50,6 +53,9 @@ export class Kv {
   readonly #maxTxnOps: number;
   /** For long ranges: who waits for little waits for one answer, not for all that were asked for together. */
   readonly #share = new TimeShare();
+  #longRanges = 0;
+  /** Each of these reads a waiting long range again from its start. */
+  readonly #waitingRanges: (() => void)[] = [];
 
   constructor({ node, callers, proposer, maxTxnOps }: KvOptions) {
     this.#node = node;
@@ -79,11 +85,11 @@ export class Kv {
     return decodeBoundedTxn(bytes, this.#maxTxnOps);
   }
 
-  txn(request: TxnRequest, call: Call): TxnResponse | Promise<TxnResponse> {
+  txn<T>(request: TxnRequest, call: Call, answer: (done: TxnResponse) => T): T | Promise<T> {
     checkTxn(request, this.#maxTxnOps);
-    if (!isReadOnlyTxn(request)) return this.#proposer.propose("txn", request, call);
-    if (isSerializable(request)) return this.#readTxn(request, call);
-    return this.#node.linearize().then(() => this.#readTxn(request, call));
+    if (!isReadOnlyTxn(request)) return this.#proposer.propose("txn", request, call).then(answer);
+    if (isSerializable(request)) return this.#readTxn(request, call, answer);
+    return this.#node.linearize().then(() => this.#readTxn(request, call, answer));
   }
 
   async compact(request: CompactionRequest, call: Call): Promise<CompactionResponse> {
@@ -93,12 +99,31 @@ export class Kv {
     return { header: header && { ...header, revision: 0 } };
   }
 
-  #readRange<T>(request: RangeRequest, call: Call, answer: (found: RangeResponse) => T): T | Promise<T> {
-    return whenKnown(this.#callers.of(call), (caller) => {
+  /** Runs a read once its caller is known and the client has room for the response. */
+  #read<T>(call: Call, read: (caller: Caller) => T | Promise<T>): T | Promise<T> {
+    const { flow } = call;
+    return whenKnown(this.#callers.of(call), (caller) =>
+      flow === undefined ? read(caller) : flow.whenRoom(() => read(caller)),
+    );
+  }
+
+  /** @param hasTime The read runs within the time share already. */
+  #readRange<T>(
+    request: RangeRequest,
+    call: Call,
+    answer: (found: RangeResponse) => T,
+    hasTime = false,
+  ): T | Promise<T> {
+    return this.#read(call, (caller) => {
       const { machine } = this.#node;
       if (machine.auth.isEnabled) checkProposal(machine, caller, { kind: "range", request });
       if (isShort(request)) return answer(machine.kv.range(request));
-      return this.#readSlices(request, caller, call, answer);
+      if (hasTime || this.#longRanges < LONG_RANGES_MAX)
+        return this.#readSlices(request, caller, call, answer);
+      return deferred(
+        (run) => this.#share.whenTime(run),
+        () => this.#readRange(request, call, answer, true),
+      );
     });
   }
 
@@ -113,23 +138,25 @@ export class Kv {
     const slices = kv.rangeInSlices(request);
     const first = slices.next();
     if (first.done === true) return answer(first.value);
+    const restart = (): T | Promise<T> => this.#readRange(request, call, answer, true);
+    if (this.#longRanges >= LONG_RANGES_MAX) {
+      slices.return(NOBODY_READS);
+      return deferred((run) => this.#waitingRanges.push(run), restart);
+    }
+    this.#longRanges++;
     return new Promise((resolve, reject) => {
       const goOn = (): void => {
         try {
-          if (call.isCanceled) {
+          if (call.isCanceled || this.#node.machine.kv !== kv) {
+            // A snapshot that has replaced the keyspace is newer, so the range may be read from it.
             slices.return(NOBODY_READS);
-            resolve(answer(NOBODY_READS));
-            return;
-          }
-          if (this.#node.machine.kv !== kv) {
-            // A snapshot has taken its place: what is there now was asked for, too.
-            slices.return(NOBODY_READS);
-            resolve(this.#readSlices(request, caller, call, answer));
-            return;
-          }
-          const step = slices.next();
-          if (step.done !== true) this.#share.whenTime(goOn);
-          else {
+            resolve(call.isCanceled ? answer(NOBODY_READS) : restart());
+          } else {
+            const step = slices.next();
+            if (step.done !== true) {
+              this.#share.whenTime(goOn);
+              return;
+            }
             this.#checkUnchanged(caller);
             this.#share.endTurn();
             resolve(answer(step.value));
@@ -137,16 +164,28 @@ export class Kv {
         } catch (error) {
           reject(error);
         }
+        this.#longRanges--;
+        this.#resumeWaitingRanges();
       };
       this.#share.whenTime(goOn);
     });
   }
 
-  #readTxn(request: TxnRequest, call: Call): TxnResponse | Promise<TxnResponse> {
-    return whenKnown(this.#callers.of(call), (caller) => {
+  /** Continues until no place is free, because a resumed range may be cancelled or may wait for its client. */
+  #resumeWaitingRanges(): void {
+    if (this.#waitingRanges.length === 0) return;
+    this.#share.whenTime(() => {
+      if (this.#longRanges >= LONG_RANGES_MAX) return;
+      this.#waitingRanges.shift()?.();
+      this.#resumeWaitingRanges();
+    });
+  }
+
+  #readTxn<T>(request: TxnRequest, call: Call, answer: (done: TxnResponse) => T): T | Promise<T> {
+    return this.#read(call, (caller) => {
       const { machine } = this.#node;
       if (machine.auth.isEnabled) checkProposal(machine, caller, { kind: "txn", request });
-      return machine.kv.readTxn(request);
+      return answer(machine.kv.readTxn(request));
     });
   }
 

@@ -77,11 +77,12 @@ function addKv(table: MethodTable, kv: Kv, filling: Filling): void {
     filling(rpc.encodeDeleteRangeResponse),
     (request, call) => kv.deleteRange(request, call),
   );
+  const encodeTxn = filling(rpc.encodeTxnResponse);
   table.unary(
     path("Txn"),
     (bytes) => kv.decodeTxn(bytes),
-    filling(rpc.encodeTxnResponse),
-    (request, call) => kv.txn(request, call),
+    (encoded: Uint8Array) => encoded,
+    (request, call) => kv.txn(request, call, encodeTxn),
   );
   table.unary(
     path("Compact"),

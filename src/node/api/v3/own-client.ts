@@ -64,7 +64,7 @@ export class OwnClient {
 
   async txn(request: TxnRequest, call: Call): Promise<Answered<TxnResponse>> {
     const { kv, headers } = this.#options;
-    const response = await passingOn(async () => kv.txn(request, call));
+    const response = await passingOn(async () => kv.txn(request, call, (done) => done));
     return { header: headers.filled(response.header), found: response };
   }
 

@@ -101,7 +101,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
   }
 
   get isReady(): boolean {
-    return this.#isReading;
+    return this.#isReading && this.#stream.call.flow?.checkRoom() !== false;
   }
 
   /** Never throws: the store calls it, and an exception there would stop the node. */

@@ -6,6 +6,7 @@ import { UsageError } from "../../../lib/errors.ts";
 import { bytesOfLatin1, latin1Of } from "../../../lib/latin1.ts";
 import { type Logger, silentLogger } from "../../../lib/logger.ts";
 import { Registry } from "../../../lib/prom-client.ts";
+import { KEYSPACE_LIMITS, SlowClientBudget } from "../../../lib/slow-client-budget.ts";
 import { throttledLog } from "../../../lib/throttled-log.ts";
 import { utf8Encode } from "../../../lib/utf8.ts";
 import { createGrpcMetrics } from "../../../node/api/v3/grpc-metrics.ts";
@@ -204,6 +205,7 @@ async function openDoors(
   const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
   const common = {
     limits: LIMITS,
+    budget: new SlowClientBudget(KEYSPACE_LIMITS, logger),
     onRequest,
     logger,
     onRejected: (fields: Parameters<DoorOptions["onRejected"]>[0]) => warn("rejected connection", fields),

@@ -2,7 +2,6 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { FORM_BYTES_MAX } from "../../../../src/node/api/http/body-budget.ts";
 import { ApiError, type ApiErrorReason } from "../../../../src/node/replica/api-error.ts";
 import { serveApi } from "./support/serve.ts";
 
@@ -78,10 +77,10 @@ test("a body of endless JSON is refused", async () => {
   expect((await fetch(`${url}/v2/members`, { method: "POST", headers, body })).status).toBe(400);
 });
 
-test("a member that comes while too many bodies are being read is refused", async () => {
+test("bodies that are announced and never sent do not lock out other requests", async () => {
   const { url, port, server } = await serveApi();
   // Announced, and never sent: 256 MiB in all.
-  for (const length of [...Array.from({ length: 25 }, () => FORM_BYTES_MAX), 6 * 1024 * 1024]) {
+  for (const length of [...Array.from({ length: 25 }, () => 10 * 1024 * 1024), 6 * 1024 * 1024]) {
     const socket = connect(port, "127.0.0.1");
     onTestFinished(() => void socket.destroy());
     const type = "Content-Type: application/x-www-form-urlencoded";
@@ -89,7 +88,10 @@ test("a member that comes while too many bodies are being read is refused", asyn
     await once(server, "request");
   }
   const headers = { "Content-Type": "application/json" };
-  const body = '{"peerURLs":["http://a:2380"]}';
-  const response = await fetch(`${url}/v2/members`, { method: "POST", headers, body });
-  expect([response.status, await response.json()]).toEqual([500, { message: INTERNAL }]);
+  const response = await fetch(`${url}/config/local/log`, {
+    method: "PUT",
+    headers,
+    body: '{"Level":"INFO"}',
+  });
+  expect(response.status).toBe(204);
 });

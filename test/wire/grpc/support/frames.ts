@@ -66,3 +66,8 @@ export function message(payload: Uint8Array, flag = 0): Buffer {
 /** A whole call with one short message. */
 export const call = (streamId: number, method: string, payload: Uint8Array = Buffer.alloc(0)): Buffer =>
   Buffer.concat([headers(streamId, grpcHeaders(method)), data(streamId, message(payload))]);
+
+/** The headers of a request that is not gRPC. */
+export function httpHeaders(method: string, path: string, ...more: readonly string[]): string[] {
+  return [":method", method, ":scheme", "http", ":path", path, ":authority", "localhost", ...more];
+}

@@ -1,7 +1,11 @@
 /** A connection without a network: what is read and written is in the test's hands. */
 import { Duplex } from "node:stream";
+import type { SlowClientBudget } from "../../../../src/lib/slow-client-budget.ts";
+import { type CallHost, GrpcCall } from "../../../../src/wire/grpc/call.ts";
 import { Connection, type ConnectionHost } from "../../../../src/wire/grpc/connection.ts";
+import { Deadlines } from "../../../../src/wire/grpc/deadlines.ts";
 import { RefusedRequest } from "../../../../src/wire/grpc/refused-request.ts";
+import { echoMethods } from "./echo.ts";
 import { FrameLog, type Seen } from "./raw-client.ts";
 
 type Ends = Duplex & { allowHalfOpen: boolean };
@@ -19,7 +23,10 @@ export class Pipe {
   #held: (() => void)[] = [];
 
   /** @param now What `performance.now()` is taken to be. */
-  constructor(options: Partial<ConnectionHost> = {}, now: number = performance.now()) {
+  constructor(
+    options: Partial<ConnectionHost> & { readonly budget?: SlowClientBudget } = {},
+    now: number = performance.now(),
+  ) {
     const take = (bytes: Uint8Array, done: () => void): void => {
       this.writes++;
       this.#log.read(bytes);
@@ -35,8 +42,6 @@ export class Pipe {
       streamsMax: 100,
       headerListBytesMax: 65_536,
       keepalive: { minTimeMs: 0, intervalMs: 0, timeoutMs: 0 },
-      held: { bytes: 0, bytesMax: 1_000_000 },
-      unsent: { bytes: 0, bytesMax: 1_000_000 },
       open: { streams: 0, streamsMax: 1000 },
       placesOf: undefined,
       accept: (connection, id) => new RefusedRequest(connection, id, [":status", "404"]),
@@ -46,6 +51,7 @@ export class Pipe {
       failed: (_connection, error) => void this.failures.push(error.message),
       ...options,
     };
+    options.budget?.open(this.#end as never);
     this.connection = new Connection(this.#end as never, host, now);
   }
 
@@ -89,3 +95,17 @@ export class Pipe {
     });
   }
 }
+
+const methods = [...echoMethods()].map(([path, method]) => [path, { method, metrics: undefined }] as const);
+const calls: CallHost = {
+  methods: new Map(methods),
+  services: new Set(["test.Echo"]),
+  receiveBytesMax: 100_000,
+  deadlines: new Deadlines(),
+};
+
+/** Serves the echo methods, and 404 for everything that is not gRPC. */
+export const accept: ConnectionHost["accept"] = (connection, id, head) =>
+  head?.grpc === undefined
+    ? new RefusedRequest(connection, id, [":status", "404"])
+    : new GrpcCall(connection, id, head, head.grpc, calls, performance.now());

@@ -14,9 +14,9 @@ import {
   methodNotAllowed,
   v2ErrorAnswer,
 } from "../../http/answer.ts";
-import { type BodyBudget, JSON_BYTES_MAX } from "../../http/body-budget.ts";
 import type { Exchange, Handler } from "../../http/exchange.ts";
 import { parseParameters } from "../../http/go-query.ts";
+import { readJsonBody } from "../../http/json-body.ts";
 import { type Json, scanJson } from "../go-json-scan.ts";
 import { type AuthStore, TreeRefusal } from "./auth-store.ts";
 import type { Gate } from "./gate.ts";
@@ -33,7 +33,6 @@ import {
 export interface AuthRoutesOptions {
   readonly store: AuthStore;
   readonly gate: Gate;
-  readonly bodies: BodyBudget;
   readonly clusterId: bigint;
   readonly logger: Logger;
 }
@@ -46,7 +45,7 @@ export interface AuthRoutes {
 
 const NAMED_ALLOW = "GET,PUT,DELETE";
 
-export function createAuthRoutes({ store, gate, bodies, clusterId, logger }: AuthRoutesOptions): AuthRoutes {
+export function createAuthRoutes({ store, gate, clusterId, logger }: AuthRoutesOptions): AuthRoutes {
   const clusterHeaders: Headers = ["X-Etcd-Cluster-Id", clusterId.toString(16)];
   const ok = (body: string, status = 200): Answer => jsonAnswer(status, `${body}\n`, clusterHeaders);
   const done = (): Answer => emptyAnswer(200, [...clusterHeaders, ...JSON_HEADERS]);
@@ -72,8 +71,7 @@ export function createAuthRoutes({ store, gate, bodies, clusterId, logger }: Aut
   const refuse = (message: string): Answer => messageError(400, message, clusterHeaders);
 
   const bodyOf = async (exchange: Exchange): Promise<Json | undefined> => {
-    const body = await bodies.read(exchange, JSON_BYTES_MAX);
-    if (body === "busy") throw new ApiError("tooManyRequests", "etcdserver: too many requests");
+    const body = await readJsonBody(exchange);
     const scanned = body === undefined ? undefined : scanJson(body.toString());
     return scanned?.type === "value" ? scanned.value : undefined;
   };

@@ -3,6 +3,7 @@
  * grpc-gateway `runtime/handler.go` (ForwardResponseStream).
  */
 import type { Readable, Writable } from "node:stream";
+import { BodyBuffer } from "../../../../lib/body-buffer.ts";
 import type { Logger } from "../../../../lib/logger.ts";
 import type { Call, ServerStream } from "../../../../wire/grpc/service.ts";
 import type { MessageDescriptor } from "../../../../wire/proto/descriptor.ts";
@@ -34,6 +35,8 @@ export interface GatewayStreamOptions extends GatewayCallOptions {
   readonly response: MessageDescriptor;
   /** Of one value in the body. */
   readonly jsonBytesMax: number;
+  /** Called whenever no part of a value is buffered any more. */
+  readonly onConsumed: () => void;
   /** Before the first line. */
   readonly sendHead: (status: number, headers: Headers) => void;
   readonly logger: Logger;
@@ -46,8 +49,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
   readonly #incoming: Readable;
   readonly #scanner: GoJsonScanner;
   /** Of the value that has begun. */
-  #pieces: Uint8Array[] = [];
-  #pieceBytes = 0;
+  readonly #pieces = new BodyBuffer();
   /** What came and was not looked at. */
   #rest: Uint8Array = new Uint8Array(0);
   #hasHead = false;
@@ -166,7 +168,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     if (this.#isPaused || this.call.isOver) return;
     if (!this.#isEnded) this.#incoming.resume();
     else if (this.#pieces.length > 0) {
-      const value = Buffer.concat(this.#pieces.splice(0));
+      const value = this.#pieces.take();
       if (isWhole(this.#scanner)) this.#deliver(value);
       else this.#stopReading(UNEXPECTED_END);
       this.#read();
@@ -188,21 +190,16 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     }
     const piece = end === -1 ? rest : rest.subarray(0, end);
     this.#rest = rest.subarray(piece.length);
-    this.#pieceBytes += piece.length;
-    if (this.#pieceBytes > this.#options.jsonBytesMax) {
-      const text = `grpc: received message larger than max (${this.#pieceBytes} vs. ${this.#options.jsonBytesMax})`;
+    this.#pieces.push(piece);
+    if (this.#pieces.length > this.#options.jsonBytesMax) {
+      const text = `grpc: received message larger than max (${this.#pieces.length} vs. ${this.#options.jsonBytesMax})`;
       this.#stopReading(new RpcError(Code.resourceExhausted, text));
       return;
     }
-    if (end === -1) {
-      if (!this.#scanner.isBetween) this.#pieces.push(piece);
-      else this.#pieceBytes = 0;
-      return;
-    }
-    const value = this.#pieces.length === 0 ? piece : Buffer.concat([...this.#pieces, piece]);
-    this.#pieces = [];
-    this.#pieceBytes = 0;
-    this.#deliver(value);
+    if (end === -1 && !this.#scanner.isBetween) return;
+    const value = this.#pieces.take();
+    this.#options.onConsumed();
+    if (end !== -1) this.#deliver(value);
   }
 
   #deliver(value: Uint8Array): void {
@@ -222,6 +219,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
   /** As etcd, which hears no more; but who has said nothing else is told what is wrong. */
   #stopReading(error: RpcError): void {
     this.#rest = new Uint8Array(0);
+    this.#pieces.clear();
     this.#isEnded = true;
     this.#incoming.removeAllListeners("data");
     this.#incoming.resume();

@@ -6,6 +6,7 @@ import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import type { Http2ServerRequest } from "node:http2";
 import type { Readable, Writable } from "node:stream";
 import { must } from "../../../../lib/assert.ts";
+import { Http1Meter } from "../../../../lib/http1-meter.ts";
 import { logBug } from "../../../../lib/log-bug.ts";
 import type { Logger } from "../../../../lib/logger.ts";
 import type { MethodMetrics } from "../../../../wire/grpc/metrics.ts";
@@ -14,9 +15,8 @@ import { parseTimeout } from "../../../../wire/grpc/timeout.ts";
 import { takeUpgrade } from "../../../../wire/net/upgrade.ts";
 import type { MessageDescriptor } from "../../../../wire/proto/descriptor.ts";
 import { MESSAGES, METHODS } from "../../../../wire/proto/gen/descriptors.ts";
-import { Code, RPC_ERRORS, RpcError } from "../../../../wire/proto/rpc-error.ts";
+import { Code, RpcError } from "../../../../wire/proto/rpc-error.ts";
 import { type Answer, type Headers, jsonAnswer, plainError } from "../../http/answer.ts";
-import { createBodyBudget } from "../../http/body-budget.ts";
 import { NodeExchange } from "../../http/exchange.ts";
 import { GoJsonError } from "../../http/go-json-scanner.ts";
 import { type Outgoing, sendAnswer, writeHead } from "../../http/send.ts";
@@ -78,7 +78,6 @@ interface Served {
 export function createGateway(options: GatewayOptions): Gateway {
   const jsonBytesMax = options.receiveBytesMax * JSON_SHARE;
   const webSockets = createWebSockets(jsonBytesMax);
-  const bodies = createBodyBudget();
   const places = new CallPlaces(options.concurrentStreamsMax);
   const routes = new Map<string, Served>();
   for (const [route, path] of GATEWAY_ROUTES) {
@@ -104,12 +103,10 @@ export function createGateway(options: GatewayOptions): Gateway {
       send: (body, headers) => sendMessage(outgoing, body, [...extra], headers),
       onClose: (listener) => outgoing.once("close", listener),
     };
-    bodies.take(
-      new NodeExchange(incoming, "", ""),
+    new NodeExchange(incoming, "", "").readBody(
       jsonBytesMax,
       (body) => {
-        if (body === "busy") refuse(RPC_ERRORS.tooManyRequests);
-        else if (body === undefined)
+        if (body === undefined)
           refuse(tooLarge(Number(incoming.headers["content-length"] ?? jsonBytesMax + 1)));
         else answer(reply, served, method, body, call);
       },
@@ -165,16 +162,18 @@ export function createGateway(options: GatewayOptions): Gateway {
     }
     const sendHead = (status: number, headers: Headers): void =>
       writeHead(outgoing, status, [...extra, ...headers]);
-    openStream(incoming, outgoing, served, given, sendHead);
+    openStream(incoming, incoming, outgoing, served, given, sendHead);
   };
 
   const openStream = (
+    { socket }: Incoming,
     incoming: Readable,
     body: Writable,
     { method, request, response }: Served,
     given: GatewayCallOptions,
     sendHead: (status: number, headers: Headers) => void,
   ): void => {
+    const onConsumed = (): void => Http1Meter.of(socket)?.consumed();
     const opened = new GatewayStream(incoming, body, {
       ...given,
       request,
@@ -182,6 +181,7 @@ export function createGateway(options: GatewayOptions): Gateway {
       jsonBytesMax,
       sendHead,
       logger: options.logger,
+      onConsumed,
     });
     opened.call.start(() => {
       if (method.type === "server_stream")
@@ -212,7 +212,7 @@ export function createGateway(options: GatewayOptions): Gateway {
     }
     const { method } = served;
     if (method.type !== "unary") {
-      openStream(incoming, body, served, given, () => undefined);
+      openStream(request, incoming, body, served, given, () => undefined);
       return;
     }
     const reply: Reply = {

@@ -7,6 +7,7 @@ import type { IncomingHttpHeaders } from "node:http";
 import { Readable, Writable } from "node:stream";
 import type { WebSocketServer } from "ws";
 import { InstallationChangedError, loadLate } from "../../../../lib/installation.ts";
+import { accountOf } from "../../../../lib/slow-client-budget.ts";
 import { refuse } from "../../../../wire/net/refusal.ts";
 import type { Upgrade } from "../../../../wire/net/upgrade.ts";
 
@@ -57,6 +58,7 @@ export function createWebSockets(messageBytesMax: number): WebSockets {
             done(null);
           },
         });
+        accountOf(socket)?.meter(() => body.writableLength);
         // It is over then, and `close` tells so.
         body.on("error", () => undefined);
         webSocket.on("message", (message: Buffer) => {

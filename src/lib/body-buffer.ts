@@ -1,0 +1,42 @@
+/** Collects the chunks of a body. Small chunks are merged, because each one costs about 200 bytes besides its content. */
+
+/** Chunks are merged in groups of this many, if a group has at most `MERGED_BYTES_MAX`. */
+const GROUP_CHUNKS = 64;
+const MERGED_BYTES_MAX = 256 * 1024;
+
+export class BodyBuffer {
+  #chunks: Uint8Array[] = [];
+  #length = 0;
+  #groupChunks = 0;
+  #groupBytes = 0;
+
+  get length(): number {
+    return this.#length;
+  }
+
+  push(chunk: Uint8Array): void {
+    const chunks = this.#chunks;
+    chunks.push(chunk);
+    this.#length += chunk.length;
+    this.#groupBytes += chunk.length;
+    if (++this.#groupChunks < GROUP_CHUNKS) return;
+    if (this.#groupBytes <= MERGED_BYTES_MAX) chunks.push(Buffer.concat(chunks.splice(-GROUP_CHUNKS)));
+    this.#groupChunks = 0;
+    this.#groupBytes = 0;
+  }
+
+  /** Returns the content and empties the buffer. A single chunk is not copied. */
+  take(): Buffer {
+    const chunks = this.#chunks;
+    const [first] = chunks;
+    this.clear();
+    return chunks.length === 1 && first instanceof Buffer ? first : Buffer.concat(chunks);
+  }
+
+  clear(): void {
+    this.#chunks = [];
+    this.#length = 0;
+    this.#groupChunks = 0;
+    this.#groupBytes = 0;
+  }
+}

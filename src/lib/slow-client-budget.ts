@@ -1,0 +1,199 @@
+/**
+ * One memory budget for all bytes that wait for clients, over all protocols: responses that a client has not read, and
+ * requests that it has not finished. These bytes are the debt of a connection. When the total is too high, the client
+ * with the largest debt loses its connections first, so a client cannot use the budget to lock others out.
+ */
+import type { Socket } from "node:net";
+import { clientKey } from "./client-places.ts";
+import type { Logger } from "./logger.ts";
+import { throttledLog } from "./throttled-log.ts";
+import { transferredBytes } from "./transferred-bytes.ts";
+
+export interface BudgetLimits {
+  /** Above this total, stalled connections are closed, and gRPC connections in debt get no further responses. */
+  readonly softBytes: number;
+  /** Above this total, connections are closed at once, stalled or not. */
+  readonly hardBytes: number;
+}
+
+const MEBIBYTE = 1024 * 1024;
+/** Limits for the discovery service, whose responses are small. */
+export const DISCOVERY_LIMITS: BudgetLimits = { softBytes: 32 * MEBIBYTE, hardBytes: 96 * MEBIBYTE };
+/** Limits for nodes and proxies, where a single read may return hundreds of megabytes. */
+export const KEYSPACE_LIMITS: BudgetLimits = { softBytes: 64 * MEBIBYTE, hardBytes: 1024 * MEBIBYTE };
+
+const SWEEP_MS = 250;
+/**
+ * A connection in debt is stalled when it transfers less than `PROGRESS_BYTES` in this many sweeps. Sweeps are counted
+ * instead of time, because a blocked event loop is not the client's fault.
+ */
+const STALLED_SWEEPS = 12;
+const PROGRESS_BYTES = 65_536;
+/** Every waiting request has a small debt. Such a connection is not stalled, and closing it would free little. */
+const STALLED_BYTES_MIN = 16_384;
+/** Closing continues down to this share of a limit, so that the next byte does not start another search. */
+const LOW_WATER = 0.75;
+
+const accounts = new WeakMap<object, Account>();
+
+/** @returns undefined for a connection outside any budget, such as one between members. */
+export function accountOf(socket: object): Account | undefined {
+  return accounts.get(socket);
+}
+
+export class SlowClientBudget {
+  readonly #limits: BudgetLimits;
+  readonly #warn: ReturnType<typeof throttledLog>;
+  readonly #accounts = new Set<Account>();
+  #bytes = 0;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(limits: BudgetLimits, logger: Logger) {
+    this.#limits = limits;
+    this.#warn = throttledLog((msg, fields) => logger.warn(msg, fields));
+  }
+
+  /** The total debt, as last measured. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get isExceeded(): boolean {
+    return this.#bytes > this.#limits.softBytes;
+  }
+
+  /** Opens the account of a connection. It closes with the socket. */
+  open(socket: Socket): Account {
+    const account = new Account(this, socket);
+    accounts.set(socket, account);
+    this.#accounts.add(account);
+    this.#timer ??= setInterval(() => this.#sweep(), SWEEP_MS).unref();
+    if (socket.destroyed) this.#close(account);
+    else socket.once("close", () => this.#close(account));
+    return account;
+  }
+
+  /** Records a change in the debt of an account. Only meters call this. */
+  record(account: Account, change: number): void {
+    if (!this.#accounts.has(account)) return;
+    account.bytes += change;
+    this.#bytes += change;
+  }
+
+  /** Applies the hard limit. */
+  enforce(): void {
+    const { hardBytes } = this.#limits;
+    if (this.#bytes <= hardBytes) return;
+    // Some of the recorded bytes may have left since they were measured.
+    for (const account of this.#accounts) account.measure();
+    this.#dropLargest([...this.#accounts], hardBytes);
+  }
+
+  #sweep(): void {
+    const stalled: Account[] = [];
+    for (const account of this.#accounts) {
+      account.measure();
+      if (account.countIdleSweep() >= STALLED_SWEEPS) stalled.push(account);
+    }
+    if (this.isExceeded) this.#dropLargest(stalled, this.#limits.softBytes);
+    this.enforce();
+  }
+
+  #dropLargest(candidates: readonly Account[], limitBytes: number): void {
+    for (const account of largestFirst(candidates)) {
+      if (this.#bytes <= limitBytes * LOW_WATER) return;
+      this.#warn("closed the connection of a slow client to free memory", {
+        "remote-addr": account.socket.remoteAddress,
+        "waiting-bytes": account.bytes,
+        "budget-bytes": limitBytes,
+      });
+      this.#close(account);
+      account.socket.destroy();
+    }
+  }
+
+  #close(account: Account): void {
+    this.record(account, -account.bytes);
+    this.#accounts.delete(account);
+    if (this.#accounts.size > 0) return;
+    clearInterval(this.#timer);
+    this.#timer = undefined;
+  }
+}
+
+/** Orders connections so that the next one is always the largest of the client with the largest remaining debt. */
+function largestFirst(candidates: readonly Account[]): Account[] {
+  const debts = new Map<string, number>();
+  return candidates
+    .filter(({ bytes }) => bytes > 0)
+    .toSorted((a, b) => a.bytes - b.bytes)
+    .map((account) => {
+      const client = clientKey(account.socket.remoteAddress ?? "");
+      const remaining = (debts.get(client) ?? 0) + account.bytes;
+      debts.set(client, remaining);
+      return { account, remaining };
+    })
+    .toSorted((a, b) => b.remaining - a.remaining)
+    .map(({ account }) => account);
+}
+
+/** Measures one part of a connection's debt. Every sweep reads it. */
+export interface Meter {
+  /** Reads it now, which may close any connection. Call this where the debt can grow quickly. */
+  update(): void;
+  /** Needed only for a part that ends before its connection. */
+  close(): void;
+}
+
+/** The debt of one connection. */
+export class Account {
+  readonly budget: SlowClientBudget;
+  readonly socket: Socket;
+  bytes = 0;
+  /** Each meter's function and its last reading. */
+  readonly #readings = new Map<() => number, number>();
+  #transferredBytes = 0;
+  #idleSweeps = 0;
+
+  constructor(budget: SlowClientBudget, socket: Socket) {
+    this.budget = budget;
+    this.socket = socket;
+  }
+
+  /** @param read Returns the bytes that wait now. */
+  meter(read: () => number): Meter {
+    this.#readings.set(read, 0);
+    return {
+      update: () => {
+        this.#set(read, read());
+        this.budget.enforce();
+      },
+      close: () => {
+        this.#set(read, 0);
+        this.#readings.delete(read);
+      },
+    };
+  }
+
+  measure(): void {
+    for (const read of this.#readings.keys()) this.#set(read, read());
+  }
+
+  /** @returns the number of sweeps in a row that found the connection in debt and without progress. */
+  countIdleSweep(): number {
+    if (this.bytes >= STALLED_BYTES_MIN) {
+      const transferred = transferredBytes(this.socket);
+      if (transferred - this.#transferredBytes < PROGRESS_BYTES) return ++this.#idleSweeps;
+      this.#transferredBytes = transferred;
+    }
+    this.#idleSweeps = 0;
+    return 0;
+  }
+
+  #set(read: () => number, bytes: number): void {
+    const last = this.#readings.get(read);
+    if (last === undefined || last === bytes) return;
+    this.#readings.set(read, bytes);
+    this.budget.record(this, bytes - last);
+  }
+}

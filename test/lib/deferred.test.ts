@@ -1,0 +1,15 @@
+import { expect, test } from "vitest";
+import { deferred } from "../../src/lib/deferred.ts";
+
+test("work runs inside the scheduler's callback, and its exception goes to the promise", async () => {
+  const queue: (() => void)[] = [];
+  const schedule = (run: () => void): void => void queue.push(run);
+  let runs = 0;
+  const failed = deferred(schedule, () => BigInt("x"));
+  const done = deferred(schedule, () => ++runs);
+  expect(runs).toBe(0);
+  for (const run of queue) run();
+  expect(runs).toBe(1);
+  await expect(failed).rejects.toThrow(SyntaxError);
+  expect(await done).toBe(1);
+});

@@ -1,0 +1,74 @@
+/** Many large reads on one connection: all are answered, and no faster than the client reads. */
+import { connect } from "node:http2";
+import { expect, onTestFinished, test } from "vitest";
+import { Setting } from "../../../../src/wire/grpc/http2.ts";
+import * as rpc from "../../../../src/wire/proto/gen/rpc.ts";
+import { grpcCalls } from "../../../attacks/traffic.ts";
+import { message, settings, windowUpdate } from "../../../wire/grpc/support/frames.ts";
+import { RawClient } from "../../../wire/grpc/support/raw-client.ts";
+import { type Serving, serve } from "../../../wire/grpc/support/serving.ts";
+import { turns } from "./support/calls.ts";
+import { RANGE } from "./support/methods.ts";
+import { bytes, openApi } from "./support/open.ts";
+
+const MB = 1_000_000;
+const ALL = rpc.newRangeRequest({ key: bytes("k"), rangeEnd: bytes("l") });
+const ONE = rpc.newRangeRequest({ key: bytes("k0") });
+
+/** Serves keys of 1 MB each. `builtBytes` is the size of all responses so far. */
+async function serveKeys(count: number): Promise<Serving & { builtBytes: () => number }> {
+  const { api, node } = openApi();
+  for (let at = 0; at < count; at++)
+    node.machine.kv.put(rpc.newPutRequest({ key: bytes(`k${at}`), value: new Uint8Array(MB) }));
+  let built = 0;
+  const metrics = { started() {}, received() {}, handled() {}, sent: (size: number) => void (built += size) };
+  return { ...(await serve({ methods: api.methods, metrics: () => metrics })), builtBytes: () => built };
+}
+
+test("ten reads of 50 MB at once all succeed", async () => {
+  const session = connect(`http://${(await serveKeys(50)).address}`);
+  onTestFinished(() => session.destroy());
+  const read = async (): Promise<number> => {
+    const stream = session.request({
+      ":method": "POST",
+      ":path": RANGE.path,
+      "content-type": "application/grpc",
+    });
+    stream.end(message(rpc.encodeRangeRequest(ALL)));
+    let size = 0;
+    for await (const chunk of stream) size += (chunk as Buffer).length;
+    return Math.floor(size / MB);
+  };
+  expect(await Promise.all(Array.from({ length: 10 }, read))).toEqual(Array.from({ length: 10 }, () => 50));
+});
+
+test.each([
+  ["single keys", "KV/Range", rpc.encodeRangeRequest(ONE), 50, 1],
+  ["long ranges", "KV/Range", rpc.encodeRangeRequest(ALL), 20, 3],
+  [
+    "transactions",
+    "KV/Txn",
+    rpc.encodeTxnRequest(rpc.newTxnRequest({ success: [rpc.newRequestOp({ requestRange: ONE })] })),
+    50,
+    1,
+  ],
+  [
+    "watches",
+    "Watch/Watch",
+    rpc.encodeWatchRequest(
+      rpc.newWatchRequest({ createRequest: rpc.newWatchCreateRequest({ key: ONE.key, startRevision: 1 }) }),
+    ),
+    50,
+    1,
+  ],
+])("responses to %s are not built until the client reads", async (_name, method, request, calls, keys) => {
+  const { port, builtBytes } = await serveKeys(keys);
+  const client = await RawClient.connect(port);
+  client.send(settings([Setting.initialWindowSize, 0]), grpcCalls(calls, method, request));
+  await client.settled();
+  await turns(100);
+  expect(builtBytes()).toBeGreaterThan(10 * MB);
+  expect(builtBytes()).toBeLessThan(35 * MB);
+  client.send(settings([Setting.initialWindowSize, 4 * MB]), windowUpdate(0, 100 * MB));
+  await expect.poll(() => client.socket.bytesRead).toBeGreaterThan(calls * keys * MB);
+});
