@@ -45,7 +45,7 @@ const TESTED_BY: Readonly<Record<string, string>> = {
   "node/api/v3/bounded-txn.ts": "node/api/request-bounds.test.ts",
   "lib/log-bug.ts": "node/api/exceptions.test.ts",
   "wire/net/fail-request.ts": "node/api/exceptions.test.ts",
-  "node/api/v3/guard-methods.ts": "node/api/exceptions.test.ts",
+  "wire/grpc/status-of-error.ts": "node/api/exceptions.test.ts",
   "node/api/v2/now.ts": "node/api/v2/keys.test.ts",
   "node/api/v2/pages.ts": "node/api/v2/transcripts.test.ts",
   "node/api/v3/admins.ts": "node/api/v3/cluster.test.ts",

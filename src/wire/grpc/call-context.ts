@@ -80,11 +80,17 @@ export abstract class CallContext extends Stream implements Call {
   }
 
   /** Tells all who want to know. To be called once. */
-  protected cancel(reason: RpcError): void {
+  protected cancel(reason: RpcError, onError: (error: unknown) => void): void {
     this.#loss = reason;
     this.#aborter?.abort(reason);
     const listeners = this.#listeners;
     this.#listeners = NOBODY;
-    for (const listener of listeners) listener(reason);
+    for (const listener of listeners) {
+      try {
+        listener(reason);
+      } catch (error) {
+        onError(error);
+      }
+    }
   }
 }

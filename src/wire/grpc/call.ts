@@ -3,6 +3,8 @@
  * `Call` and as `ServerStream`. Source: gRPC `doc/PROTOCOL-HTTP2.md`; grpc-go `server.go`, `rpc_util.go`.
  */
 
+import { logBug } from "../../lib/log-bug.ts";
+import type { Logger } from "../../lib/logger.ts";
 import { Code, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";
 import { CallContext } from "./call-context.ts";
 import { CallFlow } from "./call-flow.ts";
@@ -17,6 +19,7 @@ import type { LongMessage } from "./receive-budget.ts";
 import type { GrpcHead, RequestHead } from "./request-head.ts";
 import type { Call, Method, ServerStream } from "./service.ts";
 import { percentEncode } from "./status-message.ts";
+import { statusOfError } from "./status-of-error.ts";
 
 /** Unsent bytes of one stream at which `write` says that it is enough, and below which it may go on. */
 const WRITE_BYTES_MAX = 131_072;
@@ -32,6 +35,7 @@ export interface CallHost {
   readonly services: ReadonlySet<string>;
   readonly receiveBytesMax: number;
   readonly deadlines: Deadlines;
+  readonly logger: Logger;
 }
 
 export interface ServedMethod {
@@ -133,7 +137,7 @@ export class GrpcCall
     const { receiveBytesMax } = this.#host;
     if (length > receiveBytesMax) {
       const text = `grpc: received message larger than max (${length} vs. ${receiveBytesMax})`;
-      this.fail(new RpcError(Code.resourceExhausted, text));
+      this.#refuse(new RpcError(Code.resourceExhausted, text));
       return false;
     }
     // In vain for what is in the same frame; the window then is a little wider than it need be.
@@ -177,7 +181,7 @@ export class GrpcCall
       } else this.#begin(method, this.#messages.shift() ?? NOTHING);
       return;
     }
-    if (this.#reader.partialBytes > 0) this.fail(CUT_SHORT);
+    if (this.#reader.partialBytes > 0) this.#refuse(CUT_SHORT);
     else this.#deliverAll();
   }
 
@@ -307,13 +311,11 @@ export class GrpcCall
     this.#isAtWork = true;
     const settle = (settled: Uint8Array): void => {
       this.#workIsDone();
-      this.#answer(settled);
+      this.#guarded(() => this.#answer(settled));
     };
     answer.then(settle, (error: unknown) => {
       this.#workIsDone();
-      if (error instanceof RpcError) this.fail(error);
-      // A bug of ours: out of the promise, so that nothing on the way catches it.
-      else setImmediate(() => this.#refuse(error));
+      this.#refuse(error);
     });
   }
 
@@ -451,8 +453,11 @@ export class GrpcCall
   }
 
   #refuse(error: unknown): void {
-    if (!(error instanceof RpcError)) throw error;
-    this.fail(error);
+    const status = statusOfError(this.#host.logger, this.path, error);
+    if (this.#isHandled) return;
+    this.fail(status);
+    // The handler of a stream does not know that it has ended, and must release what it holds.
+    if (this.#served?.method.type !== "unary") this.#cancel(status);
   }
 
   /** The client reads too slowly for what is written to it. */
@@ -464,7 +469,11 @@ export class GrpcCall
 
   #lose(reason: RpcError): void {
     this.out.isOver = true;
-    this.cancel(reason);
+    this.#cancel(reason);
+  }
+
+  #cancel(reason: RpcError): void {
+    this.cancel(reason, (error) => logBug(this.#host.logger, this.path, error));
   }
 }
 

@@ -51,6 +51,8 @@ export interface ConnectionHost {
   closed(connection: Connection): void;
   /** @param error A ConnectionError, where it is the client's fault. */
   failed(connection: Connection, error: Error): void;
+  /** Called with an unexpected exception, which ends its connection only. */
+  onBug(error: unknown): void;
 }
 
 export class Connection implements FrameContext {
@@ -221,8 +223,8 @@ export class Connection implements FrameContext {
       this.#reader.read(chunk);
       this.#handler.settle();
     } catch (error) {
-      if (!(error instanceof ConnectionError)) throw error;
-      this.#fail(error);
+      if (error instanceof ConnectionError) this.#fail(error);
+      else this.#abort(error);
       return;
     }
     this.#isFlushPlanned = wasPlanned;
@@ -247,11 +249,16 @@ export class Connection implements FrameContext {
     const { sender, socket, guard } = this;
     // What is written meanwhile leaves here, too.
     this.#isFlushPlanned = true;
-    do {
-      sender.pump();
-      sender.output.flush(socket);
-      this.#unpark();
-    } while (sender.canPump || sender.output.pendingBytes > 0);
+    try {
+      do {
+        sender.pump();
+        sender.output.flush(socket);
+        this.#unpark();
+      } while (sender.canPump || sender.output.pendingBytes > 0);
+    } catch (error) {
+      this.#abort(error);
+      return;
+    }
     this.#isFlushPlanned = false;
     this.#meter?.update();
     if (socket.writableLength === 0) guard.isRead();
@@ -283,6 +290,12 @@ export class Connection implements FrameContext {
     if (this.#state !== "draining" || !this.#isLastIdKnown || this.streams.size > 0) return;
     // Not now: the answer that was the last is being written.
     process.nextTick(() => this.#end());
+  }
+
+  /** Sends no GOAWAY, because the exception may have left half a frame in the output. */
+  #abort(error: unknown): void {
+    this.#host.onBug(error);
+    this.destroy();
   }
 
   #fail(error: ConnectionError): void {

@@ -6,6 +6,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { assert } from "../../lib/assert.ts";
 import type { Places } from "../../lib/client-places.ts";
+import { logBug } from "../../lib/log-bug.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
 import { Bridge } from "./bridge.ts";
@@ -97,6 +98,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
       looking = undefined;
       closed?.();
     },
+    onBug: (error) => logBug(logger, "an HTTP/2 frame", error),
     failed(connection, error) {
       const remote = connection.client.address;
       if (error instanceof ConnectionError) {
@@ -152,7 +154,7 @@ function notGrpc({ fields }: RequestHead): string[] {
   return [":status", "415", "content-type", "application/grpc", "grpc-status", "3", "grpc-message", message];
 }
 
-function callHost({ methods, metrics, limits }: GrpcServerOptions): CallHost {
+function callHost({ methods, metrics, limits, logger }: GrpcServerOptions): CallHost {
   const served = new Map<string, ServedMethod>();
   const services = new Set<string>();
   for (const [path, method] of methods) {
@@ -161,5 +163,11 @@ function callHost({ methods, metrics, limits }: GrpcServerOptions): CallHost {
     services.add(service);
     served.set(path, { method, metrics: metrics?.(path, method.type) });
   }
-  return { methods: served, services, receiveBytesMax: limits.receiveBytesMax, deadlines: new Deadlines() };
+  return {
+    methods: served,
+    services,
+    receiveBytesMax: limits.receiveBytesMax,
+    deadlines: new Deadlines(),
+    logger,
+  };
 }

@@ -51,8 +51,8 @@ export interface ResponseFlow {
 }
 
 /**
- * The server's end of a stream. What a listener throws ends it: an RpcError with that status, anything else is a bug of
- * ours, and stops the process. All calls after the end of the stream are without effect.
+ * The server's end of a stream. What a listener throws ends it: an RpcError with that status, anything else with
+ * Internal. The call is then cancelled. All calls after the end of the stream are without effect.
  */
 export interface ServerStream<Request, Response> {
   readonly call: Call;
@@ -107,7 +107,7 @@ export type Encode<T> = (message: T) => Uint8Array;
 
 /**
  * One message, one answer.
- * @param handler Throws RpcError, or rejects with one, to refuse. Anything else is a bug of ours, and stops the process.
+ * @param handler Throws RpcError, or rejects with one, to refuse. Anything else is logged and becomes Internal.
  */
 export function unary<Request, Response>(
   decode: Decode<Request>,

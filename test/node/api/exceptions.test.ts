@@ -1,19 +1,26 @@
 /** An unexpected exception ends its request only. If one escaped, vitest would fail the run. */
+
+import { ServerResponse } from "node:http";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { InvariantError } from "../../../src/lib/errors.ts";
+import { createLogger } from "../../../src/lib/logger.ts";
 import {
+  encodePutRequest,
   encodeWatchRequest,
   newPutRequest,
   newWatchCreateRequest,
   newWatchRequest,
 } from "../../../src/wire/proto/gen/rpc.ts";
 import { Code } from "../../../src/wire/proto/rpc-error.ts";
+import { grpcCalls } from "../../attacks/traffic.ts";
 import { connectWebSocket } from "../../support/web-socket.ts";
 import { openProxy } from "../../tools/proxy/support.ts";
+import { data, message } from "../../wire/grpc/support/frames.ts";
+import { RawClient } from "../../wire/grpc/support/raw-client.ts";
+import { serve } from "../../wire/grpc/support/serving.ts";
 import { servePeers } from "../peer/support/handler.ts";
 import { serveApi } from "./v2/support/serve.ts";
 import { serveGateway } from "./v3/gateway/support/serve.ts";
-import { ask, openStream, refusalOf, turns } from "./v3/support/calls.ts";
 import { PUT } from "./v3/support/methods.ts";
 import { bytes, openApi } from "./v3/support/open.ts";
 
@@ -48,9 +55,16 @@ test.each(FAILURES)("a v2 handler that %s answers 500, and logs one line a secon
 });
 
 test.each(FAILURES)("a v3 method that %s fails with Internal", async (_how, fail) => {
-  const { api, node, logged } = openApi();
+  const { api, node } = openApi();
+  const logged: string[] = [];
+  const { port } = await serve({
+    methods: api.methods,
+    logger: createLogger("error", (line) => logged.push(line)),
+  });
   node.propose = fail;
-  expect(await refusalOf(ask(api, PUT, newPutRequest({ key: bytes("a") })))).toBe(`13 ${INTERNAL}`);
+  const client = await RawClient.connect(port);
+  client.send(grpcCalls(1, "KV/Put", encodePutRequest(newPutRequest({ key: bytes("a") }))));
+  expect(await client.trailers(1)).toMatchObject({ "grpc-status": "13", "grpc-message": INTERNAL });
   expect(logged.join()).toContain(`"request":"${PUT.path}"`);
 });
 
@@ -76,23 +90,30 @@ test("the gateway starts a method with one request once, however many values the
   expect(snapshot).toHaveBeenCalledOnce();
 });
 
-test.each(["a failed write", "a malformed message"])(
-  "%s ends a watch stream and releases its watches",
-  async (cause) => {
-    const { api, node } = openApi();
-    const cancel = vi.spyOn(node.watches, "cancel");
-    const stream = openStream(api, "/etcdserverpb.Watch/Watch");
-    stream.send(
-      encodeWatchRequest(newWatchRequest({ createRequest: newWatchCreateRequest({ key: bytes("a") }) })),
-    );
-    if (cause === "a failed write") stream.writeEncoded = throws;
-    else stream.send(Uint8Array.of(0xff));
-    await ask(api, PUT, newPutRequest({ key: bytes("a") }));
-    await turns();
-    expect(stream.status).toMatchObject({ code: Code.internal });
-    expect(cancel).toHaveBeenCalledOnce();
-  },
-);
+test.each([
+  ["a malformed message", data(1, message(Uint8Array.of(0xff)), false), Code.internal],
+  ["an oversized message", data(1, Buffer.from("00ffffffff", "hex"), false), Code.resourceExhausted],
+  ["a truncated message", data(1, Buffer.of(0)), Code.internal],
+])("%s ends a watch stream and releases its watches", async (_cause, frame, code) => {
+  const { api, node } = openApi();
+  const cancel = vi.spyOn(node.watches, "cancel");
+  const client = await RawClient.connect((await serve({ methods: api.methods })).port);
+  const watch = newWatchRequest({ createRequest: newWatchCreateRequest({ key: bytes("a") }) });
+  client.send(grpcCalls(1, "Watch/Watch", encodeWatchRequest(watch)), frame);
+  expect(await client.trailers(1)).toMatchObject({ "grpc-status": String(code) });
+  expect(cancel).toHaveBeenCalledOnce();
+});
+
+test("a failed write ends a gateway watch and releases it, and the put succeeds", async () => {
+  const { url, node } = await serveGateway();
+  const cancel = vi.spyOn(node.watches, "cancel");
+  const watch = await fetch(`${url}/v3/watch`, { method: "POST", body: '{"create_request":{"key":"YQ=="}}' });
+  const write = vi.spyOn(ServerResponse.prototype, "write").mockImplementationOnce(throws);
+  onTestFinished(() => write.mockRestore());
+  expect(await outcomeOf(`${url}/v3/kv/put`, { method: "POST", body: '{"key":"YQ=="}' })).toMatch(/^200/);
+  expect(await watch.text()).toContain(INTERNAL);
+  expect(cancel).toHaveBeenCalledOnce();
+});
 
 test("an exception on the peer port answers 500", async () => {
   const url = await servePeers({ members: throws, promote: rejects });

@@ -235,3 +235,16 @@ test("when too much waits for all clients together, calls of those that have muc
   await quick.settled();
   expect(budget.bytes).toBe(0);
 });
+
+test("an unexpected exception in the framing is reported and ends only its connection", async () => {
+  const bugs: unknown[] = [];
+  const pipe = new Pipe({
+    accept() {
+      throw new TypeError("a planted bug");
+    },
+    onBug: (error) => void bugs.push(error),
+  });
+  pipe.receive(HELLO, call(1, "Echo"));
+  await pipe.settled();
+  expect([bugs, pipe.isClosed]).toEqual([[new TypeError("a planted bug")], true]);
+});

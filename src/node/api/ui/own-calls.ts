@@ -122,7 +122,7 @@ export class OwnCalls {
       call.over(Code.ok);
       return answer;
     } catch (error) {
-      if (error instanceof RpcError) call.over(error.code);
+      call.over(error instanceof RpcError ? error.code : Code.internal);
       throw error;
     }
   }

@@ -16,7 +16,6 @@ import { Cluster } from "./cluster.ts";
 import { Election } from "./election.ts";
 import { Gate } from "./gate.ts";
 import { createGrpcMetrics, type GrpcMetrics } from "./grpc-metrics.ts";
-import { guardMethods } from "./guard-methods.ts";
 import { Headers } from "./headers.ts";
 import { Health } from "./health.ts";
 import { Kv } from "./kv.ts";
@@ -122,7 +121,7 @@ export function createV3Api(options: V3ApiOptions): V3Api {
     headers,
   });
   return {
-    methods: guardMethods(new Map([...table.methods, ...reflectionMethods(table.methods)]), logger),
+    methods: new Map([...table.methods, ...reflectionMethods(table.methods)]),
     ofMethod: metrics.ofMethod,
     async close() {
       streams.close();

@@ -6,6 +6,7 @@
 import { bytesOfLatin1, latin1Of } from "../../../lib/latin1.ts";
 import type { Logger } from "../../../lib/logger.ts";
 import type { Call, ServerStream } from "../../../wire/grpc/service.ts";
+import { statusOfError } from "../../../wire/grpc/status-of-error.ts";
 import type {
   CampaignRequest,
   CampaignResponse,
@@ -26,7 +27,6 @@ import {
 } from "../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import { candidacy, createRevisionOf, ifCreatedAt } from "./candidacy.ts";
-import { statusOfError } from "./guard-methods.ts";
 import type { Headers } from "./headers.ts";
 import { Observation } from "./observation.ts";
 import type { OpenStreams } from "./open-streams.ts";

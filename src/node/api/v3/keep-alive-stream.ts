@@ -5,9 +5,9 @@
 
 import type { Logger } from "../../../lib/logger.ts";
 import type { ServerStream } from "../../../wire/grpc/service.ts";
+import { statusOfError } from "../../../wire/grpc/status-of-error.ts";
 import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
-import { statusOfError } from "./guard-methods.ts";
 import type { Headers } from "./headers.ts";
 import type { OpenStream } from "./open-streams.ts";
 

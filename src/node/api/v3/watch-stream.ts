@@ -8,6 +8,7 @@ import { latin1Of } from "../../../lib/latin1.ts";
 import type { Logger } from "../../../lib/logger.ts";
 import { timerMs } from "../../../lib/timer-ms.ts";
 import type { ServerStream } from "../../../wire/grpc/service.ts";
+import { statusOfError } from "../../../wire/grpc/status-of-error.ts";
 import {
   FilterType,
   type WatchCreateRequest,
@@ -19,7 +20,6 @@ import type { Caller } from "../../state/auth/caller.ts";
 import type { Watch, WatchBatch, WatchReceiver } from "../../state/mvcc/watch-hub.ts";
 import type { Callers } from "./callers.ts";
 import { goErrorText } from "./go-error-text.ts";
-import { statusOfError } from "./guard-methods.ts";
 import type { Headers } from "./headers.ts";
 import type { V3NodePort } from "./node-port.ts";
 import type { OpenStream } from "./open-streams.ts";

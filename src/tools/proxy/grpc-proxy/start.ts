@@ -10,7 +10,6 @@ import { KEYSPACE_LIMITS, SlowClientBudget } from "../../../lib/slow-client-budg
 import { throttledLog } from "../../../lib/throttled-log.ts";
 import { utf8Encode } from "../../../lib/utf8.ts";
 import { createGrpcMetrics } from "../../../node/api/v3/grpc-metrics.ts";
-import { guardMethods } from "../../../node/api/v3/guard-methods.ts";
 import { createGrpcServer } from "../../../wire/grpc/server.ts";
 import { connectionLimit } from "../../../wire/net/connection-limit.ts";
 import { type Door, type DoorOptions, openDoor } from "../../../wire/net/door.ts";
@@ -95,16 +94,13 @@ export async function startGrpcProxy(options: GrpcProxyOptions, logger: Logger):
     const { advertiseClientUrl: address, resolverPrefix } = options;
     const members: MembersOptions = { upstream, kv: keys, address, prefix: resolverPrefix, logger };
     const server = createGrpcServer({
-      methods: guardMethods(
-        createMethods({
-          upstream,
-          namespace,
-          kv: new Kv(leasing ?? keys, counts),
-          watch,
-          listMembers: (request, call) => listMembers(members, request, call),
-        }),
-        logger,
-      ),
+      methods: createMethods({
+        upstream,
+        namespace,
+        kv: new Kv(leasing ?? keys, counts),
+        watch,
+        listMembers: (request, call) => listMembers(members, request, call),
+      }),
       limits: {
         receiveBytesMax: CLIENT_MESSAGE_BYTES_MAX,
         concurrentStreamsMax: options.concurrentStreamsMax || Number.POSITIVE_INFINITY,

@@ -1,5 +1,6 @@
 /** A connection without a network: what is read and written is in the test's hands. */
 import { Duplex } from "node:stream";
+import { createLogger } from "../../../../src/lib/logger.ts";
 import type { SlowClientBudget } from "../../../../src/lib/slow-client-budget.ts";
 import { type CallHost, GrpcCall } from "../../../../src/wire/grpc/call.ts";
 import { Connection, type ConnectionHost } from "../../../../src/wire/grpc/connection.ts";
@@ -49,6 +50,9 @@ export class Pipe {
         this.isClosed = true;
       },
       failed: (_connection, error) => void this.failures.push(error.message),
+      onBug(error) {
+        throw error;
+      },
       ...options,
     };
     options.budget?.open(this.#end as never);
@@ -102,6 +106,9 @@ const calls: CallHost = {
   services: new Set(["test.Echo"]),
   receiveBytesMax: 100_000,
   deadlines: new Deadlines(),
+  logger: createLogger("error", (line) => {
+    throw new Error(line);
+  }),
 };
 
 /** Serves the echo methods, and 404 for everything that is not gRPC. */

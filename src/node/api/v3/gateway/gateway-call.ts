@@ -34,6 +34,7 @@ export class GatewayCall implements Call {
   readonly metrics: MethodMetrics;
   readonly #metadata: Metadata;
   readonly #places: CallPlaces;
+  readonly #sendError: (error: RpcError) => void;
   readonly #startedAt: number = performance.now();
   readonly #timer: NodeJS.Timeout | undefined;
   readonly #onCancel: ((reason: RpcError) => void)[] = [];
@@ -42,22 +43,19 @@ export class GatewayCall implements Call {
   #loss: RpcError | undefined;
   #aborter: AbortController | undefined;
 
-  /** @param expired The deadline has passed: the call is over, and is to be answered with this. */
-  constructor(options: GatewayCallOptions, expired: (error: RpcError) => void) {
+  /** @param sendError Answers a call that is aborted, for example at its deadline. */
+  constructor(options: GatewayCallOptions, sendError: (error: RpcError) => void) {
     this.path = options.path;
     this.remoteAddress = options.remoteAddress;
     this.commonName = options.commonName;
     this.metrics = options.metrics;
     this.#metadata = options.metadata;
     this.#places = options.places;
+    this.#sendError = sendError;
     this.metrics.started();
     if (options.timeoutMs === 0) return;
     this.deadline = this.#startedAt + options.timeoutMs;
-    this.#timer = setTimeout(() => {
-      if (!this.over(RPC_ERRORS.deadlineExceeded.code)) return;
-      expired(RPC_ERRORS.deadlineExceeded);
-      this.#lose(RPC_ERRORS.deadlineExceeded);
-    }, timerMs(options.timeoutMs));
+    this.#timer = setTimeout(() => this.abort(RPC_ERRORS.deadlineExceeded), timerMs(options.timeoutMs));
   }
 
   get isCanceled(): boolean {
@@ -123,6 +121,13 @@ export class GatewayCall implements Call {
   /** Nobody waits for the answer any more. */
   lost(): void {
     if (this.over(CANCELED.code)) this.#lose(CANCELED);
+  }
+
+  /** Ends the call with a status that its handler has not chosen, so the handler sees a cancellation. */
+  abort(status: RpcError): void {
+    if (!this.over(status.code)) return;
+    this.#sendError(status);
+    this.#lose(status);
   }
 
   #lose(reason: RpcError): void {

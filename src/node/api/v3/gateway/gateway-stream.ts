@@ -5,12 +5,12 @@
 import type { Readable, Writable } from "node:stream";
 import { BodyBuffer } from "../../../../lib/body-buffer.ts";
 import type { Logger } from "../../../../lib/logger.ts";
-import type { Call, ServerStream } from "../../../../wire/grpc/service.ts";
+import type { ServerStream } from "../../../../wire/grpc/service.ts";
+import { statusOfError } from "../../../../wire/grpc/status-of-error.ts";
 import type { MessageDescriptor } from "../../../../wire/proto/descriptor.ts";
 import { Code, RpcError } from "../../../../wire/proto/rpc-error.ts";
 import type { Headers } from "../../http/answer.ts";
 import { GoJsonError, type GoJsonScanner } from "../../http/go-json-scanner.ts";
-import { statusOfError } from "../guard-methods.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import { httpStatusOf } from "./http-status.ts";
 import { fieldsOfJson, requestScanner } from "./json-message.ts";
@@ -69,7 +69,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     this.#body = body;
     this.call = new GatewayCall(options, (error) => this.#sendError(error));
     this.#body.once("close", () => this.call.lost());
-    this.#body.on("drain", () => this.#onDrain?.());
+    this.#body.on("drain", () => this.guard(() => this.#onDrain?.()));
     incoming.pause();
     incoming.on("data", (chunk: Uint8Array) => {
       incoming.pause();
@@ -115,7 +115,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     const { call } = this;
     if (call.isOver) return true;
     if (this.#body.writableLength > UNSENT_BYTES_MAX) {
-      this.fail(new RpcError(Code.resourceExhausted, "grpc: too much was not read by the client"));
+      call.abort(new RpcError(Code.resourceExhausted, "grpc: too much was not read by the client"));
       this.#body.destroy();
       return true;
     }
@@ -123,7 +123,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     this.#hasMessages = true;
     this.#writeHead(200, [...RESULT_HEADERS, ...call.headers]);
     const { response } = this.#options;
-    return this.#body.write(resultLine(response.decode(message), response));
+    return this.guard(() => this.#body.write(resultLine(response.decode(message), response))) ?? true;
   }
 
   sendHeaders(): void {
@@ -138,6 +138,16 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
 
   fail(error: RpcError): void {
     if (this.call.over(error.code)) this.#sendError(error);
+  }
+
+  /** Runs part of a handler. An exception aborts the call. */
+  guard<T>(run: () => T): T | undefined {
+    try {
+      return run();
+    } catch (error) {
+      this.call.abort(statusOfError(this.#options.logger, this.call.path, error));
+      return undefined;
+    }
   }
 
   #sendError(error: RpcError): void {
@@ -174,7 +184,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
       this.#read();
     } else if (!this.#isEndTold && this.#onEnd !== undefined) {
       this.#isEndTold = true;
-      this.#onEnd();
+      this.guard(this.#onEnd);
     }
   }
 
@@ -213,7 +223,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     }
     this.call.metrics.received(message.length);
     this.#hasMessages = true;
-    guarded(this, () => this.#onMessage?.(message));
+    this.guard(() => this.#onMessage?.(message));
   }
 
   /** As etcd, which hears no more; but who has said nothing else is told what is wrong. */
@@ -223,7 +233,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     this.#isEnded = true;
     this.#incoming.removeAllListeners("data");
     this.#incoming.resume();
-    if (!this.#hasMessages) this.fail(error);
+    if (!this.#hasMessages) this.call.abort(error);
   }
 }
 
@@ -236,15 +246,5 @@ export function isWhole(scanner: GoJsonScanner): boolean {
   } catch (error) {
     if (error instanceof GoJsonError) return false;
     throw error;
-  }
-}
-
-/** Runs a part of a handler: what it throws ends the stream. */
-export function guarded(stream: { fail(error: RpcError): void; readonly call: Call }, run: () => void): void {
-  try {
-    run();
-  } catch (error) {
-    if (!(error instanceof RpcError)) throw error;
-    stream.fail(error);
   }
 }

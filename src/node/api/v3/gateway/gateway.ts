@@ -11,6 +11,7 @@ import { logBug } from "../../../../lib/log-bug.ts";
 import type { Logger } from "../../../../lib/logger.ts";
 import type { MethodMetrics } from "../../../../wire/grpc/metrics.ts";
 import type { Method, Methods, MethodType, UnaryMethod } from "../../../../wire/grpc/service.ts";
+import { statusOfError } from "../../../../wire/grpc/status-of-error.ts";
 import { parseTimeout } from "../../../../wire/grpc/timeout.ts";
 import { takeUpgrade } from "../../../../wire/net/upgrade.ts";
 import type { MessageDescriptor } from "../../../../wire/proto/descriptor.ts";
@@ -20,11 +21,10 @@ import { type Answer, type Headers, jsonAnswer, plainError } from "../../http/an
 import { NodeExchange } from "../../http/exchange.ts";
 import { GoJsonError } from "../../http/go-json-scanner.ts";
 import { type Outgoing, sendAnswer, writeHead } from "../../http/send.ts";
-import { statusOfError } from "../guard-methods.ts";
 import { CallPlaces } from "./call-places.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import { metadataOf } from "./gateway-metadata.ts";
-import { GatewayStream, guarded, isWhole, UNEXPECTED_END } from "./gateway-stream.ts";
+import { GatewayStream, isWhole, UNEXPECTED_END } from "./gateway-stream.ts";
 import { httpStatusOf } from "./http-status.ts";
 import { fieldsOfJson, requestScanner } from "./json-message.ts";
 import { errorJson, messageJson } from "./message-json.ts";
@@ -190,7 +190,7 @@ export function createGateway(options: GatewayOptions): Gateway {
           opened.onMessage(() => undefined);
           method.open(message, opened);
         });
-      else if (method.type !== "unary") guarded(opened, () => method.open(opened));
+      else if (method.type !== "unary") opened.guard(() => method.open(opened));
     });
   };
 
