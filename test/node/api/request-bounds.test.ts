@@ -1,5 +1,8 @@
 /** Requests that would cost far more than their size are rejected, or are served in linear time. */
-import { expect, test } from "vitest";
+
+import { once } from "node:events";
+import { request } from "node:http";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { rawOfText } from "../../../src/lib/raw-text.ts";
 import { parseMediaType } from "../../../src/node/api/http/go-query.ts";
 import { mergeRole, ROOT_ROLE } from "../../../src/node/api/v2/auth/permissions.ts";
@@ -13,7 +16,7 @@ import {
 } from "../../../src/wire/proto/gen/rpc.ts";
 import { serveApi } from "./v2/support/serve.ts";
 import { serveGateway } from "./v3/gateway/support/serve.ts";
-import { ask, refusalOf } from "./v3/support/calls.ts";
+import { ask, refusalOf, turns } from "./v3/support/calls.ts";
 import { PUT, TXN } from "./v3/support/methods.ts";
 import { bytes, openApi, valueOf } from "./v3/support/open.ts";
 
@@ -49,6 +52,22 @@ test.each([
   const { url } = await serveApi();
   for (const method of ["PUT", "POST"])
     expect((await fetch(`${url}/v2/keys/${method}${key}`, { method })).status).toBe(status);
+});
+
+test("the gateway delays the rejection of a very large body, but not of a small one", async () => {
+  const { url } = await serveGateway({ receiveBytesMax: 50_000 });
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const post = (body: string) =>
+    once(request(`${url}/v3/kv/range`, { method: "POST" }).end(body), "response");
+  let isAnswered = false;
+  const large = post(`{"limit":${DIGITS}}`).finally(() => (isAnswered = true));
+  const hasArrived = (): boolean => isAnswered || vi.getTimerCount() > 0;
+  while (!hasArrived()) await turns();
+  expect(await post("x")).toMatchObject([{ statusCode: 400 }]);
+  expect(isAnswered).toBe(false);
+  vi.runAllTimers();
+  expect(await large).toMatchObject([{ statusCode: 400 }]);
 });
 
 test("the gateway lets others run between the many requests of one body", async () => {

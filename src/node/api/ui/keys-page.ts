@@ -14,6 +14,8 @@ export interface Content {
 const SHOWN_MAX = 16_000;
 /** Each link to a parent folder repeats the path before it, so only this many of the nearest folders get one. */
 const CRUMBS_MAX = 12;
+/** A folder with a longer path gets no link. */
+const CRUMB_LENGTH_MAX = 512;
 /** Characters that a listing shows of a key that is too long to open. */
 const LONG_KEY_SHOWN = 100;
 
@@ -65,7 +67,12 @@ export function missingPage(key: string, mayWrite: boolean): Content {
 
 /** Each folder above, as a way back. */
 function crumbs(key: string): Markup {
-  const above = [...key.slice(0, -1).matchAll(/(?<=.)\//g)]
+  const above = [
+    ...key
+      .slice(0, -1)
+      .slice(0, CRUMB_LENGTH_MAX)
+      .matchAll(/(?<=.)\//g),
+  ]
     .slice(-CRUMBS_MAX)
     .map(({ index }) => key.slice(0, index + 1));
   return html`<nav class="crumbs" aria-label="Above"><a href="?">Keys</a>${above.map((folder, at) => html` <a href="${addressOf({ folder })}">${folder.slice(above[at - 1]?.length ?? 0)}</a>`)}</nav>`;

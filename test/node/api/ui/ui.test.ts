@@ -246,7 +246,7 @@ test("a page grows in proportion to its key, and a very long key is rejected", a
   const { get } = await serveUi();
   const size = async (slashes: number): Promise<number> =>
     (await get(`/ui/keys?key=${"/".repeat(slashes)}`))[2].length;
-  expect(await size(2000)).toBeLessThan(2.1 * (await size(1000)));
+  expect(await size(500)).toBeLessThan(2.1 * (await size(250)));
   for (const page of ["keys?key", "keys?folder", "keys?from", "v2?key"])
     expect((await get(`/ui/${page}=${"/".repeat(5000)}`))[0]).toBe(414);
 });

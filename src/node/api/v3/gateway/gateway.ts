@@ -34,6 +34,12 @@ import { createWebSockets, headersOfWebSocket, type WebSocketStream } from "./we
 /** How much longer than its message JSON may be: base64 takes a third more, names and blanks some. */
 const JSON_SHARE = 4;
 
+/**
+ * The rejection of a body that is larger than any message is delayed at this rate, by half a second for 8 MiB. Just
+ * reading such bodies would keep the node busy if a client repeated its request at once.
+ */
+const REJECTED_BYTES_PER_MS = 16 * 1024;
+
 export interface GatewayOptions {
   readonly methods: Methods;
   readonly metrics: (path: string, type: MethodType) => MethodMetrics;
@@ -98,16 +104,24 @@ export function createGateway(options: GatewayOptions): Gateway {
       refuse(call);
       return;
     }
+    let bodyBytes = 0;
     const reply: Reply = {
-      refuse,
+      refuse(error) {
+        if (bodyBytes <= options.receiveBytesMax) refuse(error);
+        else {
+          const timer = setTimeout(refuse, bodyBytes / REJECTED_BYTES_PER_MS, error);
+          outgoing.once("close", () => clearTimeout(timer));
+        }
+      },
       send: (body, headers) => sendMessage(outgoing, body, [...extra], headers),
       onClose: (listener) => outgoing.once("close", listener),
     };
     new NodeExchange(incoming, "", "").readBody(
       jsonBytesMax,
       (body) => {
+        bodyBytes = body?.length ?? jsonBytesMax;
         if (body === undefined)
-          refuse(tooLarge(Number(incoming.headers["content-length"] ?? jsonBytesMax + 1)));
+          reply.refuse(tooLarge(Number(incoming.headers["content-length"] ?? jsonBytesMax + 1)));
         else answer(reply, served, method, body, call);
       },
       () => outgoing.destroy(),
