@@ -304,10 +304,12 @@ test("a full disk stops the database, and takes nothing of what was durable", as
   const disk = await openSmallDisk(lab, "100m");
   const program = join(import.meta.dirname, "../node/storage/backend/support/window-program.ts");
   const start = (): Program =>
-    lab.start("window", process.execPath, [program, join(disk.dir, "snap"), "100000"], { place: disk.place });
+    lab.start("window", process.execPath, [program, join(disk.dir, "snap"), "10000"], { place: disk.place });
   const first = start();
   await first.says(/durable \d{3}/);
   await disk.fill();
+  // From now on the data only grows, so it exhausts any free space inside the files.
+  first.kill("SIGUSR2");
   const full = await first.says(/failed disk_full (.*)/);
   expect(full[1]).toMatch(/v3-.*sqlite: the disk is full; free space and start again/);
   await first.ends();

@@ -1,6 +1,9 @@
 /**
  * Writes into a backend until it is killed, or until the disk is full. Entry `n` puts revision `n` and takes away the one
  * that is `WINDOW` before it; so what is there can be told from the consistent index. Says what is durable.
+ *
+ * The window reuses the space that it frees, so it may never notice a full disk. After SIGUSR2 each entry also adds a value
+ * that is never deleted.
  */
 import { mkdirSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
@@ -12,6 +15,8 @@ import { objectionToWindow, WINDOW } from "./window.ts";
 
 const [folder = "", valueBytes = "200"] = process.argv.slice(2);
 const value = "v".repeat(Number(valueBytes));
+let isGrowing = false;
+process.on("SIGUSR2", () => (isGrowing = true));
 
 mkdirSync(folder, { recursive: true });
 const backend: Backend = await openBackend(
@@ -36,6 +41,7 @@ for (let index = Math.max(1, backend.consistentIndex) + 1; !stopped.signal.abort
   write(backend, index, 0, value);
   if (index - WINDOW > 1) backend.deleteRevisions([{ main: index - WINDOW, sub: 0 }]);
   backend.put("lease", "\u0001", Buffer.from(`${index}`));
+  if (isGrowing) backend.put("lease", `ballast ${index}`, Buffer.from(value));
   backend.setConsistentIndex(index, 1);
   if (index % 37 === 0) backend.commit();
   if (index % 211 === 0) tellDurable().catch(() => {});
