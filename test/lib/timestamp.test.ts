@@ -21,10 +21,16 @@ test("the zone is the machine's", () => {
   expect(formatTimestamp(AT)).toBe(formatTimestamp(AT, offset));
 });
 
+/** How far the clock is outside two readings of the system clock. The process may be paused between the readings. */
+function errorMicroseconds(): number {
+  const [before, now, after] = [Date.now() * 1000, clockMicroseconds(), Date.now() * 1000];
+  return Math.max(before - now, now - after);
+}
+
 test("the clock follows one that is set, to and fro", () => {
-  expect(Math.abs(clockMicroseconds() - Date.now() * 1000)).toBeLessThanOrEqual(3000);
+  expect(errorMicroseconds()).toBeLessThanOrEqual(3000);
   vi.useFakeTimers({ toFake: ["Date"], now: Date.UTC(2031, 0, 1) });
   expect(formatTimestamp(clockMicroseconds(), 0)).toMatch(/^2031-01-01T00:00:00/);
   vi.useRealTimers();
-  expect(Math.abs(clockMicroseconds() - Date.now() * 1000)).toBeLessThanOrEqual(3000);
+  expect(errorMicroseconds()).toBeLessThanOrEqual(3000);
 });

@@ -1,7 +1,7 @@
 /** NOTIFY (RFC 1996) as a secondary sees it. */
 import { createSocket, type RemoteInfo } from "node:dgram";
 import { once } from "node:events";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import {
   createNotifier,
   NOTIFY_TIMES,
@@ -11,6 +11,7 @@ import {
   sourceFor,
 } from "../../../src/discovery/dns/notify.ts";
 import { createLogger } from "../../../src/lib/logger.ts";
+import { stopClock } from "../../support/stop-clock.ts";
 import { decode } from "./support/ask.ts";
 
 interface Told {
@@ -50,6 +51,15 @@ class Secondary {
       }
       await once(this.socket, "message");
     }
+  }
+
+  /** Waits until earlier datagrams on loopback have been read, by sending another one after them. */
+  async flush(): Promise<void> {
+    const marker = createSocket("udp4").bind(0, "127.0.0.1");
+    await once(marker, "listening");
+    this.socket.send("marker", marker.address().port, "127.0.0.1");
+    await once(marker, "message");
+    await once(marker.close(), "close");
   }
 
   answer(told: Told, rcode = 0): void {
@@ -106,11 +116,13 @@ test("a NOTIFY has the opcode, AA, the zone as a question and its SOA as an answ
 });
 
 test("changes in quick succession share one, which has the last serial", async () => {
+  stopClock("setTimeout", "clearTimeout");
   const state = await bench({ intervalMs: 100 });
   const { secondary, notifier } = state;
   notifier.changed(["example.com"]);
   secondary.answer(await secondary.next());
   for (state.serial = 2; state.serial < 50; state.serial++) notifier.changed(["example.com"]);
+  vi.advanceTimersByTime(100);
   const second = await secondary.next();
   expect(decode(second.message).answers).toMatchObject([{ data: { serial: 50 } }]);
   expect(secondary.told).toHaveLength(2);
@@ -140,6 +152,7 @@ test("without an answer it is repeated, later each time, with the same id, until
   ]);
   for (const each of told) secondary.answer(each);
   // A change after the answer starts anew: were the repetitions still on, the old id would come between.
+  await secondary.flush();
   await new Promise((resolve) => setTimeout(resolve, 200));
   const before = secondary.told.length;
   notifier.changed(["example.com"]);
@@ -162,6 +175,7 @@ test("an answer to something else does not end the repetitions", async () => {
 });
 
 test("a change while an answer is awaited is told with a new id, and the old answer does not count for it", async () => {
+  stopClock("setTimeout", "clearTimeout");
   const state = await bench({ intervalMs: 10, retryMs: 50, retryMaxMs: 50 });
   const { secondary, notifier } = state;
   notifier.changed(["example.com"]);
@@ -169,32 +183,42 @@ test("a change while an answer is awaited is told with a new id, and the old ans
   state.serial = 2;
   notifier.changed(["example.com"]);
   secondary.answer(first);
+  await secondary.flush();
+  vi.advanceTimersByTime(10);
   const second = await secondary.next();
   expect(second.id).not.toBe(first.id);
   expect(decode(second.message).answers).toMatchObject([{ data: { serial: 2 } }]);
   secondary.answer(first);
+  await secondary.flush();
+  vi.advanceTimersByTime(50);
   expect((await secondary.next()).id).toBe(second.id);
 });
 
 test("a refusal is logged once, and not repeated", async () => {
+  stopClock("setTimeout", "clearTimeout");
   const { secondary, notifier, log } = await bench({ intervalMs: 1, retryMs: 200 });
   notifier.changed(["example.com"]);
   secondary.answer(await secondary.next(), 9);
   while (log.length === 0) await new Promise((resolve) => setImmediate(resolve));
+  vi.advanceTimersByTime(1);
   notifier.changed(["example.com"]);
   secondary.answer(await secondary.next(), 9);
-  await new Promise((resolve) => setTimeout(resolve, 500));
+  await secondary.flush();
+  vi.advanceTimersByTime(500);
+  await secondary.flush();
   expect(secondary.told).toHaveLength(2);
   expect(log).toMatchObject([{ msg: "a secondary refuses NOTIFY", rcode: 9 }]);
 });
 
 test("nothing is sent after the end", async () => {
+  stopClock("setTimeout", "clearTimeout");
   const { secondary, notifier } = await bench({ retryMs: 100 });
   notifier.changed(["example.com"]);
   await secondary.next();
   const before = secondary.told.length;
   notifier.close();
-  await new Promise((resolve) => setTimeout(resolve, 250));
+  vi.advanceTimersByTime(250);
+  await secondary.flush();
   expect(secondary.told).toHaveLength(before);
 });
 

@@ -1,7 +1,7 @@
 /** What TCP clients do, and what they may do: RFC 7766, and abuse. */
 import { once } from "node:events";
 import { type AddressInfo, connect } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import {
   type AnswerStream,
   createTcpServer,
@@ -10,6 +10,7 @@ import {
 } from "../../../src/discovery/dns/server-tcp.ts";
 import { silentLogger } from "../../../src/lib/logger.ts";
 import { SlowClientBudget } from "../../../src/lib/slow-client-budget.ts";
+import { stopClock } from "../../support/stop-clock.ts";
 import { TcpClient, withLength } from "./support/ask.ts";
 
 interface Running {
@@ -120,16 +121,18 @@ test("a connection without a whole query is closed, also when bytes keep trickli
 });
 
 test("a connection that is used stays open beyond the idle time", async () => {
+  stopClock("setInterval", "clearInterval");
   const { open } = await serve(echo, { idleMs: 300 });
   const client = await open();
   const startedAt = performance.now();
   for (let i = 0; performance.now() - startedAt < 1000; i++) {
     expect(await client.ask(numbered(i))).toEqual(numbered(i));
-    await new Promise((resolve) => setTimeout(resolve, 10));
+    vi.advanceTimersByTime(10);
   }
 });
 
 test("who does not read is not read from any more, and is closed in the end", async () => {
+  stopClock();
   const asked = Promise.withResolvers<void>();
   let answered = 0;
   const { tcp, open } = await serve(
@@ -145,7 +148,10 @@ test("who does not read is not read from any more, and is closed in the end", as
   const queries = 20_000;
   client.write(...Array.from({ length: queries }, (_value, i) => numbered(i)));
   await asked.promise;
-  while (tcp.connections > 0) await turn();
+  while (tcp.connections > 0) {
+    vi.advanceTimersByTime(10);
+    await turn();
+  }
   // What fits the socket buffers of both sides is a small part of 1.2 GB.
   expect(answered).toBeLessThan(queries / 10);
 });

@@ -13,6 +13,7 @@ import {
 } from "../../../src/discovery/dns/start.ts";
 import { EnvironmentError } from "../../../src/lib/errors.ts";
 import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
+import { stopClock } from "../../support/stop-clock.ts";
 import { decode, isTruncated, queryFor, rcodeOf, TcpClient, UdpClient } from "./support/ask.ts";
 import { MemoryRegistry } from "./support/memory-registry.ts";
 
@@ -118,6 +119,7 @@ test("a registry that fails in a transfer breaks it off", async () => {
 });
 
 test("beyond the rate UDP answers are empty and truncated, and TCP is as ever", async () => {
+  stopClock("Date");
   const { dns, at } = await start({ rateLimit: 5 });
   const client = udp(at);
   let limited = 0;
@@ -130,13 +132,13 @@ test("beyond the rate UDP answers are empty and truncated, and TCP is as ever", 
     expect(answer.length).toBe(query.length);
     expect(decode(answer).questions).toMatchObject([{ name: "infra0.example.com", type: "A" }]);
   }
-  // Five at once, and five for each second that the test may have taken.
-  expect(limited).toBeGreaterThan(20);
+  expect(limited).toBe(45);
   expect(dns.stats.rateLimited).toBe(limited);
   expect(addressesIn(await (await tcp(at)).ask(queryFor("infra0.example.com", "A")))).toEqual(["10.0.1.10"]);
 });
 
 test("a limited query with EDNS is told so with EDNS; what is malformed, that it is", async () => {
+  stopClock("Date");
   const { at } = await start({ rateLimit: 1 });
   const client = udp(at);
   await client.ask(queryFor("infra0.example.com", "A"));

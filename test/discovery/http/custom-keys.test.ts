@@ -1,5 +1,6 @@
 /** Tokens of the caller's own name below `/v2/keys`, as etcd's guides make them. */
 import { expect, test } from "vitest";
+import { stopClock } from "../../support/stop-clock.ts";
 import { connectionFrom, form, json, openHarness, refusal } from "./harness.ts";
 
 const BASE = "/v2/keys/discovery/my-cluster";
@@ -113,6 +114,7 @@ test("the operator can switch them off", async () => {
 });
 
 test("making tokens is limited, registering is not", async () => {
+  stopClock("Date", "setTimeout", "clearTimeout");
   const { app, put } = await openHarness({ rateLimit: 1 });
   const env = connectionFrom("10.0.0.1");
   await put(`${BASE}/_config/size`, "3", env);

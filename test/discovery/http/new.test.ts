@@ -1,5 +1,6 @@
 /** `/new`: a token's URL for whoever asks, and a plain sentence for what cannot be. */
 import { expect, test } from "vitest";
+import { stopClock } from "../../support/stop-clock.ts";
 import { connectionFrom, json, openHarness } from "./harness.ts";
 
 test.each(["GET", "PUT", "POST"])("%s /new answers a URL as text without a newline", async (method) => {
@@ -89,6 +90,7 @@ test("members can be declared, under a domain of their own", async () => {
 });
 
 test("a client beyond its rate gets 429 with Retry-After, another one does not", async () => {
+  stopClock("Date", "setTimeout", "clearTimeout");
   const { app } = await openHarness({ rateLimit: 2 });
   const ask = async (address: string): Promise<Response> => app.request("/new", {}, connectionFrom(address));
   const statuses = [];
@@ -99,6 +101,7 @@ test("a client beyond its rate gets 429 with Retry-After, another one does not",
 });
 
 test("an IPv6 client is its /64", async () => {
+  stopClock("Date", "setTimeout", "clearTimeout");
   const { app } = await openHarness({ rateLimit: 1 });
   const ask = async (address: string): Promise<number> =>
     (await app.request("/new", {}, connectionFrom(address))).status;

@@ -37,6 +37,7 @@ const POISON: readonly (readonly [name: string, bytes: Uint8Array])[] = [
 
 describe("a peer whose streams carry", () => {
   test.for(POISON)("%s is asked again, ten times a second at the most", async ([, bytes]) => {
+    const startedAt = performance.now();
     const { wire, requests } = await against(
       (_request, response) => {
         response.writeHead(200, STREAM_HEAD);
@@ -44,7 +45,6 @@ describe("a peer whose streams carry", () => {
       },
       { messageBytesMax: MIB },
     );
-    const startedAt = performance.now();
     await wire.sink.until("ten attempts", () => requests.length >= 10);
     // Two streams, each of which had its first attempt at once.
     expect(performance.now() - startedAt).toBeGreaterThan(350);
@@ -143,7 +143,8 @@ test("a peer that accepts connections and never says a word is given up on, agai
   });
   wire.transport.addPeer(2n, [`http://127.0.0.1:${port}`]);
   await wire.sink.until("several attempts", () => connections >= 6);
-  expect(sockets.size).toBeLessThanOrEqual(3);
+  // The server may see a new connection before it sees the previous one close.
+  await expect.poll(() => sockets.size).toBeLessThanOrEqual(3);
 });
 
 test("a peer that flaps is a peer again each time", async () => {

@@ -7,6 +7,7 @@ import { gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { ErrorCode, Flag, FrameType, Setting } from "../../../src/wire/grpc/http2.ts";
 import { bidiStream, type Call, type Methods, serverStream, unary } from "../../../src/wire/grpc/service.ts";
+import { stopClock } from "../../support/stop-clock.ts";
 import { ECHO, echoMethods } from "./support/echo.ts";
 import {
   block,
@@ -69,6 +70,7 @@ test("rapid reset (CVE-2023-44487): resets free no place while handlers work", a
 });
 
 test("rapid reset: whoever goes on is sent away", async () => {
+  stopClock();
   const serving = await servingCounted();
   const client = await RawClient.connect(serving.port);
   const pair = (at: number): Buffer => Buffer.concat([call(odd(at), "Never"), rstStream(odd(at))]);
@@ -79,6 +81,7 @@ test("rapid reset: whoever goes on is sent away", async () => {
 });
 
 test("MadeYouReset (CVE-2025-8671): resets that the client has us send count, too", async () => {
+  stopClock();
   const serving = await servingCounted();
   const client = await RawClient.connect(serving.port);
   const pair = (at: number): Buffer => Buffer.concat([call(odd(at), "Never"), windowUpdate(odd(at), 0)]);
@@ -161,6 +164,7 @@ test.each([
   ["resets of what is over", () => rstStream(1)],
   ["empty DATA", () => data(3, EMPTY, false)],
 ])("a flood of %s is stopped", async (_what, flood) => {
+  stopClock();
   const serving = await serve();
   const client = await RawClient.connect(serving.port);
   client.send(call(1, "Echo"), headers(3, grpcHeaders("Stuck")));

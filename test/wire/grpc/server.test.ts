@@ -1,11 +1,14 @@
 /** The whole server, as a client of another make sees it. */
 import { compressionAlgorithms, Metadata, status } from "@grpc/grpc-js";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { MethodMetrics } from "../../../src/wire/grpc/metrics.ts";
 import type { Call } from "../../../src/wire/grpc/service.ts";
+import { stopClock } from "../../support/stop-clock.ts";
 import { echoMethods, MANY } from "./support/echo.ts";
 import { EchoClient } from "./support/echo-client.ts";
 import { RECEIVE_BYTES_MAX, serve } from "./support/serving.ts";
+
+const HOUR_MS = 3_600_000;
 
 const bytes = (length: number, fill = 7): Uint8Array => new Uint8Array(length).fill(fill);
 
@@ -81,23 +84,26 @@ test("gzip, when the client sends it", async () => {
 });
 
 test("a deadline ends a call for its handler, too", async () => {
+  stopClock();
   const never: Call[] = [];
   const client = new EchoClient((await serve({ methods: echoMethods((call) => never.push(call)) })).address);
-  const refused = await client
-    .ask("Never", bytes(1), { deadline: Date.now() + 50 })
-    .catch(({ code }) => code);
-  expect(refused).toBe(status.DEADLINE_EXCEEDED);
+  const refused = client.ask("Never", bytes(1), { deadline: Date.now() + HOUR_MS }).catch(({ code }) => code);
+  await expect.poll(() => never.length).toBe(1);
+  vi.advanceTimersByTime(2 * HOUR_MS);
+  expect(await refused).toBe(status.DEADLINE_EXCEEDED);
   await expect.poll(() => never[0]?.isCanceled).toBe(true);
   expect(never[0]?.signal.aborted).toBe(true);
 });
 
 test("a close lets calls in flight end, and takes no new ones", async () => {
+  stopClock();
   const waiting: Call[] = [];
   const { server, address } = await serve({ methods: echoMethods((call) => waiting.push(call)) });
   const client = new EchoClient(address);
-  const pending = client.ask("Never", bytes(1), { deadline: Date.now() + 300 }).catch(({ code }) => code);
+  const pending = client.ask("Never", bytes(1), { deadline: Date.now() + HOUR_MS }).catch(({ code }) => code);
   await expect.poll(() => waiting.length).toBe(1);
   const closing = server.close(10_000);
+  vi.advanceTimersByTime(2 * HOUR_MS);
   expect(await pending).toBe(status.DEADLINE_EXCEEDED);
   await closing;
 });
