@@ -74,7 +74,7 @@ export class AnswerCache {
   constructor(scopes: Scopes, limits: AnswerCacheLimits = { places: PLACES, bytesMax: BYTES_MAX }) {
     this.#seed = scopes.seed;
     this.#generations = scopes.generations;
-    this.#places = Array.from({ length: limits.places }, () => undefined);
+    this.#places = Array<Entry | undefined>(limits.places).fill(undefined);
     this.#hashes = new Uint32Array(limits.places);
     this.#bytesMax = limits.bytesMax;
   }

@@ -22,7 +22,7 @@ export class SegmentReader {
   /** Of the file. */
   readonly size: number;
   readonly #fd: number;
-  #window: Uint8Array = new Uint8Array(WINDOW_BYTES);
+  #window: Uint8Array;
   /** Where in the file the window begins, and how much of it was read. */
   #windowAt = 0;
   #windowBytes = 0;
@@ -33,6 +33,7 @@ export class SegmentReader {
     this.path = path;
     this.#fd = openSync(path, "r");
     this.size = fstatSync(this.#fd).size;
+    this.#window = new Uint8Array(Math.min(WINDOW_BYTES, this.size));
   }
 
   /** Where the next frame begins: after the last one, if that was good. */
