@@ -1,9 +1,9 @@
 /** What dig, kdig and curl make of our answers: the text-book example, and every corner they can reach. */
-import { beforeEach, describe, expect, type TestContext, test } from "vitest";
+import { afterAll, beforeEach, describe, expect, type TestContext, test } from "vitest";
 import { freePort } from "../../support/ports.ts";
 import { both, type Found, findProgram } from "../support/binaries.ts";
 import { makeAuthority } from "../support/certificates.ts";
-import { type Lab, openLab } from "../support/lab.ts";
+import { Lab, openLab } from "../support/lab.ts";
 import { Quorate } from "../support/quorate.ts";
 
 const ZONE = "discovery.internal";
@@ -22,16 +22,32 @@ interface Setting {
 }
 
 /** A service with the cluster of etcd's documents, and one of nine members. */
-async function settingFor(context: TestContext, client: Found<string>, dns?: string): Promise<Setting> {
-  const [lab, binary] = openLab(context, client);
+async function startService(host: string): Promise<readonly [Quorate, discovery: string]> {
+  const lab = new Lab();
+  serviceLabs.push(lab);
   const service = await Quorate.start(lab, {
     flags: ["--dns-allow-domain", "example.com"],
-    ...(dns === undefined ? {} : { dns }),
+    dns: `${host}:${await freePort()}`,
   });
   const members = (count: number): string =>
     Array.from({ length: count }, (_value, i) => `&member=infra${i}=http://10.0.1.${10 + i}:2380`).join("");
   await service.newToken(`size=3&domain=example.com${members(3)}`);
-  const discovery = await service.newToken(`size=9${members(9)}`);
+  return [service, await service.newToken(`size=9${members(9)}`)];
+}
+
+/** Queries change nothing, so the tests share one service for each address. */
+const services = new Map<string, Awaited<ReturnType<typeof startService>>>();
+const serviceLabs: Lab[] = [];
+afterAll(() => Promise.all(serviceLabs.map(async (lab) => lab.close())));
+
+async function settingFor(
+  context: TestContext,
+  client: Found<string>,
+  address = "127.0.0.1",
+): Promise<Setting> {
+  const [lab, binary] = openLab(context, client);
+  const [service, discovery] = services.get(address) ?? (await startService(address));
+  services.set(address, [service, discovery]);
   const at = service.dns.lastIndexOf(":");
   const host = service.dns.slice(0, at).replaceAll(/[[\]]/g, "");
   const server = [`@${host}`, "-p", service.dns.slice(at + 1)];
@@ -148,7 +164,7 @@ describe("dig", () => {
 });
 
 test("dig over IPv6", async (context) => {
-  const setting = await settingFor(context, dig, `[::1]:${await freePort()}`);
+  const setting = await settingFor(context, dig, "[::1]");
   for (const transport of ["+notcp", "+tcp"]) {
     const output = await setting.ask("-6", transport, "+noall", "+answer", "infra0.example.com");
     expect(lines(output)).toEqual(["infra0.example.com. 300 IN A 10.0.1.10"]);

@@ -142,6 +142,7 @@ describe.each([knot, bind])("$program", (kind) => {
     const [lab, [binary, digBinary]] = openLab(context, needed);
     const port = await freePort();
     const service = await Quorate.start(lab, {
+      dns: `127.0.0.1:${await freePort()}`,
       flags: ["--dns-secondary", `127.0.0.1:${port}`, "--dns-allow-domain", DOMAIN],
     });
     const members = [0, 1, 2].map((i) => `member=infra${i}=http://10.0.1.${10 + i}:2380`).join("&");
@@ -198,7 +199,7 @@ describe.each([knot, bind])("$program", (kind) => {
   test("is refused where it is not named", async (context) => {
     const [lab, [binary, digBinary]] = openLab(context, needed);
     const port = await freePort();
-    const service = await Quorate.start(lab);
+    const service = await Quorate.start(lab, { dns: `127.0.0.1:${await freePort()}` });
     const secondary = kind.start(lab, binary, port, service.dns);
     await service.program.says(/refused a zone transfer.*"from":"127\.0\.0\.1".*--dns-allow-transfer/);
     await secondary.says(/REFUSED|refused/i);

@@ -4,6 +4,7 @@
  */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
+import { request } from "undici";
 import { freePort } from "../../support/ports.ts";
 import type { EtcdBinaries } from "./binaries.ts";
 import { READY, startMember } from "./etcd.ts";
@@ -161,8 +162,7 @@ export class Cluster {
 
   /** Writes through a member, trying again while a leader is elected. */
   async put(member: ClusterMember, key: string, value: string): Promise<void> {
-    const body = new URLSearchParams({ value });
-    await this.#change(() => ask(`${member.clientUrl}/v2/keys${key}`, { method: "PUT", body }), 200, 201);
+    await this.#change(() => putValue(`${member.clientUrl}/v2/keys${key}`, value), 200, 201);
   }
 
   /** Many writes through some members, several at once. */
@@ -272,7 +272,10 @@ export class Cluster {
   }
 
   /** @throws Error unless it is answered with one of these, in the end: without a leader there is a 500 or a 503. */
-  async #change(send: () => Promise<Response>, ...wanted: readonly number[]): Promise<void> {
+  async #change(
+    send: () => Promise<Pick<Response, "status" | "text">>,
+    ...wanted: readonly number[]
+  ): Promise<void> {
     await eventually(`an answer with ${wanted.join(" or ")}`, async () => {
       const answer = await send();
       const text = await answer.text();
@@ -284,6 +287,18 @@ export class Cluster {
 
 function ask(url: string, options: RequestInit = {}): Promise<Response> {
   return fetch(url, { ...options, signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) });
+}
+
+/** Tests write thousands of values, and `request` needs much less CPU time than `fetch`. */
+async function putValue(url: string, value: string): Promise<Pick<Response, "status" | "text">> {
+  const { statusCode, body } = await request(url, {
+    method: "PUT",
+    headers: { "Content-Type": "application/x-www-form-urlencoded" },
+    body: new URLSearchParams({ value }).toString(),
+    headersTimeout: ANSWER_TIMEOUT_MS,
+    bodyTimeout: ANSWER_TIMEOUT_MS,
+  });
+  return { status: statusCode, text: () => body.text() };
 }
 
 function listOf(members: readonly Omit<ClusterMember, "program">[]): string {

@@ -2,7 +2,9 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { PATIENCE_MS } from "./program.ts";
 
-const ASK_AGAIN_MS = 25;
+/** The pause grows with each attempt, because frequent polling takes CPU time from the programs under test. */
+const PAUSE_STEP_MS = 25;
+const PAUSE_MAX_MS = 200;
 
 /**
  * Asks until there is an answer.
@@ -11,15 +13,15 @@ const ASK_AGAIN_MS = 25;
  */
 export async function eventually<T>(what: string, ask: () => Promise<T | undefined>): Promise<T> {
   const deadline = Date.now() + PATIENCE_MS;
-  for (let cause: unknown; ; ) {
+  for (let attempt = 1; ; attempt++) {
+    let cause: unknown;
     try {
       const answer = await ask();
       if (answer !== undefined) return answer;
-      cause = undefined;
     } catch (error) {
       cause = error;
     }
     if (Date.now() > deadline) throw new Error(`not within ${PATIENCE_MS} ms: ${what}`, { cause });
-    await pause(ASK_AGAIN_MS);
+    await pause(Math.min(attempt * PAUSE_STEP_MS, PAUSE_MAX_MS));
   }
 }

@@ -14,7 +14,7 @@ export interface QuorateOptions {
   /** `127.0.0.1`, or the address that its clients see. */
   readonly host?: string;
   readonly port?: number;
-  /** `HOST:PORT` for DNS. */
+  /** `HOST:PORT` for DNS. Without it, the service uses a free port and starts no DNS threads, which is faster. */
   readonly dns?: string;
   /** Serves https with this certificate. */
   readonly tls?: Certificate & { readonly ca: string };
@@ -90,6 +90,7 @@ export class Quorate {
     const data = join(this.#lab.dir, "registry");
     const args = ["serve", "--listen-http", this.url, "--listen-dns", this.dns, "--data", data];
     const { flags = [], place, tls } = this.#options;
+    if (this.#options.dns === undefined) args.push("--dns-threads=0");
     args.push(...flags);
     if (tls !== undefined) args.push("--cert-file", tls.cert, "--key-file", tls.key);
     return this.#lab.start("quorate", QUORATE, args, { place });

@@ -15,12 +15,6 @@ const COMPARED_EVERY = 24;
 /** Characters on each side of the first difference. */
 const SHOWN = 300;
 
-interface Saved {
-  /** Local to each member. */
-  Stats?: unknown;
-  WatcherHub?: { EventHistory?: { Queue?: { Events?: unknown } } };
-}
-
 /** By index, as the first who came there had it. */
 type Texts = Map<number, { readonly text: string; readonly by: bigint }>;
 
@@ -58,10 +52,10 @@ export class Trees {
 }
 
 function textOf({ store, cluster, applied }: Replica): string {
-  const saved = JSON.parse(Buffer.from(store.save()).toString()) as Saved;
-  delete saved.Stats;
+  // The statistics are local to each member.
+  const saved = new TextDecoder().decode(store.save()).replace(/"Stats":\{[^}]*\},/, "");
   // What a watcher will be told of a time to live was counted by the member's own clock.
-  const tree = JSON.stringify(saved).replaceAll(/"ttl":-?\d+,?/g, "");
+  const tree = saved.replaceAll(/"ttl":-?\d+,?/g, "");
   // What a new member was told by others comes before what its log says.
   if (applied === 0) return tree;
   // The names of founders are known from their log, until a snapshot has only what they said themselves.

@@ -176,7 +176,8 @@ test.each(["3.4.23", "3.5.16"] as const)(
       const bit = 1 << ((at * 5) % 8);
       const original = padded[at] ?? 0;
       padded[at] = original ^ bit;
-      writeFileSync(path, padded);
+      // Overwriting in place avoids the flush that follows a truncation.
+      writeFileSync(path, padded, { flag: "r+" });
       padded[at] = original;
       try {
         expect([at, readContents(directory, START).contents]).toEqual([at, before]);
