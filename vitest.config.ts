@@ -1,41 +1,61 @@
+import { globSync, readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
+import { join } from "node:path";
 import { defineConfig } from "vitest/config";
 import { TestSummary } from "./scripts/test-summary.ts";
 
-/** For machines that are busy with other things: the second that vitest waits by itself is soon over. */
-const PATIENT = { poll: { timeout: 120_000 } };
+const INTEROP = "test/{interop,browser}/**/*.test.ts";
+/** Code that measures or changes its whole process, which other test files must therefore not share. */
+const PROCESS_WIDE =
+  /memoryUsage|getHeap|expose-gc|cpuUsage|EventLoopDelay|process\.on|setServers|name-servers/;
 
-// Two groups that need different care, one after the other: `unit` needs only npm, and all of the machine; `interop`
-// starts real programs (etcd, dig, a browser …), some of them in network namespaces. Those mostly wait for each other, so
-// more of them run at once than there are cores.
+function filesMatching(code: RegExp): string[] {
+  return globSync("test/**/*.test.ts", { cwd: import.meta.dirname, exclude: [INTEROP] }).filter((file) =>
+    code.test(readFileSync(join(import.meta.dirname, file), "utf8")),
+  );
+}
+
+/** Replacing a module requires Vite's loader. */
+const mocked = filesMatching(/\bvi\.mock\(/);
+const isolated = [
+  // These files are short but run for a long time. In this project they start early enough not to finish last.
+  "test/{sim,fuzz}/**/*.test.ts",
+  "test/discovery/torture.test.ts",
+  // These files leave a large heap, which would slow down garbage collection for later files.
+  "test/**/{fuzz,crash,member-value,member-json}.test.ts",
+  ...filesMatching(PROCESS_WIDE),
+];
+
+const common = {
+  // Node loads the sources itself, as in production. Vite's loader turns every use of an import into a getter call.
+  experimental: { viteModuleRunner: false, nodeLoader: false },
+  setupFiles: ["test/support/setup.ts"],
+  // Starting a process costs more than most test files do, so one process runs many files.
+  isolate: false,
+  restoreMocks: true,
+  unstubEnvs: true,
+  // Many tests wait for timers or other programs, so more files run at once than there are cores.
+  maxWorkers: availableParallelism() + 2,
+  // The timeouts are generous because the machine may be busy. A passing test never waits for them.
+  testTimeout: 180_000,
+  hookTimeout: 120_000,
+  expect: { poll: { timeout: 120_000 } },
+};
+
+// The projects share one pool of workers and start in alphabetical order, so the short unit tests fill the gaps at the end.
 export default defineConfig({
   test: {
     reporters: ["default", new TestSummary()],
     projects: [
+      { test: { ...common, name: "interop", include: [INTEROP], testTimeout: 400_000, maxConcurrency: 2 } },
+      { test: { ...common, name: "isolated", include: isolated, exclude: mocked, isolate: true } },
+      { test: { ...common, name: "mocked", include: mocked, isolate: true, experimental: {} } },
       {
         test: {
+          ...common,
           name: "unit",
           include: ["test/**/*.test.ts"],
-          exclude: ["test/interop/**", "test/browser/**"],
-          // For machines that are busy with other things: nothing here waits for long by itself.
-          testTimeout: 180_000,
-          expect: PATIENT,
-          // By itself vitest leaves one core to whoever watches.
-          maxWorkers: availableParallelism(),
-          sequence: { groupOrder: 0 },
-        },
-      },
-      {
-        test: {
-          name: "interop",
-          include: ["test/{interop,browser}/**/*.test.ts"],
-          // Whatever a test awaits has its own end, and says what was missing: this is for all of them together.
-          testTimeout: 400_000,
-          expect: PATIENT,
-          hookTimeout: 120_000,
-          maxWorkers: 3,
-          maxConcurrency: 2,
-          sequence: { groupOrder: 1 },
+          exclude: [INTEROP, ...isolated, ...mocked],
         },
       },
     ],

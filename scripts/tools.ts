@@ -10,7 +10,8 @@ export function runTool(name: string, args: readonly string[]): number {
   const done = spawnSync(join(root, "node_modules/.bin", name), args, {
     cwd: root,
     stdio: "inherit",
-    env: { ...process.env, PATH: path },
+    // With the compile cache, only the first process that loads a source file strips its types.
+    env: { ...process.env, PATH: path, NODE_COMPILE_CACHE: join(root, ".cache/compile") },
     shell: process.platform === "win32",
   });
   return done.status ?? 1;

@@ -1,20 +1,13 @@
 /** bbolt files, for tests. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll } from "vitest";
 import { BboltReader } from "../../../../../src/node/storage/bbolt/reader.ts";
 import { type BboltBucket, type BboltItem, bboltFile } from "../../../../../src/node/storage/bbolt/writer.ts";
-
-const all = mkdtempSync(join(tmpdir(), "quorate-bbolt-"));
-afterAll(() => rmSync(all, { recursive: true, force: true }));
-
-let files = 0;
+import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 
 /** @returns the path of a file that holds `bytes`. */
 export function fileOf(bytes: Uint8Array): string {
-  files += 1;
-  const path = join(all, `${files}.db`);
+  const path = join(temporaryFolder(), "bbolt.db");
   writeFileSync(path, bytes);
   return path;
 }

@@ -1,23 +1,16 @@
 /** Logs on disk, for tests. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll } from "vitest";
 import type { LogFields, Logger } from "../../../../../src/lib/logger.ts";
 import { silentLogger } from "../../../../../src/lib/logger.ts";
 import { type Entry, EntryType } from "../../../../../src/node/raft/message.ts";
 import type { WalOptions } from "../../../../../src/node/storage/wal/file-wal.ts";
 import { formatSegmentName, type SegmentName } from "../../../../../src/node/storage/wal/segment-name.ts";
+import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 
 export const METADATA = { nodeId: 0x8e9e05c52164694dn, clusterId: 0xcdf818194e3a8c32n };
 
-const all = mkdtempSync(join(tmpdir(), "quorate-wal-"));
-afterAll(() => rmSync(all, { recursive: true, force: true }));
-
-/** A folder that goes when the tests of the file are over. */
-export function temporaryFolder(): string {
-  return mkdtempSync(join(all, "folder-"));
-}
+export { temporaryFolder };
 
 export function optionsFor(directory: string, more: Partial<WalOptions> = {}): WalOptions {
   return { directory, logger: silentLogger, ...more };
