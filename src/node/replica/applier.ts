@@ -106,6 +106,7 @@ export class Applier {
     const { cluster } = this.machine;
     const before = cluster.version;
     this.machine.restore(snapshot, v3);
+    this.v3.repairMembership(snapshot.index);
     this.outbox.add({ type: "resetPeers", index: snapshot.index, members: cluster.members });
     if (cluster.version !== undefined && cluster.version !== before) {
       this.versionChanged(cluster.version);
@@ -115,6 +116,7 @@ export class Applier {
 
   /** What the machine says at the start: to be done before anything else. */
   begin(): void {
+    this.v3.repairMembership(this.machine.applied);
     const { cluster } = this.machine;
     for (const { id, peerUrls } of cluster.members) {
       if (id !== this.options.memberId) this.outbox.add({ type: "addPeer", id, peerUrls });
@@ -200,7 +202,9 @@ export class Applier {
       this.v3.versionSet(own.to);
       this.outbox.add({ type: "clusterVersion", from: own.from, to: own.to });
       this.versionChanged(own.to);
-    } else if (own.type === "ignored") {
+    } else if (own.type === "attributes") {
+      this.v3.memberChanged(own.member);
+    } else {
       this.options.logger.warn(() => `passed over a write to ${request.path}: ${own.why}`);
     }
     return undefined;
@@ -270,7 +274,7 @@ export class Applier {
       return;
     }
     const { id, peerUrls } = outcome.member;
-    if (outcome.type === "added") this.v3.added(outcome.member);
+    this.v3.memberChanged(outcome.member);
     if (id === this.options.memberId) return;
     if (outcome.type === "added") this.outbox.add({ type: "addPeer", id, peerUrls });
     else if (outcome.type === "updated") this.outbox.add({ type: "updatePeer", id, peerUrls });

@@ -7,6 +7,7 @@
 import { goString } from "../../lib/go-json.ts";
 import { utf8Decode, utf8Encode } from "../../lib/utf8.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
+import type { Cluster } from "../membership/cluster.ts";
 import type { Member } from "../membership/member.ts";
 import { decodeContext, encodeMemberContext } from "../membership/member-json.ts";
 import type { ConfState } from "../raft/conf.ts";
@@ -26,13 +27,24 @@ export interface Downgrade {
 
 export const NO_DOWNGRADE: Downgrade = { isEnabled: false, targetVersion: "" };
 
-/** Once: as in 3.5, what is said of a member later is not kept here. */
+/** Stores the current state of a member. etcd 3.6 and later take their membership from this bucket. */
 export function keepMember(backend: Backend, member: Member): void {
   const key = formatId(member.id);
-  if (backend.get("members", key) === undefined) backend.put("members", key, encodeMemberContext(member));
+  const stored = backend.get("members", key);
+  // The v2 store lacks the name of a founding member until that member starts.
+  const name = member.name || (stored && decodeContext(stored)?.member.name) || "";
+  backend.put("members", key, encodeMemberContext({ ...member, name }));
 }
 
-/** As they were when they were added: what cannot be read is left out. */
+/** Makes the buckets match `cluster`, which must be at the same log index as the backend. */
+export function repairMembers(backend: Backend, { members, removedIds }: Cluster): void {
+  const keys = new Set(members.map(({ id }) => formatId(id)));
+  for (const [key] of backend.entries("members")) if (!keys.has(key)) backend.delete("members", key);
+  for (const member of members) keepMember(backend, member);
+  for (const id of removedIds) keepRemoval(backend, id);
+}
+
+/** The stored members, without unreadable rows. */
 export function readMembers(backend: Backend): readonly Member[] {
   return backend.entries("members").flatMap(([, value]) => decodeContext(value)?.member ?? []);
 }

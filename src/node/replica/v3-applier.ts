@@ -24,6 +24,7 @@ import {
   keepMember,
   keepRemoval,
   keepVersion,
+  repairMembers,
 } from "./member-buckets.ts";
 import type { Outbox } from "./outbox.ts";
 import type { ReplicaSettings } from "./replica-options.ts";
@@ -59,6 +60,17 @@ export class V3Applier {
   /** The entry is applied; also one that has done nothing. */
   end({ index, term }: Entry): void {
     if (this.isNew) this.backend.setConsistentIndex(index, term);
+    else this.repairMembership(index);
+  }
+
+  /**
+   * Rewrites the backend's membership when the v2 store reaches the backend's index. Databases from etcd 3.5.16 and from
+   * earlier versions of quorate hold each member as it was when it was added.
+   */
+  repairMembership(applied: number): void {
+    if (applied === 0 || applied !== this.backend.consistentIndex) return;
+    repairMembers(this.backend, this.machine.cluster);
+    keepConfState(this.backend, this.machine.confState);
   }
 
   /** @param ticket Of the one who waits here for the answer; undefined: nobody does. */
@@ -112,7 +124,7 @@ export class V3Applier {
     }
   }
 
-  added(member: Member): void {
+  memberChanged(member: Member): void {
     if (this.isNew) keepMember(this.backend, member);
   }
 

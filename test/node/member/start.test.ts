@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { EnvironmentError } from "../../../src/lib/errors.ts";
 import { hasMemberData, type RunningNode } from "../../../src/node/member/start.ts";
+import { readMembers } from "../../../src/node/replica/member-buckets.ts";
 import { joining, Lab, neverAsked, newCluster, read, until, write } from "./running.ts";
 
 let lab: Lab;
@@ -223,6 +224,7 @@ describe("--force-new-cluster", () => {
     expect(alone.port).toMatchObject({ memberId, clusterId });
     expect(alone.port.members).toMatchObject([{ id: memberId, peerUrls: [place.peerUrl] }]);
     for (let at = 0; at < 20; at += 1) expect(read(alone, `k${at}`)).toBe(`v${at}`);
+    expect(readMembers(alone.v3Port.machine.backend)).toEqual(alone.port.members);
     await write(alone, "more", "v");
     await alone.stop();
     // From then on it is a cluster like any other.

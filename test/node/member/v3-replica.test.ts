@@ -1,13 +1,16 @@
 /** Requests of the v3 API through whole replicas: applied once, by all alike, and answered where they were asked. */
 import { expect, test } from "vitest";
+import { must } from "../../../src/lib/assert.ts";
 import { bytesOfLatin1 } from "../../../src/lib/latin1.ts";
 import { addedMember } from "../../../src/node/membership/founding.ts";
-import { encodeMemberContext } from "../../../src/node/membership/member-json.ts";
+import { encodeMemberContext, encodePromoteContext } from "../../../src/node/membership/member-json.ts";
 import type { Outcome } from "../../../src/node/replica/effects.ts";
+import { readMembers } from "../../../src/node/replica/member-buckets.ts";
+import type { Backend } from "../../../src/node/storage/backend/backend.ts";
 import { newDeleteRangeRequest, newPutRequest, newRangeRequest } from "../../../src/wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "../../../src/wire/proto/rpc-error.ts";
 import type { V3Kind, V3Requests } from "../../../src/wire/proto/v3-requests.ts";
-import { openV3 } from "../../support/v3-state.ts";
+import { copyOf, openV3 } from "../../support/v3-state.ts";
 import { EMPTY, Group, type Node, put as v2Put } from "./group.ts";
 
 const put = (key: string, value: string, lease = 0n): V3Requests["put"] =>
@@ -255,6 +258,62 @@ test("the buckets about the members are kept as etcd keeps them", () => {
   group.tick();
   expectEqual(group);
 });
+
+const storedMembers = ({ replica }: Node): Set<unknown> => new Set(readMembers(replica.v3.backend));
+
+test("the members bucket follows attribute changes, URL updates and promotions", () => {
+  const group = new Group();
+  const leader = group.ready();
+  const member = addedMember(["http://m4:2380"], true, 1);
+  const { id } = member;
+  for (const [type, context] of [
+    ["addLearnerNode", encodeMemberContext(member)],
+    ["updateNode", encodeMemberContext({ ...member, peerUrls: ["http://moved:2380"] })],
+    ["addNode", encodePromoteContext(id)],
+  ] as const) {
+    leader.replica.proposeConfChange({ type, nodeId: id, context });
+    group.settle();
+    expect(storedMembers(leader)).toEqual(new Set(leader.replica.cluster.members));
+  }
+  ask(group, leader, "clusterMemberAttrSet", {
+    memberId: id,
+    memberAttributes: { name: "m4", clientUrls: ["http://m4:2379"] },
+  });
+  expect(Buffer.from(leader.replica.v3.backend.get("members", id.toString(16)) ?? []).toString()).toBe(
+    `{"id":${id},"peerURLs":["http://moved:2380"],"name":"m4","clientURLs":["http://m4:2379"]}`,
+  );
+});
+
+test.each(["its log", "its snapshot", "the leader's snapshot"])(
+  "a member repairs a stale members bucket from %s",
+  (source) => {
+    const group = new Group({
+      options: source === "its log" ? {} : { snapshotCount: 10, snapshotCatchUpEntries: 2 },
+    });
+    const leader = group.ready();
+    const node = must(group.followers[0], () => "no follower");
+    const { members } = leader.replica.cluster;
+    const makeStale = (backend: Backend): void => {
+      for (const member of [...members, addedMember(["http://gone:2380"], false, 1)])
+        backend.put(
+          "members",
+          member.id.toString(16),
+          encodeMemberContext({ ...member, isLearner: true, name: "", clientUrls: [] }),
+        );
+    };
+    makeStale(leader.replica.v3.backend);
+    node.isUp = source !== "the leader's snapshot";
+    for (let at = 0; at < 30; at += 1) ask(group, leader, "put", put(`k${at}`, "v"));
+    if (node.isUp) {
+      if (source === "its log") node.database = copyOf(node.replica.v3.backend);
+      makeStale(node.database);
+      node.restart();
+    }
+    node.isUp = true;
+    group.tick(20);
+    expect(storedMembers(node)).toEqual(new Set(members));
+  },
+);
 
 test("what 3.5 may write about the cluster is done by the v2 tree, a downgrade by itself", () => {
   const group = new Group();
