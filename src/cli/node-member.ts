@@ -81,7 +81,7 @@ class Starting {
   readonly #peerDoors: Door[] = [];
   readonly #clientDoors: Door[] = [];
   /** Requests that came before there was anybody to answer them. */
-  readonly #held = { peers: holdRequests(), clients: holdRequests() };
+  readonly #held = { peers: holdRequests(), clients: holdRequests(), metrics: holdRequests() };
   #api: V2Api | undefined = undefined;
   #calls: HeldConnections | undefined = undefined;
   #v3Api: V3Api | undefined = undefined;
@@ -99,7 +99,7 @@ class Starting {
     const peerTls = await this.#openTls("peer");
     const clientTls = await this.#openTls("client");
     // Before anything is registered anywhere: an address that is in use must not cost a token.
-    const { peers, clients } = this.#held;
+    const { peers, clients, metrics } = this.#held;
     const calls = holdConnections();
     this.#calls = calls;
     this.#logger.info("configuring peer listeners", { "listen-peer-urls": texts(config.listenPeerUrls) });
@@ -112,6 +112,9 @@ class Starting {
       "listen-client-urls": texts(config.listenClientUrls),
     });
     this.#clientDoors.push(...(await openClientDoors(config, clientTls, serving, this.#logger)));
+    this.#clientDoors.push(
+      ...(await openMetricsDoors(config, clientTls, { onRequest: metrics.onRequest, budget }, this.#logger)),
+    );
 
     const connectTls: ConnectTls = acceptingDomain(() => peerTls.client.options(), config);
     const isRestart = hasMemberData(config);
@@ -150,14 +153,7 @@ class Starting {
     this.#api = api;
     const grpc = this.#openGrpc(v3Api, api);
     peers.release(node.handlePeer);
-    this.#clientDoors.push(
-      ...(await openMetricsDoors(
-        config,
-        clientTls,
-        { onRequest: api.metricsListener, budget },
-        this.#logger,
-      )),
-    );
+    metrics.release(api.metricsListener);
     this.#tellServing(node);
     if ((await whicheverFirst(node, signal)) === "ready") {
       clients.release(api.listener);
@@ -365,6 +361,7 @@ class Starting {
 
   async #closeClients(): Promise<void> {
     this.#held.clients.giveUp();
+    this.#held.metrics.giveUp();
     const doors = this.#clientDoors.splice(0);
     const closed = Promise.all(doors.map((door) => door.close(CLIENTS_DEADLINE_MS)));
     this.#calls?.close();

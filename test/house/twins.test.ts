@@ -231,7 +231,7 @@ const TESTED_BY: Readonly<Record<string, string>> = {
   "node/replica/machine.ts": "node/replica/replica.test.ts",
   "node/member/member-changes.ts": "node/member/start.test.ts",
   "node/member/member-port.ts": "node/member/start.test.ts",
-  "node/member/open-data.ts": "node/member/start.test.ts",
+  "node/member/data-checks.ts": "node/member/open-data.test.ts",
   "node/replica/outbox.ts": "node/replica/replica.test.ts",
   "node/replica/proposals.ts": "node/replica/replica.test.ts",
   "node/replica/replica-log.ts": "node/replica/snapshot-keeper.test.ts",

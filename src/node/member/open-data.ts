@@ -22,6 +22,7 @@ import { SnapshotFolder, type SnapshotMetrics } from "../storage/snap/snapshot-f
 import type { WalOptions } from "../storage/wal/file-wal.ts";
 import type { Wal } from "../storage/wal/ports.ts";
 import { createWal, openWal, validMarks, walExists } from "../storage/wal/wal.ts";
+import { checkEtcdData, refuseTwoLogs } from "./data-checks.ts";
 import { type DataPaths, dataPaths } from "./data-paths.ts";
 import { Databases } from "./databases.ts";
 
@@ -72,6 +73,7 @@ export async function openData(options: OpenDataOptions): Promise<MemberData> {
   };
   const databases = new Databases(files, options.v3);
   try {
+    refuseTwoLogs(paths);
     const snapshots = await SnapshotFolder.open(paths.snapshots, logger, metrics);
     const walOptions: WalOptions = {
       directory: paths.wal,
@@ -113,7 +115,9 @@ async function reopen(
   if (snapshot !== undefined && config.v2Deprecation !== "not-yet")
     refuseV2Content(snapshot.data, config.v2Deprecation);
   const start = { index: snapshot?.index ?? 0, term: snapshot?.term ?? 0 };
-  const { wal, contents } = await openWal(options, start);
+  const { wal, contents } = await openWal(options, start, (found) =>
+    checkEtcdData(paths, snapshot, found.entries),
+  );
   const { nodeId: memberId, clusterId } = contents.metadata;
   const { hardState, entries } = contents;
   if (!config.forceNewCluster)

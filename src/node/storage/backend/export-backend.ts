@@ -1,5 +1,5 @@
 /** The database of a member that does not run, in etcd's format. */
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { RefusedError } from "../../../lib/errors.ts";
 import { bytesOfLatin1 } from "../../../lib/latin1.ts";
@@ -31,39 +31,28 @@ const MODE = 0o600;
  */
 export function exportForEtcd(folder: string): Promise<Exported> {
   const path = join(folder, "db");
-  return exportTo(
-    folder,
-    path,
-    (index) => refuseNewer(path, index),
-    (chunks) => chunks,
-  );
+  return exportTo(folder, path, (chunks) => chunks);
 }
 
 /**
  * Writes a snapshot as `etcdctl snapshot save` does.
- * @throws RefusedError no_database, file_exists; EnvironmentError.
+ * @throws RefusedError no_database, newer_database, file_exists; EnvironmentError.
  */
 export async function exportSnapshot(folder: string, path: string): Promise<Exported> {
   if (existsSync(path)) {
     throw new RefusedError("file_exists", `${path} is there already: name another file, or move it away`);
   }
-  return exportTo(folder, path, () => {}, withHash);
+  return exportTo(folder, path, withHash);
 }
 
-/** Writes the bare database. @throws RefusedError no_database; EnvironmentError. */
+/** Writes the bare database. @throws RefusedError no_database, newer_database; EnvironmentError. */
 export function exportDatabase(folder: string, path: string): Promise<Exported> {
-  return exportTo(
-    folder,
-    path,
-    () => {},
-    (chunks) => chunks,
-  );
+  return exportTo(folder, path, (chunks) => chunks);
 }
 
 async function exportTo(
   folder: string,
   path: string,
-  check: (consistentIndex: number) => void,
   dress: (chunks: Iterable<Uint8Array>) => Iterable<Uint8Array>,
 ): Promise<Exported> {
   const generation = newestGeneration(folder);
@@ -76,7 +65,7 @@ async function exportTo(
     db.exec("BEGIN");
     const contents = new FileContents(db, file);
     const consistentIndex = consistentIndexIn(contents.get("meta", bytesOfLatin1(CONSISTENT_INDEX)));
-    check(consistentIndex);
+    refuseNewer(join(folder, "db"), consistentIndex);
     const { size, chunks } = bboltFileOf(contents);
     await writeFileDurably(path, MODE, dress(chunks()));
     return { path, revision: contents.last()?.main ?? 0, consistentIndex, bytes: size };
@@ -86,7 +75,8 @@ async function exportTo(
 }
 
 function refuseNewer(path: string, consistentIndex: number): void {
-  if (!existsSync(path)) return;
+  // etcd's tools leave an empty file when they look for a database.
+  if (!existsSync(path) || statSync(path).size === 0) return;
   const reader = BboltReader.open(path);
   try {
     const index = consistentIndexIn(reader.get("meta", bytesOfLatin1(CONSISTENT_INDEX)));

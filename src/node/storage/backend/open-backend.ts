@@ -68,26 +68,25 @@ export async function openBackend(options: OpenBackendOptions, log: LogState): P
   }
 }
 
-async function find(options: OpenBackendOptions, { isNew, snapshotIndex }: LogState): Promise<SqliteBackend> {
+async function find(options: OpenBackendOptions, log: LogState): Promise<SqliteBackend> {
   const { folder } = options;
+  const { snapshotIndex } = log;
   const own = await openOwn(options);
   let opened = own;
   try {
-    const etcds = join(folder, ETCD_DATABASE);
-    if (existsSync(etcds)) {
-      // An etcd that was killed in its first moment leaves an empty one.
-      const isUnwritten = own === undefined && snapshotIndex === 0 && statSync(etcds).size === 0;
-      if (isUnwritten) await rm(etcds);
-      else opened = await takeOver(options, own);
-    }
+    const path = join(folder, ETCD_DATABASE);
+    const isEmpty = statSync(path, { throwIfNoEntry: false })?.size === 0;
+    // An etcd that was killed in its first moment leaves an empty one.
+    if (isEmpty && own === undefined && snapshotIndex === 0) await rm(path);
+    // An empty one is made by etcd's tools that look for a database here while there is ours.
+    const hasData = existsSync(path) && (own === undefined || !isEmpty);
+    const etcds = hasData ? await attempt(path, () => inspectBbolt(path)) : undefined;
+    const index = etcds?.consistentIndex ?? 0;
+    const newest = own !== undefined && own.consistentIndex >= index ? own : etcds;
+    if (newest !== undefined) checkAgainstLog(folder, newest, log);
+
+    if (existsSync(path)) opened = await takeOver(options, own, index);
     if (opened === undefined) return await begin(options, snapshotIndex);
-    if (isNew && opened.consistentIndex > 0) {
-      throw new EnvironmentError(
-        "log_gone",
-        `${folder} holds a v3 database of a member, and there is no log of it; if the log is elsewhere, say where by ` +
-          "--wal-dir; if it is lost, remove this member from the cluster and add it again with an empty data directory",
-      );
-    }
     if (opened.consistentIndex >= snapshotIndex) return opened;
     if (isReceived(folder, snapshotIndex)) {
       // The log says that it belongs in its place, and a crash came before it was there.
@@ -95,17 +94,40 @@ async function find(options: OpenBackendOptions, { isNew, snapshotIndex }: LogSt
       await opened.close();
       return fresh;
     }
-    if (opened !== own && isUntouched(opened)) return await advance(opened, options, snapshotIndex);
-    throw new EnvironmentError(
-      "backend_behind",
-      `database file (${opened.path} index ${opened.consistentIndex}) does not match with snapshot (index ` +
-        `${snapshotIndex}): some of it is lost; remove this member from the cluster and add it again with an empty data ` +
-        "directory",
-    );
+    return await advance(opened, options, snapshotIndex);
   } catch (error) {
     await opened?.close();
     throw error;
   }
+}
+
+interface FoundDatabase {
+  readonly path: string;
+  readonly consistentIndex: number;
+  /** True for an etcd database without v3 data, which may lag behind the snapshot. */
+  readonly isUnused?: boolean;
+}
+
+/** Runs before an import, so that etcd can still use a refused directory. @throws EnvironmentError log_gone, backend_behind */
+function checkAgainstLog(
+  folder: string,
+  { path, consistentIndex, isUnused = false }: FoundDatabase,
+  { isNew, snapshotIndex }: LogState,
+): void {
+  if (isNew && consistentIndex > 0) {
+    throw new EnvironmentError(
+      "log_gone",
+      `${folder} holds a v3 database of a member, and there is no log of it; if the log is elsewhere, say where by ` +
+        "--wal-dir; if it is lost, remove this member from the cluster and add it again with an empty data directory",
+    );
+  }
+  if (consistentIndex >= snapshotIndex || isUnused || isReceived(folder, snapshotIndex)) return;
+  throw new EnvironmentError(
+    "backend_behind",
+    `database file (${path} index ${consistentIndex}) does not match with snapshot (index ` +
+      `${snapshotIndex}): some of it is lost; remove this member from the cluster and add it again with an empty data ` +
+      "directory",
+  );
 }
 
 function openOwn(options: OpenBackendOptions): Promise<SqliteBackend | undefined> {
@@ -115,13 +137,14 @@ function openOwn(options: OpenBackendOptions): Promise<SqliteBackend | undefined
 }
 
 /** There is a `db`: an etcd has left it, or a crash after it was imported, or whoever made it for an etcd. */
-async function takeOver(options: OpenBackendOptions, own: SqliteBackend | undefined): Promise<SqliteBackend> {
+async function takeOver(
+  options: OpenBackendOptions,
+  own: SqliteBackend | undefined,
+  index: number,
+): Promise<SqliteBackend> {
   const { folder } = options;
   const logger = options.logger.named("etcdserver/backend.go");
   const path = join(folder, ETCD_DATABASE);
-  // An empty one is made by etcd's tools that look for a database here while there is ours.
-  const isEmpty = own !== undefined && statSync(path).size === 0;
-  const index = isEmpty ? 0 : await attempt(path, () => consistentIndexOf(path));
   if (own !== undefined && own.consistentIndex >= index) {
     const to = await putAside(folder);
     logger.warn("put aside the database of an etcd: it has nothing that is not here", {
@@ -198,7 +221,7 @@ export async function prepareReceived({ folder }: OpenBackendOptions, index: num
   const prepared = preparedPath(folder, index);
   if (existsSync(prepared)) return;
   const received = receivedPath(folder, index);
-  const held = consistentIndexOf(received);
+  const held = inspectBbolt(received).consistentIndex;
   if (held < index) {
     throw new RefusedError(
       "database_behind",
@@ -255,10 +278,11 @@ async function attempt<T>(path: string, work: () => T | Promise<T>): Promise<T> 
 }
 
 /** @throws RefusedError bbolt_damaged */
-function consistentIndexOf(path: string): number {
+function inspectBbolt(path: string): FoundDatabase {
   const reader = BboltReader.open(path);
   try {
-    return consistentIndexIn(reader.get("meta", bytesOfLatin1(CONSISTENT_INDEX)));
+    const consistentIndex = consistentIndexIn(reader.get("meta", bytesOfLatin1(CONSISTENT_INDEX)));
+    return { path, consistentIndex, isUnused: isUntouched(reader) };
   } finally {
     reader.close();
   }
@@ -274,15 +298,14 @@ async function putAside(folder: string): Promise<string> {
 }
 
 /** Nobody has used the v3 API of this cluster. */
-function isUntouched(backend: SqliteBackend): boolean {
-  for (const _ of backend.revisions(0)) return false;
-  if (USED_BUCKETS.some((bucket) => backend.entries(bucket).length > 0)) return false;
-  if (COMPACTIONS.some((key) => backend.get("meta", key) !== undefined)) return false;
-  const authRevision = backend.get("auth", "authRevision");
+function isUntouched(reader: BboltReader): boolean {
+  for (const bucket of USED_BUCKETS) for (const _ of reader.items(bucket)) return false;
+  if (COMPACTIONS.some((key) => reader.get("meta", bytesOfLatin1(key)) !== undefined)) return false;
+  const authRevision = reader.get("auth", bytesOfLatin1("authRevision"));
   return authRevision === undefined || uint64Of(authRevision) <= FIRST_AUTH_REVISION;
 }
 
-const USED_BUCKETS = ["lease", "alarm", "authUsers", "authRoles"] as const;
+const USED_BUCKETS = ["key", "lease", "alarm", "authUsers", "authRoles"] as const;
 /** What is left where everything was deleted and compacted: revisions do not begin anew. */
 const COMPACTIONS = ["scheduledCompactRev", "finishedCompactRev"] as const;
 const FIRST_AUTH_REVISION = 1;

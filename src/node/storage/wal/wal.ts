@@ -76,16 +76,19 @@ export async function createWal(
 /**
  * Reads what comes after `start` and makes the log ready to be written on. A torn end is cut off and told in a line
  * of the log.
+ * @param check Sees the contents before any file changes, and may throw to refuse them.
  * @throws EnvironmentError where the files are damaged (wal_corrupt), do not fit `start` (wal_mismatch) or cannot be
  * used (wal_open): the message has file, offset and advice.
  */
 export async function openWal(
   options: WalOptions,
   start: WalStart,
+  check?: (contents: WalContents) => void,
 ): Promise<{ readonly wal: Wal; readonly contents: WalContents }> {
   const { directory } = options;
   try {
     const { contents, end } = readContents(directory, start);
+    check?.(contents);
     if (end.torn) await repair(options, end);
     await removeTemporaries(directory);
     const segments = listSegments(directory);

@@ -4,7 +4,11 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { silentLogger } from "../../../../src/lib/logger.ts";
 import type { Backend } from "../../../../src/node/storage/backend/backend.ts";
-import { exportForEtcd, exportSnapshot } from "../../../../src/node/storage/backend/export-backend.ts";
+import {
+  exportDatabase,
+  exportForEtcd,
+  exportSnapshot,
+} from "../../../../src/node/storage/backend/export-backend.ts";
 import { openBackend } from "../../../../src/node/storage/backend/open-backend.ts";
 import { bboltOf, fill, snapFolder, writeBbolt } from "./support/files.ts";
 
@@ -44,4 +48,14 @@ test("where there is nothing to export nothing is written", async () => {
   writeFileSync(join(folder, "v3-0000000000000001.sqlite"), "damaged");
   await expect(exportForEtcd(folder)).rejects.toThrow("it is no SQLite database");
   expect(readdirSync(folder)).toEqual(["v3-0000000000000001.sqlite"]);
+});
+
+test("refuses to export stale data after an etcd has continued in the directory", async () => {
+  const folder = snapFolder();
+  const backend = await openBackend({ folder, logger: silentLogger }, { isNew: true, snapshotIndex: 0 });
+  fill(5, 30)(backend);
+  await backend.close();
+  await writeBbolt(join(folder, "db"), fill(9, 40));
+  for (const exportTo of [exportSnapshot, exportDatabase])
+    await expect(exportTo(folder, join(folder, "saved"))).rejects.toMatchObject({ code: "newer_database" });
 });

@@ -64,7 +64,7 @@ const FLAGS = {
 export const snapshotRestore: Command<Session> = command({
   usage: "restore <filename> [options]",
   more: `Run it once for each member, with the same file, --initial-cluster and --initial-cluster-token, then start
-  'quorate node' (or an etcd) with the same --name and --data-dir. Members of the old cluster are none of the new one.`,
+  'quorate node' (or an etcd) with the same --name, --data-dir and --wal-dir. Members of the old cluster are none of the new one.`,
   flags: FLAGS,
   async run(_session, args, values) {
     const path = only(args, "snapshot restore requires exactly one argument");
@@ -81,6 +81,9 @@ export const snapshotRestore: Command<Session> = command({
       if (!skipHashCheck) await checkSnapshotHash(path);
       const revision = await writeMember({ path, founded, name, dataDir, walDir, bumpRevision });
       write(`restored ${path} as member ${name} in ${dataDir}, at revision ${revision}\n`);
+      const how =
+        values.walDir === "" ? "without --wal-dir, or restore again with it" : `with --wal-dir=${walDir}`;
+      process.stderr.write(`hint: the new log is in ${walDir}; start the member ${how}\n`);
     } catch (error) {
       for (const each of made) rmSync(each, { recursive: true, force: true });
       rmSync(join(dataDir, "member"), { recursive: true, force: true });

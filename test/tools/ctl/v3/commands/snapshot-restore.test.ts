@@ -76,7 +76,10 @@ const TWO = [
 test("a member of a new cluster", async () => {
   const dataDir = newDir();
   const { code, stdout, stderr } = await restore(snapshot, "--data-dir", dataDir, ...TWO);
-  expect([code, stderr]).toEqual([0, ""]);
+  expect(code).toBe(0);
+  expect(stderr).toBe(
+    `hint: the new log is in ${dataDir}/member/wal; start the member without --wal-dir, or restore again with it\n`,
+  );
   expect(stdout).toBe(`restored ${snapshot} as member a in ${dataDir}, at revision 9\n`);
   expect(changed(dataDir)).toEqual({
     members: [
