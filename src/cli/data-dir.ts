@@ -1,7 +1,8 @@
 /** What a node's data directory says that it was. Source: etcd `server/etcdmain/etcd.go` (identifyDataDirOrDie). */
-import { mkdirSync, readdirSync, statSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { EnvironmentError, messageOf } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
+import { makeDirectory } from "../lib/make-directory.ts";
 
 export type DataDirKind = "empty" | "member" | "proxy";
 
@@ -29,7 +30,7 @@ export function openDataDir(dataDir: string, logger: Logger): DataDirKind {
 
 function listOrMake(dataDir: string, logger: Logger): readonly string[] {
   try {
-    mkdirSync(dataDir, { recursive: true, mode: PERMISSIONS });
+    makeDirectory(dataDir, PERMISSIONS);
     const mode = statSync(dataDir).mode & 0o777;
     if (mode !== PERMISSIONS) {
       logger.warn("check file permission", {

@@ -8,7 +8,6 @@ import {
   createReadStream,
   createWriteStream,
   fstatSync,
-  mkdirSync,
   openSync,
   readdirSync,
   renameSync,
@@ -17,6 +16,7 @@ import {
 } from "node:fs";
 import { basename, dirname, extname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
+import { makeDirectory } from "../lib/make-directory.ts";
 
 /** 0 is no limit, but for the size. */
 export interface Rotation {
@@ -45,7 +45,7 @@ const DAY_MS = 86_400_000;
  * @throws Error as node:fs does.
  */
 export function openLogFile(path: string, rotation?: Rotation, now: () => number = Date.now): LogFile {
-  if (rotation !== undefined) mkdirSync(dirname(path), { recursive: true, mode: 0o755 });
+  if (rotation !== undefined) makeDirectory(dirname(path), 0o755);
   const open = (): number => openSync(path, "a", rotation === undefined ? 0o644 : 0o600);
   let file = open();
   let size = fstatSync(file).size;

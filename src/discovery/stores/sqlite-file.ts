@@ -6,7 +6,6 @@ import {
   fstatSync,
   fsyncSync,
   ftruncateSync,
-  mkdirSync,
   openSync,
   statSync,
   writeSync,
@@ -15,6 +14,7 @@ import { dirname } from "node:path";
 import Database from "better-sqlite3";
 import { EnvironmentError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
+import { makeDirectory } from "../../lib/make-directory.ts";
 import { migrate, refuseForeign } from "./migrations.ts";
 
 /** How long to wait at start for a predecessor that is just ending, in milliseconds. */
@@ -60,7 +60,7 @@ export function openRegistryFile(path: string, logger: Logger): Database.Databas
 
 function prepareFile(path: string): void {
   const folder = dirname(path);
-  makeFolder(folder);
+  makeDirectory(folder, FOLDER_MODE);
   const isNew = !existsSync(path);
   closeSync(openSync(path, "a+", FILE_MODE));
   if (!isNew) return;
@@ -68,14 +68,6 @@ function prepareFile(path: string): void {
   const handle = openSync(folder, "r");
   fsyncSync(handle);
   closeSync(handle);
-}
-
-/** With its parents. Node's `recursive` never returns where a folder cannot be made in one that exists (`/proc`). */
-function makeFolder(folder: string): void {
-  if (statSync(folder, { throwIfNoEntry: false })?.isDirectory() === true) return;
-  const parent = dirname(folder);
-  if (parent !== folder && !existsSync(parent)) makeFolder(parent);
-  mkdirSync(folder, { mode: FOLDER_MODE });
 }
 
 function keepFromOthers(path: string, logger: Logger): void {

@@ -3,9 +3,10 @@
  * id under the token; only the first may go on, and it has this file, written before it registered and removed when its log
  * is made: until then it has promised nothing to anybody. etcd has none, and refuses both.
  */
-import { closeSync, fsyncSync, mkdirSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
+import { closeSync, fsyncSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { EnvironmentError, messageOf } from "../../lib/errors.ts";
+import { makeDirectory } from "../../lib/make-directory.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 
 const FILE = "discovery-registration";
@@ -30,7 +31,7 @@ export function registrationMark(dataDir: string, tokenUrl: string, memberId: bi
     },
     put() {
       try {
-        mkdirSync(dataDir, { recursive: true, mode: 0o700 });
+        makeDirectory(dataDir);
         writeDurably(file, text);
       } catch (error) {
         const why = messageOf(error);

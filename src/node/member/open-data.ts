@@ -2,9 +2,9 @@
  * The data directory at the start of a member: who it belongs to and what it holds. Sources: etcd
  * `server/etcdserver/{bootstrap,raft}.go`.
  */
-import { mkdir } from "node:fs/promises";
 import { EnvironmentError, messageOf } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
+import { makeDirectory } from "../../lib/make-directory.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { NodeMetrics } from "../api/v2/node-metrics.ts";
 import type { Bootstrap } from "../bootstrap/bootstrap.ts";
@@ -57,7 +57,7 @@ export async function openData(options: OpenDataOptions): Promise<MemberData> {
   const { config, logger, metrics } = options;
   const paths = dataPaths(config);
   try {
-    await mkdir(paths.member, { recursive: true, mode: 0o700 });
+    makeDirectory(paths.member);
   } catch (error) {
     const text = messageOf(error);
     throw new EnvironmentError("data_dir", `cannot make the data directory ${paths.member}: ${text}`, {

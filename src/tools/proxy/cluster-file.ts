@@ -2,10 +2,11 @@
  * `proxy/cluster` in the data directory: the members' peer URLs as the proxy saw them last, by which it finds them again
  * when it starts. Source: etcd `server/etcdmain/etcd.go` `startProxy`.
  */
-import { mkdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { open, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { EnvironmentError, messageOf } from "../../lib/errors.ts";
+import { makeDirectory } from "../../lib/make-directory.ts";
 import { syncDirectory } from "../../lib/sync-directory.ts";
 
 const FOLDER_MODE = 0o700;
@@ -21,7 +22,7 @@ export class ClusterFile {
     this.#folder = folder;
     this.path = join(folder, "cluster");
     try {
-      mkdirSync(folder, { recursive: true, mode: FOLDER_MODE });
+      makeDirectory(folder, FOLDER_MODE);
     } catch (error) {
       throw environmentError(`cannot make the folder ${folder}`, error);
     }

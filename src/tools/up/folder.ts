@@ -1,7 +1,8 @@
 /** The folder of a cluster: what it consists of, with the data and the log of each process beside it. */
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EnvironmentError, messageOf } from "../../lib/errors.ts";
+import { makeDirectory } from "../../lib/make-directory.ts";
 import type { Plan } from "./plan.ts";
 
 const PLAN = "up.json";
@@ -37,7 +38,7 @@ export class ClusterFolder {
   /** Makes it if need be. @throws EnvironmentError folder: it cannot be made. */
   make(): void {
     try {
-      mkdirSync(this.path, { recursive: true, mode: 0o700 });
+      makeDirectory(this.path);
     } catch (error) {
       throw new EnvironmentError(
         "folder",

@@ -1,16 +1,8 @@
 /** Certificates and keys on disk: never in the place of another by mistake, never half there, never for all to read. */
-import {
-  chmodSync,
-  chownSync,
-  existsSync,
-  mkdirSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import { chmodSync, chownSync, existsSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
+import { makeDirectory } from "../../lib/make-directory.ts";
 
 export const FOLDER_MODE = 0o700;
 export const KEY_MODE = 0o600;
@@ -19,7 +11,7 @@ export const CERTIFICATE_MODE = 0o644;
 /** Makes the folder, too. @throws RefusedError file_exists; EnvironmentError certificate_unwritable */
 export function writeNewFile(path: string, content: string, mode: number): void {
   try {
-    mkdirSync(dirname(path), { recursive: true, mode: FOLDER_MODE });
+    makeDirectory(dirname(path), FOLDER_MODE);
     writeFileSync(path, content, { mode, flag: "wx" });
   } catch (error) {
     // Of a folder that is a file the same is said.

@@ -4,10 +4,11 @@
  * Source: etcd `client/pkg/transport/listener.go` `SelfCert`.
  */
 import { generateKeyPairSync } from "node:crypto";
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { EnvironmentError, messageOf } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
+import { makeDirectory } from "../../lib/make-directory.ts";
 import { FOLDER_MODE, KEY_MODE } from "./key-files.ts";
 import type { KeyPairFiles } from "./key-pair.ts";
 
@@ -45,7 +46,7 @@ export async function selfSigned(
     "self",
   );
   try {
-    mkdirSync(folder, { recursive: true, mode: FOLDER_MODE });
+    makeDirectory(folder, FOLDER_MODE);
     // The key first: a pair of which only the certificate was written would look whole with an older key.
     writeFileSync(files.keyFile, privateKey.export({ type: "sec1", format: "pem" }), { mode: KEY_MODE });
     logger.info("created key file", { path: files.keyFile });

@@ -5,11 +5,12 @@
  * lets go of it with the process, however that ends. An etcd does not know this file; it locks its own (flock), which
  * the system lists in /proc/locks.
  */
-import { type BigIntStats, mkdirSync, readFileSync, statSync } from "node:fs";
+import { type BigIntStats, readFileSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import Database from "better-sqlite3";
 import { EnvironmentError, messageOf } from "../../../lib/errors.ts";
 import { filesEnding } from "../../../lib/files-ending.ts";
+import { makeDirectory } from "../../../lib/make-directory.ts";
 
 export interface DataDirLock {
   release(): void;
@@ -43,7 +44,7 @@ export function lockDataDir(dataDir: string, walDir?: string): DataDirLock {
 function lockLog(log: string): Database.Database {
   const path = `${log}.lock`;
   try {
-    mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+    makeDirectory(dirname(path));
   } catch (error) {
     throw notLockable(log, path, error);
   }

@@ -3,10 +3,11 @@
  * written under another name, made durable and renamed, where etcd writes them in place.
  * Source: etcd `server/etcdserver/api/snap/{snapshotter,db}.go`.
  */
-import { mkdir, readdir, readFile, rename, rm } from "node:fs/promises";
+import { readdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { EnvironmentError, messageOf, RefusedError } from "../../../lib/errors.ts";
 import type { Logger } from "../../../lib/logger.ts";
+import { makeDirectory } from "../../../lib/make-directory.ts";
 import type { Snapshot } from "../../raft/message.ts";
 import { decodeSnapFile, encodeSnapFile } from "./snap-file.ts";
 import { TEMPORARY_PREFIX, writeFileDurably } from "./write-file.ts";
@@ -61,7 +62,7 @@ export class SnapshotFolder {
    */
   static async open(directory: string, logger: Logger, metrics?: SnapshotMetrics): Promise<SnapshotFolder> {
     try {
-      await mkdir(directory, { recursive: true, mode: 0o700 });
+      makeDirectory(directory);
       for (const name of await readdir(directory))
         if (name.startsWith(TEMPORARY_PREFIX) || name.startsWith(DEFRAG_PREFIX))
           await rm(join(directory, name), { force: true });

@@ -1,7 +1,8 @@
 /** The log on disk: makes and opens a folder of segments in etcd's format (`server/storage/wal`). */
 import { constants } from "node:fs";
-import { copyFile, mkdir, open, readdir, rename, rm } from "node:fs/promises";
+import { copyFile, open, readdir, rename, rm } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
+import { makeDirectory } from "../../../lib/make-directory.ts";
 import { syncDirectory } from "../../../lib/sync-directory.ts";
 import { encodeMetadata } from "../../../wire/proto/metadata.ts";
 import { EMPTY_HARD_STATE } from "../../raft/message.ts";
@@ -42,7 +43,7 @@ export async function createWal(
   encoder.mark({ index: 0, term: 0, confState: undefined });
   try {
     await rm(temporary, { recursive: true, force: true });
-    await mkdir(temporary, { recursive: true, mode: 0o700 });
+    makeDirectory(temporary);
     const segmentBytes = options.segmentBytes ?? SEGMENT_BYTES;
     const file = await SegmentFile.create(
       join(temporary, formatSegmentName(first)),

@@ -1,9 +1,10 @@
 /** `backup`: the data of a member, for a new cluster. Source: etcd `etcdctl/ctlv2/command/backup_command.go@v3.4.23`. */
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { bytesOfLatin1 } from "../../../../lib/latin1.ts";
 import { silentLogger } from "../../../../lib/logger.ts";
+import { makeDirectory } from "../../../../lib/make-directory.ts";
 import type { Member } from "../../../../node/membership/member.ts";
 import { EMPTY_CONF_STATE } from "../../../../node/raft/conf.ts";
 import type { HardState, Snapshot } from "../../../../node/raft/message.ts";
@@ -85,7 +86,7 @@ async function copy(from: Folders, to: Folders, hasV3: boolean): Promise<void> {
   const { hardState, entries } = readContents(from.log, { index, term }).contents;
   const confState = { ...EMPTY_CONF_STATE, voters: [id] };
 
-  for (const folder of [to.snapshots, dirname(to.log)]) mkdirSync(folder, { recursive: true, mode: 0o700 });
+  for (const folder of [to.snapshots, dirname(to.log)]) makeDirectory(folder);
   if (snapshot !== undefined) {
     const data = translateTree(snapshot.data, clusterId, member);
     const saved = await SnapshotFolder.open(to.snapshots, silentLogger);

@@ -2,12 +2,13 @@
  * `snapshot restore`: makes the data directory of a member of a new cluster from a saved snapshot. It is one that quorate
  * starts from, and etcd 3.4 and 3.5, too. Source: etcd `etcdutl/snapshot/v3_snapshot.go` (Restore).
  */
-import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { EnvironmentError, messageOf, RefusedError, UsageError } from "../../../../lib/errors.ts";
 import { integer } from "../../../../lib/flags/flags.ts";
 import { goUrls } from "../../../../lib/flags/go-values.ts";
 import { silentLogger } from "../../../../lib/logger.ts";
+import { makeDirectory } from "../../../../lib/make-directory.ts";
 import {
   checkAdvertised,
   checkUnique,
@@ -186,7 +187,7 @@ async function writeMember({
 
 function makeFolder(folder: string): void {
   try {
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    makeDirectory(folder);
   } catch (error) {
     const why = messageOf(error);
     throw new EnvironmentError("data_dir", `cannot make ${folder}: ${why}`, { cause: error });
