@@ -18,7 +18,7 @@ const HELP = `quorate pki init: make an authority, which signs the certificates 
 
 Usage: quorate pki init [--dir DIR] [FLAGS]
 
-It writes ca.pem, which everybody has to trust, its key ca.key, and crl.pem, the list of certificates that count no
+It writes ca.pem, which everybody has to trust, its key ca.key, and crl.der, the list of certificates that count no
 more. Who has the key can make certificates that your cluster accepts: keep it on one machine, and a copy in a safe.
 An authority that you have already needs no init: put it into the folder as ca.pem and ca.key.
 `;

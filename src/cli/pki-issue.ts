@@ -41,6 +41,8 @@ const SERVER: Kind = {
   summary: "make a certificate that a member shows to clients",
   explanation: `--hosts has all names and addresses by which clients reach the member: those of --advertise-client-urls, at least.
 localhost, 127.0.0.1 and ::1 are added. It may be shown by a client, too: etcd does so, to itself, for its JSON API.
+\`quorate serve\` takes the same flags with an https:// address in --listen-http. Give it only --cert-file and --key-file
+if members use etcd's --discovery, which sends no client certificate.
 `,
   usages: ["server", "client"],
   hosts: ["localhost", "127.0.0.1", "::1"],

@@ -1,6 +1,7 @@
 /** `quorate pki renew`: the same certificates with later dates. */
 import { duration } from "../lib/flags/flags.ts";
 import {
+  addDerList,
   certificateFiles,
   isRevoked,
   openAuthority,
@@ -41,6 +42,7 @@ export const pkiRenew: Command = toolCommand({
   run({ dir, within }, _first, named) {
     const now = new Date();
     const authority = openAuthority(dir);
+    addDerList(authority, now);
     const isDue = (file: string): boolean => {
       const [certificate] = readCertificates(file);
       return (

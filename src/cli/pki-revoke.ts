@@ -1,6 +1,6 @@
 /** `quorate pki revoke`: puts certificates on the list that members look at. */
 import { UsageError } from "../lib/errors.ts";
-import { openAuthority, readCertificates, revoke } from "../wire/pki/authority.ts";
+import { openAuthority, readCertificates, revocationFiles, revoke } from "../wire/pki/authority.ts";
 import { DIR, tellPerson } from "./pki-issue.ts";
 import type { Command } from "./run.ts";
 import { toolCommand } from "./tool.ts";
@@ -9,7 +9,7 @@ const HELP = `quorate pki revoke: make certificates count no more, because a key
 
 Usage: quorate pki revoke [--dir DIR] FILE…
 
-It adds them to crl.pem of the folder. Members that run with --client-crl-file (clients) and --peer-crl-file (members)
+It adds them to crl.der of the folder. Members that run with --client-crl-file (clients) and --peer-crl-file (members)
 read it for every new connection; connections that stand stay. Copy it to every member.
 `;
 
@@ -26,7 +26,8 @@ export const pkiRevoke: Command = toolCommand({
       files.flatMap((file) => readCertificates(file).slice(0, 1)),
       new Date(),
     );
-    for (const file of files) tellPerson(`${file} is on the list ${authority.crlFile}`);
+    for (const file of files)
+      tellPerson(`${file} is on the list ${revocationFiles(authority).join(" and ")}`);
     return 0;
   },
 });

@@ -88,7 +88,7 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
       options.tls === undefined
         ? undefined
         : await openServerTls(
-            { files: options.tls, trustedCaFile: options.tls.trustedCaFile },
+            { files: options.tls, trustedCaFile: options.tls.trustedCaFile, crlFile: options.tls.crlFile },
             logger.named("http/tls"),
           );
     const registry = join(options.data, REGISTRY_FILE);

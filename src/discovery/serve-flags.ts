@@ -90,6 +90,11 @@ const FLAGS = {
       "accept only clients with a certificate of --trusted-ca-file; etcd sends none when it asks for discovery",
     ),
     "trusted-ca-file": text("authorities of client certificates (PEM)", "", "FILE"),
+    "client-crl-file": text(
+      "list of revoked client certificates (DER or PEM); read again when it changes",
+      "",
+      "FILE",
+    ),
   },
   Registry: {
     store: choice("what keeps the registry", ["sqlite"], "sqlite"),
@@ -169,7 +174,12 @@ export interface ServeOptions {
   readonly registrationLimit: number;
   readonly waitTimeoutMs: number;
   readonly tls:
-    | { readonly certFile: string; readonly keyFile: string; readonly trustedCaFile: string | undefined }
+    | {
+        readonly certFile: string;
+        readonly keyFile: string;
+        readonly trustedCaFile: string | undefined;
+        readonly crlFile: string | undefined;
+      }
     | undefined;
   /** Folder of the registry. */
   readonly data: string;
@@ -223,6 +233,7 @@ export function readServeOptions(
             certFile: values.certFile,
             keyFile: values.keyFile,
             trustedCaFile: values.clientCertAuth ? values.trustedCaFile : undefined,
+            crlFile: values.clientCrlFile === "" ? undefined : values.clientCrlFile,
           },
     data: values.data,
     maxSize: values.maxSize,
@@ -266,6 +277,9 @@ function check(options: FlagValues<typeof FLAGS>, rest: readonly string[]): void
   }
   if (options.clientCertAuth !== (options.trustedCaFile !== "")) {
     throw new UsageError("--client-cert-auth and --trusted-ca-file go together");
+  }
+  if (options.clientCrlFile !== "" && !options.clientCertAuth) {
+    throw new UsageError("--client-crl-file needs --client-cert-auth");
   }
   if (options.clientCertAuth && https === undefined) {
     throw new UsageError("--client-cert-auth is for an https:// address in --listen-http; there is none");

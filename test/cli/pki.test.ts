@@ -25,7 +25,7 @@ test("from nothing to flags, and what they are about", async () => {
   const peer = await pki("peer", "--hosts", "infra1.example.com,10.0.1.11", "--name=infra1");
   expect(peer.stdout).toBe(
     `--peer-cert-file=${dir}/infra1-peer.pem --peer-key-file=${dir}/infra1-peer.key --peer-client-cert-auth ` +
-      `--peer-trusted-ca-file=${dir}/ca.pem --peer-crl-file=${dir}/crl.pem\n`,
+      `--peer-trusted-ca-file=${dir}/ca.pem --peer-crl-file=${dir}/crl.der\n`,
   );
   const client = await pki("client", "--name", "root", "--validity=20d");
   expect(client.stdout).toBe(

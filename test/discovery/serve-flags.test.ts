@@ -101,8 +101,9 @@ test.each<[string[], Partial<ServeOptions>]>([
       "--client-cert-auth",
       "--trusted-ca-file",
       "t",
+      "--client-crl-file=r",
     ],
-    { tls: { certFile: "c", keyFile: "k", trustedCaFile: "t" } },
+    { tls: { certFile: "c", keyFile: "k", trustedCaFile: "t", crlFile: "r" } },
   ],
 ])("%j", (argv, options) => {
   expect(read(argv)).toMatchObject(options);

@@ -6,7 +6,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { expect, test } from "vitest";
-import { both, etcd34, etcd35, quorateNode } from "./support/binaries.ts";
+import { freePort } from "../support/ports.ts";
+import { both, etcd34, etcd35, findProgram, quorateNode } from "./support/binaries.ts";
 import { etcdctl, READY } from "./support/etcd.ts";
 import { type Lab, openLab } from "./support/lab.ts";
 import { startTlsCluster, type TlsMember } from "./support/tls-cluster.ts";
@@ -84,4 +85,27 @@ test("a cluster of all kinds works with them, and keeps on while they are renewe
     expect(refused.code).not.toBe(0);
   }
   await goesRound("revoked");
+});
+
+test("quorate serve accepts the flags that pki server prints, and rejects revoked clients", async (context) => {
+  const [lab, curl] = openLab(context, findProgram("curl"));
+  await pki(lab, "init");
+  const flags = await pki(lab, "server", "--name=s", "--hosts=127.0.0.1");
+  const url = `https://127.0.0.1:${await freePort()}`;
+  await lab
+    .start("service", QUORATE, ["serve", `--listen-http=${url}`, "--listen-dns=", ...flags])
+    .says(/ready to serve/);
+  const request = [
+    "-fsS",
+    "--cacert",
+    "pki/ca.pem",
+    "--cert",
+    "pki/s-server.pem",
+    "--key",
+    "pki/s-server.key",
+    `${url}/health`,
+  ];
+  await lab.ok(curl, request);
+  await pki(lab, "revoke", "pki/s-server.pem");
+  expect((await lab.run(curl, request)).code).not.toBe(0);
 });

@@ -64,7 +64,7 @@ export class ClusterFolder {
 
   write(plan: Plan): void {
     const file = join(this.path, NEW_PLAN);
-    writeFileSync(file, `${JSON.stringify(plan, undefined, 2)}\n`, { mode: 0o600 });
+    writeFileSync(file, `${JSON.stringify(plan, undefined, 2)}\n`, { mode: 0o600, flush: true });
     renameSync(file, join(this.path, PLAN));
   }
 

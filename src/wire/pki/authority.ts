@@ -1,18 +1,18 @@
 /**
- * A folder with an authority and what it has signed: `ca.pem` and its key `ca.key`, `crl.pem` with the certificates that
+ * A folder with an authority and what it has signed: `ca.pem` and its key `ca.key`, `crl.der` with the certificates that
  * count no more, and a pair `NAME.pem` and `NAME.key` for each who has one. An authority from elsewhere is put there as
  * `ca.pem` and `ca.key`; one that another has signed is followed by that one in `ca.pem`.
  */
 import { generateKeyPairSync, type KeyObject, type X509Certificate } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
-import { basename, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
 import { type Dates, issueCertificate, reissueCertificate, type Wanted } from "./certificate.ts";
 import { dayOf } from "./certificate-faults.ts";
 import { CERTIFICATE_MODE, KEY_MODE, refuseExisting, replaceFile, writeNewFile } from "./key-files.ts";
 import { certificatesIn, isSignedBy, type KeyPairFiles, oneLine, privateKeyIn } from "./key-pair.ts";
 import { readCertificateFile } from "./renewed.ts";
-import { revocationList, revokedSerials } from "./revocation-list.ts";
+import { type ListFile, revocationList, revokedSerials } from "./revocation-list.ts";
 import type { Issuer } from "./signing.ts";
 
 export interface Authority extends Issuer {
@@ -39,7 +39,8 @@ export const authorityFiles = (
 ): { readonly caFile: string; readonly keyFile: string; readonly crlFile: string } => ({
   caFile: join(folder, "ca.pem"),
   keyFile: join(folder, "ca.key"),
-  crlFile: join(folder, "crl.pem"),
+  // etcd 3.6 and later read revocation lists only as DER.
+  crlFile: join(folder, "crl.der"),
 });
 
 /** @throws RefusedError file_exists; EnvironmentError */
@@ -48,14 +49,14 @@ export function createAuthority(folder: string, commonName: string, lifeMs: numb
   const { caFile: certFile, keyFile, crlFile } = authorityFiles(folder);
   // Else an authority would be made, and then its list refused.
   refuseExisting(certFile, "that authority signs on without init; for a new one take another folder (--dir)");
-  for (const file of [keyFile, crlFile])
+  for (const file of [keyFile, ...revocationFiles({ crlFile })])
     refuseExisting(file, "move it away if its authority is gone, or take another folder (--dir)");
   writePair({ certFile, keyFile }, (key) =>
     issueCertificate({ ...wanted, key }, datesFrom(now, lifeMs), "self"),
   );
   const authority = openAuthority(folder);
   // From the first day, so that it can be named by flags before anybody is on it.
-  writeNewFile(authority.crlFile, revocationList(authority, [], now), CERTIFICATE_MODE);
+  revoke(authority, [], now);
   return authority;
 }
 
@@ -97,6 +98,7 @@ export function issuePair(
 ): void {
   const dates = datesWithin(authority, now, lifeMs);
   writePair(files, (key) => issueCertificate({ ...wanted, key }, dates, authority) + authority.chain);
+  addDerList(authority, now);
 }
 
 /**
@@ -145,21 +147,28 @@ export function revoke(authority: Authority, certificates: readonly X509Certific
         : `${oneLine(each.subject)} was not signed by the authority in ${caFile}, whose list does not keep it out: --dir names the folder of the one that did`,
     );
   }
-  if (!existsSync(path)) {
-    writeNewFile(path, revocationList(authority, certificates, now), CERTIFICATE_MODE);
-    return;
-  }
-  const before = { path, content: readCertificateFile(path) };
-  replaceFile(path, revocationList(authority, certificates, now, before));
+  const before = readLists(authority);
+  const { der, pem } = revocationList(authority, certificates, now, before);
+  for (const list of before) replaceFile(list.path, list.path === path ? der : pem);
+  if (!existsSync(path)) writeNewFile(path, der, CERTIFICATE_MODE);
+}
+
+/** The revocation lists in the folder. An existing `crl.pem` is kept current, because members may still read it. */
+export function revocationFiles({ crlFile }: Pick<Authority, "crlFile">): readonly string[] {
+  return [crlFile, join(dirname(crlFile), "crl.pem")].filter((path) => existsSync(path));
+}
+
+const readLists = (authority: Pick<Authority, "crlFile">): readonly ListFile[] =>
+  revocationFiles(authority).map((path) => ({ path, content: readCertificateFile(path) }));
+
+/** Creates `crl.der` in a folder that has only `crl.pem`. @throws EnvironmentError */
+export function addDerList(authority: Authority, now: Date): void {
+  if (!existsSync(authority.crlFile) && revocationFiles(authority).length > 0) revoke(authority, [], now);
 }
 
 /** Whether it is on the list. @throws EnvironmentError */
-export function isRevoked(
-  { crlFile: path }: Pick<Authority, "crlFile">,
-  { serialNumber }: X509Certificate,
-): boolean {
-  if (!existsSync(path)) return false;
-  return revokedSerials({ path, content: readCertificateFile(path) }).has(BigInt(`0x${serialNumber}`));
+export function isRevoked(authority: Pick<Authority, "crlFile">, { serialNumber }: X509Certificate): boolean {
+  return readLists(authority).some((list) => revokedSerials(list).has(BigInt(`0x${serialNumber}`)));
 }
 
 /** The files of a folder that hold certificates, by name, the authority first. @throws RefusedError no_authority; EnvironmentError */

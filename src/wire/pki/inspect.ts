@@ -2,7 +2,7 @@
 import type { X509Certificate } from "node:crypto";
 import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { basename, dirname } from "node:path";
-import { authorityFiles, isRevoked, isSelfSigned, readCertificates } from "./authority.ts";
+import { authorityFiles, isRevoked, isSelfSigned, readCertificates, revocationFiles } from "./authority.ts";
 import { type CertificateFault, certificateFaults, type Expected, purposesOf } from "./certificate-faults.ts";
 import { alternativeNames } from "./host-name.ts";
 import { isSignedBy, missingAbove, oneLine, privateKeyIn } from "./key-pair.ts";
@@ -82,7 +82,7 @@ function isReadable(path: string): boolean {
   }
 }
 
-/** What `ca.pem` and `crl.pem` beside it say. */
+/** What `ca.pem` and `crl.der` beside it say. */
 function* faultsOfFolder(
   file: string,
   [certificate, ...above]: readonly X509Certificate[],
@@ -102,7 +102,7 @@ function* faultsOfFolder(
   if (isRevoked({ crlFile }, certificate)) {
     yield {
       code: "revoked",
-      what: `is on the list of those that count no more, ${crlFile}`,
+      what: `is on the list of those that count no more, ${revocationFiles({ crlFile }).join(" and ")}`,
       fix: "make another one, and remove this",
     };
   }

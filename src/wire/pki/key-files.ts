@@ -3,16 +3,18 @@ import { chmodSync, chownSync, existsSync, renameSync, rmSync, statSync, writeFi
 import { dirname } from "node:path";
 import { EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
 import { makeDirectory } from "../../lib/make-directory.ts";
+import { syncPath } from "../../lib/sync-directory.ts";
 
 export const FOLDER_MODE = 0o700;
 export const KEY_MODE = 0o600;
 export const CERTIFICATE_MODE = 0o644;
 
 /** Makes the folder, too. @throws RefusedError file_exists; EnvironmentError certificate_unwritable */
-export function writeNewFile(path: string, content: string, mode: number): void {
+export function writeNewFile(path: string, content: string | Uint8Array, mode: number): void {
   try {
     makeDirectory(dirname(path), FOLDER_MODE);
-    writeFileSync(path, content, { mode, flag: "wx" });
+    writeFileSync(path, content, { mode, flag: "wx", flush: true });
+    syncPath(dirname(path));
   } catch (error) {
     // Of a folder that is a file the same is said.
     if (error instanceof Error && "code" in error && error.code === "EEXIST")
@@ -28,7 +30,7 @@ export function refuseExisting(path: string, advice: string, cause?: Error): voi
 }
 
 /** Whoever reads it sees the old content or the new one. Owner and mode stay. @throws EnvironmentError */
-export function replaceFile(path: string, content: string): void {
+export function replaceFile(path: string, content: string | Uint8Array): void {
   const temporary = `${path}.new`;
   try {
     const { uid, gid, mode } = statSync(path);
@@ -39,6 +41,7 @@ export function replaceFile(path: string, content: string): void {
     // The umask has taken some of it away, and members of another user could not read it any more.
     chmodSync(temporary, mode);
     renameSync(temporary, path);
+    syncPath(dirname(path));
   } catch (error) {
     throw unwritable(path, error);
   }

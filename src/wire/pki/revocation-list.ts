@@ -44,21 +44,26 @@ export function revokedSerials(list: ListFile): ReadonlySet<bigint> {
 
 const serialOf = (hex: string): bigint => BigInt(`0x${hex}`);
 
+const serialOfEntry = ({ userCertificate }: RevokedCertificate): bigint =>
+  serialOf(Buffer.from(userCertificate).toString("hex"));
+
 const serialsOf = (revoked: readonly RevokedCertificate[]): ReadonlySet<bigint> =>
-  new Set(revoked.map(({ userCertificate }) => serialOf(Buffer.from(userCertificate).toString("hex"))));
+  new Set(revoked.map(serialOfEntry));
 
 /**
  * A list for as long as its issuer lives: etcd looks at no date of it, and OpenSSL refuses everybody after the last.
- * @param more With each come those that it was renewed from. @param before The list that this one takes the place of.
- * @returns PEM. @throws EnvironmentError when that is no list.
+ * @param more With each come those that it was renewed from. @param before The lists that this one replaces.
+ * @throws EnvironmentError if one of them is invalid.
  */
 export function revocationList(
   issuer: Issuer,
   more: readonly X509Certificate[],
   now: Date,
-  before?: ListFile,
-): string {
-  const known = before === undefined ? [] : revokedIn(before);
+  before: readonly ListFile[],
+): { readonly der: Uint8Array; readonly pem: string } {
+  const known = [
+    ...new Map(before.flatMap(revokedIn).map((entry) => [serialOfEntry(entry), entry])).values(),
+  ];
   const listed = serialsOf(known);
   const added = [...new Set(more.flatMap(({ serialNumber }) => serialsUpTo(serialNumber)))]
     .filter((serial) => !listed.has(serialOf(serial)))
@@ -80,7 +85,8 @@ export function revocationList(
     crlExtensions: [signedBy(identity), extension(id_ce_cRLNumber, false, new CRLNumber(now.getTime()))],
   });
   const signature = signAsn(tbsCertList, issuer.key);
-  return pemOf("X509 CRL", new CertificateList({ tbsCertList, signatureAlgorithm, signature }));
+  const list = new CertificateList({ tbsCertList, signatureAlgorithm, signature });
+  return { der: new Uint8Array(AsnConvert.serialize(list)), pem: pemOf("X509 CRL", list) };
 }
 
 function revokedIn({ path, content }: ListFile): readonly RevokedCertificate[] {

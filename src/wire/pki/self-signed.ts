@@ -4,11 +4,12 @@
  * Source: etcd `client/pkg/transport/listener.go` `SelfCert`.
  */
 import { generateKeyPairSync } from "node:crypto";
-import { existsSync, writeFileSync } from "node:fs";
+import { existsSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { EnvironmentError, messageOf } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { makeDirectory } from "../../lib/make-directory.ts";
+import { syncPath } from "../../lib/sync-directory.ts";
 import { FOLDER_MODE, KEY_MODE } from "./key-files.ts";
 import type { KeyPairFiles } from "./key-pair.ts";
 
@@ -27,7 +28,8 @@ export async function selfSigned(
   logger: Logger,
 ): Promise<KeyPairFiles> {
   const files = { certFile: resolve(join(folder, "cert.pem")), keyFile: resolve(join(folder, "key.pem")) };
-  if (existsSync(files.certFile) && existsSync(files.keyFile)) return files;
+  // A power failure during the first start can leave an empty file.
+  if (Object.values(files).every((path) => existsSync(path) && statSync(path).size > 0)) return files;
   const notBefore = new Date();
   const notAfter = new Date(notBefore.getTime() + validityYears * YEAR_MS);
   logger.warn("automatically generate certificates", { "certificate-validity-bound-not-after": notAfter });
@@ -47,10 +49,15 @@ export async function selfSigned(
   );
   try {
     makeDirectory(folder, FOLDER_MODE);
+    rmSync(files.certFile, { force: true });
     // The key first: a pair of which only the certificate was written would look whole with an older key.
-    writeFileSync(files.keyFile, privateKey.export({ type: "sec1", format: "pem" }), { mode: KEY_MODE });
+    writeFileSync(files.keyFile, privateKey.export({ type: "sec1", format: "pem" }), {
+      mode: KEY_MODE,
+      flush: true,
+    });
     logger.info("created key file", { path: files.keyFile });
-    writeFileSync(files.certFile, certificate);
+    writeFileSync(files.certFile, certificate, { flush: true });
+    syncPath(folder);
     logger.info("created cert file", { path: files.certFile });
   } catch (error) {
     throw new EnvironmentError(

@@ -229,6 +229,32 @@ test("what is no authority is named", () => {
   expect(() => openAuthority(folder)).toThrow(/may not sign others: it is the certificate of CN=infra1/);
 });
 
+test("writes the revocation list as DER, the only format that etcd 3.6 reads", () => {
+  const folder = emptyFolder();
+  const authority = authorityIn(folder);
+  const sequenceTag = 0x30;
+  expect(readFileSync(authority.crlFile)[0]).toBe(sequenceTag);
+  revoke(authority, [only(issue(authority, folder, "bad").certFile)], NOW);
+  expect(readFileSync(authority.crlFile)[0]).toBe(sequenceTag);
+});
+
+test("carries the entries of a crl.pem over to crl.der, and keeps both current", () => {
+  const folder = emptyFolder();
+  const authority = authorityIn(folder);
+  const first = only(issue(authority, folder, "first").certFile);
+  revoke(authority, [first], NOW);
+  const [der, pem] = [join(folder, "crl.der"), join(folder, "crl.pem")];
+  appendFileSync(pem, `-----BEGIN X509 CRL-----\n${readFileSync(der, "base64")}\n-----END X509 CRL-----\n`);
+  rmSync(der);
+  expect(isRevoked(authority, first)).toBe(true);
+  const count = (path: string): number => revokedSerials({ path, content: readFileSync(path) }).size;
+  const second = only(issue(authority, folder, "second").certFile);
+  expect(count(der)).toBe(1);
+  revoke(authority, [second], NOW);
+  expect([count(der), count(pem)]).toEqual([2, 2]);
+  expect(readFileSync(pem, "utf8")).toMatch(/^-----BEGIN X509 CRL/);
+});
+
 describe.skipIf(!HAS_OPENSSL)("with openssl", () => {
   const openssl = (folder: string, ...args: string[]): string =>
     execFileSync("openssl", args, { cwd: folder, encoding: "utf8", stdio: "pipe" });
@@ -239,7 +265,8 @@ describe.skipIf(!HAS_OPENSSL)("with openssl", () => {
     const authority = authorityIn(folder, 100, now);
     issue(authority, folder, "good", 10, now);
     revoke(authority, [only(issue(authority, folder, "bad", 10, now).certFile)], now);
-    const strict = ["verify", "-x509_strict", "-crl_check", "-CRLfile", "crl.pem", "-CAfile", "ca.pem"];
+    openssl(folder, "crl", "-inform", "DER", "-in", "crl.der", "-out", "list.pem");
+    const strict = ["verify", "-x509_strict", "-crl_check", "-CRLfile", "list.pem", "-CAfile", "ca.pem"];
     for (const purpose of ["sslserver", "sslclient"])
       expect(openssl(folder, ...strict, "-purpose", purpose, "good.pem")).toBe("good.pem: OK\n");
     expect(() => openssl(folder, ...strict, "bad.pem")).toThrow(/certificate revoked/);

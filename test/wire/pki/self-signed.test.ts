@@ -3,10 +3,17 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
+import { syncPath } from "../../../src/lib/sync-directory.ts";
 import { alternativeNames } from "../../../src/wire/pki/host-name.ts";
 import { selfSigned } from "../../../src/wire/pki/self-signed.ts";
+
+vi.mock(import("node:fs"), async (original) => {
+  const fs = await original();
+  return { ...fs, writeFileSync: vi.fn<typeof writeFileSync>(fs.writeFileSync) };
+});
+vi.mock(import("../../../src/lib/sync-directory.ts"), { spy: true });
 
 function emptyFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), "quorate-auto-tls-"));
@@ -58,6 +65,29 @@ test("a pair that is there is used again; half a pair is made anew", async () =>
   const pair = new X509Certificate(readFileSync(certFile));
   expect(pair.checkPrivateKey(createPrivateKey(readFileSync(keyFile)))).toBe(true);
 });
+
+test("syncs both files and their directory", async () => {
+  const folder = emptyFolder();
+  vi.mocked(writeFileSync).mockClear();
+  await selfSigned(folder, [], 1, silentLogger);
+  expect(vi.mocked(writeFileSync).mock.calls.map((call) => call[2])).toMatchObject([
+    { flush: true },
+    { flush: true },
+  ]);
+  expect(syncPath).toHaveBeenCalledWith(folder);
+});
+
+test.each(["certFile", "keyFile"] as const)(
+  "replaces a pair whose %s is empty after a power failure",
+  async (file) => {
+    const folder = emptyFolder();
+    const files = await selfSigned(folder, [], 1, silentLogger);
+    writeFileSync(files[file], "");
+    await selfSigned(folder, [], 1, silentLogger);
+    const certificate = new X509Certificate(readFileSync(files.certFile));
+    expect(certificate.checkPrivateKey(createPrivateKey(readFileSync(files.keyFile)))).toBe(true);
+  },
+);
 
 test("without a host it is for none", async () => {
   const { certFile } = await selfSigned(emptyFolder(), [], 1, silentLogger);

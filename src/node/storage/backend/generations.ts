@@ -5,8 +5,9 @@
  *
  * Not `db`: that is etcd's, and another format.
  */
-import { closeSync, existsSync, fsyncSync, openSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { syncPath } from "../../../lib/sync-directory.ts";
 
 const NAME = /^v3-([0-9a-f]{16})\.sqlite$/;
 const LEFTOVER = /^v3-([0-9a-f]{16})\.sqlite(?:-wal|-shm)?$/;
@@ -45,14 +46,4 @@ export function promote(temporary: string, folder: string, generation: number): 
     if (existsSync(`${path}${companion}`)) rmSync(`${path}${companion}`);
   renameSync(temporary, path);
   syncPath(folder);
-}
-
-/** Of a file or a folder: makes durable what was written. */
-export function syncPath(path: string): void {
-  const handle = openSync(path, "r");
-  try {
-    fsyncSync(handle);
-  } finally {
-    closeSync(handle);
-  }
 }

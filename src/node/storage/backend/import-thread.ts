@@ -2,9 +2,9 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { must } from "../../../lib/assert.ts";
 import { EnvironmentError, RefusedError } from "../../../lib/errors.ts";
+import { syncPath } from "../../../lib/sync-directory.ts";
 import { BboltReader } from "../bbolt/reader.ts";
 import { BUCKETS, type RevisionId } from "./backend.ts";
-import { syncPath } from "./generations.ts";
 import { compareRevisions, decodeRevisionKey } from "./revision-key.ts";
 import { type Failure, sqliteFailure } from "./sqlite-failure.ts";
 import { configureLoader, createFile, openFile } from "./sqlite-file.ts";
