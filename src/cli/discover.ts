@@ -49,6 +49,13 @@ const FLAGS = {
 const EXIT_FULL = 3;
 const EXIT_SIGNAL: Readonly<Record<string, number>> = { SIGINT: 130, SIGTERM: 143 };
 
+/** The advice after a timeout, by how far the registration got. */
+const AFTER_TIMEOUT = {
+  none: "the discovery service was unavailable, so this command did not register the member. Check --token-url and the service",
+  sent: "the discovery service did not confirm the registration. It is safe to run the same command again",
+  listed: "this member stays registered, and the same command goes on waiting",
+} as const;
+
 const HELP = `quorate discover: register this member under a token, wait for the others, print etcd's variables
 
 Usage: quorate discover --token-url URL --name NAME --peer-url URL[,URL] [FLAGS]
@@ -89,12 +96,19 @@ export const discover: Command = {
     checkRequest(request);
     const tls = clientTls(values);
     const line = createProgressLine(process.stderr, () => performance.now());
-    const stop = stopper(values.timeout);
+    let registration: keyof typeof AFTER_TIMEOUT = "none";
+    const stop = stopper(values.timeout, () => AFTER_TIMEOUT[registration]);
     try {
       const { cluster, before } = await joinByToken(
         { ...request, tls },
         {
-          progress: (progress) => line.show(sentence(progress)),
+          registering: () => {
+            registration = "sent";
+          },
+          progress: (progress) => {
+            if (progress.names.includes(request.name)) registration = "listed";
+            line.show(sentence(progress));
+          },
           retry: (reason, ms) => line.note(`${reason}; trying again in ${(ms / 1000).toFixed(1)}s`),
         },
         stop.signal,
@@ -160,15 +174,17 @@ function sentence({ size, names }: Progress): string {
 }
 
 /** A signal that is aborted by Ctrl-C, by SIGTERM, or when the time is up. */
-function stopper(timeoutMs: number): { readonly signal: AbortSignal; readonly done: () => void } {
+function stopper(
+  timeoutMs: number,
+  advice: () => string,
+): { readonly signal: AbortSignal; readonly done: () => void } {
   const controller = new AbortController();
   const onSignal = (signal: NodeJS.Signals): void => controller.abort(new Interrupted(signal));
   const onTimeout = (): void =>
     controller.abort(
       new EnvironmentError(
         "timeout",
-        `the cluster was not complete within ${formatDuration(timeoutMs)}; this member stays registered, and the same ` +
-          "command goes on waiting",
+        `the cluster was not complete within ${formatDuration(timeoutMs)}; ${advice()}`,
       ),
     );
   const timer = timeoutMs === 0 ? undefined : setTimeout(onTimeout, timeoutMs);

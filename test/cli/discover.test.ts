@@ -96,11 +96,16 @@ test("JSON for programs, and a member with two peer URLs", async () => {
 
 describe("an end before the cluster is complete", () => {
   test("when the time is up", async () => {
-    const { code, stdout, stderr } = await discover(await newToken(2), "a", ["--timeout", "300ms"]);
+    const { code, stdout, stderr } = await discover(await newToken(2), "a", ["--timeout", "2s"]);
     expect({ code, stdout }).toEqual({ code: 1, stdout: "" });
-    expect(stderr).toContain(
-      "quorate: the cluster was not complete within 300ms; this member stays registered",
-    );
+    expect(stderr).toContain("quorate: the cluster was not complete within 2s; this member stays registered");
+  });
+
+  test("does not claim a registration if the service was never reached", async () => {
+    const { code, stderr } = await discover("http://127.0.0.1:1/token", "a", ["--timeout", "100ms"]);
+    expect(code).toBe(1);
+    expect(stderr).toContain("this command did not register the member");
+    expect(stderr).not.toContain("stays registered");
   });
 
   test.each([
