@@ -67,3 +67,19 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "the discovery service on {{ $labels.instance }} cannot store registrations: its /health says why"
+
+  - name: backups
+    rules:
+      - alert: BackupOverdue
+        expr: time() - quorate_backup_last_success_timestamp_seconds > 26 * 3600
+        for: 1h
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} has no {{ $labels.of }} backup from the last 26 hours: see journalctl -u quorate-backup@{{ $labels.of }}"
+
+      - alert: BackupsNotReported
+        expr: absent(quorate_backup_last_success_timestamp_seconds)
+        for: 26h
+        labels: { severity: ticket }
+        annotations:
+          summary: "no machine reports a backup: check quorate-backup@.timer and the textfile collector of node_exporter"

@@ -19,3 +19,8 @@ scrape_configs:
   - job_name: quorate
     static_configs:
       - targets: ["192.0.2.53:8087"]
+
+  # node_exporter --collector.textfile.directory=/var/lib/quorate/metrics, on each machine that makes backups.
+  - job_name: backups
+    static_configs:
+      - targets: ["10.0.1.10:9100", "192.0.2.53:9100"]

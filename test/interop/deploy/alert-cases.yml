@@ -131,3 +131,32 @@ tests:
           - exp_labels: { severity: page, job: quorate, instance: b, method: put, code: "503" }
             exp_annotations:
               summary: "the discovery service on b cannot store registrations: its /health says why"
+
+  - name: one backup is overdue and another is recent
+    interval: 5m
+    input_series:
+      - series: quorate_backup_last_success_timestamp_seconds{instance="a", of="node"}
+        values: 0x340
+      - series: quorate_backup_last_success_timestamp_seconds{instance="a", of="discovery"}
+        values: 86400x340
+    alert_rule_test:
+      - eval_time: 25h
+        alertname: BackupOverdue
+      - eval_time: 28h
+        alertname: BackupOverdue
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: a, of: node }
+            exp_annotations:
+              summary: "a has no node backup from the last 26 hours: see journalctl -u quorate-backup@node"
+      - eval_time: 28h
+        alertname: BackupsNotReported
+
+  - name: no machine reports a backup
+    interval: 5m
+    alert_rule_test:
+      - eval_time: 27h
+        alertname: BackupsNotReported
+        exp_alerts:
+          - exp_labels: { severity: ticket }
+            exp_annotations:
+              summary: "no machine reports a backup: check quorate-backup@.timer and the textfile collector of node_exporter"

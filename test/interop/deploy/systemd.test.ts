@@ -93,7 +93,12 @@ test("of backups the last ones stay, and an old one only goes for a new one", as
   const member = await startLoner(lab, node, "infra0");
   await service.says(/ready to serve discovery requests/);
   expect(await run("discovery", { QUORATE_DATA: data })).toBe(0);
-  expect(await run("node", { ETCDCTL_ENDPOINTS: member.clientUrl })).toBe(0);
+  expect(
+    await run("node", { ETCDCTL_ENDPOINTS: `127.0.0.1:1,${member.clientUrl}`, BACKUP_METRICS_DIR: lab.dir }),
+  ).toBe(0);
+  expect(readFileSync(join(lab.dir, "quorate-backup-node.prom"), "utf8")).toMatch(
+    /^quorate_backup_last_success_timestamp_seconds\{of="node"\} \d{10}$/m,
+  );
   expect(readdirSync(folder)).toEqual([
     "discovery-20260102T000000Z.db",
     expect.stringMatching(/^discovery-20\d{6}T\d{6}Z\.db$/),
@@ -102,3 +107,22 @@ test("of backups the last ones stay, and an old one only goes for a new one", as
     expect.stringMatching(/^node-20\d{6}T\d{6}Z\.db$/),
   ]);
 });
+
+test.for([
+  ["the member is down", {}, 1, "nothing listens on 127.0.0.1:1"],
+  ["its time limit expires", { BACKUP_TIMEOUT: "0.2s" }, 1, "did not finish within 0.2s"],
+  ["it would keep no backup", { BACKUPS_KEPT: "0" }, 2, "BACKUPS_KEPT must be"],
+] as const)(
+  "a backup fails and leaves no file if %s",
+  { concurrent: true },
+  async ([, settings, code, message], context) => {
+    const [lab] = openLab(context, findProgram("timeout"));
+    const folder = join(lab.dir, "backups");
+    mkdirSync(folder);
+    const PATH = `${join(QUORATE, "..")}:${process.env["PATH"] ?? ""}`;
+    const env = { PATH, ETCDCTL_ENDPOINTS: "127.0.0.1:1", ...settings };
+    const ended = await lab.run(join(DEPLOY, "backup/quorate-backup"), ["node", folder], { env });
+    expect(ended).toMatchObject({ code, output: expect.stringContaining(message) as string });
+    expect(readdirSync(folder)).toEqual([]);
+  },
+);

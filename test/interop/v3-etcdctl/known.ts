@@ -41,6 +41,11 @@ export const CTL: readonly Known[] = [
   { script: "txn", command: 'printf \'value("a") ~', why: "etcdctl breaks down at an unknown operator" },
   {
     script: "snapshot",
+    command: "ETCDCTL_ENDPOINTS=$E1,$E1 etcdctl snapshot save",
+    why: "etcdctl rejects several endpoints",
+  },
+  {
+    script: "snapshot",
     command: "etcdctl snapshot restore one.db",
     why: "what was restored is told; etcdctl has it in its log",
   },

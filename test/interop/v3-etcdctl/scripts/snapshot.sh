@@ -6,7 +6,9 @@ etcdctl snapshot save one.db | grep -v '^{'; ls -l one.db.part 2>&1 | grep -c ca
 
 etcdctl snapshot status one.db -w json | sed 's/"hash":[0-9]*/"hash":H/; s/"totalSize":[0-9]*/"totalSize":S/'; etcdctl snapshot status one.db -w fields | grep -v 'Hash\|Size'
 
-etcdctl snapshot save; ETCDCTL_ENDPOINTS=$E1,$E1 etcdctl snapshot save two.db; etcdctl snapshot save /nonexistent/x.db | grep -v '^{'
+etcdctl snapshot save; etcdctl snapshot save /nonexistent/x.db | grep -v '^{'
+
+ETCDCTL_ENDPOINTS=$E1,$E1 etcdctl snapshot save two.db
 
 etcdctl snapshot restore one.db --data-dir=restored --name=r --initial-cluster=r=http://127.0.0.1:1 --initial-advertise-peer-urls=http://127.0.0.1:1 | grep -v '^{\|^[0-9]'; ls restored/member; etcdctl snapshot restore one.db --data-dir=restored | grep -v '^{' | sed 's/for "[^"]*"//'
 

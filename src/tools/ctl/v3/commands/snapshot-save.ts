@@ -1,12 +1,16 @@
 /** `snapshot save`: a member's database as a file. Source: etcd `client/v3/snapshot/v3_snapshot.go`. */
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
+import { dirname } from "node:path";
 import { humanBytes } from "../../../../lib/human-bytes.ts";
+import { syncDirectory } from "../../../../lib/sync-directory.ts";
+import { RPC_ERRORS } from "../../../../wire/proto/rpc-error.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure, failingWith, refuse } from "../../exit.ts";
+import { onInterrupt } from "../../interrupted.ts";
 import { write } from "../../output.ts";
 import { bar, progress } from "../../progress.ts";
 import { systemErrorText } from "../../system-error.ts";
-import type { Client } from "../client.ts";
+import type { CallLimits, Client } from "../client.ts";
 import * as rpc from "../rpc.ts";
 import type { Session } from "../session.ts";
 
@@ -17,24 +21,25 @@ const PRIVATE = 0o600;
 
 export const snapshotSave: Command<Session> = command({
   usage: "save <filename>",
-  more: "Of one member, as it is now: --endpoints has to name one. It takes as long as it takes, unless --command-timeout is given.",
+  more: `Uses the first of --endpoints that answers and has a leader, or else any that answers. The transfer has no time limit
+  unless --command-timeout is given.`,
   flags: {},
   async run(session, args) {
     const [path = ""] = args;
     if (args.length !== 1) refuse("snapshot save expects one argument");
     const { client } = await session.connect();
-    const { endpoints } = client;
-    if (endpoints.length !== 1) {
-      const message = `snapshot must be requested to one selected node, not multiple [${endpoints.join(" ")}]`;
-      throw new Failure(ExitCode.interrupted, message, { hint: `--endpoints=${endpoints[0] ?? ""}` });
-    }
+    const endpoint = await failingWith({ exitCode: ExitCode.interrupted }, chooseEndpoint(client, session));
+    // Closing the client fails the transfer, which removes the partial file.
+    void onInterrupt().came.then(() => client.close());
+    const timeoutMs = session.given.has("command-timeout") ? session.timeoutMs : undefined;
     const part = `${path}.part`;
     try {
       const file = await open(part, "w", PRIVATE).catch((error: unknown) => {
         throw new Failure(ExitCode.interrupted, `could not open ${part} (${systemErrorText(error)})`);
       });
-      await failingWith({ exitCode: ExitCode.interrupted }, receive(session, client, file));
+      await failingWith({ exitCode: ExitCode.interrupted }, receive(client, { endpoint, timeoutMs }, file));
       await rename(part, path);
+      await syncDirectory(dirname(path));
     } finally {
       await rm(part, { force: true });
     }
@@ -42,11 +47,32 @@ export const snapshotSave: Command<Session> = command({
   },
 });
 
-async function receive(session: Session, client: Client, file: FileHandle): Promise<void> {
+/** Prefers a member with a leader, because a partitioned member has old data. @throws RpcError */
+async function chooseEndpoint(client: Client, { timeoutMs }: CallLimits): Promise<string> {
+  let fallback: string | undefined;
+  let failure: unknown;
+  const chosen = Promise.withResolvers<string>();
+  const probes = client.endpoints.map(async (endpoint) => {
+    try {
+      const { leader, isLearner } = await client.call(rpc.status, undefined, { timeoutMs, endpoint });
+      if (isLearner) failure ??= RPC_ERRORS.learnerUnsupported;
+      else if (leader === 0n) fallback ??= endpoint;
+      else chosen.resolve(endpoint);
+    } catch (error) {
+      failure ??= error;
+    }
+  });
+  const current = await Promise.race([chosen.promise, Promise.all(probes).then(() => undefined)]);
+  if (current !== undefined) return current;
+  if (fallback === undefined) throw failure;
+  process.stderr.write(`warning: ${fallback} has no leader, so its snapshot may lack recent writes\n`);
+  return fallback;
+}
+
+async function receive(client: Client, limits: CallLimits, file: FileHandle): Promise<void> {
   const line = progress("asking for a snapshot");
   try {
-    const timeoutMs = session.given.has("command-timeout") ? session.timeoutMs : undefined;
-    const stream = await client.listen(rpc.snapshot, undefined, { timeoutMs });
+    const stream = await client.listen(rpc.snapshot, undefined, limits);
     let size = 0;
     for await (const { blob, remainingBytes } of stream) {
       // Not by `write`, which may stop half-way on a disk that is almost full.
