@@ -12,6 +12,7 @@ import {
 } from "../lib/flags/flags.ts";
 import { excerpt } from "../node/bootstrap/token-answer.ts";
 import { HttpClient } from "../wire/net/http-client.ts";
+import { ZonedUrl } from "../wire/net/zoned-url.ts";
 import { clientTls, TLS_FLAGS, tellWarnings } from "./client-flags.ts";
 import type { Command } from "./run.ts";
 
@@ -51,7 +52,7 @@ export const newToken: Command = {
     refuseArguments(rest);
     tellWarnings(warnings);
     const client = new HttpClient(clientTls(values));
-    const url = new URL(`${values.server}/new`);
+    const url = new ZonedUrl(`${values.server}/new`);
     url.searchParams.set("size", String(values.size));
     for (const member of values.member) url.searchParams.append("member", member);
     if (values.domain !== "") url.searchParams.set("domain", values.domain);
@@ -61,7 +62,7 @@ export const newToken: Command = {
     });
     const warning = headers.get("X-Quorate-Warning");
     if (warning !== null) tellWarnings([warning]);
-    process.stdout.write(`${readUrl(url, status, body, headers.get("Retry-After"))}\n`);
+    process.stdout.write(`${url.addZone(readUrl(url, status, body, headers.get("Retry-After")))}\n`);
     return 0;
   },
 };
@@ -85,8 +86,8 @@ function readUrl(asked: URL, status: number, body: string, retryAfter: string | 
 
 /** Without a final slash; what `/new` is appended to. */
 function parseServer(given: string): string {
-  const url = URL.canParse(given) ? new URL(given) : undefined;
+  const url = ZonedUrl.canParse(given) ? new ZonedUrl(given) : undefined;
   if (url === undefined || !["http:", "https:"].includes(url.protocol))
     throw new Error("expected a URL such as https://discovery.example.com");
-  return `${url.origin}${url.pathname.replace(/\/+$/, "")}`;
+  return `${url.addZone(url.origin)}${url.pathname.replace(/\/+$/, "")}`;
 }

@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { UsageError } from "../lib/errors.ts";
 import { duration, type Flag, list, text } from "../lib/flags/flags.ts";
+import { withoutZone } from "../lib/ipv6-zone.ts";
 import {
   type Authority,
   filesOf,
@@ -147,7 +148,7 @@ function parseHost(given: string): string {
     throw new Error(
       "expected a name or an address, without scheme, port and brackets: infra1.example.com, 10.0.1.11",
     );
-  return given;
+  return withoutZone(given);
 }
 
 function parseName(given: string): string {

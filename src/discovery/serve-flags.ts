@@ -15,8 +15,10 @@ import {
   refuseArguments,
   text,
 } from "../lib/flags/flags.ts";
+import { decodeZone } from "../lib/ipv6-zone.ts";
 import { LOG_LEVELS, type LogLevel } from "../lib/logger.ts";
 import { parseNetwork } from "../lib/networks.ts";
+import { ZonedUrl } from "../wire/net/zoned-url.ts";
 
 const HOUR_MS = 3_600_000;
 /** Ten years: beyond it a duration is a mistake. */
@@ -307,7 +309,7 @@ function refuseRepeated(flag: string, addresses: readonly HostPort[]): void {
 function parseHttpAddress(given: string): HttpAddress {
   const match = /^(https?):\/\/(.+?)\/?$/i.exec(given);
   if (match === null) throw new Error("expected http://HOST:PORT or https://HOST:PORT");
-  const { host, port } = parseHostPort(match[2] ?? "");
+  const { host, port } = parseHostPort(decodeZone(match[2] ?? ""));
   return { scheme: match[1]?.toLowerCase() === "https" ? "https" : "http", host, port };
 }
 
@@ -354,11 +356,11 @@ function parseDomain(given: string): string {
 /** In its one canonical spelling: lower case, no default port, no final slash. Empty: none. */
 function parsePublicUrl(given: string): string {
   if (given === "") return "";
-  const url = URL.canParse(given) ? new URL(given) : undefined;
+  const url = ZonedUrl.canParse(given) ? new ZonedUrl(given) : undefined;
   const isBase =
     url !== undefined && ["http:", "https:"].includes(url.protocol) && url.search === "" && url.hash === "";
   if (!isBase || url.username !== "" || url.password !== "") {
     throw new Error("expected a URL such as https://discovery.example.com");
   }
-  return `${url.protocol}//${url.host}${url.pathname.replaceAll(/\/{2,}/g, "/").replace(/\/$/, "")}`;
+  return `${url.addZone(url.origin)}${url.pathname.replaceAll(/\/{2,}/g, "/").replace(/\/$/, "")}`;
 }

@@ -273,6 +273,9 @@ const TESTED_BY: Readonly<Record<string, string>> = {
 
 /** Not imported but run: as a thread, or as the program itself. */
 const RUN_ONLY: Readonly<Record<string, string>> = {
+  "lib/ipv6-zone.ts": "interop/link-local.test.ts",
+  "wire/net/zoned-url.ts": "interop/link-local.test.ts",
+  "wire/grpc/channel-target.ts": "interop/link-local.test.ts",
   "tools/ctl/quorum-advice.ts": "interop/lost-quorum.test.ts",
   "lib/installation.ts": "cli/upgrade.test.ts",
   "node/bootstrap/by-token-v3.ts": "interop/discovery-v3.test.ts",

@@ -8,6 +8,7 @@ import { Http2ServerRequest, Http2ServerResponse } from "node:http2";
 import type { Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
 import { ClientPlaces, type Places } from "../../lib/client-places.ts";
+import { withoutZone } from "../../lib/ipv6-zone.ts";
 import type { Logger } from "../../lib/logger.ts";
 import type { SlowClientBudget } from "../../lib/slow-client-budget.ts";
 import { createGrpcServer } from "../../wire/grpc/server.ts";
@@ -113,7 +114,7 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
     // HTTP/1.0, as simple health probes still speak it, has no Host header: the address it came to stands in.
     if (incoming.headers.host === undefined && incoming.httpVersion === "1.0") {
       const { localAddress = "localhost", localPort } = incoming.socket;
-      incoming.headers.host = `${hostText(localAddress)}:${localPort}`;
+      incoming.headers.host = `${hostText(withoutZone(localAddress))}:${localPort}`;
     }
     if (incoming instanceof Http2ServerRequest) incoming.headers.host = incoming.authority;
     // `OPTIONS *` asks about the server as a whole (RFC 9110 §9.3.7).

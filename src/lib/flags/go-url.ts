@@ -2,6 +2,8 @@
  * URLs as etcd reads them: by Go's `net/url`, which keeps a host as it was written, and by its own rules. The text of a
  * URL is hashed into ids, so it must come out as etcd's does. Pure. Source: etcd `client/pkg/types/{urls,urlsmap}.go`.
  */
+
+import { decodeZone } from "../ipv6-zone.ts";
 import { rawOfText } from "../raw-text.ts";
 
 /** A URL to listen on or to advertise, as etcd reads it. */
@@ -68,6 +70,9 @@ function split(given: string): Pieces {
     ? host.slice(host.lastIndexOf("]") + 1)
     : (/:[^:]*$/.exec(host)?.[0] ?? "");
   if (!/^(?::\d*)?$/.test(port)) fail(`invalid port ${JSON.stringify(port)} after host`);
+  const [, rawZone] = /^\[[^%]*(%(?!25).{0,2})/.exec(host) ?? [];
+  if (rawZone !== undefined)
+    fail(`invalid URL escape ${JSON.stringify(rawZone)}; write the % before a zone as %25`);
   const bad = /[ "<>^`{|}\\]/.exec(host);
   if (bad !== null) fail(`invalid character ${JSON.stringify(bad[0])} in host name`);
   return { scheme: scheme.toLowerCase(), host, path: authority[2] ?? "", text };
@@ -84,7 +89,7 @@ function splitHostPort(host: string): { readonly host: string; readonly port: nu
   const match = /^(?:\[([^\]]*)\]|([^[\]:]*)):(\d*)$/.exec(host);
   const port = Number(match?.[3] ?? 0);
   if (match === null || port > 65_535) return undefined;
-  return { host: match[1] ?? match[2] ?? "", port };
+  return { host: match[2] ?? decodeZone(match[1] ?? ""), port };
 }
 
 /**

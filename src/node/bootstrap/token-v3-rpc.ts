@@ -15,7 +15,9 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
+import { withoutZone } from "../../lib/ipv6-zone.ts";
 import { utf8Decode, utf8Encode } from "../../lib/utf8.ts";
+import { channelTarget } from "../../wire/grpc/channel-target.ts";
 import { ETCD_VERSION } from "../../wire/proto/etcd-version.ts";
 import { EventType, type KeyValue } from "../../wire/proto/gen/kv.ts";
 import {
@@ -285,7 +287,11 @@ function clientOf(endpoint: string, config: DiscoveryV3Config): Client {
   const isUnix = scheme === "unix" || scheme === "unixs";
   const isSecure = scheme === "https" || scheme === "unixs" || (scheme === "" && config.useTls);
   const target = isUnix ? `unix:${rest}` : rest.replace(/\/+$/, "");
-  const address = isUnix ? "" : target.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1");
+  const address = isUnix
+    ? ""
+    : withoutZone(target)
+        .replace(/:\d+$/, "")
+        .replace(/^\[(.*)\]$/, "$1");
   const isAddress = config.serverName === "" && isIP(address) !== 0;
   // An address is no name to ask for, and node refuses to: some name is asked for, and the address is looked for in the
   // certificate that comes.
@@ -307,7 +313,7 @@ function clientOf(endpoint: string, config: DiscoveryV3Config): Client {
           : {}),
       })
     : credentials.createInsecure();
-  return new Client(target, channel, options);
+  return new Client(channelTarget(target), channel, options);
 }
 
 function readPem(file: string): Buffer {

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { unreachable } from "../../lib/assert.ts";
 import { RefusedError } from "../../lib/errors.ts";
 import { type ClientTls, HttpClient, UnreachableError } from "../../wire/net/http-client.ts";
+import { ZonedUrl } from "../../wire/net/zoned-url.ts";
 import type { InitialCluster } from "./initial-cluster.ts";
 import { type Answer, readAnswer } from "./token-answer.ts";
 import { type Ask, type JoinRequest, type Progress, TokenJoin } from "./token-join.ts";
@@ -97,7 +98,7 @@ export function parseTokenUrl(text: string): URL {
       `${JSON.stringify(text)} is not a discovery URL: ${what}, expected one such as \`quorate new\` prints`,
     );
   };
-  const url = URL.canParse(text) ? new URL(text) : refuse("it is not a URL");
+  const url = ZonedUrl.canParse(text) ? new ZonedUrl(text) : refuse("it is not a URL");
   if (url.protocol !== "http:" && url.protocol !== "https:") refuse("its scheme is not http or https");
   if (/^\/*$/.test(url.pathname)) refuse("it has no token after the host");
   if (url.pathname === "/new") refuse("it makes a new token at each request");
@@ -110,7 +111,7 @@ export function parseTokenUrl(text: string): URL {
 
 /** Parameters are those that etcd's client sends, for servers that read them. */
 function urlOf(base: URL, question: Ask): URL {
-  const url = new URL(base);
+  const url = new ZonedUrl(base.href, base);
   const below = (path: string): void => {
     url.pathname = `${url.pathname.replace(/\/+$/, "")}/${path}`;
   };

@@ -10,6 +10,7 @@ import {
   text,
 } from "../../lib/flags/flags.ts";
 import { goDuration } from "../../lib/flags/go-values.ts";
+import { decodeZone } from "../../lib/ipv6-zone.ts";
 
 /** Where a listener is bound; a name is looked up. */
 export interface HostPort {
@@ -108,5 +109,5 @@ function withoutScheme(endpoint: string): string {
 export function parseHostPort(given: string, problem: string): HostPort {
   const [, bracketed, plain = "", port = ""] = /^(?:\[([^\]]*)\]|([^:]*)):(\d{1,5})$/.exec(given) ?? [];
   if (port === "" || Number(port) > 65_535) throw new UsageError(problem);
-  return { host: bracketed ?? plain, port: Number(port) };
+  return { host: decodeZone(bracketed ?? plain), port: Number(port) };
 }

@@ -5,6 +5,7 @@
 import type { ClientRequest, IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { callbackify } from "node:util";
+import { withoutZone } from "../../lib/ipv6-zone.ts";
 import { http } from "../../lib/node-http.ts";
 import { holdToDeadlines } from "../../wire/net/deadlines.ts";
 import { hostText } from "../../wire/net/host-text.ts";
@@ -130,5 +131,5 @@ class MemberAgent extends http.Agent {
 
 /** What stands in the Host header of a request that came without one. */
 export function hostOf({ host, port, socketPath }: PeerUrl): string {
-  return socketPath ?? `${hostText(host)}:${port}`;
+  return socketPath ?? `${hostText(withoutZone(host))}:${port}`;
 }

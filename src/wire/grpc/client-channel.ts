@@ -2,6 +2,7 @@
 import { isIP } from "node:net";
 import { Client, type ClientOptions, credentials } from "@grpc/grpc-js";
 import type { ClientTls } from "../pki/tls.ts";
+import { channelTarget } from "./channel-target.ts";
 import { readEndpoint } from "./endpoint-url.ts";
 
 export interface ChannelOptions {
@@ -31,7 +32,7 @@ export function openChannel(url: string, options: ChannelOptions): Client {
     }),
     ...(isSecure && isIP(host) !== 0 && { "grpc.ssl_target_name_override": NAMELESS }),
   };
-  if (!isSecure) return new Client(target, credentials.createInsecure(), clientOptions);
+  if (!isSecure) return new Client(channelTarget(target), credentials.createInsecure(), clientOptions);
   const { secureContext, rejectUnauthorized = true, checkServerIdentity } = options.tls().options();
   if (secureContext === undefined) throw new TypeError("TLS options without a context");
   const channel = credentials.createFromSecureContext(secureContext, {
@@ -40,5 +41,5 @@ export function openChannel(url: string, options: ChannelOptions): Client {
     checkServerIdentity: (_name, certificate) =>
       host === "" || checkServerIdentity === undefined ? undefined : checkServerIdentity(host, certificate),
   });
-  return new Client(target, channel, clientOptions);
+  return new Client(channelTarget(target), channel, clientOptions);
 }

@@ -1,9 +1,10 @@
 /** A member's URL, as clients are given it. Pure. Source: etcd `client/v3/internal/endpoint/endpoint.go`. */
+import { decodeZone, withoutZone } from "../../lib/ipv6-zone.ts";
 
 export interface EndpointUrl {
   /** `host:port`, `unix:/path` */
   readonly target: string;
-  /** Empty for a socket file. */
+  /** Without an IPv6 zone. Empty for a socket file. */
   readonly host: string;
   readonly isSecure: boolean;
 }
@@ -18,7 +19,7 @@ export function readEndpoint(url: string, isSecure: boolean): EndpointUrl {
   const address = rest.replace(/\/+$/, "");
   return {
     target: isUnix ? `unix:${rest}` : address,
-    host: isUnix ? "" : (/^\[?([^\]]*?)\]?:\d+$/.exec(address)?.[1] ?? ""),
+    host: isUnix ? "" : withoutZone(/^\[?([^\]]*?)\]?:\d+$/.exec(address)?.[1] ?? ""),
     isSecure:
       scheme === "https" || scheme === "unixs" || (scheme !== "http" && scheme !== "unix" && isSecure),
   };
@@ -28,5 +29,5 @@ export function readEndpoint(url: string, isSecure: boolean): EndpointUrl {
 export function addressOf(target: string): { host: string; port: number } | { path: string } {
   if (target.startsWith("unix:")) return { path: target.slice("unix:".length) };
   const [, host = target, port = "0"] = /^(.*):(\d+)$/.exec(target) ?? [];
-  return { host: host.replace(/^\[(.*)\]$/, "$1"), port: Number(port) };
+  return { host: decodeZone(host.replace(/^\[(.*)\]$/, "$1")), port: Number(port) };
 }

@@ -7,6 +7,7 @@ import type { IncomingMessage } from "node:http";
 import { EnvironmentError, messageOf } from "../../lib/errors.ts";
 import { readBody } from "../../lib/read-body.ts";
 import { type Outgoing, type Route, sendRequest } from "./http-request.ts";
+import { ZonedUrl } from "./zoned-url.ts";
 
 /** Paths of PEM files; empty for none. */
 export interface ClientTls {
@@ -100,7 +101,7 @@ export class HttpClient {
       const { location } = headers;
       if (!REDIRECTS.has(statusCode) || location === undefined || seen.size > REDIRECTS_MAX) return response;
       response.destroy();
-      const next = URL.parse(location, url.href);
+      const next = ZonedUrl.canParse(location, url.href) ? new ZonedUrl(location, url) : null;
       if (next === null || !/^https?:$/.test(next.protocol) || seen.has(next.href)) throw new Error(LOST);
       url = next;
       seen.add(url.href);

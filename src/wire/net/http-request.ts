@@ -1,10 +1,17 @@
 /** One HTTP request on a connection of its own, straight or through a proxy, until the head of its answer is there. */
-import type { IncomingMessage, RequestOptions } from "node:http";
+import type { IncomingMessage, OutgoingHttpHeaders, RequestOptions } from "node:http";
 import { request as requestSecure } from "node:https";
 import type { Socket } from "node:net";
-import type { SecureContextOptions } from "node:tls";
+import {
+  type ConnectionOptions,
+  checkServerIdentity,
+  type PeerCertificate,
+  type SecureContextOptions,
+} from "node:tls";
 import { urlToHttpOptions } from "node:url";
+import { withoutZone } from "../../lib/ipv6-zone.ts";
 import { http } from "../../lib/node-http.ts";
+import { socketHost } from "./zoned-url.ts";
 
 export interface Route {
   /** For the server, not for the proxy. */
@@ -33,13 +40,16 @@ export async function sendRequest(
   if (url.protocol === "https:") {
     // A tunnel only where the service speaks TLS, as Go does: few proxies allow others.
     const tunnel = proxyUrl === undefined ? {} : { socket: await openTunnel(url, proxyUrl, signal) };
-    return exchange(url, { ...options, ...tls, ...tunnel }, body);
+    return exchange(url, { ...options, ...tls, ...tunnel, checkServerIdentity: checkHost }, body);
   }
   if (proxyUrl === undefined) return exchange(url, options, body);
   const path = `${url.origin}${url.pathname}${url.search}`;
   const forProxy = { path, auth: null, headers: { ...headers, ...proxyHeaders(proxyUrl, url.host) } };
   return exchange(proxyUrl, { ...options, ...forProxy }, body);
 }
+
+const checkHost = (host: string, shown: PeerCertificate): Error | undefined =>
+  checkServerIdentity(withoutZone(host), shown);
 
 async function openTunnel({ hostname, port }: URL, proxyUrl: URL, signal: AbortSignal): Promise<Socket> {
   const path = `${hostname}:${port === "" ? 443 : port}`;
@@ -59,7 +69,7 @@ function proxyHeaders({ username, password }: URL, host: string): Readonly<Recor
 
 function exchange(
   url: URL,
-  options: RequestOptions & SecureContextOptions,
+  options: Omit<RequestOptions, "headers"> & ConnectionOptions & { readonly headers: OutgoingHttpHeaders },
   body?: string,
 ): Promise<IncomingMessage> {
   const isSecure = url.protocol === "https:";
@@ -68,6 +78,8 @@ function exchange(
     // One that was kept open may end just when it is used again, and a registration with it.
     agent: false,
     ...options,
+    hostname: socketHost(url),
+    headers: { Host: url.host, ...options.headers },
   });
   const timer = setTimeout(() => {
     outgoing.destroy(new Error(`no connection within ${CONNECT_TIMEOUT_MS / 1000}s`));

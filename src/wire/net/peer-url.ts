@@ -1,4 +1,6 @@
 /** Where a peer can be reached, as its URL says it (etcd `client/pkg/types/urls.go`). */
+import { decodeZone } from "../../lib/ipv6-zone.ts";
+import { ZonedUrl } from "./zoned-url.ts";
 
 /** Schemes as in etcd: `unix` and `unixs` name a socket file by their host and port, `unix://localhost:2380`. */
 export interface PeerUrl {
@@ -20,8 +22,14 @@ export function parsePeerUrl(text: string): PeerUrl | undefined {
   }
   // The URL class drops ports that are a scheme's default: a port has to be there, so it is looked for in the text.
   const tcp = /^(https?):\/\/(?:\[([^\]/?#@]+)\]|([^/?#@:[\]]+)):(\d{1,5})$/.exec(text);
-  if (tcp === null || !URL.canParse(text)) return undefined;
+  if (tcp === null || !ZonedUrl.canParse(text)) return undefined;
   const port = Number(tcp[4]);
   if (port > 65_535) return undefined;
-  return { text, secure: tcp[1] === "https", host: tcp[2] ?? tcp[3] ?? "", port, socketPath: undefined };
+  return {
+    text,
+    secure: tcp[1] === "https",
+    host: tcp[3] ?? decodeZone(tcp[2] ?? ""),
+    port,
+    socketPath: undefined,
+  };
 }

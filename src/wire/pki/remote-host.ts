@@ -6,6 +6,7 @@
 import type { X509Certificate } from "node:crypto";
 import { lookup, reverse } from "node:dns/promises";
 import { messageOf } from "../../lib/errors.ts";
+import { withoutZone } from "../../lib/ipv6-zone.ts";
 import { alternativeNames, isFor } from "./host-name.ts";
 
 /** What is asked of DNS; tests answer themselves. */
@@ -31,7 +32,7 @@ export async function checkRemoteHost(
   names: Names = DNS,
 ): Promise<void> {
   const { dns, ip } = alternativeNames(certificate);
-  const host = address.replace(MAPPED, "");
+  const host = withoutZone(address).replace(MAPPED, "");
   if (ip.length > 0) {
     if (isFor(certificate, host)) return;
     if (dns.length === 0) throw new Error(`x509: certificate is valid for ${ip.join(", ")}, not ${host}`);

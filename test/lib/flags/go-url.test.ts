@@ -10,7 +10,7 @@ test.each([
   ["http://b\u00fccher:1", { scheme: "http", host: "b\u00fccher", port: 1, text: "http://b%C3%BCcher:1" }],
   ["http://x\udcff:1", { scheme: "http", host: "x\udcff", port: 1, text: "http://x%FF:1" }],
   ["http://[::1]:2379", { scheme: "http", host: "::1", port: 2379 }],
-  ["http://[fe80::1%25eth0]:2379", { scheme: "http", host: "fe80::1%25eth0", port: 2379 }],
+  ["http://[fe80::1%25eth0]:2379", { scheme: "http", host: "fe80::1%eth0", port: 2379 }],
   ["http://:2379", { scheme: "http", host: "", port: 2379 }],
   ["http://127.0.0.1:0", { scheme: "http", host: "127.0.0.1", port: 0 }],
   ["http://127.0.0.1:", { scheme: "http", host: "127.0.0.1", port: 0 }],
@@ -71,4 +71,8 @@ describe("names and URLs", () => {
   test.each(["a", "a=", "=x", "a=b=http://h:1"])("%s is refused", (text) => {
     expect(() => parseUrlsMap(text)).toThrow(/URL scheme must be|first path segment/);
   });
+});
+
+test("rejects an unescaped zone, which etcd members cannot parse", () => {
+  expect(() => parseUrl("http://[fe80::1%eth0]:2380")).toThrow('invalid URL escape "%et"');
 });

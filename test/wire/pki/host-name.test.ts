@@ -1,7 +1,8 @@
 /** For which hosts a certificate is, as Go sees it. */
-import { X509Certificate } from "node:crypto";
+import { generateKeyPairSync, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
+import { issueCertificate } from "../../../src/wire/pki/certificate.ts";
 import { alternativeNames, isFor } from "../../../src/wire/pki/host-name.ts";
 import { HAS_OPENSSL, makeAuthority } from "../../support/certificates.ts";
 
@@ -37,4 +38,13 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     expect(names.subjectAltName).toContain("DNS:evil.test");
     expect(alternativeNames(names).dns).toEqual(["a.test"]);
   });
+});
+
+test("ignores the zone of a link-local address", () => {
+  const { privateKey: key } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
+  const dates = { notBefore: new Date(), notAfter: new Date() };
+  const issued = new X509Certificate(
+    issueCertificate({ commonName: "a", hosts: ["fe80::11"], usages: ["server"], key }, dates, "self"),
+  );
+  expect(["fe80::11%eth0", "fe80::12%eth0"].map((host) => isFor(issued, host))).toEqual([true, false]);
 });

@@ -4,6 +4,7 @@
  */
 import { type Dispatcher, request as requestHttp } from "undici";
 import { quoted } from "../../../lib/go-quote.ts";
+import { ZonedUrl } from "../../../wire/net/zoned-url.ts";
 import { ClusterError, DeadlineError, NetworkError } from "./failures.ts";
 import { networkErrorOf } from "./network-error.ts";
 
@@ -107,7 +108,7 @@ export class Client {
     const late = new AbortController();
     const timer = isWait || timeoutMs <= 0 ? undefined : setTimeout(() => late.abort(), timeoutMs);
     try {
-      const answer = await requestHttp(url, {
+      const answer = await requestHttp(new ZonedUrl(url), {
         method: request.method,
         dispatcher: dispatcherFor(endpoint),
         signal: AbortSignal.any([signal, late.signal]),

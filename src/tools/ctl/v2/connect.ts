@@ -1,4 +1,6 @@
 /** The cluster that flags name. Source: etcd `etcdctl/ctlv2/command/util.go@v3.4.23`, `client/client.go` (Sync). */
+
+import { ZonedUrl } from "../../../wire/net/zoned-url.ts";
 import type { ClientTls } from "../../../wire/pki/tls.ts";
 import { ExitCode, Failure, failingWith } from "../exit.ts";
 import { srvEndpoints } from "../srv-endpoints.ts";
@@ -71,7 +73,7 @@ async function endpointsOf(values: GlobalValues): Promise<readonly string[]> {
   );
   return (given ?? []).map((url) => {
     const whole = /^\w+:\/\//.test(url) ? url : `http://${url}`;
-    if (/^https?:/.test(whole) && URL.canParse(whole)) return whole;
+    if (/^https?:/.test(whole) && ZonedUrl.canParse(whole)) return whole;
     throw new Failure(ExitCode.error, `unsupported endpoint ${url}`, {
       hint: "--endpoints=http://HOST:PORT",
     });

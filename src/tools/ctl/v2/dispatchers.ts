@@ -1,5 +1,6 @@
 /** HTTP connections to members: with TLS as flags say, and through a proxy where the environment names one. */
-import { Agent, type Dispatcher, interceptors, ProxyAgent } from "undici";
+import { Agent, buildConnector, type Dispatcher, interceptors, ProxyAgent } from "undici";
+import { socketHost, ZonedUrl } from "../../../wire/net/zoned-url.ts";
 import type { ClientTls } from "../../../wire/pki/tls.ts";
 import type { Environment } from "../command.ts";
 import { proxyFor } from "../http-proxy.ts";
@@ -12,7 +13,7 @@ export class Dispatchers {
   readonly #tls: ClientTls | undefined;
   readonly #timeoutMs: number;
   readonly #environment: Environment;
-  /** By the URL of a proxy; empty for none. */
+  /** By endpoint. */
   readonly #opened = new Map<string, Dispatcher>();
 
   /** @param timeoutMs For a connection. */
@@ -23,15 +24,18 @@ export class Dispatchers {
   }
 
   readonly for = (endpoint: string): Dispatcher => {
-    const { protocol, hostname, port } = new URL(endpoint);
+    const url = new ZonedUrl(endpoint);
+    const { protocol, port } = url;
     const isSecure = protocol === "https:";
     const target = Number(port) || PORTS[isSecure ? "https:" : "http:"];
-    const host = hostname.replace(/^\[(.*)\]$/, "$1");
+    const host = socketHost(url);
     const proxy = proxyFor(host, target, this.#environment, isSecure ? "HTTPS_PROXY" : "HTTP_PROXY");
-    const known = this.#opened.get(proxy?.href ?? "");
+    const known = this.#opened.get(endpoint);
     if (known !== undefined) return known;
-    const dispatcher = this.#open(proxy).compose(interceptors.redirect({ maxRedirections: REDIRECTS_MAX }));
-    this.#opened.set(proxy?.href ?? "", dispatcher);
+    const dispatcher = this.#open(url, proxy).compose(
+      interceptors.redirect({ maxRedirections: REDIRECTS_MAX }),
+    );
+    this.#opened.set(endpoint, dispatcher);
     return dispatcher;
   };
 
@@ -39,11 +43,18 @@ export class Dispatchers {
     for (const dispatcher of this.#opened.values()) void dispatcher.destroy();
   }
 
-  #open(proxy: URL | undefined): Agent | ProxyAgent {
+  #open(url: URL, proxy: URL | undefined): Agent | ProxyAgent {
     const connect = { timeout: this.#timeoutMs, ...this.#tls?.options() };
     // Each request has its own limit, and a watch none.
     const limits = { headersTimeout: 0, bodyTimeout: 0 };
-    if (proxy === undefined) return new Agent({ connect, ...limits });
+    if (proxy === undefined) {
+      const dial = buildConnector(connect);
+      return new Agent({
+        // The URLs of undici have no IPv6 zone.
+        connect: (to, done) => dial(to.host === url.host ? { ...to, hostname: socketHost(url) } : to, done),
+        ...limits,
+      });
+    }
     return new ProxyAgent({ uri: proxy.href, requestTls: connect, proxyTunnel: false, ...limits });
   }
 }

@@ -6,6 +6,7 @@ import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";
 import { connect as connectPlain, isIP, type Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { connect as connectSecure } from "node:tls";
+import { withoutZone } from "../../../lib/ipv6-zone.ts";
 import { addressOf, type EndpointUrl, readEndpoint } from "../../../wire/grpc/endpoint-url.ts";
 import type { ClientTls } from "../../../wire/pki/tls.ts";
 import { Code, RpcError } from "../../../wire/proto/rpc-error.ts";
@@ -59,7 +60,7 @@ export class Connection {
     const stream = session.request({
       ":method": "POST",
       ":scheme": this.#endpoint.isSecure ? "https" : "http",
-      ":authority": this.#endpoint.host === "" ? "localhost" : this.#endpoint.target,
+      ":authority": this.#endpoint.host === "" ? "localhost" : withoutZone(this.#endpoint.target),
       ":path": rpc.path,
       te: "trailers",
       "content-type": "application/grpc",

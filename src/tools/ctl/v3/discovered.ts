@@ -4,6 +4,7 @@ import { EnvironmentError, messageOf, RefusedError } from "../../../lib/errors.t
 import { parseTokenUrl } from "../../../node/bootstrap/token.ts";
 import { readAnswer } from "../../../node/bootstrap/token-answer.ts";
 import { HttpClient } from "../../../wire/net/http-client.ts";
+import { ZonedUrl } from "../../../wire/net/zoned-url.ts";
 import { ExitCode, Failure } from "../exit.ts";
 import { srvEndpoints } from "../srv-endpoints.ts";
 import type { GlobalValues } from "./session.ts";
@@ -38,7 +39,10 @@ async function byToken(values: GlobalValues): Promise<readonly string[]> {
   const failures: string[] = [];
   for (const peer of peers) {
     try {
-      const members = await http.request(new URL("/members", peer), { method: "GET", timeoutMs });
+      const members = await http.request(new ZonedUrl("/members", new ZonedUrl(peer)), {
+        method: "GET",
+        timeoutMs,
+      });
       const urls = (
         JSON.parse(members.body) as readonly Partial<Record<"clientURLs", readonly string[]>>[]
       ).flatMap(({ clientURLs = [] }) => clientURLs);

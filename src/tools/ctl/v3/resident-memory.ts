@@ -2,6 +2,7 @@
 
 import { EnvironmentError } from "../../../lib/errors.ts";
 import { HttpClient } from "../../../wire/net/http-client.ts";
+import { ZonedUrl } from "../../../wire/net/zoned-url.ts";
 import { ExitCode, Failure } from "../exit.ts";
 import type { ClusterFlags } from "./connect.ts";
 
@@ -11,7 +12,10 @@ const METRIC = /^process_resident_memory_bytes (\S+)$/m;
 /** Of the first endpoint, in bytes. @throws Failure */
 export async function residentMemory({ endpoints, cert, key, cacert }: ClusterFlags): Promise<number> {
   const [endpoint = ""] = endpoints;
-  const url = new URL("/metrics", /^https?:/.test(endpoint) ? endpoint : `http://${endpoint}`);
+  const url = new ZonedUrl(
+    "/metrics",
+    new ZonedUrl(/^https?:/.test(endpoint) ? endpoint : `http://${endpoint}`),
+  );
   const http = new HttpClient({ caFile: cacert, certFile: cert, keyFile: key });
   try {
     const { body } = await http.request(url, { method: "GET", timeoutMs: TIMEOUT_MS });

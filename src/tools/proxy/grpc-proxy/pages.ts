@@ -9,6 +9,7 @@ import type { Logger } from "../../../lib/logger.ts";
 import type { Registry } from "../../../lib/prom-client.ts";
 import { utf8Encode } from "../../../lib/utf8.ts";
 import { failRequest } from "../../../wire/net/fail-request.ts";
+import { socketHost, ZonedUrl } from "../../../wire/net/zoned-url.ts";
 import type { ClientTls } from "../../../wire/pki/tls.ts";
 import * as rpc from "../../../wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
@@ -133,16 +134,21 @@ function memberMetrics(
       else plain(outgoing, 500, "Internal server error");
       resolve();
     };
-    if (!URL.canParse(target)) {
+    if (!ZonedUrl.canParse(target)) {
       fail(new Error("not an address of HTTP"));
       return;
     }
-    const url = new URL("/metrics", target);
+    const url = new ZonedUrl("/metrics", new ZonedUrl(target));
     const secure = url.protocol === "https:";
     const named = isIP(url.hostname) === 0 ? {} : { servername: "" };
     const asked = (secure ? requestSecure : requestPlain)(
       url,
-      { timeout: METRICS_MS, ...(secure && { ...tls.options(), ...named }) },
+      {
+        hostname: socketHost(url),
+        headers: { Host: url.host },
+        timeout: METRICS_MS,
+        ...(secure && { ...tls.options(), ...named }),
+      },
       (answer) => {
         outgoing.writeHead(200, { "Content-Type": "text/plain; version=0.0.4" });
         answer.on("error", fail).on("end", resolve).pipe(outgoing);
