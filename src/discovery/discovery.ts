@@ -3,6 +3,7 @@
  * joins the rules (registry.ts) and a store. Everything it returns is durable already.
  */
 import type { Cluster, Member, MemberId, Role, Token } from "./cluster.ts";
+import type { RefusedRegistration } from "./refusal-log.ts";
 import type { CreateRequest, RegisterRequest } from "./requests.ts";
 import type { StoreStats, Tombstone } from "./store.ts";
 
@@ -60,6 +61,8 @@ export interface Discovery {
   find(token: Token): Promise<Found>;
   /** @throws RefusedError token_unknown, member_exists, value_malformed, name_taken, url_taken … */
   register(request: RegisterRequest): Promise<Registration>;
+  /** Returns the latest refused registrations of a cluster, oldest first. */
+  refusalsOf(cluster: Cluster): readonly RefusedRegistration[];
   /** The connection broke before the answer to this registration was delivered. */
   answerLost(token: Token, id: MemberId, createdIndex: number): void;
   /** Deletes a member of an incomplete cluster. @throws RefusedError token_unknown, member_unknown, sealed. */

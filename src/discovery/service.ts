@@ -4,7 +4,7 @@
  * until the state it was decided on is durable.
  */
 import { customAlphabet } from "nanoid";
-import { EnvironmentError, InvariantError } from "../lib/errors.ts";
+import { EnvironmentError, InvariantError, RefusedError } from "../lib/errors.ts";
 import { type Logger, silentLogger } from "../lib/logger.ts";
 import { throttledLog } from "../lib/throttled-log.ts";
 import type { Cluster, MemberId, Token } from "./cluster.ts";
@@ -23,6 +23,7 @@ import { Collector } from "./gc.ts";
 import { GroupCommit } from "./group-commit.ts";
 import { answerFromHistory } from "./history.ts";
 import { refuse } from "./refusal.ts";
+import { RefusalLog, type RefusedRegistration } from "./refusal-log.ts";
 import { Registrations } from "./registrations.ts";
 import {
   createCluster,
@@ -31,6 +32,8 @@ import {
   isExpired,
   type Kept,
   loseAnswer,
+  type Moment,
+  type RegistrationPlan,
   type Rules,
   refuseGone,
   registerMember,
@@ -89,6 +92,7 @@ class DiscoveryService implements Discovery {
   readonly #collector: Collector;
   readonly #listeners = new Set<(change: ClusterChange) => void>();
   readonly #tokens: Tokens;
+  readonly #refusals = new RefusalLog();
   /** Domains of creations that are not durable yet. */
   readonly #claimedDomains = new Set<string>();
   #closing = false;
@@ -191,8 +195,7 @@ class DiscoveryService implements Discovery {
     return this.#decide(request.token, (entry) => {
       const before = this.#mustBeLive(entry);
       const moment = { now: this.#now(), nextIndex: this.#commits.nextIndex };
-      const plan = registerMember(before, request, moment);
-      if (plan.created) this.#registrations.add(request.from, moment.now);
+      const plan = this.#planRegistration(before, request, moment);
       if (plan.cluster !== before)
         this.#stageSave(entry, plan.cluster, plan.created ? moment.nextIndex : moment.nextIndex - 1);
       return {
@@ -201,6 +204,21 @@ class DiscoveryService implements Discovery {
         warnings: warningsOf(plan.cluster),
       };
     });
+  }
+
+  #planRegistration(cluster: Cluster, request: RegisterRequest, moment: Moment): RegistrationPlan {
+    try {
+      const plan = registerMember(cluster, request, moment);
+      if (plan.created) this.#registrations.add(request.from, moment.now);
+      return plan;
+    } catch (error) {
+      if (error instanceof RefusedError) this.#refusals.add(cluster, request, error.message, moment.now);
+      throw error;
+    }
+  }
+
+  refusalsOf(cluster: Cluster): readonly RefusedRegistration[] {
+    return this.#refusals.of(cluster);
   }
 
   answerLost(token: Token, id: MemberId, createdIndex: number): void {

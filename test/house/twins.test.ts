@@ -106,6 +106,7 @@ const TESTED_BY: Readonly<Record<string, string>> = {
   "discovery/peer-url.ts": "discovery/member-value.test.ts",
   "discovery/refusal.ts": "discovery/registry.test.ts",
   "discovery/group-commit.ts": "discovery/service.test.ts",
+  "lib/abbreviate.ts": "discovery/refusal-log.test.ts",
   "discovery/tokens.ts": "discovery/service.test.ts",
   "discovery/waits.ts": "discovery/service.test.ts",
   "discovery/v3/header.ts": "discovery/v3/service.test.ts",

@@ -3,6 +3,7 @@
  * `Accept: application/vnd.quorate+json`. etcd's own reader never asks for it.
  */
 import { type Cluster, initialCluster, isSealed, roleOf, votersOf } from "../cluster.ts";
+import type { RefusedRegistration } from "../refusal-log.ts";
 import { warningsOf } from "../warnings.ts";
 import type { HttpContext } from "./context.ts";
 import { warningHeader } from "./warning-header.ts";
@@ -21,6 +22,11 @@ export interface StatusMember {
   readonly from?: string;
 }
 
+export interface StatusRefusal extends Omit<RefusedRegistration, "time"> {
+  /** RFC 3339. */
+  readonly time: string;
+}
+
 export interface Status {
   /** `waiting` until `size` members have registered, then `complete`. */
   readonly state: "waiting" | "complete";
@@ -33,6 +39,8 @@ export interface Status {
   /** Names of those that are held up by the missing ones, and since when. */
   readonly waiting: readonly { readonly name: string; readonly since: string }[];
   readonly warnings: readonly string[];
+  /** The last ten refused registrations since the service started, oldest first. */
+  readonly refusals: readonly StatusRefusal[];
   /** The value for etcd's `--initial-cluster`; absent while incomplete. */
   readonly initial_cluster?: string;
   readonly domain?: string;
@@ -46,8 +54,12 @@ export function wantsStatus(c: HttpContext, parameters: URLSearchParams): boolea
 }
 
 /** @param index Up to which `cluster` is known. */
-export function answerStatus(cluster: Cluster, index: number): Response {
-  const status = statusOf(cluster, warningsOf(cluster));
+export function answerStatus(
+  cluster: Cluster,
+  refusals: readonly RefusedRegistration[],
+  index: number,
+): Response {
+  const status = statusOf(cluster, refusals);
   return new Response(`${JSON.stringify(status, undefined, 2)}\n`, {
     headers: {
       "Content-Type": STATUS_TYPE,
@@ -59,7 +71,7 @@ export function answerStatus(cluster: Cluster, index: number): Response {
   });
 }
 
-export function statusOf(cluster: Cluster, warnings: readonly string[]): Status {
+function statusOf(cluster: Cluster, refusals: readonly RefusedRegistration[]): Status {
   const voters = votersOf(cluster);
   const missing = cluster.size - voters.length;
   const complete = initialCluster(cluster);
@@ -85,7 +97,8 @@ export function statusOf(cluster: Cluster, warnings: readonly string[]): Status 
       : voters
           .filter((member) => member.from !== "")
           .map((member) => ({ name: member.name, since: since(member.registeredAt) })),
-    warnings,
+    warnings: warningsOf(cluster),
+    refusals: refusals.map((refusal) => ({ ...refusal, time: since(refusal.time) })),
     ...(complete === undefined ? {} : { initial_cluster: complete }),
     ...(cluster.domain === undefined ? {} : { domain: cluster.domain }),
     created_at: since(cluster.createdAt),
@@ -93,7 +106,7 @@ export function statusOf(cluster: Cluster, warnings: readonly string[]): Status 
   };
 }
 
-function summaryOf(cluster: Cluster): string {
+export function summaryOf(cluster: Cluster): string {
   const members = votersOf(cluster).length;
   const proxies = cluster.members.length - members;
   const count = (n: number, noun: string): string =>

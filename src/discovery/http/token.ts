@@ -109,7 +109,7 @@ async function read(services: HttpServices, c: HttpContext): Promise<Response> {
     return answerPoll(services, c, key, parameters);
   }
   if (key.node.type === "directory" && wantsStatus(c, parameters))
-    return answerStatus(cluster, located.index);
+    return answerStatus(cluster, services.discovery.refusalsOf(cluster), located.index);
   // The index of what was read, not of now: etcd waits from the one after it, and must miss nothing in between.
   const node = nodeOf(key, cluster, booleanParameter(parameters, "sorted"));
   return answer(200, "get", node, located.index, key.node.type === "directory" ? { Vary: "Accept" } : {});

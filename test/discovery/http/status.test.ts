@@ -19,6 +19,7 @@ test("from empty to complete, with an extra", async () => {
     members: [],
     waiting: [],
     warnings: [expect.stringContaining("an even size is unwise")],
+    refusals: [],
     created_at: "2026-01-02T03:04:05.000Z",
     expires_at: "2026-01-02T04:04:05.000Z",
   });

@@ -5,7 +5,7 @@ import type { Markup } from "../../../wire/web/page.ts";
 import { type Cluster, hasCome, isSealed, type Member, votersOf } from "../../cluster.ts";
 import type { RRset } from "../../dns/records.ts";
 import { warningsOf } from "../../warnings.ts";
-import { type Status, statusOf } from "../status.ts";
+import { summaryOf } from "../status.ts";
 import { spanText } from "./ago.ts";
 import { type CommandContext, quoted, type StartCommand, startCommands } from "./start-commands.ts";
 
@@ -21,15 +21,14 @@ const ROWS_MAX = 50;
 /** @returns the headline, which is the page's title too, and what stands in `main`. */
 export function clusterPage(view: ClusterView): { readonly title: string; readonly main: Markup } {
   const { cluster } = view;
-  const status = statusOf(cluster, warningsOf(cluster));
-  const title = titleOf(status, cluster);
+  const title = titleOf(cluster);
   const main = html`<h1>${title}</h1>
 ${part("members", undefined, membersOf(view))}
 ${part("late", "Came too late", lateOf(view))}
-${part("warnings", "Warnings", warningsList(status.warnings))}
+${part("warnings", "Warnings", warningsList(warningsOf(cluster)))}
 ${part("start", "Start the members", startOf(startCommands(cluster, view), cluster))}
 ${part("result", "All members in one line", resultOf(cluster))}
-${part("address", "Discovery URL", addressOf(status, view))}
+${part("address", "Discovery URL", addressOf(view))}
 ${part("trouble", "When a member does not come", troubleOf(view))}
 ${part("dns", "Names in the DNS", namesOf(view.records))}`;
   return { title, main };
@@ -43,9 +42,11 @@ function part(id: string, heading: string | undefined, content: Markup | undefin
     : html`<section id="${id}" aria-labelledby="${id}-heading"><h2 id="${id}-heading">${heading}</h2>${content}</section>`;
 }
 
-function titleOf({ summary, size }: Status, cluster: Cluster): string {
+function titleOf(cluster: Cluster): string {
+  const { size } = cluster;
   const isDeclared = isSealed(cluster) && !votersOf(cluster).every(hasCome);
   if (isDeclared) return size === 1 ? "The member is declared" : `All ${size} members are declared`;
+  const summary = summaryOf(cluster);
   return summary.charAt(0).toUpperCase() + summary.slice(1);
 }
 
@@ -114,8 +115,8 @@ function resultOf(cluster: Cluster): Markup | undefined {
   return html`<p>For <code>--initial-cluster</code>.</p>${copyable(html`${line}`, "Copy all members")}`;
 }
 
-function addressOf(status: Status, { cluster, discoveryUrl, now }: ClusterView): Markup {
-  const made = html`<time datetime="${status.created_at}">${spanText(now - cluster.createdAt)} ago</time>`;
+function addressOf({ cluster, discoveryUrl, now }: ClusterView): Markup {
+  const made = html`<time datetime="${new Date(cluster.createdAt).toISOString()}">${spanText(now - cluster.createdAt)} ago</time>`;
   const kept =
     cluster.expiresAt === undefined ? "" : `, kept for another ${spanText(cluster.expiresAt - now)}`;
   return html`${copyable(discoveryUrl, "Copy the discovery URL")}<p>Made ${made}${kept}. ${
