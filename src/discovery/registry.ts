@@ -227,6 +227,9 @@ export function registerMember(cluster: Cluster, request: RegisterRequest, momen
     (member) => idIn(request.protocol, cluster.token, member) === request.id,
   );
   const existing = cluster.members[rank];
+  // A v2 member has another id in v3, so the search above can miss the member that is stored under this id.
+  const holder = cluster.members.find((member) => member.id === request.id && member !== existing);
+  if (holder !== undefined) refuseTakenId(request.id, holder);
   return existing === undefined
     ? addMember(cluster, request, read, moment)
     : repeatMember(cluster, request, read, existing, rank);
@@ -301,11 +304,7 @@ function repeatMember(
   rank: number,
 ): RegistrationPlan {
   const role = roleOf(cluster, rank);
-  if (existing.value !== request.value)
-    refuse(
-      "member_exists",
-      `the id ${request.id} is held by ${describeMember(existing)} with the value ${JSON.stringify(existing.value)}; etcd computes ids from the peer URLs, so check --initial-advertise-peer-urls`,
-    );
+  if (existing.value !== request.value) refuseTakenId(request.id, existing);
   if (role === "member") refuseOtherProtocol({ ...request, name: read.name }, votersOf(cluster));
   const elsewhere = existing.from !== "" && !sameMachine(existing.from, request.from);
   if (elsewhere && role === "member" && read.peerUrls.every(staysOnMachine))
@@ -332,6 +331,13 @@ function repeatMember(
     from: existing.from === "" ? request.from : existing.from,
   };
   return { ...plan, cluster: replaceMember(cluster, existing, member), member };
+}
+
+function refuseTakenId(id: MemberId, holder: Member): never {
+  return refuse(
+    "member_exists",
+    `the id ${id} is held by ${describeMember(holder)} with the value ${JSON.stringify(holder.value)}; etcd computes ids from the peer URLs, so check --initial-advertise-peer-urls`,
+  );
 }
 
 function replaceMember(cluster: Cluster, before: Member, after: Member): Cluster {

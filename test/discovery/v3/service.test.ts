@@ -466,3 +466,23 @@ test("a client's address: its own, or what a trusted proxy says", async () => {
   expect(from("10.1.1.1:5", "203.0.113.9", "198.51.100.1")).toBe("198.51.100.1");
   expect(from("")).toBe("");
 });
+
+describe("an id that a v2 member holds", () => {
+  test("is refused to a new v3 member", async () => {
+    const { client, folder, token, put } = await openFace(1);
+    await put(`/${token}/abc`, `a=${urlOf(1)}`);
+    expect(await client.refusal(client.put(`${folder}/members/abc`, `b=${urlOf(2)}`))).toMatch(
+      /^6 the id abc is held by member "a"/,
+    );
+  });
+
+  test("is refused to a declared member that registers with v3", async () => {
+    const { client, newToken, put } = await openFace();
+    const path = await newToken(`?size=1&member=a=${urlOf(1)}`);
+    const id = memberIdOf([urlOf(1)], path.slice(1));
+    await put(`${path}/${id}`, `b=${urlOf(2)}`);
+    expect(await client.refusal(client.put(`/_etcd/registry${path}/members/${id}`, `a=${urlOf(1)}`))).toMatch(
+      /^6 the id \w+ is held by member "b"/,
+    );
+  });
+});
