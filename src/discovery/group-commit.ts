@@ -1,38 +1,33 @@
 /**
  * Group commit: all changes of one turn of the event loop become one durable batch. Batches never overlap and stay in
  * order; what arrives while one is being written gathers for the next. Nothing is acknowledged before its batch is
- * durable, and a batch that fails takes with it what was decided on top of it.
+ * durable, and a batch that fails takes with it what was decided on top of it. If the store rejects a single change,
+ * only that change and the later changes of the same token fail.
  */
-import { EnvironmentError, InvariantError } from "../lib/errors.ts";
-import type { Change, Store } from "./store.ts";
+
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { assert } from "../lib/assert.ts";
+import { InvariantError } from "../lib/errors.ts";
+import type { Token } from "./cluster.ts";
+import { type Change, RejectedChangeError, type Store, tokenOfChange } from "./store.ts";
 
 /** What the owner does when a batch has ended, before anybody who waits for it hears of it. */
 export interface Outcomes {
   /** The batch is durable, and so is the index of its last event. */
   readonly committed: (changes: readonly Change[]) => void;
-  /** Neither this batch nor anything staged after it was kept. */
-  readonly failed: (changes: readonly Change[], error: Error) => void;
+  /** These changes were not stored, and their tokens have no staged changes left. */
+  readonly failed: (changes: readonly Change[], error: unknown) => void;
 }
 
-interface Batch {
-  readonly changes: Change[];
-  readonly done: Promise<void>;
-  readonly resolve: () => void;
-  readonly reject: (error: Error) => void;
-}
-
-function newBatch(): Batch {
-  const { promise, resolve, reject } = Promise.withResolvers<void>();
-  // A batch may have nobody waiting (a noted lost answer); its failure is reported by `failed`.
-  promise.catch(() => {});
-  return { changes: [], done: promise, resolve, reject };
+interface StagedChange extends PromiseWithResolvers<void> {
+  readonly change: Change;
 }
 
 export class GroupCommit {
   readonly #store: Store;
   readonly #outcomes: Outcomes;
-  #gathering = newBatch();
-  #scheduled = false;
+  #gathering: StagedChange[] = [];
+  /** Set from when a batch is scheduled until no change is left. */
   #flushing: Promise<void> | undefined;
   /** The last index given to an event. After a failure there is a gap: an index is never given twice. */
   #assigned: number;
@@ -62,55 +57,77 @@ export class GroupCommit {
    * @throws EnvironmentError (as a rejection) when the store could not keep the batch.
    */
   stage(change: Change, lastIndex: number): Promise<void> {
-    this.#gathering.changes.push(change);
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    // Not every change has a caller that waits for it. The `failed` callback reports every failure.
+    promise.catch(() => {});
+    this.#gathering.push({ change, promise, resolve, reject });
     if (lastIndex > this.#assigned) this.#assigned = lastIndex;
-    this.#schedule();
-    return this.#gathering.done;
+    this.#flushing ??= this.#flushAll();
+    return promise;
   }
 
-  /** Settles when everything staged so far has. */
-  settled(): Promise<void> {
-    return this.#gathering.changes.length > 0 ? this.#gathering.done : (this.#flushing ?? Promise.resolve());
+  /** Resolves when every staged change is stored or has failed. */
+  async settled(): Promise<void> {
+    await this.#flushing;
   }
 
-  #schedule(): void {
-    if (this.#scheduled || this.#flushing !== undefined) return;
-    this.#scheduled = true;
-    // After the poll phase: every request whose bytes have arrived this turn has been read by then.
-    setImmediate(() => {
-      this.#scheduled = false;
-      void this.#flush();
-    });
+  async #flushAll(): Promise<void> {
+    while (this.#gathering.length > 0) {
+      // After the poll phase: every request whose bytes have arrived this turn has been read by then.
+      await nextTurn();
+      await this.#flush(this.#gathering.splice(0), this.#assigned);
+    }
+    this.#flushing = undefined;
   }
 
-  async #flush(): Promise<void> {
-    const batch = this.#gathering;
-    this.#gathering = newBatch();
-    this.#flushing = batch.done;
-    const index = this.#assigned;
+  async #flush(batch: readonly StagedChange[], index: number): Promise<void> {
+    const rejections = new Map<Token, RejectedChangeError>();
+    let stored: readonly StagedChange[];
     try {
-      await this.#store.commit(batch.changes, index);
+      stored = await this.#commit(batch, index, rejections);
     } catch (error) {
-      this.#fail(batch, error);
+      // The changes that gathered meanwhile were decided on top of the lost batch.
+      this.#fail([...batch, ...this.#gathering.splice(0)], error);
+      // A broken invariant of the store stops the process on purpose: further writes could damage the registry.
+      if (error instanceof InvariantError) throw error;
       return;
     }
     this.#durable = index;
-    this.#flushing = undefined;
-    this.#outcomes.committed(batch.changes);
-    batch.resolve();
-    if (this.#gathering.changes.length > 0) this.#schedule();
+    this.#outcomes.committed(stored.map(({ change }) => change));
+    for (const { resolve } of stored) resolve();
+    for (const [token, error] of rejections) {
+      const isLost = (staged: StagedChange): boolean =>
+        tokenOfChange(staged.change) === token && !stored.includes(staged);
+      this.#fail([...batch, ...this.#gathering].filter(isLost), error);
+      this.#gathering = this.#gathering.filter((staged) => !isLost(staged));
+    }
   }
 
-  #fail(batch: Batch, cause: unknown): void {
-    const error = cause instanceof Error ? cause : new InvariantError(`the store threw ${String(cause)}`);
-    // What gathered meanwhile was decided on top of the batch that is lost.
-    const dependent = this.#gathering;
-    this.#gathering = newBatch();
-    this.#flushing = undefined;
-    this.#outcomes.failed([...batch.changes, ...dependent.changes], error);
-    batch.reject(error);
-    dependent.reject(error);
-    // Anything but the machine's refusal is our own bug, and stops the process.
-    if (!(error instanceof EnvironmentError)) throw error;
+  /** Commits the changes that the store accepts and returns them. Adds the other changes' errors to `rejections`. */
+  async #commit(
+    batch: readonly StagedChange[],
+    index: number,
+    rejections: Map<Token, RejectedChangeError>,
+  ): Promise<readonly StagedChange[]> {
+    const changes = batch.map(({ change }) => change);
+    try {
+      await this.#store.commit(changes, index);
+      return batch;
+    } catch (error) {
+      if (!(error instanceof RejectedChangeError)) throw error;
+      const [token, position] = [tokenOfChange(error.change), changes.indexOf(error.change)];
+      assert(position >= 0, () => "the store rejected a change that is not in the batch");
+      rejections.set(token, error);
+      const rest = batch.filter(({ change }, at) => at < position || tokenOfChange(change) !== token);
+      return this.#commit(rest, index, rejections);
+    }
+  }
+
+  #fail(lost: readonly StagedChange[], error: unknown): void {
+    this.#outcomes.failed(
+      lost.map(({ change }) => change),
+      error,
+    );
+    for (const { reject } of lost) reject(error);
   }
 }

@@ -41,7 +41,7 @@ import {
   stateAt,
   tombstoneOf,
 } from "./registry.ts";
-import type { Change, Store, StoreStats } from "./store.ts";
+import { type Change, type Store, type StoreStats, tokenOfChange } from "./store.ts";
 import { tokenHash } from "./token-hash.ts";
 import { type Entry, Tokens } from "./tokens.ts";
 import { Waits } from "./waits.ts";
@@ -361,8 +361,7 @@ class DiscoveryService implements Discovery {
     if (this.#closing) return;
     this.#closing = true;
     await this.#collector.stop();
-    // A failed last batch has told those who waited for it; closing goes on.
-    await this.#commits.settled().catch(() => {});
+    await this.#commits.settled();
     this.#waits.endAll({ type: "quiet", index: this.index });
     await this.#store.close();
   }
@@ -379,7 +378,7 @@ class DiscoveryService implements Discovery {
     try {
       return decision(entry);
     } finally {
-      if (this.#tokens.isStaged(token)) await this.#commits.settled();
+      await this.#tokens.pendingCommit(token);
     }
   }
 
@@ -394,15 +393,14 @@ class DiscoveryService implements Discovery {
   }
 
   #stage(entry: Entry, change: Change, newest: Kept, lastIndex: number): void {
-    this.#tokens.stage(entry, newest);
-    void this.#commits.stage(change, lastIndex);
+    this.#tokens.stage(entry, newest, this.#commits.stage(change, lastIndex));
   }
 
   #committed(changes: readonly Change[]): void {
     // First all of the batch becomes visible, then those who watch are told: they may look at any of it.
     const events: ClusterChange[] = [];
     for (const change of changes) {
-      const token = change.type === "save" ? change.after.token : change.cluster.token;
+      const token = tokenOfChange(change);
       const after = change.type === "save" ? change.after : undefined;
       const before = change.type === "save" ? change.before : change.cluster;
       events.push({ before, after });
@@ -414,9 +412,9 @@ class DiscoveryService implements Discovery {
     }
   }
 
-  #failed(changes: readonly Change[], error: Error): void {
+  #failed(changes: readonly Change[], error: unknown): void {
     this.#logFailedBatch("a batch of changes could not be stored", { changes: changes.length, error });
-    this.#tokens.dropStaged();
+    for (const change of changes) this.#tokens.drop(tokenOfChange(change));
   }
 
   #tell(change: ClusterChange): void {

@@ -2,6 +2,8 @@
  * What the service needs kept. A store holds no rules: it is given changes that the rules have already allowed, and
  * makes a batch of them durable as one. The embedded one is stores/sqlite.ts.
  */
+
+import { messageOf } from "../lib/errors.ts";
 import type { Cluster, Token } from "./cluster.ts";
 
 /** One durable step. `save` carries the whole new value of a cluster and what it replaces (undefined: new). */
@@ -9,6 +11,21 @@ export type Change =
   | { readonly type: "save"; readonly before: Cluster | undefined; readonly after: Cluster }
   /** Deletes a cluster and remembers that, and why, until `forgetAt`. */
   | { readonly type: "retire"; readonly cluster: Cluster; readonly tombstone: Tombstone };
+
+export function tokenOfChange(change: Change): Token {
+  return change.type === "save" ? change.after.token : change.cluster.token;
+}
+
+/** The store works, but it cannot hold one change. The rules should have refused that change, so this is a bug. */
+export class RejectedChangeError extends Error {
+  override readonly name = "RejectedChangeError";
+  readonly change: Change;
+
+  constructor(change: Change, cause: unknown) {
+    super(`the store rejected a change: ${messageOf(cause)}`, { cause });
+    this.change = change;
+  }
+}
 
 /** What is left of a token: enough to say why it is gone. */
 export interface Tombstone {
@@ -38,6 +55,7 @@ export interface Store {
    * Makes all changes durable, or none, and records `index` as the last event. Resolves only when it would survive a
    * power cut.
    * @throws EnvironmentError when the disk refuses; nothing of the batch was kept then.
+   * @throws RejectedChangeError when one change is at fault. Nothing was kept, and the other changes can be retried.
    */
   commit(changes: readonly Change[], index: number): Promise<void>;
   /** Clusters whose `expiresAt <= now`, oldest first: at most `limit`, fewer when they are large, none only at the end. */

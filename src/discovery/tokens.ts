@@ -22,6 +22,7 @@ export interface Entry {
 interface OwnEntry extends Entry {
   durable: Kept;
   newest: Kept;
+  stored?: Promise<void>;
 }
 
 /**
@@ -48,8 +49,9 @@ export class Tokens {
     return this.#staged.get(token) ?? this.#cache.get(token);
   }
 
-  isStaged(token: Token): boolean {
-    return this.#staged.has(token);
+  /** Settles with the token's last staged change. Undefined if no change is staged. */
+  pendingCommit(token: Token): Promise<void> | undefined {
+    return this.#staged.get(token)?.stored;
   }
 
   /** Reads a token that is not resident. @throws EnvironmentError when the store cannot be read. */
@@ -76,11 +78,12 @@ export class Tokens {
   }
 
   /** `newest` is what the next decision is made on. */
-  stage(entry: Entry, newest: Kept): void {
+  stage(entry: Entry, newest: Kept, stored: Promise<void>): void {
     const resident = this.resident(entry.token);
     assert(resident === undefined || resident === entry, () => "one token has two entries in memory");
     const own: OwnEntry = entry;
     own.newest = newest;
+    own.stored = stored;
     this.#staged.set(entry.token, own);
   }
 
@@ -97,10 +100,10 @@ export class Tokens {
     this.#cache.set(token, entry);
   }
 
-  /** Nothing of what is staged was kept: memory goes back to what is durable, by reading it again. */
-  dropStaged(): void {
-    for (const token of this.#staged.keys()) this.#cache.delete(token);
-    this.#staged.clear();
+  /** Forgets a token whose staged changes were lost. The next request reads it from the store. */
+  drop(token: Token): void {
+    this.#cache.delete(token);
+    this.#staged.delete(token);
   }
 }
 

@@ -1,6 +1,7 @@
 /** The service over a real store: what is durable when, who is told first, what a failed disk takes back. */
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Cluster, MemberId, Token } from "../../src/discovery/cluster.ts";
 import type { ClusterChange, Discovery, WaitOutcome, WaitRequest } from "../../src/discovery/discovery.ts";
@@ -621,4 +622,36 @@ describe("closing", () => {
       cluster: { members: [{ id: idOf(1) }, { id: idOf(2) }] },
     });
   });
+});
+
+test("a change that the store rejects fails only with the later changes of its token", async () => {
+  const first = await setUp();
+  const [a, b] = [(await create(first.discovery)).token, (await create(first.discovery)).token];
+  await first.discovery.close();
+  new Database(first.path)
+    .exec(
+      "CREATE TRIGGER bug BEFORE INSERT ON members WHEN NEW.name = 'm2' BEGIN SELECT RAISE(ABORT, 'no'); END",
+    )
+    .close();
+  const { discovery, store } = await setUp({}, first.path);
+  store.holding = true;
+  const batch = [
+    joinAs(discovery, a, 1),
+    joinAs(discovery, a, 2),
+    joinAs(discovery, a, 3),
+    joinAs(discovery, b, 4),
+  ];
+  await store.arrived(1);
+  const outcomes = Promise.allSettled([...batch, joinAs(discovery, a, 5), joinAs(discovery, b, 6)]);
+  store.holding = false;
+  store.release();
+  const accepted = (await outcomes).flatMap((outcome) =>
+    outcome.status === "fulfilled" ? outcome.value.member.name : [],
+  );
+  expect(accepted).toEqual(["m1", "m4", "m6"]);
+  expect(await joinAs(discovery, a, 3)).toMatchObject({ created: true, rank: 1 });
+  expect(await listOf(discovery.all())).toMatchObject([
+    { members: [{ name: "m1" }, { name: "m3" }] },
+    { members: [{ name: "m4" }, { name: "m6" }] },
+  ]);
 });

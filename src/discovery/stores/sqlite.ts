@@ -5,9 +5,10 @@
 import { statSync } from "node:fs";
 import type Database from "better-sqlite3";
 import { assert } from "../../lib/assert.ts";
+import { EnvironmentError } from "../../lib/errors.ts";
 import { type Logger, silentLogger } from "../../lib/logger.ts";
 import type { Cluster, Member, Token } from "../cluster.ts";
-import type { Change, Store, StoreStats, Tombstone } from "../store.ts";
+import { type Change, RejectedChangeError, type Store, type StoreStats, type Tombstone } from "../store.ts";
 import { toEnvironmentError } from "./sqlite-errors.ts";
 import { keepLog, openRegistryFile, reserveLog } from "./sqlite-file.ts";
 import {
@@ -121,13 +122,18 @@ class SqliteStore implements SqliteRegistry {
       let [clusters, members] = [0, 0];
       this.#transact(() => {
         for (const change of changes) {
-          if (change.type === "save") {
-            members += this.#save(change.before, change.after);
-            if (change.before === undefined) clusters++;
-          } else {
-            this.#retire(change.cluster, change.tombstone);
-            members -= change.cluster.members.length;
-            clusters--;
+          try {
+            if (change.type === "save") {
+              members += this.#save(change.before, change.after);
+              if (change.before === undefined) clusters++;
+            } else {
+              this.#retire(change.cluster, change.tombstone);
+              members -= change.cluster.members.length;
+              clusters--;
+            }
+          } catch (error) {
+            const failure = toEnvironmentError(error, this.#path);
+            throw failure instanceof EnvironmentError ? failure : new RejectedChangeError(change, error);
           }
         }
         this.#tokens.advance();
