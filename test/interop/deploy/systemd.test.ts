@@ -126,3 +126,10 @@ test.for([
     expect(readdirSync(folder)).toEqual([]);
   },
 );
+
+test.each(["discovery", "node", "proxy"])("the %s unit has no limit on restarts", (name) => {
+  const [unitSection] = readFileSync(join(DEPLOY, `systemd/quorate-${name}.service`), "utf8").split(
+    "[Service]",
+  );
+  expect(unitSection).toMatch(/^StartLimitIntervalSec=0$/m);
+});
