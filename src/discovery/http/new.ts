@@ -72,10 +72,8 @@ function one(name: string, values: readonly string[]): string | undefined {
 
 /** Whether the number is in range is the registry's to say. */
 function sizeOf(given: string | undefined): number {
-  if (given === undefined) return DEFAULT_SIZE;
-  if (given === "") {
-    throw new RefusedError("size_malformed", "size has no value; give the number of members, such as size=3");
-  }
+  // discovery.etcd.io treats an empty size as the default, and scripts rely on that.
+  if (given === undefined || given === "") return DEFAULT_SIZE;
   // Beyond what a number holds exactly, the registry's sentence would not quote what was typed.
   if (!/^[+-]?\d+$/.test(given) || !Number.isSafeInteger(Number(given))) {
     throw new RefusedError(

@@ -46,8 +46,6 @@ test.each([
   ["size=abc", 'size is "abc"; expected'],
   ["size=0x3", 'size is "0x3"; expected'],
   ["size=%203", 'size is " 3"; expected'],
-  ["size=", "size has no value; give the number of members, such as size=3"],
-  ["size", "size has no value"],
   ["size=3&size=4", "size is given 2 times; give it once"],
   ["member=x", 'member is "x"; expected NAME=URL'],
   ["member==http://10.0.0.1:2380", "expected NAME=URL"],
@@ -157,4 +155,10 @@ test("X-Forwarded-Host and -Proto count from a trusted proxy only", async () => 
   expect(await through("10.9.0.1")).toBe("https://disc.example.com/");
   expect(await through("::ffff:10.9.0.1")).toBe("https://disc.example.com/");
   expect(await through("10.8.0.1")).toBe("http://inner:8087/");
+});
+
+test.each(["?size=", "?size"])("/new%s creates a token for three members", async (query) => {
+  const { app, newToken } = await openHarness();
+  const response = await app.request(`${await newToken(query)}/_config/size`);
+  expect(await response.json()).toMatchObject({ node: { value: "3" } });
 });
