@@ -221,3 +221,17 @@ test("its registry is backed up while it runs, and restored as `quorate backup -
     stderr: "quorate: into which file? quorate backup [--data DIR] FILE\n",
   });
 });
+
+test("a low limit on open files is reported at the start", async () => {
+  const flags = ["--data", folder(), "--listen-http=http://127.0.0.1:0", "--listen-dns="];
+  const child = spawn("sh", ["-c", 'ulimit -n 150 && exec "$@"', "sh", QUORATE, "serve", ...flags]);
+  onTestFinished(() => {
+    child.kill("SIGKILL");
+  });
+  let log = "";
+  for await (const chunk of child.stderr) {
+    log += String(chunk);
+    if (log.includes("ready to serve")) break;
+  }
+  expect(log).toMatch(/"warn".*ulimit -n.*"max-connections":1,/);
+});

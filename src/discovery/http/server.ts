@@ -12,7 +12,7 @@ import { withoutZone } from "../../lib/ipv6-zone.ts";
 import type { Logger } from "../../lib/logger.ts";
 import type { SlowClientBudget } from "../../lib/slow-client-budget.ts";
 import { createGrpcServer } from "../../wire/grpc/server.ts";
-import { connectionLimit } from "../../wire/net/connection-limit.ts";
+import { connectionLimit, warnOfLowConnectionLimit } from "../../wire/net/connection-limit.ts";
 import { type Door, type DoorLimits, openDoor } from "../../wire/net/door.ts";
 import { hostText } from "../../wire/net/host-text.ts";
 import { createHttp2 } from "../../wire/net/http2.ts";
@@ -180,6 +180,7 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
     writeMs: 0,
   };
 
+  warnOfLowConnectionLimit(logger);
   const doors: Door[] = [];
   try {
     for (const { scheme, host, port } of options.listen) {

@@ -10,7 +10,7 @@ import type { ListenUrl } from "../../lib/flags/go-url.ts";
 import type { Logger } from "../../lib/logger.ts";
 import type { SlowClientBudget } from "../../lib/slow-client-budget.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
-import { connectionLimit } from "../../wire/net/connection-limit.ts";
+import { connectionLimit, warnOfLowConnectionLimit } from "../../wire/net/connection-limit.ts";
 import { type Door, type DoorLimits, type DoorOptions, openDoor } from "../../wire/net/door.ts";
 import type { DoorAddress } from "../../wire/net/listen.ts";
 import type { Refusal, RefusalReason } from "../../wire/net/refusal.ts";
@@ -122,6 +122,7 @@ export async function openClientDoors(
   logger: Logger,
 ): Promise<Door[]> {
   const plans = planClientDoors(config, tls.server !== undefined);
+  warnOfLowConnectionLimit(logger);
   const isSplit = plans.some(({ httpOnly }) => httpOnly);
   const limits = { ...CLIENT_LIMITS, connectionsMax: connectionLimit() };
   const onRejected = logRejected("rejected connection on client endpoint", logger);

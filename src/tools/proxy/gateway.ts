@@ -9,7 +9,7 @@ import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
 import { formatGoDuration } from "../../lib/flags/go-values.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
-import { connectionLimit } from "../../wire/net/connection-limit.ts";
+import { connectionLimit, warnOfLowConnectionLimit } from "../../wire/net/connection-limit.ts";
 import { hostText } from "../../wire/net/host-text.ts";
 import { boundTo, listen } from "../../wire/net/listen.ts";
 import type { HostPort } from "./gateway-flags.ts";
@@ -65,6 +65,7 @@ export async function startGateway(config: GatewayConfig, logger: Logger): Promi
     client.on("error", () => client.destroy());
     void serve(client);
   });
+  warnOfLowConnectionLimit(logger);
   server.maxConnections = connectionLimit();
   server.on("drop", () => warn("too many open connections; new ones are closed"));
   const namedBy = `--listen-addr ${addressOf(config.listen)}`;

@@ -11,7 +11,7 @@ import { throttledLog } from "../../../lib/throttled-log.ts";
 import { utf8Encode } from "../../../lib/utf8.ts";
 import { createGrpcMetrics } from "../../../node/api/v3/grpc-metrics.ts";
 import { createGrpcServer } from "../../../wire/grpc/server.ts";
-import { connectionLimit } from "../../../wire/net/connection-limit.ts";
+import { connectionLimit, warnOfLowConnectionLimit } from "../../../wire/net/connection-limit.ts";
 import { type Door, type DoorOptions, openDoor } from "../../../wire/net/door.ts";
 import { commonNameOf } from "../../../wire/pki/allowed-names.ts";
 import { opensslCiphers } from "../../../wire/pki/cipher-suites.ts";
@@ -67,6 +67,7 @@ export async function startGrpcProxy(options: GrpcProxyOptions, logger: Logger):
     for (const each of opened.toReversed()) await each();
   };
   try {
+    warnOfLowConnectionLimit(logger);
     const front = await openFront(options, logger);
     const clusterTls = openClusterTls(options, logger);
     const upstream = new Upstream({
