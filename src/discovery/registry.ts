@@ -263,6 +263,9 @@ function addMember(
     const newcomer: Newcomer = { ...read, protocol: request.protocol, from: request.from, discoveryUrl };
     refuseConflicts(newcomer, votersOf(cluster));
   }
+  // The page shows a recorded URL and later members must match it, so a Host header must not override --public-url.
+  const isTrusted =
+    request.publicUrl === undefined || discoveryUrl?.startsWith(`${request.publicUrl}/`) === true;
   const member: Member = {
     id: request.id,
     protocol: request.protocol,
@@ -272,7 +275,7 @@ function addMember(
     createdIndex: nextIndex,
     registeredAt: now,
     from: request.from,
-    discoveryUrl,
+    discoveryUrl: isTrusted ? discoveryUrl : undefined,
     answered: true,
   };
   const after: Cluster = {

@@ -30,4 +30,6 @@ export interface RegisterRequest {
   readonly from: string;
   /** Discovery URLs that a v2 member may have been started with, to be tried against its id. */
   readonly discoveryUrls: readonly string[];
+  /** The value of `--public-url`. A discovery URL outside it is never recorded. */
+  readonly publicUrl?: string | undefined;
 }

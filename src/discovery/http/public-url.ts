@@ -9,7 +9,12 @@ import { connectionOf } from "./context.ts";
 /** Letters, digits, dots, dashes and underscores, or an IPv6 address in brackets; then perhaps a port. */
 const HOST = /^(?:[a-z0-9_](?:[a-z0-9._-]{0,253}[a-z0-9_.])?|\[[0-9a-f:.]{2,45}\])(?::\d{1,5})?$/;
 
+/** A longer discovery URL is not recognised. It would be stored with each member and repeated all over the page. */
+const DISCOVERY_URL_LENGTH_MAX = 512;
+
 export interface PublicUrls {
+  /** The value of `--public-url`. */
+  readonly publicUrl: string | undefined;
   /** `http://host:port` for this request, in its one canonical spelling, without a final slash. */
   baseOf(c: HttpContext): string;
   /**
@@ -51,6 +56,7 @@ export function createPublicUrls(
   };
 
   return {
+    publicUrl,
     baseOf(c) {
       return publicUrl ?? fromHost(...schemeAndHost(c));
     },
@@ -58,7 +64,9 @@ export function createPublicUrls(
       const [, host] = schemeAndHost(c);
       const bases = [`http://${host}`, `https://${host}`, ...(publicUrl === undefined ? [] : [publicUrl])];
       const paths = [path, `${path}/`];
-      return bases.flatMap((base) => paths.map((each) => base + each + query));
+      return bases
+        .flatMap((base) => paths.map((each) => base + each + query))
+        .filter((url) => url.length <= DISCOVERY_URL_LENGTH_MAX);
     },
   };
 }

@@ -204,6 +204,7 @@ async function register(
     value,
     from: services.clients.addressOf(c),
     discoveryUrls: services.urls.candidates(c, path.slice(0, path.lastIndexOf("/")), foreignQuery(c)),
+    publicUrl: services.urls.publicUrl,
   });
   metrics.registered(registration.role, registration.created);
   // The commit held the event loop: a client that went away meanwhile is seen by the next look at its socket.

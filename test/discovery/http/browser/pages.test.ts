@@ -140,3 +140,19 @@ test("a page hears of each change, and of the end", async () => {
   expect(await next()).toMatch(/^event: over\n.*This token was deleted/);
   expect(await (await app.request("/metrics")).text()).toContain("quorate_pages_open 0");
 });
+
+test("with --public-url, a Host header neither changes the page nor locks out other members", async () => {
+  const publicUrl = "https://d.example.com";
+  const { app, newToken, put } = await openHarness({ publicUrl });
+  const path = await newToken();
+  const register = (base: string, n: number): Promise<Response> => {
+    const peerUrl = `http://10.0.0.${n}:2380`;
+    return put(`${base}${path}/${memberIdOf([peerUrl], base + path)}`, `m${n}=${peerUrl}`);
+  };
+  expect((await register(`${publicUrl}.evil.test`, 1)).status).toBe(201);
+  expect(await (await app.request(path, { headers: BROWSER })).text()).not.toContain("evil.test");
+  const honest = await register(publicUrl, 2);
+  expect(honest.status).toBe(201);
+  expect(honest.headers.get("x-quorate-warning")).toContain(`"m1" does not come from ${publicUrl}`);
+  expect((await register("http://alias.test", 3)).status).toBe(400);
+});
