@@ -3,7 +3,7 @@
  * makes a batch of them durable as one. The embedded one is stores/sqlite.ts.
  */
 
-import { messageOf } from "../lib/errors.ts";
+import { EnvironmentError, messageOf } from "../lib/errors.ts";
 import type { Cluster, Token } from "./cluster.ts";
 
 /** One durable step. `save` carries the whole new value of a cluster and what it replaces (undefined: new). */
@@ -25,6 +25,22 @@ export class RejectedChangeError extends Error {
     super(`the store rejected a change: ${messageOf(cause)}`, { cause });
     this.change = change;
   }
+}
+
+/** The store is unusable. The message names its location, so it belongs in the log only. */
+export class StoreError extends EnvironmentError {
+  readonly reason: string;
+
+  constructor(code: string, location: string, reason: string, options?: ErrorOptions) {
+    super(code, `registry ${location}: ${reason}`, options);
+    this.reason = reason;
+  }
+}
+
+/** Describes a failure of the service to a client, without file paths or details of a bug. */
+export function clientMessageOf(error: unknown): string {
+  if (error instanceof StoreError) return `the discovery service cannot use its registry: ${error.reason}`;
+  return error instanceof EnvironmentError ? error.message : "internal error";
 }
 
 /** What is left of a token: enough to say why it is gone. */

@@ -3,6 +3,7 @@ import { EnvironmentError, InvariantError, RefusedError } from "../../lib/errors
 import type { Logger } from "../../lib/logger.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
 import { PutOffError } from "../refusal.ts";
+import { clientMessageOf } from "../store.ts";
 import type { HttpContext, HttpServices } from "./context.ts";
 import { errorNameOf, plainError, statusOf, V2Refusal, v2Error } from "./v2-error.ts";
 
@@ -43,7 +44,7 @@ function reasonOf({ logger }: HttpServices, error: unknown): string {
   }
   if (error instanceof EnvironmentError) {
     failureLogOf(logger)("a request failed", { error, code: error.code });
-    return error.message;
+    return clientMessageOf(error);
   }
   if (isAbort(error)) return "the request ended before it was complete";
   logger.error("a request failed unexpectedly", {

@@ -1,6 +1,6 @@
 /** `/health`: whether a registration could be stored now. Cheap to ask: no token is made, and the answer is kept. */
-import { messageOf } from "../../lib/errors.ts";
 import type { Discovery } from "../discovery.ts";
+import { clientMessageOf } from "../store.ts";
 
 /** One answer serves every probe of this long. */
 const HEALTH_KEPT_MS = 1000;
@@ -17,7 +17,7 @@ export function createHealthCheck(
   return () => {
     if (kept === undefined || now() >= keptUntil) {
       keptUntil = now() + HEALTH_KEPT_MS;
-      kept = discovery.checkWritable().then(() => undefined, messageOf);
+      kept = discovery.checkWritable().then(() => undefined, clientMessageOf);
     }
     return kept;
   };

@@ -1,6 +1,6 @@
 /** What SQLite and the file system say, as an EnvironmentError that says what to do. */
 import Database from "better-sqlite3";
-import { EnvironmentError } from "../../lib/errors.ts";
+import { StoreError } from "../store.ts";
 
 const ADVICE: readonly (readonly [prefix: string, code: string, sentence: string])[] = [
   ["SQLITE_FULL", "disk_full", "the disk is full; free space on it, nothing that was acknowledged is lost"],
@@ -68,7 +68,7 @@ export function toEnvironmentError(error: unknown, path: string): unknown {
   const advice = ADVICE.find(([prefix]) => code.startsWith(prefix));
   if (advice === undefined) return error;
   const [, stable, sentence] = advice;
-  return new EnvironmentError(stable, `registry ${path}: ${sentence} (${code})`, { cause: error });
+  return new StoreError(stable, path, `${sentence} (${code})`, { cause: error });
 }
 
 function codeOf(error: unknown): string {

@@ -9,6 +9,7 @@ import { EnvironmentError } from "../../lib/errors.ts";
 import { type Logger, silentLogger } from "../../lib/logger.ts";
 import type { Cluster, Member, Token } from "../cluster.ts";
 import { type Change, RejectedChangeError, type Store, type StoreStats, type Tombstone } from "../store.ts";
+import { guardFiles } from "./file-guard.ts";
 import { toEnvironmentError } from "./sqlite-errors.ts";
 import { keepLog, openRegistryFile, reserveLog } from "./sqlite-file.ts";
 import {
@@ -69,6 +70,7 @@ class SqliteStore implements SqliteRegistry {
   readonly #path: string;
   readonly #sql: Statements;
   readonly #tokens: TokenIndex;
+  readonly #checkFiles: () => void;
   #clusters: number;
   #members: number;
   #lastIndex: number;
@@ -83,6 +85,7 @@ class SqliteStore implements SqliteRegistry {
         "SELECT (SELECT count(*) FROM clusters WHERE gone_at IS NULL) AS clusters, (SELECT count(*) FROM members) AS members, last_index FROM registry",
       )
       .get();
+    this.#checkFiles = guardFiles(path);
     this.#clusters = counts?.clusters ?? 0;
     this.#members = counts?.members ?? 0;
     this.#lastIndex = counts?.last_index ?? 1;
@@ -191,6 +194,7 @@ class SqliteStore implements SqliteRegistry {
   }
 
   holdFile(): () => void {
+    this.#checkFiles();
     const [moved] = this.#db.pragma("wal_checkpoint(FULL)") as {
       busy: number;
       log: number;
@@ -212,6 +216,7 @@ class SqliteStore implements SqliteRegistry {
 
   /** All or nothing; durable when it returns. */
   #transact(work: () => void): void {
+    this.#checkFiles();
     this.#sql.begin.run();
     try {
       work();

@@ -5,6 +5,7 @@
 import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
 import { Code, RpcError } from "../../wire/proto/rpc-error.ts";
 import { isRefusalCode, type RefusalCode } from "../refusal.ts";
+import { clientMessageOf } from "../store.ts";
 
 /** Every refusal of the rules to its status; a new one does not compile until it has its row. */
 const BY_CODE: Readonly<Record<RefusalCode, Code>> = {
@@ -39,7 +40,7 @@ export function rpcErrorOf(error: unknown): RpcError {
   if (error instanceof RefusedError && isRefusalCode(error.code)) {
     return new RpcError(BY_CODE[error.code], error.message);
   }
-  if (error instanceof EnvironmentError) return new RpcError(Code.unavailable, error.message);
+  if (error instanceof EnvironmentError) return new RpcError(Code.unavailable, clientMessageOf(error));
   throw error;
 }
 

@@ -34,6 +34,8 @@ export interface HarnessOptions {
 
 export interface Harness {
   readonly app: App;
+  /** The folder that holds `registry.db`. */
+  readonly folder: string;
   readonly discovery: Discovery;
   readonly polls: OpenPolls;
   readonly clients: ClientAddresses;
@@ -94,6 +96,7 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
   });
   return {
     app,
+    folder,
     discovery,
     polls,
     clients,
