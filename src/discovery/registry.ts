@@ -424,9 +424,13 @@ export function stateAt(rules: Rules, kept: Kept, now: number): Kept {
 
 /** What remains of a cluster that has expired, or is deleted now. */
 export function tombstoneOf(rules: Rules, { token, expiresAt }: Cluster, now: number): Tombstone {
-  const expired = expiresAt !== undefined && now >= expiresAt;
-  const at = expired ? expiresAt : now;
-  return { token, reason: expired ? "expired" : "deleted", at, forgetAt: at + rules.tokenTtlMs };
+  if (expiresAt === undefined || now < expiresAt) return deletionOf(rules, token, now);
+  return { token, reason: "expired", at: expiresAt, forgetAt: expiresAt + rules.tokenTtlMs };
+}
+
+/** Returns the tombstone of a token that is deleted now. */
+export function deletionOf(rules: Rules, token: Token, now: number): Tombstone {
+  return { token, reason: "deleted", at: now, forgetAt: now + rules.tokenTtlMs };
 }
 
 /** @throws RefusedError token_expired, token_retired or token_unknown. */

@@ -19,6 +19,7 @@ import type {
   WaitRequest,
 } from "./discovery.ts";
 import { labelOfToken, tokenOfLabel } from "./domain-name.ts";
+import { ExpiryClock } from "./expiry-clock.ts";
 import { Collector } from "./gc.ts";
 import { GroupCommit } from "./group-commit.ts";
 import { answerFromHistory } from "./history.ts";
@@ -28,6 +29,7 @@ import { Registrations } from "./registrations.ts";
 import {
   createCluster,
   createCustomCluster,
+  deletionOf,
   isCluster,
   isExpired,
   type Kept,
@@ -51,6 +53,8 @@ export interface DiscoveryOptions {
   readonly store: Store;
   /** Milliseconds since 1970. Default: the system's clock. */
   readonly now?: () => number;
+  /** Milliseconds on a clock that never jumps. Default: `performance.now`. */
+  readonly monotonicNow?: () => number;
   /** A fresh token, never given before. Default: 128 bits from the system's secure source. */
   readonly mintToken?: () => Token;
   /** Default: a week. */
@@ -71,18 +75,24 @@ export interface DiscoveryOptions {
 const WEEK_MS = 7 * 24 * 3_600_000;
 /** Clusters read at once when all are walked. */
 const PAGE_CLUSTERS = 200;
+/** How often the trusted time is stored. After a crash, the next start continues from the stored time. */
+const SAVE_TIME_INTERVAL_MS = 30_000;
 
 const mintHex = customAlphabet("0123456789abcdef", 32);
 
 /** @throws EnvironmentError when the store cannot be read. */
 export async function createDiscovery(options: DiscoveryOptions): Promise<Discovery> {
-  return new DiscoveryService(options, await options.store.lastIndex());
+  const { store } = options;
+  const service = new DiscoveryService(options, await store.lastIndex(), await store.savedTime());
+  await service.saveTime();
+  return service;
 }
 
 class DiscoveryService implements Discovery {
   readonly #store: Store;
   readonly #rules: Rules;
-  readonly #now: () => number;
+  readonly #clock: ExpiryClock;
+  readonly #saveTimer: NodeJS.Timeout;
   readonly #mintToken: () => Token;
   readonly #logger: Logger;
   readonly #logFailedBatch: ReturnType<typeof throttledLog>;
@@ -97,16 +107,22 @@ class DiscoveryService implements Discovery {
   readonly #claimedDomains = new Set<string>();
   #closing = false;
 
-  constructor(options: DiscoveryOptions, lastIndex: number) {
+  constructor(options: DiscoveryOptions, lastIndex: number, savedTime: number | undefined) {
     this.#store = options.store;
     this.#rules = {
       maxSize: options.maxSize ?? 100,
       tokenTtlMs: options.tokenTtlMs ?? WEEK_MS,
       allowedDomains: options.allowedDomains ?? [],
     };
-    this.#now = options.now ?? Date.now;
     this.#mintToken = options.mintToken ?? (() => mintHex() as Token);
     this.#logger = (options.logger ?? silentLogger).named("discovery/service");
+    this.#clock = new ExpiryClock({
+      systemNow: options.now ?? Date.now,
+      monotonicNow: options.monotonicNow ?? (() => performance.now()),
+      savedTime,
+      logger: this.#logger,
+    });
+    this.#saveTimer = setInterval(() => void this.saveTime(), SAVE_TIME_INTERVAL_MS).unref();
     this.#logFailedBatch = throttledLog((msg, fields) => this.#logger.error(msg, fields));
     this.#tokens = new Tokens((token) => options.store.load(token));
     this.#registrations = new Registrations(options.registrationLimit ?? 0);
@@ -117,7 +133,7 @@ class DiscoveryService implements Discovery {
     });
     this.#collector = new Collector({
       store: options.store,
-      now: this.#now,
+      now: () => this.#now(),
       intervalMs: options.gcIntervalMs ?? 5 * 60_000,
       logger: options.logger ?? silentLogger,
       retire: (cluster) => this.#retireExpired(cluster),
@@ -132,11 +148,31 @@ class DiscoveryService implements Discovery {
     return this.#waits.size;
   }
 
+  // ---- time
+
+  /** Returns the time by which expiry is judged. */
+  #now(): number {
+    return this.#clock.read().earliest;
+  }
+
+  /** Returns the time and index of the next event. */
+  #moment(): Moment {
+    return { now: this.#clock.read().latest, nextIndex: this.#commits.nextIndex };
+  }
+
+  async saveTime(): Promise<void> {
+    try {
+      await this.#store.saveTime(this.#clock.read().trusted);
+    } catch (error) {
+      this.#logger.warn("could not store the time in the registry", { error });
+    }
+  }
+
   // ---- creating
 
   async create(request: CreateRequest): Promise<Cluster> {
     this.#refuseWhenClosing();
-    const moment = { now: this.#now(), nextIndex: this.#commits.nextIndex };
+    const moment = this.#moment();
     const cluster = createCluster(this.#rules, this.#mintToken(), request, moment);
     if (cluster.domain !== undefined) return this.#createWithDomain(cluster.domain, request);
     await this.#stageNew(cluster);
@@ -154,7 +190,7 @@ class DiscoveryService implements Discovery {
     try {
       if ((await this.#store.loadByDomain(domain)) !== undefined) return taken();
       this.#refuseWhenClosing();
-      const moment = { now: this.#now(), nextIndex: this.#commits.nextIndex };
+      const moment = this.#moment();
       const cluster = createCluster(this.#rules, this.#mintToken(), request, moment);
       await this.#stageNew(cluster);
       return cluster;
@@ -177,10 +213,7 @@ class DiscoveryService implements Discovery {
       const now = this.#now();
       const state = stateAt(this.#rules, entry.newest, now);
       const existing = isCluster(state) ? state : undefined;
-      const cluster = createCustomCluster(this.#rules, token, size, existing, {
-        now,
-        nextIndex: this.#commits.nextIndex,
-      });
+      const cluster = createCustomCluster(this.#rules, token, size, existing, this.#moment());
       if (cluster === existing) return { cluster, created: false };
       if (isCluster(entry.newest))
         this.#stageRetirement(entry, entry.newest, now, this.#commits.nextIndex - 1);
@@ -194,7 +227,7 @@ class DiscoveryService implements Discovery {
   register(request: RegisterRequest): Promise<Registration> {
     return this.#decide(request.token, (entry) => {
       const before = this.#mustBeLive(entry);
-      const moment = { now: this.#now(), nextIndex: this.#commits.nextIndex };
+      const moment = this.#moment();
       const plan = this.#planRegistration(before, request, moment);
       if (plan.cluster !== before)
         this.#stageSave(entry, plan.cluster, plan.created ? moment.nextIndex : moment.nextIndex - 1);
@@ -236,10 +269,7 @@ class DiscoveryService implements Discovery {
   remove(token: Token, id: MemberId): ReturnType<Discovery["remove"]> {
     return this.#decide(token, (entry) => {
       const index = this.#commits.nextIndex;
-      const { cluster, member } = removeMember(this.#mustBeLive(entry), id, {
-        now: this.#now(),
-        nextIndex: index,
-      });
+      const { cluster, member } = removeMember(this.#mustBeLive(entry), id, this.#moment());
       this.#stageSave(entry, cluster, index);
       return { member, index };
     });
@@ -249,7 +279,8 @@ class DiscoveryService implements Discovery {
     return this.#decide(token, (entry) => {
       const cluster = this.#mustBeLive(entry);
       const index = this.#commits.nextIndex;
-      this.#stageRetirement(entry, cluster, this.#now(), index);
+      const tombstone = deletionOf(this.#rules, token, this.#moment().now);
+      this.#stage(entry, { type: "retire", cluster, tombstone }, tombstone, index);
       return { cluster, index };
     });
   }
@@ -360,6 +391,7 @@ class DiscoveryService implements Discovery {
   async close(): Promise<void> {
     if (this.#closing) return;
     this.#closing = true;
+    clearInterval(this.#saveTimer);
     await this.#collector.stop();
     await this.#commits.settled();
     this.#waits.endAll({ type: "quiet", index: this.index });

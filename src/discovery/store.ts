@@ -62,6 +62,10 @@ export interface StoreStats {
 export interface Store {
   /** The index of the last durable event; 1 for an empty registry (members' indexes must be 2 or more). */
   lastIndex(): Promise<number>;
+  /** Returns the time last given to `saveTime`, or undefined for a new registry. */
+  savedTime(): Promise<number | undefined>;
+  /** Stores a time, in milliseconds since 1970, for the next start. */
+  saveTime(time: number): Promise<void>;
   load(token: Token): Promise<Cluster | Tombstone | undefined>;
   /** The cluster that owns exactly this domain (lower case, no final dot). */
   loadByDomain(domain: string): Promise<Cluster | undefined>;

@@ -19,6 +19,7 @@ async function setUp(): Promise<{ discovery: Discovery; store: HeldStore; clock:
   const discovery = await createDiscovery({
     store,
     now: () => clock.now,
+    monotonicNow: () => clock.now,
     tokenTtlMs: HOUR_MS,
     gcIntervalMs: 1,
   });

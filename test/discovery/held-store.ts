@@ -59,6 +59,8 @@ export class HeldStore implements Store {
   };
 
   lastIndex: Store["lastIndex"] = () => this.#inside.lastIndex();
+  savedTime: Store["savedTime"] = () => this.#inside.savedTime();
+  saveTime: Store["saveTime"] = (time) => this.#inside.saveTime(time);
   loadByDomain: Store["loadByDomain"] = (domain) => this.#inside.loadByDomain(domain);
   domainBelow: Store["domainBelow"] = (domain) => this.#inside.domainBelow(domain);
   expired: Store["expired"] = (now, limit) => this.#inside.expired(now, limit);

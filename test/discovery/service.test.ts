@@ -29,6 +29,7 @@ async function setUp(
   const discovery = await createDiscovery({
     store,
     now: () => clock.now,
+    monotonicNow: () => clock.now,
     tokenTtlMs: HOUR_MS,
     gcIntervalMs: 0,
     allowedDomains: ["example.com"],

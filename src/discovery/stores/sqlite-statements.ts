@@ -7,6 +7,8 @@ export interface Statements {
   readonly commit: Database.Statement<[]>;
   readonly rollback: Database.Statement<[]>;
   readonly setLastIndex: Database.Statement<[number]>;
+  readonly savedTime: Database.Statement<[], { saved_time: number | null }>;
+  readonly saveTime: Database.Statement<[number]>;
   readonly probe: Database.Statement<[number]>;
   readonly cluster: Database.Statement<[number], ClusterRow>;
   readonly clusterByDomain: Database.Statement<[string], ClusterRow>;
@@ -39,6 +41,8 @@ export function prepareStatements(db: Database.Database): Statements {
     commit: db.prepare("COMMIT"),
     rollback: db.prepare("ROLLBACK"),
     setLastIndex: db.prepare("UPDATE registry SET last_index = ?"),
+    savedTime: db.prepare("SELECT saved_time FROM registry"),
+    saveTime: db.prepare("UPDATE registry SET saved_time = ?"),
     probe: db.prepare("UPDATE probe SET padding = randomblob(?)"),
     cluster: db.prepare("SELECT * FROM clusters WHERE created_index = ?"),
     clusterByDomain: db.prepare("SELECT * FROM clusters WHERE domain_path = ?"),

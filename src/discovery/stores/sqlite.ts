@@ -95,6 +95,14 @@ class SqliteStore implements SqliteRegistry {
     return Promise.resolve(this.#lastIndex);
   }
 
+  savedTime(): Promise<number | undefined> {
+    return settle(this.#path, () => this.#sql.savedTime.get()?.saved_time ?? undefined);
+  }
+
+  saveTime(time: number): Promise<void> {
+    return settle(this.#path, () => this.#transact(() => this.#sql.saveTime.run(time)));
+  }
+
   load(token: Token): Promise<Cluster | Tombstone | undefined> {
     return settle(this.#path, () => {
       const createdIndex = this.#tokens.find(token);

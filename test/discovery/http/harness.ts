@@ -58,6 +58,7 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
   const service = await createDiscovery({
     store: await openSqliteStore(join(folder, "registry.db")),
     now: () => clock.now,
+    monotonicNow: () => clock.now,
     gcIntervalMs: 0,
     logger,
     registrationLimit: options.registrationLimit ?? 0,

@@ -1,0 +1,77 @@
+/** Token expiry under a system clock that jumps, with the real store and collector. */
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import type { Token } from "../../src/discovery/cluster.ts";
+import { createDiscovery } from "../../src/discovery/service.ts";
+import { openSqliteStore } from "../../src/discovery/stores/sqlite.ts";
+import { BASE_URL, HOUR_MS, NOW } from "./make.ts";
+import { temporaryFolder } from "./stores/temporary-folder.ts";
+
+const DAY_MS = 24 * HOUR_MS;
+
+async function start(jump = 0, path = join(temporaryFolder(), "registry.db")) {
+  const clock = { elapsed: 0, jump };
+  const store = await openSqliteStore(path);
+  const forget = vi.spyOn(store, "forget");
+  const discovery = await createDiscovery({
+    store,
+    now: () => NOW + clock.elapsed + clock.jump,
+    monotonicNow: () => clock.elapsed,
+    tokenTtlMs: DAY_MS,
+    gcIntervalMs: 1,
+  });
+  onTestFinished(() => discovery.close());
+  return {
+    clock,
+    discovery,
+    create: async () => (await discovery.create({ size: 3, baseUrl: BASE_URL })).token,
+    survivesCollection: async (token: Token) => {
+      forget.mockClear();
+      await vi.waitUntil(() => forget.mock.calls.length >= 2, { interval: 1, timeout: 30_000 });
+      return (await discovery.find(token)).type === "live";
+    },
+  };
+}
+
+test("a jump forward expires a token only after it has lasted an hour", async () => {
+  const { clock, create, survivesCollection } = await start();
+  const old = await create();
+  clock.jump = 10 * DAY_MS;
+  const young = await create();
+  clock.elapsed = HOUR_MS - 1;
+  expect(await survivesCollection(old)).toBe(true);
+  clock.elapsed = HOUR_MS;
+  expect([await survivesCollection(old), await survivesCollection(young)]).toEqual([false, true]);
+});
+
+test("short jumps do not add up", async () => {
+  const { clock, create, survivesCollection } = await start();
+  const token = await create();
+  for (const days of [10, 0, 10, 20, -10, 10]) {
+    clock.jump = days * DAY_MS;
+    clock.elapsed += 0.6 * HOUR_MS;
+    expect(await survivesCollection(token)).toBe(true);
+  }
+});
+
+test("a token created during a jump backward gets its full lifetime", async () => {
+  const { clock, create, survivesCollection } = await start();
+  clock.jump = -10 * DAY_MS;
+  const token = await create();
+  clock.jump = 0;
+  clock.elapsed = DAY_MS - 1;
+  expect(await survivesCollection(token)).toBe(true);
+  clock.elapsed = DAY_MS;
+  expect(await survivesCollection(token)).toBe(false);
+});
+
+test("restarts with a wrong clock expire nothing", async () => {
+  const path = join(temporaryFolder(), "registry.db");
+  const tokens: Token[] = [];
+  for (const days of [0, 10, 10, -10, 0]) {
+    const { discovery, create, survivesCollection } = await start(days * DAY_MS, path);
+    tokens.push(await create());
+    for (const token of tokens) expect(await survivesCollection(token)).toBe(true);
+    await discovery.close();
+  }
+});
