@@ -6,8 +6,18 @@ import { authorityOf, knownPeerUrls, type PeerUrl, staysOnMachine } from "./peer
 /** etcd's documentation advises at most seven members: every write waits for a majority of them. */
 const SIZE_ADVISED_MAX = 7;
 
+/** A cluster is immutable, and every page, status and repeated registration needs its warnings. */
+const cache = new WeakMap<Cluster, readonly string[]>();
+
 /** All warnings about a cluster as it stands; proxies are not looked at. */
 export function warningsOf(cluster: Cluster): readonly string[] {
+  if (cluster.members.length === 0) return findWarnings(cluster);
+  const warnings = cache.get(cluster) ?? findWarnings(cluster);
+  cache.set(cluster, warnings);
+  return warnings;
+}
+
+function findWarnings(cluster: Cluster): readonly string[] {
   const voters = votersOf(cluster).map(withUrls);
   return [
     ...sizeWarnings(cluster.size),

@@ -43,6 +43,15 @@ export function addressOf(n: number): string {
   return `10.0.${n >> 8}.${n & 255}`;
 }
 
+/** A member's value of about 8 KB: a long name that needs escaping in HTML, and 16 long host names. */
+export function longValueOf(n: number): string {
+  const domain = `${"h".repeat(55)}.`.repeat(4);
+  return Array.from(
+    { length: 16 },
+    (_url, at) => `${"'".repeat(240)}${n}=http://m${n}-${at}.${domain}test:2380`,
+  ).join(",");
+}
+
 /** The first index that is free after everything in a cluster. */
 export function nextIndexOf(cluster: Cluster): number {
   return (

@@ -7,6 +7,7 @@ import { RefusedError } from "../../lib/errors.ts";
 import { wantedBy } from "../../wire/web/ask.ts";
 import type { Cluster } from "../cluster.ts";
 import type { Found } from "../discovery.ts";
+import { isLarge, pacer } from "../pacer.ts";
 import { refuseGone } from "../registry.ts";
 import type { Tombstone } from "../store.ts";
 import type { BrowserPages, Sought } from "./browser/pages.ts";
@@ -108,6 +109,7 @@ async function read(services: HttpServices, c: HttpContext): Promise<Response> {
     if (key.node.type === "none") throw new V2Refusal("keyNotFound", missing(key));
     return answerPoll(services, c, key, parameters);
   }
+  if (key.node.type === "directory" && isLarge(cluster)) await pacer.turn(services.clients.addressOf(c));
   if (key.node.type === "directory" && wantsStatus(c, parameters))
     return answerStatus(cluster, services.discovery.refusalsOf(cluster), located.index);
   // The index of what was read, not of now: etcd waits from the one after it, and must miss nothing in between.

@@ -8,6 +8,7 @@ export function warningHeader(warnings: readonly string[]): Readonly<Record<stri
   if (warnings.length === 0) return {};
   const text = warnings
     .join("; ")
+    .slice(0, WARNING_LENGTH_MAX)
     .replaceAll(/[^\x20-\x7e]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
   return { "X-Quorate-Warning": text.slice(0, WARNING_LENGTH_MAX) };
 }

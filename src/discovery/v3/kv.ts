@@ -11,6 +11,7 @@ import { isMintedToken } from "../domain-name.ts";
 import type { ClientAddresses } from "../http/client-address.ts";
 import type { ChangeLimiter } from "../http/limits.ts";
 import type { HttpMetrics } from "../http/metrics.ts";
+import { isLarge, pacer } from "../pacer.ts";
 import { refuse } from "../refusal.ts";
 import { refuseGone } from "../registry.ts";
 import { v3NameOf } from "../v3-name.ts";
@@ -51,6 +52,8 @@ export class RegistryKv {
       const isForSize = range.isSingle && keyNameOf(request.key)?.type === "size";
       if (found.type !== "live" && isForSize && this.#missing.isFirst(call.remoteAddress))
         refuseMissing(range.token, found);
+      if (found.type === "live" && !range.isSingle && isLarge(found.cluster))
+        await pacer.turn(this.#services.clients.addressOfCall(call));
       const pairs = found.type === "live" ? pairsIn(found.cluster, range) : [];
       return answerRange(pairs, request, headerAt(found.index));
     } catch (error) {

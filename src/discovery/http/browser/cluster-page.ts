@@ -1,8 +1,9 @@
 /** A cluster as a person sees it: who is here, who is missing, what is unwise, and what to do next. */
 import { html } from "hono/html";
+import { abbreviate } from "../../../lib/abbreviate.ts";
 import { copyable } from "../../../wire/web/copyable.ts";
 import type { Markup } from "../../../wire/web/page.ts";
-import { type Cluster, hasCome, isSealed, type Member, votersOf } from "../../cluster.ts";
+import { type Cluster, hasCome, initialCluster, isSealed, type Member, votersOf } from "../../cluster.ts";
 import type { RRset } from "../../dns/records.ts";
 import { warningsOf } from "../../warnings.ts";
 import { summaryOf } from "../status.ts";
@@ -17,6 +18,10 @@ export interface ClusterView extends CommandContext {
 
 /** Rows of one list; `?status` has all of them. */
 const ROWS_MAX = 50;
+/** Characters of members' text in one list. The list ends with the row that exceeds this number. */
+const LIST_LENGTH_MAX = 4096;
+/** Characters of one warning, or of one member's URLs. Longer text is cut. */
+const TEXT_LENGTH_MAX = 600;
 
 /** @returns the headline, which is the page's title too, and what stands in `main`. */
 export function clusterPage(view: ClusterView): { readonly title: string; readonly main: Markup } {
@@ -32,6 +37,24 @@ ${part("address", "Discovery URL", addressOf(view))}
 ${part("trouble", "When a member does not come", troubleOf(view))}
 ${part("dns", "Names in the DNS", namesOf(view.records))}`;
   return { title, main };
+}
+
+/** Returns the leading items that fit in one list. */
+function fitting<T>(items: readonly T[], textOf: (item: T) => string): readonly T[] {
+  let length = 0;
+  return items.slice(0, ROWS_MAX).filter((item) => {
+    if (length > LIST_LENGTH_MAX) return false;
+    length += textOf(item).length;
+    return true;
+  });
+}
+
+function urlsOf(member: Member): string {
+  return abbreviate(member.peerUrls.join(" "), TEXT_LENGTH_MAX);
+}
+
+function rowTextOf(member: Member): string {
+  return member.name + urlsOf(member);
 }
 
 /** A part that is empty keeps its place, so that in an open page nothing moves into another's. */
@@ -51,7 +74,7 @@ function titleOf(cluster: Cluster): string {
 }
 
 function membersOf({ cluster, now }: ClusterView): Markup {
-  const shown = votersOf(cluster).slice(0, ROWS_MAX);
+  const shown = fitting(votersOf(cluster), rowTextOf);
   const missing = cluster.size - Math.min(cluster.members.length, cluster.size);
   const empty = Math.min(missing, ROWS_MAX - shown.length);
   return html`<ol class="members">${shown.map((member) => rowOf(member, now))}${Array.from(
@@ -65,7 +88,7 @@ function rowOf(member: Member, now: number): Markup {
   const when = hasCome(member)
     ? html`<time datetime="${at}">${spanText(now - member.registeredAt)} ago</time>`
     : "declared";
-  return html`<li class="${hasCome(member) ? "here" : "missing"}"><b>${member.name}</b><span class="url">${member.peerUrls.join(" ")}</span><span class="when">${when}</span></li>`;
+  return html`<li class="${hasCome(member) ? "here" : "missing"}"><b>${member.name}</b><span class="url">${urlsOf(member)}</span><span class="when">${when}</span></li>`;
 }
 
 function more(count: number): Markup | "" {
@@ -77,13 +100,17 @@ function more(count: number): Markup | "" {
 function lateOf({ cluster, now }: ClusterView): Markup | undefined {
   const extras = cluster.members.slice(cluster.size);
   if (extras.length === 0) return undefined;
+  const shown = fitting(extras, rowTextOf);
   return html`<p>The cluster was full. They serve as proxies, or have ended: their logs say which.</p>
-<ol class="members">${extras.slice(0, ROWS_MAX).map((member) => rowOf(member, now))}</ol>${more(extras.length - ROWS_MAX)}`;
+<ol class="members">${shown.map((member) => rowOf(member, now))}</ol>${more(extras.length - shown.length)}`;
 }
 
 function warningsList(warnings: readonly string[]): Markup | undefined {
   if (warnings.length === 0) return undefined;
-  return html`<ul>${warnings.map((warning) => html`<li>${warning.charAt(0).toUpperCase() + warning.slice(1)}.</li>`)}</ul>`;
+  const shown = fitting(warnings, (warning) => warning).map((warning) =>
+    abbreviate(warning, TEXT_LENGTH_MAX),
+  );
+  return html`<ul>${shown.map((warning) => html`<li>${warning.charAt(0).toUpperCase() + warning.slice(1)}.</li>`)}</ul>${more(warnings.length - shown.length)}`;
 }
 
 function startOf(offers: readonly StartCommand[], cluster: Cluster): Markup | undefined {
@@ -104,12 +131,11 @@ ${offers.map(({ program, note, commands }, at) => {
 }
 
 function resultOf(cluster: Cluster): Markup | undefined {
-  if (!isSealed(cluster)) return undefined;
-  const text = quoted(
-    votersOf(cluster)
-      .map(({ value }) => value)
-      .join(","),
-  );
+  const members = initialCluster(cluster);
+  if (members === undefined) return undefined;
+  if (members.length > LIST_LENGTH_MAX)
+    return html`<p>The line is too long for this page. See <code>initial_cluster</code> in <a href="?status">the status</a>.</p>`;
+  const text = quoted(members);
   // Each URL breaks as a whole.
   const line = text.split(",").map((url, at) => html`${at === 0 ? "" : ","}<span>${url}</span>`);
   return html`<p>For <code>--initial-cluster</code>.</p>${copyable(html`${line}`, "Copy all members")}`;
@@ -129,7 +155,7 @@ function addressOf({ cluster, discoveryUrl, now }: ClusterView): Markup {
 function troubleOf({ cluster, discoveryUrl }: ClusterView): Markup {
   // Who waits by --discovery-token cannot be told of a deletion.
   const isFixed = isSealed(cluster) || cluster.members.some(({ protocol }) => protocol === "v3");
-  const removable = isFixed ? [] : cluster.members.slice(0, ROWS_MAX);
+  const removable = isFixed ? [] : fitting(cluster.members, ({ name }) => name + discoveryUrl);
   // A URL may have a query of its own, which says nothing about the member.
   const [address] = discoveryUrl.split("?", 1);
   const removal = html`<details id="removal"><summary>It has registered before, and lost its data since</summary><p>Delete it here, and start it again.</p>${removable.map(
@@ -147,6 +173,6 @@ function namesOf(records: readonly RRset[]): Markup | undefined {
   if (services.length === 0) return undefined;
   return html`<dl>${services.map(
     ({ name, data }) =>
-      html`<dt>${name}</dt>${data.slice(0, ROWS_MAX).map(({ target, port }) => html`<dd>${target}:${port}</dd>`)}`,
+      html`<dt>${name}</dt>${fitting(data, ({ target }) => target).map(({ target, port }) => html`<dd>${target}:${port}</dd>`)}`,
   )}</dl>`;
 }

@@ -5,6 +5,7 @@ import { wantedBy } from "../../../wire/web/ask.ts";
 import { EventStreams, type View } from "../../../wire/web/event-stream.ts";
 import { type Link, type Markup, pageResponse } from "../../../wire/web/page.ts";
 import type { Found } from "../../discovery.ts";
+import { pacer } from "../../pacer.ts";
 import type { HttpContext, HttpHandler, HttpServices } from "../context.ts";
 import type { KeyName } from "../key-path.ts";
 import { statusOf, type V2Refusal } from "../v2-error.ts";
@@ -17,6 +18,8 @@ const STREAMS_MAX = 2000;
 const CLUSTER_STREAMS_MAX = 200;
 /** A quiet stream says something this often, before load balancers cut it, and shows how time passes. */
 const REFRESH_MS = 20_000;
+/** A page at a deeper path uses absolute links, because every relative link would grow with the path. */
+const RELATIVE_DEPTH_MAX = 16;
 
 const LINKS: readonly Link[] = [
   ["quorate", ""],
@@ -88,9 +91,10 @@ export function createBrowserPages(services: HttpServices): BrowserPages {
         status: response.status,
       });
     },
-    cluster(c, sought) {
+    async cluster(c, sought) {
       const root = rootOf(c);
       const isLive = sought.found.type === "live";
+      if (isLive) await pacer.turn(clients.addressOf(c));
       return pageResponse({
         links: LINKS,
         ...contentOf(urls.baseOf(c), root, sought),
@@ -101,13 +105,15 @@ export function createBrowserPages(services: HttpServices): BrowserPages {
     },
     events(c, sought) {
       const [base, root, token] = [urls.baseOf(c), rootOf(c), sought.key?.token];
+      const address = clients.addressOf(c);
       const look = async (): Promise<View> => {
+        await pacer.turn(address);
         const found = token === undefined ? sought.found : await discovery.find(token);
         const { main } = contentOf(base, root, { key: sought.key, found });
         return { content: String(await main), over: found.type !== "live" };
       };
       return streams.open(token ?? "", `${base} ${root}`, look, (end) => {
-        const forget = polls.add(clients.addressOf(c), end);
+        const forget = polls.add(address, end);
         // One too many of its client's: it ends, and asks again in a moment.
         if (forget === undefined) queueMicrotask(end);
         metrics.pageOpened();
@@ -133,5 +139,6 @@ interface Content {
 /** From the path as it was sent, with every slash, to the service's own place: a proxy may have put it in a folder. */
 function rootOf(c: HttpContext): string {
   const { pathname } = new URL(c.req.raw.url);
-  return "../".repeat(pathname.split("/").length - 2);
+  const depth = pathname.split("/").length - 2;
+  return depth > RELATIVE_DEPTH_MAX ? "/" : "../".repeat(depth);
 }

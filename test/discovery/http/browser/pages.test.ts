@@ -1,6 +1,7 @@
 /** What browsers are sent by the discovery service, and that nobody else notices. How it looks and lives: test/browser. */
 import { expect, test } from "vitest";
 import { memberIdOf } from "../../../../src/discovery/member-id.ts";
+import { longValueOf } from "../../make.ts";
 import { openHarness } from "../harness.ts";
 
 const BROWSER = { Accept: "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8" };
@@ -155,4 +156,15 @@ test("with --public-url, a Host header neither changes the page nor locks out ot
   expect(honest.status).toBe(201);
   expect(honest.headers.get("x-quorate-warning")).toContain(`"m1" does not come from ${publicUrl}`);
   expect((await register("http://alias.test", 3)).status).toBe(400);
+});
+
+test("a page stays small whatever the members and the path contain", async () => {
+  const { app, newToken, put } = await openHarness();
+  const path = await newToken("?size=20");
+  for (let n = 0; n < 30; n++) expect((await put(`${path}/${n}`, longValueOf(n))).status).toBe(201);
+  for (const place of [path, path + "/".repeat(15_000)]) {
+    const text = await (await app.request(place, { headers: BROWSER })).text();
+    expect(text.length).toBeLessThan(40_000);
+    expect(text).toContain("And 15 more");
+  }
 });
