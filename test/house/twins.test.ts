@@ -107,6 +107,7 @@ const TESTED_BY: Readonly<Record<string, string>> = {
   "discovery/refusal.ts": "discovery/registry.test.ts",
   "discovery/group-commit.ts": "discovery/service.test.ts",
   "lib/abbreviate.ts": "discovery/refusal-log.test.ts",
+  "discovery/dns/record-cache.ts": "discovery/dns/responder.test.ts",
   "discovery/tokens.ts": "discovery/service.test.ts",
   "discovery/waits.ts": "discovery/service.test.ts",
   "discovery/v3/header.ts": "discovery/v3/service.test.ts",

@@ -17,8 +17,6 @@ const PLACES = 65_536;
 /** The first place of a set is for names that do not exist: a flood of random ones pushes out only its like. */
 const PLACES_PER_SET = 8;
 const BYTES_MAX = 32 * 1024 * 1024;
-/** A larger answer (of some fifty members) is made anew each time. */
-const ENTRY_BYTES_MAX = 8192;
 /** Scopes share generations when their hashes meet: then a change drops a few answers too many. */
 const GENERATIONS = 65_536;
 const FNV_PRIME = 0x0100_0193;
@@ -105,7 +103,6 @@ export class AnswerCache {
 
   /** @param denied Whether it says that the name does not exist. */
   keep(answer: Answer, questionEnd: number, scope: number, generation: number, denied: boolean): void {
-    if (answer.wire.length > ENTRY_BYTES_MAX) return;
     const hash = this.#hash(answer.wire, questionEnd);
     const place = denied ? this.#setOf(hash) : this.#placeFor(hash, questionEnd, answer);
     this.#empty(place);

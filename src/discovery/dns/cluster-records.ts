@@ -119,7 +119,9 @@ function peersOf(member: Member): readonly Peer[] {
       if (v6.includes("%") || !ipaddr.IPv6.isValid(v6)) return [];
       return [{ ...rest, host: ipaddr.process(v6).toString(), isAddress: true }];
     }
-    if (ipaddr.IPv4.isValidFourPartDecimal(host)) return [{ ...rest, host, isAddress: true }];
+    // For a host name, ipaddr.js builds an error with a stack trace, which is slow.
+    if (/^[\d.]+$/.test(host) && ipaddr.IPv4.isValidFourPartDecimal(host))
+      return [{ ...rest, host, isAddress: true }];
     return [{ ...rest, host: host.replace(/\.$/, ""), isAddress: false }];
   });
 }

@@ -14,6 +14,7 @@ import { MessageWriter, type Section } from "./message.ts";
 import { isBelow, labelAbove, parentOf } from "./name.ts";
 import { FLAG, MESSAGE_BYTES_MAX, OPCODE, OPT_BYTES, RCODE, type Rcode, TYPE } from "./protocol.ts";
 import { type Query, questionLabels, readQuery, refusalOf, UNUSABLE_LABEL } from "./query.ts";
+import { RecordCache } from "./record-cache.ts";
 import type { RRset } from "./records.ts";
 import { type Answer, bareReply, replyBytesMax, replyWith } from "./reply.ts";
 import { negativeSoaOf, serialOf, soaOf, type Zone, zoneOf, zonesOf } from "./zone.ts";
@@ -101,6 +102,7 @@ class ZoneResponder implements Responder {
   readonly #options: ResponderOptions;
   readonly #source: ClusterSource;
   readonly #answers: AnswerCache;
+  readonly #records = new RecordCache();
   readonly #unsubscribe: () => void;
   #hits = 0;
   #misses = 0;
@@ -178,7 +180,6 @@ class ZoneResponder implements Responder {
     if (zone === undefined) return bareReply(query, message, RCODE.NOTAUTH);
     const sections = { answer: [soaOf(zone, 0)], authority: [], additional: [] };
     const answer = encode(query, message, RCODE.NOERROR, sections);
-    if (answer === undefined) return bareReply(query, message, RCODE.SERVFAIL);
     return replyWith(answer, query, message, bytesMax, serialOf(this.#source.index));
   }
 
@@ -194,27 +195,36 @@ class ZoneResponder implements Responder {
     const generation = this.#answers.generation(scope);
     const conclude = (outcome: Outcome): Reply => {
       const answer = answerOf(query, message, zone, outcome);
-      if (answer === undefined) return bareReply(query, message, RCODE.SERVFAIL);
       this.#answers.keep(answer, query.questionEnd, scope, generation, outcome.type === "nameError");
       return replyWith(answer, query, message, bytesMax, serialOf(this.#source.index));
     };
     if (scope === UNCHANGING) return conclude(lookup(fixedPartOf(zone), name, query.type));
     if (this.#pending >= PENDING_MAX) return bareReply(query, message, RCODE.SERVFAIL);
     this.#pending++;
-    return this.#ask(zone, name, label, query.type)
+    return this.#ask(zone, name, label, query.type, generation)
       .then(conclude)
       .finally(() => this.#pending--);
   }
 
   /** Looks up a name that clusters may have something at. */
-  async #ask(zone: Zone, name: string, label: string | undefined, type: number): Promise<Outcome> {
+  async #ask(
+    zone: Zone,
+    name: string,
+    label: string | undefined,
+    type: number,
+    generation: number,
+  ): Promise<Outcome> {
     const domains = zone.holdsDomains ? domainsAround(zone, name) : [];
+    const partsOf = (method: "findByLabel" | "findByDomain", key: string): Promise<readonly Part[]> =>
+      this.#records.get(`${zone.name} ${method} ${key}`, generation, async () => {
+        const cluster = await this.#source[method](key);
+        return cluster === undefined ? [] : this.#partsIn(zone, cluster);
+      });
     const found = await Promise.all([
-      zone.holdsTokens && label !== undefined ? this.#source.findByLabel(label) : undefined,
-      ...domains.map((domain) => this.#source.findByDomain(domain)),
+      ...(zone.holdsTokens && label !== undefined ? [partsOf("findByLabel", label)] : []),
+      ...domains.map((domain) => partsOf("findByDomain", domain)),
     ]);
-    const parts = found.flatMap((cluster) => (cluster === undefined ? [] : this.#partsIn(zone, cluster)));
-    const outcome = lookup(join([fixedPartOf(zone), ...parts]), name, type);
+    const outcome = lookup(join([fixedPartOf(zone), ...found.flat()]), name, type);
     // Only the registry knows whether a name is there because of a domain somewhere below it.
     if (outcome.type === "nameError" && domains.length > 0 && (await this.#source.domainBelow(name))) {
       return { type: "noData" };
@@ -288,8 +298,7 @@ function domainsAround(zone: Zone, name: string): readonly string[] {
   );
 }
 
-/** @returns undefined when it is larger than any message can be. */
-function answerOf(query: Query, message: Uint8Array, zone: Zone, outcome: Outcome): Answer | undefined {
+function answerOf(query: Query, message: Uint8Array, zone: Zone, outcome: Outcome): Answer {
   switch (outcome.type) {
     case "success":
       return encode(query, message, RCODE.NOERROR, {
@@ -314,20 +323,27 @@ function answerOf(query: Query, message: Uint8Array, zone: Zone, outcome: Outcom
   }
 }
 
+/** Encodes an answer, or SERVFAIL if the records fit in no message. */
 function encode(
   query: Query,
   message: Uint8Array,
   rcode: Rcode,
   sections: Readonly<Record<Section, readonly RRset[]>>,
-): Answer | undefined {
-  const header = { id: 0, flags: FLAG.QR | FLAG.AA, opcode: OPCODE.QUERY, rcode };
+): Answer {
+  const flags = rcode === RCODE.SERVFAIL ? FLAG.QR : FLAG.QR | FLAG.AA;
+  const header = { id: 0, flags, opcode: OPCODE.QUERY, rcode };
   const writer = new MessageWriter(header, MESSAGE_BYTES_MAX - OPT_BYTES);
   writer.echoQuestion(message, query.questionEnd);
-  for (const set of sections.answer) if (!writer.add("answer", set)) return undefined;
-  for (const set of sections.authority) if (!writer.add("authority", set)) return undefined;
+  const fits =
+    sections.answer.every((set) => writer.add("answer", set)) &&
+    sections.authority.every((set) => writer.add("authority", set));
+  if (!fits) return encode(query, message, RCODE.SERVFAIL, { answer: [], authority: [], additional: [] });
   const additionalAt = writer.length;
   for (const set of sections.additional) if (!writer.add("additional", set)) break;
-  return { wire: Buffer.from(writer.finish()), additionalAt, serialAt: writer.serialAt };
+  // A small buffer from Node's pool would keep its whole slab in memory for as long as the answer is cached.
+  const wire = Buffer.allocUnsafeSlow(writer.length);
+  wire.set(writer.finish());
+  return { wire, additionalAt, serialAt: writer.serialAt };
 }
 
 function* piecesOf(set: RRset): Iterable<RRset> {

@@ -45,12 +45,12 @@ describe("an answer", () => {
     expect(cache.bytes).toBe(message.length);
   });
 
-  test("that is too large is not kept", () => {
+  test("of the largest size is kept", () => {
     const cache = new AnswerCache(createScopes(1));
     const message = asked("a");
-    cache.keep(answerTo(message, 9000), message.length, UNCHANGING, 0, false);
-    expect(cache.find(message, message.length)).toBeUndefined();
-    expect(cache.bytes).toBe(0);
+    cache.keep(answerTo(message, 65_535), message.length, UNCHANGING, 0, false);
+    expect(cache.find(message, message.length)).toBeDefined();
+    expect(cache.bytes).toBeGreaterThanOrEqual(65_535);
   });
 });
 

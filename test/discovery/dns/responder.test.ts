@@ -1,11 +1,13 @@
 import dnsPacket from "dns-packet";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { AnswerCache } from "../../../src/discovery/dns/answers.ts";
 import {
   createResponder,
   type Reply,
   type Responder,
   type ResponderOptions,
 } from "../../../src/discovery/dns/responder.ts";
+import { longValueOf } from "../make.ts";
 import { FakeDiscovery } from "./fake-discovery.ts";
 import { type QueryShape, query, replyText, setLines } from "./zone-text.ts";
 
@@ -323,5 +325,39 @@ describe("all records of a zone", () => {
     expect(replyText(await ask(responder, { name: "x.d.example.com", type: "SOA" }))).toContain(
       "x.d.example.com. 300 IN SOA",
     );
+  });
+});
+
+describe("the work for a question is bounded", () => {
+  test.each([
+    [9, "NOERROR"],
+    [30, "SERVFAIL"],
+  ])("the answer for %i members with 16 long URLs (%s) is built once", async (size, rcode) => {
+    const { discovery, responder } = setUp();
+    discovery.create(TOKEN, { size });
+    for (let n = 0; n < size; n++) discovery.register(TOKEN, longValueOf(n));
+    expect(replyText(await ask(responder, { name: SERVERS, type: "SRV" }, TCP))).toContain(rcode);
+    await ask(responder, { name: SERVERS.toUpperCase(), type: "SRV", opts: [{ size: 999 }] });
+    expect(responder.stats).toMatchObject({ misses: 1, hits: 1 });
+  });
+
+  test("random names and types below a token read the registry once", async () => {
+    const { discovery, responder } = setUp();
+    fill(discovery, 3);
+    for (let n = 300; n < 310; n++) {
+      await Promise.all([
+        ask(responder, { name: `n${n}.${TOKEN}.${ZONE}`, type: "A" }),
+        ask(responder, { name: SERVERS, type: `TYPE${n}` }),
+      ]);
+    }
+    expect(discovery.reads).toHaveLength(1);
+  });
+
+  test("a cached answer holds no more memory than it is charged for", async () => {
+    const keep = vi.spyOn(AnswerCache.prototype, "keep");
+    onTestFinished(() => keep.mockRestore());
+    const { responder } = setUp();
+    await ask(responder, { name: ZONE, type: "SOA" });
+    expect(keep.mock.lastCall?.[0].wire.buffer.byteLength).toBe(responder.stats.bytes);
   });
 });

@@ -1,0 +1,43 @@
+/**
+ * The records of recently queried clusters. A client can miss the answer cache at will, with random names or types
+ * below a token. Such a miss must not copy the cluster between threads and build its records again.
+ */
+import { LRUCache } from "lru-cache";
+import type { Part } from "./lookup.ts";
+
+/** The estimated size in each thread. Beyond it, the least recently used cluster is dropped. */
+const BYTES_MAX = 16 * 1024 * 1024;
+/** An upper estimate for one record with its names. */
+const RECORD_BYTES = 400;
+
+interface Entry {
+  readonly generation: number;
+  readonly parts: Promise<readonly Part[]>;
+}
+
+export class RecordCache {
+  readonly #entries = new LRUCache<string, Entry>({ maxSize: BYTES_MAX });
+
+  /**
+   * Returns the cached records, or loads them once for all concurrent callers.
+   * @param generation The current generation of the key's scope (answers.ts). Entries of other generations are stale.
+   */
+  async get(key: string, generation: number, load: () => Promise<readonly Part[]>): Promise<readonly Part[]> {
+    const cached = this.#entries.get(key);
+    if (cached?.generation === generation) return cached.parts;
+    const entry = { generation, parts: load() };
+    this.#entries.set(key, entry, { size: RECORD_BYTES });
+    let records = 0;
+    try {
+      const parts = await entry.parts;
+      for (const part of parts) for (const set of part.records) records += 1 + set.data.length;
+      return parts;
+    } finally {
+      if (this.#entries.peek(key) === entry) {
+        this.#entries.delete(key);
+        // Failures and unknown tokens are not cached, so random names do not evict clusters.
+        if (records > 0) this.#entries.set(key, entry, { size: records * RECORD_BYTES });
+      }
+    }
+  }
+}
