@@ -3,6 +3,8 @@
  * the newest state, staged or durable; whoever asks sees only what is durable. Every answer, a refusal too, waits
  * until the state it was decided on is durable.
  */
+
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { customAlphabet } from "nanoid";
 import { EnvironmentError, InvariantError, RefusedError } from "../lib/errors.ts";
 import { type Logger, silentLogger } from "../lib/logger.ts";
@@ -329,6 +331,8 @@ class DiscoveryService implements Discovery {
       const last = page.at(-1);
       if (last === undefined) return;
       after = last.createdIndex;
+      // The store may be synchronous. Without this, a zone transfer would block all other requests.
+      await nextTurn();
     }
   }
 

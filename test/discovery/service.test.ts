@@ -656,3 +656,11 @@ test("a change that the store rejects fails only with the later changes of its t
     { members: [{ name: "m4" }, { name: "m6" }] },
   ]);
 });
+
+test("walking all clusters yields to other requests between pages", async () => {
+  const { discovery } = await setUp();
+  await Promise.all(Array.from({ length: 250 }, () => create(discovery)));
+  const [other, walk] = [nextTurn("other"), listOf(discovery.all()).then(() => "walk")];
+  expect(await Promise.race([other, walk])).toBe("other");
+  await walk;
+});

@@ -4,9 +4,11 @@
  * without a whole query or a byte taken.
  */
 import { createServer, type Server, type Socket } from "node:net";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { ClientPlaces } from "../../lib/client-places.ts";
 import { plainAddress } from "../../lib/networks.ts";
 import type { Meter, SlowClientBudget } from "../../lib/slow-client-budget.ts";
+import { LARGE_ANSWER_BYTES, pacer } from "../pacer.ts";
 import { FrameReader, frame } from "./framing.ts";
 import { HEADER_BYTES } from "./protocol.ts";
 import type { Reply } from "./responder.ts";
@@ -39,6 +41,9 @@ export const TCP_LIMITS: TcpLimits = {
   idleMs: 10_000,
   inFlightMax: 64,
 };
+
+/** After this many pipelined queries, a connection lets the event loop serve other clients. */
+const QUERIES_PER_TURN = 32;
 
 export interface TcpServer {
   readonly server: Server;
@@ -123,6 +128,9 @@ class Connection {
   readonly #meter: Meter | undefined;
   #reader = new FrameReader();
   #inFlight = 0;
+  #queries = 0;
+  /** True while further queries wait for the connection's next turn. */
+  #isYielding = false;
   /** No further query is taken: the client has said its last, or what makes no sense, or we are closing. */
   #last = false;
   activeAt: number = performance.now();
@@ -172,7 +180,9 @@ class Connection {
   }
 
   get #saturated(): boolean {
-    return this.#inFlight >= this.#shared.limits.inFlightMax || this.#socket.writableNeedDrain;
+    return (
+      this.#isYielding || this.#inFlight >= this.#shared.limits.inFlightMax || this.#socket.writableNeedDrain
+    );
   }
 
   /** Answers what has arrived, as far as the limits let it; called again whenever one of them eases. */
@@ -206,6 +216,21 @@ class Connection {
     const answer = this.#shared.answer(query, this.#client);
     if (answer === undefined || answer instanceof Uint8Array) this.#send(answer);
     else void this.#sendLater(answer);
+    if (answer instanceof Uint8Array && answer.length > LARGE_ANSWER_BYTES)
+      this.#yieldUntil(pacer.turn(this.#client));
+    else if (++this.#queries % QUERIES_PER_TURN === 0) this.#yieldUntil(nextTurn());
+  }
+
+  #yieldUntil(turn: Promise<void>): void {
+    this.#isYielding = true;
+    const resume = (): void => {
+      this.#isYielding = false;
+      this.#work();
+    };
+    turn.then(resume).catch((error: unknown) => {
+      this.#shared.onError(error);
+      this.destroy();
+    });
   }
 
   #send(reply: Uint8Array | undefined): void {
