@@ -1,6 +1,6 @@
 /** The latest refused registrations of each token. They are kept in memory only, so a restart clears them. */
 import { LRUCache } from "lru-cache";
-import { abbreviate } from "../lib/abbreviate.ts";
+import { truncate } from "../lib/truncate.ts";
 import type { Cluster } from "./cluster.ts";
 import { NAME_LENGTH_MAX } from "./member-value.ts";
 import type { RegisterRequest } from "./requests.ts";
@@ -47,5 +47,5 @@ export class RefusalLog {
 
 /** Refused input has passed no validation, and tools print it to terminals. */
 function printable(text: string, lengthMax: number): string {
-  return abbreviate(text, lengthMax).replaceAll(/\p{C}/gu, "\uFFFD");
+  return truncate(text, lengthMax).replaceAll(/\p{C}/gu, "\uFFFD");
 }

@@ -1,6 +1,6 @@
 /** A cluster as a person sees it: who is here, who is missing, what is unwise, and what to do next. */
 import { html } from "hono/html";
-import { abbreviate } from "../../../lib/abbreviate.ts";
+import { truncate } from "../../../lib/truncate.ts";
 import { copyable } from "../../../wire/web/copyable.ts";
 import type { Markup } from "../../../wire/web/page.ts";
 import { type Cluster, hasCome, initialCluster, isSealed, type Member, votersOf } from "../../cluster.ts";
@@ -50,7 +50,7 @@ function fitting<T>(items: readonly T[], textOf: (item: T) => string): readonly 
 }
 
 function urlsOf(member: Member): string {
-  return abbreviate(member.peerUrls.join(" "), TEXT_LENGTH_MAX);
+  return truncate(member.peerUrls.join(" "), TEXT_LENGTH_MAX);
 }
 
 function rowTextOf(member: Member): string {
@@ -107,9 +107,7 @@ function lateOf({ cluster, now }: ClusterView): Markup | undefined {
 
 function warningsList(warnings: readonly string[]): Markup | undefined {
   if (warnings.length === 0) return undefined;
-  const shown = fitting(warnings, (warning) => warning).map((warning) =>
-    abbreviate(warning, TEXT_LENGTH_MAX),
-  );
+  const shown = fitting(warnings, (warning) => warning).map((warning) => truncate(warning, TEXT_LENGTH_MAX));
   return html`<ul>${shown.map((warning) => html`<li>${warning.charAt(0).toUpperCase() + warning.slice(1)}.</li>`)}</ul>${more(warnings.length - shown.length)}`;
 }
 
