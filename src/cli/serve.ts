@@ -170,7 +170,15 @@ async function openHttp(
   const { allowCustomTokens, clientLimit } = options;
   const onCrowd = reportCrowds(logger.named("http"), metrics, clientLimit);
   const polls = createOpenPolls(clientLimit, (client) => onCrowd("polls", client));
-  const v3 = createV3Face({ discovery, clients, limiter, metrics, allowCustomTokens, polls });
+  const v3 = createV3Face({
+    logger: logger.named("grpc"),
+    discovery,
+    clients,
+    limiter,
+    metrics,
+    allowCustomTokens,
+    polls,
+  });
   const app = createApp({
     services: {
       discovery,

@@ -4,6 +4,7 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { EnvironmentError } from "../lib/errors.ts";
+import { logBug } from "../lib/log-bug.ts";
 import type { Logger } from "../lib/logger.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Store } from "./store.ts";
@@ -71,8 +72,8 @@ export class Collector {
         await nextTurn();
       }
     } catch (error) {
-      if (!(error instanceof EnvironmentError)) throw error;
-      if (!this.#stopped) this.#logger.warn("the collection of expired tokens stopped early", { error });
+      if (!(error instanceof EnvironmentError)) logBug(this.#logger, "collection of expired tokens", error);
+      else if (!this.#stopped) this.#logger.warn("the collection of expired tokens stopped early", { error });
     }
     if (retired + forgotten > 0) this.#logger.info("collected expired tokens", { retired, forgotten });
   }

@@ -6,7 +6,8 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { customAlphabet } from "nanoid";
-import { EnvironmentError, InvariantError, RefusedError } from "../lib/errors.ts";
+import { EnvironmentError, RefusedError } from "../lib/errors.ts";
+import { logBug } from "../lib/log-bug.ts";
 import { type Logger, silentLogger } from "../lib/logger.ts";
 import { throttledLog } from "../lib/throttled-log.ts";
 import type { Cluster, MemberId, Token } from "./cluster.ts";
@@ -263,7 +264,6 @@ class DiscoveryService implements Discovery {
       const after = isCluster(before) ? loseAnswer(before, id, createdIndex) : undefined;
       if (after !== undefined) this.#stageSave(entry, after, this.#commits.nextIndex - 1);
     }).catch((error: unknown) => {
-      if (error instanceof InvariantError) throw error;
       this.#logger.warn("could not note that an answer was lost", { token: tokenHash(token), id, error });
     });
   }
@@ -458,8 +458,7 @@ class DiscoveryService implements Discovery {
       try {
         listener(change);
       } catch (error) {
-        if (error instanceof InvariantError) throw error;
-        this.#logger.error("a listener failed on a change", { error });
+        logBug(this.#logger, "notification of a change", error);
       }
     }
   }

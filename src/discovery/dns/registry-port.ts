@@ -21,7 +21,7 @@ export type RegistryResult =
   /** The registry could not be read; it has been logged. */
   | { readonly type: "failure"; readonly id: number };
 
-/** Answers one call. @param onError Told why the registry could not be read; throws what must stop the process. */
+/** Answers one call. @param onError Told why the registry could not be read. */
 export async function answerCall(
   port: Pick<Worker, "postMessage">,
   call: RegistryCall,

@@ -50,20 +50,29 @@ export function createServingResponder(
   return responder;
 }
 
-/** @param onError Told why there was no answer; throws what must stop the process. */
+/** @param onError Called with the exception behind each SERVFAIL. */
 export function respondAlways(
   responder: Pick<Responder, "respond">,
   onError: (error: unknown) => void,
 ): Respond {
-  return (message, context) => {
-    const reply = responder.respond(message, context);
-    if (!(reply instanceof Promise)) return reply;
-    return reply.catch((error: unknown) => {
-      onError(error);
-      const query = readQuery(message);
-      return query === undefined ? undefined : bareReply(query, message, RCODE.SERVFAIL);
-    });
+  const fail = (message: Uint8Array, error: unknown): Reply => {
+    onError(error);
+    return serverFailure(message);
   };
+  return (message, context) => {
+    try {
+      const reply = responder.respond(message, context);
+      return reply instanceof Promise ? reply.catch((error: unknown) => fail(message, error)) : reply;
+    } catch (error) {
+      return fail(message, error);
+    }
+  };
+}
+
+/** Returns SERVFAIL for a query, and nothing for any other message. */
+export function serverFailure(message: Uint8Array): Reply {
+  const query = readQuery(message);
+  return query === undefined ? undefined : bareReply(query, message, RCODE.SERVFAIL);
 }
 
 const UDP: QueryContext = { transport: "udp" };

@@ -4,7 +4,8 @@
  */
 import { networkInterfaces } from "node:os";
 import { must } from "../../lib/assert.ts";
-import { InvariantError } from "../../lib/errors.ts";
+import { EnvironmentError } from "../../lib/errors.ts";
+import { logBug } from "../../lib/log-bug.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { createNetworks } from "../../lib/networks.ts";
 import type { SlowClientBudget } from "../../lib/slow-client-budget.ts";
@@ -26,7 +27,13 @@ import {
 } from "./responder.ts";
 import { type AnswerStream, createTcpServer, TCP_LIMITS, type TcpServer } from "./server-tcp.ts";
 import { createUdpServer, type UdpServer } from "./server-udp.ts";
-import { createDatagramAnswer, createServingResponder, type Respond, respondAlways } from "./serving.ts";
+import {
+  createDatagramAnswer,
+  createServingResponder,
+  type Respond,
+  respondAlways,
+  serverFailure,
+} from "./serving.ts";
 import { snapshotting } from "./snapshot.ts";
 import { createTransfers } from "./transfer.ts";
 import { CAN_SHARE_PORTS, startUdpThreads, type UdpThreads, type UdpThreadsOptions } from "./udp-threads.ts";
@@ -113,8 +120,9 @@ export async function startDns(options: DnsOptions): Promise<DnsServer> {
   const logger = options.logger.named("dns/start");
   const failed = throttledLog((msg, fields) => logger.error(msg, fields));
   const onError = (error: unknown): void => {
-    if (error instanceof InvariantError) throw error;
-    failed("failed to answer DNS queries", { error });
+    const isExpected = error instanceof EnvironmentError || (error instanceof Error && "syscall" in error);
+    if (isExpected) failed("failed to answer DNS queries", { error });
+    else logBug(logger, "DNS query", error);
   };
   const scopes = createScopes(randomSeed());
   const settings = { zones, allowedDomains, clientPort, nameServers, nameServerAddresses, scopes };
@@ -125,7 +133,12 @@ export async function startDns(options: DnsOptions): Promise<DnsServer> {
   const streams = { tcp: 0, https: 0 };
   const answerTcp: AnswerStream = (query, from) => {
     streams.tcp++;
-    return transfers.answer(query, from) ?? respond(query, TCP);
+    try {
+      return transfers.answer(query, from) ?? respond(query, TCP);
+    } catch (error) {
+      onError(error);
+      return serverFailure(query);
+    }
   };
 
   // Closed in reverse order: the responder last.

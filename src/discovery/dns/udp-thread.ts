@@ -4,7 +4,7 @@
  */
 import { parentPort, workerData } from "node:worker_threads";
 import { must } from "../../lib/assert.ts";
-import { messageOf } from "../../lib/errors.ts";
+import { EnvironmentError, messageOf } from "../../lib/errors.ts";
 import { bindUdp, codeOf } from "./bind.ts";
 import { RemoteRegistry } from "./registry-port.ts";
 import { createUdpServer } from "./server-udp.ts";
@@ -21,7 +21,9 @@ const say = (message: ThreadMessage): void => port.postMessage(message);
 const registry = new RemoteRegistry(port, index);
 const responder = createServingResponder(settings, registry);
 // Why the registry could not be read is in the log already, by the thread that tried.
-const respond = respondAlways(responder, () => {});
+const respond = respondAlways(responder, (error) => {
+  if (!(error instanceof EnvironmentError)) say({ type: "bug", error });
+});
 const counts = {
   get queries(): number {
     return stats[STAT.queries] ?? 0;

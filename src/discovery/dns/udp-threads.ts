@@ -37,6 +37,8 @@ export type ThreadMessage =
   | RegistryCall
   | { readonly type: "listening" }
   | { readonly type: "failed"; readonly code: string; readonly message: string }
+  /** An unexpected exception failed one query. */
+  | { readonly type: "bug"; readonly error: unknown }
   /** Of a socket, while it serves. */
   | { readonly type: "error"; readonly message: string };
 
@@ -126,6 +128,9 @@ function listenOnThread(
       case "failed":
         listening.reject(new EnvironmentError(message.code, message.message));
         break;
+      case "bug":
+        onError(message.error);
+        break;
       case "error":
         onError(new EnvironmentError("socket", message.message));
         break;
@@ -133,7 +138,7 @@ function listenOnThread(
         message satisfies never;
     }
   });
-  // Nothing throws there but our own bugs, and those stop the process.
+  // The thread catches the exceptions of queries. If it dies anyway, the process stops so that it can be restarted.
   worker.on("error", (error) => {
     throw error;
   });

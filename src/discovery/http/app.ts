@@ -40,7 +40,7 @@ export function createApp({ services, dnsQuery, accessLog }: AppOptions): App {
       try {
         response = await handler(c);
       } catch (error) {
-        response = endpoint === "token" ? tokenFailure(services, c, error) : plainFailure(services, error);
+        response = endpoint === "token" ? tokenFailure(services, c, error) : plainFailure(services, c, error);
       }
       const isPoll = endpoint === "token" && c.req.raw.url.includes("wait=true");
       metrics.answered(endpoint, c.req.method, response.status, isPoll ? undefined : startedAt);

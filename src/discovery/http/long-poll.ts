@@ -4,8 +4,8 @@
  */
 import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
 import { unreachable } from "../../lib/assert.ts";
-import { InvariantError } from "../../lib/errors.ts";
 import type { WaitOutcome } from "../discovery.ts";
+import { logFailure } from "../log-failure.ts";
 import type { HttpContext, HttpServices } from "./context.ts";
 import { connectionOf } from "./context.ts";
 import { breakOff } from "./delivery.ts";
@@ -100,8 +100,7 @@ async function outcomeOf(
   try {
     return await discovery.wait(request);
   } catch (error) {
-    if (error instanceof InvariantError) throw error;
-    logger.error("a long poll could not read the registry", { error });
+    logFailure(logger, "GET /TOKEN?wait=true", error);
     await delay(UNREADABLE_PAUSE_MS, undefined, { signal: request.signal }).catch(() => undefined);
     return { type: "quiet", index: discovery.index };
   }

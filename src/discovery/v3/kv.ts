@@ -1,6 +1,7 @@
 /** Range and Put of etcd's KV service, over the registry. What a Put means is the rules' to say. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { latin1Of } from "../../lib/latin1.ts";
+import type { Logger } from "../../lib/logger.ts";
 import { utf8Decode } from "../../lib/utf8.ts";
 import type { Call } from "../../wire/grpc/service.ts";
 import type { PutRequest, PutResponse, RangeRequest, RangeResponse } from "../../wire/proto/gen/rpc.ts";
@@ -11,6 +12,7 @@ import { isMintedToken } from "../domain-name.ts";
 import type { ClientAddresses } from "../http/client-address.ts";
 import type { ChangeLimiter } from "../http/limits.ts";
 import type { HttpMetrics } from "../http/metrics.ts";
+import { logFailure } from "../log-failure.ts";
 import { isLarge, pacer } from "../pacer.ts";
 import { refuse } from "../refusal.ts";
 import { refuseGone } from "../registry.ts";
@@ -23,6 +25,7 @@ import { NOT_WRITABLE, OUTSIDE, rpcErrorOf } from "./refusals.ts";
 
 export interface RegistryKvServices {
   readonly discovery: Discovery;
+  readonly logger: Logger;
   readonly clients: ClientAddresses;
   /** undefined: no limit. */
   readonly limiter: ChangeLimiter | undefined;
@@ -57,7 +60,7 @@ export class RegistryKv {
       const pairs = found.type === "live" ? pairsIn(found.cluster, range) : [];
       return answerRange(pairs, request, headerAt(found.index));
     } catch (error) {
-      throw rpcErrorOf(error);
+      throw rpcErrorOf(error, () => logFailure(this.#services.logger, call.path, error));
     }
   }
 
@@ -82,7 +85,7 @@ export class RegistryKv {
       const header = headerAt(this.#services.discovery.index);
       return { header, prevKv: before && keyValueOf(before) };
     } catch (error) {
-      throw rpcErrorOf(error);
+      throw rpcErrorOf(error, () => logFailure(this.#services.logger, call.path, error));
     }
   }
 

@@ -34,14 +34,17 @@ const BY_CODE: Readonly<Record<RefusalCode, Code>> = {
   too_many_removals: Code.failedPrecondition,
 };
 
-/** @throws What is neither a refusal nor the machine's: a bug of ours. */
-export function rpcErrorOf(error: unknown): RpcError {
+/** @param onFailure Called with any error that is not a refusal, such as a full disk or a bug. */
+export function rpcErrorOf(error: unknown, onFailure: (error: unknown) => void): RpcError {
   if (error instanceof RpcError) return error;
   if (error instanceof RefusedError && isRefusalCode(error.code)) {
     return new RpcError(BY_CODE[error.code], error.message);
   }
-  if (error instanceof EnvironmentError) return new RpcError(Code.unavailable, clientMessageOf(error));
-  throw error;
+  onFailure(error);
+  return new RpcError(
+    error instanceof EnvironmentError ? Code.unavailable : Code.internal,
+    clientMessageOf(error),
+  );
 }
 
 export const OUTSIDE: RpcError = new RpcError(

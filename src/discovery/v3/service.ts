@@ -20,6 +20,7 @@ import {
 import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
 import { TOO_MANY_WAIT } from "../http/limits.ts";
 import type { OpenPolls } from "../http/open-polls.ts";
+import { logFailure } from "../log-failure.ts";
 import { RegistryKv, type RegistryKvServices } from "./kv.ts";
 import { ONLY_DISCOVERY } from "./refusals.ts";
 import { WatchStream } from "./watch-stream.ts";
@@ -60,7 +61,8 @@ export function createV3Face(services: V3Services): V3Face {
       "/etcdserverpb.Watch/Watch",
       bidiStream(decodeWatchRequest, encodeWatchResponse, (stream) => {
         const { discovery, clients, polls } = services;
-        const open = new WatchStream(stream, { discovery, watches, onClose: () => forget?.() });
+        const onFailure = (error: unknown): void => logFailure(services.logger, stream.call.path, error);
+        const open = new WatchStream(stream, { discovery, watches, onFailure, onClose: () => forget?.() });
         // As a service that stops does: the client connects again, and misses nothing.
         const end = (): void => open.fail(RPC_ERRORS.stopped);
         const forget = polls.add(clients.addressOfCall(stream.call), end);

@@ -33,6 +33,7 @@ const NO_ID = -1;
 export interface WatchStreamOptions {
   readonly discovery: Discovery;
   readonly watches: Watches;
+  readonly onFailure: (error: unknown) => void;
   /** The stream is over, whoever ended it. */
   readonly onClose: () => void;
 }
@@ -90,7 +91,7 @@ export class WatchStream {
           this.#isCreating = false;
           this.#regulate();
         })
-        .catch((error: unknown) => this.fail(rpcErrorOf(error)));
+        .catch((error: unknown) => this.fail(rpcErrorOf(error, this.#options.onFailure)));
     } else if (cancelRequest !== undefined) {
       const { watchId } = cancelRequest;
       const watch = this.#watches.get(watchId);
@@ -154,7 +155,7 @@ export class WatchStream {
       if (this.#watches.get(watch.id) === watch)
         watch.resume(found.type === "live" ? found.cluster : undefined);
     };
-    look().catch((error: unknown) => this.fail(rpcErrorOf(error)));
+    look().catch((error: unknown) => this.fail(rpcErrorOf(error, this.#options.onFailure)));
   }
 
   #tellProgress(): void {

@@ -73,7 +73,7 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
   const limiter = createChangeLimiter(options.rateLimit ?? 0);
   const metrics = createHttpMetrics(discovery);
   const allowCustomTokens = options.allowCustomTokens ?? true;
-  const v3 = createV3Face({ discovery, clients, limiter, metrics, allowCustomTokens, polls });
+  const v3 = createV3Face({ logger, discovery, clients, limiter, metrics, allowCustomTokens, polls });
   const app = createApp({
     services: {
       discovery,

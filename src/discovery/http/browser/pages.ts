@@ -1,10 +1,10 @@
 /** What browsers get: the front page, clusters that keep themselves up to date, and refusals with the way out. */
 import { html } from "hono/html";
-import { InvariantError } from "../../../lib/errors.ts";
 import { wantedBy } from "../../../wire/web/ask.ts";
 import { EventStreams, type View } from "../../../wire/web/event-stream.ts";
 import { type Link, type Markup, pageResponse } from "../../../wire/web/page.ts";
 import type { Found } from "../../discovery.ts";
+import { logFailure } from "../../log-failure.ts";
 import { pacer } from "../../pacer.ts";
 import type { HttpContext, HttpHandler, HttpServices } from "../context.ts";
 import type { KeyName } from "../key-path.ts";
@@ -49,10 +49,7 @@ export function createBrowserPages(services: HttpServices): BrowserPages {
     streamsMax: STREAMS_MAX,
     topicStreamsMax: CLUSTER_STREAMS_MAX,
     refreshMs: REFRESH_MS,
-    onError(error) {
-      if (error instanceof InvariantError) throw error;
-      logger.warn("an open page could not be brought up to date", { error });
-    },
+    onError: (error) => logFailure(logger, "update of an open page", error),
   });
   discovery.onChange(({ before, after }) => {
     const token = (after ?? before)?.token;
