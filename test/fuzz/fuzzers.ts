@@ -10,6 +10,8 @@ export type Fuzzer = (seed: number) => Promise<number>;
 /** Each fuzzer is loaded on first use, so that `--only` does not load the others. */
 export const FUZZERS: Readonly<Record<string, Fuzzer>> = {
   http2: async (seed) => (await import("./http2.ts")).fuzzHttp2(seed),
+  dns: async (seed) => (await import("./dns.ts")).fuzzDns(seed),
+  tokens: async (seed) => (await import("./tokens.ts")).fuzzTokens(seed),
   json: async (seed) => (await import("./json.ts")).fuzzJson(seed),
   "v3-calls": async (seed) => (await import("./v3-calls.ts")).fuzzV3Calls(seed),
 };

@@ -361,3 +361,12 @@ describe("the work for a question is bounded", () => {
     expect(keep.mock.lastCall?.[0].wire.buffer.byteLength).toBe(responder.stats.bytes);
   });
 });
+
+test("memory does not grow with the names asked for", async () => {
+  const { responder } = setUp();
+  for (let i = 0; i < 100_000; i++) {
+    await responder.respond(query({ name: `n${i}.discovery.internal`, type: "A" }), { transport: "udp" });
+  }
+  // 8192 places are for names that do not exist, with some 130 bytes each.
+  expect(responder.stats.bytes).toBeLessThan(8192 * 150);
+});

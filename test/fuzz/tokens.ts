@@ -1,0 +1,164 @@
+/**
+ * Runs random token operations over v2 and v3, several to a batch, against the SQLite store. Ids, names and URLs come
+ * from small pools, so they collide often. No request may fail unexpectedly, and memory must agree with the store.
+ */
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { isSealed, type Token, votersOf } from "../../src/discovery/cluster.ts";
+import type { Discovery } from "../../src/discovery/discovery.ts";
+import { type App, createApp } from "../../src/discovery/http/app.ts";
+import { createClientAddresses } from "../../src/discovery/http/client-address.ts";
+import { createHttpMetrics } from "../../src/discovery/http/metrics.ts";
+import { createOpenPolls } from "../../src/discovery/http/open-polls.ts";
+import { createPublicUrls } from "../../src/discovery/http/public-url.ts";
+import { memberIdOf } from "../../src/discovery/member-id.ts";
+import { createDiscovery } from "../../src/discovery/service.ts";
+import { openSqliteStore } from "../../src/discovery/stores/sqlite.ts";
+import { RegistryKv } from "../../src/discovery/v3/kv.ts";
+import { tokenOfV3Name } from "../../src/discovery/v3-name.ts";
+import { createLogger, type Logger } from "../../src/lib/logger.ts";
+import type { Call } from "../../src/wire/grpc/service.ts";
+import { newPutRequest, newRangeRequest } from "../../src/wire/proto/gen/rpc.ts";
+import { RpcError } from "../../src/wire/proto/rpc-error.ts";
+import { BASE_URL, HOUR_MS, NOW } from "../discovery/make.ts";
+import { Random } from "../sim/random.ts";
+
+const TOKENS = 60;
+const BATCHES_PER_TOKEN = 5;
+const BATCH_OPERATIONS = 5;
+const CUSTOM_NAME = "custom";
+const PEER_URLS = [
+  "http://10.0.0.1:2380",
+  "https://[fd00::2]:2380",
+  "http://c.test:2380",
+  "http://localhost:2380",
+];
+const ODD_TEXT = ["", "=", ",", "%", "\0", "é", "😀", "<'", "[", ":", "x".repeat(300), ",m0=http://d.test:1"];
+
+interface Service {
+  readonly discovery: Discovery;
+  readonly app: App;
+  readonly kv: RegistryKv;
+}
+
+export async function fuzzTokens(seed: number): Promise<number> {
+  const random = new Random(seed);
+  const folder = mkdtempSync(join(tmpdir(), "quorate-fuzz-"));
+  const problems: string[] = [];
+  const logger = createLogger("warn", (line) => problems.push(line));
+  let [time, minted] = [NOW, 0];
+  const store = await openSqliteStore(join(folder, "registry.db"));
+  const discovery = await createDiscovery({
+    store,
+    logger,
+    now: () => time,
+    monotonicNow: () => time,
+    mintToken: () => String(minted++).padStart(32, "0") as Token,
+    tokenTtlMs: HOUR_MS,
+    gcIntervalMs: 0,
+  });
+  try {
+    const service = serviceOf(discovery, logger);
+    for (let n = 0; n < TOKENS; n++) {
+      const name = random.chance(300) ? CUSTOM_NAME : await mint(service, random);
+      for (let batch = 0; batch < BATCHES_PER_TOKEN; batch++) {
+        await Promise.all(Array.from({ length: BATCH_OPERATIONS }, () => operate(service, random, name)));
+        assert.deepEqual(problems, []);
+        if (random.chance(30)) time += HOUR_MS;
+        const found = await discovery.find(tokenOfV3Name(name));
+        if (found.type !== "live") continue;
+        const { cluster } = found;
+        assert.deepEqual(await store.load(cluster.token), cluster);
+        assert.equal(isSealed(cluster), cluster.members.length >= cluster.size);
+        const names = votersOf(cluster).map((member) => member.name);
+        assert.deepEqual([...new Set(names)], names);
+      }
+    }
+  } finally {
+    await discovery.close();
+    rmSync(folder, { recursive: true });
+  }
+  return TOKENS * BATCHES_PER_TOKEN * BATCH_OPERATIONS;
+}
+
+function serviceOf(discovery: Discovery, logger: Logger): Service {
+  const clients = createClientAddresses([]);
+  const services = {
+    discovery,
+    logger,
+    clients,
+    metrics: createHttpMetrics(discovery),
+    urls: createPublicUrls(undefined, clients, BASE_URL),
+    limiter: undefined,
+    polls: createOpenPolls(0, () => {}),
+    waitTimeoutMs: 1,
+    allowCustomTokens: true,
+    offer: { maxSize: 100, allowedDomains: [] },
+    recordsOf: () => [],
+  };
+  return { discovery, app: createApp({ services }), kv: new RegistryKv(services) };
+}
+
+async function mint({ discovery }: Service, random: Random): Promise<string> {
+  const size = random.between(1, 3);
+  const declared = PEER_URLS.slice(0, random.between(0, size)).map((peerUrl, n) => ({
+    name: `m${n}`,
+    peerUrl,
+  }));
+  return (await discovery.create({ size, declared, baseUrl: BASE_URL })).token;
+}
+
+function memberValue(random: Random, peerUrl: string): string {
+  const value = `m${random.chance(800) ? PEER_URLS.indexOf(peerUrl) : 0}=${peerUrl}`;
+  const at = random.between(0, value.length);
+  return random.chance(100) ? value.slice(0, at) + random.pick(ODD_TEXT) + value.slice(at) : value;
+}
+
+/** Runs one random operation on the token with this v3 name. */
+async function operate({ app, kv }: Service, random: Random, name: string): Promise<void> {
+  const key = `/_etcd/registry/${name}`;
+  const url = name === CUSTOM_NAME ? `${BASE_URL}/v2/keys${key}` : `${BASE_URL}/${name}`;
+  const peerUrl = random.pick(PEER_URLS);
+  const id = random.pick([
+    "abc",
+    memberIdOf([peerUrl], url),
+    memberIdOf([peerUrl], name),
+    memberIdOf([random.pick(PEER_URLS)], name),
+  ]);
+  const [value, size] = [memberValue(random, peerUrl), String(random.below(4))];
+  // A canceled call makes the service record a lost answer.
+  const call = { remoteAddress: `192.0.2.${random.below(2)}:1`, isCanceled: random.chance(200) } as Call;
+  const http = async (path: string, init?: RequestInit): Promise<void> => {
+    const response = await app.request(url + path, init);
+    assert.ok(response.status < 500, await response.text());
+  };
+  const putV2 = (path: string, text: string) =>
+    http(path, { method: "PUT", body: new URLSearchParams({ value: text }) });
+  const putV3 = (path: string, text: string) =>
+    kv.put(newPutRequest({ key: Buffer.from(key + path), value: Buffer.from(text), prevKv: true }), call);
+  const registrations = [() => putV2(`/${id}`, value), () => putV3(`/members/${id}`, value)];
+  const others = [
+    () => putV2("/_config/size", size),
+    () => putV3("/_config/size", size),
+    () => http(random.chance(200) ? "" : `/${id}`, { method: "DELETE" }),
+    () => http(random.pick(["?sorted=true", "?status", `/${id}`])),
+    () => http("", { headers: { Accept: "text/html" } }),
+    () =>
+      kv.range(
+        newRangeRequest({
+          key: Buffer.from(`${key}/`),
+          rangeEnd: Buffer.from(`${key}0`),
+          sortTarget: random.below(6),
+          limit: random.below(3),
+        }),
+        call,
+      ),
+  ];
+  try {
+    await random.pick<() => Promise<unknown>>(random.chance(650) ? registrations : others)();
+  } catch (error) {
+    if (!(error instanceof RpcError)) throw error;
+  }
+}
