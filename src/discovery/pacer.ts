@@ -82,7 +82,7 @@ export class Pacer {
   }
 }
 
-/** HTTP, gRPC and DNS share one event loop, so they share one pacer. */
+/** The pacer of HTTP and gRPC. DNS has its own, so that a flood of queries does not delay pages. */
 export const pacer: Pacer = new Pacer();
 
 /** Returns whether answers that list this cluster's members must wait for the pacer. */

@@ -8,7 +8,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { ClientPlaces } from "../../lib/client-places.ts";
 import { plainAddress } from "../../lib/networks.ts";
 import type { Meter, SlowClientBudget } from "../../lib/slow-client-budget.ts";
-import { LARGE_ANSWER_BYTES, pacer } from "../pacer.ts";
+import { LARGE_ANSWER_BYTES, Pacer } from "../pacer.ts";
 import { FrameReader, frame } from "./framing.ts";
 import { HEADER_BYTES } from "./protocol.ts";
 import type { Reply } from "./responder.ts";
@@ -44,6 +44,8 @@ export const TCP_LIMITS: TcpLimits = {
 
 /** After this many pipelined queries, a connection lets the event loop serve other clients. */
 const QUERIES_PER_TURN = 32;
+/** After this many queries that missed the answer cache, a connection waits for the pacer. */
+const MISSES_PER_TURN = 16;
 
 export interface TcpServer {
   readonly server: Server;
@@ -53,6 +55,7 @@ export interface TcpServer {
 }
 
 interface Shared {
+  readonly pacer: Pacer;
   readonly limits: TcpLimits;
   readonly answer: AnswerStream;
   readonly onError: (error: unknown) => void;
@@ -68,7 +71,7 @@ export function createTcpServer(
 ): TcpServer {
   const connections = new Set<Connection>();
   const clients = new ClientPlaces(limits.connectionsPerClientMax);
-  const shared: Shared = { limits, answer, onError, connections };
+  const shared: Shared = { limits, answer, onError, connections, pacer: new Pacer() };
 
   const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
     const client = plainAddress(socket.remoteAddress ?? "");
@@ -129,6 +132,7 @@ class Connection {
   #reader = new FrameReader();
   #inFlight = 0;
   #queries = 0;
+  #cacheMisses = 0;
   /** True while further queries wait for the connection's next turn. */
   #isYielding = false;
   /** No further query is taken: the client has said its last, or what makes no sense, or we are closing. */
@@ -216,8 +220,11 @@ class Connection {
     const answer = this.#shared.answer(query, this.#client);
     if (answer === undefined || answer instanceof Uint8Array) this.#send(answer);
     else void this.#sendLater(answer);
-    if (answer instanceof Uint8Array && answer.length > LARGE_ANSWER_BYTES)
-      this.#yieldUntil(pacer.turn(this.#client));
+    const isExpensive =
+      answer instanceof Uint8Array
+        ? answer.length > LARGE_ANSWER_BYTES
+        : ++this.#cacheMisses % MISSES_PER_TURN === 0;
+    if (isExpensive) this.#yieldUntil(this.#shared.pacer.turn(this.#client));
     else if (++this.#queries % QUERIES_PER_TURN === 0) this.#yieldUntil(nextTurn());
   }
 

@@ -272,13 +272,14 @@ test("unread replies count against the slow-client budget", async () => {
   onTestFinished(() => void socket.destroy());
   await once(tcp.server, "connection");
   socket.write(Buffer.concat(Array.from({ length: 1000 }, (_, at) => withLength(numbered(at)))));
-  await expect.poll(() => tcp.connections, { timeout: 30_000 }).toBe(0);
+  await expect.poll(() => tcp.connections).toBe(0);
 });
 
 test.each([
-  [16, 32],
-  [9000, 2],
-])("a pipelining client gets answers of %i bytes at most %i at a time", async (bytes, limit) => {
+  ["small", 32],
+  ["uncached", 16],
+  ["large", 2],
+])("a pipelining client gets %s answers at most %i at a time", async (kind, limit) => {
   let [inThisTurn, most] = [0, 0];
   const server = await serve(() => {
     if (inThisTurn++ === 0)
@@ -286,7 +287,7 @@ test.each([
         inThisTurn = 0;
       });
     most = Math.max(most, inThisTurn);
-    return numbered(0, bytes);
+    return kind === "uncached" ? Promise.resolve(numbered(0)) : numbered(0, kind === "large" ? 9000 : 16);
   });
   const client = await server.open();
   client.write(...Array.from({ length: 100 }, (_value, i) => numbered(i)));
