@@ -8,6 +8,7 @@ import { EnvironmentError, RefusedError, UsageError } from "../lib/errors.ts";
 import { loadLate } from "../lib/installation.ts";
 import { createLogger, type Logger } from "../lib/logger.ts";
 import { VERSION } from "../lib/version.ts";
+import { logClockJumps } from "../lib/wall-clock.ts";
 import { type BootstrapTools, proxyPeerUrls } from "../node/bootstrap/bootstrap.ts";
 import { describeNodeFlags, readNodeConfig } from "../node/config/node.ts";
 import type { NodeConfig } from "../node/config/node-config.ts";
@@ -56,6 +57,7 @@ export const node: Command = {
     }
     const logger = log.logger.named(CALLER);
     tellWarningsOfRuntime(logger);
+    logClockJumps(logger);
     logger.info("Running: ", { args: ["quorate", "node", ...argv] });
     const code = await runNode(config, log);
     await log.close();

@@ -7,6 +7,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { customAlphabet } from "nanoid";
 import { EnvironmentError, RefusedError } from "../lib/errors.ts";
+import type { ExpiryClock } from "../lib/expiry-clock.ts";
 import { logBug } from "../lib/log-bug.ts";
 import { type Logger, silentLogger } from "../lib/logger.ts";
 import { throttledLog } from "../lib/throttled-log.ts";
@@ -22,7 +23,7 @@ import type {
   WaitRequest,
 } from "./discovery.ts";
 import { labelOfToken, tokenOfLabel } from "./domain-name.ts";
-import { ExpiryClock } from "./expiry-clock.ts";
+import { createExpiryClock } from "./expiry-clock.ts";
 import { Collector } from "./gc.ts";
 import { GroupCommit } from "./group-commit.ts";
 import { answerFromHistory } from "./history.ts";
@@ -119,12 +120,14 @@ class DiscoveryService implements Discovery {
     };
     this.#mintToken = options.mintToken ?? (() => mintHex() as Token);
     this.#logger = (options.logger ?? silentLogger).named("discovery/service");
-    this.#clock = new ExpiryClock({
-      systemNow: options.now ?? Date.now,
-      monotonicNow: options.monotonicNow ?? (() => performance.now()),
-      savedTime,
-      logger: this.#logger,
-    });
+    this.#clock = createExpiryClock(
+      {
+        systemNow: options.now ?? Date.now,
+        monotonicNow: options.monotonicNow ?? (() => performance.now()),
+        savedTime,
+      },
+      this.#logger,
+    );
     this.#saveTimer = setInterval(() => void this.saveTime(), SAVE_TIME_INTERVAL_MS).unref();
     this.#logFailedBatch = throttledLog((msg, fields) => this.#logger.error(msg, fields));
     this.#tokens = new Tokens((token) => options.store.load(token));

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { EnvironmentError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
+import { wallClock } from "../../lib/wall-clock.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Request } from "../../wire/proto/request.ts";
 import { RPC_ERRORS, type RpcError } from "../../wire/proto/rpc-error.ts";
@@ -67,7 +68,7 @@ type AskVersions = (
 
 /** For `Replica.setTime`, and its start. */
 export function currentTime(): Now {
-  return { monotonicMs: performance.now(), wall: BigInt(Date.now()) * 1_000_000n };
+  return { monotonicMs: performance.now(), wall: BigInt(wallClock.read().earliest) * 1_000_000n };
 }
 
 export class Engine {

@@ -25,7 +25,7 @@ import type { Gate } from "./auth/gate.ts";
 import { type KeyMethod, type KeyRequest, parseKeyRequest } from "./key-request.ts";
 import { watchKey } from "./key-watch.ts";
 import { type NodePort } from "./node-port.ts";
-import { nowNanoseconds } from "./now.ts";
+import { nowNanoseconds, ttlStartNanoseconds } from "./now.ts";
 
 export const KEYS_PREFIX = "/v2/keys";
 const USERS_ROOT = "/1";
@@ -96,7 +96,7 @@ export function createKeys({ node, gate, metrics, share, logger }: KeysOptions):
       method,
       cleanPath(USERS_ROOT + key),
       form === undefined ? query : joinParameters(form, query),
-      nowNanoseconds,
+      ttlStartNanoseconds,
     );
     if (parsed instanceof V2Error) {
       send(refuse(parsed));

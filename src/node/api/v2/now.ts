@@ -1,6 +1,12 @@
 /** The clock that expirations are computed by. */
+import { wallClock } from "../../../lib/wall-clock.ts";
 
 /** Nanoseconds since 1970, as fine as the machine tells. */
 export function nowNanoseconds(): bigint {
-  return BigInt(Date.now()) * 1_000_000n;
+  return BigInt(wallClock.read().earliest) * 1_000_000n;
+}
+
+/** The time at which a new TTL starts. It differs from `nowNanoseconds` only just after a jump of the clock. */
+export function ttlStartNanoseconds(): bigint {
+  return BigInt(wallClock.read().latest) * 1_000_000n;
 }

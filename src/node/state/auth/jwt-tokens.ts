@@ -8,6 +8,7 @@ import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { LRUCache } from "lru-cache";
 import { EnvironmentError, messageOf, UsageError } from "../../../lib/errors.ts";
+import { wallClock } from "../../../lib/wall-clock.ts";
 import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
 import type { Caller } from "./caller.ts";
 import type { JwtOptions } from "./token-flag.ts";
@@ -50,12 +51,13 @@ export function openJwtTokens({ signMethod, publicKeyFile, privateKeyFile, ttlMs
   const right = new LRUCache<string, Remembered>({ max: REMEMBERED_MAX });
 
   const verify = async (token: string): Promise<Caller> => {
-    const { payload } = await jwtVerify(token, keys.verify, { algorithms: [signMethod] }).catch(
-      (error: unknown) => {
-        if (error instanceof errors.JOSEError) throw RPC_ERRORS.invalidAuthToken;
-        throw error;
-      },
-    );
+    const { payload } = await jwtVerify(token, keys.verify, {
+      algorithms: [signMethod],
+      currentDate: new Date(wallClock.read().earliest),
+    }).catch((error: unknown) => {
+      if (error instanceof errors.JOSEError) throw RPC_ERRORS.invalidAuthToken;
+      throw error;
+    });
     const { username, revision, exp } = payload;
     if (typeof username !== "string" || typeof revision !== "number") throw RPC_ERRORS.invalidAuthToken;
     const caller = { username, authRevision: Math.trunc(revision) };
@@ -68,13 +70,13 @@ export function openJwtTokens({ signMethod, publicKeyFile, privateKeyFile, ttlMs
       if (keys.sign === undefined) throw RPC_ERRORS.verifyOnly;
       const token = await new SignJWT({ username, revision: authRevision })
         .setProtectedHeader({ alg: signMethod, typ: "JWT" })
-        .setExpirationTime(Math.floor((Date.now() + ttlMs) / 1000))
+        .setExpirationTime(Math.floor((wallClock.read().latest + ttlMs) / 1000))
         .sign(keys.sign);
       return token;
     },
     callerOf(token) {
       const known = right.get(token);
-      return known !== undefined && known.expiry > Date.now() ? known.caller : verify(token);
+      return known !== undefined && known.expiry > wallClock.read().earliest ? known.caller : verify(token);
     },
   };
 }

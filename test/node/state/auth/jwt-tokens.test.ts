@@ -51,6 +51,7 @@ function open(signMethod: string, given: Given = {}): JwtTokens {
 
 afterEach(() => {
   vi.useRealTimers();
+  vi.restoreAllMocks();
 });
 
 test.each(["RS256", "RS512", "PS384", "ES256", "HS256", "HS512"])(
@@ -72,6 +73,9 @@ test.each(["RS256", "RS512", "PS384", "ES256", "HS256", "HS512"])(
 
 test("a token is good until it expires, remembered or not", async () => {
   vi.useFakeTimers({ toFake: ["Date"] });
+  // Time passes on both clocks. A change of the date alone would be a jump.
+  const origin = Date.now() - performance.now();
+  vi.spyOn(performance, "now").mockImplementation(() => Date.now() - origin);
   const tokens = open("HS256", { ttlMs: 10_000 });
   const token = await tokens.sign("alice", 1);
   await tokens.callerOf(token);

@@ -1,0 +1,61 @@
+/**
+ * The time by which tokens and keys expire. Expiry cannot be undone, so a jump of the system clock is accepted only after it
+ * has lasted. Until then two times are possible: the system time, and the time counted on from before the jump.
+ */
+
+/** All three are milliseconds since 1970, and equal unless a jump is pending. */
+export interface ClockReading {
+  /** The earlier of the possible times. Tokens expire by this time. */
+  readonly earliest: number;
+  /** The later of the possible times. The life of a new token starts at this time. */
+  readonly latest: number;
+  /** The time without the pending jump. The next start continues from this time. */
+  readonly trusted: number;
+}
+
+export interface ExpiryClockOptions {
+  readonly systemNow: () => number;
+  readonly monotonicNow: () => number;
+  /** The last trusted time of the previous run. Downtime looks like a jump forward and is treated as one. */
+  readonly savedTime: number | undefined;
+  /** Smaller steps of the system clock are accepted at once. */
+  readonly toleranceMs: number;
+  /** How long a larger jump must last before it is accepted. */
+  readonly settlesMs: number;
+  /** Called once for each jump, with its size. */
+  readonly onJump: (differenceMs: number) => void;
+}
+
+export class ExpiryClock {
+  readonly #options: ExpiryClockOptions;
+  /** The trusted time minus the monotonic time. */
+  #offset: number;
+  #jump: { readonly offset: number; readonly since: number } | undefined;
+
+  constructor(options: ExpiryClockOptions) {
+    this.#options = options;
+    this.#offset = (options.savedTime ?? options.systemNow()) - options.monotonicNow();
+  }
+
+  read(): ClockReading {
+    const [system, monotonic] = [this.#options.systemNow(), this.#options.monotonicNow()];
+    const offset = system - monotonic;
+    if (
+      Math.abs(offset - this.#offset) <= this.#options.toleranceMs ||
+      this.#ageOfJump(offset, monotonic) >= this.#options.settlesMs
+    ) {
+      this.#offset = offset;
+      this.#jump = undefined;
+    }
+    const trusted = Math.round(monotonic + this.#offset);
+    return { earliest: Math.min(system, trusted), latest: Math.max(system, trusted), trusted };
+  }
+
+  #ageOfJump(offset: number, monotonic: number): number {
+    if (this.#jump === undefined || Math.abs(offset - this.#jump.offset) > this.#options.toleranceMs) {
+      this.#jump = { offset, since: monotonic };
+      this.#options.onJump(Math.round(offset - this.#offset));
+    }
+    return monotonic - this.#jump.since;
+  }
+}
