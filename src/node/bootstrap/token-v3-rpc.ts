@@ -298,6 +298,8 @@ function clientOf(endpoint: string, config: DiscoveryV3Config): Client {
   const serverName = isAddress ? "localhost" : config.serverName;
   const read = (file: string): Buffer | null => (file === "" ? null : readPem(file));
   const options: ClientOptions = {
+    // grpc-js falls back to http_proxy, which etcd ignores for gRPC.
+    "grpc.enable_http_proxy": process.env["https_proxy"] ? 1 : 0,
     "grpc.keepalive_time_ms": Math.max(KEEPALIVE_LEAST_MS, config.keepaliveTimeMs),
     "grpc.keepalive_timeout_ms": config.keepaliveTimeoutMs,
     ...(serverName === "" ? {} : { "grpc.ssl_target_name_override": serverName }),
