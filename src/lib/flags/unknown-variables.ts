@@ -9,7 +9,8 @@ import { type FlagGroups, suggestion, variableName } from "./flags.ts";
  * `QUORATE_SERVICE_HOST`, `QUORATE_DNS_SERVICE_PORT_UDP`, `QUORATE_PORT_8087_TCP_ADDR`.
  * Source: kubernetes pkg/kubelet/envvars/envvars.go.
  */
-const OF_A_SERVICE = /_SERVICE_(?:HOST|PORT(?:_[A-Z0-9_]+)?)$|_PORT(?:_\d+_(?:TCP|UDP|SCTP)(?:_[A-Z]+)?)?$/;
+export const OF_A_SERVICE: RegExp =
+  /_SERVICE_(?:HOST|PORT(?:_[A-Z0-9_]+)?)$|_PORT(?:_\d+_(?:TCP|UDP|SCTP)(?:_[A-Z]+)?)?$/;
 
 /** @param tables The flags of commands, each of which may have variables in the same environment. */
 export function unknownVariables(

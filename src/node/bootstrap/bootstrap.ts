@@ -48,14 +48,8 @@ const FOUNDED_TIMEOUT_MS = 1000;
 /** @throws RefusedError, in etcd's words and with what to do; whatever `signal` was aborted with. */
 export async function bootstrap(config: NodeConfig, tools: BootstrapTools): Promise<Bootstrap> {
   const addresses = createPatientResolver(tools.names, tools.logger, tools.signal);
+  checkJoinsWithoutToken(config);
   if (config.initialClusterState === "existing") {
-    if (discoveryToken(config) !== "") {
-      throw new RefusedError(
-        "discovery_existing",
-        `discovery ${config.discovery === "" ? "token" : "URL"} should not be set when joining existing initial cluster; ` +
-          "use --initial-cluster as `etcdctl member add` printed it",
-      );
-    }
     const cluster = await givenCluster(config, "member", addresses, tools);
     const joined = await joinExisting(cluster, config.name, { ...tools, resolver: addresses });
     return { type: "member", isNew: false, ...joined };
@@ -74,6 +68,17 @@ export async function bootstrap(config: NodeConfig, tools: BootstrapTools): Prom
   return config.discoveryV3 === undefined
     ? byToken(config, tools)
     : byTokenV3(config, config.discoveryV3, tools);
+}
+
+/** @throws RefusedError discovery_existing, because a token can only create a cluster. */
+export function checkJoinsWithoutToken(config: NodeConfig): void {
+  if (config.initialClusterState === "existing" && discoveryToken(config) !== "") {
+    throw new RefusedError(
+      "discovery_existing",
+      `discovery ${config.discovery === "" ? "token" : "URL"} should not be set when joining existing initial cluster; ` +
+        "use --initial-cluster as `etcdctl member add` printed it",
+    );
+  }
 }
 
 /** What is hashed into every id where discovery finds the members: the whole URL, or the token; empty without discovery. */

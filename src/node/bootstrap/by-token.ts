@@ -1,11 +1,10 @@
 /** Finds a node's first members by a discovery token (`--discovery`), and tells the log how it goes in etcd's words. */
-import { RefusedError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { formatId, memberId } from "../../wire/proto/member-id.ts";
 import type { InitialCluster } from "./initial-cluster.ts";
 import type { RegistrationMark } from "./registration-mark.ts";
 import type { Joined, JoinWatcher } from "./token.ts";
-import { joinByToken } from "./token.ts";
+import { joinByToken, parseProxy } from "./token.ts";
 import type { Progress } from "./token-join.ts";
 
 export interface TokenRequest {
@@ -99,16 +98,6 @@ function watcher(tokenUrl: string, self: string, name: string, logger: Logger): 
       });
     },
   };
-}
-
-/** Without a scheme it is http, as in etcd. @throws RefusedError discovery_proxy. */
-function parseProxy(text: string): URL {
-  const url = text.includes("://") ? text : `http://${text}`;
-  if (/^https?:\/\/./i.test(url) && URL.canParse(url)) return new URL(url);
-  throw new RefusedError(
-    "discovery_proxy",
-    `invalid proxy address ${JSON.stringify(text)}: expected http://HOST:PORT (--discovery-proxy)`,
-  );
 }
 
 /** A password has no place in a log. */

@@ -69,7 +69,7 @@ async function askAny(urls: readonly string[], { ask, logger }: ExistingTools): 
 }
 
 /** Each remote member with the name it has here. */
-async function matchMembers(
+export async function matchMembers(
   remote: readonly Member[],
   { members }: InitialCluster,
   resolver: PatientResolver,

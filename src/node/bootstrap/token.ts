@@ -141,3 +141,13 @@ function urlOf(base: URL, question: Ask): URL {
       return unreachable(question);
   }
 }
+
+/** Without a scheme it is http, as in etcd. @throws RefusedError discovery_proxy. */
+export function parseProxy(text: string): URL {
+  const url = text.includes("://") ? text : `http://${text}`;
+  if (/^https?:\/\/./i.test(url) && URL.canParse(url)) return new URL(url);
+  throw new RefusedError(
+    "discovery_proxy",
+    `invalid proxy address ${JSON.stringify(text)}: expected http://HOST:PORT (--discovery-proxy)`,
+  );
+}

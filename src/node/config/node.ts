@@ -55,6 +55,7 @@ export function readNodeConfig(
   environment: Readonly<Record<string, string | undefined>>,
   early: Logger,
   defaultHost: () => string | undefined = findDefaultHost,
+  readFile: (path: string) => string = readConfigFile,
 ): NodeCommand {
   const commandLine = parseCommandLine(NODE_FLAGS, argv);
   if (commandLine === "help") return { type: "help" };
@@ -64,7 +65,7 @@ export function readNodeConfig(
   const tell = ({ level, msg, fields }: Note): void => early[level](msg, fields);
 
   if (file !== "") {
-    const { found, fileOnly, notes } = readNodeFile(readConfigFile(file));
+    const { found, fileOnly, notes } = readNodeFile(readFile(file));
     early.info(
       "loaded server configuration, other configuration command line flags and environment variables will be ignored " +
         "if provided",
@@ -82,7 +83,8 @@ export function readNodeConfig(
   return { type: "run", config: complete(settings, NO_FILE, early, defaultHost) };
 }
 
-function readConfigFile(file: string): string {
+/** @throws RefusedError config_file */
+export function readConfigFile(file: string): string {
   try {
     return readFileSync(file, "utf8");
   } catch (error) {

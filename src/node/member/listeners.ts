@@ -270,6 +270,6 @@ function isSecure({ scheme }: ListenUrl): boolean {
   return scheme === "https" || scheme === "unixs";
 }
 
-function addressOf({ scheme, host, port }: ListenUrl): DoorAddress {
+export function addressOf({ scheme, host, port }: ListenUrl): DoorAddress {
   return scheme === "unix" || scheme === "unixs" ? { path: host } : { host, port };
 }

@@ -1,6 +1,5 @@
 /** The certificates that a node is told to show, as files. */
 import { X509Certificate } from "node:crypto";
-import { EnvironmentError } from "../../lib/errors.ts";
 import type { TlsFlags } from "../../node/config/node-config.ts";
 import { readCertificates } from "../../wire/pki/authority.ts";
 
@@ -12,20 +11,13 @@ export interface OwnCertificate {
   readonly authorities: readonly X509Certificate[] | undefined;
 }
 
-/** @returns a sentence instead where a file cannot be used. */
+/** Returns nothing for a side without a certificate. @throws EnvironmentError for a file that cannot be used. */
 export function askCertificate(
   side: "client" | "peer",
-  flags: TlsFlags,
-): OwnCertificate | string | undefined {
-  const { certFile: file, trustedCaFile } = flags;
-  if (file === "") return undefined;
-  try {
-    const [certificate, ...below] = readCertificates(file);
-    if (certificate === undefined) return undefined;
-    const authorities = trustedCaFile === "" ? undefined : [...below, ...readCertificates(trustedCaFile)];
-    return { side, file, certificate, authorities };
-  } catch (failure) {
-    if (failure instanceof EnvironmentError) return failure.message;
-    throw failure;
-  }
+  { certFile: file, trustedCaFile }: TlsFlags,
+): readonly OwnCertificate[] {
+  const [certificate, ...below] = file === "" ? [] : readCertificates(file);
+  if (certificate === undefined) return [];
+  const authorities = trustedCaFile === "" ? undefined : [...below, ...readCertificates(trustedCaFile)];
+  return [{ side, file, certificate, authorities }];
 }

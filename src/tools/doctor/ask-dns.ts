@@ -1,12 +1,12 @@
 /** What DNS says of a domain's members: the resolver of this machine, and the domain's own name servers. */
-import { Resolver } from "node:dns/promises";
-import { lookupFailure, type NameResolver, systemResolver } from "../../wire/net/resolver.ts";
-import { type DnsFacts, type NameServer, type SrvAnswer, type SrvAnswers, srvName } from "./judge-dns.ts";
 
-/** Asked twice: a datagram may get lost. */
-const TRIES = 2;
-/** More would say the same. */
-const NAME_SERVERS_MAX = 4;
+import { Resolver } from "node:dns/promises";
+import { nameServersIn } from "../../node/config/name-servers.ts";
+import { lookupFailure, systemResolver } from "../../wire/net/resolver.ts";
+import { askZone } from "./ask-zone.ts";
+import { DNS_TRIES } from "./dns-query.ts";
+import type { Environment } from "./files/launch.ts";
+import { type DnsFacts, type SrvAnswer, type SrvAnswers, srvName } from "./judge-dns.ts";
 
 type Question = Pick<DnsFacts, "domain" | "suffix">;
 
@@ -15,27 +15,34 @@ export async function askDns(
   question: Question,
   ownHosts: readonly string[],
   timeoutMs: number,
-  names: Pick<NameResolver, "addresses"> = systemResolver,
+  environment: Environment,
 ): Promise<DnsFacts> {
-  const options = { timeout: Math.ceil(timeoutMs / TRIES), tries: TRIES };
+  const options = { timeout: Math.ceil(timeoutMs / DNS_TRIES), tries: DNS_TRIES };
   const resolver = new Resolver(options);
+  const servers = nameServersIn(environment);
+  if (servers.length > 0) resolver.setServers(servers);
   const addressesOf = async (host: string): Promise<readonly string[]> => {
     try {
-      return await names.addresses(host);
+      return await systemResolver.addresses(host);
     } catch {
       return [];
     }
   };
-  const [answers, nameServers] = await Promise.all([
+  const [answers, zone] = await Promise.all([
     askSrv(resolver, question),
-    askNameServers(resolver, question, options, addressesOf),
+    askZone(question.domain, {
+      names: { https: srvName("https", question), http: srvName("http", question) },
+      resolver,
+      addressesOf,
+      timeoutMs,
+    }),
   ]);
   const targets = Object.values(answers).flatMap((answer) =>
     answer.type === "records" ? answer.records.map(({ target }) => target) : [],
   );
   const hosts = [...new Set([...targets, ...ownHosts])];
   const addresses = await Promise.all(hosts.map(async (host) => [host, await addressesOf(host)] as const));
-  return { ...question, answers, nameServers, addresses: new Map(addresses) };
+  return { ...question, answers, zone, addresses: new Map(addresses) };
 }
 
 async function askSrv(resolver: Resolver, question: Question): Promise<SrvAnswers> {
@@ -58,36 +65,4 @@ async function askName(resolver: Resolver, name: string): Promise<SrvAnswer> {
     if (code === "ENOTFOUND" || code === "ENODATA") return { type: "none" };
     return { type: "failed", reason: lookupFailure(name, failure) };
   }
-}
-
-/** Those of the closest zone around the domain. None where they are not known, or have no address: private zones. */
-async function askNameServers(
-  resolver: Resolver,
-  question: Question,
-  options: { readonly timeout: number; readonly tries: number },
-  addressesOf: (host: string) => Promise<readonly string[]>,
-): Promise<readonly NameServer[]> {
-  const servers: { name: string; address: string }[] = [];
-  for (const name of await nameServersOf(resolver, question.domain))
-    for (const address of await addressesOf(name)) servers.push({ name, address });
-  return Promise.all(
-    servers.slice(0, NAME_SERVERS_MAX).map(async (server) => {
-      const direct = new Resolver(options);
-      direct.setServers([server.address]);
-      return { ...server, answers: await askSrv(direct, question) };
-    }),
-  );
-}
-
-async function nameServersOf(resolver: Resolver, domain: string): Promise<readonly string[]> {
-  const labels = domain.replace(/\.$/, "").split(".");
-  // A top-level domain's are of no use.
-  for (let from = 0; from < Math.max(1, labels.length - 1); from++) {
-    try {
-      return await resolver.resolveNs(labels.slice(from).join("."));
-    } catch {
-      // No zone begins here.
-    }
-  }
-  return [];
 }

@@ -1,4 +1,5 @@
 /** What a running cluster says of itself, to its clients. */
+
 import { setTimeout as pause } from "node:timers/promises";
 import { EnvironmentError } from "../../lib/errors.ts";
 import { ask } from "../../wire/net/ask.ts";
@@ -7,6 +8,7 @@ import type { ClientTls } from "../../wire/pki/tls.ts";
 import * as rpc from "../../wire/proto/gen/rpc.ts";
 import { RpcError } from "../../wire/proto/rpc-error.ts";
 import { ownCall, Upstream } from "../proxy/grpc-proxy/upstream.ts";
+import { hostOf } from "./hosts.ts";
 import type { ClockReading } from "./judge-clocks.ts";
 
 export interface EndpointFacts {
@@ -28,10 +30,14 @@ export interface HealthFacts {
   readonly endpoints: readonly EndpointFacts[];
   /** Empty where nobody answers. */
   readonly members: readonly rpc.Member[];
+  /** The peer URLs that refuse connections, although their member answers clients on the same host. */
+  readonly closedPeerUrls?: readonly string[];
 }
 
 /** A member that is not this far behind has only been asked earlier. */
 const LATER_MS = 1000;
+/** A firewall often hides peer ports from clients, so silence after this time is not reported. */
+const PEER_PORT_MS = 500;
 const ANSWER_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Asks the endpoints, and then those members that none of them is. */
@@ -50,7 +56,22 @@ export async function askHealth(
     ...given,
     ...(await Promise.all(others.map(async (url) => askEndpoint(url, tls, timeoutMs)))),
   ];
-  return { members, endpoints: await lookAgain(endpoints, tls, timeoutMs) };
+  const peerUrls = (members.length > 1 ? members : []).flatMap((member) =>
+    member.peerUrls.filter((peerUrl) =>
+      endpoints.some(
+        ({ url, status }) => status?.header?.memberId === member.id && hostOf(url) === hostOf(peerUrl),
+      ),
+    ),
+  );
+  // A plain connection is enough, and needs no peer certificate.
+  const connections = await Promise.all(
+    peerUrls.map((url) => askConnection(url.replace(/^https/, "http"), tls, PEER_PORT_MS, false)),
+  );
+  return {
+    members,
+    closedPeerUrls: peerUrls.filter((_url, at) => connections[at]?.type === "refused"),
+    endpoints: await lookAgain(endpoints, tls, timeoutMs),
+  };
 }
 
 async function askEndpoint(url: string, tls: ClientTls, timeoutMs: number): Promise<EndpointFacts> {
@@ -107,6 +128,7 @@ async function call(
     keepaliveMs: 0,
     keepaliveTimeoutMs: 0,
     permitWithoutStream: false,
+    ignoresHttpProxy: true,
   });
   try {
     return await upstream.unary(path, request, ownCall(timeoutMs), false);

@@ -1,7 +1,8 @@
 /** What a discovery service says of a token: read, never registered with. */
 
+import { tokenOfV3Name } from "../../discovery/v3-name.ts";
 import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
-import { parseTokenUrl } from "../../node/bootstrap/token.ts";
+import { parseProxy, parseTokenUrl } from "../../node/bootstrap/token.ts";
 import { type Answer, readAnswer } from "../../node/bootstrap/token-answer.ts";
 import { readRegistry } from "../../node/bootstrap/token-v3.ts";
 import { openDiscoveryRpc, RpcFailure } from "../../node/bootstrap/token-v3-rpc.ts";
@@ -9,17 +10,33 @@ import type { DiscoveryV3Config } from "../../node/config/discovery-v3.ts";
 import { askConnection } from "../../wire/net/ask-connection.ts";
 import { type ClientTls, HttpClient, UnreachableError } from "../../wire/net/http-client.ts";
 import { Code } from "../../wire/proto/rpc-error.ts";
+import { askService } from "./ask-service.ts";
 import { UNKNOWN_AUTHORITY } from "./judge-certificate.ts";
+import type { ServiceFacts } from "./judge-service.ts";
 import type { Obstacle, TokenFacts } from "./judge-token.ts";
+import { expectedFailure } from "./node-messages.ts";
 import { openFiles } from "./open-files.ts";
 
 /** etcd `etcdserver/api/v2error/error.go`. */
 const KEY_NOT_FOUND = 100;
 
-/** @throws RefusedError token_url; EnvironmentError for TLS files that cannot be read. */
-export async function askToken(tokenUrl: string, tls: ClientTls, timeoutMs: number): Promise<TokenFacts> {
-  const base = parseTokenUrl(tokenUrl);
-  const client = new HttpClient(tls);
+/** @param proxy The value of `--discovery-proxy`. */
+export async function askToken(
+  tokenUrl: string,
+  tls: ClientTls,
+  timeoutMs: number,
+  proxy = "",
+): Promise<TokenFacts> {
+  let base: URL;
+  let client: HttpClient;
+  try {
+    base = parseTokenUrl(tokenUrl);
+    client = new HttpClient(tls, proxy === "" ? undefined : parseProxy(proxy));
+  } catch (failure) {
+    return { type: "invalid", reason: expectedFailure(failure).message };
+  }
+  if (/^\/new\/?$/.test(base.pathname))
+    return { type: "invalid", reason: `${tokenUrl} creates tokens, and is not a token itself` };
   const ask = async (below: string): Promise<Answer> => {
     const url = new URL(base);
     url.pathname = `${url.pathname.replace(/\/+$/, "")}${below}`;
@@ -34,7 +51,12 @@ export async function askToken(tokenUrl: string, tls: ClientTls, timeoutMs: numb
     const values = list.children
       .toSorted((a, b) => a.createdIndex - b.createdIndex)
       .map(({ value }) => value);
-    return { type: "found", size: size.node.value, values };
+    return {
+      type: "found",
+      size: size.node.value,
+      values,
+      service: await askService(base, tokenUrl, client, timeoutMs),
+    };
   } catch (failure) {
     if (!(failure instanceof UnreachableError)) throw failure;
     return { type: "unreachable", reason: failure.message, obstacle: await obstacleAt(base, tls, timeoutMs) };
@@ -68,7 +90,12 @@ export async function askTokenV3(config: DiscoveryV3Config, timeoutMs: number): 
     try {
       const found = await readRegistry(rpc, config.token);
       if (found === undefined) return { type: "unknown" };
-      return { type: "found", size: found.size, values: found.members.map(({ value }) => value) };
+      return {
+        type: "found",
+        size: found.size,
+        values: found.members.map(({ value }) => value),
+        service: await askServiceOfV3(config, timeoutMs),
+      };
     } finally {
       rpc.close();
     }
@@ -77,7 +104,11 @@ export async function askTokenV3(config: DiscoveryV3Config, timeoutMs: number): 
     if (facts?.type === "unreachable") {
       const [endpoint = ""] = config.endpoints;
       const url = URL.canParse(endpoint) ? new URL(endpoint) : undefined;
-      return url === undefined ? facts : { ...facts, obstacle: await obstacleAt(url, config, timeoutMs) };
+      if (url === undefined) return facts;
+      const obstacle = await obstacleAt(url, config, timeoutMs);
+      const isProxied =
+        Boolean(process.env["https_proxy"]) && (await askServiceOfV3(config, timeoutMs))?.state === "ok";
+      return { ...facts, obstacle: obstacle ?? (isProxied ? "proxy" : undefined) };
     }
     if (facts !== undefined) return facts;
     if (failure instanceof EnvironmentError)
@@ -85,6 +116,20 @@ export async function askTokenV3(config: DiscoveryV3Config, timeoutMs: number): 
     if (failure instanceof RefusedError) return { type: "refused", reason: failure.message };
     throw failure;
   }
+}
+
+/** The service answers HTTP on the port of its v3 protocol. */
+async function askServiceOfV3(
+  config: DiscoveryV3Config,
+  timeoutMs: number,
+): Promise<ServiceFacts | undefined> {
+  const [endpoint = ""] = config.endpoints;
+  const token: string = tokenOfV3Name(config.token);
+  const base = endpoint.includes("://") ? endpoint : `${config.useTls ? "https" : "http"}://${endpoint}`;
+  const url = URL.parse(token === config.token ? `/${token}` : `/v2/keys/${token}`, base);
+  return url?.protocol.startsWith("http") === true
+    ? askService(url, config.token, new HttpClient(config), timeoutMs)
+    : undefined;
 }
 
 function failureOfRpc({ code, message: reason }: RpcFailure): TokenFacts {

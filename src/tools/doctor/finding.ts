@@ -3,8 +3,8 @@
 export interface Finding {
   /** Stable, for scripts: `token_incomplete`. */
   readonly code: string;
-  /** `warning`: it works, and is unwise. */
-  readonly severity: "error" | "warning";
+  /** `warning`: it works, but is unwise. `unchecked`: a check could not be made. */
+  readonly severity: "error" | "warning" | "unchecked";
   /** A sentence without its period. */
   readonly what: string;
   /** What to do; a sentence without its period. */
@@ -13,7 +13,7 @@ export interface Finding {
 
 /** One thing that was looked at. */
 export interface Section {
-  readonly name: "flags" | "token" | "dns" | "peers" | "health" | "disk";
+  readonly name: "flags" | "listen" | "token" | "dns" | "peers" | "health" | "disk";
   /** What was seen, for the person to compare with what should be. */
   readonly seen: string;
   readonly findings: readonly Finding[];
@@ -32,6 +32,42 @@ export const warning = (code: string, what: string, fix: string): Finding => ({
   what,
   fix,
 });
+
+export const unchecked = (code: string, what: string, fix: string): Finding => ({
+  code,
+  severity: "unchecked",
+  what,
+  fix,
+});
+
+/** These errors usually follow from another one. */
+const EFFECTS: ReadonlySet<string> = new Set([
+  "token_incomplete",
+  "peer_refused",
+  "peer_mute",
+  "no_leader",
+  "member_behind",
+  "leader_changes",
+]);
+
+/** Puts causes before their effects, then the checks that were not made, then advice. */
+export function likeliestFirst(findings: readonly Finding[]): readonly Finding[] {
+  const rank = ({ severity, code }: Finding): number =>
+    ({ error: EFFECTS.has(code) ? 1 : 0, unchecked: 2, warning: 3 })[severity];
+  return findings.toSorted((a, b) => rank(a) - rank(b));
+}
+
+/** Advice for a data directory that belongs to an earlier cluster. */
+export const moveAway = (dataDir: string): string => {
+  const member = `${dataDir.replace(/\/+$/, "")}/member`;
+  return `if its data is no longer needed, stop the member, run \`mv ${member} ${member}.old\` (also move any --wal-dir), and start it again`;
+};
+
+/** `2 of 3 members answer`, `the only member answers` */
+export function answering(count: number, total: number, noun: string): string {
+  if (total === 1) return `the only ${noun} ${count === 1 ? "answers" : "does not answer"}`;
+  return `${count} of ${total} ${noun}s answer`;
+}
 
 /** `1 member`, `3 members` */
 export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`;

@@ -9,11 +9,16 @@ export interface Advertised {
 
 type Reach = "everybody" | "itself" | "nobody";
 
+export const isWildcard = (host: string): boolean => host === "0.0.0.0" || host === "::";
+
+export const isLoopback = (host: string): boolean =>
+  host === "localhost" || host === "::1" || host.startsWith("127.");
+
 /** @returns `itself` for loopback, `nobody` for what is only to listen on. */
 export function reachOf(url: string): Reach {
   const host = hostOf(url);
-  if (host === "0.0.0.0" || host === "::" || host === "") return "nobody";
-  return host === "localhost" || host === "::1" || host.startsWith("127.") ? "itself" : "everybody";
+  if (isWildcard(host) || host === "") return "nobody";
+  return isLoopback(host) ? "itself" : "everybody";
 }
 
 export function hostOf(url: string): string {

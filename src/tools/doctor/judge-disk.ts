@@ -61,6 +61,18 @@ export function judgeDisk(facts: DiskFacts, electionMs: number): Section {
   return { name: "disk", seen: `${dataDir} (${SEEN[kind]})${speed}`, findings };
 }
 
+/** A directory that the user names is expected to be a data directory. */
+export function judgeNamedDirectory({ dataDir, kind }: DiskFacts): readonly Finding[] {
+  if (kind !== "other") return [];
+  return [
+    error(
+      "not_a_data_dir",
+      `${dataDir} is not a data directory`,
+      `name a configuration file, or the directory that contains \`member\`: \`find ${dataDir} -name member\``,
+    ),
+  ];
+}
+
 function judgeProblem(dataDir: string, { code, message }: NonNullable<DiskFacts["problem"]>): Finding {
   if (code === "ENOSPC" || code === "EDQUOT") {
     return error(
@@ -72,15 +84,18 @@ function judgeProblem(dataDir: string, { code, message }: NonNullable<DiskFacts[
   return error(
     "data_dir_unusable",
     `${dataDir} cannot be used by whoever runs this: ${message}`,
-    code === "EROFS"
-      ? "mount the disk for writing; where Linux did that to it after an error, `dmesg` says which"
-      : `ask as the user that the member runs as, like \`sudo -u etcd quorate doctor …\`; where that user may not, \`chown -R USER ${dataDir}\``,
+    code === "ENOTDIR"
+      ? "set --data-dir to a directory"
+      : code === "EROFS"
+        ? "mount the disk for writing; where Linux did that to it after an error, `dmesg` says which"
+        : `ask as the user that the member runs as, like \`sudo -u etcd quorate doctor …\`; where that user may not, \`chown -R USER ${dataDir}\``,
   );
 }
 
 const SEEN: Readonly<Record<DiskFacts["kind"], string>> = {
   absent: "not there yet",
   empty: "empty",
+  other: "no data of a member",
   member: "a member's",
   proxy: "a proxy's",
   both: "a member's and a proxy's",

@@ -1,7 +1,9 @@
 /** Why DNS does not make a cluster (`--discovery-srv`). Pure. */
+
 import { parseUrl } from "../../lib/flags/go-url.ts";
 import { counted, error, type Finding, judgeSize, type Section } from "./finding.ts";
 import type { Advertised } from "./hosts.ts";
+import { describeZone, judgeZone, type Zone } from "./judge-zone.ts";
 
 export interface SrvRecord {
   readonly target: string;
@@ -17,20 +19,14 @@ export type SrvAnswer =
 /** Of the names for members with https, and for those with http. */
 export type SrvAnswers = Readonly<Record<"https" | "http", SrvAnswer>>;
 
-export interface NameServer {
-  readonly name: string;
-  readonly address: string;
-  readonly answers: SrvAnswers;
-}
-
 export interface DnsFacts {
   readonly domain: string;
   /** `--discovery-srv-name`; empty for none. */
   readonly suffix: string;
   /** What the resolver of this machine says, which members go by. */
   readonly answers: SrvAnswers;
-  /** Those that the domain is delegated to, where they are known, and what they say themselves. */
-  readonly nameServers: readonly NameServer[];
+  /** Undefined if no name servers are known. */
+  readonly zone: Zone | undefined;
   /** Of the records' targets and of the member's own URLs; empty for a host that has none. */
   readonly addresses: ReadonlyMap<string, readonly string[]>;
 }
@@ -48,30 +44,46 @@ export function srvName(
 const recordsOf = (answer: SrvAnswer): readonly SrvRecord[] =>
   answer.type === "records" ? answer.records : [];
 
-/** `a.example:2380`, each once and in order. */
-const placesOf = (answers: SrvAnswers): string =>
+const urlsOf = (answers: SrvAnswers): readonly string[] =>
   SCHEMES.flatMap((scheme) =>
     recordsOf(answers[scheme]).map(({ target, port }) => `${scheme}://${target.toLowerCase()}:${port}`),
-  )
-    .toSorted()
-    .join(", ");
+  ).toSorted();
 
 /** @param self The member that is asked about, where one is. */
 export function judgeDns(facts: DnsFacts, self: Advertised | undefined): Section {
-  const { answers } = facts;
+  const { answers, domain, addresses, zone } = facts;
   const scheme = SCHEMES.find((each) => recordsOf(answers[each]).length > 0);
-  const stale = judgeResolver(facts);
+  const urls = urlsOf(answers);
+  const isSecure = [...urls, ...(zone?.servers ?? []).flatMap((server) => server.urls)].some((url) =>
+    url.startsWith("https:"),
+  );
+  const failure = Object.values(answers).find((answer) => answer.type === "failed")?.reason;
+  const ofZone = [
+    ...judgeZone(zone, {
+      domain,
+      srvName: srvName(isSecure ? "https" : "http", facts),
+      urls,
+      addresses,
+      failure,
+    }),
+  ];
+  const source = zone === undefined ? "" : `; ${describeZone(zone)}`;
   if (scheme === undefined) {
-    return { name: "dns", seen: facts.domain, findings: stale.length > 0 ? stale : judgeAbsence(facts) };
+    const isExplained = ofZone.some(({ severity }) => severity === "error");
+    return {
+      name: "dns",
+      seen: domain + source,
+      findings: [...ofZone, ...(isExplained ? [] : judgeAbsence(facts))],
+    };
   }
   const records = recordsOf(answers[scheme]);
   const mixture = judgeMixture(facts);
   const forOlder = scheme === "http" ? "; etcd 3.4 starts from https records only" : "";
   return {
     name: "dns",
-    seen: `${srvName(scheme, facts)} has ${counted(records.length, "member")}: ${placesOf(answers)}${forOlder}`,
+    seen: `${srvName(scheme, facts)} has ${counted(records.length, "member")}: ${urls.join(", ")}${forOlder}${source}`,
     findings: [
-      ...stale,
+      ...ofZone,
       ...mixture,
       ...judgeTargets(records, facts),
       ...(self === undefined || mixture.length > 0 ? [] : judgeSelf(self, scheme, records, facts)),
@@ -85,12 +97,10 @@ function judgeAbsence(facts: DnsFacts): readonly Finding[] {
   const names = SCHEMES.map((scheme) => srvName(scheme, facts));
   const failure = SCHEMES.map((scheme) => facts.answers[scheme]).find(({ type }) => type === "failed");
   if (failure?.type === "failed") {
-    const silent = facts.nameServers.filter(({ answers }) => answers.http.type === "failed");
-    const who = silent.map(({ name, address }) => `${name} (${address})`).join(", ");
     return [
       error(
         "dns_failing",
-        `DNS cannot say who is in ${facts.domain}: ${failure.reason}${who === "" ? "" : `, and its name servers do not answer for it: ${who}`}`,
+        `DNS cannot say who is in ${facts.domain}: ${failure.reason}`,
         `see that the parent zone delegates ${facts.domain} to name servers that run and serve it, and that the resolver in /etc/resolv.conf may ask them (\`dig +trace ${names[1]} SRV\`)`,
       ),
     ];
@@ -100,25 +110,6 @@ function judgeAbsence(facts: DnsFacts): readonly Finding[] {
       "srv_missing",
       `there are no SRV records for the members of ${facts.domain}: neither ${names.join(" nor ")}`,
       `publish one for each member before the first one starts, under the second name for http and the first for https; \`quorate new --domain ${facts.domain} --member NAME=URL\` does. Where they are published, the parent zone does not delegate to who has them: \`dig +trace ${names[1]} SRV\` shows where it ends`,
-    ),
-  ];
-}
-
-/** The resolver remembers what is no longer so. */
-function judgeResolver({ answers, nameServers, domain }: DnsFacts): readonly Finding[] {
-  const told = placesOf(answers);
-  const [other] = nameServers.filter(
-    (server) =>
-      SCHEMES.every((scheme) => server.answers[scheme].type !== "failed") &&
-      // None at all are those of a zone that only this network has.
-      !["", told].includes(placesOf(server.answers)),
-  );
-  if (other === undefined) return [];
-  return [
-    error(
-      "resolver_stale",
-      `the resolver of this machine has old records for ${domain}: it says ${told || "none"}, and the name server ${other.name} (${other.address}) says ${placesOf(other.answers)}`,
-      "flush its cache (`resolvectl flush-caches`, or restart dnsmasq, unbound …), or wait until their time to live has passed, before a member starts",
     ),
   ];
 }

@@ -14,10 +14,15 @@ export interface EndpointQuestion {
   readonly member: Member | undefined;
   /** Members that vote; 0 where that is not known. */
   readonly voters: number;
+  /** Without a quorum, members can be neither removed nor added. */
+  readonly hasQuorum: boolean;
   /** Certificates are made by the members themselves, and nobody looks at them (`--auto-tls`). */
   readonly isAutoTls: boolean;
   readonly now: Date;
 }
+
+export const FORCE_NEW_CLUSTER =
+  'if that is impossible, restart one remaining member once with --force-new-cluster (docs/operating.md, "The majority is lost")';
 
 const TLS_FLAGS = "--cacert, --cert and --key, as `quorate pki client` has printed them";
 
@@ -127,7 +132,9 @@ function down(question: EndpointQuestion, what: string): Finding {
     `${what}: connection refused${lossOf(question)}`,
     member === undefined
       ? "start the member; if it ends again, ask with its own command line: `quorate doctor -- etcd --name …`"
-      : `start it; if its data are lost, replace it: \`etcdctl member remove ${formatId(member.id)}\`, then \`member add\``,
+      : !question.hasQuorum
+        ? `start it; ${FORCE_NEW_CLUSTER}`
+        : `start it; if its data are lost, replace it: \`etcdctl member remove ${formatId(member.id)}\`, then \`member add\``,
   );
 }
 

@@ -3,14 +3,16 @@
 import type { Member, StatusResponse } from "../../wire/proto/gen/rpc.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { EndpointFacts, HealthFacts } from "./ask-health.ts";
-import { counted, error, type Finding, judgeSize, type Section } from "./finding.ts";
+import { answering, counted, error, type Finding, judgeSize, type Section, unchecked } from "./finding.ts";
 import { judgeClocks } from "./judge-clocks.ts";
-import { judgeEndpoint } from "./judge-endpoint.ts";
+import { FORCE_NEW_CLUSTER, judgeEndpoint } from "./judge-endpoint.ts";
 import { judgeVersions } from "./judge-peers.ts";
 
 export interface HealthQuestion extends HealthFacts {
   readonly now: Date;
   readonly isAutoTls: boolean;
+  /** The peer URLs of an examined member that is about to start for the first time. */
+  readonly newcomerUrls?: readonly string[];
 }
 
 /** Beyond this part of the quota writes will soon be refused. */
@@ -23,7 +25,7 @@ const HOUR_S = 3600;
 type Answered = EndpointFacts & { readonly status: StatusResponse };
 
 export function judgeHealth(question: HealthQuestion): Section {
-  const { endpoints, members, now, isAutoTls } = question;
+  const { endpoints, members, now, isAutoTls, newcomerUrls = [] } = question;
   const answered = endpoints.filter((endpoint): endpoint is Answered => endpoint.status !== undefined);
   const voters = members.filter(({ isLearner }) => !isLearner);
   const memberOf = memberIn(members);
@@ -31,20 +33,41 @@ export function judgeHealth(question: HealthQuestion): Section {
   const leaderId = answered.map(({ status }) => status.leader).find((id) => id !== 0n);
   // An etcd whose clients log in may not tell who its members are.
   const leader = members.find(({ id }) => id === leaderId)?.name || formatId(leaderId ?? 0n);
+  // A leader stays in office for one election timeout after it has lost its quorum.
+  const absent = voters.filter(
+    (voter) =>
+      voter.clientUrls.length === 0 ||
+      endpoints.some((each) => memberOf(each) === voter && each.connection.type === "refused"),
+  );
+  const hasQuorum = leaderId !== undefined && absent.length * 2 < Math.max(voters.length, 1);
+  const neverStarted = members.filter(
+    ({ clientUrls, peerUrls }) =>
+      clientUrls.length === 0 && !peerUrls.some((url) => newcomerUrls.includes(url)),
+  );
   return {
     name: "health",
     seen:
       answered.length === 0
         ? `nobody answers at ${endpoints.map(({ url }) => url).join(", ")}`
-        : `${answered.length} of ${counted(Math.max(members.length, answered.length), "member")} answer, ` +
+        : `${answering(answered.length, Math.max(members.length, answered.length), "member")}, ` +
           `${leaderId === undefined ? "none" : leader} leads, etcd ${[...new Set(answered.map(({ status }) => status.version))].join(", ")}`,
     findings: [
       ...endpoints.flatMap((endpoint) =>
-        judgeEndpoint({ endpoint, member: memberOf(endpoint), voters: voters.length, isAutoTls, now }),
+        judgeEndpoint({
+          endpoint,
+          member: memberOf(endpoint),
+          voters: voters.length,
+          hasQuorum,
+          isAutoTls,
+          now,
+        }),
       ),
-      ...members.filter(({ name }) => name === "").map(unstarted),
+      ...neverStarted
+        .filter((member) => answered.every((each) => memberOf(each) !== member))
+        .map((member) => unstarted(member, hasQuorum)),
       ...judgeLeader(answered, voters.length, nameOf),
       ...judgeClusters(answered),
+      ...judgeUnseen(question, answered),
       ...answered.flatMap((endpoint) => judgeProgress(endpoint, answered, nameOf(endpoint))),
       ...judgeAlarms(answered, members),
       ...judgeQuota(answered, nameOf),
@@ -53,7 +76,7 @@ export function judgeHealth(question: HealthQuestion): Section {
       ...judgeClocks(
         answered.flatMap((each) => (each.clock === undefined ? [] : [{ ...each.clock, who: nameOf(each) }])),
       ),
-      ...judgeSize(voters.length),
+      ...judgeSize(hasQuorum ? voters.length : 0),
     ],
   };
 }
@@ -66,12 +89,37 @@ const memberIn =
       status === undefined ? clientUrls.includes(url) : id === status.header?.memberId,
     );
 
-const unstarted = ({ id, peerUrls, isLearner }: Member): Finding =>
+const unstarted = ({ id, name, peerUrls, isLearner }: Member, hasQuorum: boolean): Finding =>
   error(
     "member_unstarted",
     `a member was added for ${peerUrls.join(", ")} and has never started${isLearner ? "" : ", and counts for the majority all the same"}`,
-    `start it with what \`etcdctl member add\` printed, or take it out: \`etcdctl member remove ${formatId(id)}\``,
+    `start it${name === "" ? " with the settings that `etcdctl member add` printed" : ""}; ${hasQuorum ? `or remove it with \`etcdctl member remove ${formatId(id)}\`` : FORCE_NEW_CLUSTER}`,
   );
+
+function* judgeUnseen(
+  { members, closedPeerUrls = [] }: HealthFacts,
+  answered: readonly Answered[],
+): Generator<Finding> {
+  if (answered.length > 0 && members.length === 0)
+    yield unchecked(
+      "members_unknown",
+      "the cluster did not list its members, so only the given endpoints were checked",
+      "compare them with `etcdctl --user root member list`",
+    );
+  const silent = answered.filter(({ metrics }) => metrics.size === 0).map(({ url }) => url);
+  if (silent.length > 0)
+    yield unchecked(
+      "metrics_unknown",
+      `there are no metrics at ${silent.join(", ")}, so the quota and the leader changes are unknown`,
+      "read /metrics at --listen-metrics-urls or --listen-client-http-urls",
+    );
+  for (const url of closedPeerUrls)
+    yield unchecked(
+      "peer_port_closed",
+      `the peer URL ${url} refuses connections from this machine, although its member runs`,
+      "unless a firewall does that on purpose, run `quorate doctor -- etcd …` on that member's machine",
+    );
+}
 
 function judgeLeader(
   answered: readonly Answered[],
@@ -95,7 +143,7 @@ function judgeLeader(
       "no_leader",
       `the cluster has no leader, so nothing can be written: ${answered.length} of ${counted(voters, "member")} answer, and it needs ${needed}`,
       answered.length < needed
-        ? "start the others; where a majority is lost for good, docs/operating.md says how to go on"
+        ? `start the other members; ${FORCE_NEW_CLUSTER}`
         : "see that the members reach each other's peer URLs (`quorate doctor` with the flags of one tells)",
     ),
   ];

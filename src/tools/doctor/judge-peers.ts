@@ -4,8 +4,8 @@ import { parseVersion } from "../../node/membership/version.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Metadata } from "../../wire/proto/metadata.ts";
 import type { PeerAnswer, PeerFacts } from "./ask-peers.ts";
-import { counted, error, type Finding, type Section } from "./finding.ts";
-import { type Advertised, hostOf } from "./hosts.ts";
+import { answering, error, type Finding, type Section } from "./finding.ts";
+import { hostOf } from "./hosts.ts";
 import { judgeCertificate } from "./judge-certificate.ts";
 import { judgeClocks } from "./judge-clocks.ts";
 
@@ -13,8 +13,6 @@ export interface PeersQuestion {
   readonly peers: readonly PeerFacts[];
   /** Whom the data directory of the member that is asked about belongs to; undefined without one. */
   readonly identity: Metadata | undefined;
-  /** The member that is asked about, where it has never run and was given the others. */
-  readonly newcomer: Advertised | undefined;
   /** Members are still missing: those that are there wait for them, and answer nobody. */
   readonly isIncomplete: boolean;
   /** Of a cluster found by DNS, without an authority of its own: what certificates have to be for, in etcd. */
@@ -38,8 +36,10 @@ export function judgePeers(question: PeersQuestion): Section {
   return {
     name: "peers",
     seen:
-      `${answered.length} of ${counted(peers.length, "peer URL")} answer${waiting.length > 0 ? `, ${waiting.length} wait for the others` : ""}` +
-      (answered.length === 0 ? "" : `; ${versionsOf(answered)}`),
+      waiting.length === 1 && peers.length === 1
+        ? "the only peer waits for the others"
+        : `${answering(answered.length, peers.length, "peer URL")}${waiting.length > 0 ? `, ${waiting.length} ${waiting.length === 1 ? "waits" : "wait"} for the others` : ""}` +
+          (answered.length === 0 ? "" : `; ${versionsOf(answered)}`),
     findings: [
       ...peers.flatMap((peer) => judgePeer(peer, question)),
       ...judgeClusters(answered, question),
@@ -58,7 +58,8 @@ export function judgePeers(question: PeersQuestion): Section {
 const isWaiting = ({ connection, answer }: PeerFacts): boolean =>
   connection.type === "connected" && answer === undefined;
 
-const nameOf = ({ name, url }: PeerFacts): string => (name === "" ? url : `${name} (${url})`);
+/** etcd numbers the members that it finds in DNS until they have published their names. */
+const nameOf = ({ name, url }: PeerFacts): string => (/^\d*$/.test(name) ? url : `${name} (${url})`);
 
 const versionsOf = (answered: readonly Answered[]): string =>
   `etcd ${[...new Set(answered.map(({ answer }) => answer.version))].toSorted().join(", ")}`;
@@ -72,7 +73,7 @@ function judgePeer(peer: PeerFacts, question: PeersQuestion): readonly Finding[]
         error(
           "peer_refused",
           `nobody listens at ${who}: connection refused`,
-          "start that member, or correct the URL; it has to listen there by --listen-peer-urls",
+          "start that member; if it runs, compare the URL with its --listen-peer-urls (`ss -ltn` on its machine)",
         ),
       ];
     case "silent":
@@ -80,7 +81,7 @@ function judgePeer(peer: PeerFacts, question: PeersQuestion): readonly Finding[]
         error(
           "peer_silent",
           `${who} cannot be reached: no answer`,
-          "see that the machine is up, and that no firewall stands before the port",
+          `if \`ping ${hostOf(url)}\` works, open the port in the firewall; otherwise check the address and the machine`,
         ),
       ];
     case "nameless":
@@ -88,7 +89,7 @@ function judgePeer(peer: PeerFacts, question: PeersQuestion): readonly Finding[]
         error(
           "peer_nameless",
           `the name in ${who} has no address`,
-          "correct the URL, or publish an address for the name",
+          `correct the URL, or publish an address for the name; check with \`getent hosts ${hostOf(url)}\``,
         ),
       ];
     case "noTls":
@@ -160,10 +161,7 @@ function judgePeer(peer: PeerFacts, question: PeersQuestion): readonly Finding[]
   ];
 }
 
-function judgeClusters(
-  answered: readonly Answered[],
-  { identity, newcomer }: PeersQuestion,
-): readonly Finding[] {
+function judgeClusters(answered: readonly Answered[], { identity }: PeersQuestion): readonly Finding[] {
   const [first] = answered;
   if (first === undefined) return [];
   const other = answered.find(({ answer }) => answer.clusterId !== first.answer.clusterId);
@@ -177,18 +175,6 @@ function judgeClusters(
     ];
   }
   const { clusterId, members } = first.answer;
-  if (
-    newcomer !== undefined &&
-    !members.some(({ peerUrls }) => peerUrls.some((url) => newcomer.urls.includes(url)))
-  ) {
-    return [
-      error(
-        "not_a_member",
-        `the others are a cluster that runs already, and ${newcomer.name} (${newcomer.urls.join(", ")}) is none of its members`,
-        `\`etcdctl member add ${newcomer.name} --peer-urls=${newcomer.urls.join(",")}\`, and start it with what that prints`,
-      ),
-    ];
-  }
   if (identity === undefined) return [];
   if (identity.clusterId !== clusterId) {
     return [

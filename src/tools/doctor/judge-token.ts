@@ -2,11 +2,14 @@
 
 import { RefusedError } from "../../lib/errors.ts";
 import { readMemberValue } from "../../node/bootstrap/initial-cluster.ts";
-import { counted, error, type Finding, judgeSize, type Section } from "./finding.ts";
+import { counted, error, type Finding, judgeSize, moveAway, type Section } from "./finding.ts";
 import { type Advertised, judgeReach } from "./hosts.ts";
+import { judgeService, type ServiceFacts } from "./judge-service.ts";
 
 export type TokenFacts =
   | { readonly type: "unreachable"; readonly reason: string; readonly obstacle: Obstacle | undefined }
+  /** The settings do not name a token. */
+  | { readonly type: "invalid"; readonly reason: string }
   /** It is a service, and knows no such token. */
   | { readonly type: "unknown" }
   /** Something else answers there. */
@@ -19,13 +22,18 @@ export type TokenFacts =
       readonly size: string;
       /** `NAME=URL[,NAME=URL…]`, in the order of registration. */
       readonly values: readonly string[];
+      readonly service?: ServiceFacts | undefined;
     };
 
 /** What stands in the way where something listens: it speaks TLS or does not, wants a certificate, or shows a strange one. */
-export type Obstacle = "tls" | "noTls" | "wantsCertificate" | "authority";
+export type Obstacle = "tls" | "noTls" | "wantsCertificate" | "authority" | "proxy";
 
 /** What it is, and what to do. */
 const OBSTACLES: Readonly<Record<Obstacle, readonly [what: string, fix: string]>> = {
+  proxy: [
+    "the discovery service answers directly, but not through the proxy in https_proxy",
+    "add its host to no_proxy",
+  ],
   tls: ["the discovery service speaks TLS, and not http", "start all members with its https:// URL"],
   noTls: ["the discovery service speaks http, and not TLS", "start all members with its http:// URL"],
   wantsCertificate: [
@@ -44,9 +52,22 @@ export interface Self extends Advertised {
   readonly mayReturn: boolean;
 }
 
+/** How the token is going to be used. */
+export interface TokenUse {
+  /** The data directories that already have a log. */
+  readonly usedDataDirs?: readonly string[];
+  /** True for a cloud-config, whose machines all start without data. */
+  readonly isForNewMachines?: boolean;
+}
+
 const NEW_TOKEN = "get a new token (`quorate new`) and start all members with it, on empty data directories";
 
-export function judgeToken(url: string, facts: TokenFacts, self: Self | undefined): Section {
+export function judgeToken(
+  url: string,
+  facts: TokenFacts,
+  self: Self | undefined,
+  use: TokenUse = {},
+): Section {
   const section = (seen: string, ...findings: readonly Finding[]): Section => ({
     name: "token",
     seen,
@@ -64,6 +85,8 @@ export function judgeToken(url: string, facts: TokenFacts, self: Self | undefine
           "start it, or let this machine reach it; an etcd that waits for it goes on by itself",
         ),
       );
+    case "invalid":
+      return section(url, error("token_url", facts.reason, "use the URL that `quorate new` prints"));
     case "unknown":
       return section(
         url,
@@ -92,15 +115,16 @@ export function judgeToken(url: string, facts: TokenFacts, self: Self | undefine
         ),
       );
     case "found":
-      return judgeFound(facts, self, section);
+      return judgeFound(facts, self, use, section);
     default:
       return facts satisfies never;
   }
 }
 
 function judgeFound(
-  { size: written, values }: Extract<TokenFacts, { readonly type: "found" }>,
+  { size: written, values, service }: Extract<TokenFacts, { readonly type: "found" }>,
   self: Self | undefined,
+  use: TokenUse,
   section: (seen: string, ...findings: readonly Finding[]) => Section,
 ): Section {
   const size = /^\d{1,9}$/.test(written) ? Number(written) : 0;
@@ -129,18 +153,58 @@ function judgeFound(
   });
   const missing = size - Math.min(size, values.length);
   const names = members.map(({ name }) => name).toSorted();
+  const newcomer = missing > 0 && self !== undefined && !names.includes(self.name) ? self : undefined;
+  const isUnused = use.isForNewMachines === true && values.length === 0;
   const late = values.length - size;
   const seen =
     `${Math.min(size, values.length)} of ${counted(size, "member")} registered` +
     `${names.length === 0 ? "" : `: ${names.join(", ")}`}${late > 0 ? `; ${late} more came too late` : ""}`;
   return section(
     seen,
+    ...judgeUse(use, missing),
+    ...(service === undefined ? [] : judgeService(service, missing > 0)),
     ...malformed,
     ...judgeDuplicates(members),
-    ...judgeReach(members, size, missing > 0),
+    ...judgeReach(newcomer === undefined ? members : [...members, newcomer], size, missing > 0),
+    ...(newcomer === undefined ? [] : judgeSpelling(newcomer, service?.otherSpelling ?? [])),
     ...judgeSelf(members, missing, self),
-    ...(missing > 0 ? [incomplete(names, size, missing, self)] : []),
+    ...(missing > 0 && !isUnused ? [incomplete(names, size, missing, self)] : []),
     ...judgeSize(size),
+  );
+}
+
+function judgeSpelling({ name }: Self, others: readonly string[]): readonly Finding[] {
+  if (others.length === 0) return [];
+  return [
+    error(
+      "token_spelling",
+      `${others.join(", ")} registered with another spelling of the token or the other protocol, so ${name} would compute different member IDs`,
+      "copy the discovery flags exactly from those members, including the host name and any final slash",
+    ),
+  ];
+}
+
+function judgeUse(
+  { usedDataDirs = [], isForNewMachines = false }: TokenUse,
+  missing: number,
+): readonly Finding[] {
+  if (missing === 0)
+    return isForNewMachines
+      ? [
+          error(
+            "token_full",
+            "the token is complete, so a new machine that boots with it cannot become a member",
+            `for a new cluster, ${NEW_TOKEN}`,
+          ),
+        ]
+      : [];
+  // A member writes its log only after its token is complete, so these logs come from another token.
+  return usedDataDirs.map((dataDir) =>
+    error(
+      "data_dir_old",
+      `${dataDir} belongs to an earlier cluster, so its member ignores this token and never registers`,
+      moveAway(dataDir),
+    ),
   );
 }
 
@@ -155,7 +219,7 @@ function incomplete(
   return error(
     "token_incomplete",
     `the cluster waits for ${missing} more of its ${size} members: ${known}${isSelfMissing ? `, and ${self.name} did not` : ""}`,
-    "start the missing ones with the same token in the same spelling, and look into the log of those that you have started",
+    "start the missing members with this URL and empty data directories; if one already runs, check it on its machine with `quorate doctor -- etcd …`",
   );
 }
 

@@ -5,12 +5,14 @@ import type { ClientTls as TlsFiles } from "../../wire/net/http-client.ts";
 import { openClientTls } from "../../wire/pki/client-tls.ts";
 import type { ClientTls } from "../../wire/pki/tls.ts";
 
-export function openFiles({ caFile, certFile, keyFile }: TlsFiles): ClientTls {
+export const NO_FILES: TlsFiles = { caFile: "", certFile: "", keyFile: "" };
+
+export function openFiles({ caFile, certFile, keyFile }: TlsFiles, skipVerification = false): ClientTls {
   return openClientTls(
     {
       files: certFile === "" ? undefined : { certFile, keyFile },
       trustedCaFile: caFile === "" ? undefined : caFile,
-      skipVerification: false,
+      skipVerification,
       allowed: { commonNames: [], hostnames: [] },
     },
     silentLogger,

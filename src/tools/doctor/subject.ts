@@ -1,12 +1,12 @@
 /** What a person has of a cluster, told by its form: a token's URL, a domain, endpoints, a folder, a node's settings. */
-import { existsSync, readFileSync, statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { isIP } from "node:net";
-import { EnvironmentError, messageOf, RefusedError, UsageError } from "../../lib/errors.ts";
-import { silentLogger } from "../../lib/logger.ts";
-import { readNodeConfig } from "../../node/config/node.ts";
-import type { NodeConfig } from "../../node/config/node-config.ts";
-
-export type Environment = Readonly<Record<string, string | undefined>>;
+import { UsageError } from "../../lib/errors.ts";
+import { type Environment, HERE, invocationOf, type Launch } from "./files/launch.ts";
+import { readLaunches } from "./files/read-launches.ts";
+import { error } from "./finding.ts";
+import { expectedFailure } from "./node-messages.ts";
+import { type Node, readNode, WRAPPER_VARIABLES } from "./read-node.ts";
 
 export interface Subject {
   readonly tokenUrls: readonly string[];
@@ -14,8 +14,7 @@ export interface Subject {
   /** Client URLs. */
   readonly endpoints: readonly string[];
   readonly dataDirs: readonly string[];
-  /** A node's; a sentence where they are refused. */
-  readonly nodes: readonly (NodeConfig | string)[];
+  readonly nodes: readonly Node[];
 }
 
 const DEFAULT_ENDPOINT = "http://127.0.0.1:2379";
@@ -35,14 +34,16 @@ export function readSubject(
     domains: [] as string[],
     endpoints: [] as string[],
     dataDirs: [] as string[],
-    nodes: [] as (NodeConfig | string)[],
+    nodes: [] as Node[],
   };
   for (const thing of things) {
-    if (existsSync(thing)) {
-      if (statSync(thing).isDirectory()) subject.dataDirs.push(thing);
-      else subject.nodes.push(readNodeFile(thing));
+    if (existsSync(thing) || /^[^:]*\.service$/.test(thing)) {
+      if (existsSync(thing) && statSync(thing).isDirectory()) subject.dataDirs.push(thing);
+      else subject.nodes.push(...readFile(thing, environment));
       continue;
     }
+    if (/^[^:]*(?:\/|\.(?:ya?ml|json|conf|env)$)/.test(thing))
+      throw new UsageError(`${thing} does not exist, or this user may not see it`);
     for (const part of thing.split(",").map((each) => each.trim())) {
       if (/^https?:\/\/[^/]+\/./.test(part)) subject.tokenUrls.push(part);
       else if (/^https?:\/\/[^/]+\/?$/.test(part)) subject.endpoints.push(part.replace(/\/$/, ""));
@@ -57,54 +58,49 @@ export function readSubject(
       }
     }
   }
-  const hasVariables = Object.keys(environment).some((name) => name.startsWith("ETCD_"));
+  const hasVariables = Object.keys(environment).some(
+    (name) => name.startsWith("ETCD_") && !WRAPPER_VARIABLES.test(name),
+  );
   if (command !== undefined || (things.length === 0 && hasVariables)) {
-    subject.nodes.push(readNode(withoutProgram(command ?? []), environment));
+    subject.nodes.push(readNode(launchOfCommand(command ?? [], environment)));
   } else if (things.length === 0) {
     subject.endpoints.push(DEFAULT_ENDPOINT);
   }
   return subject;
 }
 
-/** `etcd --name …` and `quorate node --name …`, as they stand in a unit file. */
-function withoutProgram(command: readonly string[]): readonly string[] {
+/** The program may be missing, or have any name. */
+function launchOfCommand(command: readonly string[], environment: Environment): Launch {
   const first = command.findIndex((word) => word.startsWith("-"));
-  return first === -1 ? [] : command.slice(first);
-}
-
-/** etcd's own file, or one with its variables, as systemd and packages have it. */
-function readNodeFile(path: string): NodeConfig | string {
-  let text: string;
-  try {
-    text = readFileSync(path, "utf8");
-  } catch (error) {
-    throw new EnvironmentError("file_unreadable", `cannot read ${path}: ${messageOf(error)}`, {
-      cause: error,
-    });
-  }
-  const [, command] = /^ExecStart=[-@:+!]*((?:.*\\\n)*.*)$/m.exec(text) ?? [];
-  if (command !== undefined) {
-    const words = command.replaceAll(/\s*\\\n\s*/g, " ");
+  const invocation = invocationOf(command, environment);
+  if (invocation === undefined && first === -1 && command.length > 0)
     throw new UsageError(
-      `${path} is a unit of systemd; ask with the command that it starts: quorate doctor -- ${words}`,
+      `expected etcd's command line after --, without quotes around it, but got ${JSON.stringify(command.join(" "))}`,
     );
-  }
-  const variables = [...text.matchAll(/^\s*(?:export\s+)?(ETCD_[A-Z\d_]+)=(.*)$/gm)].map(
-    ([, name = "", value = ""]) => [name, value.trim().replace(/^(["'])(.*)\1$/, "$2")] as const,
-  );
-  return variables.length > 0
-    ? readNode([], Object.fromEntries(variables))
-    : readNode(["--config-file", path], {});
+  return {
+    program: undefined,
+    argv: command.slice(first),
+    environment,
+    ...invocation,
+    origin: "",
+    site: HERE,
+    findings: [],
+  };
 }
 
-function readNode(argv: readonly string[], environment: Environment): NodeConfig | string {
+function readFile(path: string, environment: Environment): readonly Node[] {
   try {
-    const read = readNodeConfig(argv, environment, silentLogger);
-    if (read.type === "run") return read.config;
-    throw new UsageError(`a node that is started with --${read.type} does nothing else`);
-  } catch (error) {
-    // Also what is bad usage of a node: it is the node that is asked about.
-    if (error instanceof RefusedError || error instanceof EnvironmentError) return error.message;
-    throw error;
+    return readLaunches(path, environment).map(readNode);
+  } catch (failure) {
+    const { code, message } = expectedFailure(failure);
+    const finding =
+      code === "file_unreadable"
+        ? error(code, message, "name a configuration file, and run doctor as a user who may read it")
+        : error(
+            "file_not_understood",
+            `doctor cannot check ${path}: ${message}`,
+            "correct the file, or pass the member's command line: `quorate doctor -- etcd --name …`",
+          );
+    return [{ launch: { ...launchOfCommand([], {}), origin: path }, config: undefined, findings: [finding] }];
   }
 }

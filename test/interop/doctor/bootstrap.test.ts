@@ -85,7 +85,10 @@ test("a token", async (context) => {
   const byRpc = ["--discovery-token", token, "--discovery-endpoints", base];
   expect(
     await examine(["--", ...commandOf("infra3", "10.0.1.12", join(lab.dir, "infra3"), ...byRpc)]),
-  ).toEqual({ token_incomplete: containing("only infra1, infra2 registered, and infra3 did not") });
+  ).toEqual({
+    token_spelling: containing("or the other protocol"),
+    token_incomplete: containing("only infra1, infra2 registered, and infra3 did not"),
+  });
   expect(await examine(own("infra2", "10.0.1.12"))).toEqual({
     token_incomplete: containing(""),
     name_taken: containing("infra2 is registered already"),
@@ -100,11 +103,17 @@ test("a token", async (context) => {
   expect(await examine(own("infra1", "10.0.1.10"))).toEqual({});
   expect(
     await examine(
-      own("infra4", "10.0.1.10", "--force-new-cluster=false").map((word) => word.replace(":2380", ":2480")),
+      own("infra4", "10.0.1.10", "--force-new-cluster=false").map((word) =>
+        word.replace(/:23(?=\d\d$)/, ":24"),
+      ),
     ),
   ).toEqual({ token_full: containing("infra4 has none of them") });
 
   await members.at(-1)?.program.stop("SIGKILL");
+  expect(await examine(own("infra3", "10.0.1.12").map((word) => word.replace(":2380", ":2390")))).toEqual({
+    peer_url_changed: containing("knows infra3 at http://10.0.1.12:2380"),
+    peer_refused: containing(""),
+  });
   rmSync(join(lab.dir, "infra3"), { recursive: true });
   expect(await examine(own("infra3", "10.0.1.12"))).toEqual({
     member_lost_data: containing("duplicate id"),
@@ -204,13 +213,24 @@ test("DNS", async (context) => {
     ADDRESSES.map(async (host, at) => {
       const name = `infra${at + 1}`;
       const flags = ["--discovery-srv", "example.com", ...PATIENT];
-      return startMember(lab, etcd, { name, host, place, clientPort: 2379, peerPort: 2380, flags });
+      return startMember(lab, etcd, {
+        name,
+        host,
+        place,
+        clientPort: 2379,
+        peerPort: 2380,
+        flags,
+        dataDir: join(lab.dir, name),
+      });
     }),
   );
   await allReady(members);
   expect(await examine(["example.com"])).toEqual({});
-  expect(await examine(own("10.0.1.10", "example.com"))).toEqual({});
+  expect(
+    await examine([...own("10.0.1.10", "example.com"), `--data-dir=${join(lab.dir, "infra1")}`]),
+  ).toEqual({});
   expect(await examine(own("10.0.1.10", "example.com", (word) => word.replace(":2380", ":2381")))).toEqual({
+    port_in_use: containing("10.0.1.10:2379"),
     srv_without_self: containing("cannot find local etcd member"),
   });
   expect(
@@ -218,7 +238,10 @@ test("DNS", async (context) => {
       ...own("10.0.1.10", "example.com", (word) => word.replace(/^http(:.*2380)$/, "https$1")),
       "--peer-auto-tls",
     ]),
-  ).toEqual({ srv_scheme: containing("the records are for http") });
+  ).toEqual({
+    port_in_use: containing("10.0.1.10:2379"),
+    srv_scheme: containing("the records are for http"),
+  });
 
   // Declared anew while the resolver remembers.
   await service.curl("-X", "DELETE", first);

@@ -10,7 +10,7 @@ import { Cluster, type ClusterMember, STEADY } from "../support/cluster.ts";
 import { etcdctl, READY, startLoner } from "../support/etcd.ts";
 import { eventually } from "../support/eventually.ts";
 import { type Lab, openLab } from "../support/lab.ts";
-import { containing, findingsOf, QUORATE, wrongClock } from "./examine.ts";
+import { ANY_CLIENT_PORT, containing, findingsOf, QUORATE, wrongClock } from "./examine.ts";
 
 const QUOTA_BYTES = 8_000_000;
 /** Amid the records of a log that has only begun. */
@@ -28,6 +28,7 @@ const nodeOf = (name: string, dataDir: string, peerUrl: string, ...flags: readon
   "--data-dir",
   dataDir,
   "--election-timeout=50000",
+  ...ANY_CLIENT_PORT,
   "--listen-peer-urls",
   peerUrl,
   "--initial-advertise-peer-urls",
@@ -100,7 +101,10 @@ test("a cluster of all kinds, a member that was removed, and one that never came
   await cluster.remove(gone);
   const list = cluster.members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
   expect(
-    await findingsOf(lab, nodeOf(gone.name, gone.dataDir, gone.peerUrl, "--initial-cluster", list)),
+    await findingsOf(
+      lab,
+      nodeOf(gone.name, gone.dataDir, `http://127.0.0.1:${await freePort()}`, "--initial-cluster", list),
+    ),
   ).toEqual({ member_removed: containing(gone.id) });
 
   const added = `http://127.0.0.1:${await freePort()}`;
@@ -184,11 +188,11 @@ test("a member and the others do not fit", async (context) => {
   });
   expect(await findingsOf(lab, told("other", first, second))).toEqual({
     clusters_differ: containing(""),
-    name_not_in_cluster: containing("not other"),
+    name_not_in_cluster: containing('local name "other"'),
   });
   expect(await findingsOf(lab, told("new", first))).toEqual({
     even_size: containing("2 members"),
-    not_a_member: containing("is none of its members"),
+    not_a_member: containing("is not one of its members"),
   });
   expect(await findingsOf(lab, told("new", first), { env: wrongClock(lab, 10_000) })).toEqual({
     even_size: containing(""),
@@ -198,7 +202,7 @@ test("a member and the others do not fit", async (context) => {
   const far = await oldAndFar(one.peerUrl);
   const twice = told("new", `one=${far}`, `also=${far}`);
   expect(await findingsOf(lab, [...twice, "--election-timeout=1000"])).toEqual({
-    duplicate_url: containing("one and also at the same URL"),
+    duplicate_url: containing("of one and of also"),
     not_a_member: containing(""),
     election_timeout_short: containing("ms away, too far for an --election-timeout of 1000 ms"),
     version_skew: containing("runs etcd 3.3."),
@@ -209,7 +213,10 @@ test("a member and the others do not fit", async (context) => {
   await two.program.stop();
   expect(
     await findingsOf(lab, nodeOf("two", two.dataDir, two.peerUrl, "--initial-cluster", `${first},${second}`)),
-  ).toEqual({ wrong_cluster: containing("the data directory belongs to cluster") });
+  ).toEqual({
+    data_dir_old: containing("only ever had one member"),
+    wrong_cluster: containing("the data directory belongs to cluster"),
+  });
   damageLog(two.dataDir);
   expect(await findingsOf(lab, [two.dataDir])).toEqual({
     log_damaged: containing("the log is damaged"),

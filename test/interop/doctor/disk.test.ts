@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import type { Found } from "../support/binaries.ts";
 import { openLab } from "../support/lab.ts";
 import { openSmallDisk, smallDisks } from "../support/small-disk.ts";
-import { containing, findingsOf } from "./examine.ts";
+import { ANY_CLIENT_PORT, containing, findingsOf } from "./examine.ts";
 
 const SLOW = [
   "-f",
@@ -50,8 +50,15 @@ test("of two minds, and open to all", async (context) => {
   const dir = join(lab.dir, "data");
   mkdirSync(join(dir, "member"), { recursive: true, mode: 0o755 });
   mkdirSync(join(dir, "proxy"));
-  const url = "http://127.0.0.1:1";
-  const told = ["--listen-peer-urls", url, "--initial-advertise-peer-urls", url, "--election-timeout=50000"];
+  const url = "http://127.0.0.1:0";
+  const told = [
+    "--listen-peer-urls",
+    url,
+    "--initial-advertise-peer-urls",
+    url,
+    "--election-timeout=50000",
+    ...ANY_CLIENT_PORT,
+  ];
   expect(await findingsOf(lab, ["--", "etcd", "--name=infra1", "--data-dir", dir, ...told])).toEqual({
     data_dir_both: containing("a member's and a proxy's"),
     data_dir_open: containing("mode 755"),

@@ -6,6 +6,12 @@ import type { Lab, Place } from "../support/lab.ts";
 
 export const QUORATE: string = join(import.meta.dirname, "../../../bin/quorate");
 
+/** Doctor binds the client port, and the default one may be in use on this machine. */
+export const ANY_CLIENT_PORT: readonly string[] = [
+  "--listen-client-urls=http://127.0.0.1:0",
+  "--advertise-client-urls=http://127.0.0.1:0",
+];
+
 interface Report {
   readonly well: boolean;
   readonly sections: readonly {
@@ -40,8 +46,9 @@ export async function findingsOf(
   if (start === -1) throw new Error(failed);
   const { well, sections } = JSON.parse(output.slice(start)) as Report;
   const findings = sections.flatMap((section) => section.findings);
-  const isWell = findings.every(({ severity }) => severity !== "error");
-  if (well !== isWell || code !== (isWell ? 0 : 1)) throw new Error(failed);
+  const isWell = findings.every(({ severity }) => severity === "warning");
+  const hasError = findings.some(({ severity }) => severity === "error");
+  if (well !== isWell || code !== (hasError ? 1 : 0)) throw new Error(failed);
   return Object.fromEntries(findings.map((finding) => [finding.code, finding.what]));
 }
 

@@ -7,11 +7,17 @@ const RECORDS: SrvAnswer = {
   type: "records",
   records: [1, 2, 3].map((n) => ({ target: `infra${n}.example.com`, port: 2380 })),
 };
+const zoneWith = (urls: readonly string[]): DnsFacts["zone"] => ({
+  name: "example.com",
+  parent: "com",
+  servers: [{ name: "ns.example.com", address: "10.0.0.53", problem: undefined, urls, addresses: new Map() }],
+});
+const urlsOf = (scheme: string): string[] => [1, 2, 3].map((n) => `${scheme}://infra${n}.example.com:2380`);
 const FACTS: DnsFacts = {
   domain: "example.com",
   suffix: "",
   answers: { http: RECORDS, https: NONE },
-  nameServers: [],
+  zone: zoneWith(urlsOf("http")),
   addresses: new Map([1, 2, 3].map((n) => [`infra${n}.example.com`, [`10.0.0.${n}`]])),
 };
 
@@ -20,7 +26,12 @@ const codes = (facts: Partial<DnsFacts>, url = "http://10.0.0.1:2380"): string[]
 
 test("both names have records", () => {
   expect(codes({})).toEqual([]);
-  expect(codes({ answers: { http: RECORDS, https: RECORDS } })).toEqual(["srv_mixed"]);
+  expect(
+    codes({
+      answers: { http: RECORDS, https: RECORDS },
+      zone: zoneWith([...urlsOf("http"), ...urlsOf("https")]),
+    }),
+  ).toEqual(["srv_mixed"]);
 });
 
 test("a member whose own name has no address, or a loopback one by /etc/hosts", () => {
@@ -32,10 +43,15 @@ test("a member whose own name has no address, or a loopback one by /etc/hosts", 
 });
 
 test("a name server that knows nothing of a private zone does not make the resolver wrong", () => {
-  const server = (answer: SrvAnswer): Partial<DnsFacts> => ({
-    nameServers: [{ name: "ns.example.com", address: "10.0.0.53", answers: { http: answer, https: NONE } }],
-  });
-  expect(codes(server(NONE))).toEqual([]);
-  expect(codes(server(RECORDS))).toEqual([]);
-  expect(codes({ ...server(RECORDS), answers: { http: NONE, https: NONE } })).toEqual(["resolver_stale"]);
+  expect(judgeDns({ ...FACTS, zone: zoneWith([]) }, undefined).findings).toMatchObject([
+    { code: "records_private", severity: "unchecked" },
+  ]);
+  expect(codes({ answers: { http: NONE, https: NONE } })).toEqual(["resolver_stale"]);
+});
+
+test("a resolver that fails is not called stale, and unknown name servers are reported", () => {
+  expect(codes({ answers: { http: { type: "failed", reason: "" }, https: NONE } })).toEqual([
+    "resolver_failing",
+  ]);
+  expect(codes({ zone: undefined })).toEqual(["name_servers_unknown"]);
 });

@@ -18,7 +18,14 @@ function said(connection: Connection, reason = ""): string | undefined {
     metrics: new Map<string, number>(),
     clock: undefined,
   };
-  const [found] = judgeEndpoint({ endpoint, member: MEMBER, voters: 3, isAutoTls: false, now: new Date() });
+  const [found] = judgeEndpoint({
+    endpoint,
+    member: MEMBER,
+    voters: 3,
+    hasQuorum: true,
+    isAutoTls: false,
+    now: new Date(),
+  });
   return found && `${found.code}: ${found.what}; ${found.fix}`;
 }
 

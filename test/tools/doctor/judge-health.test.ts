@@ -26,7 +26,7 @@ function endpoint(errors: readonly string[], metrics: Readonly<Record<string, nu
     }),
     reason: "",
     laterIndex: undefined,
-    metrics: new Map(Object.entries(metrics)),
+    metrics: new Map(Object.entries({ etcd_server_has_leader: 1, ...metrics })),
     clock: undefined,
   };
 }
@@ -103,7 +103,7 @@ test("who has no leader, and who is behind", () => {
 test("a database that is nearly full, and one that is", () => {
   const question = { members: [], now: NOW, isAutoTls: false };
   const { findings } = judgeHealth({ ...question, endpoints: [endpoint(["memberID:7 alarm:NOSPACE "])] });
-  expect(findings[0]?.fix).toContain("`etcdctl compact 42`");
+  expect(findings.find(({ code }) => code === "alarm_nospace")?.fix).toContain("`etcdctl compact 42`");
   expect(ofThree({ dbSize: 799 })).toEqual([]);
   expect(ofThree({ dbSize: 800 })).toEqual(["quota_near"]);
   expect(
@@ -123,4 +123,19 @@ test("leaders that change: now and then, and all the time", () => {
   expect(changes(5, 0.1)).toEqual(["leader_changes"]);
   expect(changes(50, 24)).toEqual([]);
   expect(changes(200, 24)).toEqual(["leader_changes"]);
+});
+
+test("a member list, metrics or a peer port that cannot be seen are reported", () => {
+  const { findings } = judgeHealth({
+    endpoints: [{ ...endpoint([]), metrics: new Map() }],
+    members: [],
+    closedPeerUrls: ["http://a:2380"],
+    now: NOW,
+    isAutoTls: false,
+  });
+  expect(findings.map(({ code }) => code)).toEqual([
+    "members_unknown",
+    "metrics_unknown",
+    "peer_port_closed",
+  ]);
 });

@@ -13,19 +13,28 @@ function peer(name: string, answer: Partial<PeerAnswer>): PeerFacts {
   };
 }
 
+const judge = (...peers: readonly PeerFacts[]): ReturnType<typeof judgePeers> =>
+  judgePeers({
+    peers,
+    identity: undefined,
+    isIncomplete: false,
+    srvDomain: undefined,
+    isAutoTls: false,
+    electionMs: 1000,
+    now: new Date(),
+  });
+
 const findings = (...peers: readonly PeerFacts[]): Record<string, string> =>
-  Object.fromEntries(
-    judgePeers({
-      peers,
-      identity: undefined,
-      newcomer: undefined,
-      isIncomplete: false,
-      srvDomain: undefined,
-      isAutoTls: false,
-      electionMs: 1000,
-      now: new Date(),
-    }).findings.map(({ code, what }) => [code, what]),
-  );
+  Object.fromEntries(judge(...peers).findings.map(({ code, what }) => [code, what]));
+
+test("a single peer that etcd has numbered is described by its URL", () => {
+  expect(
+    judge({ ...peer("a", {}), name: "0", connection: { type: "refused" }, answer: undefined }),
+  ).toMatchObject({
+    seen: "the only peer URL does not answer",
+    findings: [{ what: "nobody listens at http://a:2380: connection refused" }],
+  });
+});
 
 test("versions may be one minor apart, while a cluster is upgraded", () => {
   const [old, older] = [peer("a", { version: "3.4.23" }), peer("b", { version: "3.3.27" })];

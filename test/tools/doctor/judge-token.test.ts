@@ -36,3 +36,17 @@ test.each<[why: string, size: string, values: readonly string[], codes: readonly
 ])("%s", (_why, size, values, expected) => {
   expect(codes(size, ...values)).toEqual(expected);
 });
+
+test("a cloud-config needs a token that is not used up", () => {
+  const forNew = (...values: readonly string[]): unknown =>
+    judgeToken("", { type: "found", size: "1", values }, undefined, { isForNewMachines: true }).findings;
+  expect(forNew()).toEqual([]);
+  expect(forNew("a=http://h:1")).toMatchObject([{ code: "token_full" }]);
+});
+
+test("a member that would register etcd's default URL is warned before it does", () => {
+  const self = { name: "a", urls: ["http://localhost:2380"], mayReturn: false };
+  expect(judgeToken("", { type: "found", size: "3", values: [] }, self).findings[0]?.code).toBe(
+    "address_unreachable",
+  );
+});

@@ -22,21 +22,15 @@ test.each<[thing: string, what: Partial<Subject>]>([
   expect(readSubject([thing], undefined, { ETCD_NAME: "of this shell" })).toEqual({ ...NOTHING, ...what });
 });
 
-test("a unit of systemd is told by its command", () => {
-  const folder = mkdtempSync(join(tmpdir(), "quorate-subject-"));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  const unit = join(folder, "etcd.service");
-  writeFileSync(unit, "[Service]\nExecStart=-/usr/bin/etcd --name a \\\n  --data-dir /b\nRestart=always\n");
-  expect(() => readSubject([unit], undefined, {})).toThrow(
-    /: quorate doctor -- \/usr\/bin\/etcd --name a --data-dir \/b$/,
-  );
+test("a missing file is not taken for a domain", () => {
+  expect(() => readSubject(["etcd.conf.yml"], undefined, {})).toThrow("does not exist");
 });
 
 test("without any, the variables of this shell, or the endpoint that everybody has", () => {
   expect(readSubject([], undefined, {}).endpoints).toEqual(["http://127.0.0.1:2379"]);
   expect(readSubject([], undefined, { ETCD_NAME: "infra1" })).toMatchObject({
     endpoints: [],
-    nodes: [{ name: "infra1" }],
+    nodes: [{ config: { name: "infra1" } }],
   });
 });
 
@@ -57,8 +51,9 @@ test("a node, by its command line, its file, or a file of its variables", () => 
       {},
     ),
   ];
-  for (const subject of nodes) expect(subject).toMatchObject({ ...NOTHING, nodes: [{ name: "infra1" }] });
-  expect(readSubject([], ["etcd", "--nmae", "x"], {}).nodes).toEqual([expect.stringContaining("-nmae")]);
+  for (const subject of nodes)
+    expect(subject).toMatchObject({ ...NOTHING, nodes: [{ config: { name: "infra1" } }] });
+  expect(readSubject([], ["etcd", "--nmae", "x"], {}).nodes[0]?.findings[0]?.what).toContain("-nmae");
 });
 
 test("what is none of them is bad usage", () => {

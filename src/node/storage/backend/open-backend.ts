@@ -278,7 +278,7 @@ async function attempt<T>(path: string, work: () => T | Promise<T>): Promise<T> 
 }
 
 /** @throws RefusedError bbolt_damaged */
-function inspectBbolt(path: string): FoundDatabase {
+export function inspectBbolt(path: string): FoundDatabase {
   const reader = BboltReader.open(path);
   try {
     const consistentIndex = consistentIndexIn(reader.get("meta", bytesOfLatin1(CONSISTENT_INDEX)));

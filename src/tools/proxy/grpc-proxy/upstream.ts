@@ -33,6 +33,8 @@ export interface UpstreamOptions {
   readonly keepaliveMs: number;
   readonly keepaliveTimeoutMs: number;
   readonly permitWithoutStream: boolean;
+  /** Connects directly even if the environment names an HTTP proxy. */
+  readonly ignoresHttpProxy?: boolean;
 }
 
 interface Endpoint {
@@ -191,6 +193,7 @@ function open(url: string, options: UpstreamOptions): Endpoint {
     keepaliveTimeoutMs: options.keepaliveTimeoutMs,
     more: {
       ...RECONNECT_MS,
+      ...(options.ignoresHttpProxy === true && { "grpc.enable_http_proxy": 0 }),
       "grpc.max_receive_message_length": options.receiveBytesMax,
       "grpc.max_send_message_length": -1,
       ...(options.keepaliveMs > 0 && {

@@ -3,7 +3,7 @@
  * a zone that no resolver knows yet. Names of hosts are still looked up as everything on the machine does.
  */
 import { Resolver, setServers } from "node:dns/promises";
-import { type Flag, list, parseFlags } from "../lib/flags/flags.ts";
+import { type Flag, list, parseFlags } from "../../lib/flags/flags.ts";
 
 export const NAME_SERVER_FLAGS: { readonly DNS: { readonly "name-server": Flag<readonly string[]> } } = {
   DNS: {
@@ -16,8 +16,13 @@ export const NAME_SERVER_FLAGS: { readonly DNS: { readonly "name-server": Flag<r
 
 /** @throws UsageError for what is no address. */
 export function useNameServers(environment: Readonly<Record<string, string | undefined>>): void {
-  const { nameServer } = parseFlags(NAME_SERVER_FLAGS, [], environment).values;
+  const nameServer = nameServersIn(environment);
   if (nameServer.length > 0) setServers(nameServer);
+}
+
+/** @throws UsageError for an invalid address. */
+export function nameServersIn(environment: Readonly<Record<string, string | undefined>>): readonly string[] {
+  return parseFlags(NAME_SERVER_FLAGS, [], environment).values.nameServer;
 }
 
 function parseServer(given: string): string {

@@ -1,0 +1,249 @@
+/** Follows a token or a domain to the peers that it names, and the peers to the cluster that they form. */
+
+import { differenceOfUrls } from "../../node/bootstrap/same-urls.ts";
+import type { NodeConfig } from "../../node/config/node-config.ts";
+import type { Member } from "../../node/membership/member.ts";
+import type { ClientTls as TlsFiles } from "../../wire/net/http-client.ts";
+import { systemResolver } from "../../wire/net/resolver.ts";
+import type { ClientTls } from "../../wire/pki/tls.ts";
+import { formatId } from "../../wire/proto/member-id.ts";
+import type { DiskFacts } from "./ask-disk.ts";
+import { askDns } from "./ask-dns.ts";
+import { askHealth } from "./ask-health.ts";
+import { askPeer, type PeerAddress, type PeerFacts } from "./ask-peers.ts";
+import type { Environment } from "./files/launch.ts";
+import { error, type Finding, moveAway, type Section, unchecked } from "./finding.ts";
+import { hostOf } from "./hosts.ts";
+import { judgeDns } from "./judge-dns.ts";
+import { judgeHealth } from "./judge-health.ts";
+import { judgePeers } from "./judge-peers.ts";
+import { judgeToken, type Self, type TokenFacts, type TokenUse } from "./judge-token.ts";
+import { listedMembers, tryJoin } from "./try-bootstrap.ts";
+
+export interface DiagnoseOptions {
+  /** For whatever is asked with TLS, where no node's own files say it. */
+  readonly tls: TlsFiles;
+  /** Of each question. */
+  readonly timeoutMs: number;
+}
+
+/** What is found of a member's peer URL is found of its client URL, too, by these codes. */
+const SAID_OF_CLIENTS: Readonly<Record<string, string>> = {
+  peer_refused: "member_down",
+  peer_silent: "member_down",
+  peer_mute: "endpoint_mute",
+  clock_skew: "clock_skew",
+  version_skew: "version_skew",
+};
+
+export interface Found {
+  readonly section: Section | undefined;
+  readonly peers: readonly PeerAddress[];
+  /** Some are not known yet. */
+  readonly isIncomplete: boolean;
+}
+
+export function lookAtToken(
+  what: string,
+  facts: TokenFacts,
+  self: Self | undefined,
+  use: TokenUse,
+): Found & { readonly section: Section } {
+  const section = judgeToken(what, facts, self, use);
+  if (facts.type !== "found") return { section, peers: [], isIncomplete: true };
+  const members = facts.values.slice(0, Number(facts.size));
+  return {
+    section,
+    peers: addressesOf(members.flatMap(listedMembers)),
+    isIncomplete: members.length < Number(facts.size),
+  };
+}
+
+export async function lookAtDns(
+  question: { readonly domain: string; readonly suffix: string },
+  self: Self | undefined,
+  environment: Environment,
+  { timeoutMs }: DiagnoseOptions,
+): Promise<Found & { readonly section: Section }> {
+  const facts = await askDns(question, (self?.urls ?? []).map(hostOf), timeoutMs, environment);
+  const peers = (["https", "http"] as const).flatMap((scheme) => {
+    const answer = facts.answers[scheme];
+    return answer.type !== "records"
+      ? []
+      : answer.records
+          // Told by the section of DNS.
+          .filter(({ target }) => facts.addresses.get(target)?.length !== 0)
+          .map(({ target, port }) => ({ name: "", url: `${scheme}://${target}:${port}` }));
+  });
+  return { section: judgeDns(facts, self), peers, isIncomplete: false };
+}
+
+interface Context {
+  /** Towards peers. */
+  readonly tls: ClientTls;
+  readonly clientTls?: ClientTls;
+  readonly config?: NodeConfig;
+  readonly disk?: DiskFacts | undefined;
+  /** The examined member has no data, and no token decides whether it may join. */
+  readonly isNew?: boolean;
+  /** The examined member is not running, so whatever answers at its URL is another program. */
+  readonly isStopped?: boolean;
+}
+
+/** The peers, and the health of the cluster that they are. */
+export async function lookAtPeers(
+  { peers: known, isIncomplete }: Found,
+  context: Context,
+  { timeoutMs }: DiagnoseOptions,
+): Promise<readonly Section[]> {
+  if (known.length === 0) return [];
+  const { tls, clientTls = tls, config, disk, isNew = false, isStopped = false } = context;
+  const own = await ownUrlsAmong(known, config);
+  const askAll = async (peers: readonly PeerAddress[]): Promise<readonly PeerFacts[]> =>
+    Promise.all(
+      peers
+        .filter(({ url }) => !isStopped || !own.has(url))
+        .map(async (peer) => askPeer(peer, tls, timeoutMs, isIncomplete)),
+    );
+  let peers = await askAll(known);
+  // A cluster that runs knows better than the list that it was founded by.
+  const running = peers.find(({ answer }) => answer !== undefined)?.answer;
+  // This flag is for the case that the other members are lost.
+  if (config?.forceNewCluster === true && disk?.identity !== undefined && isStopped && running === undefined)
+    return [];
+  const members = running?.members ?? [];
+  if (members.length > 0) {
+    const now = addressesOf(members.map(({ name, peerUrls }) => ({ name, urls: peerUrls })));
+    const asked = new Map(peers.map((peer) => [peer.url, peer]));
+    const others = await askAll(now.filter(({ url }) => !asked.has(url)));
+    const answering = peers.filter(
+      ({ url, answer }) => answer !== undefined && now.every((each) => each.url !== url),
+    );
+    peers = [
+      ...now.flatMap((each) =>
+        [asked.get(each.url) ?? others.find(({ url }) => url === each.url)].flatMap((found) =>
+          found === undefined ? [] : [{ ...found, name: each.name }],
+        ),
+      ),
+      ...answering,
+    ];
+  }
+  const srvDomain =
+    config !== undefined && config.discoverySrv !== "" && config.peerTls.trustedCaFile === ""
+      ? config.discoverySrv
+      : undefined;
+  if (peers.length === 0) return withoutPeers(context);
+  const judged = judgePeers({
+    peers,
+    identity: disk?.identity,
+
+    isIncomplete,
+    srvDomain,
+    isAutoTls: config?.peerTls.autoTls === true,
+    electionMs: config?.electionMs,
+    now: new Date(),
+  });
+  const isJoining =
+    isNew &&
+    config !== undefined &&
+    running !== undefined &&
+    judged.findings.every(({ code }) => code !== "clusters_differ");
+  const section = {
+    ...judged,
+    findings: [
+      ...(isJoining ? await tryJoin(config, running) : []),
+      ...judgeIdentity(context, members, peers, own),
+      ...judged.findings,
+    ],
+  };
+  const reachable = new Set(peers.filter(({ answer }) => answer !== undefined).map(({ url }) => url));
+  const endpoints = members
+    .filter(({ peerUrls }) => peerUrls.some((url) => reachable.has(url)))
+    .flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
+  if (endpoints.length === 0) return [section];
+  const health = judgeHealth({
+    ...(await askHealth(endpoints, clientTls, timeoutMs)),
+    newcomerUrls: isNew ? [...own] : [],
+    now: new Date(),
+    isAutoTls: config?.clientTls.autoTls === true,
+  });
+  // Said once, by what its peers see of it.
+  const said = new Set(section.findings.map(({ code }) => SAID_OF_CLIENTS[code] ?? ""));
+  return [
+    section,
+    {
+      ...health,
+      findings: health.findings.filter(({ code }) => !said.has(code) && code !== "peer_port_closed"),
+    },
+  ];
+}
+
+export const addressesOf = (
+  members: readonly { readonly name: string; readonly urls: readonly string[] }[],
+): readonly PeerAddress[] => members.flatMap(({ name, urls }) => urls.map((url) => ({ name, url })));
+
+/** The cluster keeps the peer URL that a member first had, whatever its flags say later. */
+function judgeIdentity(
+  { config, disk, isStopped = false }: Context,
+  members: readonly Member[],
+  peers: readonly PeerFacts[],
+  own: ReadonlySet<string>,
+): readonly Finding[] {
+  const member = members.find(({ id }) => id === disk?.identity?.nodeId);
+  if (config === undefined || member === undefined || member.peerUrls.some((url) => own.has(url))) return [];
+  const recorded = member.peerUrls.join(",");
+  if (peers.some(({ url, answer }) => member.peerUrls.includes(url) && answer !== undefined))
+    return isStopped
+      ? [
+          error(
+            "data_dir_copied",
+            `${config.dataDir} is a copy of the data of ${member.name}, which runs at ${recorded}`,
+            moveAway(config.dataDir),
+          ),
+        ]
+      : [];
+  if (config.listenPeerUrls.some(({ text }) => member.peerUrls.includes(text))) return [];
+  const advertised = config.advertisePeerUrls.join(",");
+  return [
+    error(
+      "peer_url_changed",
+      `the cluster knows ${config.name} at ${recorded}, but its settings say ${advertised}`,
+      `restore the old URL; or, while the cluster has a quorum, run \`etcdctl member update ${formatId(member.id)} --peer-urls=${advertised}\``,
+    ),
+  ];
+}
+
+/** Reports why there is no peer to ask, unless the member is simply alone. */
+function withoutPeers({ config, disk, isNew = false }: Context): readonly Section[] {
+  const finding =
+    isNew && config?.initialClusterState === "existing"
+      ? error(
+          "cluster_unreachable",
+          "--initial-cluster-state is existing, but there is no other member to join",
+          "set --initial-cluster as `etcdctl member add` printed it, or set --initial-cluster-state=new",
+        )
+      : disk?.identity !== undefined && disk.members === undefined
+        ? unchecked(
+            "peers_unknown",
+            "neither the settings nor the remaining log name the other members",
+            "start the member, and run doctor again",
+          )
+        : undefined;
+  return finding === undefined ? [] : [{ name: "peers", seen: "none known", findings: [finding] }];
+}
+
+/** Returns the URLs of the examined member, which the settings and the log may spell differently. */
+async function ownUrlsAmong(
+  peers: readonly PeerAddress[],
+  config: NodeConfig | undefined,
+): Promise<ReadonlySet<string>> {
+  const own = new Set(config?.advertisePeerUrls);
+  await Promise.all(
+    peers.flatMap(({ url }) =>
+      [...own].map(async (advertised) => {
+        if ((await differenceOfUrls([url], [advertised], systemResolver)) === undefined) own.add(url);
+      }),
+    ),
+  );
+  return own;
+}

@@ -1,0 +1,236 @@
+/** Examines one member in the order of its start, so that a cause is reported before its effects. */
+import { registrationOf } from "../../node/bootstrap/bootstrap.ts";
+import type { NodeConfig } from "../../node/config/node-config.ts";
+import { askDisk, type DiskFacts } from "./ask-disk.ts";
+import { askToken, askTokenV3 } from "./ask-token.ts";
+import {
+  addressesOf,
+  type DiagnoseOptions,
+  type Found,
+  lookAtDns,
+  lookAtPeers,
+  lookAtToken,
+} from "./diagnose-cluster.ts";
+import { type Launch, SAMPLE_ADDRESS, type Site } from "./files/launch.ts";
+import { type Section, unchecked, warning } from "./finding.ts";
+import { isLoopback } from "./hosts.ts";
+import { judgeDisk } from "./judge-disk.ts";
+import { judgeFlags } from "./judge-flags.ts";
+import { judgeAgreement, judgeNetwork, judgeOldData, judgeProxy } from "./judge-founders.ts";
+import type { Self } from "./judge-token.ts";
+import type { Node } from "./read-node.ts";
+import { tryAccount } from "./try-account.ts";
+import { tryAdvertised } from "./try-advertised.ts";
+import { listedMembers, tryFirstStart } from "./try-bootstrap.ts";
+import { tryDatabase } from "./try-database.ts";
+import { tryFiles, withLocalPaths } from "./try-files.ts";
+import { type MemberState, tryListen } from "./try-listen.ts";
+
+const RUN_THERE =
+  "run doctor where the member runs; once it is up, `quorate doctor CLIENT_URL` checks the cluster";
+
+/** @param earlier The members that the same report has already examined. */
+export async function diagnoseNode(
+  { launch, config: given, findings }: Node,
+  earlier: readonly NodeConfig[],
+  options: DiagnoseOptions,
+): Promise<readonly Section[]> {
+  const { site, origin } = launch;
+  if (given === undefined) return [{ name: "flags", seen: origin, findings }];
+  const config = withLocalPaths(given, site);
+  const isVisible = [given.dataDir, given.walDir].every(
+    (path) => path === "" || site.localPath(path) !== undefined,
+  );
+  const disk = isVisible ? askDisk(config) : undefined;
+  const hasLog = disk?.identity !== undefined || disk?.damage !== undefined;
+  const isRegistered = isVisible && registrationOf(config).isThere();
+  const isProxy =
+    disk?.kind === "proxy" || disk?.kind === "both" || (disk?.kind !== "member" && config.proxy !== "off");
+  const isUnknown = disk === undefined || disk.problem !== undefined;
+
+  const files = await tryFiles(given, site);
+  const flags = judgeFlags({ config, hasLog, isProxy, certificates: files.certificates, now: new Date() });
+  const listen = await lookAtListeners(config, site, { disk, isProxy, isRegistered }, options);
+  // A proxy needs no place among the members, and a template's name and address are not known.
+  const self =
+    isProxy || site.isTemplate === true
+      ? undefined
+      : { name: config.name, urls: config.advertisePeerUrls, mayReturn: hasLog || isRegistered || isUnknown };
+  const found = await lookAtFounders(config, launch, self, hasLog ? disk : undefined, options);
+  const settings = [
+    ...findings,
+    ...(hasLog ? [] : await tryFirstStart(config, site, isProxy)),
+    ...(hasLog || isProxy ? [] : [...judgeNetwork(config, site), ...judgeAgreement(config, earlier)]),
+    ...files.findings,
+    ...flags.findings,
+    ...(site.account === undefined ? [] : tryAccount(config, site.account)),
+    ...judgeProxy(config, launch),
+  ];
+  const hasToken = config.discovery !== "" || config.discoveryV3 !== undefined;
+  const isNew =
+    !hasLog &&
+    !isProxy &&
+    !isUnknown &&
+    !hasToken &&
+    (found.section?.findings ?? []).every(({ severity }) => severity !== "error");
+  const { peer: tls, client: clientTls } = files.tls;
+  const context = { tls, clientTls, config, disk, isNew, isStopped: listen.isStopped };
+  return [
+    { ...flags, seen: origin === "" ? flags.seen : `${flags.seen} (${origin})`, findings: settings },
+    lookAtDisk(config, launch, disk, found, listen.isStopped),
+    listen.section,
+    ...(found.section === undefined ? [] : [found.section]),
+    ...(site.network === "local"
+      ? await lookAtPeers(hasLog ? withStoredPeers(found, config, disk) : found, context, options)
+      : []),
+  ];
+}
+
+function lookAtDisk(
+  config: NodeConfig,
+  { program, site }: Launch,
+  disk: DiskFacts | undefined,
+  found: Found,
+  isStopped: boolean,
+): Section {
+  if (disk === undefined)
+    return {
+      name: "disk",
+      seen: "not examined",
+      findings: [
+        unchecked(
+          "data_dir_not_visible",
+          "the data directory is not visible on this machine, and old data in it would override these settings",
+          "run `quorate doctor DIRECTORY` where the data is",
+        ),
+      ],
+    };
+  if (disk.problem?.code === "EACCES" && (site.account !== undefined || site.localPath("/") === undefined))
+    return {
+      name: "disk",
+      seen: disk.dataDir,
+      findings: [
+        unchecked(
+          "data_dir_not_visible",
+          `this user may not examine ${disk.dataDir}, and the member may run as another one`,
+          "run doctor with sudo",
+        ),
+      ],
+    };
+  const section = judgeDisk(disk, config.electionMs);
+  const database = isStopped && disk.kind === "member" ? tryDatabase(config, disk, program) : [];
+  return {
+    ...section,
+    findings: [...judgeOldData(config, disk, found.peers.length), ...database, ...section.findings],
+  };
+}
+
+async function lookAtListeners(
+  config: NodeConfig,
+  site: Site,
+  state: MemberState,
+  { timeoutMs }: DiagnoseOptions,
+): Promise<{ readonly section: Section; readonly isStopped: boolean }> {
+  const advertised = state.isProxy ? [] : await tryAdvertised(config, site, timeoutMs);
+  if (site.network !== "local") {
+    const place = site.network === "container" ? "in a container's network" : "on another machine";
+    const sample =
+      site.isTemplate === true ? `; ${SAMPLE_ADDRESS} stands for values that are filled in at the start` : "";
+    const skipped = unchecked(
+      "network_not_visible",
+      `the member runs ${place}, so doctor could not bind its ports, resolve its names or reach its peers`,
+      RUN_THERE,
+    );
+    return {
+      section: { name: "listen", seen: `not tried${sample}`, findings: [...advertised, skipped] },
+      isStopped: false,
+    };
+  }
+  const { pid, findings } = await tryListen(config, state);
+  const seen =
+    pid !== undefined
+      ? `the member runs as process ${pid}`
+      : findings.length > 0
+        ? ""
+        : "the member is not running, and its ports are free";
+  const isStopped = pid === undefined && findings.every(({ severity }) => severity !== "unchecked");
+  return { section: { name: "listen", seen, findings: [...findings, ...advertised] }, isStopped };
+}
+
+/** @param data The member's data directory, if it has a log. */
+async function lookAtFounders(
+  config: NodeConfig,
+  { site, environment }: Launch,
+  self: Self | undefined,
+  data: DiskFacts | undefined,
+  options: DiagnoseOptions,
+): Promise<Found> {
+  const { discovery, discoveryProxy, discoveryV3, discoverySrv: domain, discoverySrvName: suffix } = config;
+  const { tls, timeoutMs } = options;
+  let found: Found = {
+    section: undefined,
+    peers: addressesOf(listedMembers(config.initialCluster)),
+    isIncomplete: false,
+  };
+  if (domain !== "" && site.network === "local")
+    found = await lookAtDns({ domain, suffix }, self, environment, options);
+  else if (discovery !== "" || discoveryV3 !== undefined) {
+    const what =
+      discoveryV3 === undefined ? discovery : `${discoveryV3.token} at ${discoveryV3.endpoints.join(", ")}`;
+    const host = URL.parse(discoveryV3?.endpoints[0] ?? discovery)?.hostname ?? "";
+    const isInside =
+      site.network !== "local" &&
+      (isLoopback(host) || host === SAMPLE_ADDRESS || site.hosts?.has(host) === true);
+    const facts = isInside
+      ? undefined
+      : await (discoveryV3 === undefined
+          ? askToken(discovery, tls, timeoutMs, discoveryProxy)
+          : askTokenV3(discoveryV3, timeoutMs));
+    if (facts === undefined || (facts.type === "unreachable" && site.network !== "local")) {
+      const why = isLoopback(host)
+        ? `${host} is the member's own container or machine, and the discovery service may not run there`
+        : "the discovery service cannot be reached from this machine";
+      return {
+        ...found,
+        section: { name: "token", seen: what, findings: [unchecked("token_not_visible", why, RUN_THERE)] },
+      };
+    }
+    found = lookAtToken(what, facts, self, {
+      usedDataDirs: data === undefined ? [] : [data.dataDir],
+      isForNewMachines: site.network === "remote" && self === undefined && config.proxy === "off",
+    });
+  }
+  const { section } = found;
+  if (
+    data === undefined ||
+    section === undefined ||
+    section.findings.some(({ code }) => code === "data_dir_old")
+  )
+    return found;
+  const findings = section.findings.map((finding) =>
+    finding.severity !== "error"
+      ? finding
+      : (finding.code === "token_unreachable" ? unchecked : warning)(
+          finding.code,
+          finding.what,
+          `nothing for this member, which restarts from ${data.dataDir}; to form a new cluster, move that directory away and run doctor again`,
+        ),
+  );
+  return { ...found, isIncomplete: false, section: { ...section, findings } };
+}
+
+/** A member with a log contacts the members in that log. A running member can also name them itself. */
+function withStoredPeers(found: Found, config: NodeConfig, disk: DiskFacts | undefined): Found {
+  if (found.isIncomplete) return found;
+  const stored = disk?.members?.current ?? [];
+  // The configured members are asked only if the log has no others: they may be the cluster that was meant.
+  const peers = [
+    ...addressesOf(stored),
+    ...((disk?.members?.added ?? 0) > 1 ? [] : found.peers),
+    ...addressesOf([{ name: config.name, urls: config.advertisePeerUrls }]),
+  ];
+  return {
+    ...found,
+    peers: peers.filter(({ url }, at) => peers.findIndex((each) => each.url === url) === at),
+  };
+}

@@ -1,0 +1,52 @@
+/** Sends one question to one name server, with dns2. Unlike the system's resolver, it shows flags and referrals. */
+import { connect, isIPv6 } from "node:net";
+import { Packet, UDPClient } from "dns2";
+
+const PORT = 53;
+/** A datagram may get lost. */
+export const DNS_TRIES = 2;
+
+type RecordType = "SRV" | "A" | "AAAA";
+
+/** Asks without recursion. @returns undefined if no answer arrives in time. */
+export async function queryServer(
+  address: string,
+  name: string,
+  type: RecordType,
+  timeoutMs: number,
+): Promise<Packet | undefined> {
+  const ask = UDPClient({
+    dns: address,
+    port: PORT,
+    socketType: isIPv6(address) ? "udp6" : "udp4",
+    timeout: timeoutMs / DNS_TRIES,
+    retryOverTCP: false,
+  });
+  for (let tries = 0; tries < DNS_TRIES; tries++) {
+    const answer = await ask(name, type, Packet.CLASS.IN, { recursive: false }).catch(() => undefined);
+    if (answer !== undefined)
+      return answer.header.tc === 0 ? answer : queryOverTcp(address, name, type, timeoutMs);
+  }
+  return undefined;
+}
+
+/** dns2's own TCP client has no time limit, and cannot connect to an IPv6 address. */
+async function queryOverTcp(
+  host: string,
+  name: string,
+  type: RecordType,
+  timeoutMs: number,
+): Promise<Packet | undefined> {
+  const query = new Packet();
+  query.questions.push(new Packet.Question(name, Packet.TYPE[type], Packet.CLASS.IN));
+  const message = query.toBuffer();
+  const socket = connect({ host, port: PORT, signal: AbortSignal.timeout(timeoutMs) });
+  try {
+    socket.write(Buffer.concat([Uint8Array.of(message.length >> 8, message.length), message]));
+    return Packet.parse(await Packet.readStream(socket));
+  } catch {
+    return undefined;
+  } finally {
+    socket.destroy();
+  }
+}

@@ -1,0 +1,92 @@
+/** Reads a file of variables as systemd does. Source: systemd.exec(5), `EnvironmentFile=`. */
+import { error, type Finding, unchecked } from "../finding.ts";
+
+export interface EnvironmentFile {
+  readonly variables: Readonly<Record<string, string>>;
+  readonly findings: readonly Finding[];
+}
+
+/** Quotes are special only at the start of a value and after another quoted part. */
+const QUOTED = /[ \t]*(?:'([^']*)'?|"((?:[^"\\]|\\.)*)"?)/gs;
+const ENTRY = new RegExp(
+  String.raw`(?<comment>[#;].*?(?=[\r\n]|$))|(?<key>\S[^=\r\n]*)(?:=(?<quoted>(?:${QUOTED.source})*)[ \t]*(?<bare>(?:[^\\\r\n]|\\.?)*))?`,
+  "gs",
+);
+
+/** @param isOfUnit True if a unit reads the file. Otherwise a shell may read it, which accepts `export`. */
+export function readEnvironmentFile(path: string, text: string, isOfUnit: boolean): EnvironmentFile {
+  const variables: Record<string, string> = {};
+  const findings: Finding[] = [];
+  if (/^\ufeff\w/.test(text))
+    findings.push(
+      error(
+        "line_ignored",
+        `systemd ignores line 1 of ${path}, which begins with a byte order mark`,
+        `\`dos2unix ${path}\``,
+      ),
+    );
+  let hasExport = false;
+  for (const { groups = {}, index } of text.matchAll(ENTRY)) {
+    const { comment, key = "", quoted = "", bare } = groups;
+    const line = (): string => `line ${text.slice(0, index).split("\n").length} of ${path}`;
+    if (comment !== undefined) {
+      if (comment.endsWith("\\") && /^\n\s*\w/.test(text.slice(index + comment.length)))
+        findings.push(
+          unchecked(
+            "comment_continued",
+            `${line()} is a comment that ends with a backslash, so systemd before version 254 also ignores the next line`,
+            "remove the backslash",
+          ),
+        );
+      continue;
+    }
+    const name = isOfUnit ? key.trim() : key.trim().replace(/^export\s+/, "");
+    hasExport ||= name !== key.trim();
+    if (bare === undefined || !/^[a-z_]\w*$/i.test(name)) {
+      // Guides often keep headings such as [Member], which do no harm.
+      if (!/^\[.*\]$/.test(name))
+        findings.push(
+          error(
+            "line_ignored",
+            `systemd ignores ${line()}, which begins with ${JSON.stringify(name)}`,
+            "write NAME=VALUE without `export`, and end a line that continues with a backslash",
+          ),
+        );
+      continue;
+    }
+    const value = unquote(quoted) + bare.replaceAll(/\\(.?)|[ \t]+$/gs, unescape);
+    variables[name] = value;
+    if (!name.startsWith("ETCD_") || name.includes("PASSWORD")) continue;
+    const becomes = `${line()} sets ${name} to ${JSON.stringify(value)}`;
+    if (/(?:^|\s)#/.test(bare) || /\n\s*ETCD_/.test(value))
+      findings.push(
+        error("value_overruns", becomes, "close every quote, and put each comment on a line of its own"),
+      );
+    else if (/\$[\w{(]|`/.test(value))
+      findings.push(
+        error(
+          "value_not_expanded",
+          `${becomes}, because systemd expands nothing in this file`,
+          "write the value itself",
+        ),
+      );
+  }
+  if (hasExport)
+    findings.push(
+      unchecked(
+        "export_lines",
+        `${path} has lines that begin with \`export\`, which work in a shell and which systemd ignores`,
+        "remove `export` if a unit reads this file",
+      ),
+    );
+  return { variables, findings };
+}
+
+const unescape = (_all: string, escaped: string = ""): string => (/[\r\n]/.test(escaped) ? "" : escaped);
+
+function unquote(parts: string): string {
+  return parts.replaceAll(
+    QUOTED,
+    (_all, single?: string, double: string = "") => single ?? double.replaceAll(/\\(["\\`$\n])/g, unescape),
+  );
+}

@@ -1,0 +1,142 @@
+/** How a member is started: its arguments, its variables, and where it runs. Every file format is reduced to this. */
+import { basename, join, relative, resolve } from "node:path";
+import { RefusedError } from "../../../lib/errors.ts";
+import { variableName } from "../../../lib/flags/flags.ts";
+import { ETCD_PREFIX, flagsOf } from "../../../lib/flags/go-flags.ts";
+import { NODE_FLAGS } from "../../../node/config/node-flags.ts";
+import type { Finding } from "../finding.ts";
+import { shellCommand } from "./words.ts";
+
+export type Environment = Readonly<Record<string, string | undefined>>;
+
+export interface Invocation {
+  /** Undefined for a file that does not name the program. */
+  readonly program: "etcd" | "quorate" | undefined;
+  readonly argv: readonly string[];
+  readonly environment: Environment;
+}
+
+export interface Launch extends Invocation {
+  /** The file, and the part of it, that describes the member. Empty for a command line. */
+  readonly origin: string;
+  readonly site: Site;
+  /** Mistakes in the file itself. */
+  readonly findings: readonly Finding[];
+}
+
+export interface Site {
+  /** The network that the member uses. Ports and peers can only be tried on this machine's. */
+  readonly network: "local" | "container" | "remote";
+  /** Translates a path of the member. Returns undefined if the file is not visible on this machine. */
+  readonly localPath: (path: string) => string | undefined;
+  /** Files that will exist when the member starts, by path. */
+  readonly embedded?: ReadonlyMap<string, string>;
+  /** All names and addresses of a container network, each with the container that it belongs to. */
+  readonly hosts?: ReadonlyMap<string, string>;
+  /** True if sample values replace the member's name or address, which are only known at its start. */
+  readonly isTemplate?: boolean;
+  /** The ports of a container that are published on its host. */
+  readonly published?: readonly number[];
+  readonly account?: Account;
+}
+
+/** The restrictions that systemd puts on a member. */
+export interface Account {
+  /** Empty for root. */
+  readonly user: string;
+  readonly groups: readonly string[];
+  /** Directories that systemd creates and hands over to the user. */
+  readonly managed: readonly string[];
+  /** The only other writable directories. Undefined if the file system is not mounted read-only. */
+  readonly writable: readonly string[] | undefined;
+}
+
+export interface Mount {
+  /** Undefined for a volume that has no known path on this machine. */
+  readonly source: string | undefined;
+  readonly target: string;
+}
+
+export const HERE: Site = { network: "local", localPath: (path) => path };
+
+/** Replaces an address that is assigned at boot. RFC 5737 reserves it for examples. */
+export const SAMPLE_ADDRESS = "192.0.2.1";
+
+export const notUnderstood = (reason: string): RefusedError =>
+  new RefusedError("file_not_understood", reason);
+
+export const isInside = (path: string, folder: string): boolean =>
+  relative(folder, path).split("/")[0] !== "..";
+
+/** Translates a container's path with the deepest mount that contains it. */
+export function mountedPath(
+  mounts: readonly Mount[],
+  workingDirectory: string,
+  path: string,
+): string | undefined {
+  const absolute = resolve("/", workingDirectory, path);
+  const mount = mounts
+    .toSorted((a, b) => b.target.length - a.target.length)
+    .find(({ target }) => isInside(absolute, target));
+  return mount?.source === undefined ? undefined : join(mount.source, relative(mount.target, absolute));
+}
+
+const ETCD_PROGRAM = /^etcd(?:-?v?\d[\d.]*|-wrapper)?$/;
+const MEMBER_IN_SCRIPT = /(?:^|[\s/])(?:etcd|quorate node)(?:\s+[-$\\]|\s*$)/m;
+
+/**
+ * Finds the member in a command, also behind `env` or a simple `sh -c`.
+ * @returns undefined if the command starts something else.
+ * @throws RefusedError for a script that would have to be run.
+ */
+export function invocationOf(command: readonly string[], environment: Environment): Invocation | undefined {
+  const [first = "", ...rest] = command;
+  const [, variable, value] = /^(\w+)=(.*)$/s.exec(first) ?? [];
+  if (variable !== undefined) return invocationOf(rest, { ...environment, [variable]: value });
+  const name = basename(first);
+  if (name === "env" || name === "exec") return invocationOf(rest, environment);
+  if (name === "quorate" && rest[0] === "node")
+    return { program: "quorate", argv: rest.slice(1), environment };
+  if (ETCD_PROGRAM.test(name))
+    return rest[0] === "gateway" || rest[0] === "grpc-proxy"
+      ? undefined
+      : { program: "etcd", argv: rest, environment };
+  const script = rest.find((word) => !word.startsWith("-")) ?? "";
+  if (!/^(?:ba|da|a)?sh$/.test(name) || !MEMBER_IN_SCRIPT.test(script)) return undefined;
+  const words = shellCommand(script, environment);
+  if (words === undefined)
+    throw notUnderstood("a shell script starts the member, and doctor does not run scripts");
+  return invocationOf(words, environment);
+}
+
+/** Returns a container's command. Without an entry point, the image's name decides which program runs. */
+export function containerCommand(
+  image: string,
+  entryPoint: readonly string[],
+  args: readonly string[],
+): readonly string[] {
+  if (entryPoint.length > 0) return [...entryPoint, ...args];
+  const name = basename(image).replace(/[:@].*/, "");
+  if (name === "quorate") return ["quorate", ...args];
+  return /^etcd(?:-a(?:md|rm)64)?$/.test(name) && (args[0]?.startsWith("-") ?? true)
+    ? ["etcd", ...args]
+    : args;
+}
+
+/** Returns the defaults that an image sets. Bitnami's image listens on all addresses unless it is told otherwise. */
+export function imageDefaults(image: string, command: readonly string[]): Environment {
+  return /bitnami\w*\/etcd/.test(image) && command.length === 1
+    ? {
+        ETCD_DATA_DIR: "/bitnami/etcd/data",
+        ETCD_LISTEN_CLIENT_URLS: "http://0.0.0.0:2379",
+        ETCD_ADVERTISE_CLIENT_URLS: "http://127.0.0.1:2379",
+      }
+    : {};
+}
+
+/** Drops the variables that are no settings and only serve to build `text`, such as `ETCD_OPTS`. */
+export function withoutHelpers(environment: Environment, text: string): Environment {
+  const used = new Set(Array.from(text.matchAll(/\$[{(]?(\w+)/g), ([, name]) => name));
+  for (const flag of flagsOf(NODE_FLAGS).keys()) used.delete(variableName(flag, ETCD_PREFIX));
+  return Object.fromEntries(Object.entries(environment).filter(([name]) => !used.has(name)));
+}

@@ -1,0 +1,182 @@
+/** Works out how systemd starts a unit's member. Sources: systemd.service(5), "Command lines", and systemd.exec(5). */
+import { existsSync } from "node:fs";
+import { isAbsolute, join, resolve } from "node:path";
+import { error, type Finding, unchecked, warning } from "../finding.ts";
+import { readEnvironmentFile } from "./environment-file.ts";
+import { type FileTree, localFiles } from "./file-tree.ts";
+import {
+  type Account,
+  type Environment,
+  invocationOf,
+  type Launch,
+  notUnderstood,
+  withoutHelpers,
+} from "./launch.ts";
+import { expandSpecifiers, type Unit } from "./unit-file.ts";
+import { systemdWords } from "./words.ts";
+
+/** @throws RefusedError if the unit starts no member; EnvironmentError for a file that cannot be read. */
+export function launchOfUnit(unit: Unit, files: FileTree): Launch {
+  const findings = [...unit.findings, ...judgeCommands(unit)];
+  const environment = environmentOf(unit, files, findings);
+  const line = unit.directives.get("ExecStart")?.at(-1);
+  const command = line === undefined ? [] : commandOf(unit, line, environment);
+  const [executable = ""] = command;
+  const invocation =
+    line === undefined ? { program: undefined, argv: [], environment } : invocationOf(command, environment);
+  if (invocation === undefined)
+    throw notUnderstood(`it starts \`${command.slice(0, 2).join(" ")}\`, not etcd or \`quorate node\``);
+  if (
+    line === undefined &&
+    findings.every(({ severity }) => severity !== "error") &&
+    !Object.keys(environment).some((name) => name.startsWith("ETCD_"))
+  )
+    throw notUnderstood("it has no command and no ETCD_ variables");
+  findings.push(...judgeReferences(line ?? "", invocation.argv, environment));
+  const account = accountOf(unit);
+  const directory = valuesOf(unit, "WorkingDirectory").at(-1) ?? "/";
+  for (const path of files === localFiles ? [executable, directory] : []) {
+    if (isAbsolute(path) && !existsSync(path) && !account.managed.includes(resolve(path)))
+      findings.push(missing(unit, path));
+  }
+  return {
+    ...invocation,
+    environment: withoutHelpers(invocation.environment, line ?? ""),
+    origin: unit.paths.join(", "),
+    site: { network: "local", localPath: (path) => resolve(directory.replace(/^-/, ""), path), account },
+    findings,
+  };
+}
+
+export const valuesOf = (unit: Unit, key: string): readonly string[] =>
+  (unit.directives.get(key) ?? []).map((value) => expandSpecifiers(unit, value));
+
+const wordsOf = (unit: Unit, key: string): readonly string[] => valuesOf(unit, key).flatMap(systemdWords);
+
+const missing = ({ name }: Unit, path: string): Finding =>
+  error(
+    "unit_path_missing",
+    `systemd cannot start ${name}, because ${path} does not exist`,
+    `create it, or correct the path with \`systemctl edit --full ${name}\``,
+  );
+
+function* judgeCommands({ name, directives, isComplete }: Unit): Generator<Finding> {
+  const count = directives.get("ExecStart")?.length ?? (isComplete ? 0 : 1);
+  if (count !== 1 && directives.get("Type")?.at(-1) !== "oneshot") {
+    yield error(
+      "unit_command",
+      `systemd rejects ${name}, because it has ${count === 0 ? "no" : "more than one"} ExecStart= command`,
+      `to replace the command in a drop-in, write an empty ExecStart= and then the new one; check with \`systemd-analyze verify ${name}\``,
+    );
+  }
+  if (!isComplete)
+    yield unchecked(
+      "unit_unknown",
+      "the unit that this drop-in extends was not found, and it may add settings",
+      `run \`quorate doctor ${name}\` on the machine that has the unit`,
+    );
+  if (directives.get("ExecStartPre")?.[0] !== undefined)
+    yield unchecked(
+      "unit_prepares",
+      "doctor does not run ExecStartPre= commands, which may fail or change files",
+      `\`systemctl status ${name}\` shows their result`,
+    );
+}
+
+function* judgeReferences(
+  line: string,
+  argv: readonly string[],
+  environment: Environment,
+): Generator<Finding> {
+  for (const word of argv.filter((each) => /\$[A-Z(]/.test(each) && !line.includes("$$")))
+    yield error(
+      "value_not_expanded",
+      `systemd passes ${word} on as it is`,
+      "write ${NAME} with braces; systemd does not run $(commands)",
+    );
+  for (const [, name = ""] of line.matchAll(/\$\{(\w+)\}/g)) {
+    if (environment[name] === undefined)
+      yield error(
+        "variable_unset",
+        `ExecStart= uses ${name}, which the unit does not set`,
+        "set it with Environment= or in the environment file",
+      );
+  }
+}
+
+/** Files override `Environment=`, in whichever order the lines are written. */
+function environmentOf(unit: Unit, files: FileTree, findings: Finding[]): Environment {
+  const variables = new Map<string, string>();
+  const states = wordsOf(unit, "StateDirectory").map((name) => join("/var/lib", name));
+  if (states.length > 0) variables.set("STATE_DIRECTORY", states.join(":"));
+  for (const word of wordsOf(unit, "Environment")) {
+    const [, name, value = ""] = /^([a-z_]\w*)=(.*)$/is.exec(word) ?? [];
+    if (name !== undefined) variables.set(name, value);
+    else
+      findings.push(
+        error(
+          "line_ignored",
+          `systemd ignores ${JSON.stringify(word)} after Environment=`,
+          'write Environment="NAME=VALUE", with the quotes and without spaces around =',
+        ),
+      );
+  }
+  for (const given of valuesOf(unit, "EnvironmentFile")) {
+    const pattern = given.replace(/^-/, "");
+    const paths = /[*?[]/.test(pattern) ? files.glob(pattern) : [pattern];
+    for (const path of paths) {
+      const text = files.read(path);
+      if (text === undefined && files !== localFiles && pattern === given)
+        throw notUnderstood(`${unit.name} reads ${path}, which is not part of this file`);
+      if (text === undefined && files === localFiles)
+        findings.push(
+          pattern === given
+            ? missing(unit, path)
+            : warning(
+                "unit_path_missing",
+                `the optional environment file ${path} does not exist`,
+                "if it should hold settings, correct the path",
+              ),
+        );
+      const file = readEnvironmentFile(path, text ?? "", true);
+      findings.push(...file.findings);
+      for (const [name, value] of Object.entries(file.variables)) variables.set(name, value);
+    }
+  }
+  const unset = wordsOf(unit, "UnsetEnvironment");
+  return Object.fromEntries(
+    [...variables].filter(([name, value]) => !unset.includes(name) && !unset.includes(`${name}=${value}`)),
+  );
+}
+
+/** `$NAME` is expanded only as a whole word, and its value is split. `${NAME}` is expanded anywhere, and is not split. */
+function commandOf(unit: Unit, line: string, environment: Environment): readonly string[] {
+  const [prefixes = ""] = /^[-@:+!]*/.exec(line) ?? [];
+  const all = systemdWords(line.slice(prefixes.length)).map((word) => expandSpecifiers(unit, word));
+  const words = prefixes.includes("@") ? all.toSpliced(1, 1) : all;
+  if (prefixes.includes(":")) return words;
+  return words.flatMap((word) =>
+    /^\$[^{$]/.test(word)
+      ? systemdWords(environment[word.slice(1)] ?? "")
+      : word.replaceAll(/\$\$|\$\{(\w+)\}/g, (_all, name?: string) =>
+          name === undefined ? "$" : (environment[name] ?? ""),
+        ),
+  );
+}
+
+function accountOf(unit: Unit): Account {
+  const last = (key: string): string => valuesOf(unit, key).at(-1) ?? "";
+  const isDynamic = /^(?:yes|true|on|1)$/.test(last("DynamicUser"));
+  const roots = { StateDirectory: "/var/lib", RuntimeDirectory: "/run", LogsDirectory: "/var/log" };
+  return {
+    user: isDynamic ? "nobody" : last("User"),
+    groups: [last("Group"), ...wordsOf(unit, "SupplementaryGroups")].filter(Boolean),
+    managed: Object.entries(roots).flatMap(([key, root]) =>
+      wordsOf(unit, key).map((name) => resolve(root, name)),
+    ),
+    writable:
+      isDynamic || last("ProtectSystem") === "strict"
+        ? wordsOf(unit, "ReadWritePaths").map((path) => path.replace(/^[-+]+/, ""))
+        : undefined,
+  };
+}

@@ -1,0 +1,71 @@
+/** Splits command lines into words. systemd and the shell quote alike, but differ in escapes and variables. */
+import { RefusedError } from "../../../lib/errors.ts";
+
+type Variables = Readonly<Record<string, string | undefined>>;
+
+const SYSTEMD_PART = /"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|((?:[^\s"'\\]|\\.)+)|(\s+)|./gs;
+const SHELL_PART = /"((?:[^"\\]|\\.)*)"|'([^']*)'|((?:[^\s"'\\]|\\.)+)|(\s+)|./gs;
+const ESCAPES: Readonly<Record<string, string>> = {
+  n: "\n",
+  r: "\r",
+  s: " ",
+  t: "\t",
+  "\\": "\\",
+  '"': '"',
+  "'": "'",
+};
+/** Marks the end of a word. No argument can contain it. */
+const BREAK = "\0";
+
+/** Source: systemd.syntax(7), "Quoting". @throws RefusedError for a quote that is not closed. */
+export function systemdWords(text: string): readonly string[] {
+  return split(text, SYSTEMD_PART, (part) =>
+    part.replaceAll(/\\(x[\da-f]{2}|.)/gis, (all, code: string) =>
+      code.length > 1 ? String.fromCharCode(Number.parseInt(code.slice(1), 16)) : (ESCAPES[code] ?? all),
+    ),
+  );
+}
+
+/** Expands `$NAME` and `${NAME}` only if `variables` is given. @throws RefusedError for a quote that is not closed. */
+export function shellWords(text: string, variables?: Variables): readonly string[] {
+  return split(text, SHELL_PART, (part, quote) => {
+    if (quote === "'") return part;
+    return part.replaceAll(/\\(.)|\$(\w+|\{\w+\})/gs, (all, escaped?: string, name: string = "") => {
+      if (escaped !== undefined) return quote === "" || '"\\$`'.includes(escaped) ? escaped : all;
+      if (variables === undefined) return all;
+      const value = variables[name.replaceAll(/[{}]/g, "")] ?? "";
+      return quote === "" ? value.replaceAll(/\s+/g, BREAK) : value;
+    });
+  });
+}
+
+/** Returns the words of a script that is a single command, or undefined if only a shell can tell what it does. */
+export function shellCommand(script: string, variables: Variables): readonly string[] | undefined {
+  // The units of several distributions begin with this assignment, which does not affect the settings.
+  const line = script.replace("GOMAXPROCS=$(nproc)", "").replaceAll("\\\n", "").trim();
+  const hasUnknown = [...line.matchAll(/\$\{?(\w+)/g)].some(([, name = ""]) => variables[name] === undefined);
+  return hasUnknown || /[\n;&|<>`(#]|\$(?!\w|\{\w+\})/.test(line) ? undefined : shellWords(line, variables);
+}
+
+function split(
+  text: string,
+  parts: RegExp,
+  decode: (part: string, quote: string) => string,
+): readonly string[] {
+  const words: (string | undefined)[] = [undefined];
+  const append = (piece: string): void => void words.push((words.pop() ?? "") + piece);
+  for (const [all, double, single, bare, space] of text.matchAll(parts)) {
+    const quoted = double ?? single;
+    if (quoted !== undefined) append(decode(quoted, all.charAt(0)));
+    else if (space !== undefined) words.push(undefined);
+    else if (bare === undefined)
+      throw new RefusedError("quoting", `there is an unmatched ${all} in: ${text}`);
+    else {
+      for (const [at, piece] of decode(bare, "").split(BREAK).entries()) {
+        if (at > 0) words.push(undefined);
+        if (piece !== "") append(piece);
+      }
+    }
+  }
+  return words.filter((word) => word !== undefined);
+}

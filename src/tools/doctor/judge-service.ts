@@ -1,0 +1,48 @@
+/** Reports a discovery service that cannot store registrations, or that has refused some. Pure. */
+import { error, type Finding, unchecked, warning } from "./finding.ts";
+
+export interface Refusal {
+  /** RFC 3339, in UTC. */
+  readonly time: string;
+  readonly name: string;
+  readonly address: string;
+  readonly reason: string;
+}
+
+export interface ServiceFacts {
+  readonly healthUrl: string;
+  readonly state: "ok" | "failing" | "unknown";
+  readonly reason: string;
+  readonly refusals: readonly Refusal[];
+  /** The names of the members that registered with another spelling of the token. */
+  readonly otherSpelling: readonly string[];
+}
+
+/** @param isWaiting True while the token is incomplete. A refusal is then the likely reason. */
+export function* judgeService(
+  { healthUrl, state, reason, refusals }: ServiceFacts,
+  isWaiting: boolean,
+): Generator<Finding> {
+  if (state === "failing")
+    yield error(
+      "service_unhealthy",
+      `the discovery service is unhealthy: ${reason}`,
+      `check its log and its disk (\`df -h\`) until \`curl ${healthUrl}\` prints OK`,
+    );
+  if (state === "unknown")
+    yield unchecked(
+      "service_health_unknown",
+      `the health of the discovery service is unknown: ${reason}`,
+      `\`curl ${healthUrl}\``,
+    );
+  // A member that is restarted in a loop is refused many times for one reason.
+  const sorted = refusals.toSorted((a, b) => a.time.localeCompare(b.time));
+  const latest = new Map(sorted.map((each) => [`${each.name} ${each.address}`, each]));
+  for (const { time, name, address, reason: why } of [...latest.values()].toReversed()) {
+    yield (isWaiting ? error : warning)(
+      "registration_refused",
+      `the service refused ${name || "a member"} from ${address} at ${time}: ${why}`,
+      "unless that is already corrected, check the member on its machine with `quorate doctor -- etcd …`, and start it again",
+    );
+  }
+}

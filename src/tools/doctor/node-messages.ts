@@ -1,0 +1,28 @@
+/** Catches the warnings and errors of the node's own code, so that doctor can report them. */
+import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
+import { type LogFields, type Logger, silentLogger } from "../../lib/logger.ts";
+import { type Finding, warning } from "./finding.ts";
+
+export function warningsTo(warn: (message: string, fields: LogFields) => void): Logger {
+  const logger: Logger = {
+    ...silentLogger,
+    warn: (message, fields = {}) => warn(message, fields),
+    named: () => logger,
+  };
+  return logger;
+}
+
+export function nodeWarning(message: string, fields: LogFields): Finding {
+  const details = Object.values(fields).map(String).join(", ");
+  return warning(
+    "node_warning",
+    `the member warns: ${message}${details === "" ? "" : ` (${details})`}`,
+    "change or remove that setting",
+  );
+}
+
+/** Returns an error that bad input or the machine caused, and throws any other again. */
+export function expectedFailure(failure: unknown): RefusedError | EnvironmentError {
+  if (failure instanceof RefusedError || failure instanceof EnvironmentError) return failure;
+  throw failure;
+}

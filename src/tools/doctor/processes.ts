@@ -1,0 +1,76 @@
+/** Finds the processes that hold a port or a data directory, using Linux's /proc. Only root sees other users' processes. */
+import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
+import { basename, join } from "node:path";
+import type { DoorAddress } from "../../wire/net/listen.ts";
+
+export interface Process {
+  readonly pid: number;
+  readonly name: string;
+  readonly isQuorateNode: boolean;
+  /** The TCP ports and socket files that it listens on. */
+  readonly listensOn: readonly (number | string)[];
+  readonly holdsData: boolean;
+}
+
+const TCP_LISTEN = "0A";
+
+export const listensOn = (process: Process, address: DoorAddress): boolean =>
+  process.listensOn.includes("path" in address ? address.path : address.port);
+
+/** @param dataDir Undefined if it is not visible on this machine. */
+export function listProcesses(dataDir: string | undefined): readonly Process[] {
+  const sockets = listeningSockets();
+  // A running etcd keeps its database open, and a quorate node its lock. Inodes also match across containers.
+  const dataFiles =
+    dataDir === undefined
+      ? []
+      : ["member/snap/db", "member/lock"].flatMap((name) => inodeOf(join(dataDir, name)) ?? []);
+  return (orUndefined(() => readdirSync("/proc")) ?? [])
+    .filter((pid) => /^\d+$/.test(pid))
+    .map((pid) => {
+      const files = (orUndefined(() => readdirSync(`/proc/${pid}/fd`)) ?? [])
+        .map((fd) => `/proc/${pid}/fd/${fd}`)
+        .map((path) => ({ path, target: orUndefined(() => readlinkSync(path)) ?? "" }));
+      const [program = "", , command] = readProc(`${pid}/cmdline`).split("\0");
+      const isQuorateNode = command === "node";
+      return {
+        pid: Number(pid),
+        name: isQuorateNode ? "quorate node" : basename(program),
+        isQuorateNode,
+        listensOn: files.flatMap(({ target }) => sockets.get(target) ?? []),
+        holdsData: files.some(
+          ({ path, target }) => target.includes("/member/") && dataFiles.includes(inodeOf(path) ?? ""),
+        ),
+      };
+    });
+}
+
+/** Source: proc_net(5). */
+function listeningSockets(): ReadonlyMap<string, number | string> {
+  const rows = (table: string): string[][] =>
+    readProc(`net/${table}`)
+      .split("\n")
+      .map((row) => row.trim().split(/\s+/));
+  const sockets = new Map<string, number | string>();
+  for (const row of [...rows("tcp"), ...rows("tcp6")])
+    if (row[3] === TCP_LISTEN)
+      sockets.set(`socket:[${row[9]}]`, Number.parseInt(row[1]?.split(":")[1] ?? "", 16));
+  for (const row of rows("unix")) if (row[7] !== undefined) sockets.set(`socket:[${row[6]}]`, row[7]);
+  return sockets;
+}
+
+const readProc = (path: string): string => orUndefined(() => readFileSync(`/proc/${path}`, "utf8")) ?? "";
+
+function inodeOf(path: string): string | undefined {
+  const stats = orUndefined(() => statSync(path, { bigint: true }));
+  return stats && `${stats.dev}:${stats.ino}`;
+}
+
+/** A process may end at any moment, or belong to another user. */
+function orUndefined<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,177 @@
+/** Reads a member's settings with the node's own parser, and turns the parser's errors and warnings into findings. */
+
+import { RefusedError, UsageError } from "../../lib/errors.ts";
+import { variableName } from "../../lib/flags/flags.ts";
+import { ETCD_PREFIX, flagsOf } from "../../lib/flags/go-flags.ts";
+import { OF_A_SERVICE } from "../../lib/flags/unknown-variables.ts";
+import type { LogFields } from "../../lib/logger.ts";
+import { findDefaultHost } from "../../node/config/default-host.ts";
+import { readConfigFile, readNodeConfig } from "../../node/config/node.ts";
+import type { NodeConfig } from "../../node/config/node-config.ts";
+import { NODE_FLAGS } from "../../node/config/node-flags.ts";
+import { type Launch, SAMPLE_ADDRESS } from "./files/launch.ts";
+import { error, type Finding, unchecked, warning } from "./finding.ts";
+import { expectedFailure, nodeWarning, warningsTo } from "./node-messages.ts";
+import { usesDiscovery } from "./try-bootstrap.ts";
+
+export interface Node {
+  readonly launch: Launch;
+  /** Undefined if the parser rejects the settings. */
+  readonly config: NodeConfig | undefined;
+  readonly findings: readonly Finding[];
+}
+
+const FLAGS = flagsOf(NODE_FLAGS);
+/** etcd 3.6 added these flags, and dropped the prefix `experimental-` from others. */
+const ADDED_FLAGS = /^(?:feature-gates|log-format|max-learners|warning-unary-request-duration)$/;
+/** Install scripts, wrappers and images read these variables, so they are not misspelt settings. */
+export const WRAPPER_VARIABLES: RegExp =
+  /^ETCD_(?:VER|OPTS|ARGS|USER|HOME|ENDPOINTS?|SSL_DIR|IMAGE\w*|ROOT_PASSWORD|ON_K8S|CLUSTER_DOMAIN|START_FROM_SNAPSHOT|DISASTER_RECOVERY)$/;
+
+export function readNode(launch: Launch): Node {
+  const { site, environment } = launch;
+  const findings = [...launch.findings, ...judgeNearMisses(launch)];
+  const logger = warningsTo((message, fields) => findings.push(...judgeWarning(launch, message, fields)));
+  const readFile = (path: string): string => {
+    findings.push(...judgeOverridden(launch, path));
+    const [text, local] = [site.embedded?.get(path), site.localPath(path)];
+    if (text !== undefined) return text;
+    if (local !== undefined) return readConfigFile(local);
+    throw new RefusedError(
+      "file_not_understood",
+      `the settings are in ${path}, which is not visible on this machine`,
+    );
+  };
+  const defaultHost = site.network === "local" ? findDefaultHost : (): string => SAMPLE_ADDRESS;
+  try {
+    const read = readNodeConfig(
+      withoutNewerFlags(launch, findings),
+      environment,
+      logger,
+      defaultHost,
+      readFile,
+    );
+    if (read.type !== "run")
+      throw new UsageError(`a node that is started with --${read.type} does nothing else`);
+    findings.push(...judgeEmptyDiscovery(launch, read.config));
+    return { launch, config: read.config, findings };
+  } catch (failure) {
+    const { code, message } = expectedFailure(failure);
+    findings.push(
+      code === "file_not_understood"
+        ? error(code, message, "give that file to doctor")
+        : refusedFlags(message),
+    );
+    return { launch, config: undefined, findings };
+  }
+}
+
+function refusedFlags(message: string): Finding {
+  return error(
+    "flags_refused",
+    `the member does not start with these settings: ${message}`,
+    /: parse "/.test(message)
+      ? "write each URL with its scheme, address and port: http://10.0.1.10:2380"
+      : "correct that setting; `quorate node --help` lists all flags",
+  );
+}
+
+const isNewerFlag = ({ program }: Launch, name: string): boolean =>
+  program !== "quorate" && !FLAGS.has(name) && (ADDED_FLAGS.test(name) || FLAGS.has(`experimental-${name}`));
+
+const newerSetting = (name: string): Finding =>
+  unchecked(
+    "setting_newer",
+    `${name} needs etcd 3.6 or later, and doctor cannot validate its value`,
+    "compare with `etcd --version`",
+  );
+
+function withoutNewerFlags(launch: Launch, findings: Finding[]): readonly string[] {
+  let mayBeValue = false;
+  return launch.argv.filter((word) => {
+    const [, name, equals] = /^--?([^=]+)(=?)/.exec(word) ?? [];
+    const isDropped = name === undefined ? mayBeValue : isNewerFlag(launch, name);
+    mayBeValue = isDropped && equals === "";
+    if (isDropped && name !== undefined) findings.push(newerSetting(`--${name}`));
+    return !isDropped;
+  });
+}
+
+function judgeWarning(launch: Launch, message: string, fields: LogFields): readonly Finding[] {
+  const { hint, key, "environment-variable": variable, "data-dir": dataDir } = fields;
+  if (typeof hint === "string") {
+    // The value is left out, because it may be a password.
+    const [name = ""] = String(variable ?? key).split("=");
+    const flag =
+      variable === undefined ? name : name.slice("ETCD_".length).toLowerCase().replaceAll("_", "-");
+    if (isNewerFlag(launch, flag)) return [newerSetting(name)];
+    const report = WRAPPER_VARIABLES.test(name) || OF_A_SERVICE.test(name) ? warning : error;
+    return [
+      report(
+        "setting_unknown",
+        `${message} ${name}: ${hint}`,
+        "correct or remove it; docs/flags.md lists every variable and key",
+      ),
+    ];
+  }
+  if (typeof dataDir === "string") {
+    if (launch.site.network === "remote") return [];
+    const report = launch.program === undefined && launch.origin !== "" ? unchecked : warning;
+    return [
+      report(
+        "data_dir_default",
+        `no data directory is set, so the member uses ${dataDir} in whichever directory it starts`,
+        "set --data-dir to an absolute path",
+      ),
+    ];
+  }
+  // Such a flag does have an effect in etcd.
+  return launch.program !== "quorate" && message.includes("has no effect")
+    ? []
+    : [nodeWarning(message, fields)];
+}
+
+/** The node's parser does not see these. A shell has too many unrelated variables, so only files are checked. */
+function* judgeNearMisses({ origin, environment }: Launch): Generator<Finding> {
+  for (const name of origin === "" ? [] : Object.keys(environment)) {
+    const bare = name.toUpperCase().replace(/^ETCD_/, "");
+    const isMeant =
+      /^(?:etcd_|initial_|listen_|advertise_|discovery)/i.test(name) &&
+      FLAGS.has(bare.toLowerCase().replaceAll("_", "-"));
+    if (isMeant && !name.startsWith("ETCD_") && environment[`ETCD_${bare}`] === undefined)
+      yield error(
+        "setting_unknown",
+        `the member does not read the variable ${name}`,
+        `rename it to ETCD_${bare}`,
+      );
+  }
+}
+
+/** This happens when the command that fetches a token fails. */
+function* judgeEmptyDiscovery({ argv, environment }: Launch, config: NodeConfig): Generator<Finding> {
+  const isGiven = (flag: string): boolean =>
+    environment[variableName(flag, ETCD_PREFIX)] !== undefined ||
+    argv.some((word) => /^--?([^=]*)/.exec(word)?.[1] === flag);
+  if (isGiven("discovery") && !isGiven("initial-cluster") && !usesDiscovery(config))
+    yield error(
+      "discovery_empty",
+      "the discovery URL is empty, so the member forms a cluster of its own",
+      "set it to the URL that `quorate new` prints, or remove the setting",
+    );
+}
+
+function judgeOverridden({ argv, environment }: Launch, path: string): readonly Finding[] {
+  const names = [
+    ...argv.flatMap((word) => /^-[^=]+/.exec(word) ?? []),
+    ...Object.keys(environment).filter((name) => name.startsWith("ETCD_")),
+  ].filter((name) => !/config.file$|UNSUPPORTED_ARCH/i.test(name));
+  if (names.length === 0) return [];
+  const report = names.some((name) => /discovery|initial|urls/i.test(name)) ? error : warning;
+  return [
+    report(
+      "settings_overridden",
+      `the member reads only ${path}, and ignores ${names.join(", ")}`,
+      "move these settings into that file, or remove them",
+    ),
+  ];
+}

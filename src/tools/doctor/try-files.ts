@@ -1,0 +1,130 @@
+/** Opens a member's certificates and keys with the node's own code. */
+import { existsSync } from "node:fs";
+import { dirname } from "node:path";
+import type { NodeConfig, TlsFlags } from "../../node/config/node-config.ts";
+import { warnOfIgnoredTls } from "../../node/member/listeners.ts";
+import { isEmpty, openTlsSide } from "../../node/member/tls-side.ts";
+import { openAuthTokens } from "../../node/state/auth/auth-tokens.ts";
+import type { ClientTls } from "../../wire/pki/tls.ts";
+import { askCertificate, type OwnCertificate } from "./ask-certificates.ts";
+import type { Site } from "./files/launch.ts";
+import { error, type Finding, unchecked } from "./finding.ts";
+import { expectedFailure, nodeWarning, warningsTo } from "./node-messages.ts";
+import { NO_FILES, openFiles } from "./open-files.ts";
+
+export const TLS_FILES = [
+  "certFile",
+  "keyFile",
+  "clientCertFile",
+  "clientKeyFile",
+  "trustedCaFile",
+  "crlFile",
+] as const;
+
+export interface OpenedFiles {
+  /** How the member connects. A side whose files cannot be used connects without them. */
+  readonly tls: Readonly<Record<"client" | "peer", ClientTls>>;
+  readonly certificates: readonly OwnCertificate[];
+  readonly findings: readonly Finding[];
+}
+
+/** Replaces the member's paths with those on this machine. A path that is not visible here stays unchanged. */
+export function withLocalPaths(config: NodeConfig, { localPath }: Site): NodeConfig {
+  const translate = <K extends string, T extends Readonly<Record<K, string>>>(
+    object: T,
+    keys: readonly K[],
+  ): T => ({
+    ...object,
+    ...Object.fromEntries(keys.map((key) => [key, object[key] && (localPath(object[key]) ?? object[key])])),
+  });
+  return {
+    ...translate(config, ["dataDir", "walDir"]),
+    clientTls: translate(config.clientTls, TLS_FILES),
+    peerTls: translate(config.peerTls, TLS_FILES),
+    discoveryV3: config.discoveryV3 && translate(config.discoveryV3, ["caFile", "certFile", "keyFile"]),
+  };
+}
+
+/** @param given The settings with the member's own paths. */
+export async function tryFiles(given: NodeConfig, site: Site): Promise<OpenedFiles> {
+  const config = withLocalPaths(given, site);
+  const findings = [...tryOtherFiles(given, site)];
+  const certificates: OwnCertificate[] = [];
+  const logger = warningsTo((message, fields) => findings.push(nodeWarning(message, fields)));
+  const open = async (side: "client" | "peer", urls: NodeConfig["listenPeerUrls"]): Promise<ClientTls> => {
+    const flags: TlsFlags = given[`${side}Tls`];
+    warnOfIgnoredTls(
+      side,
+      urls,
+      { certificate: !isEmpty(flags), clientCertAuth: flags.clientCertAuth },
+      logger,
+    );
+    // Opening this side would write a certificate.
+    if (flags.autoTls && isEmpty(flags)) return openFiles(NO_FILES, true);
+    const hidden = TLS_FILES.map((key) => flags[key]).filter(
+      (path) => path !== "" && site.localPath(path) === undefined,
+    );
+    if (hidden.length > 0) {
+      findings.push(
+        unchecked(
+          "certificate_not_visible",
+          `these files are not visible on this machine: ${hidden.join(", ")}`,
+          "see that they are mounted, and check each certificate with `quorate pki inspect FILE`",
+        ),
+      );
+      return openFiles(NO_FILES);
+    }
+    try {
+      const { client } = await openTlsSide(side, config, logger);
+      certificates.push(...askCertificate(side, config[`${side}Tls`]));
+      return client;
+    } catch (failure) {
+      findings.push(
+        error(
+          "certificate_unusable",
+          expectedFailure(failure).message,
+          "name a certificate and its own key, both in PEM format; `quorate pki` creates them",
+        ),
+      );
+      return openFiles(NO_FILES);
+    }
+  };
+  const tls = {
+    client: await open("client", config.listenClientUrls),
+    peer: await open("peer", config.listenPeerUrls),
+  };
+  return { tls, certificates, findings };
+}
+
+function* tryOtherFiles(
+  { logOutputs, logRotation, v3 }: NodeConfig,
+  { localPath }: Site,
+): Generator<Finding> {
+  for (const output of logOutputs.filter((name) => logRotation === undefined && name !== "systemd/journal")) {
+    const path = output.includes("/") ? localPath(output) : undefined;
+    if (path !== undefined && !existsSync(dirname(path)))
+      yield error(
+        "log_file",
+        `the directory of --log-outputs ${output} does not exist`,
+        `\`mkdir -p ${dirname(path)}\``,
+      );
+  }
+  const keyFiles = /(?<=-key=)[^,]+/g;
+  if (v3.authToken.match(keyFiles)?.some((path) => localPath(path) === undefined) === true) {
+    yield unchecked(
+      "certificate_not_visible",
+      "the keys of --auth-token are not visible on this machine",
+      "see that they are mounted",
+    );
+    return;
+  }
+  try {
+    openAuthTokens(
+      v3.authToken.replaceAll(keyFiles, (path) => localPath(path) ?? path),
+      v3.authTokenTtlSeconds,
+      () => {},
+    );
+  } catch (failure) {
+    yield error("flags_refused", expectedFailure(failure).message, "correct --auth-token");
+  }
+}

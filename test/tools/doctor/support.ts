@@ -1,0 +1,55 @@
+/** Runs doctor inside the test's process. */
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { onTestFinished } from "vitest";
+import { diagnose } from "../../../src/tools/doctor/diagnose.ts";
+import type { Finding } from "../../../src/tools/doctor/finding.ts";
+import { readSubject } from "../../../src/tools/doctor/subject.ts";
+import { freePort } from "../../support/ports.ts";
+
+/** Writes files into a temporary folder, and returns the folder. `@DIR@` in a text becomes its path. */
+export function folderWith(files: Readonly<Record<string, string>> = {}): string {
+  const folder = mkdtempSync(join(tmpdir(), "quorate-doctor-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  for (const [name, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, name)), { recursive: true });
+    writeFileSync(join(folder, name), text.replaceAll("@DIR@", folder));
+  }
+  return folder;
+}
+
+/** Returns the findings in the order of the report. */
+export async function examine(
+  things: readonly string[],
+  command?: readonly string[],
+  environment: Readonly<Record<string, string>> = {},
+): Promise<readonly Finding[]> {
+  const options = { tls: { caFile: "", certFile: "", keyFile: "" }, timeoutMs: 60_000 };
+  const sections = await diagnose(readSubject(things, command, environment), options);
+  // These two measure the machine, which other tests keep busy.
+  return sections
+    .flatMap(({ findings }) => findings)
+    .filter(({ code }) => code !== "disk_slow" && code !== "election_timeout_short");
+}
+
+export const codesOf = (findings: readonly Finding[]): string[] => findings.map(({ code }) => code);
+
+export const freeUrl = async (): Promise<string> => `http://127.0.0.1:${await freePort()}`;
+
+export function commandOf(
+  member: Readonly<Record<"name" | "dataDir" | "peerUrl" | "clientUrl", string>>,
+  ...flags: readonly string[]
+): string[] {
+  const { name, dataDir, peerUrl, clientUrl } = member;
+  return [
+    "etcd",
+    `--name=${name}`,
+    `--data-dir=${dataDir}`,
+    `--listen-peer-urls=${peerUrl}`,
+    `--initial-advertise-peer-urls=${peerUrl}`,
+    `--listen-client-urls=${clientUrl}`,
+    `--advertise-client-urls=${clientUrl}`,
+    ...flags,
+  ];
+}
