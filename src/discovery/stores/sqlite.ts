@@ -9,7 +9,7 @@ import { EnvironmentError } from "../../lib/errors.ts";
 import { type Logger, silentLogger } from "../../lib/logger.ts";
 import type { Cluster, Member, Token } from "../cluster.ts";
 import { type Change, RejectedChangeError, type Store, type StoreStats, type Tombstone } from "../store.ts";
-import { guardFiles } from "./file-guard.ts";
+import { FileGuard } from "./file-guard.ts";
 import { toEnvironmentError } from "./sqlite-errors.ts";
 import { keepLog, openRegistryFile, reserveLog } from "./sqlite-file.ts";
 import {
@@ -70,7 +70,7 @@ class SqliteStore implements SqliteRegistry {
   readonly #path: string;
   readonly #sql: Statements;
   readonly #tokens: TokenIndex;
-  readonly #checkFiles: () => void;
+  readonly #files: FileGuard;
   #clusters: number;
   #members: number;
   #lastIndex: number;
@@ -85,7 +85,7 @@ class SqliteStore implements SqliteRegistry {
         "SELECT (SELECT count(*) FROM clusters WHERE gone_at IS NULL) AS clusters, (SELECT count(*) FROM members) AS members, last_index FROM registry",
       )
       .get();
-    this.#checkFiles = guardFiles(path);
+    this.#files = new FileGuard(path);
     this.#clusters = counts?.clusters ?? 0;
     this.#members = counts?.members ?? 0;
     this.#lastIndex = counts?.last_index ?? 1;
@@ -202,8 +202,7 @@ class SqliteStore implements SqliteRegistry {
   }
 
   holdFile(): () => void {
-    this.#checkFiles();
-    const [moved] = this.#db.pragma("wal_checkpoint(FULL)") as {
+    const [moved] = this.#files.write(() => this.#db.pragma("wal_checkpoint(FULL)")) as {
       busy: number;
       log: number;
       checkpointed: number;
@@ -224,18 +223,19 @@ class SqliteStore implements SqliteRegistry {
 
   /** All or nothing; durable when it returns. */
   #transact(work: () => void): void {
-    this.#checkFiles();
-    this.#sql.begin.run();
-    try {
-      work();
-      this.#sql.commit.run();
-      this.#tokens.committed();
-    } catch (error) {
-      // Some errors (full disk, failed I/O) have rolled back already.
-      this.#tokens.rolledBack();
-      if (this.#db.inTransaction) this.#sql.rollback.run();
-      throw error;
-    }
+    this.#files.write(() => {
+      this.#sql.begin.run();
+      try {
+        work();
+        this.#sql.commit.run();
+        this.#tokens.committed();
+      } catch (error) {
+        // Some errors (full disk, failed I/O) have rolled back already.
+        this.#tokens.rolledBack();
+        if (this.#db.inTransaction) this.#sql.rollback.run();
+        throw error;
+      }
+    });
   }
 
   /** @returns by how many members the registry grew. */

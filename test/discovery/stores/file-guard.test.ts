@@ -1,4 +1,4 @@
-import { copyFileSync, renameSync } from "node:fs";
+import { copyFileSync, renameSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { openServer } from "../http/socket.ts";
@@ -26,4 +26,14 @@ test.each([
 
   renameSync(`${file}.moved`, file);
   expect((await put(`${path}/a`, value)).status).toBe(201);
+});
+
+test("writes fail after an older copy was written over the registry in place", async () => {
+  const { app, folder, newToken } = await openServer();
+  const file = join(folder, "registry.db");
+  copyFileSync(file, `${file}.backup`);
+  await newToken();
+  copyFileSync(`${file}.backup`, file);
+  utimesSync(file, 0, 0);
+  expect(await (await app.request("/new")).text()).toContain("deleted or replaced");
 });
