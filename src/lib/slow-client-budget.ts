@@ -33,6 +33,10 @@ const PROGRESS_BYTES = 65_536;
 const STALLED_BYTES_MIN = 16_384;
 /** Closing continues down to this share of a limit, so that the next byte does not start another search. */
 const LOW_WATER = 0.75;
+/** A client that has lost a connection stays restricted this long, so that reconnecting does not refill the budget. */
+const RESTRICTED_MS = 60_000;
+/** Beyond this many restricted clients, all restrictions are forgotten. */
+const RESTRICTED_CLIENTS_MAX = 10_000;
 
 const accounts = new WeakMap<object, Account>();
 
@@ -45,6 +49,7 @@ export class SlowClientBudget {
   readonly #limits: BudgetLimits;
   readonly #warn: ReturnType<typeof throttledLog>;
   readonly #accounts = new Set<Account>();
+  readonly #restrictedUntil = new Map<string, number>();
   #bytes = 0;
   #timer: NodeJS.Timeout | undefined;
 
@@ -58,8 +63,12 @@ export class SlowClientBudget {
     return this.#bytes;
   }
 
-  get isExceeded(): boolean {
-    return this.#bytes > this.#limits.softBytes;
+  /** Whether a connection should be kept from running up more debt. */
+  restricts(account: Account): boolean {
+    return (
+      this.#bytes > this.#limits.softBytes ||
+      (this.#restrictedUntil.get(account.client) ?? 0) > performance.now()
+    );
   }
 
   /** Opens the account of a connection. It closes with the socket. */
@@ -95,7 +104,7 @@ export class SlowClientBudget {
       account.measure();
       if (account.countIdleSweep() >= STALLED_SWEEPS) stalled.push(account);
     }
-    if (this.isExceeded) this.#dropLargest(stalled, this.#limits.softBytes);
+    if (this.#bytes > this.#limits.softBytes) this.#dropLargest(stalled, this.#limits.softBytes);
     this.enforce();
   }
 
@@ -107,6 +116,8 @@ export class SlowClientBudget {
         "waiting-bytes": account.bytes,
         "budget-bytes": limitBytes,
       });
+      if (this.#restrictedUntil.size >= RESTRICTED_CLIENTS_MAX) this.#restrictedUntil.clear();
+      this.#restrictedUntil.set(account.client, performance.now() + RESTRICTED_MS);
       this.#close(account);
       account.socket.destroy();
     }
@@ -128,7 +139,7 @@ function largestFirst(candidates: readonly Account[]): Account[] {
     .filter(({ bytes }) => bytes > 0)
     .toSorted((a, b) => a.bytes - b.bytes)
     .map((account) => {
-      const client = clientKey(account.socket.remoteAddress ?? "");
+      const { client } = account;
       const remaining = (debts.get(client) ?? 0) + account.bytes;
       debts.set(client, remaining);
       return { account, remaining };
@@ -154,10 +165,16 @@ export class Account {
   readonly #readings = new Map<() => number, number>();
   #transferredBytes = 0;
   #idleSweeps = 0;
+  #client: string | undefined;
 
   constructor(budget: SlowClientBudget, socket: Socket) {
     this.budget = budget;
     this.socket = socket;
+  }
+
+  get client(): string {
+    this.#client ??= clientKey(this.socket.remoteAddress ?? "");
+    return this.#client;
   }
 
   /** @param read Returns the bytes that wait now. */

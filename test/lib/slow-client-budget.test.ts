@@ -75,3 +75,11 @@ test("below the soft limit a connection may stall, and its debt ends with it", (
   debtor.destroy();
   expect([budget.bytes, vi.getTimerCount()]).toEqual([0, 0]);
 });
+
+test("a client that has lost a connection is restricted for a minute, and no other client is", () => {
+  expect(new Debtor("192.0.2.1", 200).destroyed).toBe(true);
+  const accounts = ["192.0.2.1", "192.0.2.2"].map((address) => budget.open(new Debtor(address, 0) as never));
+  expect(accounts.map((account) => budget.restricts(account))).toEqual([true, false]);
+  vi.advanceTimersByTime(61_000);
+  expect(accounts.map((account) => budget.restricts(account))).toEqual([false, false]);
+});

@@ -82,11 +82,19 @@ function isOwn({ socket }: Connection["incoming"], address: string): boolean {
   return address !== "" && address === normalise(socket.localAddress ?? "");
 }
 
+/** Listing the network interfaces costs more than serving a call, so the list is reused for this long. */
+const OWN_ADDRESSES_MS = 5000;
+let ownAddresses = new Set<string>();
+let ownAddressesUntil = 0;
+
 /** A call does not know to which of the machine's addresses it came. */
 function isOfThisMachine(address: string): boolean {
-  return Object.values(networkInterfaces()).some((all) =>
-    all?.some((one) => normalise(one.address) === address),
-  );
+  if (performance.now() >= ownAddressesUntil) {
+    const interfaces = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
+    ownAddresses = new Set(interfaces.map((entry) => normalise(entry.address)));
+    ownAddressesUntil = performance.now() + OWN_ADDRESSES_MS;
+  }
+  return ownAddresses.has(address);
 }
 
 /** An IPv4 address written as IPv6 becomes IPv4; a zone (`%eth0`) is dropped. */

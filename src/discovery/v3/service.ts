@@ -62,10 +62,17 @@ export function createV3Face(services: V3Services): V3Face {
       bidiStream(decodeWatchRequest, encodeWatchResponse, (stream) => {
         const { discovery, clients, polls } = services;
         const onFailure = (error: unknown): void => logFailure(services.logger, stream.call.path, error);
-        const open = new WatchStream(stream, { discovery, watches, onFailure, onClose: () => forget?.() });
+        const address = clients.addressOfCall(stream.call);
+        const open = new WatchStream(stream, {
+          discovery,
+          watches,
+          address,
+          onFailure,
+          onClose: () => forget?.(),
+        });
         // As a service that stops does: the client connects again, and misses nothing.
         const end = (): void => open.fail(RPC_ERRORS.stopped);
-        const forget = polls.add(clients.addressOfCall(stream.call), end);
+        const forget = polls.add(address, end);
         if (forget !== undefined) open.start();
         // Not at once, because it comes again at once.
         else setTimeout(() => open.fail(TOO_MANY), PUT_OFF_MS).unref();

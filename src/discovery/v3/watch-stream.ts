@@ -16,6 +16,7 @@ import {
 import type { RpcError } from "../../wire/proto/rpc-error.ts";
 import type { Cluster, Token } from "../cluster.ts";
 import type { Discovery } from "../discovery.ts";
+import { LARGE_ANSWER_BYTES, pacer } from "../pacer.ts";
 import { headerAt } from "./header.ts";
 import { keyValueOf, type Pair, pairsIn, type TokenRange, tokenRangeOf } from "./keys.ts";
 import { OUTSIDE, rpcErrorOf } from "./refusals.ts";
@@ -33,6 +34,8 @@ const NO_ID = -1;
 export interface WatchStreamOptions {
   readonly discovery: Discovery;
   readonly watches: Watches;
+  /** The client's address. */
+  readonly address: string;
   readonly onFailure: (error: unknown) => void;
   /** The stream is over, whoever ended it. */
   readonly onClose: () => void;
@@ -46,6 +49,7 @@ export class WatchStream {
   /** The client reads what it is sent. */
   isReading = true;
   #isCreating = false;
+  #hasTurn = false;
   #isClosed = false;
   #progress: NodeJS.Timeout | undefined;
 
@@ -149,6 +153,24 @@ export class WatchStream {
     return this.isReading;
   }
 
+  /** Whether a large batch may be built now. After false, the watches catch up when the pacer grants a turn. */
+  takeTurn(): boolean {
+    if (this.#hasTurn) {
+      this.#hasTurn = false;
+      return true;
+    }
+    this.isReading = false;
+    const resume = (): void => {
+      this.#hasTurn = true;
+      this.#drained();
+    };
+    pacer
+      .turn(this.#options.address)
+      .then(resume)
+      .catch((error: unknown) => this.fail(rpcErrorOf(error, this.#options.onFailure)));
+    return false;
+  }
+
   #catchUp(watch: OpenWatch): void {
     const look = async (): Promise<void> => {
       const found = await this.#options.discovery.find(watch.token);
@@ -208,6 +230,8 @@ class OpenWatch implements TokenWatch {
     if (!this.#stream.checkRoom()) return;
     const pairs = pairsIn(cluster, this.#range, this.#next).toSorted((a, b) => a.revision - b.revision);
     const wanted = this.#request.filters.includes(FilterType.noput) ? [] : pairs;
+    const bytes = wanted.reduce((sum, { value }) => sum + value.length, 0);
+    if (bytes > LARGE_ANSWER_BYTES && !this.#stream.takeTurn()) return;
     for (let from = 0; from < wanted.length && this.#stream.isReading; from += EVENTS_MAX) {
       const part = wanted.slice(from, from + EVENTS_MAX);
       this.#next = (part.at(-1)?.revision ?? 0) + 1;

@@ -35,6 +35,10 @@ export abstract class CallContext extends Stream implements Call {
     return this.#loss !== undefined;
   }
 
+  throwIfCanceled(): void {
+    if (this.#loss !== undefined) throw this.#loss;
+  }
+
   get signal(): AbortSignal {
     if (this.#aborter === undefined) {
       this.#aborter = new AbortController();

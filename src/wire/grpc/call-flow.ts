@@ -23,7 +23,7 @@ export class CallFlow implements ResponseFlow {
 
   whenRoom<T>(build: () => T | Promise<T>): T | Promise<T> {
     const call = this.#call;
-    if (call.isCanceled) call.signal.throwIfAborted();
+    call.throwIfCanceled();
     if (!call.connection.isOverfull) return this.#reserve(build());
     return deferred(
       (run) => {

@@ -25,7 +25,7 @@ const LINGER_MS = 1000;
 
 /** While more response bytes than this wait, the connection produces no further responses. */
 const UNSENT_BYTES_MAX = 16 * 1024 * 1024;
-/** The same limit while the slow-client budget is exceeded. Clients that keep up with their responses stay below it. */
+/** The same limit while the slow-client budget restricts it. Clients that keep up with their responses stay below it. */
 const UNSENT_BYTES_FAIR = 65_536;
 /** Headers up to this size are part of a stream's fixed cost. */
 const ORDINARY_HEAD_BYTES = 2048;
@@ -127,7 +127,11 @@ export class Connection implements FrameContext {
     const bytes = this.#unsentBytes;
     if (bytes <= UNSENT_BYTES_FAIR) return false;
     this.#meter?.update();
-    return bytes > UNSENT_BYTES_MAX || this.account?.budget.isExceeded === true || this.socket.destroyed;
+    return (
+      bytes > UNSENT_BYTES_MAX ||
+      this.account?.budget.restricts(this.account) === true ||
+      this.socket.destroyed
+    );
   }
 
   get #unsentBytes(): number {

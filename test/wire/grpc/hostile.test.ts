@@ -4,7 +4,8 @@ import { setTimeout as pause } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { gzipSync } from "node:zlib";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { http } from "../../../src/lib/node-http.ts";
 import { ErrorCode, Flag, FrameType, Setting } from "../../../src/wire/grpc/http2.ts";
 import { bidiStream, type Call, type Methods, serverStream, unary } from "../../../src/wire/grpc/service.ts";
 import { stopClock } from "../../support/stop-clock.ts";
@@ -406,7 +407,8 @@ test("a stream whose client is gone is told so", async () => {
 
 const get = (id: number, path: string): Buffer => headers(id, httpHeaders("GET", path), true);
 
-test("HTTP requests that are reset at once never reach their handler", async () => {
+test("HTTP requests that are reset at once are never started", async () => {
+  const started = vi.spyOn(http, "request");
   const paths: unknown[] = [];
   const { port } = await serve({ fallback: ({ url }, outgoing) => outgoing.end(String(paths.push(url))) });
   const client = await RawClient.connect(port);
@@ -414,6 +416,7 @@ test("HTTP requests that are reset at once never reach their handler", async () 
   client.send(...pairs.flat(), get(odd(200), "/wanted"));
   await client.until(({ streamId, isLast }) => streamId === odd(200) && isLast);
   expect(paths).toEqual(["/wanted"]);
+  expect(started).toHaveBeenCalledOnce();
 });
 
 test("connections full of waiting HTTP requests neither delay nor lock out another connection", async () => {

@@ -38,6 +38,9 @@ export class BodyLostError extends Error {
   }
 }
 
+/** After this much of a body, other clients get a turn. libuv would otherwise read 2 MiB at a time. */
+const TURN_BYTES = 128 * 1024;
+
 /** A chain of certificates is not followed further than this. */
 const CHAIN_LENGTH_MAX = 16;
 
@@ -77,12 +80,17 @@ export class NodeExchange implements Exchange {
     }
     const body = new BodyBuffer();
     let bytes = 0;
+    let yieldedAt = 0;
     let isOver = false;
     incoming.on("data", (chunk: Buffer) => {
       bytes += chunk.length;
       // What still comes is read and thrown away, so that the answer can be taken.
       if (bytes > bytesMax) body.clear();
       else body.push(chunk);
+      if (bytes - yieldedAt < TURN_BYTES) return;
+      yieldedAt = bytes;
+      incoming.pause();
+      setImmediate(() => incoming.resume());
     });
     incoming.on("end", () => {
       isOver = true;
