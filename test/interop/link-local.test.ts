@@ -18,6 +18,10 @@ async function openLink(lab: Lab): Promise<readonly [left: Place, right: Place]>
   const right: Place = {
     wrap: (command, args) => left.wrap("nsenter", [`--target=${holder.pid}`, "--net", command, ...args]),
   };
+  // Without a zone, Node guesses the first link. This one leads nowhere, so code that drops a zone fails.
+  const decoy =
+    "ip link add a type veth peer name b; ip link set a up; ip link set b up; ip address add fe80::99/64 dev a nodad";
+  for (const place of [left, right]) await lab.ok("sh", ["-ec", decoy], { place });
   await lab.ok("sh", ["-c", `ip link add eth0 type veth peer name eth0 netns ${holder.pid}`], {
     place: left,
   });
@@ -56,6 +60,9 @@ test("etcd and quorate form a cluster through a token, and ctl reaches both", as
     theirs.clientUrl,
   );
   expect(await quorate(`ctl --endpoints=${ours.clientUrl} set k v`, "2")).toBe("v");
+  const doctor = await lab.run(node.etcd, ["doctor", token], { place: right });
+  expect(doctor.output).toContain("2 of 2 members answer");
+  expect(doctor.output).not.toMatch(/WRONG|NOT CHECKED/);
 
   const v3Token = (await quorate(`new --size=1 --server=${service.url}`)).split("/").at(-1);
   const v3Flags = [`--discovery-token=${v3Token}`, `--discovery-endpoints=${service.url}`];

@@ -1,6 +1,7 @@
 /** Asks a discovery service for its health and a token's refused registrations. Other services may offer neither. */
 
 import { type HttpClient, UnreachableError } from "../../wire/net/http-client.ts";
+import { ZonedUrl } from "../../wire/net/zoned-url.ts";
 import { formatId, memberId } from "../../wire/proto/member-id.ts";
 import { listAt, textAt, textsAt } from "./files/yaml-values.ts";
 import type { Refusal, ServiceFacts } from "./judge-service.ts";
@@ -16,10 +17,10 @@ export async function askService(
   timeoutMs: number,
 ): Promise<ServiceFacts> {
   const healthUrl = token.origin + token.pathname.replace(/\/v2\/keys\/.*|\/[^/]*\/*$/, "/health");
-  const get = (url: URL): ReturnType<HttpClient["request"]> =>
-    client.request(url, { method: "GET", timeoutMs });
+  const get = (url: string): ReturnType<HttpClient["request"]> =>
+    client.request(new ZonedUrl(url, token), { method: "GET", timeoutMs });
   try {
-    const [health, status] = await Promise.all([get(new URL(healthUrl)), get(new URL("?status", token))]);
+    const [health, status] = await Promise.all([get(healthUrl), get("?status")]);
     const isOurs = status.headers.get("Content-Type")?.includes("quorate") === true;
     const reason = `${health.status} ${health.body.trim().slice(0, REASON_LENGTH_MAX)}`;
     const state = health.status >= 500 ? "failing" : isOurs && health.status !== 200 ? "unknown" : "ok";

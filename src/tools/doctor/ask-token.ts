@@ -9,6 +9,7 @@ import { openDiscoveryRpc, RpcFailure } from "../../node/bootstrap/token-v3-rpc.
 import type { DiscoveryV3Config } from "../../node/config/discovery-v3.ts";
 import { askConnection } from "../../wire/net/ask-connection.ts";
 import { type ClientTls, HttpClient, UnreachableError } from "../../wire/net/http-client.ts";
+import { ZonedUrl } from "../../wire/net/zoned-url.ts";
 import { Code } from "../../wire/proto/rpc-error.ts";
 import { askService } from "./ask-service.ts";
 import { UNKNOWN_AUTHORITY } from "./judge-certificate.ts";
@@ -38,7 +39,7 @@ export async function askToken(
   if (/^\/new\/?$/.test(base.pathname))
     return { type: "invalid", reason: `${tokenUrl} creates tokens, and is not a token itself` };
   const ask = async (below: string): Promise<Answer> => {
-    const url = new URL(base);
+    const url = new ZonedUrl(base.href, base);
     url.pathname = `${url.pathname.replace(/\/+$/, "")}${below}`;
     const { status, headers, body } = await client.request(url, { method: "GET", timeoutMs });
     return readAnswer(status, headers.get("X-Etcd-Index"), body, 0);
@@ -103,7 +104,7 @@ export async function askTokenV3(config: DiscoveryV3Config, timeoutMs: number): 
     const facts = failure instanceof RpcFailure ? failureOfRpc(failure) : undefined;
     if (facts?.type === "unreachable") {
       const [endpoint = ""] = config.endpoints;
-      const url = URL.canParse(endpoint) ? new URL(endpoint) : undefined;
+      const url = ZonedUrl.canParse(endpoint) ? new ZonedUrl(endpoint) : undefined;
       if (url === undefined) return facts;
       const obstacle = await obstacleAt(url, config, timeoutMs);
       const isProxied =
@@ -126,10 +127,9 @@ async function askServiceOfV3(
   const [endpoint = ""] = config.endpoints;
   const token: string = tokenOfV3Name(config.token);
   const base = endpoint.includes("://") ? endpoint : `${config.useTls ? "https" : "http"}://${endpoint}`;
-  const url = URL.parse(token === config.token ? `/${token}` : `/v2/keys/${token}`, base);
-  return url?.protocol.startsWith("http") === true
-    ? askService(url, config.token, new HttpClient(config), timeoutMs)
-    : undefined;
+  if (!/^https?:/.test(base) || !ZonedUrl.canParse(base)) return undefined;
+  const url = new ZonedUrl(token === config.token ? `/${token}` : `/v2/keys/${token}`, new ZonedUrl(base));
+  return askService(url, config.token, new HttpClient(config), timeoutMs);
 }
 
 function failureOfRpc({ code, message: reason }: RpcFailure): TokenFacts {
@@ -147,13 +147,14 @@ function failureOfRpc({ code, message: reason }: RpcFailure): TokenFacts {
 }
 
 /** What keeps a service that is there from answering. */
-async function obstacleAt(
-  { protocol, hostname, port }: URL,
-  tls: ClientTls,
-  timeoutMs: number,
-): Promise<Obstacle | undefined> {
+async function obstacleAt(url: URL, tls: ClientTls, timeoutMs: number): Promise<Obstacle | undefined> {
+  const { protocol, hostname, port } = url;
   const place = `${protocol}//${hostname}:${port || (protocol === "https:" ? 443 : 80)}`;
-  const found = await askConnection(place, openFiles(tls), timeoutMs);
+  const found = await askConnection(
+    url instanceof ZonedUrl ? url.addZone(place) : place,
+    openFiles(tls),
+    timeoutMs,
+  );
   if (found.type === "tls" || found.type === "noTls" || found.type === "wantsCertificate") return found.type;
   const refusal = found.type === "connected" ? found.shown?.refusal : undefined;
   return refusal !== undefined && UNKNOWN_AUTHORITY.test(refusal) ? "authority" : undefined;
