@@ -6,6 +6,7 @@
 
 import type { Logger } from "../../../lib/logger.ts";
 import { Counter, Histogram, type Registry } from "../../../lib/prom-client.ts";
+import { throttledLog } from "../../../lib/throttled-log.ts";
 import type { MethodMetrics } from "../../../wire/grpc/metrics.ts";
 import type { MethodType } from "../../../wire/grpc/service.ts";
 import { Code } from "../../../wire/proto/rpc-error.ts";
@@ -49,6 +50,7 @@ export function createGrpcMetrics(registry: Registry, isExtensive: boolean, logg
       const counts: Counts = { labels, started: 0, received: 0, sent: 0, handled: CODES.map(() => 0) };
       methods.push(counts);
       const duration = durations?.labels(labels);
+      const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
       return {
         started() {
           counts.started += 1;
@@ -65,7 +67,7 @@ export function createGrpcMetrics(registry: Registry, isExtensive: boolean, logg
           counts.handled[code] = (counts.handled[code] ?? 0) + 1;
           duration?.observe(seconds);
           if (seconds > SLOW_SECONDS && type === "unary")
-            logger.warn("request stats", {
+            warn("request stats", {
               "time spent": `${seconds.toFixed(3)}s`,
               "response type": path,
               code: goCodeName(code),

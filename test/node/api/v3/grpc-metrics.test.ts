@@ -48,7 +48,9 @@ test("a call that takes long is worth a line, a stream is not", () => {
   const { logged, ofMethod } = open();
   ofMethod("/etcdserverpb.Watch/Watch", "bidi_stream").handled(Code.ok, 100);
   expect(logged).toEqual([]);
-  ofMethod("/etcdserverpb.KV/Put", "unary").handled(Code.ok, 0.4);
+  const put = ofMethod("/etcdserverpb.KV/Put", "unary");
+  for (let count = 0; count < 1000; count++) put.handled(Code.ok, 0.4);
+  expect(logged.length).toBeLessThan(10);
   expect(JSON.parse(logged[0] ?? "{}")).toMatchObject({
     level: "warn",
     msg: "request stats",
