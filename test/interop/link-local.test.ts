@@ -20,7 +20,7 @@ async function openLink(lab: Lab): Promise<readonly [left: Place, right: Place]>
   };
   // Without a zone, Node guesses the first link. This one leads nowhere, so code that drops a zone fails.
   const decoy =
-    "ip link add a type veth peer name b; ip link set a up; ip link set b up; ip address add fe80::99/64 dev a nodad";
+    "ip link add x0 type veth peer name x1; ip link set x0 up; ip link set x1 up; ip address add fe80::99/64 dev x0 nodad";
   for (const place of [left, right]) await lab.ok("sh", ["-ec", decoy], { place });
   await lab.ok("sh", ["-c", `ip link add eth0 type veth peer name eth0 netns ${holder.pid}`], {
     place: left,
