@@ -29,6 +29,13 @@ const SWEEP_MS = 250;
  */
 const STALLED_SWEEPS = 12;
 const PROGRESS_BYTES = 65_536;
+/**
+ * A slow reader looks stalled, because the operating system takes its bytes in bursts of megabytes. Stalled connections
+ * therefore get this many sweeps (five minutes), unless they exceed the soft limit among themselves.
+ */
+const PATIENT_SWEEPS = 1200;
+/** In that sum a connection counts as at most this share of the limit, so that a few large downloads fit. */
+const STALLED_SHARE_MAX = 0.25;
 /** Every waiting request has a small debt. Such a connection is not stalled, and closing it would free little. */
 const STALLED_BYTES_MIN = 16_384;
 /** Closing continues down to this share of a limit, so that the next byte does not start another search. */
@@ -99,12 +106,20 @@ export class SlowClientBudget {
   }
 
   #sweep(): void {
+    const { softBytes } = this.#limits;
     const stalled: Account[] = [];
+    const overdue: Account[] = [];
     for (const account of this.#accounts) {
       account.measure();
-      if (account.countIdleSweep() >= STALLED_SWEEPS) stalled.push(account);
+      const sweeps = account.countIdleSweep();
+      if (sweeps >= STALLED_SWEEPS) stalled.push(account);
+      if (sweeps >= PATIENT_SWEEPS) overdue.push(account);
     }
-    if (this.#bytes > this.#limits.softBytes) this.#dropLargest(stalled, this.#limits.softBytes);
+    const stalledBytes = stalled.reduce(
+      (sum, { bytes }) => sum + Math.min(bytes, softBytes * STALLED_SHARE_MAX),
+      0,
+    );
+    if (this.#bytes > softBytes) this.#dropLargest(stalledBytes > softBytes ? stalled : overdue, softBytes);
     this.enforce();
   }
 

@@ -57,7 +57,7 @@ test("bytes that have left since they were measured close no connection", () => 
 test("above the soft limit, only stalled connections with a real debt are closed", () => {
   const busy = new Debtor("192.0.2.1", 50);
   const trickling = new Debtor("192.0.2.1", 3);
-  const all = [busy, trickling, new Debtor("192.0.2.1", 2), new Debtor("192.0.2.1", 0.001)];
+  const all = [busy, trickling, ...[2, 2, 2, 2, 0.001].map((size) => new Debtor("192.0.2.1", size))];
   setInterval(() => {
     busy.bytesRead += 100_000;
     trickling.bytesRead += 100;
@@ -65,7 +65,7 @@ test("above the soft limit, only stalled connections with a real debt are closed
   vi.advanceTimersByTime(2000);
   expect(closed(all)).toEqual([]);
   vi.advanceTimersByTime(10_000);
-  expect(closed(all)).toEqual([3, 2]);
+  expect(closed(all)).toEqual([3, 2, 2, 2, 2]);
 });
 
 test("below the soft limit a connection may stall, and its debt ends with it", () => {
@@ -82,4 +82,12 @@ test("a client that has lost a connection is restricted for a minute, and no oth
   expect(accounts.map((account) => budget.restricts(account))).toEqual([true, false]);
   vi.advanceTimersByTime(61_000);
   expect(accounts.map((account) => budget.restricts(account))).toEqual([false, false]);
+});
+
+test("a few large downloads may pause for five minutes", () => {
+  const all = [30, 20, 0.1].map((size) => new Debtor("192.0.2.1", size));
+  vi.advanceTimersByTime(290_000);
+  expect(closed(all)).toEqual([]);
+  vi.advanceTimersByTime(20_000);
+  expect(closed(all)).toEqual([30, 20]);
 });
