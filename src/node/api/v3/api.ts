@@ -48,6 +48,8 @@ export interface V3ApiOptions {
   readonly maxRequestBytes: number;
   /** `--experimental-watch-progress-notify-interval`. */
   readonly watchProgressMs: number;
+  /** Replaces the default limit on the memory of all watches. */
+  readonly watchBytesMax?: number;
   /** Bytes; infinite: as many as there are. */
   readonly quotaBytes: number;
   /** `--experimental-stop-grpc-service-on-defrag`. */
@@ -91,6 +93,7 @@ export function createV3Api(options: V3ApiOptions): V3Api {
       headers,
       logger,
       progressMs: Math.max(options.watchProgressMs, PROGRESS_MS_MIN),
+      watchBytesMax: options.watchBytesMax,
       fragmentBytes: options.maxRequestBytes + GRPC_OVERHEAD_BYTES,
     },
     streams,

@@ -38,6 +38,12 @@ import {
 const AUTO_ID = 0;
 const SMALLEST_KEY = new Uint8Array(1);
 
+/** A stream may use this much for watches even when the member has reached its limit. */
+const FAIR_BYTES = 4096;
+/** The estimate for one watch, without its keys. */
+const WATCH_BYTES = 1024;
+
+const TOO_MANY = "etcdserver: too many watches on this member; cancel some or use another member";
 const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
 const EMPTY_RANGE = "mvcc: watcher range is empty";
 /** All else that keeps somebody from watching is told as a want of permission. */
@@ -56,6 +62,8 @@ export interface WatchStreamOptions {
   readonly progressMs: number;
   /** An answer of as many bytes is sent in fragments, to who has asked for that. */
   readonly fragmentBytes: number;
+  /** The estimated memory of the watches of all streams. Each stream updates it. */
+  readonly usage: { bytes: number; readonly bytesMax: number };
   /** The stream is over, whoever ended it. */
   readonly onClose: (stream: WatchStream) => void;
   /** So many events were sent. */
@@ -65,6 +73,7 @@ export interface WatchStreamOptions {
 interface OpenWatch {
   readonly id: number;
   readonly watch: Watch;
+  readonly bytes: number;
   readonly isFragmented: boolean;
   /** Undefined: progress was not asked for. False: a note would say nothing new, events were sent since the last look. */
   isQuiet: boolean | undefined;
@@ -80,6 +89,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
   readonly #byId = new Map<number, OpenWatch>();
   readonly #byWatch = new Map<Watch, OpenWatch>();
   #nextId = 0;
+  #bytes = 0;
   /** The client reads what it is sent. */
   #isReading = true;
   /** A request waits until it is known who asks; those after it wait, too. */
@@ -196,8 +206,14 @@ export class WatchStream implements WatchReceiver, OpenStream {
   }
 
   #open(request: WatchCreateRequest, range: { readonly key: string; readonly rangeEnd: string }): void {
-    const { node, headers } = this.#options;
+    const { node, headers, usage } = this.#options;
     const { startRevision } = request;
+    const bytes = WATCH_BYTES + range.key.length + range.rangeEnd.length;
+    if (usage.bytes + bytes > usage.bytesMax && this.#bytes + bytes > FAIR_BYTES) {
+      this.#send(refusedAnswer(headers.filled(), TOO_MANY));
+      return;
+    }
+    this.#count(bytes);
     const watch = node.watches.watch(
       {
         ...range,
@@ -210,11 +226,24 @@ export class WatchStream implements WatchReceiver, OpenStream {
     );
     const id = request.watchId === AUTO_ID ? this.#freeId() : request.watchId;
     const isQuiet = request.progressNotify ? true : undefined;
-    const open = { id, watch, isFragmented: request.fragment, isQuiet, isCompacted: false, startRevision };
+    const open = {
+      id,
+      watch,
+      bytes,
+      isFragmented: request.fragment,
+      isQuiet,
+      isCompacted: false,
+      startRevision,
+    };
     this.#byId.set(id, open);
     this.#byWatch.set(watch, open);
     if (request.progressNotify) this.#startTimer();
     this.#send(createdAnswer(headers.filled(), id));
+  }
+
+  #count(bytes: number): void {
+    this.#bytes += bytes;
+    this.#options.usage.bytes += bytes;
   }
 
   #freeId(): number {
@@ -235,6 +264,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
   #cancel(id: number): void {
     const open = this.#byId.get(id);
     if (open === undefined) return;
+    this.#count(-open.bytes);
     this.#byId.delete(id);
     this.#byWatch.delete(open.watch);
     if (!open.isCompacted) this.#options.node.watches.cancel(open.watch);
@@ -297,6 +327,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
     clearInterval(this.#progressTimer);
     for (const { watch, isCompacted } of this.#byId.values())
       if (!isCompacted) this.#options.node.watches.cancel(watch);
+    this.#count(-this.#bytes);
     this.#byId.clear();
     this.#byWatch.clear();
     this.#options.onClose(this);

@@ -8,17 +8,24 @@ import { WatchStream, type WatchStreamOptions } from "./watch-stream.ts";
 /** What `--experimental-watch-progress-notify-interval` is at least. */
 export const PROGRESS_MS_MIN = 100;
 
-export type WatchServiceOptions = Omit<WatchStreamOptions, "onClose" | "onEvents">;
+/** The estimated memory for all watches of a member, which is about a million watches. More are refused. */
+const WATCH_BYTES_MAX = 2 ** 30;
+
+export interface WatchServiceOptions extends Omit<WatchStreamOptions, "usage" | "onClose" | "onEvents"> {
+  readonly watchBytesMax?: number | undefined;
+}
 
 export class WatchService {
   readonly #options: WatchServiceOptions;
   readonly #streams: OpenStreams;
+  readonly #usage: WatchStreamOptions["usage"];
   #count = 0;
   #events = 0;
 
   constructor(options: WatchServiceOptions, streams: OpenStreams) {
     this.#options = options;
     this.#streams = streams;
+    this.#usage = { bytes: 0, bytesMax: options.watchBytesMax ?? WATCH_BYTES_MAX };
   }
 
   /** Streams that are open. */
@@ -40,7 +47,7 @@ export class WatchService {
       this.#events += count;
     };
     this.#count += 1;
-    const opened = new WatchStream(stream, { ...this.#options, onClose, onEvents });
+    const opened = new WatchStream(stream, { ...this.#options, usage: this.#usage, onClose, onEvents });
     this.#streams.add(opened, needsLeader(stream.call));
     opened.start();
   }

@@ -285,3 +285,17 @@ test("a client that needs a leader is let go when there has been none for a whil
     RPC_ERRORS.noLeader,
   );
 });
+
+test("beyond the memory limit only small streams get watches, until others are cancelled or closed", () => {
+  const { api, stream } = opened({ watchBytesMax: 10_000 });
+  const other = openStream(api, WATCH);
+  const isRefused = (on: TestStream, keyBytes: number): boolean => {
+    create(on, "k".repeat(keyBytes));
+    return said(on).join().includes("too many watches");
+  };
+  expect([isRefused(stream, 8500), isRefused(stream, 1), isRefused(other, 1)]).toEqual([false, true, false]);
+  cancel(stream, 0);
+  expect([isRefused(stream, 7000), isRefused(other, 7000)]).toEqual([false, true]);
+  stream.call.cancel();
+  expect(isRefused(other, 7000)).toBe(false);
+});
