@@ -8,6 +8,7 @@ import { parseMediaType } from "../../../src/node/api/http/go-query.ts";
 import { mergeRole, ROOT_ROLE } from "../../../src/node/api/v2/auth/permissions.ts";
 import type { Method } from "../../../src/wire/grpc/service.ts";
 import {
+  newCompare,
   newPutRequest,
   newRangeRequest,
   newRequestOp,
@@ -132,4 +133,14 @@ test.each([
   ],
 ])("%s costs about as much as other linear work", (_title, work) => {
   expect(costOf(work)).toBeLessThan(20 * costOf(() => new Set(patterns.read)));
+});
+
+test("conditions that cover the same keys thousands of times are rejected", async () => {
+  const { api, node } = openApi();
+  for (let at = 0; at < 100; at++) node.machine.kv.put(newPutRequest({ key: bytes(`k${at}`) }));
+  const compare = times(50, newCompare({ key: bytes("k"), rangeEnd: bytes("l") }));
+  const nested = newRequestOp({ requestTxn: newTxnRequest({ compare }) });
+  const send = (count: number) => ask(api, TXN, newTxnRequest({ success: times(count, nested) }));
+  expect(await send(20)).toMatchObject({ succeeded: true });
+  await expect(send(21)).rejects.toThrow("cover too many keys");
 });

@@ -28,6 +28,7 @@ import {
 import { checkProposal } from "../../state/permissions.ts";
 import { decodeBoundedTxn } from "./bounded-txn.ts";
 import type { Callers } from "./callers.ts";
+import { COMPARES_TOO_MANY_KEYS, comparesTooManyKeys } from "./compare-limit.ts";
 import type { V3NodePort } from "./node-port.ts";
 import type { Proposer } from "./proposer.ts";
 import { whenKnown } from "./settled.ts";
@@ -87,6 +88,13 @@ export class Kv {
 
   txn<T>(request: TxnRequest, call: Call, answer: (done: TxnResponse) => T): T | Promise<T> {
     checkTxn(request, this.#maxTxnOps);
+    if (comparesTooManyKeys(this.#node.machine.kv, request)) {
+      // Permissions are checked first, because the refusal reveals how many keys a range has.
+      return whenKnown(this.#callers.of(call), (caller) => {
+        checkProposal(this.#node.machine, caller, { kind: "txn", request });
+        throw COMPARES_TOO_MANY_KEYS;
+      });
+    }
     if (!isReadOnlyTxn(request)) return this.#proposer.propose("txn", request, call).then(answer);
     if (isSerializable(request)) return this.#readTxn(request, call, answer);
     return this.#node.linearize().then(() => this.#readTxn(request, call, answer));

@@ -19,6 +19,7 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from "../../../wire/proto/gen/rpc.ts";
+import type { KeyRange } from "../../../wire/proto/key-range.ts";
 import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
 import type { Backend } from "../../storage/backend/backend.ts";
 import { Compaction, readFinished, SLICE_DELETES } from "./compaction.ts";
@@ -86,6 +87,11 @@ export class KeySpace {
   /** Keys that are there now. */
   get keyCount(): number {
     return this.#store.index.live;
+  }
+
+  /** Counts the current keys of a range without visiting them. */
+  count(range: KeyRange): number {
+    return this.#store.count(range, this.#store.visible);
   }
 
   /** @throws RpcError invalidSortOption, futureRevision, compacted */
