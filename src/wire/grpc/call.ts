@@ -24,6 +24,8 @@ import { statusOfError } from "./status-of-error.ts";
 /** Unsent bytes of one stream at which `write` says that it is enough, and below which it may go on. */
 const WRITE_BYTES_MAX = 131_072;
 const WRITE_BYTES_LOW = 32_768;
+/** A stream with at most this much unsent may write on an overfull connection, so that leases are still renewed. */
+const WRITE_BYTES_FREE = 256;
 /** Unsent bytes of one stream at which another write resets it. */
 const STREAM_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -34,6 +36,8 @@ export interface CallHost {
   /** Names of services: `etcdserverpb.KV`. */
   readonly services: ReadonlySet<string>;
   readonly receiveBytesMax: number;
+  /** The accepted values of `grpc-encoding`. */
+  readonly encodings: readonly string[];
   readonly deadlines: Deadlines;
   readonly logger: Logger;
 }
@@ -97,7 +101,7 @@ export class GrpcCall
     }
     const served = this.#host.methods.get(this.path);
     if (served === undefined) this.#sendStatus(Code.unimplemented, this.#unknown(), "200");
-    else if (encoding !== "" && encoding !== "identity" && encoding !== "gzip") {
+    else if (encoding !== "" && !this.#host.encodings.includes(encoding)) {
       const text = `grpc: Decompressor is not installed for grpc-encoding ${JSON.stringify(encoding)}`;
       this.#sendStatus(Code.unimplemented, text, "200");
     } else {
@@ -253,7 +257,9 @@ export class GrpcCall
     this.sendHeaders();
     this.#send(message);
     connection.wake();
-    const isRoom = out.queuedBytes + this.#compressingBytes < WRITE_BYTES_MAX;
+    const unsentBytes = out.queuedBytes + this.#compressingBytes;
+    if (unsentBytes <= WRITE_BYTES_FREE) return true;
+    const isRoom = unsentBytes < WRITE_BYTES_MAX;
     if (!isRoom) this.flow.wantsDrain = true;
     return this.flow.checkRoom() && isRoom;
   }

@@ -122,16 +122,15 @@ export class Connection implements FrameContext {
     socket.resume();
   }
 
-  /** Whether further responses should wait until the client has read earlier ones. */
+  /**
+   * Whether further responses should wait until the client has read earlier ones. The largest stream does not count,
+   * because one large read or one unread watch must not block the other calls of its connection.
+   */
   get isOverfull(): boolean {
-    const bytes = this.#unsentBytes;
-    if (bytes <= UNSENT_BYTES_FAIR) return false;
+    if (this.#unsentBytes <= UNSENT_BYTES_FAIR) return false;
     this.#meter?.update();
-    return (
-      bytes > UNSENT_BYTES_MAX ||
-      this.account?.budget.restricts(this.account) === true ||
-      this.socket.destroyed
-    );
+    const limit = this.account?.budget.restricts(this.account) === true ? UNSENT_BYTES_FAIR : UNSENT_BYTES_MAX;
+    return this.#unsentBytes - this.sender.largestQueueBytes > limit || this.socket.destroyed;
   }
 
   get #unsentBytes(): number {

@@ -37,6 +37,8 @@ export class OutState {
   /** Bytes of the first of the queue that have left. */
   from = 0;
   queuedBytes = 0;
+  /** The memory that the queue uses. */
+  costBytes = 0;
   /** After the queue: trailers, or none and an empty frame. */
   end: readonly string[] | "empty" | undefined;
   /** Nothing may be written any more. */
@@ -56,6 +58,7 @@ export class Sender {
   readonly #waiting = new Set<OutStream>();
   readonly #socket: Writable;
   #queuedBytes = 0;
+  #largest: OutState | undefined;
 
   constructor(socket: Writable) {
     this.#socket = socket;
@@ -64,6 +67,11 @@ export class Sender {
   /** Of all streams that wait, with what each costs besides. */
   get queuedBytes(): number {
     return this.#queuedBytes;
+  }
+
+  /** The part of `queuedBytes` that belongs to the stream with the largest queue. */
+  get largestQueueBytes(): number {
+    return this.#largest?.costBytes ?? 0;
   }
 
   /** The socket has more than it should: data has to wait for its `drain`. */
@@ -127,7 +135,8 @@ export class Sender {
     out.isOver = true;
     this.#waiting.delete(stream);
     this.#count(-overheadOf(out));
-    for (const piece of out.queue) this.#count(-costOf(piece));
+    this.#count(-out.costBytes);
+    out.costBytes = 0;
     out.queue.length = 0;
     out.queuedBytes = 0;
     out.headers = undefined;
@@ -232,7 +241,13 @@ export class Sender {
     if (bytes.length === 0) return;
     stream.out.queue.push(bytes);
     stream.out.queuedBytes += bytes.length;
+    stream.out.costBytes += costOf(bytes);
+    this.#noteSize(stream.out);
     this.#wait(stream, costOf(bytes));
+  }
+
+  #noteSize(out: OutState): void {
+    if (out.costBytes > this.largestQueueBytes) this.#largest = out;
   }
 
   #count(bytes: number): void {
@@ -265,10 +280,12 @@ export class Sender {
       if (out.from < first.length) break;
       out.from = 0;
       this.#count(-costOf(first));
+      out.costBytes -= costOf(first);
       done++;
       if (left === 0) break;
     }
     out.queue.splice(0, done);
+    this.#noteSize(out);
     this.#window -= bytes;
     out.used += bytes;
     out.queuedBytes -= bytes;

@@ -28,6 +28,8 @@ export interface GrpcLimits {
   readonly receiveBytesMax: number;
   /** Calls that one connection may have open: `--max-concurrent-streams`. Never more than 65,536. */
   readonly concurrentStreamsMax: number;
+  /** Rejects compressed calls, in which a byte can cause a thousand times the usual work. */
+  readonly rejectsGzip?: boolean;
 }
 
 export interface GrpcServerOptions {
@@ -167,6 +169,7 @@ function callHost({ methods, metrics, limits, logger }: GrpcServerOptions): Call
     methods: served,
     services,
     receiveBytesMax: limits.receiveBytesMax,
+    encodings: limits.rejectsGzip === true ? ["identity"] : ["identity", "gzip"],
     deadlines: new Deadlines(),
     logger,
   };

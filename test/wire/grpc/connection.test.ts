@@ -221,7 +221,7 @@ test("when too much waits for all clients together, calls of those that have muc
   }
   const begun = slow.map((pipe) => pipe.seen.filter(({ type }) => type === "headers").length);
   // Ten and six fill what there is for all; the others are let in as far as is fair.
-  expect(begun).toEqual([10, 6, 4]);
+  expect(begun).toEqual([10, 6, 5]);
   const quick = new Pipe({ accept, budget });
   quick.receive(HELLO, ask(1));
   await quick.settled();
@@ -230,7 +230,7 @@ test("when too much waits for all clients together, calls of those that have muc
   await slow[0]?.settled();
   slow[2]?.receive(settings([Setting.initialWindowSize, 65_535]));
   await slow[2]?.settled();
-  expect(slow[2]?.seen.filter(({ type }) => type === "headers").length).toBeGreaterThan(5);
+  expect(slow[2]?.seen.filter(({ type }) => type === "headers").length).toBeGreaterThan(6);
   for (const pipe of slow) pipe.break();
   await quick.settled();
   expect(budget.bytes).toBe(0);

@@ -4,7 +4,14 @@ import { expect, onTestFinished, test } from "vitest";
 import { Setting } from "../../../../src/wire/grpc/http2.ts";
 import * as rpc from "../../../../src/wire/proto/gen/rpc.ts";
 import { grpcCalls } from "../../../attacks/traffic.ts";
-import { message, settings, windowUpdate } from "../../../wire/grpc/support/frames.ts";
+import {
+  data,
+  headers,
+  httpHeaders,
+  message,
+  settings,
+  windowUpdate,
+} from "../../../wire/grpc/support/frames.ts";
 import { RawClient } from "../../../wire/grpc/support/raw-client.ts";
 import { type Serving, serve } from "../../../wire/grpc/support/serving.ts";
 import { turns } from "./support/calls.ts";
@@ -71,4 +78,28 @@ test.each([
   expect(builtBytes()).toBeLessThan(35 * MB);
   client.send(settings([Setting.initialWindowSize, 4 * MB]), windowUpdate(0, 100 * MB));
   await expect.poll(() => client.socket.bytesRead).toBeGreaterThan(calls * keys * MB);
+});
+
+const open = (id: number, method: string): Buffer =>
+  headers(id, httpHeaders("POST", `/etcdserverpb.${method}`, "content-type", "application/grpc"));
+
+/** Connects a client that leaves `count` responses of 17 MB unread. */
+async function leaveUnread(count: number): Promise<RawClient> {
+  const client = await RawClient.connect((await serveKeys(17)).port);
+  client.send(windowUpdate(0, MB), grpcCalls(count, "KV/Range", rpc.encodeRangeRequest(ALL)));
+  await expect.poll(() => client.of("headers").length).toBe(count);
+  return client;
+}
+
+test("one large response does not delay the other calls of its connection", async () => {
+  const client = await leaveUnread(1);
+  client.send(open(9, "KV/Put"), data(9, message(rpc.encodePutRequest(rpc.newPutRequest({ key: ONE.key })))));
+  expect(await client.trailers(9)).toMatchObject({ "grpc-status": "0" });
+});
+
+test("keep-alives are answered beside several large responses", async () => {
+  const client = await leaveUnread(2);
+  const renewal = message(rpc.encodeLeaseKeepAliveRequest({ id: 1n }));
+  client.send(open(9, "Lease/LeaseKeepAlive"), data(9, Buffer.concat([renewal, renewal])));
+  expect(await client.trailers(9)).toMatchObject({ "grpc-status": "0" });
 });

@@ -105,6 +105,7 @@ const calls: CallHost = {
   methods: new Map(methods),
   services: new Set(["test.Echo"]),
   receiveBytesMax: 100_000,
+  encodings: ["identity", "gzip"],
   deadlines: new Deadlines(),
   logger: createLogger("error", (line) => {
     throw new Error(line);
