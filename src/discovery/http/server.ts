@@ -157,7 +157,7 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
   });
   const grpc = createGrpcServer({
     methods: options.v3?.methods ?? new Map(),
-    limits: { receiveBytesMax: MESSAGE_BYTES_MAX, concurrentStreamsMax: CALLS_MAX },
+    limits: { receiveBytesMax: MESSAGE_BYTES_MAX, concurrentStreamsMax: CALLS_MAX, rejectsGzip: true },
     keepalive: GRPC_KEEPALIVE,
     placesOf,
     fallback: onRequest,
@@ -197,6 +197,7 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
         onRequest,
         onHttp2: (socket) => split.serve(socket),
         hostOptional: true,
+        hasSmallBodies: true,
         refusal: (reason) => refusalInJson(reason, options.index()),
         onRejected: (fields) => logger.debug("TLS handshake failed", fields),
         logger,

@@ -15,6 +15,7 @@ import type { ServerTls } from "../pki/tls.ts";
 import { holdToDeadlines } from "./deadlines.ts";
 import { failRequest } from "./fail-request.ts";
 import { whenProtocolIsKnown } from "./first-bytes.ts";
+import { limitFragments } from "./limit-fragments.ts";
 import { boundTo, type DoorAddress, listen } from "./listen.ts";
 import { admit, inTurn } from "./pipeline.ts";
 import { plainRefusal, type Refusal, type RefusalReason, reasonOf, refuse } from "./refusal.ts";
@@ -72,6 +73,8 @@ export interface DoorOptions {
   readonly hostOptional?: boolean;
   /** Of a request without a body, the stream has ended before a handler sees it, and says nothing: that is cheaper. */
   readonly endsEmptyBodies?: boolean;
+  /** No request body is large or endless, so a connection that sends thousands of fragments is closed. */
+  readonly hasSmallBodies?: boolean;
   /** Words for what no handler sees; without, Go's. */
   readonly refusal?: (reason: RefusalReason) => Refusal;
   /** Told of each client that TLS refuses, with what etcd logs of it. */
@@ -114,6 +117,11 @@ export async function openDoor(options: DoorOptions): Promise<Door> {
       failRequest(logger, outgoing, error);
     }
   };
+  const admitRequest = (incoming: IncomingMessage, outgoing: ServerResponse): boolean => {
+    if (options.hasSmallBodies === true && mayHaveBody(incoming, limits))
+      limitFragments(incoming, incoming.socket);
+    return admit(incoming.socket, outgoing);
+  };
   const server = http.createServer(
     {
       ...(options.webSockets === true && CHOOSES_UPGRADES),
@@ -132,7 +140,7 @@ export async function openDoor(options: DoorOptions): Promise<Door> {
     },
     (incoming, outgoing) => {
       const { socket } = incoming;
-      if (!admit(socket, outgoing)) return;
+      if (!admitRequest(incoming, outgoing)) return;
       if (closing) outgoing.shouldKeepAlive = false;
       if (limits.readMs > 0) reading.set(socket, incoming);
       inTurn(outgoing, () => serveRequest(incoming, outgoing));
@@ -208,6 +216,10 @@ export async function openDoor(options: DoorOptions): Promise<Door> {
     if (!socket.writable || error.code === "ECONNRESET") socket.destroy();
     else refuse(socket as Socket, refusalOf(reasonOf(error)));
   });
+  // Without a listener, Node sends this response itself, and the request escapes the limits.
+  server.on("checkExpectation", (incoming, outgoing) => {
+    if (admitRequest(incoming, outgoing)) outgoing.writeHead(417).end();
+  });
   server.on("connect", (_incoming, socket) => refuse(socket as Socket, refusalOf("connect")));
   const warnOfDrop = throttledLog((msg, fields) => logger.warn(msg, fields));
   server.on("drop", () =>
@@ -256,6 +268,13 @@ function listenerOf(server: Server): (socket: Socket) => void {
   assert(listener !== undefined && others.length === 0, () => "node serves connections in another way now");
   server.removeAllListeners("connection");
   return listener.bind(server) as (socket: Socket) => void;
+}
+
+/** Node drops the headers beyond the limit, but its parser still obeys them. */
+function mayHaveBody({ headers, rawHeaders }: IncomingMessage, { headerCountMax }: DoorLimits): boolean {
+  return (
+    "transfer-encoding" in headers || "content-length" in headers || rawHeaders.length >= headerCountMax * 2
+  );
 }
 
 /** RFC 9112 §3.2. */

@@ -108,7 +108,10 @@ type Kind = "more" | "begun" | "grpc" | "http";
 
 /** Frames as far as the first request's headers. */
 class FirstRequest {
-  #seen: Buffer = Buffer.alloc(0);
+  /** Grows by doubling, so that input in single bytes is not copied again for each byte. */
+  #buffer: Buffer = Buffer.alloc(0);
+  /** The filled part of the buffer. */
+  #seen: Buffer = this.#buffer;
   /** Of the frame that is looked at next. */
   #at: number = PREFACE.length;
   readonly #block = new HeaderBlock();
@@ -117,7 +120,11 @@ class FirstRequest {
   #isKnown: "grpc" | "http" | undefined;
 
   add(chunk: Buffer, isSettingsSent: boolean): Kind {
-    this.#seen = Buffer.concat([this.#seen, chunk]);
+    const length = this.#seen.length + chunk.length;
+    if (length > this.#buffer.length)
+      this.#buffer = Buffer.concat([this.#seen], Math.max(length, this.#buffer.length * 2));
+    this.#buffer.set(chunk, this.#seen.length);
+    this.#seen = this.#buffer.subarray(0, length);
     try {
       this.#read(isSettingsSent);
     } catch (error) {

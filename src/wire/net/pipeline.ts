@@ -28,12 +28,18 @@ export function admit(socket: Socket, outgoing: ServerResponse): boolean {
     unanswered.set(socket, requests);
   }
   if (requests.count === UNANSWERED_MAX) {
+    stopParser(socket);
     socket.destroy();
     return false;
   }
   requests.count += 1;
   outgoing.on("close", requests.answered);
   return true;
+}
+
+/** Makes Node's parser fail at the next request. It would otherwise build thousands more from the chunk it has read. */
+function stopParser({ parser }: Socket & { readonly parser?: { onIncoming: () => number } | null }): void {
+  if (parser) parser.onIncoming = () => -1;
 }
 
 /** Whether requests of this connection wait for their answers. */

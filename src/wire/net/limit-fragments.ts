@@ -1,0 +1,47 @@
+/**
+ * Protects a server of small requests from bodies that come in thousands of chunks or frames. Node's parsers call into
+ * JavaScript for each fragment and cannot be interrupted, so such bodies would block the event loop for seconds.
+ */
+import type { Socket } from "node:net";
+import type { Readable } from "node:stream";
+import { Allowance } from "../grpc/allowance.ts";
+
+/** The fragments of each body that are not counted. */
+const FREE_FRAGMENTS = 8;
+/** Further fragments on one connection. A connection that sends more is closed. */
+const FRAGMENTS = { burst: 1000, perSecond: 100 } as const;
+
+const allowances = new WeakMap<Socket, Allowance>();
+
+/** Counts the fragments that a parser pushes into `body`, whether or not a handler reads them. */
+export function limitFragments(
+  body: Readable & { readonly readableBuffer?: ArrayLike<unknown> },
+  socket: Socket,
+): void {
+  const push = body.push.bind(body);
+  let fragments = 0;
+  let isCut = false;
+  const count = (): void => {
+    if (isCut || ++fragments <= FREE_FRAGMENTS || countFragment(socket)) return;
+    isCut = true;
+    socket.destroy();
+  };
+  // node:http2 parses the first bytes of a connection before it announces their streams.
+  for (let left = body.readableBuffer?.length ?? 0; left > 0; left--) count();
+  Object.assign(body, {
+    push(chunk: Buffer | null): boolean {
+      count();
+      // node:http2 pushes views, so a single byte could pin a whole socket buffer.
+      return isCut || push(chunk && Buffer.from(chunk));
+    },
+    // node:http discards an unread body with this method. Its own version bypasses `push`.
+    _dump: () => body.removeAllListeners("data").resume(),
+  });
+}
+
+function countFragment(socket: Socket): boolean {
+  const now = performance.now();
+  const allowance = allowances.get(socket) ?? new Allowance(FRAGMENTS.burst, FRAGMENTS.perSecond, now);
+  allowances.set(socket, allowance);
+  return allowance.take(now);
+}

@@ -1,0 +1,50 @@
+/** Input that is cheap to send and expensive to parse. */
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import { expect, onTestFinished, test } from "vitest";
+import { echoMethods } from "../../wire/grpc/support/echo.ts";
+import { data, grpcHeaders, HELLO, headers, httpHeaders } from "../../wire/grpc/support/frames.ts";
+import { RawClient } from "../../wire/grpc/support/raw-client.ts";
+import { openServer } from "./socket.ts";
+
+const chunked = (line: string): string => `${line} HTTP/1.1\r\nHost: q\r\nTransfer-Encoding: chunked\r\n\r\n`;
+const CHUNK = "1\r\na\r\n";
+const LAST_CHUNK = "0\r\n\r\n";
+const FRAMES = Array.from({ length: 5000 }, () => data(1, Buffer.from("a"), false));
+
+test.each<[string, string | Buffer]>([
+  ["chunks", chunked("POST /new") + CHUNK.repeat(5000) + LAST_CHUNK],
+  [
+    "frames",
+    Buffer.concat([HELLO, headers(1, httpHeaders("POST", "/new")), ...FRAMES, data(1, Buffer.alloc(0))]),
+  ],
+])("a body in thousands of %s closes its connection", async (_name, bytes) => {
+  const wire = await (await openServer()).connect();
+  wire.socket.write(bytes);
+  await expect(wire.until(/[0-9a-f]{32}/)).rejects.toThrow("closed");
+});
+
+test("chunks also count after the response, and a few hundred are accepted", async () => {
+  const wire = await (await openServer()).connect();
+  wire.write(`${chunked("POST /new")}${CHUNK.repeat(500)}${LAST_CHUNK}${chunked("GET /health")}`);
+  await wire.until(/[0-9a-f]{32}.*OK$/s);
+  wire.write(CHUNK.repeat(5000) + LAST_CHUNK + chunked("GET /nothing"));
+  await expect(wire.until(/404 Not Found/)).rejects.toThrow("closed");
+});
+
+test.each(["Accept: */*", "Expect: other"])("parsing stops at the pipelining limit (%s)", async (header) => {
+  const wire = await (await openServer()).connect();
+  let requests = 0;
+  const count = (): void => void requests++;
+  subscribe("http.server.request.start", count);
+  onTestFinished(() => void unsubscribe("http.server.request.start", count));
+  wire.socket.end(`GET /health HTTP/1.1\r\nHost: q\r\n${header}\r\n\r\n`.repeat(200));
+  await wire.closed;
+  expect(requests).toBe(33);
+});
+
+test("compressed gRPC calls are rejected", async () => {
+  const { port } = await openServer({}, { v3: { methods: echoMethods(), watching: 0 } });
+  const client = await RawClient.connect(port);
+  client.send(headers(1, grpcHeaders("Chat", "grpc-encoding", "gzip"), true));
+  expect(await client.trailers(1)).toMatchObject({ "grpc-status": "12" });
+});
