@@ -129,7 +129,8 @@ export class Connection implements FrameContext {
   get isOverfull(): boolean {
     if (this.#unsentBytes <= UNSENT_BYTES_FAIR) return false;
     this.#meter?.update();
-    const limit = this.account?.budget.restricts(this.account) === true ? UNSENT_BYTES_FAIR : UNSENT_BYTES_MAX;
+    const limit =
+      this.account?.budget.restricts(this.account) === true ? UNSENT_BYTES_FAIR : UNSENT_BYTES_MAX;
     return this.#unsentBytes - this.sender.largestQueueBytes > limit || this.socket.destroyed;
   }
 

@@ -1,8 +1,9 @@
 /** A connection on its own: how it writes, waits, drains and ends. */
-import { expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { silentLogger } from "../../../src/lib/logger.ts";
 import { SlowClientBudget } from "../../../src/lib/slow-client-budget.ts";
 import { Flag, FrameType, Setting } from "../../../src/wire/grpc/http2.ts";
+import { stopClock } from "../../support/stop-clock.ts";
 import {
   block,
   call,
@@ -16,6 +17,9 @@ import {
 } from "./support/frames.ts";
 import { accept, Pipe } from "./support/pipe.ts";
 import { codeOf } from "./support/raw-client.ts";
+
+// On a busy machine a connection would yield in the middle of its input.
+beforeEach(() => stopClock());
 
 const budgetOf = (softBytes: number): SlowClientBudget =>
   new SlowClientBudget({ softBytes, hardBytes: 10_000_000 }, silentLogger);
