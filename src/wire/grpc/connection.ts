@@ -31,6 +31,8 @@ const UNSENT_BYTES_FAIR = 65_536;
 const ORDINARY_HEAD_BYTES = 2048;
 /** A connection whose input has taken this long is not read again before the next turn of the event loop. */
 const READ_SLICE_MS = 5;
+/** Compressed input can expand a thousandfold, so the time is checked after each piece of this size. */
+const COMPRESSED_PIECE_BYTES = 2048;
 
 const KEEPALIVE_PING: Uint8Array = new Uint8Array(8);
 /** Asks whether the client has read that its connection ends. */
@@ -151,6 +153,7 @@ export class Connection implements FrameContext {
   }
 
   accept(id: number, head: RequestHead | undefined): Stream {
+    if (head?.grpc?.encoding === "gzip") this.#reader.pieceBytesMax = COMPRESSED_PIECE_BYTES;
     const stream = this.#host.accept(this, id, head);
     if (head !== undefined && head.bytes > ORDINARY_HEAD_BYTES) {
       stream.headBytes = head.bytes;
@@ -223,8 +226,11 @@ export class Connection implements FrameContext {
     // What is answered while this is read leaves at its end.
     const wasPlanned = this.#isFlushPlanned;
     this.#isFlushPlanned = true;
+    let at: number;
     try {
-      this.#reader.read(chunk);
+      at = this.#reader.read(chunk);
+      while (at < chunk.length && performance.now() - this.now < READ_SLICE_MS)
+        at += this.#reader.read(chunk.subarray(at));
       this.#handler.settle();
     } catch (error) {
       if (error instanceof ConnectionError) this.#fail(error);
@@ -235,6 +241,7 @@ export class Connection implements FrameContext {
     if (!wasPlanned) this.#flush();
     this.#readMs += performance.now() - this.now;
     if (this.#readMs >= READ_SLICE_MS) this.#yield();
+    if (at < chunk.length) this.socket.unshift(chunk.subarray(at));
   }
 
   /** Lets other connections run. libuv would otherwise deliver up to 2 MiB from this one in a single turn. */

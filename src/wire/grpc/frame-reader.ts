@@ -26,6 +26,8 @@ export interface FrameSink {
 type State = "preface" | "head" | "payload" | "padLength" | "data" | "padding";
 
 export class FrameReader {
+  /** If set, `read` returns after each piece of DATA, and a piece has at most this size. */
+  pieceBytesMax: number | undefined;
   readonly #sink: FrameSink;
   readonly #frameBytesMax: number;
   #state: State = "preface";
@@ -47,27 +49,31 @@ export class FrameReader {
     this.#frameBytesMax = frameBytesMax;
   }
 
-  /** @throws ConnectionError where the bytes are no frames, or what the sink throws: there is no going on then. */
-  read(chunk: Uint8Array): void {
+  /**
+   * @returns the number of bytes consumed, which is all of them unless `pieceBytesMax` is set.
+   * @throws ConnectionError where the bytes are no frames, or what the sink throws: there is no going on then.
+   */
+  read(chunk: Uint8Array): number {
     const end = chunk.length;
     let at = 0;
     for (;;) {
       switch (this.#state) {
         case "head":
-          if (at === end) return;
+          if (at === end) return at;
           if (this.#headBytes === 0 && end - at >= FRAME_HEAD_BYTES) {
             this.#begin(chunk, at);
             at += FRAME_HEAD_BYTES;
           } else at = this.#collectHead(chunk, at);
           break;
         case "data": {
-          const to = Math.min(end, at + this.#left);
+          const to = Math.min(end, at + this.#left, at + (this.pieceBytesMax ?? end));
           if (to > at) this.#sink.dataPiece(chunk, at, to);
           this.#left -= to - at;
           at = to;
-          if (this.#left > 0) return;
+          if (this.#left > 0) return at;
           if (this.#padding > 0) this.#expect("padding", this.#padding);
           else this.#endData();
+          if (this.pieceBytesMax !== undefined) return at;
           break;
         }
         case "payload": {
@@ -76,14 +82,14 @@ export class FrameReader {
             this.#state = "head";
             this.#sink.frame(this.#type, this.#flags, this.#streamId, chunk.subarray(at, to));
           } else {
-            if (to === at) return;
+            if (to === at) return at;
             this.#collectPayload(chunk, at, to);
           }
           at = to;
           break;
         }
         case "padLength":
-          if (at === end) return;
+          if (at === end) return at;
           this.#padding = chunk[at++] ?? 0;
           this.#left -= 1 + this.#padding;
           if (this.#left < 0) {
@@ -95,12 +101,12 @@ export class FrameReader {
           const to = Math.min(end, at + this.#left);
           this.#left -= to - at;
           at = to;
-          if (this.#left > 0) return;
+          if (this.#left > 0) return at;
           this.#endData();
           break;
         }
         case "preface":
-          if (at === end) return;
+          if (at === end) return at;
           if (chunk[at++] !== PREFACE.charCodeAt(PREFACE.length - this.#left)) {
             throw new ConnectionError(
               ErrorCode.protocolError,

@@ -1,5 +1,6 @@
 /** A connection on its own: how it writes, waits, drains and ends. */
-import { beforeEach, expect, test } from "vitest";
+import { gzipSync } from "node:zlib";
+import { beforeEach, expect, test, vi } from "vitest";
 import { silentLogger } from "../../../src/lib/logger.ts";
 import { SlowClientBudget } from "../../../src/lib/slow-client-budget.ts";
 import { Flag, FrameType, Setting } from "../../../src/wire/grpc/http2.ts";
@@ -251,4 +252,25 @@ test("an unexpected exception in the framing is reported and ends only its conne
   pipe.receive(HELLO, call(1, "Echo"));
   await pipe.settled();
   expect([bugs, pipe.isClosed]).toEqual([[new TypeError("a planted bug")], true]);
+});
+
+test("slow compressed input is spread over several turns, and none of it is lost", async () => {
+  const pipe = new Pipe({
+    accept(...args) {
+      vi.advanceTimersByTime(10);
+      return accept(...args);
+    },
+  });
+  const list = grpcHeaders("Count", "grpc-encoding", "gzip");
+  const packed = message(gzipSync(Buffer.alloc(1000)), 1);
+  const ids = Array.from({ length: 10 }, (_, at) => at * 2 + 1);
+  pipe.receive(
+    HELLO,
+    ...ids.flatMap((id) => [headers(id, list), data(id, Buffer.alloc(100 * packed.length, packed))]),
+  );
+  const counts = (): string[] =>
+    pipe.seen.filter(({ type }) => type === "data").map(({ payload }) => payload.toString("latin1", 5));
+  await pipe.settled();
+  expect(counts().length).toBeLessThan(5);
+  await expect.poll(counts).toEqual(ids.map(() => "100000"));
 });
