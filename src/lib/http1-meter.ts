@@ -20,6 +20,8 @@ export class Http1Meter {
   readonly #meter: Meter;
   readonly #socket: Counters;
   #consumedBytes = 0;
+  /** Measures what the current response keeps in memory but has not written yet. */
+  heldBytes: (() => number) | undefined;
 
   /** @returns undefined for a connection outside any budget. */
   static of(socket: object): Http1Meter | undefined {
@@ -35,7 +37,9 @@ export class Http1Meter {
 
   private constructor(socket: Counters, account: Account) {
     this.#socket = socket;
-    this.#meter = account.meter(() => socket.writableLength + socket.bytesRead - this.#consumedBytes);
+    this.#meter = account.meter(
+      () => socket.writableLength + socket.bytesRead - this.#consumedBytes + (this.heldBytes?.() ?? 0),
+    );
   }
 
   /** Stops charging for what has been received so far. Handlers of endless request bodies call this as they read. */
@@ -66,8 +70,11 @@ export class MeteredResponse<Request extends IncomingMessage> extends BaseRespon
   override end(chunk?: unknown, encoding?: unknown, done?: () => void): this {
     const meter = this.socket === null ? undefined : meters.get(this.socket);
     super.end(chunk, encoding as BufferEncoding, done);
-    meter?.consumed();
-    meter?.wrote();
+    if (meter !== undefined) {
+      meter.heldBytes = undefined;
+      meter.consumed();
+      meter.wrote();
+    }
     return this;
   }
 }

@@ -57,8 +57,8 @@ export interface GrpcServer {
 
 /** Open on one connection, whatever was asked for: each costs memory before it has said anything. */
 const STREAMS_MAX = 65_536;
-/** Open on all of them. */
-const ALL_STREAMS_MAX = 1_000_000;
+/** Open streams of all connections; more are refused. An idle watch stream costs about 2 KB. */
+const ALL_STREAMS_MAX = 400_000;
 /** Of a request's headers, as SETTINGS_MAX_HEADER_LIST_SIZE counts them: tokens may be long. */
 const HEADER_LIST_BYTES_MAX = 65_536;
 /** How often connections are looked at for pings that are due, at most. */

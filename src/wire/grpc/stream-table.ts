@@ -5,6 +5,9 @@ import type { Stream } from "./stream.ts";
 
 /** Streams that were ended here while the client may still have been sending: what comes of them is no fault of its. */
 const RECENT_MAX = 1024;
+/** Connections with this many streams may fill only `GREEDY_SHARE` of the server's limit. The rest is for the others. */
+const FAIR_STREAMS = 16;
+const GREEDY_SHARE = 0.5;
 
 /** Open streams of all connections. */
 export interface OpenStreams {
@@ -39,7 +42,7 @@ export class StreamTable {
   get isFull(): boolean {
     return (
       this.#streams.size + this.#abandoned >= this.#streamsMax ||
-      this.#all.streams >= this.#all.streamsMax ||
+      this.#all.streams >= this.#all.streamsMax * (this.#streams.size < FAIR_STREAMS ? 1 : GREEDY_SHARE) ||
       this.#places?.isFull === true
     );
   }

@@ -15,7 +15,7 @@ import type { ServerTls } from "../pki/tls.ts";
 import { holdToDeadlines } from "./deadlines.ts";
 import { failRequest } from "./fail-request.ts";
 import { whenProtocolIsKnown } from "./first-bytes.ts";
-import { limitFragments } from "./limit-fragments.ts";
+import { limitFragments, SMALL_BODIES, STREAMED_BODIES } from "./limit-fragments.ts";
 import { boundTo, type DoorAddress, listen } from "./listen.ts";
 import { admit, inTurn } from "./pipeline.ts";
 import { plainRefusal, type Refusal, type RefusalReason, reasonOf, refuse } from "./refusal.ts";
@@ -73,7 +73,7 @@ export interface DoorOptions {
   readonly hostOptional?: boolean;
   /** Of a request without a body, the stream has ended before a handler sees it, and says nothing: that is cheaper. */
   readonly endsEmptyBodies?: boolean;
-  /** No request body is large or endless, so a connection that sends thousands of fragments is closed. */
+  /** No request body is large or endless, so the stricter limit on fragments applies. */
   readonly hasSmallBodies?: boolean;
   /** Words for what no handler sees; without, Go's. */
   readonly refusal?: (reason: RefusalReason) => Refusal;
@@ -118,8 +118,11 @@ export async function openDoor(options: DoorOptions): Promise<Door> {
     }
   };
   const admitRequest = (incoming: IncomingMessage, outgoing: ServerResponse): boolean => {
-    if (options.hasSmallBodies === true && mayHaveBody(incoming, limits))
-      limitFragments(incoming, incoming.socket);
+    if (options.hasSmallBodies !== true) {
+      if (mayBeChunked(incoming, limits)) limitFragments(incoming, incoming.socket, STREAMED_BODIES);
+    } else if (mayBeChunked(incoming, limits) || "content-length" in incoming.headers) {
+      limitFragments(incoming, incoming.socket, SMALL_BODIES);
+    }
     return admit(incoming.socket, outgoing);
   };
   const server = http.createServer(
@@ -271,10 +274,8 @@ function listenerOf(server: Server): (socket: Socket) => void {
 }
 
 /** Node drops the headers beyond the limit, but its parser still obeys them. */
-function mayHaveBody({ headers, rawHeaders }: IncomingMessage, { headerCountMax }: DoorLimits): boolean {
-  return (
-    "transfer-encoding" in headers || "content-length" in headers || rawHeaders.length >= headerCountMax * 2
-  );
+function mayBeChunked({ headers, rawHeaders }: IncomingMessage, { headerCountMax }: DoorLimits): boolean {
+  return "transfer-encoding" in headers || rawHeaders.length >= headerCountMax * 2;
 }
 
 /** RFC 9112 §3.2. */

@@ -20,7 +20,7 @@ import { accountOf } from "../../lib/slow-client-budget.ts";
 import { Allowance } from "../grpc/allowance.ts";
 import { INITIAL_WINDOW } from "../grpc/http2.ts";
 import { headerListBytes } from "../grpc/request-head.ts";
-import { limitFragments } from "./limit-fragments.ts";
+import { limitFragments, SMALL_BODIES } from "./limit-fragments.ts";
 
 /** Requests of one connection that are being answered; RFC 9113 §6.5.2 asks for no fewer. Polls count, too. */
 const STREAMS_MAX = 100;
@@ -169,7 +169,7 @@ function watch(session: ServerHttp2Session, socket: Socket, options: Http2Option
     streams++;
     clearTimeout(idle);
     bound(stream, options);
-    if (!stream.endAfterHeaders) limitFragments(stream, socket);
+    if (!stream.endAfterHeaders) limitFragments(stream, socket, SMALL_BODIES);
     stream.once("close", () => {
       streams--;
       if (session.closed) retire();

@@ -1,5 +1,5 @@
 /**
- * Protects a server of small requests from bodies that come in thousands of chunks or frames. Node's parsers call into
+ * Protects a server from bodies that come in thousands of chunks or frames. Node's parsers call into
  * JavaScript for each fragment and cannot be interrupted, so such bodies would block the event loop for seconds.
  */
 import type { Socket } from "node:net";
@@ -8,8 +8,23 @@ import { Allowance } from "../grpc/allowance.ts";
 
 /** The fragments of each body that are not counted. */
 const FREE_FRAGMENTS = 8;
-/** Further fragments on one connection. A connection that sends more is closed. */
-const FRAGMENTS = { burst: 1000, perSecond: 100 } as const;
+
+/** The further fragments that one connection may send before it is closed. */
+export interface FragmentLimit {
+  readonly burst: number;
+  readonly perSecond: number;
+  /** Fragments of at least this size are not counted. */
+  readonly freeBytes: number;
+}
+
+/** The limit for the discovery service, where no body is large or endless. */
+export const SMALL_BODIES: FragmentLimit = {
+  burst: 1000,
+  perSecond: 100,
+  freeBytes: Number.POSITIVE_INFINITY,
+};
+/** The limit for nodes, where a body may be an endless stream of short JSON messages. */
+export const STREAMED_BODIES: FragmentLimit = { burst: 2000, perSecond: 1000, freeBytes: 32 };
 
 const allowances = new WeakMap<Socket, Allowance>();
 
@@ -17,12 +32,13 @@ const allowances = new WeakMap<Socket, Allowance>();
 export function limitFragments(
   body: Readable & { readonly readableBuffer?: ArrayLike<unknown> },
   socket: Socket,
+  limit: FragmentLimit,
 ): void {
   const push = body.push.bind(body);
   let fragments = 0;
   let isCut = false;
   const count = (): void => {
-    if (isCut || ++fragments <= FREE_FRAGMENTS || countFragment(socket)) return;
+    if (isCut || ++fragments <= FREE_FRAGMENTS || countFragment(socket, limit)) return;
     isCut = true;
     socket.destroy();
   };
@@ -30,6 +46,7 @@ export function limitFragments(
   for (let left = body.readableBuffer?.length ?? 0; left > 0; left--) count();
   Object.assign(body, {
     push(chunk: Buffer | null): boolean {
+      if (!isCut && chunk !== null && chunk.length >= limit.freeBytes) return push(chunk);
       count();
       // node:http2 pushes views, so a single byte could pin a whole socket buffer.
       return isCut || push(chunk && Buffer.from(chunk));
@@ -39,9 +56,9 @@ export function limitFragments(
   });
 }
 
-function countFragment(socket: Socket): boolean {
+function countFragment(socket: Socket, { burst, perSecond }: FragmentLimit): boolean {
   const now = performance.now();
-  const allowance = allowances.get(socket) ?? new Allowance(FRAGMENTS.burst, FRAGMENTS.perSecond, now);
+  const allowance = allowances.get(socket) ?? new Allowance(burst, perSecond, now);
   allowances.set(socket, allowance);
   return allowance.take(now);
 }

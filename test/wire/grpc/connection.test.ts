@@ -274,3 +274,13 @@ test("slow compressed input is spread over several turns, and none of it is lost
   expect(counts().length).toBeLessThan(5);
   await expect.poll(counts).toEqual(ids.map(() => "100000"));
 });
+
+test("a connection with many idle streams leaves streams for other connections", async () => {
+  const open = { streams: 0, streamsMax: 60 };
+  const [greedy, other] = [new Pipe({ accept, open }), new Pipe({ accept, open })];
+  greedy.receive(HELLO, ...Array.from({ length: 60 }, (_, at) => headers(at * 2 + 1, grpcHeaders("Stuck"))));
+  await greedy.settled();
+  other.receive(HELLO, call(1, "Echo"));
+  await other.settled();
+  expect(kinds(other)).toContain("data 1");
+});

@@ -435,3 +435,17 @@ describe.skipIf(!HAS_OPENSSL)("TLS (needs openssl)", () => {
     expect(await quiet.closed).toBe("");
   });
 });
+
+test("a body may have any number of short messages, but not of single bytes", async () => {
+  const door = await open({
+    onRequest: (incoming, outgoing) => incoming.resume().on("end", () => outgoing.end("read")),
+  });
+  const post = (chunk: string): Promise<string> => {
+    const { socket, until } = wire(door);
+    const chunks = `${chunk.length.toString(16)}\r\n${chunk}\r\n`.repeat(50_000);
+    socket.write(`POST / HTTP/1.1\r\nHost: q\r\nTransfer-Encoding: chunked\r\n\r\n${chunks}0\r\n\r\n`);
+    return until(/read$/);
+  };
+  expect(await post('{"create_request":{"key":"YQ=="}}')).toContain("200 OK");
+  await expect(post("x")).rejects.toThrow("closed");
+});

@@ -20,6 +20,8 @@ export interface Answer {
 
 /** An answer that is too long to be made at once. */
 export interface LongAnswer {
+  /** Measures the memory kept for the part that is not written yet. */
+  readonly heldBytes?: () => number;
   readonly status: number;
   readonly headers: Headers;
   /** Made as the client takes them. */
@@ -28,6 +30,8 @@ export interface LongAnswer {
 
 /** An answer of unknown length: its headers leave at once. */
 export interface StreamAnswer {
+  /** Measures the memory kept for the part that is not written yet. */
+  readonly heldBytes?: () => number;
   readonly headers: Headers;
   /** Called once the headers are out. @returns what to do when the client is gone, or takes no more. */
   start(sink: StreamSink): () => void;

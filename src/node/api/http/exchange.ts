@@ -40,6 +40,8 @@ export class BodyLostError extends Error {
 
 /** After this much of a body, other clients get a turn. libuv would otherwise read 2 MiB at a time. */
 const TURN_BYTES = 128 * 1024;
+/** A chunk costs at least as much time as this many bytes. */
+const CHUNK_COST_MIN = 256;
 
 /** A chain of certificates is not followed further than this. */
 const CHAIN_LENGTH_MAX = 16;
@@ -80,15 +82,16 @@ export class NodeExchange implements Exchange {
     }
     const body = new BodyBuffer();
     let bytes = 0;
-    let yieldedAt = 0;
+    let turnBytes = 0;
     let isOver = false;
     incoming.on("data", (chunk: Buffer) => {
       bytes += chunk.length;
       // What still comes is read and thrown away, so that the answer can be taken.
       if (bytes > bytesMax) body.clear();
       else body.push(chunk);
-      if (bytes - yieldedAt < TURN_BYTES) return;
-      yieldedAt = bytes;
+      turnBytes += Math.max(chunk.length, CHUNK_COST_MIN);
+      if (turnBytes < TURN_BYTES) return;
+      turnBytes = 0;
       incoming.pause();
       setImmediate(() => incoming.resume());
     });

@@ -2,6 +2,7 @@
 import type { ServerResponse } from "node:http";
 import type { Http2ServerResponse } from "node:http2";
 import type { Writable } from "node:stream";
+import { Http1Meter } from "../../../lib/http1-meter.ts";
 import { http } from "../../../lib/node-http.ts";
 import type { TimeShare } from "../../../lib/time-share.ts";
 import type { Answer, Headers, LongAnswer, StreamAnswer } from "./answer.ts";
@@ -101,6 +102,7 @@ export function sendLong(outgoing: Outgoing, answer: LongAnswer, extra: Headers,
     body.end();
     return;
   }
+  chargeHeldBytes(outgoing, answer);
   let isGone = false;
   body.once("close", () => {
     isGone = true;
@@ -122,6 +124,7 @@ export function sendStream(outgoing: Outgoing, answer: StreamAnswer, extra: Head
   // Over HTTP/2 they have left already.
   if (!isHttp2(outgoing)) outgoing.flushHeaders();
   const body: Writable = outgoing;
+  chargeHeldBytes(outgoing, answer);
   const stop = answer.start({
     write: (text) => body.write(text),
     end: (text) => {
@@ -132,6 +135,11 @@ export function sendStream(outgoing: Outgoing, answer: StreamAnswer, extra: Head
     },
   });
   whenClosed(outgoing, stop);
+}
+
+function chargeHeldBytes({ req }: Outgoing, { heldBytes }: LongAnswer | StreamAnswer): void {
+  const meter = Http1Meter.of(req.socket);
+  if (meter !== undefined) meter.heldBytes = heldBytes;
 }
 
 /** Once it is answered or its client is gone: at once where that was before, as while a password was being checked. */

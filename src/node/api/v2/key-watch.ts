@@ -32,6 +32,7 @@ export function watchKey(
   reader.watch = watch;
   return {
     headers: headersOf(watch.startIndex),
+    heldBytes: () => reader.waitingBytes,
     start: (sink) => {
       reader.start(sink);
       return () => watch.cancel();
@@ -50,6 +51,10 @@ class Reader {
 
   constructor(isStream: boolean) {
     this.#isStream = isStream;
+  }
+
+  get waitingBytes(): number {
+    return this.#waiting.reduce((sum, { length }) => sum + length, 0);
   }
 
   take(event: Event): void {

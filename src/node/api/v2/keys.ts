@@ -219,7 +219,21 @@ function listing(found: Event, headers: Headers): Answer | LongAnswer {
   const pieces = renderPieces(found);
   const first = pieces.next().value ?? "";
   if (first.length < PIECE_CHARACTERS) return { status: 200, headers, body: `${first}\n` };
-  return { status: 200, headers, pieces: rest(first, pieces) };
+  const bytes = countNodes(found) * LISTED_NODE_BYTES;
+  return { status: 200, headers, pieces: rest(first, pieces), heldBytes: () => bytes };
+}
+
+/** An estimate of what a listing keeps for each node. Keys and values are shared with the store. */
+const LISTED_NODE_BYTES = 128;
+
+function countNodes({ node }: Event): number {
+  const directories = [node];
+  let count = 0;
+  for (const { nodes = [] } of directories) {
+    count += nodes.length;
+    for (const child of nodes) if (child.nodes !== undefined) directories.push(child);
+  }
+  return count;
 }
 
 function* rest(first: string, pieces: Iterable<string>): Generator<string, void, void> {

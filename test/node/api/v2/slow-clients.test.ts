@@ -1,0 +1,43 @@
+/** The part of a v2 response that is not written yet counts against the slow-client budget. */
+import { once } from "node:events";
+import { connect, type Socket } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { Http1Meter } from "../../../../src/lib/http1-meter.ts";
+import { silentLogger } from "../../../../src/lib/logger.ts";
+import { KEYSPACE_LIMITS, SlowClientBudget } from "../../../../src/lib/slow-client-budget.ts";
+import { type Served, serveApi } from "./support/serve.ts";
+
+/** Sends a GET whose response never leaves. @returns a function that measures the debt outside the socket. */
+async function leaveUnread({ server, port }: Served, path: string): Promise<() => number> {
+  const client = connect(port, "127.0.0.1").on("error", () => undefined);
+  onTestFinished(() => void client.destroy());
+  const [socket] = (await once(server, "connection")) as [Socket];
+  socket.cork();
+  const account = new SlowClientBudget(KEYSPACE_LIMITS, silentLogger).open(socket);
+  Http1Meter.attach(socket, account);
+  client.write(`GET ${path} HTTP/1.1\r\nHost: q\r\n\r\n`);
+  await expect.poll(() => socket.writableLength).toBeGreaterThan(0);
+  return () => {
+    account.measure();
+    return account.bytes - socket.writableLength - socket.bytesRead;
+  };
+}
+
+async function putTenKeys({ url }: Served): Promise<void> {
+  const body = new URLSearchParams({ value: "v".repeat(100_000) });
+  for (let at = 0; at < 10; at++) await (await fetch(`${url}/v2/keys/${at}`, { method: "PUT", body })).text();
+}
+
+test("events that wait for an unread watch are counted", async () => {
+  const served = await serveApi();
+  const debt = await leaveUnread(served, "/v2/keys/?wait=true&stream=true&recursive=true");
+  await putTenKeys(served);
+  expect(debt()).toBeGreaterThan(900_000);
+});
+
+test("the nodes of an unread listing are counted", async () => {
+  const served = await serveApi();
+  await putTenKeys(served);
+  const debt = await leaveUnread(served, "/v2/keys/");
+  expect(debt()).toBeGreaterThan(1000);
+});
