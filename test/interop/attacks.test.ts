@@ -1,0 +1,27 @@
+/** Each attack runs briefly beside an ordinary client. `npm run attacks` runs them longer, with stricter limits. */
+import { expect, test } from "vitest";
+import { ATTACKS } from "../attacks/attacks.ts";
+import { type Measurement, measureAttack } from "../attacks/measure-attack.ts";
+
+/** These limits are generous, because other tests use the machine. */
+const MEDIAN_RATIO_MAX = 10;
+const WORST_RATIO_MAX = 200;
+const MEGABYTES_MAX = 400;
+/** Other tests can disturb a short measurement, while a real stall also shows in the longer ones. */
+const SECONDS = [1, 4, 8, 16];
+
+const isFast = ({ quiet, attacked }: Measurement): boolean =>
+  attacked.medianMs < MEDIAN_RATIO_MAX * quiet.medianMs && attacked.worstMs < WORST_RATIO_MAX * quiet.worstMs;
+
+test.for(Object.keys(ATTACKS))("%s does not harm an ordinary client", async (name, context) => {
+  if (process.platform !== "linux") context.skip("the attacks need Linux");
+  const runs: Measurement[] = [];
+  for (const seconds of SECONDS) {
+    const run = await measureAttack(name, { seconds, nodes: 1 });
+    expect(run.attacked.failures).toEqual([]);
+    expect(run.peakMegabytes).toBeLessThan(MEGABYTES_MAX);
+    runs.push(run);
+    if (isFast(run)) break;
+  }
+  expect(runs.at(-1)).toSatisfy(isFast);
+});
