@@ -96,7 +96,7 @@ async function start(
           throw new Error(`it ended with ${child.exitCode}: ${JSON.stringify(lines.slice(-5))}`);
         await new Promise<void>((resolve) => {
           heard = resolve;
-          child.once("close", resolve);
+          void ends.then(() => resolve());
         });
       }
     },

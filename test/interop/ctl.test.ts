@@ -3,18 +3,22 @@
  * against an etcd of its own. Both must print the same and end with the same exit code. What is ours alone are hints;
  * etcdctl's alone are its log, the page of help behind a wrong flag, and what `stty` says where there is no terminal.
  */
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { hostedCtl } from "./ctl/host.ts";
 import { etcd35 } from "./support/binaries.ts";
 import { openLab } from "./support/lab.ts";
-import { transcripts } from "./v3-etcdctl/compare.ts";
+import { compareScripts, referenceTranscript, transcripts } from "./v3-etcdctl/compare.ts";
 import { CTL } from "./v3-etcdctl/known.ts";
 import { scripts, type Typed, typeScript } from "./v3-etcdctl/session.ts";
+
+describe("etcdctl 3.5 against a quorate node", () => {
+  compareScripts(etcd35, []);
+});
 
 test.concurrent.for(scripts)("$name", async (script, context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const [theirs, own] = await Promise.all([
-    typeScript(lab, "etcdctl", etcd, etcd.etcdctl, script),
+    referenceTranscript(lab, etcd, script),
     typeScript(lab, "ctl", { ...etcd, version: "its-own" }, await hostedCtl(lab), script),
   ]);
   const { expected, actual } = transcripts(script, theirs.map(common), own.map(common), CTL);

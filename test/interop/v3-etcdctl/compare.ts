@@ -1,20 +1,34 @@
 /**
  * Scripts of etcdctl commands (`scripts`), typed with one version of etcdctl against a real etcd of that version and against
- * quorate. Both must print the same, but for ids, times, ports and sizes. Each version has a file of tests: they run side
- * by side.
+ * quorate. Both must print the same, but for ids, times, ports and sizes. The tests for etcd 3.5 are in
+ * `../ctl.test.ts`, which needs the same transcripts.
  */
 import { expect, test } from "vitest";
 import { both, type EtcdBinaries, type Found, quorateNode } from "../support/binaries.ts";
-import { openLab } from "../support/lab.ts";
+import { type Lab, openLab } from "../support/lab.ts";
 import type { Known } from "./known.ts";
 import { type Script, scripts, type Typed, typeScript } from "./session.ts";
+
+const references = new Map<string, readonly Typed[]>();
+
+/** Returns what a script prints with a real etcd and its own etcdctl. Later tests in this process reuse the result. */
+export async function referenceTranscript(
+  lab: Lab,
+  etcd: EtcdBinaries,
+  script: Script,
+): Promise<readonly Typed[]> {
+  const key = `${etcd.version} ${script.name}`;
+  const typed = references.get(key) ?? (await typeScript(lab, "real", etcd, etcd.etcdctl, script));
+  references.set(key, typed);
+  return typed;
+}
 
 /** Declares a test for each script. @param known What may differ. */
 export function compareScripts(found: Found<EtcdBinaries>, known: readonly Known[]): void {
   test.concurrent.for(scripts)("$name", async (script, context) => {
     const [lab, [real, ours]] = openLab(context, both(found, quorateNode));
     const [theirs, own] = await Promise.all([
-      typeScript(lab, "real", real, real.etcdctl, script),
+      referenceTranscript(lab, real, script),
       typeScript(lab, "ours", ours, real.etcdctl, script),
     ]);
     const { expected, actual } = transcripts(script, theirs, own, known);
