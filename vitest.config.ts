@@ -34,6 +34,8 @@ const common = {
   isolate: false,
   restoreMocks: true,
   unstubEnvs: true,
+  // The tests start etcdctl very often, and with less garbage collection each start takes a fifth less CPU time.
+  env: { GOGC: "400" },
   // Many tests wait for timers or other programs, so more files run at once than there are cores.
   maxWorkers: availableParallelism() + 2,
   // The timeouts are generous because the machine may be busy. A passing test never waits for them.
