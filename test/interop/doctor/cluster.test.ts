@@ -62,7 +62,8 @@ async function oldAndFar(peerUrl: string): Promise<string> {
       from.on("data", (bytes: Buffer) => {
         setTimeout(() => to.write(change(bytes.toString("latin1")), "latin1"), ONE_WAY_MS);
       });
-      from.on("error", () => to.destroy()).on("close", () => to.destroy());
+      // The close is delayed like the data, so that it cannot overtake the last response.
+      from.on("error", () => undefined).on("close", () => setTimeout(() => to.destroySoon(), ONE_WAY_MS));
     };
     pass(near, there, (text) => text);
     pass(there, near, (text) => text.replace('"etcdserver":"3.5', '"etcdserver":"3.3'));
