@@ -5,6 +5,7 @@ import { defineConfig } from "vitest/config";
 import { TestSummary } from "./scripts/test-summary.ts";
 
 const INTEROP = "test/{interop,browser}/**/*.test.ts";
+const ATTACKS = "test/attacks/*.test.ts";
 /** Code that measures or changes its whole process, which other test files must therefore not share. */
 const PROCESS_WIDE =
   /memoryUsage|getHeap|expose-gc|cpuUsage|EventLoopDelay|process\.on|setServers|name-servers/;
@@ -57,9 +58,11 @@ export default defineConfig({
           ...common,
           name: "unit",
           include: ["test/**/*.test.ts"],
-          exclude: [INTEROP, ...isolated, ...mocked],
+          exclude: [INTEROP, ATTACKS, ...isolated, ...mocked],
         },
       },
+      // These tests compare latencies, so they run alone after all others.
+      { test: { ...common, name: "attacks", include: [ATTACKS], sequence: { groupOrder: 1 } } },
     ],
   },
 });

@@ -1,13 +1,13 @@
 /** Each attack runs briefly beside an ordinary client. `npm run attacks` runs them longer, with stricter limits. */
 import { expect, test } from "vitest";
-import { ATTACKS } from "../attacks/attacks.ts";
-import { type Measurement, measureAttack } from "../attacks/measure-attack.ts";
+import { ATTACKS } from "./attacks.ts";
+import { type Measurement, measureAttack } from "./measure-attack.ts";
 
-/** These limits are generous, because other tests use the machine. */
+/** These limits are generous, because the machine may be busy. */
 const MEDIAN_RATIO_MAX = 10;
 const WORST_RATIO_MAX = 200;
 const MEGABYTES_MAX = 400;
-/** Other tests can disturb a short measurement, while a real stall also shows in the longer ones. */
+/** The onset of an attack or another program can dominate a short measurement, while a real stall also shows in the longer ones. */
 const SECONDS = [1, 4, 8, 16];
 
 const isFast = ({ quiet, attacked }: Measurement): boolean =>
