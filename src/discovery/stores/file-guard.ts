@@ -1,5 +1,5 @@
 /** Detects a registry that was deleted or replaced while it is open. SQLite would keep writing to the unlinked files. */
-import { realpathSync, statSync } from "node:fs";
+import { realpathSync, type Stats, statSync } from "node:fs";
 import { StoreError } from "../store.ts";
 
 export class FileGuard {
@@ -11,8 +11,9 @@ export class FileGuard {
   constructor(path: string) {
     this.#path = path;
     this.#logPath = `${realpathSync(path)}-wal`;
-    this.#inodes = this.#readInodes();
-    this.#stamp = this.#readStamp();
+    const stats = stat(path);
+    this.#inodes = this.#inodesOf(stats);
+    this.#stamp = stampOf(stats);
   }
 
   /**
@@ -20,7 +21,8 @@ export class FileGuard {
    * @throws StoreError while the files are not as the last write left them.
    */
   write<T>(work: () => T): T {
-    if (this.#readInodes() !== this.#inodes || this.#readStamp() !== this.#stamp) {
+    const stats = stat(this.#path);
+    if (this.#inodesOf(stats) !== this.#inodes || stampOf(stats) !== this.#stamp) {
       throw new StoreError(
         "registry_replaced",
         this.#path,
@@ -30,17 +32,18 @@ export class FileGuard {
     try {
       return work();
     } finally {
-      this.#stamp = this.#readStamp();
+      this.#stamp = stampOf(stat(this.#path));
     }
   }
 
-  #readInodes(): string {
-    return [this.#path, this.#logPath].map((file) => statSync(file, { throwIfNoEntry: false })?.ino).join();
+  #inodesOf(registry: Stats | undefined): string {
+    return `${registry?.ino} ${stat(this.#logPath)?.ino}`;
   }
+}
 
-  /** `cp` keeps the inode of its target. Whole seconds are compared, because some backup tools round file times. */
-  #readStamp(): string {
-    const stats = statSync(this.#path, { throwIfNoEntry: false });
-    return stats === undefined ? "" : `${stats.size} ${Math.floor(stats.mtimeMs / 1000)}`;
-  }
+const stat = (path: string): Stats | undefined => statSync(path, { throwIfNoEntry: false });
+
+/** `cp` keeps the inode of its target. Whole seconds are compared, because some backup tools round file times. */
+function stampOf(stats: Stats | undefined): string {
+  return stats === undefined ? "" : `${stats.size} ${Math.floor(stats.mtimeMs / 1000)}`;
 }
