@@ -16,7 +16,7 @@ const PAUSE_MS_MAX = 200;
 const WAITING_MAX = 2000;
 /** Answers above this size are paced. A cluster reaches it with about 60 ordinary members. */
 export const LARGE_ANSWER_BYTES = 8192;
-/** What a listing adds to a member's value, roughly. */
+/** The approximate size of a listed member without its value. */
 const MEMBER_OVERHEAD_BYTES = 100;
 
 const BUSY = new EnvironmentError("busy", "too many requests for large answers are waiting; try again");

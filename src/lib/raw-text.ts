@@ -18,7 +18,7 @@ export function textOfRaw(bytes: Uint8Array, start = 0, end: number = bytes.leng
   return decodeReplacing(bytes, start, end, (byte) => ESCAPE + byte);
 }
 
-/** As Go reads text: each byte that is not UTF-8 becomes one U+FFFD, where TextDecoder makes one of several bytes. */
+/** Decodes text as Go does: each byte that is not UTF-8 becomes one U+FFFD, where TextDecoder makes one of several bytes. */
 export function decodeLikeGo(bytes: Uint8Array): string {
   return decodeReplacing(bytes, 0, bytes.length, () => 0xfffd);
 }

@@ -11,7 +11,7 @@ export function tokenFailure(services: HttpServices, c: HttpContext, error: unkn
   return v2Error(reason, message, services.discovery.index, headers);
 }
 
-/** What a failure below a token is told as. */
+/** Turns a failure below a token into its response. */
 export function refusalOf(services: HttpServices, c: HttpContext, error: unknown): V2Refusal {
   if (error instanceof V2Refusal) return error;
   if (error instanceof PutOffError) {

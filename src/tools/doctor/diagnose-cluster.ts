@@ -23,11 +23,11 @@ import { listedMembers, tryJoin } from "./try-bootstrap.ts";
 export interface DiagnoseOptions {
   /** For whatever is asked with TLS, where no node's own files say it. */
   readonly tls: TlsFiles;
-  /** Of each question. */
+  /** The time limit for each request. */
   readonly timeoutMs: number;
 }
 
-/** What is found of a member's peer URL is found of its client URL, too, by these codes. */
+/** The codes under which a finding about a member's peer URL recurs for its client URL. */
 const SAID_OF_CLIENTS: Readonly<Record<string, string>> = {
   peer_refused: "member_down",
   peer_silent: "member_down",

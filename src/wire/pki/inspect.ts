@@ -82,7 +82,7 @@ function isReadable(path: string): boolean {
   }
 }
 
-/** What `ca.pem` and `crl.der` beside it say. */
+/** Checks a certificate against the `ca.pem` and `crl.der` in its folder. */
 function* faultsOfFolder(
   file: string,
   [certificate, ...above]: readonly X509Certificate[],

@@ -22,7 +22,7 @@ const SLICE_KEYS = 10_000;
 /** Bytes of keys and values that are read in one slice, and how many there may be of them. */
 const SLICE_BYTES = 1024 * 1024;
 const SLICE_VALUES = 1000;
-/** What visiting a key adds to `KeyStore.readBytes`. */
+/** The amount that visiting a key adds to `KeyStore.readBytes`. */
 const VISIT_BYTES = 256;
 
 /** @throws RpcError invalidSortOption: of an unknown target; it ends the process of a real etcd. */

@@ -24,7 +24,7 @@ const DEPTH_MAX = 600;
 /** Characters of an unknown name that an error message repeats. */
 const QUOTED_LENGTH_MAX = 100;
 
-/** A request may hold one JSON value for every so many bytes of its size limit: 65,536 values by default. */
+/** The size limit divided by this number limits the JSON values in a request: 65,536 by default. */
 const BYTES_PER_VALUE = 128;
 const VALUES_MIN = 1024;
 
