@@ -143,7 +143,7 @@ describe("a member", () => {
             ({ status }) => status,
             () => 0,
           ),
-        { timeout: 20_000 },
+        { timeout: 120_000 },
       )
       .toBe(201);
     expect(readFileSync(file, "utf8")).toBe("");

@@ -199,6 +199,8 @@ describe.concurrent("through another", () => {
     // Nobody is at the first of the two.
     const endpoints = `http://127.0.0.1:${await freePort()},${registry.clientUrl}`;
     const flags = ["--discovery-token", "T", "--discovery-endpoints", endpoints, "--discovery-user", "root"];
+    // On a busy machine, checking a password can take longer than the default of two seconds.
+    flags.push("--discovery-dial-timeout=60s");
     const wrong = await startMember(lab, node, {
       name: "m1",
       flags: [...flags, "--discovery-password", "no"],

@@ -25,8 +25,10 @@ export interface TortureSummary {
 
 /** Clients that act at once. */
 const CLIENTS = 16;
-/** The latest moment of a kill, in milliseconds after the service was ready. */
+/** The latest moment of a kill, in milliseconds after the start or after the first registrations. */
 const KILL_WITHIN_MS = 250;
+/** Each round waits for this many registrations, so that a slow machine also has something to lose. */
+const REGISTRATIONS_MIN = 3;
 /** Tokens of earlier rounds looked at after each restart; all of them are looked at in the end. */
 const LOOKED_BACK = 40;
 /** Waiters of complete clusters are waiting for nothing; a slow machine needs a moment to tell them. */
@@ -54,12 +56,18 @@ export async function torture({ start, seed, rounds, onRound }: TortureOptions):
       }
       const service = await running.ready;
       await lookBack(service, ledger, ledger.tokens.slice(-LOOKED_BACK));
+      const registeredBefore = ledger.registrations;
+      const underLoad = Promise.withResolvers<void>();
       const load = Array.from({ length: CLIENTS }, async () => {
+        while (ledger.registrations < registeredBefore + REGISTRATIONS_MIN)
+          await actOnce(service, ledger, random, nodes);
+        underLoad.resolve();
         for (;;) await actOnce(service, ledger, random, nodes);
       });
       const following = waiters.filter(({ complete }) => !complete).map((waiter) => waiter.follow(service));
       const ended = Promise.all([...load, ...following].map((work) => untilDeath(work)));
       // Whoever finds something wrong ends the run at once.
+      await Promise.race([underLoad.promise, ended]);
       await Promise.race([delay(random.below(KILL_WITHIN_MS)), ended]);
       await service.kill();
       await ended;

@@ -67,6 +67,10 @@ export class Session {
     this.#note(`${user}> ${name}`, lines.at(-1) === "end" ? ["end"] : lines);
   }
 
+  async askUnrecorded(name: string, message: Message): Promise<void> {
+    await this.#client.ask(name, message, this.#metadata(""));
+  }
+
   async askUnknown(path: string): Promise<void> {
     this.#note(`> ${path}`, [(await this.#client.askUnknown(path)).line]);
   }
@@ -164,6 +168,9 @@ export async function leases(s: Session): Promise<void> {
   await s.ask(`${LEASE}/LeaseGrant`, { TTL: "100", ID: "5" });
   await s.ask(`${LEASE}/LeaseGrant`, { TTL: "0", ID: "6" });
   await s.ask(`${LEASE}/LeaseGrant`, { TTL: "-5", ID: "-6" });
+  // These two leases last two seconds, so nothing later may depend on them.
+  for (const ID of ["6", "-6"]) await s.askUnrecorded(`${LEASE}/LeaseRevoke`, { ID });
+  await s.ask(`${LEASE}/LeaseGrant`, { TTL: "100", ID: "66" });
   await s.ask(`${LEASE}/LeaseRevoke`, { ID: "7" });
   await s.ask(`${LEASE}/LeaseRevoke`);
   await s.ask(`${LEASE}/LeaseTimeToLive`, { ID: "7", keys: true });
@@ -173,7 +180,7 @@ export async function leases(s: Session): Promise<void> {
     [{ ID: "7" }, 1],
     [{ ID: "5" }, 1],
   ]);
-  await s.ask(`${KV}/Put`, put("leased", "1", { lease: "6", prevKv: true }));
+  await s.ask(`${KV}/Put`, put("leased", "1", { lease: "66", prevKv: true }));
   await s.ask(`${LEASE}/LeaseTimeToLive`, { ID: "5", keys: true });
   await s.ask(`${KV}/Put`, put("leased", "2", { ignoreLease: true, prevKv: true }));
   await s.ask(`${KV}/Put`, put("leased"));

@@ -191,7 +191,7 @@ describe("a cluster", () => {
     await write(founder, "alone", "v");
     expect(founder.port.members).toHaveLength(1);
     expect(founder.port.raftStatus().progress.size).toBe(1);
-  }, 20_000);
+  });
 
   test("protects its quorum where it is told to", async () => {
     const nodes = await threeMembers();
@@ -232,7 +232,7 @@ describe("--force-new-cluster", () => {
     await again.ready;
     expect(read(again, "more")).toBe("v");
     expect(again.port.members).toHaveLength(1);
-  }, 20_000);
+  });
 });
 
 describe("a disk that fails", () => {

@@ -247,4 +247,4 @@ test("whatever is asked is answered, and never by a failure of ours", async () =
     { numRuns: 400 },
   );
   expect(served.node.store.metrics.watchers).toBe(0);
-}, 60_000);
+});

@@ -47,6 +47,6 @@ test("a lease outlives the token that it was renewed with", async () => {
   const client = new FakeClient();
   client.refusals.push(RPC_ERRORS.invalidAuthToken, RPC_ERRORS.authOldRevision);
   const lease = await holdLease(client as unknown as Client, 3600);
-  await expect.poll(() => client.streams.length, { timeout: 10_000 }).toBe(3);
+  await expect.poll(() => client.streams.length).toBe(3);
   await lease.release();
 });
