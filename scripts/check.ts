@@ -3,5 +3,5 @@ import { runStaticChecks } from "./static-checks.ts";
 import { runTool } from "./tools.ts";
 
 runStaticChecks();
-process.stdout.write("== house rules\n");
-process.exitCode = runTool("vitest", ["run", "test/house"]);
+process.stdout.write("== conventions\n");
+process.exitCode = runTool("vitest", ["run", "test/conventions"]);

@@ -1,6 +1,6 @@
 /**
  * Adds to package-lock.json what npm leaves out and `npm ci` then fails on. Run it after changing a dependency:
- * `node scripts/with-node.cjs scripts/complete-lock.ts`. A house test says when that was forgotten.
+ * `node scripts/with-node.cjs scripts/complete-lock.ts`. A convention test says when that was forgotten.
  *
  * - Optional packages for other platforms, where the registry in use did not serve them: without their entries
  *   `npm ci` refuses the whole file. They carry no integrity (only the registry could tell).

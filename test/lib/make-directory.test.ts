@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { makeDirectory } from "../../src/lib/make-directory.ts";
 import { QUORATE } from "../cli/support/command.ts";
-import { read, tracked } from "../house/support/files.ts";
+import { read, tracked } from "../conventions/support/files.ts";
 
 test("creates missing parents, accepts an existing directory and rejects a file", () => {
   const root = mkdtempSync(join(tmpdir(), "quorate-mkdir-"));

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { linesMatching, read, tracked } from "./support/files.ts";
 
-const THIS = "test/house/text.test.ts";
+const THIS = "test/conventions/text.test.ts";
 const files = tracked.filter((file) => file !== THIS && !/\.(?:db|png)$/.test(file));
 const code = files.filter((file) => /\.(ts|cjs|sh)$/.test(file) || file.startsWith("bin/"));
 

@@ -29,8 +29,8 @@ export function importsOf(source: string): string[] {
   return [...source.matchAll(/(?:from|import)\s*\(?\s*"(\.{1,2}\/[^"]+)"/g)].map((match) => match[1] ?? "");
 }
 
-/** What a file imports, and what that imports, and so on: paths from the root. */
-export function reachedFrom(file: string): ReadonlySet<string> {
+/** The direct and indirect imports of the given files, as paths from the root. */
+export function reachedFrom(...files: string[]): ReadonlySet<string> {
   const reached = new Set<string>();
   const visit = (from: string): void => {
     for (const specifier of importsOf(read(from))) {
@@ -40,6 +40,6 @@ export function reachedFrom(file: string): ReadonlySet<string> {
       visit(to);
     }
   };
-  visit(file);
+  for (const file of files) visit(file);
   return reached;
 }

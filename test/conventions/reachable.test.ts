@@ -1,0 +1,13 @@
+/** The source tree has no dead files. */
+import { expect, test } from "vitest";
+import { reachedFrom, tracked } from "./support/files.ts";
+
+const sources = tracked.filter((file) => /^src\/.*(?<!\.d)\.ts$/.test(file));
+/** Files that run as a process or a worker thread, which no other file imports. */
+const entryPoints = sources.filter((file) => file === "src/main.ts" || file.endsWith("-thread.ts"));
+
+test("the program or a test imports every source file: delete the others", () => {
+  const tests = tracked.filter((file) => file.endsWith(".test.ts"));
+  const reached = reachedFrom(...entryPoints, ...tests);
+  expect(sources.filter((file) => !reached.has(file) && !entryPoints.includes(file))).toEqual([]);
+});
