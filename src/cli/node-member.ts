@@ -21,14 +21,14 @@ import {
   openPeerDoors,
   warnOfIgnoredTls,
 } from "../node/member/listeners.ts";
+import { isEmpty, openTlsSide } from "../node/member/node-tls.ts";
 import { hasMemberData, type RunningNode, startNode } from "../node/member/start.ts";
 import type { StopReason } from "../node/member/stop-reason.ts";
-import { isEmpty, openTlsSide } from "../node/member/tls-side.ts";
 import { getDowngradeEnabled, getMembers, getVersion } from "../node/peer/cluster-http.ts";
 import { type AuthTokens, openAuthTokens } from "../node/state/auth/auth-tokens.ts";
 import { createGrpcServer, type GrpcServer } from "../wire/grpc/server.ts";
 import type { ConnectTls } from "../wire/net/dial.ts";
-import type { Door } from "../wire/net/door.ts";
+import type { Door } from "../wire/net/listener.ts";
 import { systemResolver } from "../wire/net/resolver.ts";
 import type { TlsSide } from "../wire/pki/tls.ts";
 import { ETCD_VERSION } from "../wire/proto/etcd-version.ts";

@@ -18,13 +18,13 @@ import { systemResolver } from "../wire/net/resolver.ts";
 import { ETCD_VERSION } from "../wire/proto/etcd-version.ts";
 import { openDataDir } from "./data-dir.ts";
 import { endBySignal } from "./end-by-signal.ts";
-import { initDaemon } from "./init-daemon.ts";
 import { type NodeLog, openNodeLog } from "./node-log.ts";
 import { startMember } from "./node-member.ts";
 import type { Command } from "./run.ts";
 import { tellStartFailure } from "./start-failure.ts";
 import { stopSignal } from "./stop-signal.ts";
 import { surviveExceptions } from "./survive-exceptions.ts";
+import { initDaemon } from "./systemd-notify.ts";
 
 /** What a proxy has in flight when it is told to stop has this long to end. */
 const PROXY_DEADLINE_MS = 5000;

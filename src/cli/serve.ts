@@ -1,6 +1,6 @@
 /** `quorate serve`: the discovery service. Joins registry, HTTP and DNS, and stops them in order. */
 import { join } from "node:path";
-import type { Discovery } from "../discovery/discovery.ts";
+import type { Discovery } from "../discovery/discovery-port.ts";
 import { type DnsServer, startDns } from "../discovery/dns/start.ts";
 import { createAccessLog } from "../discovery/http/access-log.ts";
 import { createApp } from "../discovery/http/app.ts";
@@ -20,7 +20,7 @@ import {
 } from "../discovery/serve-flags.ts";
 import { createDiscovery } from "../discovery/service.ts";
 import type { Store } from "../discovery/store.ts";
-import { openBackupDoor } from "../discovery/stores/backup-door.ts";
+import { openBackupDoor } from "../discovery/stores/backup-socket.ts";
 import { openSqliteStore } from "../discovery/stores/sqlite.ts";
 import { createV3Face } from "../discovery/v3/service.ts";
 import { createLogger, type Logger } from "../lib/logger.ts";
@@ -29,9 +29,9 @@ import { VERSION } from "../lib/version.ts";
 import { hostText } from "../wire/net/host-text.ts";
 import { openServerTls } from "../wire/pki/server-tls.ts";
 import type { ServerTls } from "../wire/pki/tls.ts";
-import { initDaemon } from "./init-daemon.ts";
 import type { Command } from "./run.ts";
 import { stopSignal } from "./stop-signal.ts";
+import { initDaemon } from "./systemd-notify.ts";
 
 /** What is in flight when the service is told to stop has this long to end. */
 const SHUTDOWN_DEADLINE_MS = 10_000;

@@ -4,10 +4,10 @@ import { UsageError } from "../lib/errors.ts";
 import { describeFlags, type FlagGroups } from "../lib/flags/flags.ts";
 import type { Logger } from "../lib/logger.ts";
 import { endBySignal } from "./end-by-signal.ts";
-import { initDaemon } from "./init-daemon.ts";
 import type { Command } from "./run.ts";
 import { stopSignal } from "./stop-signal.ts";
 import { surviveExceptions } from "./survive-exceptions.ts";
+import { initDaemon } from "./systemd-notify.ts";
 
 export interface Started {
   readonly logger: Logger;

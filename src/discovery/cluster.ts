@@ -1,5 +1,5 @@
 /**
- * What the service knows about one cluster: plain values, as the rules (registry.ts) make them and the store keeps
+ * What the service knows about one cluster: plain values, as the rules (cluster-rules.ts) make them and the store keeps
  * them. Everything here is read-only; a change makes a new value.
  */
 

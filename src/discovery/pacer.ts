@@ -2,8 +2,9 @@
  * Limits expensive answers to a share of the event loop's time, so that cheap requests mostly find it idle. Anybody can
  * fill a token with long values and then read it from hundreds of connections.
  */
-import { clientKey } from "../lib/client-places.ts";
+
 import { EnvironmentError } from "../lib/errors.ts";
+import { clientKey } from "../lib/per-client-limit.ts";
 import type { Cluster } from "./cluster.ts";
 
 /** The share of time for paced work. */

@@ -1,5 +1,5 @@
 /**
- * The discovery service: joins the rules (registry.ts) and a store, and holds none of either. Decisions are made on
+ * The discovery service: joins the rules (cluster-rules.ts) and a store, and holds none of either. Decisions are made on
  * the newest state, staged or durable; whoever asks sees only what is durable. Every answer, a refusal too, waits
  * until the state it was decided on is durable.
  */
@@ -12,24 +12,6 @@ import { logBug } from "../lib/log-bug.ts";
 import { type Logger, silentLogger } from "../lib/logger.ts";
 import { throttledLog } from "../lib/throttled-log.ts";
 import type { Cluster, MemberId, Token } from "./cluster.ts";
-import type {
-  ClusterChange,
-  CreateRequest,
-  Discovery,
-  Found,
-  RegisterRequest,
-  Registration,
-  WaitOutcome,
-  WaitRequest,
-} from "./discovery.ts";
-import { labelOfToken, tokenOfLabel } from "./domain-name.ts";
-import { createExpiryClock } from "./expiry-clock.ts";
-import { Collector } from "./gc.ts";
-import { GroupCommit } from "./group-commit.ts";
-import { answerFromHistory } from "./history.ts";
-import { refuse } from "./refusal.ts";
-import { RefusalLog, type RefusedRegistration } from "./refusal-log.ts";
-import { Registrations } from "./registrations.ts";
 import {
   createCluster,
   createCustomCluster,
@@ -46,11 +28,29 @@ import {
   removeMember,
   stateAt,
   tombstoneOf,
-} from "./registry.ts";
+} from "./cluster-rules.ts";
+import type {
+  ClusterChange,
+  CreateRequest,
+  Discovery,
+  Found,
+  RegisterRequest,
+  Registration,
+  WaitOutcome,
+  WaitRequest,
+} from "./discovery-port.ts";
+import { labelOfToken, tokenOfLabel } from "./domain-name.ts";
+import { Collector } from "./expiry.ts";
+import { createExpiryClock } from "./expiry-clock.ts";
+import { GroupCommit } from "./group-commit.ts";
+import { Waits } from "./long-polls.ts";
+import { answerFromHistory } from "./poll-answer.ts";
+import { refuse } from "./refusal.ts";
+import { RefusalLog, type RefusedRegistration } from "./refusal-log.ts";
+import { Registrations } from "./registration-limit.ts";
 import { type Change, type Store, type StoreStats, tokenOfChange } from "./store.ts";
+import { type Entry, Tokens } from "./token-cache.ts";
 import { tokenHash } from "./token-hash.ts";
-import { type Entry, Tokens } from "./tokens.ts";
-import { Waits } from "./waits.ts";
 import { warningsOf } from "./warnings.ts";
 
 export interface DiscoveryOptions {

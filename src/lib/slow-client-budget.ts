@@ -4,8 +4,8 @@
  * with the largest debt loses its connections first, so a client cannot use the budget to lock others out.
  */
 import type { Socket } from "node:net";
-import { clientKey } from "./client-places.ts";
 import type { Logger } from "./logger.ts";
+import { clientKey } from "./per-client-limit.ts";
 import { throttledLog } from "./throttled-log.ts";
 import { transferredBytes } from "./transferred-bytes.ts";
 

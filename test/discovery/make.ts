@@ -1,7 +1,7 @@
 /** Values for tests of the discovery service: rules, requests, and clusters made by the rules themselves. */
 import type { Cluster, MemberId, Token } from "../../src/discovery/cluster.ts";
+import { createCluster, type Rules, registerMember } from "../../src/discovery/cluster-rules.ts";
 import { memberIdOf } from "../../src/discovery/member-id.ts";
-import { createCluster, type Rules, registerMember } from "../../src/discovery/registry.ts";
 import type { CreateRequest, RegisterRequest } from "../../src/discovery/requests.ts";
 import { RefusedError } from "../../src/lib/errors.ts";
 

@@ -8,8 +8,8 @@ import {
   type MemberId,
   votersOf,
 } from "../../src/discovery/cluster.ts";
-import { answerFromHistory } from "../../src/discovery/history.ts";
-import { loseAnswer, registerMember, removeMember } from "../../src/discovery/registry.ts";
+import { loseAnswer, registerMember, removeMember } from "../../src/discovery/cluster-rules.ts";
+import { answerFromHistory } from "../../src/discovery/poll-answer.ts";
 import { unreachable } from "../../src/lib/assert.ts";
 import { RefusedError } from "../../src/lib/errors.ts";
 import { NOW, newCluster, request } from "./make.ts";

@@ -4,7 +4,12 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Cluster, MemberId, Token } from "../../src/discovery/cluster.ts";
-import type { ClusterChange, Discovery, WaitOutcome, WaitRequest } from "../../src/discovery/discovery.ts";
+import type {
+  ClusterChange,
+  Discovery,
+  WaitOutcome,
+  WaitRequest,
+} from "../../src/discovery/discovery-port.ts";
 import { createDiscovery, type DiscoveryOptions } from "../../src/discovery/service.ts";
 import { openSqliteStore } from "../../src/discovery/stores/sqlite.ts";
 import { EnvironmentError } from "../../src/lib/errors.ts";

@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isSealed, type Token, votersOf } from "../../src/discovery/cluster.ts";
-import type { Discovery } from "../../src/discovery/discovery.ts";
+import type { Discovery } from "../../src/discovery/discovery-port.ts";
 import { type App, createApp } from "../../src/discovery/http/app.ts";
 import { createClientAddresses } from "../../src/discovery/http/client-address.ts";
 import { createHttpMetrics } from "../../src/discovery/http/metrics.ts";

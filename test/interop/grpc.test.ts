@@ -11,7 +11,7 @@ import { expect, test } from "vitest";
 import { bytesOfLatin1 } from "../../src/lib/latin1.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
 import { type Methods, unary } from "../../src/wire/grpc/service.ts";
-import { type DoorLimits, openDoor } from "../../src/wire/net/door.ts";
+import { type DoorLimits, openDoor } from "../../src/wire/net/listener.ts";
 import { openServerTls } from "../../src/wire/pki/server-tls.ts";
 import { HAS_OPENSSL, makeAuthority } from "../support/certificates.ts";
 import { RECEIVE_BYTES_MAX, serve } from "../wire/grpc/support/serving.ts";

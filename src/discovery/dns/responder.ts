@@ -5,7 +5,7 @@
 import { getRandomValues } from "node:crypto";
 import { unreachable } from "../../lib/assert.ts";
 import type { Cluster } from "../cluster.ts";
-import type { ClusterChange, Discovery } from "../discovery.ts";
+import type { ClusterChange, Discovery } from "../discovery-port.ts";
 import { labelOfToken } from "../domain-name.ts";
 import { AnswerCache, createScopes, type Scopes, UNCHANGING } from "./answers.ts";
 import { clusterNames, clusterRecords } from "./cluster-records.ts";

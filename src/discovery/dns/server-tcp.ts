@@ -5,8 +5,8 @@
  */
 import { createServer, type Server, type Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { ClientPlaces } from "../../lib/client-places.ts";
 import { plainAddress } from "../../lib/networks.ts";
+import { ClientPlaces } from "../../lib/per-client-limit.ts";
 import type { Meter, SlowClientBudget } from "../../lib/slow-client-budget.ts";
 import { LARGE_ANSWER_BYTES, Pacer } from "../pacer.ts";
 import { FrameReader, frame } from "./framing.ts";

@@ -1,15 +1,15 @@
 /** Joins the routes into one application. It knows no socket: `app.request("/new")` works in a test. */
 import { Hono } from "hono";
-import { wantedBy } from "../../wire/web/ask.ts";
+import { wantedBy } from "../../wire/web/accept.ts";
 import type { AccessLog } from "./access-log.ts";
+import { type MethodTable, methods } from "./allowed-methods.ts";
 import { asset, document } from "./browser/files.ts";
 import { createBrowserPages } from "./browser/pages.ts";
 import type { Connection, HttpContext, HttpHandler, HttpServices } from "./context.ts";
-import { plainFailure, tokenFailure } from "./failure.ts";
-import { answerHeadAsGet } from "./head.ts";
+import { plainFailure, tokenFailure } from "./error-response.ts";
+import { answerHeadAsGet } from "./head-requests.ts";
 import { createHealthCheck } from "./health.ts";
 import { pathOf } from "./key-path.ts";
-import { type MethodTable, methods } from "./methods.ts";
 import type { Endpoint } from "./metrics.ts";
 import { createNew } from "./new.ts";
 import { health, home, metricsPage, robots, version } from "./pages.ts";

@@ -3,7 +3,7 @@ import type { Http2Bindings, HttpBindings } from "@hono/node-server";
 import type { Context } from "hono";
 import type { Logger } from "../../lib/logger.ts";
 import type { Cluster } from "../cluster.ts";
-import type { Discovery } from "../discovery.ts";
+import type { Discovery } from "../discovery-port.ts";
 import type { RRset } from "../dns/records.ts";
 import type { Offer } from "./browser/home-page.ts";
 import type { ClientAddresses } from "./client-address.ts";

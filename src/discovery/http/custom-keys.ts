@@ -3,8 +3,8 @@
  * etcd's guides do it against a real etcd. Everything else below `/v2/keys` is what token.ts does.
  */
 import type { HttpContext, HttpServices } from "./context.ts";
-import { quote } from "./form.ts";
 import type { KeyName } from "./key-path.ts";
+import { quote } from "./parameters.ts";
 import { JSON_TYPE, V2Refusal } from "./v2-error.ts";
 import { eventBody, sizeNode } from "./v2-node.ts";
 

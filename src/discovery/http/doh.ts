@@ -3,9 +3,9 @@
  * A DNS error (NXDOMAIN, REFUSED …) is a 200 like any answer; HTTP errors are for what is not a DNS query at all.
  */
 import { cacheableSeconds } from "../dns/message.ts";
+import { endAfterAnswer } from "./connection-loss.ts";
 import { connectionOf, type HttpContext, type HttpHandler } from "./context.ts";
-import { endAfterAnswer } from "./delivery.ts";
-import { queryOf } from "./form.ts";
+import { queryOf } from "./parameters.ts";
 import { plainError } from "./v2-error.ts";
 
 const MEDIA_TYPE = "application/dns-message";

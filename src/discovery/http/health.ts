@@ -1,5 +1,5 @@
 /** `/health`: whether a registration could be stored now. Cheap to ask: no token is made, and the answer is kept. */
-import type { Discovery } from "../discovery.ts";
+import type { Discovery } from "../discovery-port.ts";
 import { clientMessageOf } from "../store.ts";
 
 /** One answer serves every probe of this long. */

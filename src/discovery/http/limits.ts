@@ -2,11 +2,11 @@
  * Bounds on what one client may do, and on how much is read at once.
  *
  * 429 is for what a person or a script repeats: making tokens. An etcd that gets one exits, so its polls are put off with
- * 503, which it retries, and its registration only where its address has registered thousands (`../registrations.ts`).
+ * 503, which it retries, and its registration only where its address has registered thousands (`../registration-limit.ts`).
  */
 import { RateLimiterMemory, type RateLimiterRes } from "rate-limiter-flexible";
-import { clientKey } from "../../lib/client-places.ts";
 import type { Logger } from "../../lib/logger.ts";
+import { clientKey } from "../../lib/per-client-limit.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
 import type { Crowd, HttpMetrics } from "./metrics.ts";
 

@@ -4,14 +4,14 @@
  */
 import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
 import { unreachable } from "../../lib/assert.ts";
-import type { WaitOutcome } from "../discovery.ts";
+import type { WaitOutcome } from "../discovery-port.ts";
 import { logFailure } from "../log-failure.ts";
+import { breakOff } from "./connection-loss.ts";
 import type { HttpContext, HttpServices } from "./context.ts";
 import { connectionOf } from "./context.ts";
-import { breakOff } from "./delivery.ts";
-import { quote } from "./form.ts";
 import type { KeyName } from "./key-path.ts";
 import { TOO_MANY_WAIT } from "./limits.ts";
+import { quote } from "./parameters.ts";
 import { JSON_TYPE, V2Refusal } from "./v2-error.ts";
 import { eventBody, memberNode } from "./v2-node.ts";
 

@@ -4,7 +4,7 @@
  */
 
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "../../lib/prom-client.ts";
-import type { Discovery } from "../discovery.ts";
+import type { Discovery } from "../discovery-port.ts";
 import type { DnsStats } from "../dns/start.ts";
 import { registerDnsMetrics } from "./dns-metrics.ts";
 

@@ -4,10 +4,10 @@
  */
 
 import { RefusedError } from "../../lib/errors.ts";
-import type { CreateRequest, Declaration } from "../discovery.ts";
+import type { CreateRequest, Declaration } from "../discovery-port.ts";
 import { warningsOf } from "../warnings.ts";
 import type { HttpContext, HttpHandler, HttpServices } from "./context.ts";
-import { formOf, queryText, quote } from "./form.ts";
+import { formOf, queryText, quote } from "./parameters.ts";
 import { plainError } from "./v2-error.ts";
 import { warningHeader } from "./warning-header.ts";
 

@@ -2,7 +2,7 @@
  * All who wait for news now: long polls, watches, pages in browsers. A client may have so many of them, and a service that
  * stops ends them as quiet ones end.
  */
-import { ClientPlaces } from "../../lib/client-places.ts";
+import { ClientPlaces } from "../../lib/per-client-limit.ts";
 
 export interface OpenPolls {
   readonly size: number;

@@ -4,23 +4,23 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { RefusedError } from "../../lib/errors.ts";
-import { wantedBy } from "../../wire/web/ask.ts";
+import { wantedBy } from "../../wire/web/accept.ts";
 import type { Cluster } from "../cluster.ts";
-import type { Found } from "../discovery.ts";
+import { refuseGone } from "../cluster-rules.ts";
+import type { Found } from "../discovery-port.ts";
 import { isLarge, pacer } from "../pacer.ts";
-import { refuseGone } from "../registry.ts";
 import type { Tombstone } from "../store.ts";
+import { methods } from "./allowed-methods.ts";
 import type { BrowserPages, Sought } from "./browser/pages.ts";
+import { whenLost } from "./connection-loss.ts";
 import type { HttpContext, HttpHandler, HttpServices } from "./context.ts";
 import { connectionOf } from "./context.ts";
 import { customTokensRefusal, putSize, unpreparedRefusal } from "./custom-keys.ts";
-import { whenLost } from "./delivery.ts";
-import { refusalOf } from "./failure.ts";
-import { booleanParameter, formOf, optionalBoolean, queryOf, queryText, quote } from "./form.ts";
+import { refusalOf } from "./error-response.ts";
 import { customNameProblem, type KeyName, keyNamesOf, pathOf } from "./key-path.ts";
 import { READS_IN_FLIGHT_MAX } from "./limits.ts";
 import { answerPoll } from "./long-poll.ts";
-import { methods } from "./methods.ts";
+import { booleanParameter, formOf, optionalBoolean, queryOf, queryText, quote } from "./parameters.ts";
 import { answerStatus, wantsStatus } from "./status.ts";
 import { JSON_TYPE, V2Refusal, v2Error } from "./v2-error.ts";
 import {

@@ -1,4 +1,4 @@
-/** A copy of the registry in one file of its own: of a service that runs, through backup-door.ts, or of one that does not. */
+/** A copy of the registry in one file of its own: of a service that runs, through backup-socket.ts, or of one that does not. */
 import { constants, existsSync, statSync } from "node:fs";
 import { copyFile, open, rename, rm } from "node:fs/promises";
 import { connect, type Socket } from "node:net";
@@ -7,7 +7,7 @@ import { createInterface } from "node:readline";
 import Database from "better-sqlite3";
 import { EnvironmentError, RefusedError, UsageError } from "../../lib/errors.ts";
 import { syncDirectory } from "../../lib/sync-directory.ts";
-import { backupSocketOf } from "./backup-door.ts";
+import { backupSocketOf } from "./backup-socket.ts";
 import { refuseForeign } from "./migrations.ts";
 import { toEnvironmentError } from "./sqlite-errors.ts";
 import { checkSound } from "./sqlite-file.ts";

@@ -15,7 +15,7 @@ import {
 } from "../../wire/proto/gen/rpc.ts";
 import type { RpcError } from "../../wire/proto/rpc-error.ts";
 import type { Cluster, Token } from "../cluster.ts";
-import type { Discovery } from "../discovery.ts";
+import type { Discovery } from "../discovery-port.ts";
 import { LARGE_ANSWER_BYTES, pacer } from "../pacer.ts";
 import { headerAt } from "./header.ts";
 import { keyValueOf, type Pair, pairsIn, type TokenRange, tokenRangeOf } from "./keys.ts";

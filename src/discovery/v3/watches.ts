@@ -5,7 +5,7 @@
  */
 import { RPC_ERRORS, type RpcError } from "../../wire/proto/rpc-error.ts";
 import type { Cluster, Token } from "../cluster.ts";
-import type { ClusterChange, Discovery } from "../discovery.ts";
+import type { ClusterChange, Discovery } from "../discovery-port.ts";
 
 /**
  * Watches open on one token, and on all. Beyond it the oldest one's stream ends as if the service had stopped: its client

@@ -6,17 +6,17 @@
 
 import { RefusedError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
-import { createPatientResolver, type PatientResolver } from "../../wire/net/patient-resolver.ts";
 import type { NameResolver } from "../../wire/net/resolver.ts";
+import { createPatientResolver, type PatientResolver } from "../../wire/net/retrying-resolver.ts";
 import { formatId, memberId } from "../../wire/proto/member-id.ts";
 import type { DiscoveryV3Config } from "../config/discovery-v3.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { foundCluster } from "../membership/founding.ts";
 import type { Member } from "../membership/member.ts";
 import type { AskCluster } from "./ask-cluster.ts";
-import { joinExisting } from "./existing.ts";
 import { checkAdvertised, checkUnique, ownUrls, staticCluster } from "./first-cluster.ts";
 import { type InitialCluster, initialCluster } from "./initial-cluster.ts";
+import { joinExisting } from "./join-existing.ts";
 import { type RegistrationMark, registrationMark, removeRegistrationMark } from "./registration-mark.ts";
 import { srvCluster } from "./srv.ts";
 import { ClusterFullError } from "./token-join.ts";

@@ -5,7 +5,7 @@
 
 import { messageOf, RefusedError } from "../../lib/errors.ts";
 import { formatUrlsMap, parseUrlsMap } from "../../lib/flags/go-url.ts";
-import type { PatientResolver } from "../../wire/net/patient-resolver.ts";
+import type { PatientResolver } from "../../wire/net/retrying-resolver.ts";
 import type { InitialCluster } from "./initial-cluster.ts";
 import { differenceOfUrls } from "./same-urls.ts";
 

@@ -5,7 +5,7 @@
 
 import { messageOf } from "../../lib/errors.ts";
 import { parseUrl } from "../../lib/flags/go-url.ts";
-import type { PatientResolver } from "../../wire/net/patient-resolver.ts";
+import type { PatientResolver } from "../../wire/net/retrying-resolver.ts";
 
 /**
  * @returns undefined when they are the same, or why they are not, in etcd's words; also when a name has no address.

@@ -9,8 +9,8 @@
 import { messageOf, RefusedError } from "../../lib/errors.ts";
 import { formatUrlsMap, parseUrl } from "../../lib/flags/go-url.ts";
 import type { Logger } from "../../lib/logger.ts";
-import type { PatientResolver } from "../../wire/net/patient-resolver.ts";
 import { lookupFailure, type NameResolver, type ServiceRecord } from "../../wire/net/resolver.ts";
+import type { PatientResolver } from "../../wire/net/retrying-resolver.ts";
 import type { InitialCluster } from "./initial-cluster.ts";
 
 export interface SrvRequest {

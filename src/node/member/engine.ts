@@ -28,13 +28,13 @@ import type { V3Machine } from "../state/v3-machine.ts";
 import type { SnapshotFolder } from "../storage/snap/snapshot-folder.ts";
 import type { Wal } from "../storage/wal/ports.ts";
 import { AppliedWaits } from "./applied-waits.ts";
-import { Callers, stoppedError } from "./callers.ts";
-import { Disk, type InstallDatabase } from "./disk.ts";
-import { gather } from "./gather.ts";
+import { Upkeep } from "./backend-maintenance.ts";
+import { gather } from "./join-in-slices.ts";
+import { Callers, stoppedError } from "./pending-answers.ts";
 import { asRpc } from "./refusals.ts";
 import type { StopReason } from "./stop-reason.ts";
 import { Ticker } from "./ticker.ts";
-import { Upkeep } from "./upkeep.ts";
+import { Disk, type InstallDatabase } from "./write-queue.ts";
 
 /** From the removal of this member to its end: so the others have heard of it (etcd waits as long). */
 const REMOVAL_MS = 1_000;

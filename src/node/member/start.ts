@@ -33,16 +33,16 @@ import { v3Options } from "./databases.ts";
 import { Downgrades } from "./downgrades.ts";
 import { currentTime, Engine } from "./engine.ts";
 import { hastenFirstElection } from "./first-election.ts";
-import { handOver } from "./hand-over.ts";
+import { handOver } from "./leadership-transfer.ts";
 import { LeaseService } from "./lease-service.ts";
 import { MemberChanges } from "./member-changes.ts";
-import { MemberPort } from "./member-port.ts";
-import { MembersWithoutV2 } from "./members-without-v2.ts";
-import { Monitors } from "./monitors.ts";
 import { type MemberBootstrap, type MemberData, openData } from "./open-data.ts";
 import { registerPeerMetrics } from "./peer-metrics.ts";
+import { Monitors } from "./periodic-checks.ts";
 import { raftLogLines } from "./raft-log-lines.ts";
 import type { StopReason } from "./stop-reason.ts";
+import { MemberPort } from "./v2-port.ts";
+import { MembersWithoutV2 } from "./v2-support.ts";
 import { V3Port } from "./v3-port.ts";
 
 /** Between two looks for files that are needed no longer (etcd purgeFileInterval). */

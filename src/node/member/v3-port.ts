@@ -17,8 +17,8 @@ import type { KeyspaceHashes } from "./keyspace-hashes.ts";
 import { moveLeader } from "./leadership.ts";
 import type { LeaseService } from "./lease-service.ts";
 import type { MemberChanges } from "./member-changes.ts";
-import { raftStatus } from "./member-port.ts";
 import { asRpc } from "./refusals.ts";
+import { raftStatus } from "./v2-port.ts";
 
 export interface V3PortOptions {
   readonly memberId: bigint;

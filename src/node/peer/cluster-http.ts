@@ -4,7 +4,7 @@
  */
 import { EnvironmentError } from "../../lib/errors.ts";
 import { type Answer, type AskOptions, ask } from "../../wire/net/ask.ts";
-import { reasonOf } from "../../wire/net/reason.ts";
+import { reasonOf } from "../../wire/net/failure-text.ts";
 import type { Member } from "../membership/member.ts";
 import { parseMembers } from "../membership/member-json.ts";
 import type { PromoteResult } from "./ports.ts";

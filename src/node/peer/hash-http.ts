@@ -6,8 +6,8 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { EnvironmentError } from "../../lib/errors.ts";
 import { utf8Decode, utf8Encode } from "../../lib/utf8.ts";
 import { type AskOptions, ask } from "../../wire/net/ask.ts";
-import { reasonOf } from "../../wire/net/reason.ts";
-import { allowMethod, headerOf, sendError, sendJson } from "./answers.ts";
+import { reasonOf } from "../../wire/net/failure-text.ts";
+import { allowMethod, headerOf, sendError, sendJson } from "./http-responses.ts";
 import type { KeyspaceHash } from "./ports.ts";
 import { BodyError, type ByteBudget, readRequest } from "./request-body.ts";
 

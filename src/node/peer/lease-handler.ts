@@ -12,7 +12,7 @@ import {
   newLeaseTimeToLiveResponse,
   RESPONSE_HEADER,
 } from "../../wire/proto/gen/rpc.ts";
-import { allowMethod, sendError } from "./answers.ts";
+import { allowMethod, sendError } from "./http-responses.ts";
 import { LEASE_REFUSALS, LEASES_PATH, PROTOBUF } from "./lease-http.ts";
 import type { LeaseKeeper, LeaseRefusal } from "./ports.ts";
 import { BodyError, type ByteBudget, readRequest } from "./request-body.ts";

@@ -3,9 +3,9 @@ import type { IncomingMessage, RequestListener, ServerResponse } from "node:http
 import { failRequest } from "../../wire/net/fail-request.ts";
 import { ETCD_VERSION } from "../../wire/proto/etcd-version.ts";
 import { renderMembers } from "../membership/member-json.ts";
-import { allowMethod, pathOf, sendError, sendJson, sendNotFound } from "./answers.ts";
 import { ID_NOT_FOUND, LEARNER_NOT_READY, NOT_LEARNER } from "./cluster-http.ts";
 import { answerHashKv, HASH_KV_PATH } from "./hash-http.ts";
+import { allowMethod, pathOf, sendError, sendJson, sendNotFound } from "./http-responses.ts";
 import { answerOnLeases } from "./lease-handler.ts";
 import { LEASES_INTERNAL_PATH, LEASES_PATH } from "./lease-http.ts";
 import type { PeerHandlerOptions, PromoteResult } from "./ports.ts";

@@ -1,7 +1,7 @@
 /** Whether any connection to a peer works, and since when (etcd `rafthttp/peer_status.go`). */
 import { formatId } from "../../wire/proto/member-id.ts";
-import type { Local } from "./local.ts";
-import { type SettledLog, settledLog } from "./settled-log.ts";
+import { type SettledLog, settledLog } from "./debounced-log.ts";
+import type { Local } from "./transport-context.ts";
 
 export class PeerStatus {
   readonly #local: Local;

@@ -2,8 +2,7 @@
 import type { ServerResponse } from "node:http";
 import type { PeerUrl } from "../../wire/net/peer-url.ts";
 import type { Message } from "../raft/message.ts";
-import type { Local } from "./local.ts";
-import { channelFor } from "./outgoing.ts";
+import { channelFor } from "./channel-choice.ts";
 import { PeerStatus } from "./peer-status.ts";
 import { Pipeline } from "./pipeline.ts";
 import { Prober } from "./prober.ts";
@@ -11,6 +10,7 @@ import type { SnapshotTarget } from "./snapshot-sender.ts";
 import type { StreamType } from "./stream-codec.ts";
 import { StreamReader } from "./stream-reader.ts";
 import { StreamWriter } from "./stream-writer.ts";
+import type { Local } from "./transport-context.ts";
 import { UrlPicker } from "./url-picker.ts";
 
 /** Somebody who is known only to be answered, by requests. */

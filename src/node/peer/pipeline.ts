@@ -6,14 +6,14 @@
 import type { ClientRequest } from "node:http";
 import { readBody } from "../../lib/read-body.ts";
 import { dial, responseOf } from "../../wire/net/dial.ts";
+import { reasonOf } from "../../wire/net/failure-text.ts";
 import type { PeerUrl } from "../../wire/net/peer-url.ts";
-import { reasonOf } from "../../wire/net/reason.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import { type Message, MessageType } from "../raft/message.ts";
 import { encodeMessage } from "../raft/raftpb.ts";
 import type { FollowerStats } from "./follower-stats.ts";
-import type { Local } from "./local.ts";
 import type { PeerStatus } from "./peer-status.ts";
+import type { Local } from "./transport-context.ts";
 import type { UrlPicker } from "./url-picker.ts";
 
 /** Requests at a time. */

@@ -4,10 +4,10 @@
  */
 import { readBody } from "../../lib/read-body.ts";
 import { dial, responseOf } from "../../wire/net/dial.ts";
+import { reasonOf } from "../../wire/net/failure-text.ts";
 import type { PeerUrl } from "../../wire/net/peer-url.ts";
-import { reasonOf } from "../../wire/net/reason.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
-import type { Local } from "./local.ts";
+import type { Local } from "./transport-context.ts";
 import type { UrlPicker } from "./url-picker.ts";
 
 const INTERVAL_MS = 4_000;

@@ -11,11 +11,11 @@ import { failRequest } from "../../wire/net/fail-request.ts";
 import { ETCD_VERSION } from "../../wire/proto/etcd-version.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Message } from "../raft/message.ts";
-import { allowMethod, headerOf, pathOf, sendError, sendNotFound } from "./answers.ts";
-import type { Local } from "./local.ts";
+import { allowMethod, headerOf, pathOf, sendError, sendNotFound } from "./http-responses.ts";
 import { BodyError, ByteBudget, readRequest } from "./request-body.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
 import { decodeBounded, type StreamType } from "./stream-codec.ts";
+import type { Local } from "./transport-context.ts";
 import { isCompatible } from "./versions.ts";
 
 /** Bytes of messages that come in by requests at a time, all together, in bounds of one message. */

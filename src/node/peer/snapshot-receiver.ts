@@ -5,14 +5,14 @@
 
 import type { IncomingMessage } from "node:http";
 import { RefusedError } from "../../lib/errors.ts";
-import { reasonOf } from "../../wire/net/reason.ts";
+import { reasonOf } from "../../wire/net/failure-text.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import { type Message, MessageType, type Snapshot } from "../raft/message.ts";
 import { messageSize } from "../raft/raftpb.ts";
-import type { Local } from "./local.ts";
 import { FrameReader } from "./message-stream.ts";
 import { BodyError, ByteBudget, chunksOf } from "./request-body.ts";
 import { decodeBounded } from "./stream-codec.ts";
+import type { Local } from "./transport-context.ts";
 
 /** A v2 tree as JSON, which has to fit into a string. Also the bound on all that come in at a time. */
 const MESSAGE_BYTES_MAX = 512 * 1024 * 1024;

@@ -9,15 +9,15 @@ import { pipeline } from "node:stream/promises";
 import { must } from "../../lib/assert.ts";
 import { readBody } from "../../lib/read-body.ts";
 import { dial, responseOf } from "../../wire/net/dial.ts";
+import { reasonOf } from "../../wire/net/failure-text.ts";
 import type { PeerUrl } from "../../wire/net/peer-url.ts";
-import { reasonOf } from "../../wire/net/reason.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import { Writer } from "../../wire/proto/wire.ts";
 import type { Message } from "../raft/message.ts";
 import { messageSize } from "../raft/raftpb.ts";
-import type { Local } from "./local.ts";
 import { writeFrame } from "./message-stream.ts";
 import type { PeerStatus } from "./peer-status.ts";
+import type { Local } from "./transport-context.ts";
 import type { UrlPicker } from "./url-picker.ts";
 
 /** On their way at a time, to all peers; a further one fails at once, and is asked for again later. */

@@ -8,13 +8,13 @@ import { formatId } from "../../wire/proto/member-id.ts";
 import { Writer } from "../../wire/proto/wire.ts";
 import type { Message } from "../raft/message.ts";
 import { messageSize } from "../raft/raftpb.ts";
+import { type SettledLog, settledLog } from "./debounced-log.ts";
 import type { FollowerStats } from "./follower-stats.ts";
-import type { Local } from "./local.ts";
 import { MessageEncoder } from "./message-stream.ts";
 import { MsgAppEncoder } from "./msgapp-stream.ts";
 import type { PeerStatus } from "./peer-status.ts";
-import { type SettledLog, settledLog } from "./settled-log.ts";
 import type { StreamEncoder, StreamType } from "./stream-codec.ts";
+import type { Local } from "./transport-context.ts";
 
 /** Messages that wait; a further one is dropped. As etcd's. */
 const QUEUE_MESSAGES_MAX = 4_096;

@@ -6,13 +6,13 @@ import { formatId } from "../../wire/proto/member-id.ts";
 import type { Message } from "../raft/message.ts";
 import { MessageType } from "../raft/message.ts";
 import { messageSize } from "../raft/raftpb.ts";
-import { Local } from "./local.ts";
-import { leaving } from "./outgoing.ts";
+import { leaving } from "./channel-choice.ts";
 import { Peer, Remote } from "./peer.ts";
 import type { PeerTransport, PeerTransportOptions } from "./ports.ts";
 import { type PeerDirectory, RaftHandler } from "./raft-handler.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
 import type { StreamType } from "./stream-codec.ts";
+import { Local } from "./transport-context.ts";
 
 /** Those who are known only to be answered. Strangers can make up ids: the oldest goes when there are more. */
 const REMOTES_MAX = 64;

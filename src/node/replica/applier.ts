@@ -23,11 +23,11 @@ import type { Nanoseconds } from "../state/v2store/store.ts";
 import { V2Error } from "../state/v2store/v2-error.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
 import type { ApiErrorReason } from "./api-error.ts";
+import type { Outbox } from "./effect-queue.ts";
 import type { Outcome } from "./effects.ts";
-import type { Machine } from "./machine.ts";
-import type { Outbox } from "./outbox.ts";
-import type { PendingRequests } from "./pending.ts";
+import type { PendingRequests } from "./pending-requests.ts";
 import type { Now, ReplicaSettings } from "./replica-options.ts";
+import type { Machine } from "./replicated-state.ts";
 import type { RequestIds } from "./request-ids.ts";
 import { V3Applier, type V3ApplierPorts } from "./v3-applier.ts";
 

@@ -15,13 +15,13 @@ import type { ConfChangeV1 } from "../raft/conf.ts";
 import { NO_BYTES } from "../raft/message.ts";
 import type { Caller } from "../state/auth/caller.ts";
 import type { ApiErrorReason } from "./api-error.ts";
+import type { Outbox } from "./effect-queue.ts";
 import type { Outcome } from "./effects.ts";
 import type { LinearizableReads } from "./linearizable-reads.ts";
-import type { Outbox } from "./outbox.ts";
-import type { PendingRequests } from "./pending.ts";
-import type { Proposals } from "./proposals.ts";
+import { wellFormed } from "./normalize-request.ts";
+import type { PendingRequests } from "./pending-requests.ts";
+import type { Proposals } from "./proposal-queue.ts";
 import type { RequestIds } from "./request-ids.ts";
-import { wellFormed } from "./well-formed.ts";
 
 /** Committed entries that wait to be applied above which no more requests are taken (etcd maxGapBetweenApplyAndCommitIndex). */
 const APPLY_GAP_MAX = 5_000;

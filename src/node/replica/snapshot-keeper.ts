@@ -7,10 +7,10 @@
  */
 import { assert } from "../../lib/assert.ts";
 import type { Snapshot } from "../raft/message.ts";
-import type { Machine } from "./machine.ts";
-import type { Outbox } from "./outbox.ts";
+import type { Outbox } from "./effect-queue.ts";
 import type { ReplicaLog } from "./replica-log.ts";
 import type { ReplicaSettings } from "./replica-options.ts";
+import type { Machine } from "./replicated-state.ts";
 
 interface Gathering {
   readonly head: Omit<Snapshot, "data">;

@@ -15,8 +15,8 @@ import { commandIn, type MembershipCommand, operationIn, type V3Command } from "
 import type { Milliseconds } from "../state/lease/expiry-queue.ts";
 import { mayHaveOldMembers } from "../state/old-members.ts";
 import type { Backend } from "../storage/backend/backend.ts";
+import type { Outbox } from "./effect-queue.ts";
 import type { Outcome } from "./effects.ts";
-import type { Machine } from "./machine.ts";
 import {
   type Downgrade,
   keepConfState,
@@ -26,8 +26,8 @@ import {
   keepVersion,
   repairMembers,
 } from "./member-buckets.ts";
-import type { Outbox } from "./outbox.ts";
 import type { ReplicaSettings } from "./replica-options.ts";
+import type { Machine } from "./replicated-state.ts";
 
 export interface V3ApplierPorts {
   /** What is about the members is the applier's. */

@@ -7,8 +7,8 @@ import { ExitCode } from "./exit.ts";
 /** By `ETCDCTL_API`. */
 const APIS: Readonly<Record<string, (argv: readonly string[], environment: Environment) => Promise<number>>> =
   {
-    "2": async (argv, environment) => dispatch((await import("./v2/set.ts")).V2, argv, environment),
-    "3": async (argv, environment) => dispatch((await import("./v3/set.ts")).V3, argv, environment),
+    "2": async (argv, environment) => dispatch((await import("./v2/command-table.ts")).V2, argv, environment),
+    "3": async (argv, environment) => dispatch((await import("./v3/command-table.ts")).V3, argv, environment),
   };
 
 /** Whatever `ETCDCTL_API` says: the files of a member are for both APIs, and no v2 command has these names. */

@@ -2,13 +2,13 @@
 import { isIP } from "node:net";
 import { parseUrlsMap } from "../../lib/flags/go-url.ts";
 import { checkJoinsWithoutToken } from "../../node/bootstrap/bootstrap.ts";
-import { matchMembers } from "../../node/bootstrap/existing.ts";
 import { checkAdvertised, checkUnique, staticCluster } from "../../node/bootstrap/first-cluster.ts";
+import { matchMembers } from "../../node/bootstrap/join-existing.ts";
 import { differenceOfUrls } from "../../node/bootstrap/same-urls.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
 import type { RemoteCluster } from "../../node/peer/cluster-http.ts";
-import type { PatientResolver } from "../../wire/net/patient-resolver.ts";
 import { systemResolver } from "../../wire/net/resolver.ts";
+import type { PatientResolver } from "../../wire/net/retrying-resolver.ts";
 import { clusterId, formatId, memberId } from "../../wire/proto/member-id.ts";
 import { SAMPLE_ADDRESS, type Site } from "./files/launch.ts";
 import { error, type Finding } from "./finding.ts";

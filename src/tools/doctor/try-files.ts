@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import type { NodeConfig, TlsFlags } from "../../node/config/node-config.ts";
 import { warnOfIgnoredTls } from "../../node/member/listeners.ts";
-import { isEmpty, openTlsSide } from "../../node/member/tls-side.ts";
+import { isEmpty, openTlsSide } from "../../node/member/node-tls.ts";
 import { openAuthTokens } from "../../node/state/auth/auth-tokens.ts";
 import type { ClientTls } from "../../wire/pki/tls.ts";
 import { askCertificate, type OwnCertificate } from "./ask-certificates.ts";

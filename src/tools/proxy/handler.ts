@@ -5,7 +5,6 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { goString } from "../../lib/go-json.ts";
 import type { Logger } from "../../lib/logger.ts";
-import type { Access } from "../../node/api/http/access.ts";
 import {
   type Answer,
   emptyAnswer,
@@ -14,6 +13,7 @@ import {
   textAnswer,
 } from "../../node/api/http/answer.ts";
 import { muxPath, parseTarget } from "../../node/api/http/go-path.ts";
+import type { Access } from "../../node/api/http/host-and-origin.ts";
 import { sendAnswer, sendBadRequest } from "../../node/api/http/send.ts";
 import { failRequest } from "../../wire/net/fail-request.ts";
 import type { Endpoints } from "./endpoints.ts";

@@ -5,10 +5,10 @@
 import { join } from "node:path";
 import type { Logger } from "../../lib/logger.ts";
 import { KEYSPACE_LIMITS, SlowClientBudget } from "../../lib/slow-client-budget.ts";
-import { createAccess } from "../../node/api/http/access.ts";
+import { createAccess } from "../../node/api/http/host-and-origin.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
 import { openClientDoors } from "../../node/member/listeners.ts";
-import { isEmpty, openTlsSide } from "../../node/member/tls-side.ts";
+import { isEmpty, openTlsSide } from "../../node/member/node-tls.ts";
 import { plainRefusal, type Refusal, type RefusalReason } from "../../wire/net/refusal.ts";
 import type { ClientTls } from "../../wire/pki/tls.ts";
 import { ClusterFile } from "./cluster-file.ts";

@@ -1,7 +1,7 @@
 /** One process of the cluster: started, halted, killed and started again, with a log of its own. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, openSync, readSync, statSync } from "node:fs";
-import { lastWords } from "./last-words.ts";
+import { lastWords } from "./exit-reason.ts";
 
 export type ChildState =
   | { readonly type: "running" }

@@ -6,10 +6,8 @@ import { setTimeout as pause } from "node:timers/promises";
 import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
 import { ask } from "../../wire/net/ask.ts";
 import { Child } from "./child.ts";
+import type { Order } from "./control-socket.ts";
 import type { ClusterFolder } from "./folder.ts";
-import { startKeeper } from "./keeper.ts";
-import { lookAtMember, lookAtProxy, lookAtService } from "./look.ts";
-import type { Order } from "./orders.ts";
 import {
   clientUrl,
   extrasOf,
@@ -23,7 +21,9 @@ import {
   serviceArguments,
   serviceUrl,
 } from "./plan.ts";
-import { leaderAmong, type Seen, type Sight } from "./sight.ts";
+import { lookAtMember, lookAtProxy, lookAtService } from "./probe.ts";
+import { leaderAmong, type Seen, type Sight } from "./process-state.ts";
+import { startKeeper } from "./reaper.ts";
 
 /** Who has not ended this long after it was told to is ended. */
 const STOP_GRACE_MS = 10_000;

@@ -1,5 +1,5 @@
 /** The cluster as a table, a line for each process. Pure. */
-import type { Seen, Sight } from "./sight.ts";
+import type { Seen, Sight } from "./process-state.ts";
 
 const HEADINGS = ["NAME", "ROLE", "TERM", "INDEX", "LAG", "ADDRESS"] as const;
 /** Numbers stand at the right of their columns. */

@@ -3,7 +3,7 @@
  * leaves in one write. Everything that a client can make it keep has a bound.
  */
 import type { Socket } from "node:net";
-import type { Places } from "../../lib/client-places.ts";
+import type { Places } from "../../lib/per-client-limit.ts";
 import { type Account, accountOf, type Meter } from "../../lib/slow-client-budget.ts";
 import { utf8Encode } from "../../lib/utf8.ts";
 import { ClientIdentity } from "./client-identity.ts";

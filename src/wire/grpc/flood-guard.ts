@@ -2,8 +2,9 @@
  * What a client may do that costs it less than us. Pure: the time is an argument. Such floods have names: rapid reset
  * (CVE-2023-44487), MadeYouReset (CVE-2025-8671), SETTINGS, PING, empty DATA and priority floods (CVE-2019-9511 to 9518).
  */
-import { Allowance } from "./allowance.ts";
+
 import { ConnectionError, ErrorCode } from "./http2.ts";
+import { Allowance } from "./token-bucket.ts";
 
 /** Streams that a client ends before they are answered, or makes us end: at once, and a second. */
 const RESETS = { burst: 10_000, perSecond: 1000 } as const;

@@ -5,9 +5,9 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { assert } from "../../lib/assert.ts";
-import type { Places } from "../../lib/client-places.ts";
 import { logBug } from "../../lib/log-bug.ts";
 import type { Logger } from "../../lib/logger.ts";
+import type { Places } from "../../lib/per-client-limit.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
 import { Bridge } from "./bridge.ts";
 import { BridgedRequest } from "./bridged-request.ts";

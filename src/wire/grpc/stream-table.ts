@@ -1,5 +1,5 @@
 /** The streams of one connection, those that were, and those whose handlers still work. */
-import type { Places } from "../../lib/client-places.ts";
+import type { Places } from "../../lib/per-client-limit.ts";
 import { STREAM_ID_MAX } from "./http2.ts";
 import type { Stream } from "./stream.ts";
 

@@ -5,8 +5,8 @@ import { EnvironmentError } from "../../lib/errors.ts";
 import { readBody } from "../../lib/read-body.ts";
 import type { ConnectTls } from "./dial.ts";
 import { dial, type Pool, plainBytes, responseOf } from "./dial.ts";
+import { reasonOf } from "./failure-text.ts";
 import { parsePeerUrl } from "./peer-url.ts";
-import { reasonOf } from "./reason.ts";
 
 /** A longer answer is refused: room for thousands of members. */
 const ANSWER_BYTES_MAX = 4 * 1024 * 1024;

@@ -14,12 +14,12 @@ import {
 } from "node:http2";
 import type { Socket } from "node:net";
 import { LRUCache } from "lru-cache";
-import { clientKey, type Places } from "../../lib/client-places.ts";
 import type { Logger } from "../../lib/logger.ts";
+import { clientKey, type Places } from "../../lib/per-client-limit.ts";
 import { accountOf } from "../../lib/slow-client-budget.ts";
-import { Allowance } from "../grpc/allowance.ts";
 import { INITIAL_WINDOW } from "../grpc/http2.ts";
 import { headerListBytes } from "../grpc/request-head.ts";
+import { Allowance } from "../grpc/token-bucket.ts";
 import { limitFragments, SMALL_BODIES } from "./limit-fragments.ts";
 
 /** Requests of one connection that are being answered; RFC 9113 §6.5.2 asks for no fewer. Polls count, too. */

@@ -4,7 +4,7 @@
  */
 import type { Socket } from "node:net";
 import type { Readable } from "node:stream";
-import { Allowance } from "../grpc/allowance.ts";
+import { Allowance } from "../grpc/token-bucket.ts";
 
 /** The fragments of each body that are not counted. */
 const FREE_FRAGMENTS = 8;

@@ -1,6 +1,6 @@
 /** A registry in memory that applies changes in the order the real one does: index, state, listeners. */
 import type { Cluster, Member, MemberId, Token } from "../../../src/discovery/cluster.ts";
-import type { ClusterChange } from "../../../src/discovery/discovery.ts";
+import type { ClusterChange } from "../../../src/discovery/discovery-port.ts";
 import type { ClusterSource } from "../../../src/discovery/dns/responder.ts";
 import { labelOfToken } from "../../../src/discovery/domain-name.ts";
 

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { HttpBindings } from "@hono/node-server";
 import { onTestFinished } from "vitest";
-import type { Discovery } from "../../../src/discovery/discovery.ts";
+import type { Discovery } from "../../../src/discovery/discovery-port.ts";
 import { type AccessLog, createAccessLog } from "../../../src/discovery/http/access-log.ts";
 import { type App, createApp } from "../../../src/discovery/http/app.ts";
 import { type ClientAddresses, createClientAddresses } from "../../../src/discovery/http/client-address.ts";

@@ -1,7 +1,7 @@
 /** Health, metrics, version, robots, and what becomes of errors. */
 import { expect, test } from "vitest";
 import type { Token } from "../../../src/discovery/cluster.ts";
-import type { Discovery } from "../../../src/discovery/discovery.ts";
+import type { Discovery } from "../../../src/discovery/discovery-port.ts";
 import { createHealthCheck } from "../../../src/discovery/http/health.ts";
 import type { StoreStats } from "../../../src/discovery/store.ts";
 import { tokenHash } from "../../../src/discovery/token-hash.ts";

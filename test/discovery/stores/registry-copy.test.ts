@@ -5,7 +5,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
-import { backupSocketOf, openBackupDoor } from "../../../src/discovery/stores/backup-door.ts";
+import { backupSocketOf, openBackupDoor } from "../../../src/discovery/stores/backup-socket.ts";
 import { copyRegistry } from "../../../src/discovery/stores/registry-copy.ts";
 import { openSqliteStore, type SqliteRegistry } from "../../../src/discovery/stores/sqlite.ts";
 import { createLogger, silentLogger } from "../../../src/lib/logger.ts";

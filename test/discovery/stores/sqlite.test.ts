@@ -17,7 +17,7 @@ import { join } from "node:path";
 import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Cluster, Token } from "../../../src/discovery/cluster.ts";
-import { createCluster } from "../../../src/discovery/registry.ts";
+import { createCluster } from "../../../src/discovery/cluster-rules.ts";
 import type { Change, Store } from "../../../src/discovery/store.ts";
 import { migrate, readMigrations } from "../../../src/discovery/stores/migrations.ts";
 import { openSqliteStore } from "../../../src/discovery/stores/sqlite.ts";

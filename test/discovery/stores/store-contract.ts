@@ -4,14 +4,14 @@
  */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { Cluster, Token } from "../../../src/discovery/cluster.ts";
-import { memberIdOf } from "../../../src/discovery/member-id.ts";
 import {
   createCluster,
   createCustomCluster,
   loseAnswer,
   removeMember,
   tombstoneOf,
-} from "../../../src/discovery/registry.ts";
+} from "../../../src/discovery/cluster-rules.ts";
+import { memberIdOf } from "../../../src/discovery/member-id.ts";
 import type { RegisterRequest } from "../../../src/discovery/requests.ts";
 import type { Change, Store } from "../../../src/discovery/store.ts";
 import { BASE_URL, HOUR_MS, idOf, NOW, newCluster, registered, request, rules, urlOf } from "../make.ts";

@@ -1,7 +1,7 @@
 /** The service without HTTP: one request a message. Run by direct.ts. */
 import { join } from "node:path";
 import type { MemberId, Token } from "../../../src/discovery/cluster.ts";
-import type { Discovery } from "../../../src/discovery/discovery.ts";
+import type { Discovery } from "../../../src/discovery/discovery-port.ts";
 import { createDiscovery } from "../../../src/discovery/service.ts";
 import { openSqliteStore } from "../../../src/discovery/stores/sqlite.ts";
 import { RefusedError } from "../../../src/lib/errors.ts";

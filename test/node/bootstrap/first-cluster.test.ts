@@ -5,7 +5,7 @@ import {
   ownUrls,
   staticCluster,
 } from "../../../src/node/bootstrap/first-cluster.ts";
-import { createPatientResolver } from "../../../src/wire/net/patient-resolver.ts";
+import { createPatientResolver } from "../../../src/wire/net/retrying-resolver.ts";
 import { recordingLogger, zone } from "./support.ts";
 
 const cluster = (text: string) => staticCluster(text, "t");

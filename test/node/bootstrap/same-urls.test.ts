@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { differenceOfUrls } from "../../../src/node/bootstrap/same-urls.ts";
-import { createPatientResolver } from "../../../src/wire/net/patient-resolver.ts";
+import { createPatientResolver } from "../../../src/wire/net/retrying-resolver.ts";
 import { recordingLogger, zone } from "./support.ts";
 
 const HOSTS = zone(

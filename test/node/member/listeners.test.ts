@@ -15,8 +15,8 @@ import {
   type Serving,
   warnOfIgnoredTls,
 } from "../../../src/node/member/listeners.ts";
-import { openTlsSide } from "../../../src/node/member/tls-side.ts";
-import type { Door } from "../../../src/wire/net/door.ts";
+import { openTlsSide } from "../../../src/node/member/node-tls.ts";
+import type { Door } from "../../../src/wire/net/listener.ts";
 import type { TlsSide } from "../../../src/wire/pki/tls.ts";
 import { nodeConfig } from "../../support/node-config.ts";
 

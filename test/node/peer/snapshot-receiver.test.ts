@@ -2,10 +2,10 @@
 import { createServer, request } from "node:http";
 import { expect, test } from "vitest";
 import { silentLogger } from "../../../src/lib/logger.ts";
-import { Local } from "../../../src/node/peer/local.ts";
 import { MessageEncoder } from "../../../src/node/peer/message-stream.ts";
 import { SnapshotReceiver } from "../../../src/node/peer/snapshot-receiver.ts";
 import { PeerStats } from "../../../src/node/peer/stats.ts";
+import { Local } from "../../../src/node/peer/transport-context.ts";
 import { EMPTY_CONF_STATE } from "../../../src/node/raft/conf.ts";
 import { MessageType, message, NO_BYTES } from "../../../src/node/raft/message.ts";
 import { frameOf } from "./support/codec.ts";

@@ -1,6 +1,6 @@
 /**
  * One member: a replica, its disk, its clocks and its connections, and the loop around them that the shell has
- * (`src/node/member/engine.ts`, `src/node/member/disk.ts`). Things take time, and it can crash between any two of them.
+ * (`src/node/member/engine.ts`, `src/node/member/write-queue.ts`). Things take time, and it can crash between any two of them.
  */
 
 import { must } from "../../../src/lib/assert.ts";

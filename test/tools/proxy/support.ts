@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { type AddressInfo, connect, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
 import { silentLogger } from "../../../src/lib/logger.ts";
-import { createAccess } from "../../../src/node/api/http/access.ts";
+import { createAccess } from "../../../src/node/api/http/host-and-origin.ts";
 import { connectTo } from "../../../src/tools/proxy/connect.ts";
 import type { Endpoint } from "../../../src/tools/proxy/endpoints.ts";
 import { createHandler } from "../../../src/tools/proxy/handler.ts";
@@ -11,7 +11,7 @@ import { createProxyMetrics, type ProxyMetrics } from "../../../src/tools/proxy/
 import { createForward } from "../../../src/tools/proxy/reverse.ts";
 import { createTunnels, type Tunnels } from "../../../src/tools/proxy/tunnel.ts";
 import { createUpstream, type UpstreamOptions } from "../../../src/tools/proxy/upstream.ts";
-import { openDoor } from "../../../src/wire/net/door.ts";
+import { openDoor } from "../../../src/wire/net/listener.ts";
 import { parsePeerUrl } from "../../../src/wire/net/peer-url.ts";
 
 export interface FakeMember {

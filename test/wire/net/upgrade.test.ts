@@ -1,7 +1,7 @@
 import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { silentLogger } from "../../../src/lib/logger.ts";
-import { openDoor } from "../../../src/wire/net/door.ts";
+import { openDoor } from "../../../src/wire/net/listener.ts";
 import { takeUpgrade } from "../../../src/wire/net/upgrade.ts";
 
 const LIMITS = {

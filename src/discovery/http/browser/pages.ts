@@ -1,9 +1,9 @@
 /** What browsers get: the front page, clusters that keep themselves up to date, and refusals with the way out. */
 import { html } from "hono/html";
-import { wantedBy } from "../../../wire/web/ask.ts";
+import { wantedBy } from "../../../wire/web/accept.ts";
 import { EventStreams, type View } from "../../../wire/web/event-stream.ts";
 import { type Link, type Markup, pageResponse } from "../../../wire/web/page.ts";
-import type { Found } from "../../discovery.ts";
+import type { Found } from "../../discovery-port.ts";
 import { logFailure } from "../../log-failure.ts";
 import { pacer } from "../../pacer.ts";
 import type { HttpContext, HttpHandler, HttpServices } from "../context.ts";

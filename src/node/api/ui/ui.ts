@@ -7,7 +7,7 @@ import { html } from "hono/html";
 import { logBug } from "../../../lib/log-bug.ts";
 import type { Logger } from "../../../lib/logger.ts";
 import { RpcError } from "../../../wire/proto/rpc-error.ts";
-import { wantedBy } from "../../../wire/web/ask.ts";
+import { wantedBy } from "../../../wire/web/accept.ts";
 import { findAsset } from "../../../wire/web/assets.ts";
 import { findDocument } from "../../../wire/web/documents.ts";
 import { EventStreams, type View } from "../../../wire/web/event-stream.ts";

@@ -9,7 +9,7 @@ import { muxPath } from "../http/go-path.ts";
 import type { Gate } from "../v2/auth/gate.ts";
 import { KEYS_PREFIX, type KeysHandler } from "../v2/keys.ts";
 import type { NodePort } from "../v2/node-port.ts";
-import { nowNanoseconds } from "../v2/now.ts";
+import { nowNanoseconds } from "../v2/wall-clock.ts";
 import { textOfValue } from "./key-text.ts";
 import { type Keys, KeysRefusal, LEVEL_MAX } from "./keys.ts";
 

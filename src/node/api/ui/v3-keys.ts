@@ -2,7 +2,7 @@
 import { bytesOfLatin1, latin1Of } from "../../../lib/latin1.ts";
 import { rawOfText } from "../../../lib/raw-text.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
-import { plain } from "../v3/own-client.ts";
+import { plain } from "../v3/in-process-client.ts";
 import { listLevel } from "./folders.ts";
 import { keyOfText, textOfKey, textOfValue } from "./key-text.ts";
 import { KEY_LENGTH_MAX, type Keys, KeysRefusal, LEVEL_MAX } from "./keys.ts";

@@ -11,7 +11,6 @@ import { TimeShare } from "../../../lib/time-share.ts";
 import { failRequest } from "../../../wire/net/fail-request.ts";
 import { ApiError } from "../../replica/api-error.ts";
 import { DEFAULT_COST } from "../../state/auth/bcrypt.ts";
-import { createAccess } from "../http/access.ts";
 import {
   type Answer,
   emptyAnswer,
@@ -30,6 +29,7 @@ import {
   NodeExchange,
 } from "../http/exchange.ts";
 import { muxPath, parseTarget, type Target } from "../http/go-path.ts";
+import { createAccess } from "../http/host-and-origin.ts";
 import { type Outgoing, sendAnswer, sendBadRequest, sendLong, sendStream, whenClosed } from "../http/send.ts";
 import { createPasswords, type PasswordRefusals } from "../passwords.ts";
 import { type LazyUi, UI_PREFIX } from "../ui/lazy-ui.ts";

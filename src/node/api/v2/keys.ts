@@ -25,7 +25,7 @@ import type { Gate } from "./auth/gate.ts";
 import { type KeyMethod, type KeyRequest, parseKeyRequest } from "./key-request.ts";
 import { watchKey } from "./key-watch.ts";
 import { type NodePort } from "./node-port.ts";
-import { nowNanoseconds, ttlStartNanoseconds } from "./now.ts";
+import { nowNanoseconds, ttlStartNanoseconds } from "./wall-clock.ts";
 
 export const KEYS_PREFIX = "/v2/keys";
 const USERS_ROOT = "/1";

@@ -3,8 +3,9 @@
  * Source: etcd `server/etcdserver/metrics.go`, `server/wal/metrics.go`, `server/mvcc/metrics.go`,
  * `server/etcdserver/api/snap/metrics.go`.
  */
+
+import { growingBounds, Tally } from "../../../lib/plain-histogram.ts";
 import { Counter, exponentialBuckets, Gauge, Histogram, type Registry } from "../../../lib/prom-client.ts";
-import { growingBounds, Tally } from "../../../lib/tally.ts";
 import { type Labelled, registerTallies } from "./tally-metric.ts";
 
 export interface NodeMetrics {

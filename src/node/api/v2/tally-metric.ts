@@ -1,7 +1,7 @@
-/** Prints tallies (`src/lib/tally.ts`) as a histogram of Prometheus. */
+/** Prints tallies (`src/lib/plain-histogram.ts`) as a histogram of Prometheus. */
 import type { MetricObjectWithValues, MetricValueWithName } from "prom-client";
+import type { Tally } from "../../../lib/plain-histogram.ts";
 import { Histogram, type Registry } from "../../../lib/prom-client.ts";
-import type { Tally } from "../../../lib/tally.ts";
 
 export interface Labelled {
   readonly labels: Readonly<Record<string, string>>;

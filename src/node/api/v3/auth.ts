@@ -20,9 +20,9 @@ import type { AuthTokens } from "../../state/auth/auth-tokens.ts";
 import { newTokenPrefix } from "../../state/auth/token-prefix.ts";
 import { canBeProposed, passwordFields } from "../../state/old-members.ts";
 import type { Passwords } from "../passwords.ts";
-import type { Admins } from "./admins.ts";
 import type { V3NodePort } from "./node-port.ts";
 import type { Proposer } from "./proposer.ts";
+import type { Admins } from "./root-only.ts";
 
 /** Go's bcrypt refuses to hash more, in these words. */
 const PASSWORD_BYTES_MAX = 72;

@@ -17,10 +17,10 @@ import type {
 import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
 import type { Member as ClusterMember } from "../../membership/member.ts";
 import { parsePeerUrls } from "../peer-urls.ts";
-import type { Admins } from "./admins.ts";
-import { tokenOf } from "./callers.ts";
+import { tokenOf } from "./authenticator.ts";
 import type { Headers } from "./headers.ts";
 import type { V3NodePort } from "./node-port.ts";
+import type { Admins } from "./root-only.ts";
 
 /** Headers of the answers are whole, without a revision. */
 export class Cluster {

@@ -26,11 +26,11 @@ import {
   type ResponseHeader,
 } from "../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
-import { candidacy, createRevisionOf, ifCreatedAt } from "./candidacy.ts";
 import type { Headers } from "./headers.ts";
-import { Observation } from "./observation.ts";
+import { firstCreated, isOver, type OwnClient, plain } from "./in-process-client.ts";
+import { Observation } from "./leader-observer.ts";
+import { candidacy, createRevisionOf, ifCreatedAt } from "./lock-queue.ts";
 import type { OpenStreams } from "./open-streams.ts";
-import { firstCreated, isOver, type OwnClient, plain } from "./own-client.ts";
 
 export class Election {
   readonly #client: OwnClient;

@@ -10,7 +10,7 @@ import { throttledLog } from "../../../lib/throttled-log.ts";
 import type { MethodMetrics } from "../../../wire/grpc/metrics.ts";
 import type { MethodType } from "../../../wire/grpc/service.ts";
 import { Code } from "../../../wire/proto/rpc-error.ts";
-import type { ClientRequests } from "./gate.ts";
+import type { ClientRequests } from "./call-checks.ts";
 import { goCodeName } from "./go-error-text.ts";
 
 /** A call of a client that takes this long is worth a line. */

@@ -1,6 +1,7 @@
 /** `etcdserverpb.KV`. Source: etcd `server/etcdserver/api/v3rpc/key.go`, `server/etcdserver/v3_server.go`. */
 
 import { deferred } from "../../../lib/deferred.ts";
+import { whenKnown } from "../../../lib/maybe-async.ts";
 import { TimeShare } from "../../../lib/time-share.ts";
 import type { Call } from "../../../wire/grpc/service.ts";
 import type {
@@ -26,12 +27,11 @@ import {
   isReadOnlyTxn,
 } from "../../state/mvcc/txn-check.ts";
 import { checkProposal } from "../../state/permissions.ts";
+import type { Callers } from "./authenticator.ts";
 import { decodeBoundedTxn } from "./bounded-txn.ts";
-import type { Callers } from "./callers.ts";
 import { COMPARES_TOO_MANY_KEYS, comparesTooManyKeys } from "./compare-limit.ts";
 import type { V3NodePort } from "./node-port.ts";
 import type { Proposer } from "./proposer.ts";
-import { whenKnown } from "./settled.ts";
 
 /** A range of more keys than this may take longer than others should have to wait: it is read in slices. */
 const SHORT_RANGE_KEYS = 1000;

@@ -16,8 +16,8 @@ import type {
 import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
 import type { Caller } from "../../state/auth/caller.ts";
 import { checkRenewal } from "../../state/permissions.ts";
-import type { Callers } from "./callers.ts";
-import { needsLeader } from "./gate.ts";
+import type { Callers } from "./authenticator.ts";
+import { needsLeader } from "./call-checks.ts";
 import type { Headers } from "./headers.ts";
 import { KeepAliveStream } from "./keep-alive-stream.ts";
 import type { V3NodePort } from "./node-port.ts";

@@ -11,8 +11,8 @@ import type {
 import { newRangeRequest } from "../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import { EMPTY_BYTES } from "../../../wire/proto/wire.ts";
-import { candidacy, createRevisionOf } from "./candidacy.ts";
-import { firstCreated, type OwnClient, plain } from "./own-client.ts";
+import { firstCreated, type OwnClient, plain } from "./in-process-client.ts";
+import { candidacy, createRevisionOf } from "./lock-queue.ts";
 
 export class Lock {
   readonly #client: OwnClient;

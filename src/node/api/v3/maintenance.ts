@@ -21,11 +21,11 @@ import {
   type StatusResponse,
 } from "../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
-import type { Admins } from "./admins.ts";
 import type { Headers } from "./headers.ts";
 import type { V3NodePort } from "./node-port.ts";
 import type { OpenStreams } from "./open-streams.ts";
 import type { Proposer } from "./proposer.ts";
+import type { Admins } from "./root-only.ts";
 import { sendSnapshot } from "./snapshot-stream.ts";
 import type { Durations } from "./v3-metrics.ts";
 

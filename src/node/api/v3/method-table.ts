@@ -10,7 +10,7 @@ import {
   serverStream,
   unary,
 } from "../../../wire/grpc/service.ts";
-import type { Gate } from "./gate.ts";
+import type { Gate } from "./call-checks.ts";
 
 /** Which requests a member that does not vote serves, too. */
 type ForLearners<Request> = (request: Request) => boolean;

@@ -11,7 +11,7 @@ import type { V3Kind, V3Requests, V3Responses } from "../../../wire/proto/v3-req
 import { type Caller, NOBODY } from "../../state/auth/caller.ts";
 import type { V3Command } from "../../state/command.ts";
 import { checkProposal, isBeyondApplied } from "../../state/permissions.ts";
-import type { Callers } from "./callers.ts";
+import type { Callers } from "./authenticator.ts";
 import type { V3NodePort } from "./node-port.ts";
 
 export class Proposer {

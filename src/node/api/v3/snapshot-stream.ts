@@ -7,7 +7,7 @@ import type { Logger } from "../../../lib/logger.ts";
 import type { ServerStream } from "../../../wire/grpc/service.ts";
 import type { SnapshotResponse } from "../../../wire/proto/gen/rpc.ts";
 import { Code, RpcError } from "../../../wire/proto/rpc-error.ts";
-import { needsLeader } from "./gate.ts";
+import { needsLeader } from "./call-checks.ts";
 import type { V3NodePort } from "./node-port.ts";
 import type { OpenStream, OpenStreams } from "./open-streams.ts";
 

@@ -18,7 +18,7 @@ import {
 import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import type { Caller } from "../../state/auth/caller.ts";
 import type { Watch, WatchBatch, WatchReceiver } from "../../state/mvcc/watch-hub.ts";
-import type { Callers } from "./callers.ts";
+import type { Callers } from "./authenticator.ts";
 import { goErrorText } from "./go-error-text.ts";
 import type { Headers } from "./headers.ts";
 import type { V3NodePort } from "./node-port.ts";

@@ -9,7 +9,7 @@
  * Source: etcd `server/lease/lessor.go`.
  */
 
-import { growingBounds, Tally } from "../../../lib/tally.ts";
+import { growingBounds, Tally } from "../../../lib/plain-histogram.ts";
 import { decodeLease, encodeLease } from "../../../wire/proto/gen/lease.ts";
 import type { LeaseCheckpoint } from "../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";

@@ -2,7 +2,7 @@
 
 /**
  * The children of a directory. Not changed but by the store (`tree.ts`), which notes here what a save that has not come
- * by yet must still find (`saving.ts`).
+ * by yet must still find (`snapshot-writer.ts`).
  */
 export class Children {
   readonly entries: Map<string, TreeNode> = new Map();

@@ -13,12 +13,12 @@ import type { Backend, BackendView, Bucket, BucketEntry, RevisionId, StoredRevis
 import { BatchWriter } from "./batch.ts";
 import { CONSISTENT_INDEX, readConsistentIndex, TERM } from "./consistent-index.ts";
 import { generationPath, promote, removeGeneration } from "./generations.ts";
-import { HotValues } from "./hot-values.ts";
-import { RecentRevisions } from "./recent-revisions.ts";
+import { RecentRevisions } from "./revision-cache.ts";
 import { uint64Bytes } from "./revision-key.ts";
 import { fromFailure } from "./sqlite-failure.ts";
 import { FileContents, openFile } from "./sqlite-file.ts";
 import { SqliteView } from "./sqlite-view.ts";
+import { HotValues } from "./value-cache.ts";
 import {
   makeGate,
   makeShared,

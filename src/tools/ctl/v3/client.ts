@@ -11,7 +11,7 @@ import {
 } from "../../../wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import { Connection, type ConnectionOptions } from "./connection.ts";
-import { canceled, deadlineExceeded, type Exchange, UnseenError } from "./exchange.ts";
+import { canceled, deadlineExceeded, type Exchange, UnseenError } from "./grpc-call.ts";
 import type { Rpc } from "./rpc.ts";
 
 export interface ClientOptions extends ConnectionOptions {

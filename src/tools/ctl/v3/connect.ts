@@ -24,7 +24,7 @@ export async function clusterOf({ values, given }: Session): Promise<ClusterFlag
   const serverName = insecureDiscovery ? "" : discoverySrv;
   const cluster = { ...values, serverName, askPassword: secretAskedOnce("Password: ") };
   if (discoverySrv === "" && discoveryUrl === "") return cluster;
-  const { discoveredEndpoints } = await import("./discovered.ts");
+  const { discoveredEndpoints } = await import("./endpoint-discovery.ts");
   const endpoints = await discoveredEndpoints(values);
   return endpoints.length === 0 ? cluster : { ...cluster, endpoints };
 }

@@ -10,7 +10,7 @@ import { withoutZone } from "../../../lib/ipv6-zone.ts";
 import { addressOf, type EndpointUrl, readEndpoint } from "../../../wire/grpc/endpoint-url.ts";
 import type { ClientTls } from "../../../wire/pki/tls.ts";
 import { Code, RpcError } from "../../../wire/proto/rpc-error.ts";
-import { canceled, Exchange } from "./exchange.ts";
+import { canceled, Exchange } from "./grpc-call.ts";
 import type { Rpc } from "./rpc.ts";
 
 export interface ConnectionOptions {

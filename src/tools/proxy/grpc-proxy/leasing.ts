@@ -18,6 +18,7 @@ import { type Event, EventType, type KeyValue } from "../../../wire/proto/gen/kv
 import * as rpc from "../../../wire/proto/gen/rpc.ts";
 import { RpcError } from "../../../wire/proto/rpc-error.ts";
 import { decoded, EMPTY_BYTES } from "../../../wire/proto/wire.ts";
+import { OwnWatch } from "./internal-watch.ts";
 import {
   afterDelete,
   afterPut,
@@ -29,7 +30,6 @@ import {
 } from "./leased-keys.ts";
 import type { KvCalls } from "./member-kv.ts";
 import { type Keys, Namespace } from "./namespace.ts";
-import { OwnWatch } from "./own-watch.ts";
 import { Session } from "./session.ts";
 import { ownCall, type Passed, tokenOf, type Upstream } from "./upstream.ts";
 import type { WatchLane } from "./watch-lane.ts";

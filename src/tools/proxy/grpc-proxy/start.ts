@@ -12,7 +12,7 @@ import { utf8Encode } from "../../../lib/utf8.ts";
 import { createGrpcMetrics } from "../../../node/api/v3/grpc-metrics.ts";
 import { createGrpcServer } from "../../../wire/grpc/server.ts";
 import { connectionLimit, warnOfLowConnectionLimit } from "../../../wire/net/connection-limit.ts";
-import { type Door, type DoorOptions, openDoor } from "../../../wire/net/door.ts";
+import { type Door, type DoorOptions, openDoor } from "../../../wire/net/listener.ts";
 import { commonNameOf } from "../../../wire/pki/allowed-names.ts";
 import { opensslCiphers } from "../../../wire/pki/cipher-suites.ts";
 import { openClientTls } from "../../../wire/pki/client-tls.ts";

@@ -1,6 +1,6 @@
 /** A registry in memory for the DNS servers' tests: what `Discovery` promises them, without rules or disk. */
 import type { Cluster, Member, MemberId, Token } from "../../../../src/discovery/cluster.ts";
-import type { ClusterChange } from "../../../../src/discovery/discovery.ts";
+import type { ClusterChange } from "../../../../src/discovery/discovery-port.ts";
 import type { ClusterSource } from "../../../../src/discovery/dns/responder.ts";
 
 export class MemoryRegistry implements ClusterSource {

@@ -1,6 +1,6 @@
 import { Registry } from "prom-client";
 import { expect, test } from "vitest";
-import { Tally } from "../../../../src/lib/tally.ts";
+import { Tally } from "../../../../src/lib/plain-histogram.ts";
 import { registerTallies } from "../../../../src/node/api/v2/tally-metric.ts";
 
 test("buckets hold what is below them, too, and every set of labels has its own", async () => {

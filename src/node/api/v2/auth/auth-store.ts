@@ -12,7 +12,7 @@ import { V2Error } from "../../../state/v2store/v2-error.ts";
 import type { Passwords } from "../../passwords.ts";
 import { scanJson } from "../go-json-scan.ts";
 import type { NodePort } from "../node-port.ts";
-import { nowNanoseconds } from "../now.ts";
+import { nowNanoseconds } from "../wall-clock.ts";
 import {
   AuthRefusal,
   decodeRole,

@@ -19,9 +19,9 @@ import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure, refuse } from "../../exit.ts";
 import { toggle } from "../../flags.ts";
 import { onInterrupt } from "../../interrupted.ts";
+import { withTenure } from "../hold-with-lease.ts";
 import type { Rpc } from "../rpc.ts";
 import { type Connected, FOREVER, type Session } from "../session.ts";
-import { withTenure } from "../tenure.ts";
 
 const CAMPAIGN: Rpc<CampaignRequest, CampaignResponse> = {
   path: "/v3electionpb.Election/Campaign",

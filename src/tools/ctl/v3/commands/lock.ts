@@ -14,9 +14,9 @@ import { type Command, command } from "../../command.ts";
 import { Failure, refuse } from "../../exit.ts";
 import { whole } from "../../flags.ts";
 import { runProgram } from "../../run-program.ts";
+import { withTenure } from "../hold-with-lease.ts";
 import type { Rpc } from "../rpc.ts";
 import { FOREVER, type Session } from "../session.ts";
-import { withTenure } from "../tenure.ts";
 
 const LOCK: Rpc<LockRequest, LockResponse> = {
   path: "/v3lockpb.Lock/Lock",

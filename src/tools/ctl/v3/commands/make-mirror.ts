@@ -22,9 +22,9 @@ import { write } from "../../output.ts";
 import { progress } from "../../progress.ts";
 import type { Client } from "../client.ts";
 import type { KeyRange } from "../key-range.ts";
+import { cancelReasonOf, Watching } from "../resuming-watch.ts";
 import * as rpc from "../rpc.ts";
 import { FOREVER, type Session } from "../session.ts";
-import { cancelReasonOf, Watching } from "../watching.ts";
 
 const FLAGS = {
   prefix: word("copy keys that begin so; without it all"),

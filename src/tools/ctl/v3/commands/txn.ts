@@ -10,7 +10,7 @@ import { write } from "../../output.ts";
 import { readCompare } from "../compare.ts";
 import * as rpc from "../rpc.ts";
 import { FOREVER, type Session } from "../session.ts";
-import { wordsOf } from "../words.ts";
+import { wordsOf } from "../split-words.ts";
 import { readDel } from "./del.ts";
 import { readGet } from "./get.ts";
 import { readPut } from "./put.ts";

@@ -12,9 +12,9 @@ import { type CtlValues, FlagError, readFlags, toggle, valuesOf, whole } from ".
 import { inputLines } from "../../input.ts";
 import { write } from "../../output.ts";
 import { runProgram } from "../../run-program.ts";
+import { cancelReasonOf, Watching } from "../resuming-watch.ts";
 import type { Connected, Session } from "../session.ts";
-import { cancelReasonOf, Watching } from "../watching.ts";
-import { wordsOf } from "../words.ts";
+import { wordsOf } from "../split-words.ts";
 
 const FLAGS = {
   interactive: toggle("read watches from standard input: 'watch KEY', and 'progress'", false, "i"),

@@ -1,0 +1,40 @@
+/** Who may do what is only root's: what does not go through the log is checked by the member that is asked. */
+
+import type { Call } from "../../../wire/grpc/service.ts";
+import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
+import type { Caller } from "../../state/auth/caller.ts";
+import type { Callers } from "./authenticator.ts";
+import type { V3NodePort } from "./node-port.ts";
+
+export class Admins {
+  readonly #node: V3NodePort;
+  readonly #callers: Callers;
+
+  constructor(node: V3NodePort, callers: Callers) {
+    this.#node = node;
+    this.#callers = callers;
+  }
+
+  /** Everybody may while auth is off. @throws RpcError userEmpty, userNotFound, permissionDenied, invalidAuthToken */
+  async check(call: Call): Promise<void> {
+    if (!this.#node.machine.auth.isEnabled) return;
+    const caller: Caller = await this.#callers.of(call);
+    this.#node.machine.auth.checkAdmin(caller);
+  }
+
+  /** The same in the words of the maintenance service, which etcd forgets to translate. @throws RpcError */
+  async checkForMaintenance(call: Call): Promise<void> {
+    try {
+      await this.check(call);
+    } catch (error) {
+      throw error instanceof RpcError ? (UNTRANSLATED.get(error) ?? error) : error;
+    }
+  }
+}
+
+const UNTRANSLATED: ReadonlyMap<RpcError, RpcError> = new Map([
+  [RPC_ERRORS.userEmpty, RPC_ERRORS.maintenanceUserEmpty],
+  [RPC_ERRORS.permissionDenied, RPC_ERRORS.maintenancePermissionDenied],
+  [RPC_ERRORS.invalidAuthToken, RPC_ERRORS.maintenanceInvalidToken],
+  [RPC_ERRORS.userNotFound, RPC_ERRORS.maintenanceUserNotFound],
+]);

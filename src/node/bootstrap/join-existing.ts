@@ -1,0 +1,178 @@
+/**
+ * Joins a cluster that runs (`--initial-cluster-state existing`): it has been told of this member, and says who its
+ * members are. Source: etcd `server/etcdserver/cluster_util.go`, `membership/cluster.go` (ValidateClusterAndAssignIDs).
+ */
+import { RefusedError } from "../../lib/errors.ts";
+import type { Logger } from "../../lib/logger.ts";
+import type { PatientResolver } from "../../wire/net/retrying-resolver.ts";
+import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "../../wire/proto/etcd-version.ts";
+import { formatId } from "../../wire/proto/member-id.ts";
+import type { Member } from "../membership/member.ts";
+import type { AskCluster } from "./ask-cluster.ts";
+import { checkUnique, ownUrls } from "./first-cluster.ts";
+import type { InitialCluster } from "./initial-cluster.ts";
+import { differenceOfUrls, sameTexts } from "./same-urls.ts";
+
+/** Of each question. Source: etcd `cluster_util.go` (GetClusterFromRemotePeers). */
+const ASK_TIMEOUT_MS = 10_000;
+
+export interface ExistingCluster {
+  readonly clusterId: bigint;
+  readonly memberId: bigint;
+  /** As the cluster has them. */
+  readonly members: readonly Member[];
+}
+
+export interface ExistingTools {
+  readonly ask: AskCluster;
+  readonly resolver: PatientResolver;
+  readonly logger: Logger;
+}
+
+/** @throws RefusedError local_name, duplicate_url, cluster_unreachable, members_differ, incompatible, in etcd's words. */
+export async function joinExisting(
+  cluster: InitialCluster,
+  name: string,
+  tools: ExistingTools,
+): Promise<ExistingCluster> {
+  const own = ownUrls(cluster, name);
+  checkUnique(cluster);
+  const others = [...cluster.members].filter(([each]) => each !== name);
+  const remote = await askAny(others.flatMap(([, urls]) => urls).toSorted(), tools);
+  const matched = await matchMembers(remote.members, cluster, tools.resolver);
+  const self = remote.members.find((member) => matched.get(member) === name);
+  if (self === undefined) throw differ(remote.members, `${own.join(",")} is no member's`);
+  await checkVersions(
+    remote.members.filter((member) => member !== self),
+    tools,
+  );
+  return { clusterId: remote.clusterId, memberId: self.id, members: remote.members };
+}
+
+type Remote = Awaited<ReturnType<AskCluster["members"]>>;
+
+/** The first good answer counts. */
+async function askAny(urls: readonly string[], { ask, logger }: ExistingTools): Promise<Remote> {
+  for (const url of urls) {
+    try {
+      return await ask.members(url, ASK_TIMEOUT_MS);
+    } catch (error) {
+      logger.warn("failed to get cluster response", { address: `${url}/members`, error });
+    }
+  }
+  throw new RefusedError(
+    "cluster_unreachable",
+    "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs; " +
+      `${urls.length === 0 ? "--initial-cluster names nobody else" : `none of ${urls.join(", ")} answers`}: ` +
+      "--initial-cluster must have all members as `etcdctl member add` printed them",
+  );
+}
+
+/** Each remote member with the name it has here. */
+export async function matchMembers(
+  remote: readonly Member[],
+  { members }: InitialCluster,
+  resolver: PatientResolver,
+): Promise<ReadonlyMap<Member, string>> {
+  if (remote.length !== members.size) {
+    throw differ(
+      remote,
+      `member count is unequal: the cluster has ${remote.length}, --initial-cluster has ${members.size}; was this one added (\`etcdctl member add\`)?`,
+    );
+  }
+  const found = new Map<Member, string>();
+  for (const member of remote) {
+    // By text first: names are resolved, and waited for, only where nothing else helps.
+    const same = [...members].find(([, urls]) => sameTexts(urls, member.peerUrls))?.[0];
+    found.set(member, same ?? (await matchByAddress(member, remote, members, resolver)));
+  }
+  return found;
+}
+
+async function matchByAddress(
+  member: Member,
+  remote: readonly Member[],
+  members: InitialCluster["members"],
+  resolver: PatientResolver,
+): Promise<string> {
+  let last = "";
+  for (const [name, urls] of members) {
+    const difference = await differenceOfUrls(member.peerUrls, urls, resolver);
+    if (difference === undefined) return name;
+    last = difference;
+  }
+  throw differ(
+    remote,
+    `PeerURLs: no match found for existing member (${formatId(member.id)}, [${member.peerUrls.join(" ")}]), last resolver error (${last})`,
+  );
+}
+
+function differ(remote: readonly Member[], why: string): RefusedError {
+  const shown = remote.map(({ id, peerUrls }) => `${formatId(id)}=${peerUrls.join(",")}`).join(" ");
+  return new RefusedError("members_differ", `error validating peerURLs {${shown}}: ${why}`);
+}
+
+/** At least one member must answer, and none with a version of the cluster that this one cannot work in. */
+async function checkVersions(others: readonly Member[], { ask, logger }: ExistingTools): Promise<void> {
+  const least = versionOf(MIN_CLUSTER_VERSION);
+  const most = versionOf(ETCD_VERSION);
+  let answered = false;
+  for (const member of others) {
+    const cluster = await versionOfMember(member, ask, logger);
+    const version = versionOf(cluster);
+    if (version === undefined) continue;
+    const isTooHigh =
+      version > (most ?? 0) && !(version === (most ?? 0) + 1 && (await downgrades(member, ask)));
+    if (version < (least ?? 0) || isTooHigh) {
+      throw new RefusedError(
+        "incompatible",
+        `incompatible with current running cluster: member ${formatId(member.id)} says its version is ${cluster}, and ` +
+          `this node works in ${MIN_CLUSTER_VERSION} to ${ETCD_VERSION.replace(/\.\d+$/, ".0")}`,
+      );
+    }
+    answered = true;
+  }
+  if (!answered) {
+    throw new RefusedError(
+      "incompatible",
+      "incompatible with current running cluster: no member said what its version is; are they up, and do they have a leader?",
+    );
+  }
+}
+
+async function versionOfMember(member: Member, ask: AskCluster, logger: Logger): Promise<string> {
+  for (const url of member.peerUrls) {
+    try {
+      return (await ask.version(url, ASK_TIMEOUT_MS)).cluster;
+    } catch (error) {
+      logger.warn("failed to get version", {
+        "remote-member-id": formatId(member.id),
+        address: `${url}/version`,
+        error,
+      });
+    }
+  }
+  return "";
+}
+
+/**
+ * While a downgrade is under way, the version of the cluster may be one ahead of its members'. Asked only where that
+ * matters: etcd answers after a read with the consent of the quorum, which a cluster that waits for this very member may
+ * not have.
+ */
+async function downgrades(member: Member, ask: AskCluster): Promise<boolean> {
+  for (const url of member.peerUrls) {
+    try {
+      return await ask.downgradeEnabled(url, ASK_TIMEOUT_MS);
+    } catch {
+      // Too old to know, or gone meanwhile: then there is none.
+    }
+  }
+  return false;
+}
+
+/** `3.5.16` as 3005; undefined for what is no version (`not_decided`). */
+function versionOf(text: string): number | undefined {
+  const match = /^(\d{1,3})\.(\d{1,3})\.\d+/.exec(text);
+  return match === null ? undefined : Number(match[1]) * 1000 + Number(match[2]);
+}

@@ -1,0 +1,280 @@
+/**
+ * Reads a saved store: etcd 3.4's and 3.5's, and ours. Pure. Fields may come in any order, unknown ones are passed over,
+ * the history and the statistics may be absent (storage tools leave them out).
+ */
+import { RefusedError } from "../../../lib/errors.ts";
+import { parseGoTime } from "../../../lib/go-json.ts";
+import { JsonReader } from "../../../lib/json-reader.ts";
+import type { Action, Event, NodeView } from "./event.ts";
+import { EventHistory, HISTORY_CAPACITY, type SavedHistory } from "./event-history.ts";
+import { PERMANENT, STORE_VERSION, type StoreState } from "./snapshot-writer.ts";
+import { emptyStats, STAT_NAMES, type StatName, type Stats } from "./statistics.ts";
+import { Children, TreeNode } from "./tree-node.ts";
+
+/** @throws RefusedError v2_snapshot */
+export function readStore(saved: Uint8Array): StoreState {
+  try {
+    return new StoreReader(saved).read();
+  } catch (error) {
+    if (!(error instanceof RefusedError)) throw error;
+    throw refused(error.message, { cause: error });
+  }
+}
+
+function refused(what: string, options?: ErrorOptions): RefusedError {
+  return new RefusedError("v2_snapshot", `this is no saved v2 store: ${what}`, options);
+}
+
+/** A node whose end has not been read yet. */
+interface OpenNode {
+  readonly path: string;
+  readonly name: string;
+  created: number;
+  modified: number;
+  expiration: bigint | undefined;
+  value: string;
+  children: Children | undefined;
+  isAmongChildren: boolean;
+}
+
+class StoreReader {
+  readonly #json: JsonReader;
+
+  constructor(saved: Uint8Array) {
+    this.#json = new JsonReader(saved);
+  }
+
+  read(): StoreState {
+    const json = this.#json;
+    let root: TreeNode | undefined;
+    let index: number | undefined;
+    let history: SavedHistory | undefined;
+    let stats = emptyStats();
+    json.enterObject();
+    for (let key = json.key(); key !== undefined; key = json.key()) {
+      if (key === "Root") root = this.#tree();
+      else if (key === "CurrentIndex") index = json.safeInteger();
+      else if (key === "WatcherHub") history = this.#watcherHub();
+      else if (key === "Stats") stats = this.#stats();
+      else if (key === "CurrentVersion") this.#version();
+      else json.skip();
+    }
+    json.end();
+    if (root === undefined) throw refused("it has no Root");
+    if (root.children === undefined) throw refused("its Root is a file");
+    if (index === undefined) throw refused("it has no CurrentIndex");
+    return { root, index, history: history ?? new EventHistory().save(), stats };
+  }
+
+  #version(): void {
+    const version = this.#json.safeInteger();
+    if (version !== STORE_VERSION) throw refused(`its version is ${version}, and ${STORE_VERSION} is known`);
+  }
+
+  /** With a stack of its own: a path may have more parts than the engine has frames. */
+  #tree(): TreeNode {
+    const json = this.#json;
+    const open: OpenNode[] = [this.#open("/", "")];
+    for (;;) {
+      const node = open.at(-1);
+      if (node === undefined) throw refused("its tree has no end");
+      const key = json.key();
+      if (node.isAmongChildren) {
+        if (key === undefined) node.isAmongChildren = false;
+        else if (!json.skipNull())
+          open.push(this.#open(node.path === "/" ? `/${key}` : `${node.path}/${key}`, key));
+      } else if (key === undefined) {
+        open.pop();
+        const { path, name, value, children, created, modified, expiration } = node;
+        const isFile = children === undefined;
+        const done = new TreeNode(path, isFile ? value : "", children, created, modified, expiration);
+        const parent = open.at(-1);
+        if (parent === undefined) return done;
+        parent.children?.entries.set(name, done);
+      } else {
+        this.#nodeField(node, key);
+      }
+    }
+  }
+
+  #open(path: string, name: string): OpenNode {
+    this.#json.enterObject();
+    return {
+      path,
+      name,
+      created: 0,
+      modified: 0,
+      expiration: undefined,
+      value: "",
+      children: undefined,
+      isAmongChildren: false,
+    };
+  }
+
+  #nodeField(node: OpenNode, key: string): void {
+    const json = this.#json;
+    switch (key) {
+      case "CreatedIndex":
+        node.created = json.safeInteger();
+        return;
+      case "ModifiedIndex":
+        node.modified = json.safeInteger();
+        return;
+      case "ExpireTime":
+        node.expiration = this.#time();
+        return;
+      case "Value":
+        node.value = json.string();
+        return;
+      case "Children":
+        if (json.skipNull()) return;
+        json.enterObject();
+        node.children ??= new Children();
+        node.isAmongChildren = true;
+        return;
+      default:
+        // The path, too: it follows from where the node stands.
+        json.skip();
+    }
+  }
+
+  #time(): bigint | undefined {
+    const text = this.#json.string();
+    if (text === PERMANENT) return undefined;
+    const time = parseGoTime(text);
+    if (time === undefined) throw refused(`${JSON.stringify(text)} is no time`);
+    return time;
+  }
+
+  #watcherHub(): SavedHistory | undefined {
+    const json = this.#json;
+    let history: SavedHistory | undefined;
+    if (json.skipNull()) return undefined;
+    json.enterObject();
+    for (let key = json.key(); key !== undefined; key = json.key()) {
+      if (key === "EventHistory" && json.kind === "object") history = this.#history();
+      else json.skip();
+    }
+    return history;
+  }
+
+  #history(): SavedHistory {
+    const json = this.#json;
+    const queue = { events: [] as (Event | undefined)[], size: 0, front: 0, back: 0, capacity: 0 };
+    let startIndex = 0;
+    let lastIndex = 0;
+    json.enterObject();
+    for (let key = json.key(); key !== undefined; key = json.key()) {
+      if (key === "StartIndex") startIndex = json.safeInteger();
+      else if (key === "LastIndex") lastIndex = json.safeInteger();
+      else if (key === "Queue") this.#queue(queue);
+      else json.skip();
+    }
+    const { events, size, front, back, capacity } = queue;
+    const isOurs =
+      capacity === HISTORY_CAPACITY && events.length === capacity && (front + size) % capacity === back;
+    if (isOurs && size <= capacity) return { events, size, front, back, startIndex, lastIndex };
+    // Of another size, or shorter than it says: put together anew.
+    const again = new EventHistory();
+    for (let skip = 0; skip < Math.min(size, events.length); skip += 1) {
+      const event = events[(front + skip) % events.length];
+      if (event !== undefined) again.add(event);
+    }
+    return again.save();
+  }
+
+  #queue(queue: {
+    readonly events: (Event | undefined)[];
+    size: number;
+    front: number;
+    back: number;
+    capacity: number;
+  }): void {
+    const json = this.#json;
+    json.enterObject();
+    for (let key = json.key(); key !== undefined; key = json.key()) {
+      if (key === "Size") queue.size = json.safeInteger();
+      else if (key === "Front") queue.front = json.safeInteger();
+      else if (key === "Back") queue.back = json.safeInteger();
+      else if (key === "Capacity") queue.capacity = json.safeInteger();
+      else if (key === "Events" && !json.skipNull()) {
+        json.enterArray();
+        while (json.element()) queue.events.push(json.skipNull() ? undefined : this.#event());
+      } else if (key !== "Events") json.skip();
+    }
+  }
+
+  #event(): Event {
+    const json = this.#json;
+    let action: Action | undefined;
+    let node: NodeView | undefined;
+    let prevNode: NodeView | undefined;
+    let refresh = false;
+    json.enterObject();
+    for (let key = json.key(); key !== undefined; key = json.key()) {
+      if (key === "action") action = actionNamed(json.string());
+      else if (key === "node") node = this.#view();
+      else if (key === "prevNode") prevNode = json.skipNull() ? undefined : this.#view();
+      else if (key === "refresh") refresh = json.boolean();
+      else json.skip();
+    }
+    if (action === undefined || node === undefined) throw refused("an event has no action or no node");
+    return { action, node, prevNode, etcdIndex: node.modifiedIndex, refresh };
+  }
+
+  /** Events of the history list no nodes below theirs: nothing writes them. */
+  #view(): NodeView {
+    const json = this.#json;
+    let key = "";
+    let value: string | undefined;
+    let dir = false;
+    let expiration: bigint | undefined;
+    let ttl = 0;
+    let modifiedIndex = 0;
+    let createdIndex = 0;
+    json.enterObject();
+    for (let field = json.key(); field !== undefined; field = json.key()) {
+      if (field === "key") key = json.string();
+      else if (field === "value") value = json.string();
+      else if (field === "dir") dir = json.boolean();
+      else if (field === "expiration") expiration = this.#time();
+      else if (field === "ttl") ttl = json.safeInteger();
+      else if (field === "modifiedIndex") modifiedIndex = json.safeInteger();
+      else if (field === "createdIndex") createdIndex = json.safeInteger();
+      else json.skip();
+    }
+    return { key, value, dir, expiration, ttl, nodes: undefined, modifiedIndex, createdIndex };
+  }
+
+  #stats(): Stats {
+    const json = this.#json;
+    const stats = emptyStats();
+    if (json.skipNull()) return stats;
+    json.enterObject();
+    for (let key = json.key(); key !== undefined; key = json.key()) {
+      if (isStatName(key)) stats[key] = json.safeInteger();
+      else json.skip();
+    }
+    return stats;
+  }
+}
+
+function isStatName(name: string): name is StatName {
+  return (STAT_NAMES as readonly string[]).includes(name);
+}
+
+const ACTIONS: readonly string[] = [
+  "get",
+  "create",
+  "set",
+  "update",
+  "delete",
+  "compareAndSwap",
+  "compareAndDelete",
+  "expire",
+] satisfies readonly Action[];
+
+function actionNamed(name: string): Action {
+  if (!ACTIONS.includes(name)) throw refused(`${JSON.stringify(name)} is no action`);
+  return name as Action;
+}

@@ -1,0 +1,82 @@
+/**
+ * A watch that goes on where it was when its connection is lost. Source: etcd `client/v3/watch.go`.
+ */
+import { setTimeout as pause } from "node:timers/promises";
+import {
+  newWatchCreateRequest,
+  newWatchRequest,
+  newWatchResponse,
+  type WatchCreateRequest,
+  type WatchRequest,
+  type WatchResponse,
+} from "../../../wire/proto/gen/rpc.ts";
+import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
+import { decoded } from "../../../wire/proto/wire.ts";
+import { type Client, isLost } from "./client.ts";
+import type { Exchange } from "./grpc-call.ts";
+import * as rpc from "./rpc.ts";
+
+const RETRY_MS = 250;
+
+export interface WatchingOptions extends Partial<WatchCreateRequest> {
+  /** Rather an end than a member that knows nothing new. */
+  readonly needsLeader: boolean;
+}
+
+export class Watching {
+  readonly #client: Client;
+  readonly #request: Partial<WatchCreateRequest>;
+  readonly #metadata: Readonly<Record<string, string>>;
+  #stream: Exchange<WatchRequest, WatchResponse> | undefined;
+  #wantsProgress = false;
+
+  constructor(client: Client, { needsLeader, ...request }: WatchingOptions) {
+    this.#client = client;
+    this.#request = request;
+    this.#metadata = needsLeader ? { hasleader: "true" } : {};
+  }
+
+  /** Events, and signs of progress; the last one is cancelled, if the server has ended it. @throws RpcError */
+  async *responses(): AsyncGenerator<WatchResponse, void, void> {
+    let { startRevision = 0 } = this.#request;
+    for (;;) {
+      this.#stream = await this.#client.talk(rpc.watch, this.#metadata);
+      try {
+        const createRequest = newWatchCreateRequest({ ...this.#request, startRevision });
+        this.#stream.write(newWatchRequest({ createRequest }));
+        for await (const response of this.#stream) {
+          const { created, canceled, events, header } = response;
+          if (created && !canceled) {
+            if (startRevision === 0) startRevision = (header?.revision ?? 0) + 1;
+            if (this.#wantsProgress) this.requestProgress();
+            continue;
+          }
+          yield response;
+          if (canceled) return;
+          const last = decoded(events.at(-1)?.kv)?.modRevision ?? header?.revision ?? 0;
+          startRevision = Math.max(startRevision, last + 1);
+        }
+      } catch (error) {
+        if (!isLost(error)) throw error;
+        if (error instanceof RpcError && error.message === RPC_ERRORS.noLeader.message) {
+          yield newWatchResponse({ canceled: true, cancelReason: error.message });
+          return;
+        }
+      } finally {
+        this.#stream.cancel();
+      }
+      await pause(RETRY_MS);
+    }
+  }
+
+  requestProgress(): void {
+    this.#wantsProgress = this.#stream === undefined;
+    this.#stream?.write(newWatchRequest({ progressRequest: {} }));
+  }
+}
+
+/** Why the server has ended a watch, in the words of etcd's client. */
+export function cancelReasonOf({ compactRevision, cancelReason }: WatchResponse): string {
+  if (compactRevision !== 0) return RPC_ERRORS.compacted.message;
+  return cancelReason === "" ? RPC_ERRORS.futureRevision.message : cancelReason;
+}

@@ -1,0 +1,45 @@
+/** What has happened to a cluster between two looks at it, in sentences. Pure. */
+import { leaderAmong, type Seen, type Sight } from "./process-state.ts";
+
+/** @param founders Names of the voting members. */
+export function newsOf(
+  before: readonly Sight[],
+  now: readonly Sight[],
+  founders: ReadonlySet<string>,
+): readonly string[] {
+  const earlier = new Map(before.map(({ name, seen }) => [name, seen]));
+  return [
+    ...now.flatMap(({ name, seen }) => changeOf(earlier.get(name), seen).map((news) => `${name} ${news}`)),
+    ...electionOf(before, now, founders),
+  ];
+}
+
+function changeOf(before: Seen | undefined, { type, ...now }: Seen): readonly string[] {
+  if (before?.type === type) return [];
+  if (type === "ended" && "reason" in now)
+    return [`has ended: ${now.reason}`, ...now.lastWords.map((words) => `said: ${words}`)];
+  if (before === undefined) return [];
+  if (type === "paused") return ["is paused"];
+  if (type === "silent") return ["does not answer"];
+  if (before.type === "ended") return ["starts again"];
+  return before.type === "paused" || before.type === "silent" ? ["goes on"] : [];
+}
+
+function electionOf(
+  before: readonly Sight[],
+  now: readonly Sight[],
+  founders: ReadonlySet<string>,
+): readonly string[] {
+  const [old, leader] = [leaderAmong(before), leaderAmong(now)];
+  if (leader !== undefined) {
+    const isNew = leader.name !== old?.name || leader.term !== old.term;
+    return isNew ? [`${leader.name} leads in term ${leader.term}`] : [];
+  }
+  const quorum = Math.floor(founders.size / 2) + 1;
+  const alive = (sights: readonly Sight[]): number =>
+    sights.filter(({ name, seen }) => founders.has(name) && seen.type === "member").length;
+  if (old === undefined) return [];
+  return alive(now) >= quorum
+    ? ["nobody leads; the members elect"]
+    : [`nobody leads: ${alive(now)} of ${founders.size} members answer, and a quorum is ${quorum}`];
+}

@@ -1,0 +1,54 @@
+/** Asks a process of the cluster how it is, as any client could. */
+import { EnvironmentError } from "../../lib/errors.ts";
+import { type Answer, ask, type Question } from "../../wire/net/ask.ts";
+import type { Seen } from "./process-state.ts";
+
+const TIMEOUT_MS = 1000;
+
+/** `/v3/maintenance/status`; numbers of 64 bits are texts, and what is 0 may be left out. */
+interface Status {
+  readonly header?: { readonly member_id?: string; readonly raft_term?: string };
+  readonly leader?: string;
+  readonly raftIndex?: string;
+  readonly raftAppliedIndex?: string;
+}
+
+/** @returns undefined: no answer. */
+export async function lookAtMember(url: string): Promise<Seen | undefined> {
+  const path = "/v3/maintenance/status";
+  const answer = await answerOf(url, { method: "POST", path, body: new TextEncoder().encode("{}") });
+  if (answer === undefined) return undefined;
+  const {
+    header = {},
+    leader = "0",
+    raftIndex = "0",
+    raftAppliedIndex = "0",
+  } = JSON.parse(answer.body) as Status;
+  return {
+    type: "member",
+    id: header.member_id ?? "",
+    leader,
+    term: Number(header.raft_term ?? 0),
+    committed: Number(raftIndex),
+    applied: Number(raftAppliedIndex),
+  };
+}
+
+/** A proxy passes on what it is asked, so this is whether a member answers through it. */
+export async function lookAtProxy(url: string): Promise<Seen | undefined> {
+  return (await answerOf(url, { method: "GET", path: "/version" })) && { type: "proxy" };
+}
+
+export async function lookAtService(url: string): Promise<Seen | undefined> {
+  return (await answerOf(url, { method: "GET", path: "/health" })) && { type: "service" };
+}
+
+async function answerOf(url: string, question: Question): Promise<Answer | undefined> {
+  try {
+    const answer = await ask(url, question, { tls: undefined, timeoutMs: TIMEOUT_MS });
+    return answer.status === 200 ? answer : undefined;
+  } catch (failure) {
+    if (failure instanceof EnvironmentError) return undefined;
+    throw failure;
+  }
+}

@@ -1,0 +1,26 @@
+/** Places of clients: as many as each may have, and an IPv6 client is its /64. */
+import { expect, test } from "vitest";
+import { ClientPlaces, clientKey } from "../../src/lib/per-client-limit.ts";
+
+test("a client takes what it may have, and what it has left can be taken again", () => {
+  const places = new ClientPlaces(2);
+  const one = places.of("10.0.0.1");
+  expect([one.take(), one.take(), one.isFull, one.take()]).toEqual([true, true, true, false]);
+  expect(places.of("10.0.0.2").take()).toBe(true);
+  // Whoever asks for the same client shares its places.
+  places.of("::ffff:10.0.0.1").leave();
+  expect([one.isFull, one.take(), one.take()]).toEqual([false, true, false]);
+});
+
+test("0 is no limit", () => {
+  const client = new ClientPlaces(0).of("10.0.0.1");
+  expect(Array.from({ length: 100 }, () => client.take())).not.toContain(false);
+});
+
+test("an IPv4 client is its address, an IPv6 one its /64", () => {
+  expect(clientKey("10.0.0.1")).toBe("10.0.0.1");
+  expect(clientKey("::ffff:10.0.0.1")).toBe("10.0.0.1");
+  expect(clientKey("2001:db8::1")).toBe(clientKey("2001:db8:0:0:ffff::2"));
+  expect(clientKey("2001:db8::1")).not.toBe(clientKey("2001:db8:0:1::1"));
+  expect(clientKey("")).toBe("");
+});

@@ -1,0 +1,267 @@
+/** A node's TLS by its flags, as a server and as a client, over real connections. */
+import { once } from "node:events";
+import { existsSync, readFileSync, renameSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
+import { join } from "node:path";
+import { connect, type TLSSocket } from "node:tls";
+import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { createLogger } from "../../../src/lib/logger.ts";
+import { openTlsSide, type SideOptions } from "../../../src/node/member/node-tls.ts";
+import { createTlsEnd } from "../../../src/wire/net/tls-handshake.ts";
+import type { ServerTls, TlsSide } from "../../../src/wire/pki/tls.ts";
+import { tlsErrorText } from "../../../src/wire/pki/tls-error.ts";
+import { HAS_OPENSSL, type Issued, makeAuthority, type TestAuthority } from "../../support/certificates.ts";
+import { nodeConfig } from "../../support/node-config.ts";
+
+let lines: string[] = [];
+beforeEach(() => {
+  lines = [];
+});
+
+async function open(
+  which: "client" | "peer",
+  flags: readonly string[],
+  options?: SideOptions,
+): Promise<TlsSide> {
+  const logger = createLogger("info", (line) => lines.push(line));
+  return openTlsSide(which, nodeConfig(...flags), logger, options);
+}
+
+/** The flags of a peer side with this certificate. */
+const peer = ({ certFile, keyFile }: Issued, ...more: string[]): string[] => [
+  `--peer-cert-file=${certFile}`,
+  `--peer-key-file=${keyFile}`,
+  ...more,
+];
+const trusting = ({ caFile }: TestAuthority): string => `--peer-trusted-ca-file=${caFile}`;
+
+/** What a server says to those that it lets in. */
+const HELLO = "let in";
+
+/** A server with this TLS. */
+async function serve(tls: ServerTls): Promise<{ readonly port: number; readonly refused: Promise<string> }> {
+  const rejection = Promise.withResolvers<string>();
+  const server = createServer(
+    createTlsEnd({
+      tls,
+      protocols: ["http/1.1"],
+      handshakeMs: 10_000,
+      onRejected: ({ error }) => rejection.resolve(String(error)),
+      onSecure: (socket) => {
+        socket.on("error", () => undefined);
+        socket.end(HELLO);
+      },
+    }),
+  );
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  onTestFinished(() => {
+    server.close();
+  });
+  return { port: (server.address() as AddressInfo).port, refused: rejection.promise };
+}
+
+/** What a client of this side hears from the server, or why it did not come to that. */
+async function hear(side: TlsSide, port: number, host = "127.0.0.1"): Promise<string> {
+  const options = side.client.options();
+  return new Promise((resolve) => {
+    const socket: TLSSocket = connect({ ...options, port, host });
+    let text = "";
+    socket.on("data", (chunk: Buffer) => {
+      text += chunk.toString();
+    });
+    socket.on("error", (error) => resolve(tlsErrorText(error)));
+    socket.on("close", () => resolve(text));
+  });
+}
+
+function mustServe({ server }: TlsSide): ServerTls {
+  if (server === undefined) throw new Error("no certificate");
+  return server;
+}
+
+describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
+  test("members of one authority hear each other, and nobody else", async () => {
+    const [ours, theirs] = [makeAuthority(), makeAuthority()];
+    const one = await open("peer", peer(ours.issue("one"), trusting(ours)));
+    const { port } = await serve(mustServe(one));
+    expect(await hear(await open("peer", peer(ours.issue("two"), trusting(ours))), port)).toBe(HELLO);
+    const three = theirs.issue("three");
+    const stranger = await open("peer", peer(three, trusting(ours)));
+    expect(await hear(stranger, port)).toBe("remote error: tls: unknown certificate authority");
+    const [cert, key] = [three.certFile, three.keyFile].map((file) => readFileSync(file));
+    for (const ciphers of [
+      "TLS_AES_128_GCM_SHA256",
+      "TLS_AES_256_GCM_SHA384",
+      "TLS_CHACHA20_POLY1305_SHA256",
+    ]) {
+      const socket = connect({ port, host: "127.0.0.1", cert, key, ciphers, rejectUnauthorized: false });
+      const [error] = (await once(socket.resume(), "error")) as [Error];
+      expect(tlsErrorText(error)).toBe("remote error: tls: unknown certificate authority");
+    }
+    const fooled = await open("peer", peer(ours.issue("four"), trusting(theirs)));
+    expect(await hear(fooled, port)).toBe("x509: certificate signed by unknown authority");
+  });
+
+  test("a trusted authority alone makes certificates a must, and etcd's alert says so", async () => {
+    const authority = makeAuthority();
+    const one = await open("peer", peer(authority.issue("one"), trusting(authority)));
+    const { port, refused } = await serve(mustServe(one));
+    const bare = await open("peer", [trusting(authority)]);
+    expect(bare.server).toBeUndefined();
+    expect(await hear(bare, port)).toBe("remote error: tls: certificate required");
+    expect(await refused).toBe("tls: client didn't provide a certificate");
+  });
+
+  test("without an authority nobody has to show anything", async () => {
+    const authority = makeAuthority();
+    const one = await open("peer", peer(authority.issue("one")));
+    const { port } = await serve(mustServe(one));
+    expect(await hear(await open("peer", [trusting(authority)]), port)).toBe(HELLO);
+  });
+
+  test("without an authority a client trusts whom the machine trusts, or nobody who asks", async () => {
+    const authority = makeAuthority();
+    const one = await open("peer", peer(authority.issue("one"), "--peer-client-cert-auth"));
+    const { port, refused } = await serve(mustServe(one));
+    expect(await hear(await open("peer", []), port)).toBe("x509: certificate signed by unknown authority");
+    expect(await hear(await open("peer", [], { skipVerification: true }), port)).toContain(
+      "certificate required",
+    );
+    expect(await refused).not.toBe("");
+  });
+
+  test("as a client it shows the client's pair", async () => {
+    const authority = makeAuthority();
+    const strict = peer(authority.issue("one"), trusting(authority), "--peer-cert-allowed-cn=client");
+    const { port, refused } = await serve(mustServe(await open("peer", strict)));
+    const client = authority.issue("client");
+    const pair = [`--peer-client-cert-file=${client.certFile}`, `--peer-client-key-file=${client.keyFile}`];
+    const flags = peer(authority.issue("server"), trusting(authority), ...pair);
+    expect(await hear(await open("peer", flags), port)).toBe(HELLO);
+    const without = peer(authority.issue("server"), trusting(authority));
+    expect(await hear(await open("peer", without), port)).toBe("remote error: tls: bad certificate");
+    expect(await refused).toBe("client certificate authentication failed");
+  });
+
+  test("allowed names hold for who is connected to, as well", async () => {
+    const authority = makeAuthority();
+    const { port } = await serve(
+      mustServe(
+        await open("peer", peer(authority.issue("one", 1, "IP:127.0.0.1,DNS:a.test"), trusting(authority))),
+      ),
+    );
+    const allowing = async (flag: string): Promise<string> =>
+      hear(await open("peer", peer(authority.issue("two"), trusting(authority), flag)), port);
+    expect(await allowing("--peer-cert-allowed-cn=x,one")).toBe(HELLO);
+    expect(await allowing("--peer-cert-allowed-cn=x")).toBe("client certificate authentication failed");
+    expect(await allowing("--peer-cert-allowed-hostname=b.test,a.test")).toBe(HELLO);
+    expect(await allowing("--peer-cert-allowed-hostname=b.test")).toBe(
+      "client certificate authentication failed",
+    );
+  });
+
+  test("a server has to be who it was called", async () => {
+    const authority = makeAuthority();
+    const elsewhere = authority.issue("localhost", 1, "DNS:elsewhere.test");
+    const { port } = await serve(mustServe(await open("peer", peer(elsewhere))));
+    expect(await hear(await open("peer", [trusting(authority)]), port, "localhost")).toBe(
+      "x509: certificate is valid for elsewhere.test, not localhost",
+    );
+  });
+
+  test("members have to come from where their certificate is for, unless told otherwise; clients need not", async () => {
+    const authority = makeAuthority();
+    const flags = peer(authority.issue("one"), trusting(authority));
+    const away = await open("peer", peer(authority.issue("away", 1, "IP:10.9.9.9"), trusting(authority)));
+    const strict = await serve(mustServe(await open("peer", flags)));
+    expect(await hear(away, strict.port)).toBe("");
+    expect(await strict.refused).toBe("x509: certificate is valid for 10.9.9.9, not 127.0.0.1");
+    const lax = await open("peer", [...flags, "--experimental-peer-skip-client-san-verification"]);
+    expect(await hear(away, (await serve(mustServe(lax))).port)).toBe(HELLO);
+    const clients = await open(
+      "client",
+      flags.map((flag) => flag.replace("--peer-", "--")),
+    );
+    expect(await hear(away, (await serve(mustServe(clients))).port)).toBe(HELLO);
+  });
+
+  test("a revoked certificate is refused from when the list says so", async () => {
+    const authority = makeAuthority();
+    const two = authority.issue("two");
+    const { pem } = authority.revoke();
+    const flags = peer(authority.issue("one"), trusting(authority), `--peer-crl-file=${pem}`);
+    const { port, refused } = await serve(mustServe(await open("peer", flags)));
+    const side = await open("peer", peer(two, trusting(authority)));
+    expect(await hear(side, port)).toBe(HELLO);
+    authority.revoke(two);
+    expect(await hear(side, port)).toBe("");
+    expect(await refused).toMatch(/^transport: certificate serial [0-9a-f]+ revoked$/);
+  });
+
+  test("a client shows its renewed certificate on its next connection", async () => {
+    const authority = makeAuthority();
+    const strict = peer(authority.issue("one"), trusting(authority), "--peer-cert-allowed-cn=new");
+    const { port } = await serve(mustServe(await open("peer", strict)));
+    const [before, after] = [authority.issue("old"), authority.issue("new")];
+    const side = await open("peer", peer(before, trusting(authority)));
+    expect(await hear(side, port)).toBe("remote error: tls: bad certificate");
+    renameSync(after.keyFile, before.keyFile);
+    renameSync(after.certFile, before.certFile);
+    expect(await hear(side, port)).toBe(HELLO);
+    expect(lines.join("")).toContain("certificate files changed");
+  });
+
+  test("--tls-min-version and --cipher-suites hold for both sides", async () => {
+    const authority = makeAuthority();
+    const one = peer(authority.issue("one"), trusting(authority));
+    const newest = await serve(mustServe(await open("peer", [...one, "--tls-min-version=TLS1.3"])));
+    const old = await open("peer", [...one, "--tls-max-version=TLS1.2"]);
+    expect(await hear(old, newest.port)).toBe("remote error: tls: protocol version not supported");
+    const cipher = (name: string): string[] => [...one, `--cipher-suites=TLS_ECDHE_ECDSA_WITH_${name}`];
+    const narrow = await serve(mustServe(await open("peer", cipher("AES_128_GCM_SHA256"))));
+    expect(await hear(old, narrow.port)).toBe(HELLO);
+    const other = await open("peer", [...cipher("AES_256_GCM_SHA384"), "--tls-max-version=TLS1.2"]);
+    expect(await hear(other, narrow.port)).toBe("remote error: tls: handshake failure");
+  });
+
+  test("what does not go together is refused", async () => {
+    const authority = makeAuthority();
+    const one = authority.issue("one");
+    const refuses = async (flags: readonly string[], text: string | RegExp): Promise<void> =>
+      expect(open("peer", flags)).rejects.toThrow(text);
+    await refuses(
+      [`--peer-cert-file=${one.certFile}`],
+      `KeyFile and CertFile must both be present[key: , cert: ${one.certFile}]: the key of the peer side is missing`,
+    );
+    await refuses(
+      peer(one, `--peer-client-key-file=${one.keyFile}`),
+      `ClientKeyFile and ClientCertFile must both be present or both absent[key: ${one.keyFile}, cert: ]`,
+    );
+    await refuses(
+      peer(one, "--peer-cert-allowed-cn=a,b", "--peer-cert-allowed-hostname=c"),
+      'AllowedCNs and AllowedHostnames are mutually exclusive (cns=["a" "b"], hostnames=["c"])',
+    );
+    await refuses(peer(one, `--peer-trusted-ca-file=${one.keyFile}`), /one\.key: it holds no certificate/);
+    await refuses(peer(one, trusting(authority), "--peer-crl-file=/nowhere"), "/nowhere");
+  });
+
+  test("certificates that are given win over automatic ones", async () => {
+    const authority = makeAuthority();
+    const dataDir = `--data-dir=${authority.folder}`;
+    const side = await open("peer", peer(authority.issue("one"), "--peer-auto-tls", dataDir));
+    expect(mustServe(side).clientCertAuth).toBe(false);
+    expect(lines.join("")).toContain("ignoring peer auto TLS since certs given");
+    expect(existsSync(join(authority.folder, "fixtures"))).toBe(false);
+  });
+
+  test("automatic certificates: everybody is let in, and nobody is checked", async () => {
+    const { folder, caFile } = makeAuthority();
+    const flags = ["--peer-auto-tls", `--data-dir=${folder}`, "--listen-peer-urls=https://127.0.0.1:1"];
+    const side = await open("peer", [...flags, `--peer-trusted-ca-file=${caFile}`]);
+    expect(existsSync(join(folder, "fixtures", "peer", "key.pem"))).toBe(true);
+    expect(lines.join("")).toContain("peer auto TLS asks nobody for a certificate");
+    const { port } = await serve(mustServe(side));
+    expect(await hear(side, port)).toBe(HELLO);
+    expect(await hear(await open("peer", []), port)).toBe("x509: certificate signed by unknown authority");
+  });
+});

@@ -1,0 +1,38 @@
+import { expect, test } from "vitest";
+import { MembersWithoutV2 } from "../../../src/node/member/v2-support.ts";
+import { parseMembers } from "../../../src/node/membership/member-json.ts";
+
+test("nothing of the v2 API is proposed while a member runs etcd 3.6 or later", async () => {
+  const others = parseMembers('[{"id":10,"peerURLs":[]},{"id":11,"peerURLs":[]}]') ?? [];
+  const looks: (string | undefined)[][] = [
+    ["3.4.23", "3.5.16"],
+    ["3.4.23", "3.6.14"],
+    ["3.4.23", undefined],
+    ["3.4.23", "3.5.16"],
+  ];
+  let now = 0;
+  const members = new MembersWithoutV2({
+    others: () => others,
+    askVersions: (asked) => {
+      const versions = looks.shift() ?? [];
+      return Promise.resolve(new Map(asked.map(({ id }, at) => [id, versions[at]])));
+    },
+    now: () => now,
+  });
+  const isRefused = async (): Promise<string> => {
+    try {
+      await members.check();
+      return "no";
+    } catch (error) {
+      return String(error);
+    }
+  };
+  // The first waits for an answer; later ones take what is known, and have it looked up anew after a while.
+  expect(await isRefused()).toBe("no");
+  const answers = [];
+  for (now = 2_500; now <= 20_000; now += 2_500) answers.push(await isRefused());
+  const refusal = expect.stringMatching(
+    /^ApiError: member b runs etcd 3\.6\.14, .* without --enable-v2$/,
+  ) as string;
+  expect(answers).toEqual(["no", "no", refusal, refusal, refusal, refusal, "no", "no"]);
+});

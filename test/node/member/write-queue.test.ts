@@ -1,0 +1,190 @@
+/** In which order things reach the disk, on a log and a folder that finish when they are told to. */
+import { describe, expect, test } from "vitest";
+import { Disk } from "../../../src/node/member/write-queue.ts";
+import { EMPTY_CONF_STATE } from "../../../src/node/raft/conf.ts";
+import { NO_BYTES, type Snapshot } from "../../../src/node/raft/message.ts";
+import type { DiskOrder } from "../../../src/node/replica/effects.ts";
+import type { V3Machine } from "../../../src/node/state/v3-machine.ts";
+import { openV3 } from "../../support/v3-state.ts";
+
+const snapshotAt = (index: number): Snapshot => ({
+  index,
+  term: 1,
+  confState: EMPTY_CONF_STATE,
+  data: NO_BYTES,
+});
+
+const order = (commit: number, extra: Partial<DiskOrder> = {}): DiskOrder => ({
+  snapshot: undefined,
+  entries: [],
+  hardState: { term: 1, vote: 0n, commit },
+  mustSync: true,
+  responses: [],
+  ...extra,
+});
+
+/** A step that was begun, and waits to be finished. */
+interface Step {
+  readonly name: string;
+  readonly finish: () => void;
+  readonly fail: (error: Error) => void;
+}
+
+class Bench {
+  readonly steps: Step[] = [];
+  readonly log: string[] = [];
+  readonly disk: Disk;
+  readonly received = openV3();
+
+  constructor() {
+    const wal = {
+      append: ([write]: readonly Pick<DiskOrder, "hardState">[], mustSync: boolean) =>
+        this.#step(`append ${write?.hardState?.commit}${mustSync ? " sync" : ""}`),
+      mark: ({ index }: { readonly index: number }) => this.#step(`mark ${index}`),
+      release: (index: number) => void this.log.push(`release ${index}`),
+      purge: () => Promise.resolve(),
+      close: () => Promise.resolve(void this.log.push("close")),
+    };
+    const folder = {
+      save: ({ index }: Snapshot) => this.#step(`save ${index}`),
+      named: (index: number) => void this.log.push(`named ${index}`),
+      purge: () => Promise.resolve(),
+    };
+    const installDatabase = async (index: number): Promise<V3Machine> => {
+      await this.#step(`installDatabase ${index}`);
+      return this.received;
+    };
+    this.disk = new Disk(wal, folder, installDatabase, {
+      written: ({ hardState }, v3) => {
+        this.log.push(`written ${hardState?.commit}${v3 === this.received ? " with its database" : ""}`);
+      },
+      saved: ({ index }) => void this.log.push(`saved ${index}`),
+      failed: (error) => void this.log.push(`failed ${String(error)}`),
+    });
+  }
+
+  get names(): string[] {
+    return this.steps.map(({ name }) => name);
+  }
+
+  /** Finishes the oldest step, and lets what follows from it happen. */
+  async finish(error?: Error): Promise<void> {
+    const step = this.steps.shift();
+    if (step === undefined) throw new Error("nothing is under way");
+    if (error === undefined) step.finish();
+    else step.fail(error);
+    await new Promise(setImmediate);
+  }
+
+  async #step(name: string): Promise<void> {
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    this.steps.push({ name, finish: resolve, fail: reject });
+    await promise;
+    this.log.push(name);
+  }
+}
+
+describe("orders", () => {
+  test("go to the log as they come; those that must be durable are reported", async () => {
+    const bench = new Bench();
+    bench.disk.write(order(1));
+    bench.disk.write(order(2, { mustSync: false }));
+    bench.disk.write(order(3));
+    expect(bench.names).toEqual(["append 1 sync", "append 2", "append 3 sync"]);
+    for (const _ of [1, 2, 3]) await bench.finish();
+    expect(bench.log).toEqual(["append 1 sync", "written 1", "append 2", "append 3 sync", "written 3"]);
+  });
+
+  test("a received snapshot is file, mark and hard state, then its database; what comes after waits", async () => {
+    const bench = new Bench();
+    bench.disk.write(order(1));
+    bench.disk.write(order(9, { snapshot: snapshotAt(9) }));
+    bench.disk.write(order(10));
+    bench.disk.write(order(20, { snapshot: snapshotAt(20) }));
+    bench.disk.write(order(21));
+    while (bench.steps.length > 0) await bench.finish();
+    expect(bench.log).toEqual([
+      "append 1 sync",
+      "written 1",
+      "save 9",
+      "mark 9",
+      "append 9 sync",
+      "release 9",
+      "installDatabase 9",
+      "named 9",
+      "written 9 with its database",
+      "append 10 sync",
+      "written 10",
+      "save 20",
+      "mark 20",
+      "append 20 sync",
+      "release 20",
+      "installDatabase 20",
+      "named 20",
+      "written 20 with its database",
+      "append 21 sync",
+      "written 21",
+    ]);
+  });
+});
+
+describe("a snapshot made here", () => {
+  test("waits for the database, and has its file before its mark; writes go on meanwhile", async () => {
+    const bench = new Bench();
+    const durable = Promise.withResolvers<void>();
+    bench.disk.saveSnapshot(snapshotAt(5), durable.promise);
+    bench.disk.write(order(6));
+    await bench.finish();
+    expect(bench.steps).toEqual([]);
+    durable.resolve();
+    await new Promise(setImmediate);
+    expect(bench.names).toEqual(["save 5"]);
+    while (bench.steps.length > 0) await bench.finish();
+    expect(bench.log.filter((line) => !line.includes("6"))).toEqual([
+      "save 5",
+      "mark 5",
+      "named 5",
+      "saved 5",
+    ]);
+  });
+
+  test("is not kept where the database cannot be made durable", async () => {
+    const bench = new Bench();
+    bench.disk.saveSnapshot(snapshotAt(5), Promise.reject(new Error("disk full")));
+    await new Promise(setImmediate);
+    expect(bench.log).toEqual(["failed Error: disk full"]);
+    expect(bench.steps).toEqual([]);
+  });
+});
+
+describe("a failure", () => {
+  test("is told once, and nothing is reported after it", async () => {
+    const bench = new Bench();
+    bench.disk.write(order(1));
+    bench.disk.write(order(2));
+    bench.disk.saveSnapshot(snapshotAt(1), Promise.resolve());
+    await new Promise(setImmediate);
+    await bench.finish(new Error("disk full"));
+    await bench.finish();
+    while (bench.steps.length > 0) await bench.finish();
+    expect(bench.log).toEqual(["failed Error: disk full", "append 2 sync", "save 1", "mark 1", "named 1"]);
+  });
+
+  test("while a received snapshot is stored leaves what waits behind it", async () => {
+    const bench = new Bench();
+    bench.disk.write(order(9, { snapshot: snapshotAt(9) }));
+    bench.disk.write(order(10));
+    await bench.finish(new Error("disk full"));
+    expect(bench.log).toEqual(["failed Error: disk full"]);
+    expect(bench.steps).toEqual([]);
+  });
+});
+
+test("closing waits for what is under way", async () => {
+  const bench = new Bench();
+  bench.disk.write(order(1));
+  const closing = bench.disk.close();
+  await bench.finish();
+  await closing;
+  expect(bench.log).toEqual(["append 1 sync", "written 1", "close"]);
+});

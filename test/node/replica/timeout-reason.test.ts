@@ -1,0 +1,50 @@
+/** etcd `server/etcdserver/server.go`, parseProposeCtxErr: which words a time-out has. */
+import { expect, test } from "vitest";
+import type { Member } from "../../../src/node/membership/member.ts";
+import { type TimeOutCircumstances, timedOut } from "../../../src/node/replica/timeout-reason.ts";
+
+const member = (id: bigint): Member => ({ id, peerUrls: [], isLearner: false, name: "", clientUrls: [] });
+const STARTED = 10_000;
+
+interface Row {
+  readonly what: string;
+  readonly leader: bigint;
+  readonly electedAt?: number;
+  /** By id: since when it is connected. */
+  readonly since?: Readonly<Record<string, number>>;
+  readonly size?: number;
+  readonly says: string;
+}
+
+const LOST = ", possibly due to connection lost";
+const LEADER = ", possibly due to previous leader failure";
+
+const ROWS: readonly Row[] = [
+  { what: "there is no leader", leader: 0n, says: "" },
+  { what: "this member was elected soon after", leader: 1n, electedAt: 11_500, says: LEADER },
+  { what: "and leads no longer", leader: 0n, electedAt: 11_500, says: LEADER },
+  { what: "this member was elected long after", leader: 1n, electedAt: 12_001, since: { 2: 1 }, says: "" },
+  { what: "another one was elected", leader: 2n, since: { 2: 1 }, says: "" },
+  { what: "the leader cannot be reached", leader: 2n, says: LOST },
+  { what: "the leader was connected anew", leader: 2n, since: { 2: 10_001 }, says: LOST },
+  { what: "this leader has its quorum", leader: 1n, electedAt: 1, since: { 3: 1 }, says: "" },
+  { what: "this leader has none", leader: 1n, electedAt: 1, says: LOST },
+  { what: "this leader has half of four", leader: 1n, electedAt: 1, since: { 2: 1 }, size: 4, says: LOST },
+  { what: "this leader is alone", leader: 1n, electedAt: 1, size: 1, says: "" },
+];
+
+test.each(ROWS)("$what", ({ leader, electedAt, since = {}, size = 3, says }) => {
+  const circumstances: TimeOutCircumstances = {
+    memberId: 1n,
+    leader,
+    electedAt,
+    electionMs: 1_000,
+    members: Array.from({ length: size }, (_, at) => member(BigInt(at + 1))),
+    connections: { activeSince: (id) => since[String(id)], snapshotsInFlight: 0 },
+  };
+  expect(timedOut(STARTED, circumstances)).toEqual({
+    type: "failed",
+    reason: "timeout",
+    message: `etcdserver: request timed out${says}`,
+  });
+});
