@@ -24,7 +24,7 @@ import type { Command } from "./run.ts";
 import { tellStartFailure } from "./start-failure.ts";
 import { stopSignal } from "./stop-signal.ts";
 import { surviveExceptions } from "./survive-exceptions.ts";
-import { initDaemon } from "./systemd-notify.ts";
+import { systemdNotifier } from "./systemd-notify.ts";
 
 /** What a proxy has in flight when it is told to stop has this long to end. */
 const PROXY_DEADLINE_MS = 5000;
@@ -110,7 +110,7 @@ async function runNode(config: NodeConfig, log: NodeLog): Promise<number> {
     tellStartFailure(error, config, logger);
     return 1;
   }
-  const systemd = initDaemon(process.env, logger.named("etcdmain/main.go"));
+  const systemd = systemdNotifier(process.env, logger.named("etcdmain/main.go"));
   await systemd.tell("READY=1");
   flushCompileCache();
 

@@ -23,15 +23,15 @@ import type { Store } from "../discovery/store.ts";
 import { openBackupDoor } from "../discovery/stores/backup-socket.ts";
 import { openSqliteStore } from "../discovery/stores/sqlite.ts";
 import { createV3Face } from "../discovery/v3/service.ts";
+import { joinHostPort } from "../lib/host-port.ts";
 import { createLogger, type Logger } from "../lib/logger.ts";
 import { DISCOVERY_LIMITS, SlowClientBudget } from "../lib/slow-client-budget.ts";
 import { VERSION } from "../lib/version.ts";
-import { hostText } from "../wire/net/host-text.ts";
 import { openServerTls } from "../wire/pki/server-tls.ts";
 import type { ServerTls } from "../wire/pki/tls.ts";
 import type { Command } from "./run.ts";
 import { stopSignal } from "./stop-signal.ts";
-import { initDaemon } from "./systemd-notify.ts";
+import { systemdNotifier } from "./systemd-notify.ts";
 
 /** What is in flight when the service is told to stop has this long to end. */
 const SHUTDOWN_DEADLINE_MS = 10_000;
@@ -62,7 +62,7 @@ export const serve: Command = {
       process.exit(1);
     });
     const serving = await startServing(options, logger);
-    const systemd = initDaemon(process.env, logger);
+    const systemd = systemdNotifier(process.env, logger);
     await systemd.tell("READY=1");
     const signal = await stopping;
     logger.info("stopping: answering what is in flight", { signal, "deadline-ms": SHUTDOWN_DEADLINE_MS });
@@ -103,7 +103,7 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
     const http = await openHttp(options, discovery, tls, dns, budget, logger);
     opened.push(() => http.close(SHUTDOWN_DEADLINE_MS));
 
-    const dnsAddresses = (dns?.addresses ?? []).map(({ host, port }) => `${hostText(host)}:${port}`);
+    const dnsAddresses = (dns?.addresses ?? []).map(({ host, port }) => joinHostPort(host, port));
     logger.info("ready to serve discovery requests", {
       version: VERSION,
       "listen-http": http.addresses,
@@ -188,7 +188,7 @@ async function openHttp(
       urls: createPublicUrls(
         options.publicUrl,
         clients,
-        `${first?.scheme ?? "http"}://${hostText(first?.host ?? "127.0.0.1")}:${first?.port ?? 0}`,
+        `${first?.scheme ?? "http"}://${joinHostPort(first?.host ?? "127.0.0.1", first?.port ?? 0)}`,
       ),
       limiter,
       polls,

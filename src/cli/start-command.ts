@@ -7,7 +7,7 @@ import { endBySignal } from "./end-by-signal.ts";
 import type { Command } from "./run.ts";
 import { stopSignal } from "./stop-signal.ts";
 import { surviveExceptions } from "./survive-exceptions.ts";
-import { initDaemon } from "./systemd-notify.ts";
+import { systemdNotifier } from "./systemd-notify.ts";
 
 export interface Started {
   readonly logger: Logger;
@@ -65,7 +65,7 @@ function firstWord(argv: readonly string[]): number {
 async function untilSignal(started: Started): Promise<never> {
   const { logger } = started;
   surviveExceptions(logger);
-  const systemd = initDaemon(process.env, logger.named("etcdmain/main.go"));
+  const systemd = systemdNotifier(process.env, logger.named("etcdmain/main.go"));
   await systemd.tell("READY=1");
   const signal = await stopSignal(endBySignal);
   const name = signal === "SIGTERM" ? "terminated" : "interrupt";

@@ -11,7 +11,7 @@ const TIMEOUT_MS = 5000;
 /** Of the time in which systemd wants to hear of us: one sign of life may be lost, or late. */
 const PINGS_PER_WATCHDOG = 3;
 
-export interface InitDaemon {
+export interface SystemdNotifier {
   /**
    * Resolves when it was told, or could not be; then the log says why. Never rejects. From `READY=1` on, signs of life
    * follow where the unit has `WatchdogSec=`: they end when the event loop stands still, and systemd ends the process.
@@ -22,7 +22,11 @@ export interface InitDaemon {
 type Environment = Readonly<Record<string, string | undefined>>;
 
 /** @param environment Without `NOTIFY_SOCKET` nobody wants to know. */
-export function initDaemon(environment: Environment, logger: Logger, program = "systemd-notify"): InitDaemon {
+export function systemdNotifier(
+  environment: Environment,
+  logger: Logger,
+  program = "systemd-notify",
+): SystemdNotifier {
   if ((environment["NOTIFY_SOCKET"] ?? "") === "") return { tell: () => Promise.resolve() };
 
   /** @returns why it could not be told. */

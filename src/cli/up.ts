@@ -5,6 +5,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { UsageError } from "../lib/errors.ts";
 import { boolean, describeFlags, integer, parseFlags, refuseArguments, text } from "../lib/flags/flags.ts";
 import { PACKAGE_FOLDER } from "../lib/package-folder.ts";
+import { plural } from "../lib/plural.ts";
 import { newsOf } from "../tools/up/changes.ts";
 import { giveOrder, ORDERS, refuseSecond, takeOrders } from "../tools/up/control-socket.ts";
 import { ClusterFolder } from "../tools/up/folder.ts";
@@ -165,7 +166,7 @@ function tellPlan(
 ): void {
   const ports = members.map(({ clientPort }) => clientPort).join(", ");
   screen.note(
-    `${size} ${size === 1 ? "member" : "members"}${members.length > size ? ` and ${members.length - size} more` : ""} ` +
+    `${plural(size, "member")}${members.length > size ? ` and ${members.length - size} more` : ""} ` +
       `for clients on ${ports}; discovery on ${servicePort}, its DNS on ${dnsPort}; data and logs in ${path}`,
   );
 }

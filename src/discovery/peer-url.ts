@@ -3,6 +3,7 @@
  * `unix`, `unixs` and a query; no other machine could use those, so they are refused here.
  */
 import ipaddr from "ipaddr.js";
+import { joinHostPort } from "../lib/host-port.ts";
 import type { Scheme } from "./cluster.ts";
 import { refuse } from "./refusal.ts";
 
@@ -78,7 +79,7 @@ export function canonicalUrl(url: PeerUrl): string {
 
 /** `host:port` in its one spelling. */
 export function authorityOf(url: PeerUrl): string {
-  return url.host.includes(":") ? `[${url.host}]:${url.port}` : `${url.host}:${url.port}`;
+  return joinHostPort(url.host, url.port);
 }
 
 /** True where only the machine itself can connect: no machine reaches another one's loopback. */

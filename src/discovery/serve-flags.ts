@@ -15,6 +15,7 @@ import {
   refuseArguments,
   text,
 } from "../lib/flags/flags.ts";
+import { joinHostPort } from "../lib/host-port.ts";
 import { decodeZone } from "../lib/ipv6-zone.ts";
 import { LOG_LEVELS, type LogLevel } from "../lib/logger.ts";
 import { parseNetwork } from "../lib/networks.ts";
@@ -298,7 +299,7 @@ function refuseRepeated(flag: string, addresses: readonly HostPort[]): void {
     // Port 0 is another free port each time.
     if (port === 0) continue;
     const canonical = isIP(host) === 0 ? host.toLowerCase() : ipaddr.parse(host).toString();
-    const address = `${isIP(host) === 6 ? `[${canonical}]` : canonical}:${port}`;
+    const address = joinHostPort(canonical, port);
     if (seen.has(address)) throw new UsageError(`${flag} has ${address} twice; give it once`);
     seen.add(address);
   }

@@ -48,3 +48,13 @@ export class EnvironmentError extends QuorateError {
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
+
+/** Returns the `code` of a caught value, such as `ENOENT`, or "" if it has no textual code. */
+export function codeOf(error: unknown): string {
+  return error instanceof Error && "code" in error && typeof error.code === "string" ? error.code : "";
+}
+
+/** Wraps a caught value in an Error, unless it is one. */
+export function toError(error: unknown): Error {
+  return error instanceof Error ? error : new Error(String(error));
+}

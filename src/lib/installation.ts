@@ -4,7 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { EnvironmentError } from "./errors.ts";
+import { codeOf, EnvironmentError } from "./errors.ts";
 import { PACKAGE_FOLDER } from "./package-folder.ts";
 
 export class InstallationChangedError extends EnvironmentError {
@@ -24,7 +24,7 @@ export function pinFile(file: string | URL): () => void {
     try {
       if (readFileSync(file).equals(content)) return;
     } catch (cause) {
-      if ((cause as NodeJS.ErrnoException).code === "ENOENT") throw new InstallationChangedError({ cause });
+      if (codeOf(cause) === "ENOENT") throw new InstallationChangedError({ cause });
       throw cause;
     }
     throw new InstallationChangedError();

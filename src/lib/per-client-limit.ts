@@ -5,24 +5,24 @@
 import ipaddr from "ipaddr.js";
 
 /** Of one client. */
-export interface Places {
+export interface ClientSlots {
   readonly isFull: boolean;
   /** @returns false when the client has all that it may have. What was taken has to be left once. */
   take(): boolean;
-  leave(): void;
+  release(): void;
 }
 
-export class ClientPlaces {
+export class PerClientLimit {
   readonly #max: number;
   /** Of those that have any. */
   readonly #taken = new Map<string, number>();
 
-  /** @param max Places of one client; 0: as many as it likes. */
+  /** @param max ClientSlots of one client; 0: as many as it likes. */
   constructor(max: number) {
     this.#max = max === 0 ? Number.POSITIVE_INFINITY : max;
   }
 
-  of(address: string): Places {
+  of(address: string): ClientSlots {
     const taken = this.#taken;
     const max = this.#max;
     const client = clientKey(address);
@@ -37,7 +37,7 @@ export class ClientPlaces {
         taken.set(client, before + 1);
         return true;
       },
-      leave() {
+      release() {
         const left = count() - 1;
         if (left > 0) taken.set(client, left);
         else taken.delete(client);

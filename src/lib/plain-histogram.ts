@@ -1,6 +1,6 @@
 /** A histogram on plain numbers, cheap enough for the hot path; whoever prints it looks at it. Pure. */
 
-export class Tally {
+export class PlainHistogram {
   /** Upper bounds, in order; what is above the last is counted in `count` alone. */
   readonly bounds: readonly number[];
   /** How many fell below or on each bound, and above the bound before it. */
@@ -28,6 +28,6 @@ export class Tally {
 }
 
 /** `first`, `first` × `factor`, …: so many bounds. */
-export function growingBounds(first: number, factor: number, length: number): number[] {
+export function exponentialBounds(first: number, factor: number, length: number): number[] {
   return Array.from({ length }, (_, at) => first * factor ** at);
 }

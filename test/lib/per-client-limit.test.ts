@@ -1,19 +1,19 @@
 /** Places of clients: as many as each may have, and an IPv6 client is its /64. */
 import { expect, test } from "vitest";
-import { ClientPlaces, clientKey } from "../../src/lib/per-client-limit.ts";
+import { clientKey, PerClientLimit } from "../../src/lib/per-client-limit.ts";
 
 test("a client takes what it may have, and what it has left can be taken again", () => {
-  const places = new ClientPlaces(2);
+  const places = new PerClientLimit(2);
   const one = places.of("10.0.0.1");
   expect([one.take(), one.take(), one.isFull, one.take()]).toEqual([true, true, true, false]);
   expect(places.of("10.0.0.2").take()).toBe(true);
   // Whoever asks for the same client shares its places.
-  places.of("::ffff:10.0.0.1").leave();
+  places.of("::ffff:10.0.0.1").release();
   expect([one.isFull, one.take(), one.take()]).toEqual([false, true, false]);
 });
 
 test("0 is no limit", () => {
-  const client = new ClientPlaces(0).of("10.0.0.1");
+  const client = new PerClientLimit(0).of("10.0.0.1");
   expect(Array.from({ length: 100 }, () => client.take())).not.toContain(false);
 });
 

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { growingBounds, Tally } from "../../src/lib/plain-histogram.ts";
+import { exponentialBounds, PlainHistogram } from "../../src/lib/plain-histogram.ts";
 
 test("values fall to the first bound that is not below them", () => {
-  const tally = new Tally(growingBounds(1, 2, 4));
+  const tally = new PlainHistogram(exponentialBounds(1, 2, 4));
   for (const value of [-1, 0, 1, 1.5, 2, 8, 8.5, 100]) tally.add(value);
   expect({ bounds: tally.bounds, counts: [...tally.counts], sum: tally.sum, count: tally.count }).toEqual({
     bounds: [1, 2, 4, 8],
@@ -13,7 +13,7 @@ test("values fall to the first bound that is not below them", () => {
 });
 
 test("without bounds it counts and sums", () => {
-  const tally = new Tally([]);
+  const tally = new PlainHistogram([]);
   tally.add(3);
   expect([tally.count, tally.sum, tally.counts.length]).toEqual([1, 3, 0]);
 });

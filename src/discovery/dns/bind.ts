@@ -3,7 +3,8 @@ import { createSocket, type Socket } from "node:dgram";
 import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { isIPv6, type Server } from "node:net";
-import { EnvironmentError, messageOf } from "../../lib/errors.ts";
+import { codeOf, EnvironmentError, messageOf } from "../../lib/errors.ts";
+import { joinHostPort } from "../../lib/host-port.ts";
 
 /** Connections the kernel keeps for us while the event loop is busy. */
 const TCP_BACKLOG = 511;
@@ -57,16 +58,6 @@ export async function bindTcp(server: Server, address: string, port: number): Pr
   });
 }
 
-/** `[::1]:53`, `127.0.0.1:53`. */
-export function showEndpoint(host: string, port: number): string {
-  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
-}
-
-/** `EADDRINUSE` and such; empty where there is none. */
-export function codeOf(error: unknown): string {
-  return error instanceof Error && "code" in error ? String(error.code) : "";
-}
-
 function cannotListen(
   transport: "UDP" | "TCP",
   address: string,
@@ -74,7 +65,7 @@ function cannotListen(
   error: unknown,
 ): EnvironmentError {
   const code = codeOf(error);
-  const where = `--listen-dns ${showEndpoint(address, port)} (${transport})`;
+  const where = `--listen-dns ${joinHostPort(address, port)} (${transport})`;
   const sentences: Readonly<Record<string, string>> = {
     EADDRINUSE: "the port is in use by another program; stop that, or choose another port",
     EACCES: `this user may not use port ${port}; allow it (CAP_NET_BIND_SERVICE), or choose a port from 1024`,

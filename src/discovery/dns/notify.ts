@@ -6,6 +6,7 @@
 import { randomInt } from "node:crypto";
 import { createSocket, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
+import { joinHostPort } from "../../lib/host-port.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { MessageWriter } from "./message.ts";
 import { FLAG, HEADER_BYTES, OPCODE, RCODE, TYPE, UDP_BYTES_CLASSIC } from "./protocol.ts";
@@ -81,7 +82,7 @@ class Secondary {
     this.#target = target;
     this.#options = options;
     this.#times = options.times ?? NOTIFY_TIMES;
-    this.#name = isIPv6(target.host) ? `[${target.host}]:${target.port}` : `${target.host}:${target.port}`;
+    this.#name = joinHostPort(target.host, target.port);
     this.#socket = createSocket(isIPv6(target.host) ? "udp6" : "udp4");
     this.#socket.on("error", (error) => logger.warn("cannot send NOTIFY", { secondary: this.#name, error }));
     this.#socket.on("message", (answer) => this.#answered(answer));

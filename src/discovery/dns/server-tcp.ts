@@ -6,7 +6,7 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { plainAddress } from "../../lib/networks.ts";
-import { ClientPlaces } from "../../lib/per-client-limit.ts";
+import { PerClientLimit } from "../../lib/per-client-limit.ts";
 import type { Meter, SlowClientBudget } from "../../lib/slow-client-budget.ts";
 import { LARGE_ANSWER_BYTES, Pacer } from "../pacer.ts";
 import { FrameReader, frame } from "./framing.ts";
@@ -70,7 +70,7 @@ export function createTcpServer(
   limits: TcpLimits = TCP_LIMITS,
 ): TcpServer {
   const connections = new Set<Connection>();
-  const clients = new ClientPlaces(limits.connectionsPerClientMax);
+  const clients = new PerClientLimit(limits.connectionsPerClientMax);
   const shared: Shared = { limits, answer, onError, connections, pacer: new Pacer() };
 
   const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
@@ -89,7 +89,7 @@ export function createTcpServer(
     }
     const connection = new Connection(socket, client, shared);
     socket.once("close", () => {
-      places.leave();
+      places.release();
       connection.closed();
     });
   });

@@ -4,7 +4,8 @@
  */
 import { networkInterfaces } from "node:os";
 import { must } from "../../lib/assert.ts";
-import { EnvironmentError } from "../../lib/errors.ts";
+import { codeOf, EnvironmentError } from "../../lib/errors.ts";
+import { joinHostPort } from "../../lib/host-port.ts";
 import { logBug } from "../../lib/log-bug.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { createNetworks } from "../../lib/networks.ts";
@@ -12,7 +13,7 @@ import type { SlowClientBudget } from "../../lib/slow-client-budget.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
 import type { Cluster } from "../cluster.ts";
 import { createScopes } from "./answers.ts";
-import { addressesOf, bindTcp, bindUdp, codeOf, probeUdp, showEndpoint } from "./bind.ts";
+import { addressesOf, bindTcp, bindUdp, probeUdp } from "./bind.ts";
 import { isBelow } from "./name.ts";
 import { createNotifier, isLoopback, type Notifier, notifyMessage } from "./notify.ts";
 import { createRateTable } from "./rate-limit.ts";
@@ -174,7 +175,7 @@ export async function startDns(options: DnsOptions): Promise<DnsServer> {
     opened.push(() => udp.close());
 
     for (const { host, port } of bound) {
-      logger.info("serving DNS", { address: showEndpoint(host, port), zones });
+      logger.info("serving DNS", { address: joinHostPort(host, port), zones });
     }
     warnOfWildcards(bound, logger);
     if (options.rateLimit === 0 && !bound.every(({ host }) => isLoopback(host))) {
@@ -319,7 +320,7 @@ function warnOfWildcards(bound: readonly Endpoint[], logger: Logger): void {
     const own = Object.values(networkInterfaces())
       .flatMap((addresses) => addresses ?? [])
       .filter((each) => each.family === family && !each.internal && !each.address.startsWith("fe80:"))
-      .map(({ address }) => showEndpoint(address, port));
+      .map(({ address }) => joinHostPort(address, port));
     if (own.length < 2) continue;
     logger.warn(
       "this machine has several addresses, and UDP answers may leave from another one than was asked; name them instead",

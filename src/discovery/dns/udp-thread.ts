@@ -4,8 +4,8 @@
  */
 import { parentPort, workerData } from "node:worker_threads";
 import { must } from "../../lib/assert.ts";
-import { EnvironmentError, messageOf } from "../../lib/errors.ts";
-import { bindUdp, codeOf } from "./bind.ts";
+import { codeOf, EnvironmentError, messageOf } from "../../lib/errors.ts";
+import { bindUdp } from "./bind.ts";
 import { RemoteRegistry } from "./registry-port.ts";
 import { createUdpServer } from "./server-udp.ts";
 import { createDatagramAnswer, createServingResponder, respondAlways } from "./serving.ts";

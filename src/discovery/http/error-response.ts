@@ -1,5 +1,5 @@
 /** What went wrong in a handler, as the answer to it: below a token in etcd's JSON, elsewhere in plain words. */
-import { RefusedError } from "../../lib/errors.ts";
+import { codeOf, RefusedError } from "../../lib/errors.ts";
 import { logFailure } from "../log-failure.ts";
 import { PutOffError } from "../refusal.ts";
 import { clientMessageOf } from "../store.ts";
@@ -41,7 +41,7 @@ function reasonOf({ logger }: HttpServices, request: string, error: unknown): st
 function isAbort(error: unknown): boolean {
   return (
     error instanceof Error &&
-    ((error as NodeJS.ErrnoException).code === "ECONNRESET" ||
+    (codeOf(error) === "ECONNRESET" ||
       error.name === "AbortError" ||
       error.message.includes("prematurely closed"))
   );

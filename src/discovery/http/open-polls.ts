@@ -2,7 +2,7 @@
  * All who wait for news now: long polls, watches, pages in browsers. A client may have so many of them, and a service that
  * stops ends them as quiet ones end.
  */
-import { ClientPlaces } from "../../lib/per-client-limit.ts";
+import { PerClientLimit } from "../../lib/per-client-limit.ts";
 
 export interface OpenPolls {
   readonly size: number;
@@ -18,7 +18,7 @@ export interface OpenPolls {
 /** @param clientMax Of one client; 0: as many as it likes. @param onCrowd Told of each client that wants more. */
 export function createOpenPolls(clientMax: number, onCrowd: (client: string) => void): OpenPolls {
   const open = new Set<() => void>();
-  const clients = new ClientPlaces(clientMax);
+  const clients = new PerClientLimit(clientMax);
   let ended = false;
   return {
     get size() {
@@ -33,7 +33,7 @@ export function createOpenPolls(clientMax: number, onCrowd: (client: string) => 
       if (ended) queueMicrotask(end);
       open.add(end);
       return () => {
-        if (open.delete(end)) places.leave();
+        if (open.delete(end)) places.release();
       };
     },
     endAll() {

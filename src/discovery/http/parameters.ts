@@ -1,5 +1,6 @@
 /** Reads parameters: the query, and an urlencoded body of bounded size, whose values come first. */
 
+import { parseGoBool } from "../../lib/go-bool.ts";
 import { endAfterAnswer } from "./connection-loss.ts";
 import { connectionOf, type HttpContext } from "./context.ts";
 import { BODY_BYTES_MAX } from "./limits.ts";
@@ -93,7 +94,7 @@ export function booleanParameter(parameters: URLSearchParams, name: string): boo
 export function optionalBoolean(parameters: URLSearchParams, name: string): boolean | undefined {
   const given = parameters.get(name);
   if (given === null) return undefined;
-  if (["1", "t", "T", "true", "TRUE", "True"].includes(given)) return true;
-  if (["0", "f", "F", "false", "FALSE", "False"].includes(given)) return false;
+  const value = parseGoBool(given);
+  if (value !== undefined) return value;
   throw new V2Refusal("invalidField", `${name} is ${quote(given)}; expected true or false`);
 }

@@ -7,13 +7,13 @@ import type { RequestListener } from "node:http";
 import { Http2ServerRequest, Http2ServerResponse } from "node:http2";
 import type { Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
+import { joinHostPort } from "../../lib/host-port.ts";
 import { withoutZone } from "../../lib/ipv6-zone.ts";
 import type { Logger } from "../../lib/logger.ts";
-import { ClientPlaces, type Places } from "../../lib/per-client-limit.ts";
+import { type ClientSlots, PerClientLimit } from "../../lib/per-client-limit.ts";
 import type { SlowClientBudget } from "../../lib/slow-client-budget.ts";
 import { createGrpcServer } from "../../wire/grpc/server.ts";
 import { connectionLimit, warnOfLowConnectionLimit } from "../../wire/net/connection-limit.ts";
-import { hostText } from "../../wire/net/host-text.ts";
 import { createHttp2 } from "../../wire/net/http2.ts";
 import { splitHttp2 } from "../../wire/net/http2-split.ts";
 import { type Door, type DoorLimits, openDoor } from "../../wire/net/listener.ts";
@@ -114,7 +114,7 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
     // HTTP/1.0, as simple health probes still speak it, has no Host header: the address it came to stands in.
     if (incoming.headers.host === undefined && incoming.httpVersion === "1.0") {
       const { localAddress = "localhost", localPort } = incoming.socket;
-      incoming.headers.host = `${hostText(withoutZone(localAddress))}:${localPort}`;
+      incoming.headers.host = joinHostPort(withoutZone(localAddress), localPort ?? 0);
     }
     if (incoming instanceof Http2ServerRequest) incoming.headers.host = incoming.authority;
     // `OPTIONS *` asks about the server as a whole (RFC 9110 §9.3.7).
@@ -123,9 +123,9 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
   };
   const onRequest: RequestListener = (incoming, outgoing) => void respond(incoming, outgoing);
 
-  const connections = new ClientPlaces(options.clientLimit);
-  const requests = new ClientPlaces(options.clientLimit);
-  const placesOf = (socket: Socket): Places | undefined => {
+  const connections = new PerClientLimit(options.clientLimit);
+  const requests = new PerClientLimit(options.clientLimit);
+  const placesOf = (socket: Socket): ClientSlots | undefined => {
     const client = options.clients.neighbourOf(socket);
     return client === undefined ? undefined : requests.of(client);
   };
@@ -134,7 +134,7 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
     if (client === undefined) return true;
     const places = connections.of(client);
     if (places.take()) {
-      socket.once("close", () => places.leave());
+      socket.once("close", () => places.release());
       return true;
     }
     options.onCrowd(client);
@@ -188,7 +188,7 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
       if (secure && options.tls === undefined) throw new Error("an https address without certificate files");
       const door = await openDoor({
         address: { host, port },
-        namedBy: `--listen-http ${scheme}://${hostText(host)}:${port}`,
+        namedBy: `--listen-http ${scheme}://${joinHostPort(host, port)}`,
         plain: !secure,
         tls: secure ? options.tls : undefined,
         limits,

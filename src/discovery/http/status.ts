@@ -2,6 +2,8 @@
  * A token's state in words and numbers, for people and tools: `GET /TOKEN?status`, or with
  * `Accept: application/vnd.quorate+json`. etcd's own reader never asks for it.
  */
+
+import { plural } from "../../lib/plural.ts";
 import { type Cluster, initialCluster, isSealed, roleOf, votersOf } from "../cluster.ts";
 import type { RefusedRegistration } from "../refusal-log.ts";
 import { warningsOf } from "../warnings.ts";
@@ -109,10 +111,8 @@ function statusOf(cluster: Cluster, refusals: readonly RefusedRegistration[]): S
 export function summaryOf(cluster: Cluster): string {
   const members = votersOf(cluster).length;
   const proxies = cluster.members.length - members;
-  const count = (n: number, noun: string): string =>
-    `${n} ${n === 1 ? noun : noun.replace(/y$/, "ie") + "s"}`;
-  const extra = proxies > 0 ? `, and ${count(proxies, "proxy")}` : "";
+  const extra = proxies > 0 ? `, and ${plural(proxies, "proxy", "proxies")}` : "";
   return isSealed(cluster)
-    ? `complete: all ${count(cluster.size, "member")} registered${extra}`
-    : `waiting for ${cluster.size - members} of ${count(cluster.size, "member")}`;
+    ? `complete: all ${plural(cluster.size, "member")} registered${extra}`
+    : `waiting for ${cluster.size - members} of ${plural(cluster.size, "member")}`;
 }

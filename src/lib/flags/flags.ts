@@ -7,6 +7,7 @@
  * An empty variable is as if unset, for the sake of `X=${Y}` in somebody's unit file, unless empty means "none".
  */
 import { messageOf, UsageError } from "../errors.ts";
+import { parseGoBool } from "../go-bool.ts";
 
 /** How one flag is read, and how it is shown by `--help`. */
 export interface Flag<T> {
@@ -94,8 +95,8 @@ export function list<T = string>(
 
 export function boolean(help: string, fallback = false): Flag<boolean> {
   const parse = (given: string): boolean => {
-    if (["true", "1", "t", "TRUE", "True", "T"].includes(given)) return true;
-    if (["false", "0", "f", "FALSE", "False", "F"].includes(given)) return false;
+    const value = parseGoBool(given);
+    if (value !== undefined) return value;
     throw new Error("expected true or false");
   };
   return { parse, fallback, shown: fallback ? "true" : "", placeholder: "", help, many: false };

@@ -2,6 +2,9 @@
  * Kinds of flags as Go's `flag` package and etcd's `pkg/flags` read them, with their words for what is wrong: programs
  * that start etcd know these, and `quorate node` takes its place. Pure.
  */
+
+import { parseGoBool } from "../go-bool.ts";
+import { parseGoDuration } from "../go-duration.ts";
 import type { Flag } from "./flags.ts";
 import { type ListenUrl, parseUrls } from "./go-url.ts";
 
@@ -35,8 +38,8 @@ export function goBoolean(fallback: boolean): GoFlag<boolean> {
 }
 
 function parseBoolean(given: string): boolean {
-  if (["1", "t", "T", "true", "TRUE", "True"].includes(given)) return true;
-  if (["0", "f", "F", "false", "FALSE", "False"].includes(given)) return false;
+  const value = parseGoBool(given);
+  if (value !== undefined) return value;
   throw new Error(PARSE_ERROR);
 }
 
@@ -79,72 +82,18 @@ function integerOf(given: string, fileType: keyof typeof BOUNDS): number {
   return Number(value > MAX_SAFE ? MAX_SAFE : value < -MAX_SAFE ? -MAX_SAFE : value);
 }
 
-const UNIT_MS: Readonly<Record<string, number>> = {
-  ns: 1e-6,
-  us: 1e-3,
-  µs: 1e-3,
-  μs: 1e-3,
-  ms: 1,
-  s: 1000,
-  m: 60_000,
-  h: 3_600_000,
-};
-/** Go counts nanoseconds in 64 bits. */
-const DURATION_MAX_MS = 2 ** 63 / 1e6;
-
 /** The value is in milliseconds. */
 export function goDuration(fallback: string): GoFlag<number> {
   return {
-    ...base("time.Duration", goDurationMs(fallback), fallback, "DURATION"),
+    ...base("time.Duration", parseGoDuration(fallback), fallback, "DURATION"),
     parse: (given) => {
       try {
-        return goDurationMs(given);
+        return parseGoDuration(given);
       } catch (error) {
         throw new Error(PARSE_ERROR, { cause: error });
       }
     },
   };
-}
-
-/**
- * `1h15m30.5s`, `-5ms`, `0`, in milliseconds. Source: Go `time.ParseDuration`.
- * @throws Error in Go's words.
- */
-export function goDurationMs(given: string): number {
-  const invalid = (what = "invalid"): never => {
-    throw new Error(`time: ${what} duration ${JSON.stringify(given)}`);
-  };
-  const [, sign = "", rest = ""] = /^([+-]?)(.*)$/s.exec(given) ?? [];
-  if (rest === "0") return 0;
-  const parts = [...rest.matchAll(/(\d+\.?\d*|\.\d+)([^\d.]*)/gy)];
-  if (rest === "" || parts.map((part) => part[0]).join("") !== rest) return invalid();
-  let total = 0;
-  for (const [, amount, unit = ""] of parts) {
-    if (unit === "") return invalid("missing unit in");
-    const size = UNIT_MS[unit];
-    if (size === undefined) return invalid(`unknown unit ${JSON.stringify(unit)} in`);
-    total += Number(amount) * size;
-  }
-  if (total >= DURATION_MAX_MS) return invalid();
-  return sign === "-" ? -total : total;
-}
-
-/** As Go prints a duration: `100ms`, `1m0s`, `1.5s`, `0s`. */
-export function formatGoDuration(ms: number): string {
-  if (ms === 0) return "0s";
-  if (ms < 0) return `-${formatGoDuration(-ms)}`;
-  if (ms < 1e-3) return `${Math.round(ms * 1e6)}ns`;
-  if (ms < 1) return `${trimmed(ms * 1e3)}µs`;
-  if (ms < 1000) return `${trimmed(ms)}ms`;
-  const hours = Math.floor(ms / 3_600_000);
-  const minutes = Math.floor(ms / 60_000) % 60;
-  const seconds = `${trimmed((ms % 60_000) / 1000)}s`;
-  if (hours > 0) return `${hours}h${minutes}m${seconds}`;
-  return minutes > 0 ? `${minutes}m${seconds}` : seconds;
-}
-
-function trimmed(value: number): string {
-  return String(Number(value.toFixed(9)));
 }
 
 export function goText(fallback: string, placeholder = "TEXT"): GoFlag<string> {

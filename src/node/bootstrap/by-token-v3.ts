@@ -1,6 +1,6 @@
 /** Finds a node's first members by `--discovery-token`, and tells the log how it goes in etcd's words. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { formatGoDuration } from "../../lib/flags/go-values.ts";
+import { formatGoDuration } from "../../lib/go-duration.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { formatId, memberId } from "../../wire/proto/member-id.ts";
 import type { DiscoveryV3Config } from "../config/discovery-v3.ts";

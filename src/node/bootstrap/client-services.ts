@@ -4,7 +4,7 @@
  */
 import { resolveSrv } from "node:dns/promises";
 import { EnvironmentError } from "../../lib/errors.ts";
-import { hostText } from "../../wire/net/host-text.ts";
+import { joinHostPort } from "../../lib/host-port.ts";
 import { lookupFailure } from "../../wire/net/resolver.ts";
 
 export interface SrvRecord {
@@ -45,7 +45,7 @@ export async function clientServices(
       const records = await lookup(owner);
       for (const { name, port, priority, weight } of records) {
         const host = name.replace(/\.$/, "");
-        found.push({ host, port, priority, weight, url: `${scheme}://${hostText(host)}:${port}` });
+        found.push({ host, port, priority, weight, url: `${scheme}://${joinHostPort(host, port)}` });
       }
     } catch (error) {
       failures.push(lookupFailure(owner, error));

@@ -5,6 +5,7 @@
 
 import { messageOf } from "../../lib/errors.ts";
 import { parseUrl } from "../../lib/flags/go-url.ts";
+import { joinHostPort } from "../../lib/host-port.ts";
 import type { PatientResolver } from "../../wire/net/retrying-resolver.ts";
 
 /**
@@ -50,7 +51,7 @@ async function resolveUrl(text: string, resolver: PatientResolver): Promise<stri
   if (scheme === "unix" || scheme === "unixs" || host === "localhost") return text;
   try {
     const [address = ""] = await resolver.addresses(host);
-    return `${scheme}://${address.includes(":") ? `[${address}]` : address}:${port}`;
+    return `${scheme}://${joinHostPort(address, port)}`;
   } catch (error) {
     if (error instanceof Error && error.name === "AbortError") throw error;
     const why = messageOf(error);

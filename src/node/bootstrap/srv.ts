@@ -8,6 +8,7 @@
 
 import { messageOf, RefusedError } from "../../lib/errors.ts";
 import { formatUrlsMap, parseUrl } from "../../lib/flags/go-url.ts";
+import { joinHostPort } from "../../lib/host-port.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { lookupFailure, type NameResolver, type ServiceRecord } from "../../wire/net/resolver.ts";
 import type { PatientResolver } from "../../wire/net/retrying-resolver.ts";
@@ -135,7 +136,7 @@ async function entriesOf(
         { cause: error },
       );
     }
-    const url = `${scheme}://${host.includes(":") ? `[${host}]` : host}:${port}`;
+    const url = `${scheme}://${joinHostPort(host, port)}`;
     const ownUrl = places
       .map((address) => own.get(place(address, port)))
       .find((found) => found !== undefined);

@@ -6,6 +6,7 @@
  */
 import { unreachable } from "../../lib/assert.ts";
 import { RefusedError } from "../../lib/errors.ts";
+import { plural } from "../../lib/plural.ts";
 import { formatId, memberId } from "../../wire/proto/member-id.ts";
 import {
   duplicateName,
@@ -55,7 +56,7 @@ export class ClusterFullError extends RefusedError {
   constructor(size: number, values: readonly string[]) {
     super(
       "cluster_full",
-      `discovery: cluster is full: the token is for ${size} ${size === 1 ? "member" : "members"}, and ` +
+      `discovery: cluster is full: the token is for ${plural(size, "member")}, and ` +
         `${values.join(",")} came first; to grow the running cluster use ` +
         "`etcdctl member add`, for another cluster get a new token with `quorate new`",
     );

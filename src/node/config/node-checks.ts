@@ -2,7 +2,7 @@
 import { isIP } from "node:net";
 import { messageOf, RefusedError } from "../../lib/errors.ts";
 import type { ListenUrl } from "../../lib/flags/go-url.ts";
-import { formatGoDuration, goDurationMs } from "../../lib/flags/go-values.ts";
+import { formatGoDuration, parseGoDuration } from "../../lib/go-duration.ts";
 import { checkDiscoveryV3 } from "./discovery-v3.ts";
 import { parseLogRotation } from "./log-rotation.ts";
 import { DEFAULT_LOG_OUTPUT, type NodeSettings } from "./node-flags.ts";
@@ -112,7 +112,7 @@ function checkCompaction({
     refuse(`unknown auto-compaction-mode ${JSON.stringify(mode)}`);
   if (retention === "" || /^\+?\d+$/.test(retention)) return;
   try {
-    goDurationMs(retention);
+    parseGoDuration(retention);
   } catch (error) {
     refuse(`error parsing CompactionRetention: ${messageOf(error)}`);
   }

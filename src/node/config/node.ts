@@ -3,7 +3,7 @@
  * `NodeConfig`. Source: etcd `server/etcdmain/config.go`, `server/embed/config.go` (Validate).
  */
 import { readFileSync } from "node:fs";
-import { RefusedError } from "../../lib/errors.ts";
+import { codeOf, RefusedError } from "../../lib/errors.ts";
 import { describeFlags } from "../../lib/flags/flags.ts";
 import {
   ETCD_PREFIX,
@@ -14,6 +14,7 @@ import {
   withVariables,
 } from "../../lib/flags/go-flags.ts";
 import type { ListenUrl } from "../../lib/flags/go-url.ts";
+import { joinHostPort } from "../../lib/host-port.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { findDefaultHost } from "./default-host.ts";
 import { discoveryV3Config } from "./discovery-v3.ts";
@@ -88,7 +89,7 @@ export function readConfigFile(file: string): string {
   try {
     return readFileSync(file, "utf8");
   } catch (error) {
-    const missing = error instanceof Error && "code" in error && error.code === "ENOENT";
+    const missing = codeOf(error) === "ENOENT";
     const why = missing
       ? "no such file or directory"
       : error instanceof Error
@@ -265,8 +266,7 @@ function advertisedUrls(
     return { peers, clients };
   }
   early.info("detected default host for advertise", { host });
-  const at = (listen: ListenUrl | undefined): string =>
-    `http://${host.includes(":") ? `[${host}]` : host}:${listen?.port ?? 0}`;
+  const at = (listen: ListenUrl | undefined): string => `http://${joinHostPort(host, listen?.port ?? 0)}`;
   return {
     peers: peersMove ? [at(settings.listenPeerUrls[0])] : peers,
     clients: clientsMove ? [at(settings.listenClientUrls[0])] : clients,

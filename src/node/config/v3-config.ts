@@ -1,6 +1,6 @@
 /** What a node is told about the v3 API and its keyspace: part of `NodeConfig`. Pure. */
 
-import { goDurationMs } from "../../lib/flags/go-values.ts";
+import { parseGoDuration } from "../../lib/go-duration.ts";
 import { timerMs } from "../../lib/timer-ms.ts";
 import type { NodeSettings } from "./node-flags.ts";
 
@@ -92,10 +92,11 @@ function autoCompaction(settings: NodeSettings): AutoCompaction | undefined {
   const count = /^\+?\d+$/.test(retention) ? Number(retention) : undefined;
   if (mode === "revision") {
     // Of a time, too, the number of its nanoseconds counts.
-    const revisions = count ?? goDurationMs(retention === "" ? "0" : retention) * 1e6;
+    const revisions = count ?? parseGoDuration(retention === "" ? "0" : retention) * 1e6;
     return revisions > 0 ? { mode, revisions } : undefined;
   }
-  const periodMs = count === undefined ? goDurationMs(retention === "" ? "0" : retention) : count * HOUR_MS;
+  const periodMs =
+    count === undefined ? parseGoDuration(retention === "" ? "0" : retention) : count * HOUR_MS;
   return periodMs > 0 ? { mode: "periodic", periodMs } : undefined;
 }
 

@@ -3,7 +3,7 @@
  * it to the disk, to the wire and to who waits for an answer. It holds no rules: those are the replica's.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { EnvironmentError } from "../../lib/errors.ts";
+import { EnvironmentError, toError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
 import { wallClock } from "../../lib/wall-clock.ts";
@@ -463,7 +463,7 @@ export class Engine {
   }
 
   private fail(error: unknown): void {
-    this.end({ type: "failed", error: error instanceof Error ? error : new Error(String(error)) });
+    this.end({ type: "failed", error: toError(error) });
   }
 
   private end(reason: Exclude<StopReason, { type: "asked" }>): void {

@@ -4,6 +4,7 @@
  */
 
 import type { ClientRequest } from "node:http";
+import { codeOf } from "../../lib/errors.ts";
 import { readBody } from "../../lib/read-body.ts";
 import { dial, responseOf } from "../../wire/net/dial.ts";
 import { reasonOf } from "../../wire/net/failure-text.ts";
@@ -118,8 +119,7 @@ export class Pipeline {
         outgoing.destroy();
         // A connection that was kept may have been closed by the other side meanwhile. Or the peer has taken the message
         // and broke off before it said so: Raft takes it a second time for an old one.
-        const isStale =
-          outgoing.reusedSocket && error instanceof Error && "code" in error && error.code === "ECONNRESET";
+        const isStale = outgoing.reusedSocket && codeOf(error) === "ECONNRESET";
         if (!isStale || this.#isStopped) throw error;
       } finally {
         this.#requests.delete(outgoing);

@@ -3,11 +3,12 @@
  * (etcd `api/v2stats/{server,leader}.go`), and the counters behind the metrics. Pure: times are milliseconds since
  * 1970, given with each call.
  */
+
+import { formatGoDuration } from "../../lib/go-duration.ts";
 import { goString, goTime } from "../../lib/go-json.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import { PeerCounters } from "./counters.ts";
 import { FollowerStats } from "./follower-stats.ts";
-import { goDuration } from "./go-duration.ts";
 import { RateWindow } from "./rate-window.ts";
 
 /** As etcd's raft prints it. */
@@ -96,7 +97,7 @@ export class PeerStats {
       startTime: timeText(this.#startedMs),
       leaderInfo: {
         leader: this.#leader,
-        uptime: goDuration(Math.max(0, nowMs - this.#leaderSinceMs)),
+        uptime: formatGoDuration(Math.max(0, nowMs - this.#leaderSinceMs)),
         startTime: timeText(this.#leaderSinceMs),
       },
       recvAppendRequestCnt: this.#receivedAppends,

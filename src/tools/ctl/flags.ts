@@ -5,7 +5,8 @@
 
 import { messageOf } from "../../lib/errors.ts";
 import { type Flag, suggestion } from "../../lib/flags/flags.ts";
-import { goDurationMs } from "../../lib/flags/go-values.ts";
+import { parseGoBool } from "../../lib/go-bool.ts";
+import { parseGoDuration } from "../../lib/go-duration.ts";
 import { quoted } from "../../lib/go-quote.ts";
 
 export interface CtlFlag<T> extends Flag<T> {
@@ -32,8 +33,8 @@ export function word(help: string, fallback = "", short?: string): CtlFlag<strin
 
 export function toggle(help: string, fallback = false, short?: string): CtlFlag<boolean> {
   const parse = (given: string): boolean => {
-    if (["1", "t", "T", "true", "TRUE", "True"].includes(given)) return true;
-    if (["0", "f", "F", "false", "FALSE", "False"].includes(given)) return false;
+    const value = parseGoBool(given);
+    if (value !== undefined) return value;
     throw new Error(`strconv.ParseBool: parsing ${quoted(given)}: invalid syntax`);
   };
   return { ...flag(help, parse, fallback, String(fallback), ""), ...(short && { short }) };
@@ -53,7 +54,7 @@ export function whole(help: string, fallback = 0): CtlFlag<number> {
 
 /** In milliseconds. */
 export function time(help: string, fallback: string): CtlFlag<number> {
-  return flag(help, goDurationMs, goDurationMs(fallback), fallback, "DURATION");
+  return flag(help, parseGoDuration, parseGoDuration(fallback), fallback, "DURATION");
 }
 
 /** Commas separate, and the flag may be repeated. */

@@ -3,6 +3,7 @@
  * too. Source: grpc-go `internal/transport/proxy.go`, golang.org/x/net/http/httpproxy.
  */
 import { BlockList, isIP, type Socket } from "node:net";
+import { joinHostPort } from "../../lib/host-port.ts";
 import { http } from "../../lib/node-http.ts";
 import type { Environment } from "./command.ts";
 
@@ -27,7 +28,7 @@ export function proxyFor(
 
 /** A tunnel to there. @throws whatever the proxy, or the way to it, has against it. */
 export function connectThrough(proxy: URL, host: string, port: number): Promise<Socket> {
-  const target = `${isIP(host) === 6 ? `[${host}]` : host}:${port}`;
+  const target = joinHostPort(host, port);
   const login = [proxy.username, proxy.password].map(decodeURIComponent).join(":");
   return new Promise((resolve, reject) => {
     http

@@ -1,7 +1,7 @@
 /** Runs a program for a command, with its output where ours goes. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { messageOf } from "../../lib/errors.ts";
+import { codeOf, messageOf } from "../../lib/errors.ts";
 import type { Environment } from "./command.ts";
 
 export interface ProgramFailure {
@@ -24,7 +24,7 @@ export async function runProgram(
     const message = code === null ? `signal: ${signal}` : `exit status ${code}`;
     return { exitCode: code ?? 1, message, isMissing: false };
   } catch (error) {
-    const isUnknown = error instanceof Error && "code" in error && error.code === "ENOENT";
+    const isUnknown = codeOf(error) === "ENOENT";
     const message = isUnknown ? `exec: "${program}": executable file not found in $PATH` : messageOf(error);
     return { exitCode: 1, message, isMissing: true };
   }

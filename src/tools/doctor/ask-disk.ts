@@ -11,7 +11,7 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
+import { codeOf, EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
 import { dataPaths } from "../../node/member/data-paths.ts";
 import { decodeContext } from "../../node/membership/member-json.ts";
@@ -84,7 +84,7 @@ export function askDisk(place: Pick<NodeConfig, "dataDir" | "walDir">): DiskFact
       ...lookAtLog(dataPaths(place).wal),
     };
   } catch (failure) {
-    const code = failure instanceof Error && "code" in failure ? String(failure.code) : "";
+    const code = codeOf(failure);
     return { ...facts, problem: { code, message: messageOf(failure) } };
   }
 }

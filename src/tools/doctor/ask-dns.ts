@@ -1,6 +1,7 @@
 /** What DNS says of a domain's members: the resolver of this machine, and the domain's own name servers. */
 
 import { Resolver } from "node:dns/promises";
+import { codeOf } from "../../lib/errors.ts";
 import { nameServersIn } from "../../node/config/name-servers.ts";
 import { lookupFailure, systemResolver } from "../../wire/net/resolver.ts";
 import { askZone } from "./ask-zone.ts";
@@ -61,7 +62,7 @@ async function askName(resolver: Resolver, name: string): Promise<SrvAnswer> {
       records: records.map(({ name: target, port }) => ({ target: target.replace(/\.$/, ""), port })),
     };
   } catch (failure) {
-    const code = failure instanceof Error && "code" in failure ? failure.code : undefined;
+    const code = codeOf(failure);
     if (code === "ENOTFOUND" || code === "ENODATA") return { type: "none" };
     return { type: "failed", reason: lookupFailure(name, failure) };
   }

@@ -1,4 +1,5 @@
 /** What `quorate doctor` has to say. Pure. */
+import { plural } from "../../lib/plural.ts";
 
 export interface Finding {
   /** Stable, for scripts: `token_incomplete`. */
@@ -69,9 +70,6 @@ export function answering(count: number, total: number, noun: string): string {
   return `${count} of ${total} ${noun}s answer`;
 }
 
-/** `1 member`, `3 members` */
-export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`;
-
 /** @returns nothing for a good size. */
 export function judgeSize(size: number): readonly Finding[] {
   if (size < 2 || size % 2 === 1) return [];
@@ -79,8 +77,8 @@ export function judgeSize(size: number): readonly Finding[] {
   return [
     warning(
       "even_size",
-      `${counted(size, "member")} survive the loss of ${failures === 0 ? "none" : failures}, as ${size - 1} would`,
-      `take ${counted(size - 1, "member")} or ${size + 1}`,
+      `${plural(size, "member")} survive the loss of ${failures === 0 ? "none" : failures}, as ${size - 1} would`,
+      `take ${plural(size - 1, "member")} or ${size + 1}`,
     ),
   ];
 }

@@ -1,7 +1,8 @@
 /** Why DNS does not make a cluster (`--discovery-srv`). Pure. */
 
 import { parseUrl } from "../../lib/flags/go-url.ts";
-import { counted, error, type Finding, judgeSize, type Section } from "./finding.ts";
+import { plural } from "../../lib/plural.ts";
+import { error, type Finding, judgeSize, type Section } from "./finding.ts";
 import type { Advertised } from "./hosts.ts";
 import { describeZone, judgeZone, type Zone } from "./judge-zone.ts";
 
@@ -81,7 +82,7 @@ export function judgeDns(facts: DnsFacts, self: Advertised | undefined): Section
   const forOlder = scheme === "http" ? "; etcd 3.4 starts from https records only" : "";
   return {
     name: "dns",
-    seen: `${srvName(scheme, facts)} has ${counted(records.length, "member")}: ${urls.join(", ")}${forOlder}${source}`,
+    seen: `${srvName(scheme, facts)} has ${plural(records.length, "member")}: ${urls.join(", ")}${forOlder}${source}`,
     findings: [
       ...ofZone,
       ...mixture,

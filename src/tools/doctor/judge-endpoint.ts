@@ -1,10 +1,11 @@
 /** Why a member does not answer its clients. */
 
+import { plural } from "../../lib/plural.ts";
 import { isOfPeerPort } from "../../wire/net/ask-connection.ts";
 import type { Member } from "../../wire/proto/gen/rpc.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { EndpointFacts } from "./ask-health.ts";
-import { counted, error, type Finding } from "./finding.ts";
+import { error, type Finding } from "./finding.ts";
 import { hostOf } from "./hosts.ts";
 import { judgeCertificate } from "./judge-certificate.ts";
 
@@ -139,5 +140,5 @@ function down(question: EndpointQuestion, what: string): Finding {
 }
 
 function lossOf({ voters }: EndpointQuestion): string {
-  return voters < 2 ? "" : `; ${counted(voters, "member")} bear the loss of ${Math.floor((voters - 1) / 2)}`;
+  return voters < 2 ? "" : `; ${plural(voters, "member")} bear the loss of ${Math.floor((voters - 1) / 2)}`;
 }

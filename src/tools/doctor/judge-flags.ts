@@ -1,10 +1,11 @@
 /** Whether a node can be a member as it is told. */
 
+import { plural } from "../../lib/plural.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
 import { certificateFaults } from "../../wire/pki/certificate-faults.ts";
 import { isSignedBy, oneLine } from "../../wire/pki/key-pair.ts";
 import type { OwnCertificate } from "./ask-certificates.ts";
-import { counted, error, type Finding, judgeSize, type Section, warning } from "./finding.ts";
+import { error, type Finding, judgeSize, type Section, warning } from "./finding.ts";
 import { hostOf, judgeReach } from "./hosts.ts";
 import { listedMembers } from "./try-bootstrap.ts";
 
@@ -38,7 +39,7 @@ function wayOf(config: NodeConfig, size: number): string {
   if (config.discovery !== "") return "with a token";
   if (config.discoverySrv !== "") return `with DNS (${config.discoverySrv})`;
   if (config.discoveryV3 !== undefined) return "with a token of the v3 protocol";
-  return size === 0 ? "from --initial-cluster" : `of ${counted(size, "member")}`;
+  return size === 0 ? "from --initial-cluster" : `of ${plural(size, "member")}`;
 }
 
 function* judgeRisks({ forceNewCluster, unsafeNoFsync }: NodeConfig): Generator<Finding> {

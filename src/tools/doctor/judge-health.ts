@@ -1,9 +1,10 @@
 /** Why a cluster that runs is unwell. */
 
+import { plural } from "../../lib/plural.ts";
 import type { Member, StatusResponse } from "../../wire/proto/gen/rpc.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { EndpointFacts, HealthFacts } from "./ask-health.ts";
-import { answering, counted, error, type Finding, judgeSize, type Section, unchecked } from "./finding.ts";
+import { answering, error, type Finding, judgeSize, type Section, unchecked } from "./finding.ts";
 import { judgeClocks } from "./judge-clocks.ts";
 import { FORCE_NEW_CLUSTER, judgeEndpoint } from "./judge-endpoint.ts";
 import { judgeVersions } from "./judge-peers.ts";
@@ -141,7 +142,7 @@ function judgeLeader(
   return [
     error(
       "no_leader",
-      `the cluster has no leader, so nothing can be written: ${answered.length} of ${counted(voters, "member")} answer, and it needs ${needed}`,
+      `the cluster has no leader, so nothing can be written: ${answered.length} of ${plural(voters, "member")} answer, and it needs ${needed}`,
       answered.length < needed
         ? `start the other members; ${FORCE_NEW_CLUSTER}`
         : "see that the members reach each other's peer URLs (`quorate doctor` with the flags of one tells)",
@@ -178,7 +179,7 @@ function judgeProgress(
   return [
     error(
       "member_behind",
-      `${name} is ${counted(newest - laterIndex, "entry").replace("entrys", "entries")} behind the others, and does not catch up`,
+      `${name} is ${plural(newest - laterIndex, "entry", "entries")} behind the others, and does not catch up`,
       "see that it reaches them, and that its disk and processor are not slower than theirs",
     ),
   ];

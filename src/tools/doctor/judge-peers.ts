@@ -1,5 +1,6 @@
 /** Why members do not work together. */
 
+import { plural } from "../../lib/plural.ts";
 import { parseVersion } from "../../node/membership/version.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Metadata } from "../../wire/proto/metadata.ts";
@@ -38,7 +39,7 @@ export function judgePeers(question: PeersQuestion): Section {
     seen:
       waiting.length === 1 && peers.length === 1
         ? "the only peer waits for the others"
-        : `${answering(answered.length, peers.length, "peer URL")}${waiting.length > 0 ? `, ${waiting.length} ${waiting.length === 1 ? "waits" : "wait"} for the others` : ""}` +
+        : `${answering(answered.length, peers.length, "peer URL")}${waiting.length > 0 ? `, ${plural(waiting.length, "waits", "wait")} for the others` : ""}` +
           (answered.length === 0 ? "" : `; ${versionsOf(answered)}`),
     findings: [
       ...peers.flatMap((peer) => judgePeer(peer, question)),

@@ -1,8 +1,9 @@
 /** Why a discovery token does not make a cluster. Pure. */
 
 import { RefusedError } from "../../lib/errors.ts";
+import { plural } from "../../lib/plural.ts";
 import { readMemberValue } from "../../node/bootstrap/initial-cluster.ts";
-import { counted, error, type Finding, judgeSize, moveAway, type Section } from "./finding.ts";
+import { error, type Finding, judgeSize, moveAway, type Section } from "./finding.ts";
 import { type Advertised, judgeReach } from "./hosts.ts";
 import { judgeService, type ServiceFacts } from "./judge-service.ts";
 
@@ -157,7 +158,7 @@ function judgeFound(
   const isUnused = use.isForNewMachines === true && values.length === 0;
   const late = values.length - size;
   const seen =
-    `${Math.min(size, values.length)} of ${counted(size, "member")} registered` +
+    `${Math.min(size, values.length)} of ${plural(size, "member")} registered` +
     `${names.length === 0 ? "" : `: ${names.join(", ")}`}${late > 0 ? `; ${late} more came too late` : ""}`;
   return section(
     seen,

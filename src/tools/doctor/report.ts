@@ -1,5 +1,7 @@
 /** Writes the report for people, and decides whether all is well. */
-import { counted, type Finding, type Section } from "./finding.ts";
+
+import { plural } from "../../lib/plural.ts";
+import type { Finding, Section } from "./finding.ts";
 
 const LABELS = { error: "WRONG", warning: "UNWISE", unchecked: "NOT CHECKED" } as const;
 
@@ -25,6 +27,6 @@ function verdict(sections: readonly Section[]): string {
   if (isWell(sections))
     return countOf(sections, "warning") === 0 ? "all is well" : "all is well, with some advice";
   const wrong = countOf(sections, "error");
-  if (wrong > 0) return `${wrong} ${wrong === 1 ? "thing is" : "things are"} wrong`;
-  return `no fault found, but ${counted(countOf(sections, "unchecked"), "check")} could not be made`;
+  if (wrong > 0) return `${plural(wrong, "thing is", "things are")} wrong`;
+  return `no fault found, but ${plural(countOf(sections, "unchecked"), "check")} could not be made`;
 }

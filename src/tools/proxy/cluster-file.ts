@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import { open, rename } from "node:fs/promises";
 import { join } from "node:path";
-import { EnvironmentError, messageOf } from "../../lib/errors.ts";
+import { codeOf, EnvironmentError, messageOf } from "../../lib/errors.ts";
 import { makeDirectory } from "../../lib/make-directory.ts";
 import { syncDirectory } from "../../lib/sync-directory.ts";
 
@@ -39,7 +39,7 @@ export class ClusterFile {
       }
       return urls as string[];
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+      if (codeOf(error) === "ENOENT") return undefined;
       throw environmentError(
         `cannot use ${this.path}: remove it, and the proxy finds its cluster by its flags again`,
         error,

@@ -6,11 +6,11 @@
 import { lookup } from "node:dns/promises";
 import { connect, createServer, isIP, type Socket } from "node:net";
 import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
-import { formatGoDuration } from "../../lib/flags/go-values.ts";
+import { formatGoDuration } from "../../lib/go-duration.ts";
+import { joinHostPort } from "../../lib/host-port.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
 import { connectionLimit, warnOfLowConnectionLimit } from "../../wire/net/connection-limit.ts";
-import { hostText } from "../../wire/net/host-text.ts";
 import { boundTo, listen } from "../../wire/net/listen.ts";
 import type { HostPort } from "./gateway-flags.ts";
 import { join } from "./join.ts";
@@ -151,5 +151,5 @@ async function addressesOf(host: string, what: string): Promise<readonly string[
 }
 
 function addressOf({ host, port }: HostPort): string {
-  return `${hostText(host)}:${port}`;
+  return joinHostPort(host, port);
 }

@@ -5,12 +5,12 @@
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { unreachable } from "../../lib/assert.ts";
+import { joinHostPort } from "../../lib/host-port.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
 import { type Answer, messageError } from "../../node/api/http/answer.ts";
 import { parseTarget } from "../../node/api/http/go-path.ts";
 import { sendAnswer } from "../../node/api/http/send.ts";
-import { hostText } from "../../wire/net/host-text.ts";
 import { BODY_BYTES_MAX, type Body, readRequestBody } from "./body.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
 import type { ProxyMetrics } from "./metrics.ts";
@@ -145,7 +145,7 @@ function whenGone(outgoing: ServerResponse): { readonly signal: AbortSignal; rea
   outgoing.once("close", () => {
     if (!outgoing.writableFinished) controller.abort();
   });
-  return { signal: controller.signal, remote: `${hostText(remoteAddress)}:${remotePort}` };
+  return { signal: controller.signal, remote: joinHostPort(remoteAddress, remotePort) };
 }
 
 /** Streams the answer, its head at once. Resolves when it is over, however it ends. */

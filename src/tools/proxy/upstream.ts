@@ -5,10 +5,10 @@
 import type { ClientRequest, IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { callbackify } from "node:util";
+import { joinHostPort } from "../../lib/host-port.ts";
 import { withoutZone } from "../../lib/ipv6-zone.ts";
 import { http } from "../../lib/node-http.ts";
 import { holdToDeadlines } from "../../wire/net/deadlines.ts";
-import { hostText } from "../../wire/net/host-text.ts";
 import type { PeerUrl } from "../../wire/net/peer-url.ts";
 import type { ClientTls } from "../../wire/pki/tls.ts";
 import { connectTo } from "./connect.ts";
@@ -131,5 +131,5 @@ class MemberAgent extends http.Agent {
 
 /** What stands in the Host header of a request that came without one. */
 export function hostOf({ host, port, socketPath }: PeerUrl): string {
-  return socketPath ?? `${hostText(withoutZone(host))}:${port}`;
+  return socketPath ?? joinHostPort(withoutZone(host), port);
 }

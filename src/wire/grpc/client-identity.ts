@@ -1,6 +1,7 @@
 /** Who is at the other end of a connection: asked for seldom, and then often. */
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
+import { joinHostPort } from "../../lib/host-port.ts";
 
 export class ClientIdentity {
   readonly #socket: Socket;
@@ -27,7 +28,7 @@ export class ClientIdentity {
 
 function addressOf({ remoteAddress: host, remotePort: port }: Socket): string {
   if (host === undefined) return "";
-  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+  return joinHostPort(host, port ?? 0);
 }
 
 function commonNameOf(socket: Socket | TLSSocket): string | undefined {

@@ -3,7 +3,7 @@
  * leaves in one write. Everything that a client can make it keep has a bound.
  */
 import type { Socket } from "node:net";
-import type { Places } from "../../lib/per-client-limit.ts";
+import type { ClientSlots } from "../../lib/per-client-limit.ts";
 import { type Account, accountOf, type Meter } from "../../lib/slow-client-budget.ts";
 import { utf8Encode } from "../../lib/utf8.ts";
 import { ClientIdentity } from "./client-identity.ts";
@@ -47,7 +47,7 @@ export interface ConnectionHost {
   /** Kept by the connections. */
   readonly open: OpenStreams;
   /** What of those a client may have; undefined: all. */
-  readonly placesOf: ((socket: Socket) => Places | undefined) | undefined;
+  readonly placesOf: ((socket: Socket) => ClientSlots | undefined) | undefined;
   /** Begins what the headers ask for. @param head undefined: they were too many. */
   accept(connection: Connection, id: number, head: RequestHead | undefined): Stream;
   closed(connection: Connection): void;

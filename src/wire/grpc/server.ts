@@ -7,7 +7,7 @@ import type { Socket } from "node:net";
 import { assert } from "../../lib/assert.ts";
 import { logBug } from "../../lib/log-bug.ts";
 import type { Logger } from "../../lib/logger.ts";
-import type { Places } from "../../lib/per-client-limit.ts";
+import type { ClientSlots } from "../../lib/per-client-limit.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
 import { Bridge } from "./bridge.ts";
 import { BridgedRequest } from "./bridged-request.ts";
@@ -37,7 +37,7 @@ export interface GrpcServerOptions {
   readonly limits: GrpcLimits;
   readonly keepalive: KeepaliveTimes;
   /** Streams that the client at the other end of a connection may have open, on all of its; undefined: all there are. */
-  readonly placesOf?: (socket: Socket) => Places | undefined;
+  readonly placesOf?: (socket: Socket) => ClientSlots | undefined;
   /** HTTP/2 requests that are not gRPC; undefined: they get 415. */
   readonly fallback: ((incoming: IncomingMessage, outgoing: ServerResponse) => void) | undefined;
   /** Asked once for each method. */

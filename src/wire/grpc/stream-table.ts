@@ -1,5 +1,5 @@
 /** The streams of one connection, those that were, and those whose handlers still work. */
-import type { Places } from "../../lib/per-client-limit.ts";
+import type { ClientSlots } from "../../lib/per-client-limit.ts";
 import { STREAM_ID_MAX } from "./http2.ts";
 import type { Stream } from "./stream.ts";
 
@@ -21,7 +21,7 @@ export class StreamTable {
   /** Streams above it are not served, as GOAWAY has said. */
   lastServedId: number = STREAM_ID_MAX;
   readonly #all: OpenStreams;
-  readonly #places: Places | undefined;
+  readonly #places: ClientSlots | undefined;
   readonly #streamsMax: number;
   readonly #streams = new Map<number, Stream>();
   readonly #recent = new Set<number>();
@@ -29,7 +29,7 @@ export class StreamTable {
   #abandoned = 0;
 
   /** @param places What the client may have open, on all its connections; undefined: as many as there are. */
-  constructor(streamsMax: number, all: OpenStreams, places: Places | undefined) {
+  constructor(streamsMax: number, all: OpenStreams, places: ClientSlots | undefined) {
     this.#streamsMax = streamsMax;
     this.#all = all;
     this.#places = places;
@@ -64,7 +64,7 @@ export class StreamTable {
   delete(stream: Stream): void {
     if (!this.#streams.delete(stream.id)) return;
     this.#all.streams--;
-    this.#places?.leave();
+    this.#places?.release();
   }
 
   /** @param calls 1 for each that is abandoned, -1 when its handler ends. */

@@ -5,10 +5,10 @@
 import type { X509Certificate } from "node:crypto";
 import { connect as connectPlain } from "node:net";
 import { connect as connectTls } from "node:tls";
+import { joinHostPort } from "../../lib/host-port.ts";
 import { withoutZone } from "../../lib/ipv6-zone.ts";
 import type { ClientTls } from "../pki/tls.ts";
 import { tlsErrorText } from "../pki/tls-error.ts";
-import { hostText } from "./host-text.ts";
 import { type PeerUrl, parsePeerUrl } from "./peer-url.ts";
 
 export interface ShownCertificate {
@@ -91,7 +91,7 @@ async function connectTo(
   const where = socketPath === undefined ? { host, port } : { path: socketPath };
   const greeting = secure
     ? HTTP2
-    : `GET /members HTTP/1.1\r\nHost: ${socketPath === undefined ? `${hostText(withoutZone(host))}:${port}` : "localhost"}\r\nConnection: close\r\n\r\n`;
+    : `GET /members HTTP/1.1\r\nHost: ${socketPath === undefined ? joinHostPort(withoutZone(host), port) : "localhost"}\r\nConnection: close\r\n\r\n`;
   return new Promise((resolve) => {
     const socket = secure
       ? connectTls({ ...where, ...tls.options(), rejectUnauthorized: false })

@@ -2,9 +2,9 @@
 import type { Agent, ClientRequest, IncomingMessage, OutgoingHttpHeaders } from "node:http";
 import { Agent as TlsAgent, request as tlsRequest } from "node:https";
 import type { ConnectionOptions } from "node:tls";
+import { joinHostPort } from "../../lib/host-port.ts";
 import { withoutZone } from "../../lib/ipv6-zone.ts";
 import { http } from "../../lib/node-http.ts";
-import { hostText } from "./host-text.ts";
 import type { PeerUrl } from "./peer-url.ts";
 
 /** TLS of connections to other members: asked for each connection anew, so that renewed certificates come into use. */
@@ -77,7 +77,7 @@ export function dial({ url, path, method, headers, tls, dialTimeoutMs, pool }: D
 
 function hostOf(url: PeerUrl): string {
   if (url.socketPath !== undefined) return url.socketPath;
-  return `${hostText(withoutZone(url.host))}:${url.port}`;
+  return joinHostPort(withoutZone(url.host), url.port);
 }
 
 /** The answer's head. Rejects where none comes. What goes wrong later, the response tells. */

@@ -15,7 +15,7 @@ import {
 import type { Socket } from "node:net";
 import { LRUCache } from "lru-cache";
 import type { Logger } from "../../lib/logger.ts";
-import { clientKey, type Places } from "../../lib/per-client-limit.ts";
+import { type ClientSlots, clientKey } from "../../lib/per-client-limit.ts";
 import { accountOf } from "../../lib/slow-client-budget.ts";
 import { INITIAL_WINDOW } from "../grpc/http2.ts";
 import { headerListBytes } from "../grpc/request-head.ts";
@@ -44,7 +44,7 @@ export interface Http2Options {
   /** Requests being answered, of all connections; more are refused in the way that says: ask again (RFC 9113 §8.7). */
   readonly requestsMax: number;
   /** What of those the client at the other end of a connection may have, on all of its; undefined: all. */
-  readonly placesOf?: (socket: Socket) => Places | undefined;
+  readonly placesOf?: (socket: Socket) => ClientSlots | undefined;
   /** Bytes of a request's headers: uncompressed, and 32 more each. */
   readonly headerBytesMax: number;
   readonly headerCountMax: number;
@@ -68,7 +68,7 @@ export interface Http2 {
 
 export function createHttp2(options: Http2Options): Http2 {
   let requests = 0;
-  const connections = new WeakMap<Http2Session, { socket: Socket; places: Places | undefined }>();
+  const connections = new WeakMap<Http2Session, { socket: Socket; places: ClientSlots | undefined }>();
   const allowances = new LRUCache<string, Allowance>(CLIENTS);
   const flooders = new LRUCache<string, true>(CLIENTS);
   /** @returns false if the client has abandoned too many requests. */
@@ -102,7 +102,7 @@ export function createHttp2(options: Http2Options): Http2 {
         const meter = socket && accountOf(socket)?.meter(() => debtOf(stream));
         stream.once("close", () => {
           requests--;
-          places?.leave();
+          places?.release();
           meter?.close();
         });
         void Promise.resolve(options.onRequest(incoming, outgoing)).then(() => meter?.update());

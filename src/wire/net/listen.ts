@@ -4,7 +4,7 @@ import { lookup } from "node:dns/promises";
 import { lstatSync, unlinkSync } from "node:fs";
 import { type AddressInfo, connect, isIP, type Server } from "node:net";
 import { EnvironmentError } from "../../lib/errors.ts";
-import { hostText } from "./host-text.ts";
+import { joinHostPort } from "../../lib/host-port.ts";
 
 /** Where: a TCP port (0: any free one), or a socket file. */
 export type DoorAddress =
@@ -50,7 +50,7 @@ export async function listen(server: Server, options: ListenOptions): Promise<vo
 /** As bound, without a scheme: `127.0.0.1:2379`, or the path of the socket file. */
 export function boundTo(server: Server): string {
   const bound = server.address() as AddressInfo | string;
-  return typeof bound === "string" ? bound : `${hostText(bound.address)}:${bound.port}`;
+  return typeof bound === "string" ? bound : joinHostPort(bound.address, bound.port);
 }
 
 /** Of a name that has both, the IPv4 address, as Go's net.Listen takes it. */

@@ -1,6 +1,7 @@
 /** DNS as bootstrap needs it: the system's resolver, behind an interface that tests can stand in for. */
 import dns from "node:dns/promises";
 import { isIP } from "node:net";
+import { codeOf } from "../../lib/errors.ts";
 
 export interface ServiceRecord {
   /** Lower is asked first. */
@@ -31,7 +32,7 @@ export const systemResolver: NameResolver = {
 
 /** What went wrong, in the words of Go's resolver, which etcd's users know. */
 export function lookupFailure(host: string, error: unknown): string {
-  const code = error instanceof Error && "code" in error ? String(error.code) : "";
+  const code = codeOf(error);
   const why =
     code === "ENOTFOUND" || code === "ENODATA"
       ? "no such host"

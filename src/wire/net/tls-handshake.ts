@@ -4,6 +4,8 @@
  */
 import type { Socket } from "node:net";
 import { createServer, type SecureContextOptions, type TLSSocket } from "node:tls";
+import { toError } from "../../lib/errors.ts";
+import { joinHostPort } from "../../lib/host-port.ts";
 import type { LogFields } from "../../lib/logger.ts";
 import { alternativeNames } from "../pki/host-name.ts";
 import type { ServerTls } from "../pki/tls.ts";
@@ -86,14 +88,14 @@ export function createTlsEnd(options: TlsEndOptions): (raw: Socket) => void {
         throw new Error("tls: client didn't provide a certificate");
       admission = tls.admit(socket);
     } catch (error) {
-      rejectByAlert(socket, asError(error));
+      rejectByAlert(socket, toError(error));
       return;
     }
     if (admission === undefined) serve(socket);
     else
       admission.then(
         () => serve(socket),
-        (error: unknown) => reject(socket, asError(error)),
+        (error: unknown) => reject(socket, toError(error)),
       );
   });
   server.on("tlsClientError", (error, socket) => reject(socket, error));
@@ -110,8 +112,6 @@ export function createTlsEnd(options: TlsEndOptions): (raw: Socket) => void {
 }
 
 const ignore = (): void => undefined;
-const asError = (error: unknown): Error => (error instanceof Error ? error : new Error(String(error)));
-
 /** The connection below TLS. */
 export function rawOf(socket: Socket): Socket {
   return (socket as Socket & { readonly _parent?: Socket | null })._parent ?? socket;
@@ -119,5 +119,5 @@ export function rawOf(socket: Socket): Socket {
 
 function remoteOf({ remoteAddress, remotePort }: Socket): string {
   if (remoteAddress === undefined) return "";
-  return remoteAddress.includes(":") ? `[${remoteAddress}]:${remotePort}` : `${remoteAddress}:${remotePort}`;
+  return joinHostPort(remoteAddress, remotePort ?? 0);
 }

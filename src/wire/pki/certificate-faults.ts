@@ -1,5 +1,6 @@
 /** What keeps a certificate from being accepted, now or soon, with what to do about it. */
 import type { X509Certificate } from "node:crypto";
+import { plural } from "../../lib/plural.ts";
 import { alternativeNames, isFor } from "./host-name.ts";
 
 export interface CertificateFault {
@@ -74,7 +75,7 @@ function* faultsOfDates(
   } else if (days < EXPIRES_SOON_DAYS) {
     yield {
       code: "expires_soon",
-      what: `expires on ${dayOf(validToDate)}, in ${days === 1 ? "1 day" : `${days} days`}`,
+      what: `expires on ${dayOf(validToDate)}, in ${plural(days, "day")}`,
       fix,
     };
   }

@@ -1,7 +1,7 @@
 /** TLS as a client: whom to trust, and what to show. Source: etcd `client/pkg/transport/listener.go` `ClientConfig`. */
 import { X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
-import { messageOf } from "../../lib/errors.ts";
+import { toError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { type AllowedNames, nameCheck } from "./allowed-names.ts";
 import { alternativeNames, isFor } from "./host-name.ts";
@@ -58,7 +58,7 @@ export function openClientTls(options: ClientTlsOptions, logger: Logger): Client
       checkName?.(certificate);
       return undefined;
     } catch (error) {
-      return error instanceof Error ? error : new Error(messageOf(error));
+      return toError(error);
     }
   };
   return {

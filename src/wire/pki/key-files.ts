@@ -1,7 +1,7 @@
 /** Certificates and keys on disk: never in the place of another by mistake, never half there, never for all to read. */
 import { chmodSync, chownSync, existsSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
+import { codeOf, EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
 import { makeDirectory } from "../../lib/make-directory.ts";
 import { syncPath } from "../../lib/sync-directory.ts";
 
@@ -17,14 +17,13 @@ export function writeNewFile(path: string, content: string | Uint8Array, mode: n
     syncPath(dirname(path));
   } catch (error) {
     // Of a folder that is a file the same is said.
-    if (error instanceof Error && "code" in error && error.code === "EEXIST")
-      refuseExisting(path, "take another --name, or move it away", error);
+    if (codeOf(error) === "EEXIST") refuseExisting(path, "take another --name, or move it away", error);
     throw unwritable(path, error);
   }
 }
 
 /** @param advice What to do instead. @throws RefusedError file_exists */
-export function refuseExisting(path: string, advice: string, cause?: Error): void {
+export function refuseExisting(path: string, advice: string, cause?: unknown): void {
   if (!existsSync(path)) return;
   throw new RefusedError("file_exists", `${path} is there already and stays as it is; ${advice}`, { cause });
 }

@@ -1,16 +1,15 @@
 import { describe, expect, test } from "vitest";
 import {
-  formatGoDuration,
   goBoolean,
   goChoice,
   goDuration,
-  goDurationMs,
   goInteger,
   goOrigins,
   goText,
   goTexts,
   goUrls,
 } from "../../../src/lib/flags/go-values.ts";
+import { formatGoDuration, parseGoDuration } from "../../../src/lib/go-duration.ts";
 
 describe("whole numbers are Go's, with its prefixes", () => {
   test.each([
@@ -83,7 +82,7 @@ describe("durations", () => {
     ["1ns", 1e-6],
     ["2540400h", 2_540_400 * 3_600_000],
   ])("%s is %d ms", (text, ms) => {
-    expect(goDurationMs(text)).toBeCloseTo(ms, 9);
+    expect(parseGoDuration(text)).toBeCloseTo(ms, 9);
   });
 
   test.each([
@@ -96,7 +95,7 @@ describe("durations", () => {
     [".s", 'time: invalid duration ".s"'],
     ["2600000h", 'time: invalid duration "2600000h"'],
   ])("%j is none", (text, message) => {
-    expect(() => goDurationMs(text)).toThrow(message);
+    expect(() => parseGoDuration(text)).toThrow(message);
     expect(() => goDuration("5s").parse(text)).toThrow(/^parse error$/);
   });
 

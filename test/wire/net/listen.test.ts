@@ -4,7 +4,7 @@ import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { hostText } from "../../../src/wire/net/host-text.ts";
+import { joinHostPort } from "../../../src/lib/host-port.ts";
 import { boundTo, type DoorAddress, listen } from "../../../src/wire/net/listen.ts";
 
 async function open(address: DoorAddress, reusePort = false): Promise<Server> {
@@ -28,7 +28,7 @@ test("IPv4, IPv6, and a name, of which the IPv4 address counts", async () => {
   expect(boundTo(await open({ host: "127.0.0.1", port: 0 }))).toMatch(/^127\.0\.0\.1:\d+$/);
   expect(boundTo(await open({ host: "::1", port: 0 }))).toMatch(/^\[::1\]:\d+$/);
   expect(boundTo(await open({ host: "localhost", port: 0 }))).toMatch(/^127\.0\.0\.1:\d+$/);
-  expect([hostText("::"), hostText("a.test")]).toEqual(["[::]", "a.test"]);
+  expect([joinHostPort("::", 1), joinHostPort("a.test", 1)]).toEqual(["[::]:1", "a.test:1"]);
 });
 
 test("what is in the way is named, with the way out", async () => {

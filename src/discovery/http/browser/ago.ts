@@ -1,4 +1,5 @@
 /** How long ago something was, as a person says it. Pure. */
+import { plural } from "../../../lib/plural.ts";
 
 const UNITS = [
   ["day", 86_400_000],
@@ -10,7 +11,7 @@ const UNITS = [
 export function spanText(ms: number): string {
   for (const [unit, length] of UNITS) {
     const count = Math.floor(ms / length);
-    if (count > 0) return `${count} ${unit}${count === 1 ? "" : "s"}`;
+    if (count > 0) return plural(count, unit);
   }
   return "less than a minute";
 }

@@ -141,28 +141,6 @@ function quoteBytes(bytes: Uint8Array): string {
   return `"${text}"`;
 }
 
-/** `strconv.ParseBool`; undefined where it fails. */
-export function parseBool(text: string): boolean | undefined {
-  switch (text) {
-    case "1":
-    case "t":
-    case "T":
-    case "TRUE":
-    case "true":
-    case "True":
-      return true;
-    case "0":
-    case "f":
-    case "F":
-    case "FALSE":
-    case "false":
-    case "False":
-      return false;
-    default:
-      return undefined;
-  }
-}
-
 const UINT64_MAX = 2n ** 64n - 1n;
 
 /** `strconv.ParseUint(text, 10, 64)`; undefined where it fails. */

@@ -3,10 +3,12 @@
  * wrong with them is looked for in etcd's order. Pure. Source: etcd `server/etcdserver/api/v2http/client.go`
  * parseKeyRequest.
  */
+
+import { parseGoBool } from "../../../lib/go-bool.ts";
 import type { Request, RequestMethod } from "../../../wire/proto/request.ts";
 import { EMPTY_REQUEST } from "../../../wire/proto/request.ts";
 import { V2Error, type V2ErrorName } from "../../state/v2store/v2-error.ts";
-import { type Parameters, parseBool, parseUint } from "../http/go-query.ts";
+import { type Parameters, parseUint } from "../http/go-query.ts";
 
 export type KeyMethod = "GET" | "HEAD" | "PUT" | "POST" | "DELETE";
 
@@ -139,7 +141,7 @@ class Reader {
   flag(name: string): boolean {
     const given = this.#values.get(name);
     if (given === undefined) return false;
-    const value = parseBool(given);
+    const value = parseGoBool(given);
     if (value === undefined) this.refuse("invalidField", `invalid value for "${name}"`);
     return value ?? false;
   }
@@ -148,7 +150,7 @@ class Reader {
   optionalFlag(name: string): boolean | undefined {
     const given = this.#values.get(name);
     if (given === undefined) return undefined;
-    const value = parseBool(given);
+    const value = parseGoBool(given);
     if (value === undefined) this.refuse("invalidField", `invalid value for ${name}`);
     return value;
   }

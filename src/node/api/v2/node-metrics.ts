@@ -4,7 +4,7 @@
  * `server/etcdserver/api/snap/metrics.go`.
  */
 
-import { growingBounds, Tally } from "../../../lib/plain-histogram.ts";
+import { exponentialBounds, PlainHistogram } from "../../../lib/plain-histogram.ts";
 import { Counter, exponentialBuckets, Gauge, Histogram, type Registry } from "../../../lib/prom-client.ts";
 import { type Labelled, registerTallies } from "./tally-metric.ts";
 
@@ -233,7 +233,7 @@ function compactionMetrics(
 /** Every write comes by here: so plain numbers, by operation. */
 function applyMeter(registry: Registry): Pick<NodeMetrics, "applyBegins" | "applyEnds"> {
   const all: Labelled[] = [];
-  const makeMap = (): Map<string, Tally> => new Map();
+  const makeMap = (): Map<string, PlainHistogram> => new Map();
   const good = { v2: makeMap(), v3: makeMap() };
   const bad = { v2: makeMap(), v3: makeMap() };
   let startedAt = 0;
@@ -250,7 +250,7 @@ function applyMeter(registry: Registry): Pick<NodeMetrics, "applyBegins" | "appl
       const byOperation = (isGood ? good : bad)[version];
       let tally = byOperation.get(operation);
       if (tally === undefined) {
-        tally = new Tally(growingBounds(0.0001, 2, 20));
+        tally = new PlainHistogram(exponentialBounds(0.0001, 2, 20));
         byOperation.set(operation, tally);
         all.push({ labels: { op: operation, success: String(isGood), version }, tally });
       }

@@ -1,11 +1,11 @@
 /** Prints tallies (`src/lib/plain-histogram.ts`) as a histogram of Prometheus. */
 import type { MetricObjectWithValues, MetricValueWithName } from "prom-client";
-import type { Tally } from "../../../lib/plain-histogram.ts";
+import type { PlainHistogram } from "../../../lib/plain-histogram.ts";
 import { Histogram, type Registry } from "../../../lib/prom-client.ts";
 
 export interface Labelled {
   readonly labels: Readonly<Record<string, string>>;
-  readonly tally: Tally;
+  readonly tally: PlainHistogram;
 }
 
 export interface TallyMetric {

@@ -1,7 +1,7 @@
 /** `etcdserverpb.KV`. Source: etcd `server/etcdserver/api/v3rpc/key.go`, `server/etcdserver/v3_server.go`. */
 
 import { deferred } from "../../../lib/deferred.ts";
-import { whenKnown } from "../../../lib/maybe-async.ts";
+import { andThen } from "../../../lib/maybe-async.ts";
 import { TimeShare } from "../../../lib/time-share.ts";
 import type { Call } from "../../../wire/grpc/service.ts";
 import type {
@@ -90,7 +90,7 @@ export class Kv {
     checkTxn(request, this.#maxTxnOps);
     if (comparesTooManyKeys(this.#node.machine.kv, request)) {
       // Permissions are checked first, because the refusal reveals how many keys a range has.
-      return whenKnown(this.#callers.of(call), (caller) => {
+      return andThen(this.#callers.of(call), (caller) => {
         checkProposal(this.#node.machine, caller, { kind: "txn", request });
         throw COMPARES_TOO_MANY_KEYS;
       });
@@ -110,7 +110,7 @@ export class Kv {
   /** Runs a read once its caller is known and the client has room for the response. */
   #read<T>(call: Call, read: (caller: Caller) => T | Promise<T>): T | Promise<T> {
     const { flow } = call;
-    return whenKnown(this.#callers.of(call), (caller) =>
+    return andThen(this.#callers.of(call), (caller) =>
       flow === undefined ? read(caller) : flow.whenRoom(() => read(caller)),
     );
   }

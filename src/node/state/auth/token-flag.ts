@@ -4,7 +4,7 @@
  */
 
 import { messageOf, UsageError } from "../../../lib/errors.ts";
-import { goDurationMs } from "../../../lib/flags/go-values.ts";
+import { parseGoDuration } from "../../../lib/go-duration.ts";
 
 const TTL_DEFAULT_MS = 300_000;
 const OPTIONS = ["sign-method", "pub-key", "priv-key", "ttl"];
@@ -66,7 +66,7 @@ function jwtOptions(flag: string, options: ReadonlyMap<string, string>): JwtOpti
 function ttlOf(flag: string, ttl: string): number {
   if (ttl === "") return TTL_DEFAULT_MS;
   try {
-    return goDurationMs(ttl);
+    return parseGoDuration(ttl);
   } catch (error) {
     throw invalid(flag, messageOf(error));
   }

@@ -9,7 +9,7 @@
  * Source: etcd `server/lease/lessor.go`.
  */
 
-import { growingBounds, Tally } from "../../../lib/plain-histogram.ts";
+import { exponentialBounds, PlainHistogram } from "../../../lib/plain-histogram.ts";
 import { decodeLease, encodeLease } from "../../../wire/proto/gen/lease.ts";
 import type { LeaseCheckpoint } from "../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
@@ -61,7 +61,7 @@ export class Lessor {
   private readonly checkpoints = new Map<bigint, Milliseconds>();
   #isPrimary = false;
   /** What leases were granted for, in seconds. Bounds are etcd's. */
-  readonly ttls: Tally = new Tally(growingBounds(1, 2, 24));
+  readonly ttls: PlainHistogram = new PlainHistogram(exponentialBounds(1, 2, 24));
   readonly #counts = { granted: 0, revoked: 0, renewed: 0, expired: 0 };
 
   /** With the leases that the backend has; their keys are attached by whoever reads the keyspace. */

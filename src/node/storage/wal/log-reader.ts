@@ -5,7 +5,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { crc32c } from "@node-rs/crc32";
-import { RefusedError } from "../../../lib/errors.ts";
+import { codeOf, RefusedError } from "../../../lib/errors.ts";
 import { decodeRecord, type Record, RecordType } from "./record.ts";
 import { formatSegmentName, parseSegmentName, type SegmentName, segmentsFrom } from "./segment-name.ts";
 import { type Frame, SegmentReader } from "./segment-reader.ts";
@@ -37,7 +37,7 @@ export function listSegments(directory: string): SegmentName[] {
   try {
     names = readdirSync(directory);
   } catch (error) {
-    if (error instanceof Error && "code" in error && error.code === "ENOENT") return [];
+    if (codeOf(error) === "ENOENT") return [];
     throw error;
   }
   return names

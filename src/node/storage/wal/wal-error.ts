@@ -1,5 +1,5 @@
 /** What goes wrong with the files of the log, with what to do about it. */
-import { EnvironmentError, messageOf } from "../../../lib/errors.ts";
+import { codeOf, EnvironmentError, messageOf } from "../../../lib/errors.ts";
 
 /** How a member gets its log back that is in a cluster with others. */
 export const REPLACE =
@@ -48,5 +48,5 @@ export function writeFailed(directory: string, error: unknown): EnvironmentError
 }
 
 function isFull(error: unknown): boolean {
-  return error instanceof Error && "code" in error && (error.code === "ENOSPC" || error.code === "EDQUOT");
+  return ["ENOSPC", "EDQUOT"].includes(codeOf(error));
 }

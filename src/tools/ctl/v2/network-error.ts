@@ -1,5 +1,6 @@
 /** Why an endpoint could not be asked, in the words of Go's HTTP client. Source: Go `net/http/transport.go`, `net/net.go`. */
 import { messageOf } from "../../../lib/errors.ts";
+import { joinHostPort } from "../../../lib/host-port.ts";
 import { NetworkError } from "./failures.ts";
 
 const CONNECTING: Readonly<Record<string, string>> = {
@@ -16,7 +17,7 @@ export function networkErrorOf(error: unknown): NetworkError {
   const options = { cause: error };
   const connecting = CONNECTING[code];
   if (connecting !== undefined && address !== undefined) {
-    const target = address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;
+    const target = joinHostPort(address, port ?? 0);
     return new NetworkError(`dial tcp ${target}: ${connecting}`, true, options);
   }
   if (code === "ENOTFOUND" || code === "EAI_AGAIN")

@@ -1,18 +1,18 @@
 import { Registry } from "prom-client";
 import { expect, test } from "vitest";
-import { Tally } from "../../../../src/lib/plain-histogram.ts";
+import { PlainHistogram } from "../../../../src/lib/plain-histogram.ts";
 import { registerTallies } from "../../../../src/node/api/v2/tally-metric.ts";
 
 test("buckets hold what is below them, too, and every set of labels has its own", async () => {
   const registry = new Registry();
-  const tally = new Tally([1, 2]);
+  const tally = new PlainHistogram([1, 2]);
   for (const value of [1, 1.5, 5]) tally.add(value);
   registerTallies(registry, {
     name: "took",
     help: "What it took.",
     tallies: () => [
       { labels: {}, tally },
-      { labels: { op: "Put" }, tally: new Tally([1]) },
+      { labels: { op: "Put" }, tally: new PlainHistogram([1]) },
     ],
   });
   expect(await registry.metrics()).toBe(`# HELP took What it took.

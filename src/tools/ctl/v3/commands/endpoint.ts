@@ -1,5 +1,6 @@
 /** `endpoint …`: how single members are. Source: etcd `etcdctl/ctlv3/command/ep_command.go`. */
-import { formatGoDuration } from "../../../../lib/flags/go-values.ts";
+
+import { formatGoDuration } from "../../../../lib/go-duration.ts";
 import { utf8Encode } from "../../../../lib/utf8.ts";
 import { AlarmAction, AlarmType, newAlarmRequest, newRangeRequest } from "../../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "../../../../wire/proto/rpc-error.ts";
@@ -55,7 +56,7 @@ async function healthOf(session: Session, cluster: Parameters<Session["open"]>[0
   const [endpoint = ""] = cluster.endpoints;
   let client: Client;
   const begin = performance.now();
-  const took = (): string => formatGoDuration(Math.round((performance.now() - begin) * 1e6) / 1e6);
+  const took = (): string => formatGoDuration(performance.now() - begin);
   try {
     client = await session.open(cluster);
   } catch (error) {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { goDuration } from "../../../src/node/peer/go-duration.ts";
+import { formatGoDuration } from "../../src/lib/go-duration.ts";
 
 test.for([
   [0, "0s"],
@@ -14,5 +14,5 @@ test.for([
   [360_000_000, "100h0m0s"],
   [1_234.567891, "1.234567891s"],
 ] as const)("%d ms is %s", ([ms, text]) => {
-  expect(goDuration(ms)).toBe(text);
+  expect(formatGoDuration(ms)).toBe(text);
 });
