@@ -18,7 +18,7 @@ const COMMANDS = [
   ["get", "a/b", "--consistency=s", "--print-value-only"],
 ];
 
-test.for([["--debug"], ["--namespace=n/"], ["--experimental-serializable-ordering"]])(
+test.for([["--debug"], ["--experimental-serializable-ordering"]])(
   "what is asked through a proxy with %j is answered as through etcd's",
   async (flags, context) => {
     const [lab, [etcd, ours]] = openLab(context, both(etcd35, quorateNode));

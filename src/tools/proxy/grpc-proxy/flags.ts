@@ -3,6 +3,7 @@ import { UsageError } from "../../../lib/errors.ts";
 import {
   boolean,
   type FlagGroups,
+  type FlagValues,
   integer,
   list,
   parseFlags,
@@ -46,10 +47,7 @@ export interface GrpcProxyOptions {
   readonly advertiseClientUrl: string;
   readonly resolverPrefix: string;
   readonly resolverTtlSeconds: number;
-  readonly namespace: string;
   readonly isOrdered: boolean;
-  /** Empty: none. */
-  readonly leasingPrefix: string;
   readonly isDebugging: boolean;
   readonly keepalive: { readonly minTimeMs: number; readonly intervalMs: number; readonly timeoutMs: number };
   readonly concurrentStreamsMax: number;
@@ -69,7 +67,6 @@ const FLAGS = {
       "how often the cluster is asked for its endpoints; 0: never",
       "0s",
     ),
-    namespace: text("put before all keys; nothing else of the cluster is seen", "", "PREFIX"),
     "advertise-client-url": text(
       "what clients are told to be the cluster, and what is registered; empty: the members themselves",
       "127.0.0.1:23790",
@@ -117,13 +114,11 @@ const FLAGS = {
   },
   Experimental: {
     "experimental-serializable-ordering": boolean("reads never go back to an older revision than was seen"),
-    "experimental-leasing-prefix": text(
-      "where proxies keep whose the keys are that they answer reads of by themselves",
-      "",
-      "PREFIX",
-    ),
   },
 };
+
+/** etcd's flags for modes that this proxy lacks. They are parsed only to be rejected, and `--help` omits them. */
+const UNSUPPORTED = { namespace: text(""), "experimental-leasing-prefix": text("") };
 
 export const GRPC_PROXY_FLAGS: FlagGroups = FLAGS;
 
@@ -132,9 +127,13 @@ export function readGrpcProxyOptions(
   argv: readonly string[],
   environment: Readonly<Record<string, string | undefined>>,
 ): GrpcProxyOptions | "help" {
-  const { values, rest, help } = parseFlags(FLAGS, argv, environment);
+  const { values, rest, help } = parseFlags({ ...FLAGS, UNSUPPORTED }, argv, environment);
   if (help) return "help";
   refuseArguments(rest);
+  // Ignoring these flags would expose keys outside the namespace, or make other proxies serve stale leased keys.
+  if (values.namespace !== "") throw unsupported("namespace", "prefix the keys in the client");
+  if (values.experimentalLeasingPrefix !== "")
+    throw unsupported("experimental-leasing-prefix", "remove it from all proxies and use serializable reads");
   check(values);
   return {
     listen: parseHostPort(
@@ -175,9 +174,7 @@ export function readGrpcProxyOptions(
     advertiseClientUrl: values.advertiseClientUrl,
     resolverPrefix: values.resolverPrefix,
     resolverTtlSeconds: values.resolverTtl,
-    namespace: values.namespace,
     isOrdered: values.experimentalSerializableOrdering,
-    leasingPrefix: values.experimentalLeasingPrefix,
     isDebugging: values.debug,
     keepalive: {
       minTimeMs: values.grpcKeepaliveMinTime,
@@ -189,22 +186,14 @@ export function readGrpcProxyOptions(
   };
 }
 
-interface Checked {
-  readonly resolverPrefix: string;
-  readonly resolverTtl: number;
-  readonly advertiseClientUrl: string;
-  readonly autoTls: boolean;
-  readonly selfSignedCertValidity: number;
-  readonly cert: string;
-  readonly key: string;
-  readonly certFile: string;
-  readonly keyFile: string;
-  readonly trustedCaFile: string;
-  readonly endpoints: readonly string[];
+function unsupported(flag: string, alternative: string): UsageError {
+  return new UsageError(
+    `--${flag} is not supported; ${alternative}, or run etcd's own 'etcd grpc-proxy' in front of the cluster`,
+  );
 }
 
 /** @throws UsageError in etcd's words, where it has any. */
-function check(values: Checked): void {
+function check(values: FlagValues<typeof FLAGS>): void {
   const { resolverPrefix: prefix, resolverTtl: ttl, advertiseClientUrl: advertised } = values;
   if (prefix !== "" && ttl < 1)
     throw new UsageError(`invalid resolver-ttl ${ttl}: --resolver-prefix needs one`);

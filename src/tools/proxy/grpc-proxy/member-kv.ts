@@ -1,10 +1,6 @@
-/**
- * The keys of the cluster, as its members have them: within their namespace, and in order where that is wanted. Source:
- * etcd `client/v3/namespace/kv.go`, `client/v3/ordering/kv.go`.
- */
+/** KV calls to the members, optionally ordered by revision. Source: etcd `client/v3/ordering/kv.go`. */
 import * as rpc from "../../../wire/proto/gen/rpc.ts";
 import { Code, RpcError } from "../../../wire/proto/rpc-error.ts";
-import type { Namespace } from "./namespace.ts";
 import type { Passed, Upstream } from "./upstream.ts";
 
 /** The KV service: requests are messages, answers the bytes of messages. All throw RpcError. */
@@ -18,7 +14,6 @@ export interface KvCalls {
 
 export interface MemberKvOptions {
   readonly upstream: Pick<Upstream, "unary" | "endpoints">;
-  readonly namespace: Namespace | undefined;
   /** `--experimental-serializable-ordering` */
   readonly isOrdered: boolean;
 }
@@ -32,55 +27,30 @@ const NO_GREATER_REVISION = new RpcError(
 
 export class MemberKv implements KvCalls {
   readonly #upstream: MemberKvOptions["upstream"];
-  readonly #namespace: Namespace | undefined;
   readonly #isOrdered: boolean;
   /** The newest that was seen. */
   #revision = 0;
 
-  constructor({ upstream, namespace, isOrdered }: MemberKvOptions) {
+  constructor({ upstream, isOrdered }: MemberKvOptions) {
     this.#upstream = upstream;
-    this.#namespace = namespace;
     this.#isOrdered = isOrdered;
   }
 
-  async range(request: rpc.RangeRequest, call: Passed): Promise<Uint8Array> {
-    const namespace = this.#namespace;
-    const answer = await this.#read(
-      "Range",
-      rpc.encodeRangeRequest(namespace?.range(request) ?? request),
-      call,
-    );
-    return namespace === undefined
-      ? answer
-      : rpc.encodeRangeResponse(namespace.ranged(rpc.decodeRangeResponse(answer)));
+  range(request: rpc.RangeRequest, call: Passed): Promise<Uint8Array> {
+    return this.#read("Range", rpc.encodeRangeRequest(request), call);
   }
 
-  async put(request: rpc.PutRequest, call: Passed): Promise<Uint8Array> {
-    const namespace = this.#namespace;
-    const answer = await this.#write("Put", rpc.encodePutRequest(namespace?.put(request) ?? request), call);
-    return namespace === undefined
-      ? answer
-      : rpc.encodePutResponse(namespace.putDone(rpc.decodePutResponse(answer)));
+  put(request: rpc.PutRequest, call: Passed): Promise<Uint8Array> {
+    return this.#write("Put", rpc.encodePutRequest(request), call);
   }
 
-  async deleteRange(request: rpc.DeleteRangeRequest, call: Passed): Promise<Uint8Array> {
-    const namespace = this.#namespace;
-    const asked = rpc.encodeDeleteRangeRequest(namespace?.deleteRange(request) ?? request);
-    const answer = await this.#write("DeleteRange", asked, call);
-    return namespace === undefined
-      ? answer
-      : rpc.encodeDeleteRangeResponse(namespace.deleted(rpc.decodeDeleteRangeResponse(answer)));
+  deleteRange(request: rpc.DeleteRangeRequest, call: Passed): Promise<Uint8Array> {
+    return this.#write("DeleteRange", rpc.encodeDeleteRangeRequest(request), call);
   }
 
-  async txn(request: rpc.TxnRequest, call: Passed): Promise<Uint8Array> {
-    const namespace = this.#namespace;
-    const asked = rpc.encodeTxnRequest(namespace?.txn(request) ?? request);
-    const answer = await (isReadOnly(request)
-      ? this.#read("Txn", asked, call)
-      : this.#write("Txn", asked, call));
-    return namespace === undefined
-      ? answer
-      : rpc.encodeTxnResponse(namespace.txnDone(rpc.decodeTxnResponse(answer)));
+  txn(request: rpc.TxnRequest, call: Passed): Promise<Uint8Array> {
+    const bytes = rpc.encodeTxnRequest(request);
+    return isReadOnly(request) ? this.#read("Txn", bytes, call) : this.#write("Txn", bytes, call);
   }
 
   compact(request: rpc.CompactionRequest, call: Passed): Promise<Uint8Array> {

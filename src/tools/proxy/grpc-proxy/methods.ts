@@ -5,7 +5,6 @@ import { bidiStream, type Method, type Methods, unary } from "../../../wire/grpc
 import * as rpc from "../../../wire/proto/gen/rpc.ts";
 import { forwardBidiStream, forwardServerStream, forwardUnary } from "./forward.ts";
 import type { Kv } from "./kv.ts";
-import type { Namespace } from "./namespace.ts";
 import type { Passed, Upstream } from "./upstream.ts";
 import type { WatchProxy } from "./watch.ts";
 
@@ -14,7 +13,6 @@ const ASSUMED_MAX_TXN_OPS = 1024;
 
 export interface MethodsOptions {
   readonly upstream: Upstream;
-  readonly namespace: Namespace | undefined;
   readonly kv: Kv;
   readonly watch: WatchProxy;
   readonly listMembers: (request: rpc.MemberListRequest, call: Passed) => Promise<Uint8Array>;
@@ -22,6 +20,7 @@ export interface MethodsOptions {
 
 /** They change nothing: asking twice is as good as asking once. */
 const REPEATABLE = [
+  "etcdserverpb.Lease/LeaseTimeToLive",
   "etcdserverpb.Lease/LeaseLeases",
   "etcdserverpb.Auth/AuthStatus",
   "etcdserverpb.Auth/UserGet",
@@ -64,15 +63,9 @@ const ONCE = [
 ];
 const SERVER_STREAMS = ["etcdserverpb.Maintenance/Snapshot", "v3electionpb.Election/Observe"];
 const KEEP_ALIVE = "/etcdserverpb.Lease/LeaseKeepAlive";
-const TIME_TO_LIVE = "/etcdserverpb.Lease/LeaseTimeToLive";
 
-export function createMethods({ upstream, namespace, kv, watch, listMembers }: MethodsOptions): Methods {
+export function createMethods({ upstream, kv, watch, listMembers }: MethodsOptions): Methods {
   const same = (bytes: Uint8Array): Uint8Array => bytes;
-  const timeToLive = async (request: Uint8Array, call: Passed): Promise<Uint8Array> => {
-    const answer = await upstream.unary(TIME_TO_LIVE, request, call, true);
-    if (namespace === undefined) return answer;
-    return rpc.encodeLeaseTimeToLiveResponse(namespace.leaseKeys(rpc.decodeLeaseTimeToLiveResponse(answer)));
-  };
   const methods: readonly (readonly [path: string, method: Method])[] = [
     [
       "/etcdserverpb.KV/Range",
@@ -99,7 +92,6 @@ export function createMethods({ upstream, namespace, kv, watch, listMembers }: M
       "/etcdserverpb.Watch/Watch",
       bidiStream(rpc.decodeWatchRequest, rpc.encodeWatchResponse, (stream) => watch.open(stream)),
     ],
-    [TIME_TO_LIVE, unary(same, same, timeToLive)],
     [KEEP_ALIVE, forwardBidiStream(upstream, KEEP_ALIVE)],
     ["/etcdserverpb.Cluster/MemberList", unary(rpc.decodeMemberListRequest, same, listMembers)],
     ...SERVER_STREAMS.map((name) => [`/${name}`, forwardServerStream(upstream, `/${name}`)] as const),

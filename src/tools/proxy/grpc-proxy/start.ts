@@ -3,12 +3,11 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { UsageError } from "../../../lib/errors.ts";
-import { bytesOfLatin1, latin1Of } from "../../../lib/latin1.ts";
+import { bytesOfLatin1 } from "../../../lib/latin1.ts";
 import { type Logger, silentLogger } from "../../../lib/logger.ts";
 import { Registry } from "../../../lib/prom-client.ts";
 import { KEYSPACE_LIMITS, SlowClientBudget } from "../../../lib/slow-client-budget.ts";
 import { throttledLog } from "../../../lib/throttled-log.ts";
-import { utf8Encode } from "../../../lib/utf8.ts";
 import { createGrpcMetrics } from "../../../node/api/v3/grpc-metrics.ts";
 import { createGrpcServer } from "../../../wire/grpc/server.ts";
 import { connectionLimit, warnOfLowConnectionLimit } from "../../../wire/net/connection-limit.ts";
@@ -25,12 +24,10 @@ import { RpcError } from "../../../wire/proto/rpc-error.ts";
 import { srvEndpoints } from "../srv-endpoints.ts";
 import type { GrpcProxyOptions } from "./flags.ts";
 import { Kv } from "./kv.ts";
-import { Leasing, type LeasingOptions } from "./leasing.ts";
 import { type KvCalls, MemberKv } from "./member-kv.ts";
 import { listMembers, type MembersOptions, syncEndpoints } from "./members.ts";
 import { createMethods } from "./methods.ts";
 import { createProxyCounts } from "./metrics.ts";
-import { Namespace } from "./namespace.ts";
 import { createPages } from "./pages.ts";
 import { Registration } from "./registration.ts";
 import { ownCall, Upstream } from "./upstream.ts";
@@ -84,21 +81,16 @@ export async function startGrpcProxy(options: GrpcProxyOptions, logger: Logger):
     const registry = new Registry();
     const counts = createProxyCounts(registry);
     const metrics = createGrpcMetrics(registry, false, logger.named("grpcproxy"));
-    const prefix = latin1Of(utf8Encode(options.namespace));
-    const namespace = prefix === "" ? undefined : new Namespace(prefix);
-    const keys = new MemberKv({ upstream, namespace, isOrdered: options.isOrdered });
+    const keys = new MemberKv({ upstream, isOrdered: options.isOrdered });
     if (options.isOrdered) await recoverOrder(keys, logger);
-    const watch = new WatchProxy({ upstream, namespace, counts, logger: logger.named("grpcproxy/watch.go") });
+    const watch = new WatchProxy({ upstream, counts, logger: logger.named("grpcproxy/watch.go") });
     opened.push(() => watch.close());
-    const leasing = openLeasing(options, { keys, upstream, laneOf: (call) => watch.laneOf(call), logger });
-    if (leasing !== undefined) opened.push(() => leasing.close());
     const { advertiseClientUrl: address, resolverPrefix } = options;
     const members: MembersOptions = { upstream, kv: keys, address, prefix: resolverPrefix, logger };
     const server = createGrpcServer({
       methods: createMethods({
         upstream,
-        namespace,
-        kv: new Kv(leasing ?? keys, counts),
+        kv: new Kv(keys, counts),
         watch,
         listMembers: (request, call) => listMembers(members, request, call),
       }),
@@ -122,7 +114,6 @@ export async function startGrpcProxy(options: GrpcProxyOptions, logger: Logger):
     const doors = await openDoors(options, front, onRequest, (socket) => server.serve(socket), logger);
     opened.push(() => Promise.all(doors.map((door) => door.close(0))));
     const stops = startChores(options, upstream, keys, logger);
-    if (leasing !== undefined) stops.push(() => leasing.close());
     logger.info("started gRPC proxy", { address: options.listenText });
     return {
       url: doors[0]?.urls[0] ?? "",
@@ -170,11 +161,6 @@ function startChores(
     stops.push(() => registration.stop());
   }
   return stops;
-}
-
-function openLeasing(options: GrpcProxyOptions, parts: Omit<LeasingOptions, "prefix">): Leasing | undefined {
-  const prefix = latin1Of(utf8Encode(options.leasingPrefix));
-  return prefix === "" ? undefined : new Leasing({ ...parts, prefix });
 }
 
 /** What was seen before the start is not known any more: one read of now, and nothing goes back behind it. */

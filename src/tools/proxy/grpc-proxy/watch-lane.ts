@@ -21,7 +21,6 @@ import {
 } from "../../../wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, type RpcError } from "../../../wire/proto/rpc-error.ts";
 import type { ProxyCounts } from "./metrics.ts";
-import type { Namespace } from "./namespace.ts";
 import { ownCall, rpcErrorOf, type Upstream, type UpstreamStream } from "./upstream.ts";
 
 export interface LaneClient {
@@ -57,7 +56,6 @@ interface Broadcast {
 
 export interface LaneOptions {
   readonly upstream: Pick<Upstream, "stream">;
-  readonly namespace: Namespace | undefined;
   readonly metadata: Readonly<Record<string, string>>;
   readonly counts: ProxyCounts;
   readonly logger: Logger;
@@ -84,16 +82,16 @@ export class WatchLane {
     this.#options = options;
   }
 
-  /** A new watch, which may come to share another's as soon as it is known where it begins. @throws RpcError emptyKey */
+  /** A new watch, which may come to share another's as soon as it is known where it begins. */
   add(watcher: Watcher): void {
     const { request } = watcher;
     const { key, rangeEnd, startRevision, prevKv } = request;
-    const keys = this.#options.namespace?.keys(request) ?? { key, rangeEnd };
     const broadcast: Broadcast = {
       id: ++this.#lastId,
       group: JSON.stringify([latin1Of(key), latin1Of(rangeEnd), prevKv]),
       request: {
-        ...keys,
+        key,
+        rangeEnd,
         startRevision,
         prevKv,
         progressNotify: true,
@@ -255,9 +253,8 @@ export class WatchLane {
     this.#coalesce(broadcast);
   }
 
-  #happened(broadcast: Broadcast, all: readonly Event[], header: ResponseHeader | undefined): void {
-    const { namespace, counts } = this.#options;
-    const events = namespace === undefined ? all : all.map((event) => namespace.event(event));
+  #happened(broadcast: Broadcast, events: readonly Event[], header: ResponseHeader | undefined): void {
+    const { counts } = this.#options;
     const next = Math.max(...events.map(revisionOf)) + 1;
     broadcast.nextRevision = Math.max(broadcast.nextRevision, next);
     counts.eventsCoalescing += broadcast.watchers.size - 1;

@@ -11,13 +11,11 @@ import {
 } from "../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import type { ProxyCounts } from "./metrics.ts";
-import type { Namespace } from "./namespace.ts";
 import type { Passed, Upstream } from "./upstream.ts";
 import { type LaneClient, type Watcher, WatchLane } from "./watch-lane.ts";
 
 export interface WatchProxyOptions {
   readonly upstream: Pick<Upstream, "stream">;
-  readonly namespace: Namespace | undefined;
   readonly counts: ProxyCounts;
   readonly logger: Logger;
 }
@@ -43,7 +41,7 @@ export class WatchProxy {
   open(stream: Stream): void {
     const client = new WatchClient(
       stream,
-      () => this.laneOf(stream.call),
+      () => this.#laneOf(stream.call),
       () => this.#clients.delete(client),
     );
     this.#clients.add(client);
@@ -56,7 +54,7 @@ export class WatchProxy {
   }
 
   /** Shared by all callers who are the same to a member. One that is empty is left, and made anew for whoever comes next. */
-  laneOf(call: Pick<Passed, "metadata">): WatchLane {
+  #laneOf(call: Pick<Passed, "metadata">): WatchLane {
     const metadata = Object.fromEntries(
       CALLER.flatMap((name) => {
         const value = call.metadata(name);

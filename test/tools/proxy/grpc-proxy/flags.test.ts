@@ -52,12 +52,19 @@ test.each([
   [["--endpoints="], "--endpoints is empty"],
   [["--metrics-addr=h:1"], "for --metrics-addr"],
   [["--listen-addr=h"], "for --listen-addr"],
-  [["--name-space=x"], "unknown flag --name-space; did you mean --namespace?"],
+  [["--end-points=x"], "unknown flag --end-points; did you mean --endpoints?"],
+  [["--namespace=n/"], "--namespace is not supported; prefix the keys in the client, or run etcd's own"],
+  [["--experimental-leasing-prefix", "l/"], "--experimental-leasing-prefix is not supported; remove it"],
 ])("%j is refused", (flags, reason) => {
   expect(() => readGrpcProxyOptions(flags, {})).toThrow(UsageError);
   expect(() => readGrpcProxyOptions(flags, {})).toThrow(reason);
 });
 
-test("help is for whoever asks", () => {
+test("a namespace in the environment is rejected, and an empty one is accepted", () => {
+  expect(() => readGrpcProxyOptions([], { QUORATE_NAMESPACE: "n/" })).toThrow("--namespace is not supported");
+  expect(read("--namespace=")).toEqual(read());
+});
+
+test("-h requests help", () => {
   expect(readGrpcProxyOptions(["-h"], {})).toBe("help");
 });

@@ -59,7 +59,6 @@ function openLane(): Opened {
         return member as unknown as UpstreamStream;
       },
     },
-    namespace: undefined,
     metadata: {},
     counts: { cacheHits: 0, cacheMisses: 0, cacheKeys: 0, watchersCoalescing: 0, eventsCoalescing: 0 },
     logger: silentLogger,
