@@ -1,28 +1,25 @@
-/**
- * What a command is, and a tree of them. A set of commands (`v3`) belongs to one API: it says what all of its commands are
- * told about, and what a failure means.
- */
+/** The types of a command, a tree of commands, and the command table of one API version. */
 import type { CtlFlags, CtlValues } from "./flags.ts";
 
-/** @template S The session: what a command gets of its set: printers, a connection. */
+/** @template S The session, which gives a command its connection and printers. */
 export interface Command<S, F extends CtlFlags = CtlFlags> {
-  /** As help shows it, with the command's own name: `get [options] <key> [range_end]`. */
+  /** The usage line, including the command's name: `get [options] <key> [range_end]`. */
   readonly usage: string;
-  /** What the summary cannot say. */
+  /** The description that help prints after the summary. */
   readonly more?: string;
-  /** Besides those of the set. */
+  /** The flags in addition to the global ones. */
   readonly flags: F;
-  /** @throws Failure. Without one the exit code is 0. */
+  /** @throws Failure. The exit code is 0 otherwise. */
   readonly run: (
     session: S,
     args: readonly string[],
     flags: CtlValues<F>,
-    /** Of the arguments, those behind `--`; undefined without one. */
+    /** The arguments after `--`, or undefined if there is no `--`. */
     behind: readonly string[] | undefined,
   ) => Promise<void>;
 }
 
-/** Type inference for `flags`. */
+/** Defines a command and infers the types of its flags. */
 export function command<S, const F extends CtlFlags>(made: Command<S, F>): Command<S> {
   return made as unknown as Command<S>;
 }
@@ -30,11 +27,11 @@ export function command<S, const F extends CtlFlags>(made: Command<S, F>): Comma
 export interface CommandEntry<S> {
   /** One line for the list of commands. */
   readonly summary: string;
-  /** Loaded when it is asked for: a get need not wait for what a watch needs. */
+  /** Commands load on demand, so that `get` does not pay for the imports of `watch`. */
   readonly load: () => Promise<Command<S>>;
 }
 
-/** One of a module. */
+/** An entry that loads the export `name` of a module on demand. */
 export function from<S, Name extends string>(
   module: () => Promise<{ readonly [K in Name]: Command<S> }>,
   name: Name,
@@ -48,32 +45,32 @@ export interface CommandGroup<S> {
   readonly commands: Commands<S>;
 }
 
-/** By name. */
+/** Commands and groups by name. */
 export type Commands<S> = Readonly<Record<string, CommandEntry<S> | CommandGroup<S>>>;
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** All commands for one API. */
 export interface CommandSet<S> {
-  /** Flags of all commands; each has a variable: `--write-out` is `ETCDCTL_WRITE_OUT`. */
+  /** The global flags. Each has an environment variable: `--write-out` is `ETCDCTL_WRITE_OUT`. */
   readonly flags: CtlFlags;
-  /** Known besides theirs. */
+  /** Known environment variables that belong to no flag. */
   readonly variables: readonly string[];
   readonly commands: Commands<S>;
-  /** @param given Values of the flags that were given, also as variables. */
+  /** @param given The values of the flags set on the command line or in the environment. */
   readonly open: (given: ReadonlyMap<string, unknown>, environment: Environment) => S;
-  /** After the command, whether it failed or not. */
+  /** Called after the command, whether or not it failed. */
   readonly close: (session: S) => void;
-  /** Stands before why a command has failed. */
+  /** The prefix of error messages. */
   readonly prefix: string;
-  /** Where there is no such command. */
+  /** The exit code for an unknown command. */
   readonly unknownCommandCode: number;
-  /** What a call has failed with, and what to do about it; undefined for what is no failure of a call. */
+  /** Describes a failed call and suggests a fix. Returns undefined for any other error. */
   readonly explain: (session: S, error: unknown) => Promise<Explained | undefined>;
 }
 
 export interface Explained {
-  /** As etcdctl says it. */
+  /** The message in etcdctl's wording. */
   readonly message: string;
   readonly hint?: string | undefined;
 }

@@ -1,14 +1,14 @@
-/** What may stand next in a command line, for shells that complete it. */
+/** Finds the candidates for shell completion. */
 import type { CommandGroup } from "./command.ts";
 import { findCommand } from "./find-command.ts";
 import type { CtlFlags } from "./flags.ts";
 
-/** @param line The words after `quorate ctl`; the last one is being typed. @returns each with what it is. */
+/** @param line The words after `quorate ctl`. The last one is incomplete. */
 export async function candidates<S>(
   root: CommandGroup<S>,
   flags: CtlFlags,
   line: readonly string[],
-): Promise<readonly (readonly [word: string, what: string])[]> {
+): Promise<readonly (readonly [word: string, description: string])[]> {
   const typed = line.at(-1) ?? "";
   const { entry, unknown } = findCommand(root, flags, line.slice(0, -1));
   if (unknown !== undefined) return [];

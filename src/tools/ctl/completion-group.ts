@@ -1,4 +1,4 @@
-/** `completion …`, for any API: shells ask for commands of the one that `ETCDCTL_API` names. */
+/** The `completion` group of both APIs. The scripts complete the commands of the API that `ETCDCTL_API` selects. */
 import { type CommandGroup, from } from "./command.ts";
 
 const scripts = async () => import("./completion.ts");

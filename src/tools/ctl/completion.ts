@@ -1,4 +1,4 @@
-/** `completion …`: what makes a shell complete our commands; it asks `quorate ctl __complete` for each word. */
+/** `completion …`: prints shell scripts that call `quorate ctl __complete` for each word. */
 import { type Command, command } from "./command.ts";
 import { write } from "./output.ts";
 
@@ -48,7 +48,7 @@ const completion = (shell: string, script: string, how: string): Command<unknown
     usage: shell,
     more: how,
     flags: {},
-    // oxlint-disable-next-line require-await -- as every command
+    // oxlint-disable-next-line require-await -- commands are async
     async run() {
       write(script);
     },

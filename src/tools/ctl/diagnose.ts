@@ -1,4 +1,4 @@
-/** Why an endpoint could not be asked: tries it by hand, for a second at the most, and says what to do. */
+/** Probes an unreachable endpoint for up to a second and suggests a fix. */
 import { askConnection, isOfPeerPort } from "../../wire/net/ask-connection.ts";
 import type { ClientTls } from "../../wire/pki/tls.ts";
 import type { Environment } from "./command.ts";
@@ -6,21 +6,28 @@ import { proxyFor } from "./http-proxy.ts";
 
 const PATIENCE_MS = 1000;
 
-export interface Asked {
+export interface DiagnoseOptions {
   readonly tls: ClientTls;
-  /** Which flags name files: `--cacert=FILE`, `--cert=FILE --key=FILE`. */
+  /** The flags to name in hints: `--cacert=FILE`, `--cert=FILE --key=FILE`. */
   readonly flags: { readonly authority: string; readonly certificate: string };
   readonly environment: Environment;
 }
 
-/** @param otherwise What to say of endpoints that can be reached. @returns each hint once. */
-export async function diagnoseAll(urls: readonly string[], asked: Asked, otherwise: string): Promise<string> {
-  const found = await Promise.all(urls.map(async (url) => diagnose(url, asked)));
+/** @param otherwise The hint for reachable endpoints. @returns the distinct hints, one per line. */
+export async function diagnoseAll(
+  urls: readonly string[],
+  options: DiagnoseOptions,
+  otherwise: string,
+): Promise<string> {
+  const found = await Promise.all(urls.map(async (url) => diagnose(url, options)));
   return [...new Set(found.map((each) => each ?? otherwise))].join("\nhint: ");
 }
 
-/** @param url `http://HOST:PORT`, `https://HOST:PORT`, `unix://PATH` … @returns undefined where nothing is wrong with the way there. */
-export async function diagnose(url: string, { tls, flags, environment }: Asked): Promise<string | undefined> {
+/** @param url `http://HOST:PORT`, `https://HOST:PORT`, `unix://PATH` … @returns undefined if it is reachable. */
+export async function diagnose(
+  url: string,
+  { tls, flags, environment }: DiagnoseOptions,
+): Promise<string | undefined> {
   const [, scheme = "", target = ""] = /^(\w+):\/\/(.*?)\/?$/.exec(url) ?? [];
   const isSecure = scheme === "https";
   const [, host = "", port = ""] = /^\[?(.*?)\]?:(\d+)$/.exec(target) ?? [];

@@ -1,4 +1,4 @@
-/** Runs a command of a set: finds it, reads flags and variables, prints help, and says how it has failed. */
+/** Runs a command: finds it, reads flags and environment variables, prints help, and reports failures. */
 
 import { EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
 import { suggestion } from "../../lib/flags/flags.ts";
@@ -14,7 +14,7 @@ import { systemErrorText } from "./system-error.ts";
 const PREFIX = "ETCDCTL_";
 const NAME = "quorate ctl";
 const VERSION_FLAGS: readonly string[] = ["--version", "-version", "-v"];
-/** What completing shells ask with. */
+/** The hidden command that the completion scripts call. */
 const COMPLETE = "__complete";
 
 /** @returns the exit code. */
@@ -27,7 +27,8 @@ export async function dispatch<S>(
   const root: CommandGroup<S> = { summary: "operate a cluster, as with etcdctl", commands: set.commands };
   if (argv[0] === COMPLETE) {
     const { candidates } = await import("./complete.ts");
-    for (const [word, what] of await candidates(root, set.flags, argv.slice(1))) write(`${word}\t${what}\n`);
+    for (const [word, description] of await candidates(root, set.flags, argv.slice(1)))
+      write(`${word}\t${description}\n`);
     return 0;
   }
   const isHelp = argv[0] === "help";
@@ -77,7 +78,7 @@ async function runIn<S>(set: CommandSet<S>, session: S, run: () => Promise<void>
     const { cause, meaning }: { readonly cause?: unknown; readonly meaning: Meaning } =
       error instanceof CallFailure ? error : { cause: error, meaning: { exitCode: ExitCode.error } };
     if (cause instanceof Failure) return fail(set.prefix, cause.exitCode, cause);
-    const explained = (await set.explain(session, cause)) ?? ofMachine(cause);
+    const explained = (await set.explain(session, cause)) ?? explainSystemError(cause);
     if (explained === undefined) throw error;
     const message = meaning.message?.(explained.message, cause) ?? explained.message;
     return fail(set.prefix, meaning.exitCode, { ...explained, message });
@@ -86,8 +87,8 @@ async function runIn<S>(set: CommandSet<S>, session: S, run: () => Promise<void>
   }
 }
 
-/** A full disk, a domain without records. Of the system's own failures Node names the call. */
-function ofMachine(error: unknown): Explained | undefined {
+/** Describes errors such as a full disk or a domain without records. Node marks system errors with `syscall`. */
+function explainSystemError(error: unknown): Explained | undefined {
   if (error instanceof EnvironmentError || error instanceof RefusedError) return { message: error.message };
   return error instanceof Error && "syscall" in error ? { message: systemErrorText(error) } : undefined;
 }
@@ -119,16 +120,16 @@ function withVariables(
   return all;
 }
 
-/** A misspelt flag is refused; a misspelt variable would change nothing without a word. */
+/** A misspelled flag is rejected, but a misspelled variable would otherwise be ignored silently. */
 function warnOfUnknown<S>({ flags, variables }: CommandSet<S>, environment: Environment): void {
   for (const name of unknownVariables(environment, [{ flags }], PREFIX))
     if (!variables.includes(name))
       process.stderr.write(`warning: ${unknownVariableWarning(name, [{ flags }], PREFIX)}\n`);
 }
 
-/** An empty message: the command has told all of it. */
+/** An empty message means that the command has already printed the error. */
 function fail(prefix: string, exitCode: number, { message, hint = "" }: Explained): number {
-  const said = message === "" ? "" : `${prefix}${message}\n`;
-  process.stderr.write(`${said}${hint === "" ? "" : `hint: ${hint}\n`}`);
+  const line = message === "" ? "" : `${prefix}${message}\n`;
+  process.stderr.write(`${line}${hint === "" ? "" : `hint: ${hint}\n`}`);
   return exitCode;
 }

@@ -1,12 +1,12 @@
-/** How a command ends when it fails: etcdctl's exit codes, which scripts look at, and what is to be done. */
+/** The errors that end a command, and etcdctl's exit codes, which scripts rely on. */
 
 /** Source: etcd `pkg/cobrautl/error.go`. */
 export const ExitCode = {
   error: 1,
   badConnection: 2,
-  /** What was typed into a transaction or a watch. */
+  /** Invalid input to a transaction or an interactive watch. */
   invalidInput: 3,
-  /** A flag that exists, with a value that does not. */
+  /** A known flag with an unsupported value. */
   badFeature: 4,
   interrupted: 5,
   badArguments: 128,
@@ -14,13 +14,13 @@ export const ExitCode = {
 export type ExitCode = (typeof ExitCode)[keyof typeof ExitCode];
 
 export interface Advice {
-  /** What to do next: a sentence or some, for a person. */
+  /** The next step for the user. */
   readonly hint?: string;
 }
 
 /**
- * Ends the command: `Error: MESSAGE` and the hint on standard error. The message is etcdctl's where it has one, and empty
- * where the command has told by itself what went wrong.
+ * Ends the command with `Error: MESSAGE` and the hint on standard error. The message is etcdctl's if it has one. It is
+ * empty if the command has already printed the error.
  */
 export class Failure extends Error {
   readonly exitCode: number;
@@ -39,20 +39,20 @@ export function refuse(message: string, hint?: string): never {
   throw new Failure(ExitCode.badArguments, message, hint === undefined ? {} : { hint });
 }
 
-/** The argument of a command that takes one. @throws Failure with exit code 128. */
+/** Returns the command's single argument. @throws Failure with exit code 128. */
 export function only(args: readonly string[], otherwise: string): string {
   const [first] = args;
   return first === undefined || args.length > 1 ? refuse(otherwise) : first;
 }
 
-/** What a failure of a call means to the command that made it. */
+/** The way a command reports a failed call. */
 export interface Meaning {
   readonly exitCode: number;
-  /** Around what the call has failed with; without it that alone. @param why As people are told. */
+  /** Wraps the error's text, which is printed unchanged by default. */
   readonly message?: (why: string, error: unknown) => string;
 }
 
-/** Thrown in the place of what a call has failed with, which is its cause. */
+/** Wraps the error of a failed call, which becomes its `cause`. */
 export class CallFailure extends Error {
   readonly meaning: Meaning;
 

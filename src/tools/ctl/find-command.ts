@@ -1,19 +1,23 @@
-/** Finds the command in a command line: its words may have flags before and between them, and may be cut short. Pure. */
+/** Finds the command in a command line. Its words may be abbreviated and mixed with flags. Pure. */
 import type { CommandEntry, CommandGroup, Commands } from "./command.ts";
 import type { CtlFlags } from "./flags.ts";
 
-export interface Found<S> {
+export interface CommandMatch<S> {
   readonly words: readonly string[];
-  /** A group where the line ends before a command. */
+  /** A group if the line ends before it names a command. */
   readonly entry: CommandEntry<S> | CommandGroup<S>;
   /** The line without the command's words. */
   readonly rest: readonly string[];
-  /** A word where a command of the group had to stand. */
+  /** The word that matched no command of the group. */
   readonly unknown?: string;
 }
 
-/** @param flags Of all commands: which of them take the word behind them. */
-export function findCommand<S>(root: CommandGroup<S>, flags: CtlFlags, argv: readonly string[]): Found<S> {
+/** @param flags The global flags, needed to know which of them take a value. */
+export function findCommand<S>(
+  root: CommandGroup<S>,
+  flags: CtlFlags,
+  argv: readonly string[],
+): CommandMatch<S> {
   let entry: CommandEntry<S> | CommandGroup<S> = root;
   const words: string[] = [];
   const rest = [...argv];
@@ -32,14 +36,14 @@ export function findCommand<S>(root: CommandGroup<S>, flags: CtlFlags, argv: rea
   return { words, entry, rest };
 }
 
-/** The beginning of a name stands for it where no other one begins so. */
+/** Resolves a name or an unambiguous prefix of one. */
 function nameOf<S>(commands: Commands<S>, typed: string): string | undefined {
   if (Object.hasOwn(commands, typed)) return typed;
   const [only, ...others] = Object.keys(commands).filter((name) => name.startsWith(typed));
   return others.length === 0 ? only : undefined;
 }
 
-/** @returns -1 for none. */
+/** @returns the index of the first positional argument, or -1. */
 function firstArgument<S>(argv: readonly string[], flags: CtlFlags, commands: Commands<S>): number {
   for (let at = 0; at < argv.length; at += 1) {
     const argument = argv[at] ?? "";
@@ -51,7 +55,7 @@ function firstArgument<S>(argv: readonly string[], flags: CtlFlags, commands: Co
         [`--${name}`, `-${name}`, `-${short}`].includes(argument),
       ) ?? [];
     const next = argv[at + 1] ?? "";
-    // Which flags a command has is not known yet: a word behind one of them is its value, unless it names a command.
+    // The command's own flags are not known yet. The word after such a flag is its value unless it names a command.
     const isValue =
       flag === undefined ? !next.startsWith("-") && !Object.hasOwn(commands, next) : flag.placeholder !== "";
     if (isValue) at += 1;

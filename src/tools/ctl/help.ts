@@ -1,4 +1,4 @@
-/** Help in etcdctl's layout: a name, how to use it, its flags with their defaults, and those of all commands. Pure. */
+/** Help in etcdctl's layout: name, usage, options with their defaults, and global options. Pure. */
 import type { Command, CommandGroup, Commands } from "./command.ts";
 import type { CtlFlags } from "./flags.ts";
 

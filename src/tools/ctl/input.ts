@@ -1,4 +1,4 @@
-/** Standard input: all of it, line by line, or a password that nobody sees. */
+/** Reads standard input: whole, line by line, or as a password without echo. */
 import { ExitCode, Failure } from "./exit.ts";
 
 export async function readStdin(): Promise<Uint8Array> {
@@ -7,7 +7,7 @@ export async function readStdin(): Promise<Uint8Array> {
   return Buffer.concat(chunks);
 }
 
-/** The lines of standard input, each when it is there; a last one that has no end does not count. */
+/** Yields lines as they arrive. A last line without a newline is dropped. */
 export async function* inputLines(): AsyncGenerator<string, void, void> {
   let rest = "";
   for await (const chunk of process.stdin.setEncoding("utf8")) {
@@ -17,7 +17,7 @@ export async function* inputLines(): AsyncGenerator<string, void, void> {
   }
 }
 
-/** One line of standard input; what follows it stays there. Empty where nothing comes any more. */
+/** Reads one line and leaves the rest of the input unread. Returns an empty string at the end of the input. */
 export function nextLine(): Promise<string> {
   const { stdin } = process;
   if (stdin.readableEnded) return Promise.resolve("");
@@ -36,7 +36,7 @@ export function nextLine(): Promise<string> {
   });
 }
 
-/** Asks on the terminal, without showing what is typed; without one, it is a line of standard input. @throws Failure */
+/** Prompts without echo. Without a terminal, reads a line of standard input. @throws Failure */
 export async function askSecret(prompt: string): Promise<string> {
   if (!process.stdin.isTTY) return nextLine();
   process.stderr.write(prompt);
@@ -54,8 +54,8 @@ export async function askSecret(prompt: string): Promise<string> {
   }
 }
 
-/** For whatever needs it: it is asked for when it is first needed, and once. */
+/** Returns a function that prompts on its first call and remembers the password. */
 export function secretAskedOnce(prompt: string): () => Promise<string> {
-  let asked: Promise<string> | undefined;
-  return () => (asked ??= askSecret(prompt));
+  let password: Promise<string> | undefined;
+  return () => (password ??= askSecret(prompt));
 }

@@ -1,8 +1,8 @@
-/** SIGINT and SIGTERM as the wish to stop in good order; a second one ends the process. */
+/** Turns SIGINT and SIGTERM into a request for a clean stop. A repeated signal ends the process. */
 
 export interface Interruption {
   readonly signal: AbortSignal;
-  /** Resolves with the first one. */
+  /** Resolves on the first signal. */
   readonly came: Promise<void>;
 }
 

@@ -1,14 +1,14 @@
-/** Standard output: text whose bytes are kept as they came (`raw-text.ts`). */
+/** Writes to standard output and preserves bytes that are not UTF-8 (see `raw-text.ts`). */
 import { rawOfText } from "../../lib/raw-text.ts";
 import { ExitCode } from "./exit.ts";
 
-/** What a shell says of a program that SIGPIPE has ended. */
+/** The exit code that a shell reports for a program killed by SIGPIPE. */
 const PIPE_CODE = 128 + 13;
 
-/** Ends the process when it cannot be written to any more. */
+/** Ends the process when standard output becomes unwritable. */
 export function endWithOutput(): void {
   process.stdout.once("error", (error: NodeJS.ErrnoException) => {
-    // Whoever reads has enough: `| head`.
+    // The reader has closed the pipe, as `| head` does.
     if (error.code === "EPIPE") process.exit(PIPE_CODE);
     process.stderr.write(`Error: cannot write to standard output: ${error.message}\n`);
     process.exit(ExitCode.error);

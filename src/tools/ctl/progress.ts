@@ -1,4 +1,4 @@
-/** How long work is going: a line on a terminal, and nothing anywhere else. */
+/** A progress line for long operations, shown only on a terminal. */
 import { createProgressLine, type ProgressLine } from "../../lib/progress-line.ts";
 
 const SILENT: ProgressLine = { show: () => {}, note: () => {}, end: () => {} };
@@ -10,7 +10,7 @@ export function progress(text: string): ProgressLine {
   return line;
 }
 
-/** The line stands for as long as the work takes. */
+/** Shows the line until the work is done. */
 export async function telling<T>(text: string, work: Promise<T>): Promise<T> {
   const line = progress(text);
   try {

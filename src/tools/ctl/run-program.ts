@@ -1,4 +1,4 @@
-/** Runs a program for a command, with its output where ours goes. */
+/** Runs a child program that shares this process's standard output and standard error. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { codeOf, messageOf } from "../../lib/errors.ts";
@@ -6,13 +6,13 @@ import type { Environment } from "./command.ts";
 
 export interface ProgramFailure {
   readonly exitCode: number;
-  /** As Go says it. */
+  /** The message in Go's wording. */
   readonly message: string;
-  /** It could not be started. */
+  /** True if the program could not be started. */
   readonly isMissing: boolean;
 }
 
-/** @returns undefined where it ended well. */
+/** @returns undefined if the program succeeded. */
 export async function runProgram(
   [program = "", ...args]: readonly string[],
   environment: Environment,

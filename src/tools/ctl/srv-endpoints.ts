@@ -1,4 +1,4 @@
-/** Members that a domain's SRV records name (`--discovery-srv`). */
+/** Finds endpoints in a domain's SRV records (`--discovery-srv`). */
 
 import { quoted } from "../../lib/go-quote.ts";
 import { clientServices } from "../../node/bootstrap/client-services.ts";
@@ -6,7 +6,7 @@ import { clientServices } from "../../node/bootstrap/client-services.ts";
 export interface SrvFlags {
   readonly discoverySrv: string;
   readonly discoverySrvName: string;
-  /** Members without TLS are taken, too. */
+  /** Whether to accept endpoints without TLS. */
   readonly insecureDiscovery: boolean;
 }
 

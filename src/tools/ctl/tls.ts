@@ -1,16 +1,16 @@
-/** TLS to members, as flags say. */
+/** Builds the TLS configuration for connections to members from flags. */
 import { messageOf } from "../../lib/errors.ts";
 import type { ClientTls } from "../../wire/pki/tls.ts";
 import { refuse } from "./exit.ts";
 
-/** Files are PEM; empty for none. */
+/** The paths name PEM files and are empty if unset. */
 export interface TlsFlags {
   readonly cert: string;
   readonly key: string;
-  /** Authority of the members; without it the system's. */
+  /** The CA of the members. The default is the system's trust store. */
   readonly cacert: string;
   readonly insecureSkipTlsVerify: boolean;
-  /** Certificates may also be for this name; empty for none. */
+  /** A name to accept in certificates besides the endpoint's host, or empty. */
   readonly serverName: string;
 }
 
@@ -41,13 +41,13 @@ export async function openTls({
       },
       silentLogger,
     );
-    return serverName === "" ? tls : alsoFor(serverName, tls);
+    return serverName === "" ? tls : acceptingName(serverName, tls);
   } catch (error) {
     return refuse(messageOf(error));
   }
 }
 
-function alsoFor(name: string, tls: ClientTls): ClientTls {
+function acceptingName(name: string, tls: ClientTls): ClientTls {
   return {
     options() {
       const options = tls.options();

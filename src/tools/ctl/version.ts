@@ -1,4 +1,4 @@
-/** `version`: of the etcdctl whose place this takes; `quorate version` is our own. */
+/** `version`: prints the etcdctl version that this tool is compatible with. `quorate version` prints quorate's. */
 import { ETCD_VERSION } from "../../wire/proto/etcd-version.ts";
 import { type Command, command } from "./command.ts";
 import { write } from "./output.ts";
@@ -10,7 +10,7 @@ function version(api: string): Command<unknown> {
   return command({
     usage: "version",
     flags: {},
-    // oxlint-disable-next-line require-await -- as every command
+    // oxlint-disable-next-line require-await -- commands are async
     async run() {
       write(`etcdctl version: ${ETCD_VERSION}\nAPI version: ${api}\n`);
     },

@@ -13,7 +13,7 @@ export interface Role {
 
 export interface User {
   readonly user: string;
-  /** Roles, or only their names: members answer with either. */
+  /** Members respond with either whole roles or only their names. */
   readonly roles?: readonly (string | Role)[] | null;
 }
 
@@ -21,7 +21,7 @@ const DONE: readonly number[] = [200, 201];
 
 /**
  * @param path `users/NAME`, `roles`, `enable`
- * @throws RequestError in the member's words.
+ * @throws RequestError with the member's message.
  */
 export async function askAuth(
   client: Client,

@@ -1,4 +1,4 @@
-/** The commands for the v2 API as a set, for `dispatch`. Names and defaults of flags are those of etcdctl 3.4. */
+/** The command table of the v2 API. Flag names and defaults are those of etcdctl 3.4. */
 import type { CommandSet } from "../command.ts";
 import { time, toggle, valuesOf, word, words } from "../flags.ts";
 import { COMMANDS } from "./commands.ts";

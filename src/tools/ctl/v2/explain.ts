@@ -1,4 +1,4 @@
-/** What a request has failed with, and what to do about it. */
+/** Describes a failed request and suggests a fix. */
 import type { Explained } from "../command.ts";
 import { diagnoseAll } from "../diagnose.ts";
 import { RESTORE_QUORUM } from "../quorum-advice.ts";
@@ -9,11 +9,11 @@ import type { Session } from "./session.ts";
 const FLAGS = { authority: "--ca-file=FILE", certificate: "--cert-file=FILE --key-file=FILE" };
 const NO_MAJORITY = `a cluster needs more than half of its members: 'cluster-health' says which of them answer. ${RESTORE_QUORUM}`;
 
-/** @returns undefined for what is no failure of a request. */
+/** @returns undefined if the error does not come from a request. */
 export async function explain(session: Session, error: unknown): Promise<Explained | undefined> {
   if (!(error instanceof RequestError)) return undefined;
   const isUnanswered = [ClusterError, DeadlineError, NetworkError].some((kind) => error instanceof kind);
   if (!isUnanswered) return { message: error.message };
-  const asked = { tls: await tlsOf(session.values), flags: FLAGS, environment: session.environment };
-  return { message: error.message, hint: await diagnoseAll(session.endpoints, asked, NO_MAJORITY) };
+  const options = { tls: await tlsOf(session.values), flags: FLAGS, environment: session.environment };
+  return { message: error.message, hint: await diagnoseAll(session.endpoints, options, NO_MAJORITY) };
 }

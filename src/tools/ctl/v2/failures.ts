@@ -1,6 +1,6 @@
 /**
- * What a request fails with, in the words of etcd's client, and what that means to a command. Source: etcd
- * `client/cluster_error.go@v3.4.23`, `etcdctl/ctlv2/command/error.go`.
+ * Request errors in the wording of etcd's client, and their exit codes. Source: etcd `client/cluster_error.go@v3.4.23`,
+ * `etcdctl/ctlv2/command/error.go`.
  */
 import { Failure, type Meaning } from "../exit.ts";
 
@@ -13,7 +13,7 @@ export const ExitCode = {
 
 export class RequestError extends Error {}
 
-/** @throws RequestError for whoever is no etcd. */
+/** @throws RequestError if the body is not JSON. */
 export function parseBody(body: string): unknown {
   try {
     return JSON.parse(body);
@@ -23,9 +23,9 @@ export function parseBody(body: string): unknown {
   }
 }
 
-/** An endpoint has not answered. */
+/** One endpoint did not respond. */
 export class NetworkError extends RequestError {
-  /** There was no connection, or it was lost. */
+  /** True if the connection failed or was lost. */
   readonly isConnection: boolean;
 
   constructor(message: string, isConnection: boolean, options?: ErrorOptions) {
@@ -34,7 +34,7 @@ export class NetworkError extends RequestError {
   }
 }
 
-/** No endpoint has answered. */
+/** No endpoint responded. */
 export class ClusterError extends RequestError {
   readonly errors: readonly Error[];
   /** A line for each endpoint. */
@@ -49,7 +49,7 @@ export class ClusterError extends RequestError {
   }
 }
 
-/** The time for the command is up. */
+/** The command's total timeout has expired. */
 export class DeadlineError extends RequestError {
   constructor() {
     super("context deadline exceeded");
@@ -61,19 +61,19 @@ export function isConnectionError(error: unknown): boolean {
   return error instanceof DeadlineError || (error instanceof NetworkError && error.isConnection);
 }
 
-const told = (why: string, error?: unknown): string =>
+const formatError = (why: string, error?: unknown): string =>
   `Error:  ${why}${error instanceof ClusterError ? `\n${error.detail}` : ""}`;
 
-/** Of commands for keys; others end with 1, and the bare text. */
-export const SERVER_ERROR: Meaning = { exitCode: ExitCode.serverError, message: told };
-export const BAD_CONNECTION: Meaning = { exitCode: ExitCode.badConnection, message: told };
+/** Key commands fail this way. Other commands exit with 1 and print the bare message. */
+export const SERVER_ERROR: Meaning = { exitCode: ExitCode.serverError, message: formatError };
+export const BAD_CONNECTION: Meaning = { exitCode: ExitCode.badConnection, message: formatError };
 
 /** @throws Failure */
 export function refuse(why: string): never {
-  throw new Failure(ExitCode.badArguments, told(why));
+  throw new Failure(ExitCode.badArguments, formatError(why));
 }
 
-/** @throws Failure without more than the text. */
+/** @throws Failure without the `Error:` prefix. */
 export function refusePlainly(why: string): never {
   throw new Failure(ExitCode.badArguments, why);
 }

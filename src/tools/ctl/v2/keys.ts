@@ -21,12 +21,12 @@ export interface KeysAnswer {
   readonly action: string;
   readonly node: Node;
   readonly prevNode?: Node;
-  /** Of the whole tree. */
+  /** The current index of the whole store. */
   readonly index: number;
 }
 
 const DONE: readonly number[] = [200, 201];
-/** The root says nothing of itself. */
+/** Responses omit these fields for the root. */
 const ROOT = { key: "", createdIndex: 0, modifiedIndex: 0 };
 
 /** @throws CallFailure */
@@ -36,13 +36,13 @@ export async function askKeys(
   request: Omit<Request, "path">,
   limits: Limits,
 ): Promise<KeysAnswer> {
-  return failingWith(SERVER_ERROR, answerOf(client, { ...request, path: pathOf(key) }, limits));
+  return failingWith(SERVER_ERROR, send(client, { ...request, path: pathOf(key) }, limits));
 }
 
-/** As Go's `path.Clean` has it, but for a slash at the end. */
+/** Cleans the path like Go's `path.Clean`, but keeps a trailing slash. */
 const pathOf = (key: string): string => posix.normalize(`/v2/keys/${key}`);
 
-async function answerOf(client: Client, request: Request, limits: Limits): Promise<KeysAnswer> {
+async function send(client: Client, request: Request, limits: Limits): Promise<KeysAnswer> {
   for (;;) {
     const { status, body, index } = await client.ask(request, limits);
     if (DONE.includes(status) && body !== "") {
@@ -50,7 +50,7 @@ async function answerOf(client: Client, request: Request, limits: Limits): Promi
       return { ...answer, node: { ...ROOT, ...answer.node }, index };
     }
     if (!DONE.includes(status)) throw refusal(body);
-    // A member that stops ends its watches so.
+    // A member that shuts down ends its watches with an empty body.
     if (limits.isWait !== true) throw new RequestError("client: response body is empty");
   }
 }
@@ -65,7 +65,7 @@ function refusal(body: string): RequestError {
   return new RequestError(`${errorCode}: ${message} (${cause}) [${index}]`);
 }
 
-/** Changes of a key, one after the other, after the index `after`; 0: from now on. @throws CallFailure */
+/** Yields the changes of a key after the index `after`, or from now on if that is 0. @throws CallFailure */
 export async function* watchKey(
   client: Client,
   key: string,

@@ -3,9 +3,9 @@ import type { Client, Limits, Request } from "./client.ts";
 import { parseBody, RequestError } from "./failures.ts";
 
 export interface Member {
-  /** In hexadecimal. */
+  /** The id in hexadecimal. */
   readonly id: string;
-  /** Empty until it has started. */
+  /** Empty until the member has started. */
   readonly name: string;
   readonly peerURLs: readonly string[];
   readonly clientURLs: readonly string[];
@@ -16,13 +16,13 @@ const HTTP = { ok: 200, created: 201, noContent: 204, notFound: 404, conflict: 4
 
 /** @throws RequestError */
 export async function listMembers(client: Client, limits: Limits): Promise<readonly Member[]> {
-  const body = await ask(client, limits, { method: "GET", path: PATH }, HTTP.ok);
+  const body = await send(client, limits, { method: "GET", path: PATH }, HTTP.ok);
   return (body as { readonly members?: readonly Member[] }).members ?? [];
 }
 
 /** @throws RequestError */
 export async function leaderOf(client: Client, limits: Limits): Promise<Member> {
-  return (await ask(client, limits, { method: "GET", path: `${PATH}/leader` }, HTTP.ok)) as Member;
+  return (await send(client, limits, { method: "GET", path: `${PATH}/leader` }, HTTP.ok)) as Member;
 }
 
 /** @throws RequestError */
@@ -32,7 +32,7 @@ export async function addMember(
   peerUrls: readonly string[],
 ): Promise<Member> {
   const body = { type: "json", value: { peerURLs: peerUrls } } as const;
-  return (await ask(client, limits, { method: "POST", path: PATH, body }, HTTP.created)) as Member;
+  return (await send(client, limits, { method: "POST", path: PATH, body }, HTTP.created)) as Member;
 }
 
 /** @throws RequestError */
@@ -43,16 +43,16 @@ export async function updateMember(
   peerUrls: readonly string[],
 ): Promise<void> {
   const body = { type: "json", value: { peerURLs: peerUrls } } as const;
-  await ask(client, limits, { method: "PUT", path: `${PATH}/${id}`, body }, HTTP.noContent);
+  await send(client, limits, { method: "PUT", path: `${PATH}/${id}`, body }, HTTP.noContent);
 }
 
-/** One that has been removed is no failure. @throws RequestError */
+/** Succeeds if the member has already been removed. @throws RequestError */
 export async function removeMember(client: Client, limits: Limits, id: string): Promise<void> {
   const { status } = await client.ask({ method: "DELETE", path: `${PATH}/${id}` }, limits);
   if (status !== HTTP.noContent && status !== HTTP.gone) throw unexpected(status);
 }
 
-async function ask(client: Client, limits: Limits, request: Request, expected: number): Promise<unknown> {
+async function send(client: Client, limits: Limits, request: Request, expected: number): Promise<unknown> {
   const { status, body } = await client.ask(request, limits);
   if (status === expected) return body === "" ? undefined : parseBody(body);
   if (status !== HTTP.conflict && (status !== HTTP.notFound || request.method !== "PUT"))

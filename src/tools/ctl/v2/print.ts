@@ -1,4 +1,4 @@
-/** An answer about a key, as `--output` wants it. Source: etcd `etcdctl/ctlv2/command/format.go@v3.4.23`. */
+/** Prints a response in the `--output` format. Source: etcd `etcdctl/ctlv2/command/format.go@v3.4.23`. */
 import { goString } from "../../../lib/go-json.ts";
 import { write } from "../output.ts";
 import type { KeysAnswer, Node } from "./keys.ts";
@@ -27,7 +27,7 @@ const FORMS = {
     `{"action":${goString(action)},"node":${jsonOf(node)},"prevNode":${jsonOf(prevNode)}}\n`,
 };
 
-/** With the fields in Go's order. */
+/** Writes the fields in Go's order. */
 function jsonOf(node: Node | undefined): string {
   if (node === undefined) return "null";
   const { key, dir, value = "", nodes, createdIndex, modifiedIndex, expiration, ttl } = node;

@@ -1,6 +1,6 @@
 /**
- * The data of a member as that of another cluster, of one member that is nowhere yet: `--force-new-cluster` starts it. All
- * entries keep their place in the log, so that the database still knows which of them it has. Pure. Source: etcd
+ * Rewrites a member's data for a new single-member cluster, which `--force-new-cluster` starts. All entries keep their
+ * log index, so that the database's consistent index stays valid. Pure. Source: etcd
  * `etcdutl/etcdutl/backup_command.go@v3.5.16` (translateWAL, mustTranslateV2store).
  */
 
@@ -17,7 +17,7 @@ import type { BboltBucket, BboltItem } from "../../../node/storage/bbolt/writer.
 import { formatId } from "../../../wire/proto/member-id.ts";
 import { decodePayload } from "../../../wire/proto/payload.ts";
 
-/** @param hasV3 Whether changes of the v3 keys stay. */
+/** @param hasV3 Whether to keep changes to v3 keys. */
 export function translateEntry(entry: Entry, hasV3: boolean): Entry {
   return isKept(entry, hasV3) ? entry : { ...entry, type: EntryType.normal, data: NO_BYTES };
 }
@@ -40,7 +40,7 @@ export function translateTree(tree: Uint8Array, clusterId: bigint, member: Membe
   return store.save();
 }
 
-/** @param from Undefined: there are no v3 keys. */
+/** @param from Undefined if the backup has no v3 keys. */
 export function translateBuckets(
   from: BboltDatabase | undefined,
   member: Member,

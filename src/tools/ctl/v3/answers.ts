@@ -1,55 +1,55 @@
-/** What is printed, and what a printer is. */
+/** The results that commands print, and the types of printers. */
 import type * as m from "../../../wire/proto/gen/rpc.ts";
 
-/** What is to be printed: the answer of a call, and what else people are told. */
+/** The result of each command: the response, plus any context that the output mentions. */
 export interface Answers {
-  readonly get: Answer<m.RangeResponse, { readonly isValueOnly?: boolean }>;
-  readonly put: Answer<m.PutResponse>;
-  readonly del: Answer<m.DeleteRangeResponse>;
-  readonly txn: Answer<m.TxnResponse>;
-  readonly watch: Answer<m.WatchResponse>;
-  readonly leaseGrant: Answer<m.LeaseGrantResponse>;
-  readonly leaseRevoke: Answer<m.LeaseRevokeResponse, { readonly id: bigint }>;
-  readonly leaseKeepAlive: Answer<m.LeaseKeepAliveResponse>;
-  readonly leaseTimeToLive: Answer<m.LeaseTimeToLiveResponse, { readonly hasKeys: boolean }>;
-  readonly leases: Answer<m.LeaseLeasesResponse>;
-  readonly memberAdd: Answer<m.MemberAddResponse, { readonly name: string; readonly peerUrls: string }>;
-  readonly memberRemove: Answer<m.MemberRemoveResponse, { readonly id: bigint }>;
-  readonly memberUpdate: Answer<m.MemberUpdateResponse, { readonly id: bigint }>;
-  readonly memberPromote: Answer<m.MemberPromoteResponse, { readonly id: bigint }>;
-  readonly memberList: Answer<m.MemberListResponse>;
+  readonly get: Result<m.RangeResponse, { readonly isValueOnly?: boolean }>;
+  readonly put: Result<m.PutResponse>;
+  readonly del: Result<m.DeleteRangeResponse>;
+  readonly txn: Result<m.TxnResponse>;
+  readonly watch: Result<m.WatchResponse>;
+  readonly leaseGrant: Result<m.LeaseGrantResponse>;
+  readonly leaseRevoke: Result<m.LeaseRevokeResponse, { readonly id: bigint }>;
+  readonly leaseKeepAlive: Result<m.LeaseKeepAliveResponse>;
+  readonly leaseTimeToLive: Result<m.LeaseTimeToLiveResponse, { readonly hasKeys: boolean }>;
+  readonly leases: Result<m.LeaseLeasesResponse>;
+  readonly memberAdd: Result<m.MemberAddResponse, { readonly name: string; readonly peerUrls: string }>;
+  readonly memberRemove: Result<m.MemberRemoveResponse, { readonly id: bigint }>;
+  readonly memberUpdate: Result<m.MemberUpdateResponse, { readonly id: bigint }>;
+  readonly memberPromote: Result<m.MemberPromoteResponse, { readonly id: bigint }>;
+  readonly memberList: Result<m.MemberListResponse>;
   readonly endpointHealth: readonly Health[];
   readonly endpointStatus: readonly OfEndpoint<m.StatusResponse>[];
   readonly endpointHashKv: readonly OfEndpoint<m.HashKVResponse>[];
-  readonly moveLeader: Answer<m.MoveLeaderResponse, { readonly from: bigint; readonly to: bigint }>;
-  readonly alarm: Answer<m.AlarmResponse>;
-  readonly authStatus: Answer<m.AuthStatusResponse>;
-  readonly userAdd: Answer<m.AuthUserAddResponse, OfUser>;
-  readonly userDelete: Answer<m.AuthUserDeleteResponse, OfUser>;
-  readonly userGet: Answer<m.AuthUserGetResponse, OfUser>;
-  readonly userList: Answer<m.AuthUserListResponse>;
-  readonly userPasswd: Answer<m.AuthUserChangePasswordResponse>;
-  readonly userGrantRole: Answer<m.AuthUserGrantRoleResponse, OfUser & OfRole>;
-  readonly userRevokeRole: Answer<m.AuthUserRevokeRoleResponse, OfUser & OfRole>;
-  readonly roleAdd: Answer<m.AuthRoleAddResponse, OfRole>;
-  readonly roleDelete: Answer<m.AuthRoleDeleteResponse, OfRole>;
-  readonly roleGet: Answer<m.AuthRoleGetResponse, OfRole>;
-  readonly roleList: Answer<m.AuthRoleListResponse>;
-  readonly roleGrant: Answer<m.AuthRoleGrantPermissionResponse, OfRole>;
-  readonly roleRevoke: Answer<
+  readonly moveLeader: Result<m.MoveLeaderResponse, { readonly from: bigint; readonly to: bigint }>;
+  readonly alarm: Result<m.AlarmResponse>;
+  readonly authStatus: Result<m.AuthStatusResponse>;
+  readonly userAdd: Result<m.AuthUserAddResponse, WithUser>;
+  readonly userDelete: Result<m.AuthUserDeleteResponse, WithUser>;
+  readonly userGet: Result<m.AuthUserGetResponse, WithUser>;
+  readonly userList: Result<m.AuthUserListResponse>;
+  readonly userPasswd: Result<m.AuthUserChangePasswordResponse>;
+  readonly userGrantRole: Result<m.AuthUserGrantRoleResponse, WithUser & WithRole>;
+  readonly userRevokeRole: Result<m.AuthUserRevokeRoleResponse, WithUser & WithRole>;
+  readonly roleAdd: Result<m.AuthRoleAddResponse, WithRole>;
+  readonly roleDelete: Result<m.AuthRoleDeleteResponse, WithRole>;
+  readonly roleGet: Result<m.AuthRoleGetResponse, WithRole>;
+  readonly roleList: Result<m.AuthRoleListResponse>;
+  readonly roleGrant: Result<m.AuthRoleGrantPermissionResponse, WithRole>;
+  readonly roleRevoke: Result<
     m.AuthRoleRevokePermissionResponse,
-    OfRole & { readonly key: string; readonly rangeEnd: string }
+    WithRole & { readonly key: string; readonly rangeEnd: string }
   >;
   readonly snapshotStatus: SnapshotStatus;
 }
 
-export type Answer<R, More = unknown> = { readonly response: R } & More;
+type Result<R, More = unknown> = { readonly response: R } & More;
 
-interface OfUser {
+interface WithUser {
   readonly user: string;
 }
 
-interface OfRole {
+interface WithRole {
   readonly role: string;
 }
 
@@ -61,9 +61,9 @@ export interface OfEndpoint<R> {
 export interface Health {
   readonly endpoint: string;
   readonly isHealthy: boolean;
-  /** Until it answered; empty where it could not be asked. */
+  /** The response time, or empty if the client could not be opened. */
   readonly took: string;
-  /** Empty for none. */
+  /** Empty if there was no error. */
   readonly error: string;
 }
 
@@ -74,7 +74,7 @@ export interface SnapshotStatus {
   readonly totalSize: number;
 }
 
-/** Text has bytes that are not UTF-8 as `raw-text.ts` does. */
+/** A string holds bytes that are not UTF-8 in the form of `raw-text.ts`. */
 export type Printed = string | Uint8Array;
 export type Forms = { readonly [K in keyof Answers]?: (answer: Answers[K]) => Printed };
 export type Printer = <K extends keyof Answers>(kind: K, answer: Answers[K]) => Printed;

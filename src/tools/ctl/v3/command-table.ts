@@ -1,4 +1,4 @@
-/** The commands for the v3 API as a set, for `dispatch`. Names and defaults of flags are etcdctl's. */
+/** The command table of the v3 API. Flag names and defaults are etcdctl's. */
 import type { CommandSet } from "../command.ts";
 import { ExitCode } from "../exit.ts";
 import { time, toggle, valuesOf, word, words } from "../flags.ts";

@@ -1,4 +1,4 @@
-/** A comparison of a transaction, as typed: `value("key") = "text"`. Source: etcd `etcdctl/ctlv3/command/txn_command.go`. Pure. */
+/** Parses a comparison such as `value("key") = "text"`. Pure. Source: etcd `etcdctl/ctlv3/command/txn_command.go`. */
 import { quoted, unquoted } from "../../../lib/go-quote.ts";
 import { rawOfText } from "../../../lib/raw-text.ts";
 import { type Compare, CompareResult, CompareTarget, newCompare } from "../../../wire/proto/gen/rpc.ts";
@@ -16,13 +16,13 @@ const RESULTS: Readonly<Record<string, CompareResult>> = {
 
 type Target = (value: string) => Partial<Compare> | undefined;
 
-const counted =
+const numeric =
   (target: CompareTarget, field: "version" | "createRevision" | "modRevision"): Target =>
   (value) =>
     /^[+-]?\d{1,15}$/.test(value) ? { target, [field]: Number(value) } : undefined;
-const version = counted(CompareTarget.version, "version");
-const create = counted(CompareTarget.create, "createRevision");
-const mod = counted(CompareTarget.mod, "modRevision");
+const version = numeric(CompareTarget.version, "version");
+const create = numeric(CompareTarget.create, "createRevision");
+const mod = numeric(CompareTarget.mod, "modRevision");
 const value: Target = (text) => ({ target: CompareTarget.value, value: rawOfText(text) });
 const lease: Target = (text) =>
   /^[0-9a-f]{1,16}$/i.test(text) ? { target: CompareTarget.lease, lease: BigInt(`0x${text}`) } : undefined;
@@ -49,7 +49,7 @@ export function readCompare(line: string): Compare {
   if (target === undefined)
     throw malformed(`${line} (unknown target ${name})`, "value, version, create, mod or lease");
   const result = Object.hasOwn(RESULTS, operator) ? RESULTS[operator] : undefined;
-  if (result === undefined) throw malformed(line, `${quoted(operator)} is none of =, !=, <, >`);
+  if (result === undefined) throw malformed(line, `${quoted(operator)} is not one of =, !=, <, >`);
   const compared = target(valueText);
   if (compared !== undefined) return newCompare({ ...compared, result, key: rawOfText(keyText) });
   throw new Failure(ExitCode.invalidInput, `invalid txn compare request: ${line}`, {

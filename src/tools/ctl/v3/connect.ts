@@ -1,22 +1,22 @@
-/** Connects to a cluster as flags say. Source: etcd `etcdctl/ctlv3/command/global.go`, `client/pkg/srv/srv.go`. */
+/** Opens a client from flags. Source: etcd `etcdctl/ctlv3/command/global.go`, `client/pkg/srv/srv.go`. */
 import { ExitCode, Failure, failingWith, refuse } from "../exit.ts";
 import { secretAskedOnce } from "../input.ts";
 import { openTls, type TlsFlags } from "../tls.ts";
 import { Client } from "./client.ts";
 import type { GlobalValues, Session } from "./session.ts";
 
-/** One cluster, and who we are to it: those of all commands, or the `--dest-…` ones of `make-mirror`. */
+/** A cluster's endpoints and credentials, from the global flags or the `--dest-…` flags of `make-mirror`. */
 export interface ClusterFlags extends TlsFlags {
   readonly endpoints: readonly string[];
   readonly insecureTransport: boolean;
-  /** NAME or NAME:PASSWORD; empty for nobody. */
+  /** `NAME` or `NAME:PASSWORD`. Empty means anonymous. */
   readonly user: string;
   readonly password: string;
-  /** Asks somebody who gives a name alone. */
+  /** Called if only a name was given. */
   readonly askPassword: () => Promise<string>;
 }
 
-/** The cluster that the command is about. @throws Failure */
+/** Resolves the global flags, including endpoint discovery. @throws Failure */
 export async function clusterOf({ values, given }: Session): Promise<ClusterFlags> {
   for (const name of ["cert", "key", "cacert"] as const)
     if (given.has(name) && values[name] === "") refuse(`empty string is passed to --${name} option`);
@@ -29,12 +29,12 @@ export async function clusterOf({ values, given }: Session): Promise<ClusterFlag
   return endpoints.length === 0 ? cluster : { ...cluster, endpoints };
 }
 
-/** For endpoints without a scheme. */
+/** Whether endpoints without a scheme use TLS. */
 export function usesTls({ cert, key, cacert, insecureTransport }: ClusterFlags): boolean {
   return !insecureTransport || [cert, key, cacert].some((file) => file !== "");
 }
 
-/** @throws Failure; CallFailure where nobody lets us in. */
+/** @throws Failure, or CallFailure if authentication fails. */
 export async function connect(cluster: ClusterFlags, times: GlobalValues): Promise<Client> {
   const endpoints = cluster.endpoints
     .map((endpoint) => endpoint.trim())
@@ -60,7 +60,7 @@ export async function connect(cluster: ClusterFlags, times: GlobalValues): Promi
   return failingWith({ exitCode: ExitCode.badConnection }, Client.connect(options));
 }
 
-/** Without a password nobody logs in, as in etcd's client: a certificate may say who it is. */
+/** Like etcd's client, skips authentication without a password: a certificate may identify the user. */
 async function userOf({
   user,
   password,

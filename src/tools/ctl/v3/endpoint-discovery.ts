@@ -1,4 +1,4 @@
-/** A cluster's members, found by SRV records (`--discovery-srv`), or by the token that it was founded with (`--discovery-url`). */
+/** Finds endpoints through SRV records (`--discovery-srv`) or the cluster's discovery token (`--discovery-url`). */
 
 import { EnvironmentError, messageOf, RefusedError } from "../../../lib/errors.ts";
 import { parseTokenUrl } from "../../../node/bootstrap/token.ts";
@@ -22,7 +22,7 @@ export async function discoveredEndpoints(values: GlobalValues): Promise<readonl
   }
 }
 
-/** A token knows where members reach each other; there, each of them says where clients reach all. */
+/** A token lists only peer URLs, so this fetches the client URLs from one of the peers. */
 async function byToken(values: GlobalValues): Promise<readonly string[]> {
   const { discoveryUrl, cacert: caFile, cert: certFile, key: keyFile, dialTimeout: timeoutMs } = values;
   const http = new HttpClient({ caFile, certFile, keyFile });

@@ -1,13 +1,13 @@
-/** The members that a command asks one by one. Source: etcd `etcdctl/ctlv3/command/ep_command.go` (endpointsFromCluster). */
+/** The endpoints for per-member commands. Source: etcd `etcdctl/ctlv3/command/ep_command.go` (endpointsFromCluster). */
 import { ExitCode, failingWith } from "../exit.ts";
 import { listMembers } from "./list-members.ts";
 import type { Session } from "./session.ts";
 
-/** Those that were named, or all of the cluster. */
+/** Returns the configured endpoints, or with `--cluster` the client URLs of all members. */
 export async function endpointsOf(session: Session, isCluster: boolean): Promise<readonly string[]> {
   const cluster = await session.cluster();
   if (!isCluster) return cluster.endpoints;
-  // From 3.5.28 on an etcd tells its members only to users.
+  // Since 3.5.28, etcd lists its members only for authenticated users.
   const { client } = await session.connect();
   const { members } = await failingWith(
     {

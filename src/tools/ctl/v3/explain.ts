@@ -1,4 +1,4 @@
-/** A failed call in etcdctl's words, and what to do about it. */
+/** Describes a failed call in etcdctl's wording and suggests a fix. */
 import { readEndpoint } from "../../../wire/grpc/endpoint-url.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import { CallFailure } from "../exit.ts";
@@ -15,14 +15,14 @@ const TEXTS: ReadonlySet<string> = new Set(
 const CONTEXT = /^context (?:canceled|deadline exceeded)$/;
 const NO_ANSWER = /^context deadline exceeded$|^rpc error: code = (?:DeadlineExceeded|Unavailable) /;
 
-/** What a call has failed with, as etcdctl says it; anything else is thrown again. */
+/** Returns etcdctl's message for a failed call. Rethrows any other error. */
 export function textOf(error: unknown): string {
   const failure = error instanceof CallFailure ? error.cause : error;
   if (failure instanceof RpcError) return goText(failure);
   throw error;
 }
 
-/** Go's client knows etcd's errors by their texts; of others it prints the code, too. */
+/** Go's client recognizes etcd's errors by their text, and prints other errors with their code. */
 function goText({ code, message }: RpcError): string {
   if (TEXTS.has(message) || CONTEXT.test(message)) return message;
   const [name = ""] = Object.entries(Code).find(([, each]) => each === code) ?? [];
@@ -62,10 +62,7 @@ const HINTS: Partial<Record<keyof typeof RPC_ERRORS, string>> = {
   tooManyLearners: "promote or remove the learner that there is first: 'member list'",
 };
 
-/**
- * @param text What a call has failed with, as `textOf` says it. @param endpoints Those it was for; absent: all.
- * @returns undefined where there is nothing to say.
- */
+/** @param text The result of `textOf`. @param endpoints The endpoints of the call, by default all. */
 export async function hintFor(
   session: Session,
   text: string,

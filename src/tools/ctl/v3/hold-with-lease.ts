@@ -1,4 +1,4 @@
-/** Something that is had for as long as a lease lives, and given back at the end: a lock, a leadership. */
+/** Holds a lock or a leadership with a lease, and releases it at the end. */
 import { newRangeRequest } from "../../../wire/proto/gen/rpc.ts";
 import { ExitCode, Failure } from "../exit.ts";
 import { onInterrupt } from "../interrupted.ts";
@@ -6,23 +6,23 @@ import { holdLease } from "./keep-alive.ts";
 import * as rpc from "./rpc.ts";
 import { type Connected, FOREVER } from "./session.ts";
 
-export interface Tenure {
+export interface LeaseHold {
   readonly lease: bigint;
-  /** We are interrupted: whoever waits for the tenure gives up. */
+  /** Aborts when the process is interrupted. */
   readonly signal: AbortSignal;
-  /** Prints the key that stands for it, and keeps it until we are interrupted. @throws Failure with `expired`. */
+  /** Prints the key and holds it until the process is interrupted. @throws Failure with `expired`. */
   readonly keep: (key: Uint8Array, expired: string) => Promise<void>;
 }
 
-/** @param ttl Seconds until it ends if this process dies. */
+/** @param ttl The seconds until the lease expires if this process dies. */
 export async function withTenure(
   { client, show }: Connected,
   ttl: number,
-  run: (tenure: Tenure) => Promise<void>,
+  run: (hold: LeaseHold) => Promise<void>,
 ): Promise<void> {
   const { signal, came } = onInterrupt();
   const { id, lost, release } = await holdLease(client, ttl);
-  const keep: Tenure["keep"] = async (key, expired) => {
+  const keep: LeaseHold["keep"] = async (key, expired) => {
     show("get", { response: await client.call(rpc.range, newRangeRequest({ key }), FOREVER) });
     const isLost = await Promise.race([lost.then(() => true), came.then(() => false)]);
     if (isLost) throw new Failure(ExitCode.error, expired);

@@ -1,21 +1,23 @@
-/** Ids on the command line: hexadecimal, of 64 bits. Pure. */
+/** Parses 64-bit hexadecimal ids from the command line. Pure. */
 import { quoted } from "../../../lib/go-quote.ts";
 import { refuse } from "../exit.ts";
 
 const SIGNED_MAX = 2n ** 63n - 1n;
 const UNSIGNED_MAX = 2n ** 64n - 1n;
 
-/** @param what Begins the refusal. @throws Failure */
-export function leaseId(text: string, what = "bad lease ID arg"): bigint {
-  return parse(text, "ParseInt", SIGNED_MAX, (why) => refuse(`${what} (${why}), expecting ID in Hex`));
+/** @param prefix The start of the error message. @throws Failure */
+export function leaseId(text: string, prefix = "bad lease ID arg"): bigint {
+  return parse(text, "ParseInt", SIGNED_MAX, (why) => refuse(`${prefix} (${why}), expecting ID in Hex`));
 }
 
 /** @throws Failure */
 export function memberId(
   text: string,
-  say = (why: string) => `bad member ID arg (${why}), expecting ID in Hex`,
+  message = (why: string) => `bad member ID arg (${why}), expecting ID in Hex`,
 ): bigint {
-  return parse(text, "ParseUint", UNSIGNED_MAX, (why) => refuse(say(why), "'member list' prints the ids"));
+  return parse(text, "ParseUint", UNSIGNED_MAX, (why) =>
+    refuse(message(why), "'member list' prints the ids"),
+  );
 }
 
 function parse(text: string, name: string, max: bigint, fail: (why: string) => never): bigint {

@@ -1,4 +1,4 @@
-/** Renews a lease for as long as somebody wants it. Source: etcd `client/v3/lease.go`. */
+/** Keeps a lease alive. Source: etcd `client/v3/lease.go`. */
 import { setTimeout as pause } from "node:timers/promises";
 import type { LeaseKeepAliveResponse } from "../../../wire/proto/gen/rpc.ts";
 import { type Client, isLost } from "./client.ts";
@@ -8,24 +8,23 @@ import { FOREVER } from "./session.ts";
 const RETRY_MS = 500;
 
 /**
- * One answer for each renewal; ends when the lease is gone.
- * @param ended Nobody wants it any more. @throws RpcError where nobody may renew it.
+ * Yields a response for each renewal until the lease is gone or `ended` aborts.
+ * @throws RpcError if the member rejects the renewal.
  */
 export async function* keepAlive(
   client: Client,
   id: bigint,
   ended: AbortSignal = new AbortController().signal,
 ): AsyncGenerator<LeaseKeepAliveResponse, void, void> {
-  /** Of the lease, as far as is known here. */
-  let endsAt = Number.POSITIVE_INFINITY;
-  while (Date.now() < endsAt && !ended.aborted) {
+  let expiresAt = Number.POSITIVE_INFINITY;
+  while (Date.now() < expiresAt && !ended.aborted) {
     const stream = await client.talk(rpc.leaseKeepAlive);
     stream.cancelBy(ended);
     try {
       stream.write({ id });
       for await (const response of stream) {
         if (response.ttl <= 0) return;
-        endsAt = Date.now() + response.ttl * 1000;
+        expiresAt = Date.now() + response.ttl * 1000;
         yield response;
         await pause((response.ttl * 1000) / 3, undefined, { signal: ended });
         stream.write({ id });
@@ -42,13 +41,13 @@ export async function* keepAlive(
 
 export interface HeldLease {
   readonly id: bigint;
-  /** Resolves when it is gone, or was given back. */
+  /** Resolves when the lease has expired or was released. */
   readonly lost: Promise<void>;
-  /** Gives it back, and its keys with it. */
+  /** Revokes the lease, which deletes its keys. */
   readonly release: () => Promise<void>;
 }
 
-/** A lease that is renewed in the background. @param ttl Seconds. */
+/** Grants a lease and renews it in the background. @param ttl Seconds. */
 export async function holdLease(client: Client, ttl: number): Promise<HeldLease> {
   const { id } = await client.call(rpc.leaseGrant, { ttl, id: 0n }, FOREVER);
   const ending = new AbortController();
@@ -56,18 +55,18 @@ export async function holdLease(client: Client, ttl: number): Promise<HeldLease>
   const lost = (async (): Promise<void> => {
     for await (const _renewed of renewals);
   })();
-  // Whoever waits for it is told; nobody may.
+  // The caller may never await this promise.
   lost.catch(() => undefined);
   return {
     id,
     lost,
     release: async () => {
-      // What waits for the next renewal would keep the process from ending.
+      // The timer of the next renewal would keep the process running.
       ending.abort();
       await client.call(rpc.leaseRevoke, { id }, { timeoutMs: RELEASE_MS }).catch(() => undefined);
     },
   };
 }
 
-/** Then it goes by itself. */
+/** A lease that cannot be revoked within this time is left to expire. */
 const RELEASE_MS = 2000;

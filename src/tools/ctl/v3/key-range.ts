@@ -1,4 +1,4 @@
-/** Keys and ranges of keys as etcdctl's commands name them. Source: etcd `client/v3/op.go`. Pure. */
+/** Builds a key range from a command's arguments. Source: etcd `client/v3/op.go`. Pure. */
 
 import { rawOfText } from "../../../lib/raw-text.ts";
 import { prefixEnd } from "../../../wire/proto/prefix-end.ts";

@@ -1,4 +1,4 @@
-/** The printer of a format: one file each, with a table of the answers that it has a form for. */
+/** Loads the printer for a `--write-out` format. Each format is a table of formatters in `printers/`. */
 import { ExitCode, Failure } from "../exit.ts";
 import type { Forms, Printer } from "./answers.ts";
 
@@ -10,7 +10,7 @@ const FORMATS: Readonly<Record<string, (isHex: boolean) => Promise<Forms>>> = {
   protobuf: async () => (await import("./printers/protobuf.ts")).PROTOBUF,
 };
 
-/** @returns undefined for a format that there is not. */
+/** @returns undefined for an unknown format. */
 export async function createPrinter(format: string, isHex: boolean): Promise<Printer | undefined> {
   const forms = Object.hasOwn(FORMATS, format) ? await FORMATS[format]?.(isHex) : undefined;
   if (forms === undefined) return undefined;

@@ -1,4 +1,4 @@
-/** How much memory a member has, by its metrics. */
+/** Reads a member's memory use from its metrics. */
 
 import { EnvironmentError } from "../../../lib/errors.ts";
 import { HttpClient } from "../../../wire/net/http-client.ts";
@@ -9,7 +9,7 @@ import type { ClusterFlags } from "./connect.ts";
 const TIMEOUT_MS = 5000;
 const METRIC = /^process_resident_memory_bytes (\S+)$/m;
 
-/** Of the first endpoint, in bytes. @throws Failure */
+/** Returns the resident bytes of the first endpoint. @throws Failure */
 export async function residentMemory({ endpoints, cert, key, cacert }: ClusterFlags): Promise<number> {
   const [endpoint = ""] = endpoints;
   const url = new ZonedUrl(

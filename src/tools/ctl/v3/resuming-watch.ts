@@ -1,6 +1,4 @@
-/**
- * A watch that goes on where it was when its connection is lost. Source: etcd `client/v3/watch.go`.
- */
+/** A watch that resumes at the next revision after a lost connection. Source: etcd `client/v3/watch.go`. */
 import { setTimeout as pause } from "node:timers/promises";
 import {
   newWatchCreateRequest,
@@ -19,7 +17,7 @@ import * as rpc from "./rpc.ts";
 const RETRY_MS = 250;
 
 export interface WatchingOptions extends Partial<WatchCreateRequest> {
-  /** Rather an end than a member that knows nothing new. */
+  /** Whether to end the watch when the member has no leader, instead of waiting on stale data. */
   readonly needsLeader: boolean;
 }
 
@@ -36,7 +34,10 @@ export class Watching {
     this.#metadata = needsLeader ? { hasleader: "true" } : {};
   }
 
-  /** Events, and signs of progress; the last one is cancelled, if the server has ended it. @throws RpcError */
+  /**
+   * Yields events and progress notifications. If the server ends the watch, the last one has `canceled`.
+   * @throws RpcError
+   */
   async *responses(): AsyncGenerator<WatchResponse, void, void> {
     let { startRevision = 0 } = this.#request;
     for (;;) {
@@ -75,7 +76,7 @@ export class Watching {
   }
 }
 
-/** Why the server has ended a watch, in the words of etcd's client. */
+/** The reason why the server canceled a watch, in the wording of etcd's client. */
 export function cancelReasonOf({ compactRevision, cancelReason }: WatchResponse): string {
   if (compactRevision !== 0) return RPC_ERRORS.compacted.message;
   return cancelReason === "" ? RPC_ERRORS.futureRevision.message : cancelReason;

@@ -1,4 +1,4 @@
-/** Answers that are lists, as rows of cells: for tables, and for lines. Source: etcd `etcdctl/ctlv3/command/printer.go`. Pure. */
+/** List results as rows, for the table and simple formats. Source: etcd `etcdctl/ctlv3/command/printer.go`. Pure. */
 import { humanBytes } from "../../../lib/human-bytes.ts";
 import type { Answers, Forms } from "./answers.ts";
 
@@ -66,7 +66,7 @@ export const ROWS: { readonly [K in Lists]: Rows<Answers[K]> } = {
   },
 };
 
-/** A line a row, with commas. */
+/** Formats each row as a comma-separated line. */
 export function lineOf<K extends Lists>(kind: K): NonNullable<Forms[K]> {
   const { cells } = ROWS[kind] as Rows<Answers[K]>;
   return ((answer: Answers[K]) =>

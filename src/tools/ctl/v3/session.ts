@@ -1,4 +1,4 @@
-/** What a command gets: answers are printed in one format, and the cluster is connected to when it is first needed. */
+/** The context of a v3 command: global flags, the printer, and clients that connect on demand. */
 import { quoted } from "../../../lib/go-quote.ts";
 import type { Environment } from "../command.ts";
 import { ExitCode, Failure } from "../exit.ts";
@@ -7,7 +7,7 @@ import type { Answers, Printer } from "./answers.ts";
 import type { CallLimits, Client } from "./client.ts";
 import type { ClusterFlags } from "./connect.ts";
 
-/** The flags of all commands. Times are in milliseconds. */
+/** The values of the global flags. Times are in milliseconds. */
 export interface GlobalValues {
   readonly endpoints: readonly string[];
   readonly discoverySrv: string;
@@ -29,18 +29,18 @@ export interface GlobalValues {
   readonly password: string;
 }
 
-/** Of calls that etcdctl waits for as long as they take: `--command-timeout` is not for them. */
+/** The options for calls to which etcdctl does not apply `--command-timeout`. */
 export const FOREVER: CallLimits = { timeoutMs: undefined };
 
 export interface Connected {
   readonly client: Client;
-  /** On standard output. @throws Failure where the format has no form for it. */
+  /** Prints to standard output. @throws Failure if the format does not support the result. */
   readonly show: <K extends keyof Answers>(kind: K, answer: Answers[K]) => void;
 }
 
 export class Session {
   readonly values: GlobalValues;
-  /** Names of flags that were given, also as variables. */
+  /** The names of the flags set on the command line or in the environment. */
   readonly given: ReadonlySet<string>;
   readonly environment: Environment;
   readonly #clients: Client[] = [];
@@ -52,25 +52,25 @@ export class Session {
     this.environment = environment;
   }
 
-  /** Of calls that are no streams. */
+  /** The timeout of unary calls. With it, a session can be passed as the options of a call. */
   get timeoutMs(): number {
     return this.values.commandTimeout;
   }
 
-  /** That the command is about; found out once. @throws Failure */
+  /** Resolves the target cluster once. @throws Failure */
   cluster(): Promise<ClusterFlags> {
     this.#cluster ??= import("./connect.ts").then(async ({ clusterOf }) => clusterOf(this));
     return this.#cluster;
   }
 
-  /** @throws Failure; CallFailure where nobody lets us in. */
+  /** @throws Failure, or CallFailure if authentication fails. */
   async connect(): Promise<Connected> {
     const print = await this.printer();
     const client = await this.open(await this.cluster());
     return { client, show: (kind, answer) => write(print(kind, answer)) };
   }
 
-  /** A connection that ends with the command. @throws Failure; CallFailure where nobody lets us in. */
+  /** Opens a client that closes with the session. @throws Failure, or CallFailure if authentication fails. */
   async open(cluster: ClusterFlags): Promise<Client> {
     const { connect } = await import("./connect.ts");
     const client = await connect(cluster, this.values);
@@ -84,7 +84,7 @@ export class Session {
     const { createPrinter } = await import("./printer.ts");
     const printer = await createPrinter(writeOut, hex);
     if (printer !== undefined) return printer;
-    const hint = `${quoted(writeOut)} is none of simple, json, fields, table, protobuf (--write-out)`;
+    const hint = `${quoted(writeOut)} is not one of simple, json, fields, table, protobuf (--write-out)`;
     throw new Failure(ExitCode.badFeature, "unsupported output format", { hint });
   }
 

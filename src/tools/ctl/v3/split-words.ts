@@ -1,4 +1,4 @@
-/** A typed line as words, in quotation marks where they have blanks. Source: etcd `etcdctl/ctlv3/command/util.go`. Pure. */
+/** Splits an input line into words, honoring quotes. Source: etcd `etcdctl/ctlv3/command/util.go`. Pure. */
 import { unquoted } from "../../../lib/go-quote.ts";
 import { ExitCode, Failure } from "../exit.ts";
 

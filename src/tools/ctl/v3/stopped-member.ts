@@ -1,4 +1,4 @@
-/** The database of a member that does not run, for commands that work on its files. */
+/** Locks the data directory of a stopped member for commands that work on its files. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { RefusedError } from "../../../lib/errors.ts";
@@ -6,12 +6,12 @@ import { lockDataDir } from "../../../node/storage/snap/data-dir-lock.ts";
 
 export interface Directories {
   readonly dataDir: string;
-  /** Empty: below the data directory. */
+  /** Empty if the log is in the data directory. */
   readonly walDir: string;
 }
 
 /**
- * @param work Is given `member/snap`, which nobody else uses meanwhile.
+ * @param work Receives the path of `member/snap` and runs under the lock.
  * @throws RefusedError no_database; EnvironmentError data_dir_in_use
  */
 export async function withStoppedMember<T>(

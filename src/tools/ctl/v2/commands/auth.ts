@@ -1,14 +1,14 @@
-/** `auth …`: whether users must log in. Source: etcd `etcdctl/ctlv2/command/auth_commands.go@v3.4.23`. */
+/** `auth …`: enables or disables authentication. Source: etcd `etcdctl/ctlv2/command/auth_commands.go@v3.4.23`. */
 import { type Command, command } from "../../command.ts";
 import { write } from "../../output.ts";
 import { askAuth } from "../auth.ts";
 import { refusePlainly } from "../failures.ts";
 import type { Session } from "../session.ts";
 
-export const authEnable: Command<Session> = switching("enable", "PUT", "Enabled");
-export const authDisable: Command<Session> = switching("disable", "DELETE", "Disabled");
+export const authEnable: Command<Session> = switchAuth("enable", "PUT", "Enabled");
+export const authDisable: Command<Session> = switchAuth("disable", "DELETE", "Disabled");
 
-function switching(name: string, method: "PUT" | "DELETE", done: string): Command<Session> {
+function switchAuth(name: string, method: "PUT" | "DELETE", done: string): Command<Session> {
   return command({
     usage: name,
     flags: {},

@@ -1,4 +1,4 @@
-/** `backup`: the data of a member, for a new cluster. Source: etcd `etcdctl/ctlv2/command/backup_command.go@v3.4.23`. */
+/** `backup`: copies a member's data for a new cluster. Source: etcd `etcdctl/ctlv2/command/backup_command.go@v3.4.23`. */
 import { randomBytes } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -71,7 +71,7 @@ function refuseUsed(folder: string): void {
     refusePlainly(`${folder} is not empty: name another folder, or move it away`);
 }
 
-/** Snapshot, database, log: without a log the directory is nobody's. */
+/** Writes the log last, because a directory without a log does not count as a member's. */
 async function copy(from: Folders, to: Folders, hasV3: boolean): Promise<void> {
   const [id, clusterId] = [randomId(), randomId()];
   const member: Member = {
@@ -103,7 +103,7 @@ async function copy(from: Folders, to: Folders, hasV3: boolean): Promise<void> {
   }
 }
 
-/** The source is only read: it may be of a member that runs. */
+/** Only reads the source, whose member may be running. */
 function newestSnapshot({ snapshots, log }: Folders): Snapshot | undefined {
   const marks = validMarks(log);
   const names = readdirSync(snapshots).filter((name) => /^[0-9a-f]{16}-[0-9a-f]{16}\.snap$/.test(name));
@@ -114,7 +114,7 @@ function newestSnapshot({ snapshots, log }: Folders): Snapshot | undefined {
   return undefined;
 }
 
-/** @param without Where there are to be no v3 keys: what the log has brought. */
+/** @param without The log's hard state if the backup omits v3 keys, otherwise undefined. */
 async function copyDatabase(
   from: string,
   to: string,

@@ -51,10 +51,10 @@ async function isHealthy(client: Client, session: Session, { id, clientURLs }: M
     try {
       const { body } = await client.askAt(url, { method: "GET", path: "/health" }, session.limits());
       const { health } = parseBody(body) as { readonly health?: unknown };
-      const isWell = String(health) === "true";
-      const [state, result] = isWell ? ["healthy", "healthy"] : ["unhealthy", "unhealthy"];
-      write(`member ${id} is ${state}: got ${result} result from ${url}\n`);
-      return isWell;
+      const isOk = String(health) === "true";
+      const state = isOk ? "healthy" : "unhealthy";
+      write(`member ${id} is ${state}: got ${state} result from ${url}\n`);
+      return isOk;
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
       write(`failed to check the health of member ${id} on ${url}: Get "${url}/health": ${error.message}\n`);

@@ -1,4 +1,4 @@
-/** `member …`: who is in the cluster. Source: etcd `etcdctl/ctlv2/command/member_commands.go@v3.4.23`. */
+/** `member …`: manages the cluster's members. Source: etcd `etcdctl/ctlv2/command/member_commands.go@v3.4.23`. */
 
 import { messageOf } from "../../../../lib/errors.ts";
 import { parseUrls } from "../../../../lib/flags/go-url.ts";

@@ -38,7 +38,7 @@ async function remove(session: Session, key: string | undefined, query: Query): 
   const { output } = session.values;
   const client = await session.connect();
   const request = { method: "DELETE", query } as const;
-  // Done twice, it would fail the second time.
+  // A retry would fail if the first attempt was applied.
   const answer = await askKeys(client, key, request, { ...session.limits(), isOnce: true });
   if (answer.node.dir !== true || output !== "simple") printAnswer(answer, output);
 }

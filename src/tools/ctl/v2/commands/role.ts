@@ -1,4 +1,4 @@
-/** `role …`: what users may do. Source: etcd `etcdctl/ctlv2/command/role_commands.go@v3.4.23`. */
+/** `role …`: manages roles and their permissions. Source: etcd `etcdctl/ctlv2/command/role_commands.go@v3.4.23`. */
 import { posix } from "node:path";
 import { type Command, command } from "../../command.ts";
 import { toggle, word } from "../../flags.ts";
@@ -14,11 +14,11 @@ export const roleAdd: Command<Session> = command({
     const role = nameIn(args);
     const client = await session.connect();
     const limits = session.limits();
-    const isThere = await askAuth(client, limits, "GET", `roles/${role}`).catch((error: unknown) => {
+    const existing = await askAuth(client, limits, "GET", `roles/${role}`).catch((error: unknown) => {
       if (error instanceof RequestError) return undefined;
       throw error;
     });
-    if (isThere !== undefined) refusePlainly(`Role ${role} already exists`);
+    if (existing !== undefined) refusePlainly(`Role ${role} already exists`);
     const permissions = { kv: { read: null, write: null } };
     await askAuth(client, limits, "PUT", `roles/${role}`, { role, permissions });
     write(`Role ${role} created\n`);

@@ -1,4 +1,4 @@
-/** `user …`: who may log in. Source: etcd `etcdctl/ctlv2/command/user_commands.go@v3.4.23`. */
+/** `user …`: manages users. Source: etcd `etcdctl/ctlv2/command/user_commands.go@v3.4.23`. */
 import { type Command, command } from "../../command.ts";
 import { words } from "../../flags.ts";
 import { askSecret } from "../../input.ts";
@@ -30,7 +30,7 @@ export const userGet: Command<Session> = command({
     const client = await session.connect();
     const { user, roles } = (await askAuth(client, session.limits(), "GET", `users/${name}`)) as User;
     const names = (roles ?? []).map((role) => (typeof role === "string" ? role : role.role));
-    // etcdctl takes those that come with their permissions for names at first, empty ones, and keeps these.
+    // etcdctl first decodes whole roles as empty names and keeps those, so it prints a space for each.
     const blanks = " ".repeat((roles ?? []).filter((role) => typeof role !== "string").length);
     write(`User: ${user}\nRoles: ${blanks}${names.join(" ")}\n`);
   },

@@ -34,7 +34,7 @@ export const execWatch: Command<Session> = command({
   flags: FLAGS,
   async run(session, args, flags, behind = []) {
     if (args.length < 2) refuse("key and command to exec required");
-    // With all of it behind `--`, etcdctl takes the last word for the key.
+    // If all arguments follow `--`, etcdctl uses the last one as the key.
     const at = behind.length === args.length ? args.length - 1 : 0;
     const key = args[at] ?? "";
     const program = args.toSpliced(at, 1);
@@ -54,14 +54,14 @@ export const execWatch: Command<Session> = command({
     };
     for await (const answer of changes(session, key, flags, stopping.signal)) {
       if (answer.node.dir === true) process.stderr.write(`Ignored dir ${answer.node.key} change\n`);
-      // The next change does not wait for it.
+      // The next change does not wait for the program.
       else void handle(answer);
     }
     if (failure !== "") refusePlainly(failure);
   },
 });
 
-/** Until we are interrupted, or somebody stops it. */
+/** Yields changes until the process is interrupted or `stopped` aborts. */
 async function* changes(
   session: Session,
   key: string,

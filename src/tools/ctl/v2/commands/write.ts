@@ -54,7 +54,7 @@ interface Condition {
   readonly prevExist?: boolean | undefined;
 }
 
-/** @param condition Undefined: a key is added below. */
+/** @param condition Undefined creates an in-order key in the directory. */
 async function write(
   session: Session,
   [key, given]: readonly string[],
@@ -70,7 +70,7 @@ async function write(
     ...(condition && { query: { ...condition } }),
     body: { type: "form", fields: { value, ttl: ttl > 0 ? ttl : undefined } },
   } as const;
-  // Done twice, it would fail the second time.
+  // A retry would fail if the first attempt was applied.
   const isOnce = condition?.prevExist === false;
   printAnswer(await askKeys(client, key, request, { ...session.limits(), isOnce }), session.values.output);
 }

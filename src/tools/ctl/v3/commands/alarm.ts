@@ -1,4 +1,4 @@
-/** `alarm …`: what stops a cluster from taking writes. Source: etcd `etcdctl/ctlv3/command/alarm_command.go`. */
+/** `alarm …`: lists and disarms alarms. Source: etcd `etcdctl/ctlv3/command/alarm_command.go`. */
 import { AlarmAction, type AlarmMember, newAlarmRequest } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { refuse } from "../../exit.ts";

@@ -1,4 +1,4 @@
-/** `auth …`: whether users must log in. Source: etcd `etcdctl/ctlv3/command/auth_command.go`. */
+/** `auth …`: enables or disables authentication. Source: etcd `etcdctl/ctlv3/command/auth_command.go`. */
 import { RPC_ERRORS, RpcError } from "../../../../wire/proto/rpc-error.ts";
 import { type Command, command } from "../../command.ts";
 import { refuse } from "../../exit.ts";
@@ -28,7 +28,7 @@ export const authEnable: Command<Session> = command({
       await client.call(rpc.authEnable, undefined, session);
     } catch (error) {
       if (!(error instanceof RpcError) || error.message !== RPC_ERRORS.rootRoleNotExist.message) throw error;
-      await giveRoot(client, session);
+      await grantRootRole(client, session);
       await client.call(rpc.authEnable, undefined, session);
     }
     write("Authentication Enabled\n");
@@ -46,7 +46,7 @@ export const authDisable: Command<Session> = command({
   },
 });
 
-async function giveRoot(client: Client, session: Session): Promise<void> {
+async function grantRootRole(client: Client, session: Session): Promise<void> {
   await client.call(rpc.roleAdd, { name: "root" }, session);
   await client.call(rpc.userGrantRole, { user: "root", role: "root" }, session);
 }

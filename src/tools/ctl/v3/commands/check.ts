@@ -1,4 +1,4 @@
-/** `check …`: whether a cluster is as fast, or as small, as it has to be. Source: etcd `etcdctl/ctlv3/command/check.go`. */
+/** `check …`: measures a cluster's throughput and memory use. Source: etcd `etcdctl/ctlv3/command/check.go`. */
 import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { quoted } from "../../../../lib/go-quote.ts";
@@ -34,7 +34,7 @@ const MODELS = {
 } as const;
 type Model = "s" | "m" | "l" | "xl";
 
-/** Writes a second, and connections that make them. */
+/** The writes per second and the number of connections of each load. */
 const PERF: Readonly<Record<Model, { readonly rate: number; readonly clients: number }>> = {
   s: { rate: 150, clients: 50 },
   m: { rate: 1000, clients: 200 },
@@ -44,9 +44,9 @@ const PERF: Readonly<Record<Model, { readonly rate: number; readonly clients: nu
 const PERF_SECONDS = 60;
 const PERF_KEY_BYTES = 256;
 const PERF_VALUE_BYTES = 1024;
-const RATE_LEAST = 0.9;
-const SLOWEST_MOST_MS = 500;
-const DEVIATION_MOST_MS = 100;
+const RATE_RATIO_MIN = 0.9;
+const LATENCY_MS_MAX = 500;
+const DEVIATION_MS_MAX = 100;
 
 const DATASCALE: Readonly<Record<Model, { readonly keys: number; readonly clients: number }>> = {
   s: { keys: 10_000, clients: 50 },
@@ -76,7 +76,7 @@ export const checkPerf: Command<Session> = command({
     const clients = await connections(session, count);
     const [first] = clients;
     if (first === undefined) return;
-    await refuseKeys(first, prefix);
+    await requireEmptyPrefix(first, prefix);
     const interruption = onInterrupt();
     const writer = new Writer(prefix, PERF_KEY_BYTES, PERF_VALUE_BYTES);
     const line = progress("writing");
@@ -100,12 +100,12 @@ export const checkPerf: Command<Session> = command({
     line.end();
     const elapsed = seconds();
     await cleanUp(first, prefix, { autoCompact, autoDefrag });
-    judge(writer, writer.tookMs.length / elapsed, rate);
+    reportPerf(writer, writer.tookMs.length / elapsed, rate);
   },
 });
 
 /** @throws Failure */
-function judge(writer: Writer, rate: number, wanted: number): void {
+function reportPerf(writer: Writer, rate: number, wanted: number): void {
   const { tookMs } = writer;
   const mean = tookMs.reduce((sum, ms) => sum + ms, 0) / Math.max(1, tookMs.length);
   const deviation = Math.sqrt(
@@ -115,22 +115,22 @@ function judge(writer: Writer, rate: number, wanted: number): void {
   const shown = (ms: number): string => `${(ms / 1000).toFixed(6)}s`;
   const checks: readonly (readonly [isGood: boolean, good: string, bad: string])[] = [
     [
-      rate / wanted > RATE_LEAST,
+      rate / wanted > RATE_RATIO_MIN,
       `PASS: Throughput is ${Math.floor(rate) + 1} writes/s`,
       `FAIL: Throughput too low: ${Math.floor(rate) + 1} writes/s`,
     ],
     [
-      slowest <= SLOWEST_MOST_MS,
+      slowest <= LATENCY_MS_MAX,
       `PASS: Slowest request took ${shown(slowest)}`,
       `Slowest request took too long: ${shown(slowest)}`,
     ],
     [
-      deviation <= DEVIATION_MOST_MS,
+      deviation <= DEVIATION_MS_MAX,
       `PASS: Stddev is ${shown(deviation)}`,
       `Stddev too high: ${shown(deviation)}`,
     ],
   ];
-  const hasErrors = writer.tellErrors();
+  const hasErrors = writer.printErrors();
   for (const [isGood, good, bad] of checks) write(`${isGood ? good : bad}\n`);
   const isGood = !hasErrors && checks.every(([each]) => each);
   write(isGood ? "PASS\n" : "FAIL\n");
@@ -147,7 +147,7 @@ export const checkDatascale: Command<Session> = command({
     const clients = await connections(session, count);
     const [first] = clients;
     if (first === undefined) return;
-    await refuseKeys(first, prefix);
+    await requireEmptyPrefix(first, prefix);
     const cluster = await session.cluster();
     const before = await residentMemory(cluster);
     write(
@@ -174,12 +174,12 @@ export const checkDatascale: Command<Session> = command({
       await cleanUp(first, prefix, { autoCompact, autoDefrag });
     }
     if (signal.aborted) throw new Failure(ExitCode.interrupted, "interrupted");
-    if (writer.tellErrors()) throw new Failure(ExitCode.error, "not all keys could be written");
+    if (writer.printErrors()) throw new Failure(ExitCode.error, "not all keys could be written");
     write(`PASS: Approximate system memory used : ${((after - before) / MEGABYTE).toFixed(2)} MB.\n`);
   },
 });
 
-/** Puts keys that nobody else has, and notes how long each takes. */
+/** Puts random keys and records the latency of each put. */
 class Writer {
   readonly tookMs: number[] = [];
   readonly #errors = new Map<string, number>();
@@ -205,8 +205,8 @@ class Writer {
     this.tookMs.push(performance.now() - begin);
   }
 
-  /** @returns whether there were any. */
-  tellErrors(): boolean {
+  /** @returns whether there were any errors. */
+  printErrors(): boolean {
     if (this.#errors.size === 0) return false;
     write("FAIL: too many errors\n");
     for (const [message, count] of this.#errors) write(`FAIL: ERROR(${message}) -> ${count}\n`);
@@ -225,8 +225,8 @@ async function connections(session: Session, count: number): Promise<readonly Cl
   return Promise.all(Array.from({ length: count }, async () => session.open(cluster)));
 }
 
-/** What would be deleted at the end may be somebody's. @throws Failure */
-async function refuseKeys(client: Client, prefix: string): Promise<void> {
+/** The cleanup deletes the whole prefix, so it must start empty. @throws Failure */
+async function requireEmptyPrefix(client: Client, prefix: string): Promise<void> {
   const key = rawOfText(prefix);
   const request = newRangeRequest({ key, rangeEnd: prefixEnd(key), limit: 1 });
   const { kvs } = await client.call(rpc.range, request, FOREVER);

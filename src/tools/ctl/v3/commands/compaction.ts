@@ -1,4 +1,4 @@
-/** `compaction`: forgets what was before a revision. Source: etcd `etcdctl/ctlv3/command/compaction_command.go`. */
+/** `compaction`: discards the history before a revision. Source: etcd `etcdctl/ctlv3/command/compaction_command.go`. */
 import { messageOf } from "../../../../lib/errors.ts";
 import { newCompactionRequest } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";

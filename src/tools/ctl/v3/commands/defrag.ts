@@ -1,4 +1,4 @@
-/** `defrag`: gives the room of what is deleted back to the disk. Source: etcd `etcdctl/ctlv3/command/defrag_command.go`. */
+/** `defrag`: returns free database space to the file system. Source: etcd `etcdctl/ctlv3/command/defrag_command.go`. */
 import { humanBytes } from "../../../../lib/human-bytes.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure } from "../../exit.ts";

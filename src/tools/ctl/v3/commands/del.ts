@@ -25,7 +25,7 @@ export const del: Command<Session> = command({
   },
 });
 
-/** Of a line of a transaction. @throws Failure, FlagError */
+/** Parses a `del` line of a transaction. @throws Failure, FlagError */
 export function readDel(argv: readonly string[]): DeleteRangeRequest {
   const { args, given } = readFlags(FLAGS, argv);
   return delRequest(args, valuesOf(FLAGS, given));

@@ -1,4 +1,4 @@
-/** `elect`: stands for a leadership, or watches who has it. Source: etcd `etcdctl/ctlv3/command/elect_command.go`. */
+/** `elect`: campaigns in an election or observes it. Source: etcd `etcdctl/ctlv3/command/elect_command.go`. */
 import { rawOfText } from "../../../../lib/raw-text.ts";
 import {
   type CampaignRequest,
@@ -42,8 +42,7 @@ const OBSERVE: Rpc<LeaderRequest, LeaderResponse> = {
   decode: decodeLeaderResponse,
   isRepeatable: true,
 };
-/** Seconds. */
-const TTL = 60;
+const TTL_SECONDS = 60;
 
 export const elect: Command<Session> = command({
   usage: "elect <election-name> [proposal]",
@@ -82,7 +81,7 @@ async function campaign(
   value: Uint8Array,
 ): Promise<void> {
   const { client } = connected;
-  await withTenure(connected, TTL, async ({ lease, signal, keep }) => {
+  await withTenure(connected, TTL_SECONDS, async ({ lease, signal, keep }) => {
     const { leader } = await client.call(CAMPAIGN, { name, lease, value }, { ...FOREVER, signal });
     await keep(leader?.key ?? new Uint8Array(), "elect: session expired");
     await client.call(RESIGN, { leader }, session);

@@ -1,5 +1,4 @@
-/** `endpoint …`: how single members are. Source: etcd `etcdctl/ctlv3/command/ep_command.go`. */
-
+/** `endpoint …`: reports on individual members. Source: etcd `etcdctl/ctlv3/command/ep_command.go`. */
 import { formatGoDuration } from "../../../../lib/go-duration.ts";
 import { utf8Encode } from "../../../../lib/utf8.ts";
 import { AlarmAction, AlarmType, newAlarmRequest, newRangeRequest } from "../../../../wire/proto/gen/rpc.ts";
@@ -38,7 +37,7 @@ export const endpointHealth: Command<Session> = command({
   },
 });
 
-/** What to do about each that has failed. */
+/** Collects the distinct hints for the failed endpoints. */
 async function adviceOn(
   session: Session,
   failed: readonly { readonly endpoint: string; readonly error: string }[],
@@ -48,8 +47,8 @@ async function adviceOn(
       hintFor(session, error.includes("NOSPACE") ? RPC_ERRORS.noSpace.message : error, [endpoint]),
     ),
   );
-  const said = new Set(hints.filter((hint) => hint !== undefined));
-  return said.size === 0 ? {} : { hint: [...said].join("\nhint: ") };
+  const distinct = new Set(hints.filter((hint) => hint !== undefined));
+  return distinct.size === 0 ? {} : { hint: [...distinct].join("\nhint: ") };
 }
 
 async function healthOf(session: Session, cluster: Parameters<Session["open"]>[0]): Promise<Health> {
@@ -65,7 +64,7 @@ async function healthOf(session: Session, cluster: Parameters<Session["open"]>[0
   try {
     await client.call(rpc.range, newRangeRequest({ key: utf8Encode("health") }), session);
   } catch (error) {
-    // To refuse somebody a key it had to ask the others, too.
+    // A member denies permission only after a quorum read, so that error also proves health.
     const isRefused = error instanceof RpcError && error.message === RPC_ERRORS.permissionDenied.message;
     if (!isRefused) return { endpoint, isHealthy: false, took: took(), error: textOf(error) };
   }
@@ -95,10 +94,10 @@ export const endpointStatus: Command<Session> = command({
   flags: { cluster: CLUSTER },
   async run(session, _args, { cluster }) {
     const { client, show } = await session.connect();
-    const { answers, failed } = await askEach(session, cluster, "status", (limits) =>
+    const { results, failed } = await callEach(session, cluster, "status", (limits) =>
       client.call(rpc.status, undefined, limits),
     );
-    show("endpointStatus", answers);
+    show("endpointStatus", results);
     if (failed.length > 0) throw new Failure(ExitCode.error, "", await adviceOn(session, failed));
   },
 });
@@ -109,38 +108,38 @@ export const endpointHashKv: Command<Session> = command({
   flags: { cluster: CLUSTER, rev: whole("up to this revision; 0 for all") },
   async run(session, _args, { cluster, rev }) {
     const { client, show } = await session.connect();
-    const { answers, failed } = await askEach(session, cluster, "hash", (limits) =>
+    const { results, failed } = await callEach(session, cluster, "hash", (limits) =>
       client.call(rpc.hashKv, { revision: rev }, limits),
     );
-    show("endpointHashKv", answers);
+    show("endpointHashKv", results);
     const last = failed.at(-1);
     if (last !== undefined) throw last.cause;
   },
 });
 
-interface Unanswered {
+interface EndpointFailure {
   readonly endpoint: string;
   readonly error: string;
   readonly cause: unknown;
 }
 
-/** One after the other, and told of each that does not answer. */
-async function askEach<R>(
+/** Calls the endpoints one at a time and prints each failure. */
+async function callEach<R>(
   session: Session,
   isCluster: boolean,
   what: string,
-  ask: (limits: CallLimits) => Promise<R>,
-): Promise<{ readonly answers: readonly OfEndpoint<R>[]; readonly failed: readonly Unanswered[] }> {
-  const answers: OfEndpoint<R>[] = [];
-  const failed: Unanswered[] = [];
+  call: (limits: CallLimits) => Promise<R>,
+): Promise<{ readonly results: readonly OfEndpoint<R>[]; readonly failed: readonly EndpointFailure[] }> {
+  const results: OfEndpoint<R>[] = [];
+  const failed: EndpointFailure[] = [];
   for (const endpoint of await endpointsOf(session, isCluster)) {
     try {
-      answers.push({ endpoint, response: await ask({ timeoutMs: session.timeoutMs, endpoint }) });
+      results.push({ endpoint, response: await call({ timeoutMs: session.timeoutMs, endpoint }) });
     } catch (cause) {
       const error = textOf(cause);
       failed.push({ endpoint, error, cause });
       process.stderr.write(`Failed to get the ${what} of endpoint ${endpoint} (${error})\n`);
     }
   }
-  return { answers, failed };
+  return { results, failed };
 }

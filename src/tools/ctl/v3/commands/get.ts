@@ -1,4 +1,4 @@
-/** `get`: a key, or a range of keys. Source: etcd `etcdctl/ctlv3/command/get_command.go`. */
+/** `get`: prints a key or a range of keys. Source: etcd `etcdctl/ctlv3/command/get_command.go`. */
 import { newRangeRequest, type RangeRequest, SortOrder, SortTarget } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure, refuse } from "../../exit.ts";
@@ -11,7 +11,7 @@ const FLAGS = {
   consistency: word("l: as of now (linearizable); s: as the asked member knows it (serializable)", "l"),
   order: word("ASCEND or DESCEND"),
   "sort-by": word("CREATE, KEY, MODIFY, VALUE or VERSION"),
-  limit: whole("at most so many keys; 0 for all"),
+  limit: whole("maximum number of keys; 0 for all"),
   prefix: toggle("all keys that begin so"),
   "from-key": toggle("this key and all behind it, in the order of their bytes"),
   rev: whole("as of this revision"),
@@ -45,7 +45,7 @@ export const get: Command<Session> = command({
   },
 });
 
-/** Of a line of a transaction. @throws Failure, FlagError */
+/** Parses a `get` line of a transaction. @throws Failure, FlagError */
 export function readGet(argv: readonly string[]): RangeRequest {
   const { args, given } = readFlags(FLAGS, argv);
   return getRequest(args, valuesOf(FLAGS, given));

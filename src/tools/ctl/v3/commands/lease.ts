@@ -1,4 +1,4 @@
-/** `lease …`: keys that go when nobody renews them. Source: etcd `etcdctl/ctlv3/command/lease_command.go`. */
+/** `lease …`: manages leases. Source: etcd `etcdctl/ctlv3/command/lease_command.go`. */
 import { messageOf } from "../../../../lib/errors.ts";
 import { newLeaseGrantRequest } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
@@ -64,8 +64,8 @@ export const leaseList: Command<Session> = command({
   flags: {},
   async run(session) {
     const { client, show } = await session.connect();
-    const asked = client.call(rpc.leaseLeases, undefined, FOREVER);
-    show("leases", { response: await failingWith({ exitCode: ExitCode.badConnection }, asked) });
+    const call = client.call(rpc.leaseLeases, undefined, FOREVER);
+    show("leases", { response: await failingWith({ exitCode: ExitCode.badConnection }, call) });
   },
 });
 

@@ -1,4 +1,7 @@
-/** `make-mirror`: copies keys to another cluster, and goes on with what changes. Source: etcd `etcdctl/ctlv3/command/make_mirror_command.go`, `client/v3/mirror/syncer.go`. */
+/**
+ * `make-mirror`: copies keys to another cluster, then replicates their changes. Source: etcd
+ * `etcdctl/ctlv3/command/make_mirror_command.go`, `client/v3/mirror/syncer.go`.
+ */
 
 import { rawOfText } from "../../../../lib/raw-text.ts";
 import { EventType, type KeyValue } from "../../../../wire/proto/gen/kv.ts";
@@ -28,8 +31,8 @@ import { FOREVER, type Session } from "../session.ts";
 
 const FLAGS = {
   prefix: word("copy keys that begin so; without it all"),
-  "dest-prefix": word("what they begin with there, in the place of --prefix"),
-  "no-dest-prefix": toggle("they begin with nothing there, in the place of --prefix"),
+  "dest-prefix": word("prefix that replaces --prefix at the destination"),
+  "no-dest-prefix": toggle("remove --prefix from the keys at the destination"),
   "dest-cert": word("client certificate for the destination (PEM)"),
   "dest-key": word("its private key (PEM)"),
   "dest-cacert": word("authority of the destination's certificates (PEM)"),
@@ -39,9 +42,9 @@ const FLAGS = {
 };
 
 const BATCH = 1000;
-/** A member's `--max-txn-ops`, if nobody says otherwise. */
+/** The default of a member's `--max-txn-ops`. */
 const TXN_OPS = 128;
-const TOLD_EVERY_MS = 30_000;
+const REPORT_INTERVAL_MS = 30_000;
 
 export const makeMirror: Command<Session> = command({
   usage: "make-mirror [options] <destination>",
@@ -84,10 +87,10 @@ class Mirror {
     this.#newPrefix = keepsPrefix ? this.#prefix : rawOfText(flags.destPrefix);
   }
 
-  /** Until something fails. */
+  /** Runs until a call fails. */
   async run(): Promise<never> {
     const line = progress("copying");
-    const telling = setInterval(() => write(`${this.#copied}\n`), TOLD_EVERY_MS);
+    const reportTimer = setInterval(() => write(`${this.#copied}\n`), REPORT_INTERVAL_MS);
     try {
       const key = this.#prefix.length === 0 ? Uint8Array.of(0) : this.#prefix;
       const range = { key, rangeEnd: this.#prefix.length === 0 ? key : prefixEnd(key) };
@@ -97,24 +100,24 @@ class Mirror {
         line.show(`copied ${this.#copied} keys as of revision ${revision}`),
       );
       line.show(`${this.#copied} keys copied; following changes`);
-      const watching = new Watching(this.#from, {
+      const watcher = new Watching(this.#from, {
         ...range,
         startRevision: revision + 1,
         needsLeader: false,
       });
-      for await (const response of watching.responses()) {
+      for await (const response of watcher.responses()) {
         if (response.canceled) throw new Failure(ExitCode.error, cancelReasonOf(response));
         await this.#follow(response);
         line.show(`${this.#copied} changes copied`);
       }
       throw new Failure(ExitCode.error, RPC_ERRORS.watchCanceled.message);
     } finally {
-      clearInterval(telling);
+      clearInterval(reportTimer);
       line.end();
     }
   }
 
-  async #copy({ key, rangeEnd }: KeyRange, revision: number, told: () => void): Promise<void> {
+  async #copy({ key, rangeEnd }: KeyRange, revision: number, onBatch: () => void): Promise<void> {
     for (let next = key; ; ) {
       const request = newRangeRequest({ key: next, rangeEnd, revision, limit: BATCH });
       const { kvs, more } = await this.#from.call(rpc.range, request, FOREVER);
@@ -123,14 +126,14 @@ class Mirror {
         await this.#to.call(rpc.put, this.#put(kv), FOREVER);
         this.#copied += 1;
       }
-      told();
+      onBatch();
       const last = pairs.at(-1);
       if (!more || last === undefined) return;
       next = Buffer.concat([last.key, Uint8Array.of(0)]);
     }
   }
 
-  /** What was one change there is one here; but for the keys of a range that was deleted, which may be more than fit. */
+  /** Applies each revision as one transaction. A range deletion with too many keys is split into several. */
   async #follow({ events }: WatchResponse): Promise<void> {
     const byRevision = Map.groupBy(events, ({ kv }) => decoded(kv)?.modRevision ?? 0);
     for (const together of byRevision.values()) {

@@ -1,4 +1,4 @@
-/** `member …`: who is in the cluster. Source: etcd `etcdctl/ctlv3/command/member_command.go`. */
+/** `member …`: manages the cluster's members. Source: etcd `etcdctl/ctlv3/command/member_command.go`. */
 
 import { messageOf } from "../../../../lib/errors.ts";
 import { parseUrls } from "../../../../lib/flags/go-url.ts";

@@ -1,4 +1,4 @@
-/** `move-leader`: another member leads. Source: etcd `etcdctl/ctlv3/command/move_leader_command.go`. */
+/** `move-leader`: transfers leadership. Source: etcd `etcdctl/ctlv3/command/move_leader_command.go`. */
 import { quoted } from "../../../../lib/go-quote.ts";
 import { type Command, command } from "../../command.ts";
 import { refuse } from "../../exit.ts";

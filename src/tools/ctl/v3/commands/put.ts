@@ -27,7 +27,7 @@ export const put: Command<Session> = command({
     const request = await putRequest(args, flags, readStdin);
     const { client, show } = await session.connect();
     show("put", { response: await client.call(rpc.put, request, session) });
-    // etcdctl says nothing.
+    // etcdctl ignores extra arguments silently.
     const [, value, ...more] = args;
     if (more.length > 0)
       process.stderr.write(
@@ -36,13 +36,13 @@ export const put: Command<Session> = command({
   },
 });
 
-/** Of a line of a transaction, which has no input but itself. @throws Failure, FlagError */
+/** Parses a `put` line of a transaction, which cannot read its value from the input. @throws Failure, FlagError */
 export async function readPut(argv: readonly string[]): Promise<PutRequest> {
   const { args, given } = readFlags(FLAGS, argv);
   return putRequest(args, valuesOf(FLAGS, given), async () => Promise.resolve(new Uint8Array()));
 }
 
-/** @param input Is read where the value is not among the arguments. @throws Failure */
+/** @param input Supplies the value if the arguments do not. @throws Failure */
 async function putRequest(
   args: readonly string[],
   flags: CtlValues<typeof FLAGS>,

@@ -1,4 +1,4 @@
-/** `role …`: what users may do. Source: etcd `etcdctl/ctlv3/command/role_command.go`. */
+/** `role …`: manages roles and their permissions. Source: etcd `etcdctl/ctlv3/command/role_command.go`. */
 
 import { rawOfText, textOfRaw } from "../../../../lib/raw-text.ts";
 import { PermissionType } from "../../../../wire/proto/gen/auth.ts";
@@ -90,7 +90,7 @@ export const roleRevokePermission: Command<Session> = command({
 const ZERO = Uint8Array.of(0);
 const NONE = new Uint8Array();
 
-/** As for other ranges, but that the empty key alone is a key here. @throws Failure */
+/** Like `keyRange`, except that an empty key alone means the key `\0`. @throws Failure */
 function permissionRange(
   [first = "", end]: readonly string[],
   { prefix, fromKey }: { readonly prefix: boolean; readonly fromKey: boolean },

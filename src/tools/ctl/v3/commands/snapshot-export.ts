@@ -1,6 +1,6 @@
 /**
- * `snapshot export`: the v3 database of a stopped member in etcd's format: as `member/snap/db`, from which an etcd goes on
- * where the member stopped, or as a snapshot.
+ * `snapshot export`: writes a stopped member's v3 database in etcd's format. The result is either a snapshot or
+ * `member/snap/db`, from which etcd continues where the member stopped.
  */
 import { exportForEtcd, exportSnapshot } from "../../../../node/storage/backend/export-backend.ts";
 import { type Command, command } from "../../command.ts";

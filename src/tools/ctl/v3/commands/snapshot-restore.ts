@@ -1,6 +1,6 @@
 /**
- * `snapshot restore`: makes the data directory of a member of a new cluster from a saved snapshot. It is one that quorate
- * starts from, and etcd 3.4 and 3.5, too. Source: etcd `etcdutl/snapshot/v3_snapshot.go` (Restore).
+ * `snapshot restore`: creates the data directory for a member of a new cluster from a snapshot. quorate, etcd 3.4 and
+ * etcd 3.5 can all start from it. Source: etcd `etcdutl/snapshot/v3_snapshot.go` (Restore).
  */
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -65,7 +65,7 @@ const FLAGS = {
 export const snapshotRestore: Command<Session> = command({
   usage: "restore <filename> [options]",
   more: `Run it once for each member, with the same file, --initial-cluster and --initial-cluster-token, then start
-  'quorate node' (or an etcd) with the same --name, --data-dir and --wal-dir. Members of the old cluster are none of the new one.`,
+  'quorate node' (or an etcd) with the same --name, --data-dir and --wal-dir. Members of the old cluster do not belong to the new one.`,
   flags: FLAGS,
   async run(_session, args, values) {
     const path = only(args, "snapshot restore requires exactly one argument");
@@ -136,7 +136,7 @@ interface NewMember {
   readonly bumpRevision: number;
 }
 
-/** Database, snapshot, log: without a log the directory is nobody's. @returns the revision that it is at. */
+/** Writes the log last, because a directory without a log does not count as a member's. @returns the revision. */
 async function writeMember({
   path,
   founded,
@@ -205,6 +205,6 @@ function membersAsTree(founded: FoundedCluster): Uint8Array {
   return store.save();
 }
 
-/** As Go writes the type to JSON. */
+/** Encodes a ConfState as Go's JSON encoder does. */
 const confStateJson = ({ voters, autoLeave }: ConfState): string =>
   `{"voters":[${voters.join(",")}],"auto_leave":${autoLeave}}`;

@@ -1,4 +1,4 @@
-/** `snapshot save`: a member's database as a file. Source: etcd `client/v3/snapshot/v3_snapshot.go`. */
+/** `snapshot save`: saves a member's database to a file. Source: etcd `client/v3/snapshot/v3_snapshot.go`. */
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { humanBytes } from "../../../../lib/human-bytes.ts";
@@ -14,7 +14,7 @@ import type { CallLimits, Client } from "../client.ts";
 import * as rpc from "../rpc.ts";
 import type { Session } from "../session.ts";
 
-/** Behind pages, which have a multiple of 512 bytes, stands a SHA-256. */
+/** A snapshot consists of pages, whose size is a multiple of 512 bytes, followed by a SHA-256 hash. */
 const SECTOR = 512;
 const HASH_BYTES = 32;
 const PRIVATE = 0o600;
@@ -75,7 +75,7 @@ async function receive(client: Client, limits: CallLimits, file: FileHandle): Pr
     const stream = await client.listen(rpc.snapshot, undefined, limits);
     let size = 0;
     for await (const { blob, remainingBytes } of stream) {
-      // Not by `write`, which may stop half-way on a disk that is almost full.
+      // Unlike `writeFile`, `write` may stop halfway on a nearly full disk.
       await file.writeFile(blob);
       size += blob.length;
       line.show(`snapshot ${bar(size, size + remainingBytes)} of ${humanBytes(size + remainingBytes)}`);

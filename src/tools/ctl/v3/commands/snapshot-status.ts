@@ -1,4 +1,4 @@
-/** `snapshot status`: what is in a saved snapshot, or in an etcd's database. Source: etcd `etcdutl/snapshot/v3_snapshot.go` (Status). */
+/** `snapshot status`: summarizes a snapshot or an etcd database. Source: etcd `etcdutl/snapshot/v3_snapshot.go` (Status). */
 import { bboltStatus } from "../../../../node/storage/backend/bbolt-status.ts";
 import { BboltReader } from "../../../../node/storage/bbolt/reader.ts";
 import { type Command, command } from "../../command.ts";
@@ -8,7 +8,7 @@ import type { Session } from "../session.ts";
 
 export const snapshotStatus: Command<Session> = command({
   usage: "status <filename>",
-  more: `A line is: hash, revision, number of keys, size. All of the file is read, and what is damaged is told. The hash at the
+  more: `A line is: hash, revision, number of keys, size. All of the file is read, and damage is reported. The hash at the
   end of a snapshot is not looked at: 'snapshot restore' does.`,
   flags: {},
   async run(session, args) {

@@ -1,4 +1,4 @@
-/** `txn`: several operations as one, if what it begins with is so. Source: etcd `etcdctl/ctlv3/command/txn_command.go`. */
+/** `txn`: reads a transaction from standard input. Source: etcd `etcdctl/ctlv3/command/txn_command.go`. */
 import { quoted } from "../../../../lib/go-quote.ts";
 import type { Compare, RequestOp } from "../../../../wire/proto/gen/rpc.ts";
 import { newRequestOp } from "../../../../wire/proto/gen/rpc.ts";
@@ -27,14 +27,14 @@ export const txn: Command<Session> = command({
     if (args.length > 0) refuse("txn command does not accept argument");
     const { client, show } = await session.connect();
     const lines = inputLines();
-    const say = (text: string): void => {
+    const prompt = (text: string): void => {
       if (interactive) write(`${text}\n`);
     };
-    say("compares:");
+    prompt("compares:");
     const compare = await untilEmpty(lines, readCompare);
-    say("success requests (get, put, del):");
+    prompt("success requests (get, put, del):");
     const success = await untilEmpty(lines, readOperation);
-    say("failure requests (get, put, del):");
+    prompt("failure requests (get, put, del):");
     const failure = await untilEmpty(lines, readOperation);
     await lines.return();
     const response = await client.call(rpc.txn, { compare, success, failure }, FOREVER);
@@ -42,7 +42,7 @@ export const txn: Command<Session> = command({
   },
 });
 
-/** @throws Failure where the input ends first. */
+/** Parses lines up to the next empty one. @throws Failure if the input ends first. */
 async function untilEmpty<T extends Compare | RequestOp>(
   lines: AsyncGenerator<string, void, void>,
   read: (line: string) => T | Promise<T>,
@@ -73,7 +73,7 @@ async function readOperation(line: string): Promise<RequestOp> {
   const read = Object.hasOwn(VERBS, verb) ? VERBS[verb] : undefined;
   const invalid = (hint: string): Failure =>
     new Failure(ExitCode.invalidInput, `invalid txn request: ${line}`, { hint });
-  if (read === undefined) throw invalid(`${quoted(verb)} is none of get, put, del`);
+  if (read === undefined) throw invalid(`${quoted(verb)} is not one of get, put, del`);
   try {
     return await read(argv);
   } catch (error) {

@@ -1,4 +1,4 @@
-/** `user …`: who may log in. Source: etcd `etcdctl/ctlv3/command/user_command.go`. */
+/** `user …`: manages users. Source: etcd `etcdctl/ctlv3/command/user_command.go`. */
 import { newAuthUserAddRequest, newAuthUserChangePasswordRequest } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { only, refuse } from "../../exit.ts";

@@ -1,4 +1,4 @@
-/** `wal dump`: prints the log of a member, ours or an etcd's, record by record. Nothing is changed. */
+/** `wal dump`: prints the log of a quorate or etcd member, record by record, without changing it. */
 import { once } from "node:events";
 import { join } from "node:path";
 import { RefusedError } from "../../../../lib/errors.ts";
@@ -23,16 +23,16 @@ import { Failure, only } from "../../exit.ts";
 import { toggle } from "../../flags.ts";
 import type { Session } from "../session.ts";
 
-/** Of a value, unless all is asked for. */
+/** Values are cut to this length unless `--full` is given. */
 const VALUE_CHARS = 200;
 
-/** The log was read, and its last write was cut off. */
+/** The exit code for a readable log whose last write is torn. */
 const EXIT_TORN = 3;
 
 export const walDump: Command<Session> = command({
   usage: "dump [options] <directory>",
   more: `The directory is a member's, or the folder of a log. Exit code 0: all was read; 3: all but a last write that was cut off,
-  which a start would cut away; 1: the log is damaged, or there is none.`,
+  which a start would cut away; 1: the log is damaged, or missing.`,
   flags: {
     "start-index": integer("skip entries before this index", 0, 0, Number.MAX_SAFE_INTEGER),
     "entry-type": list("print only entries, of these kinds: conf, empty, v2, v3, unreadable", {
@@ -102,9 +102,9 @@ function findLog(given: string): string {
   );
 }
 
-/** The log may begin after the index that was asked for: old segments are removed. */
-function firstIndex(directory: string, asked: number): number {
-  return Math.max(asked, listSegments(directory)[0]?.index ?? 0);
+/** The log may begin after the requested index, because old segments are removed. */
+function firstIndex(directory: string, requested: number): number {
+  return Math.max(requested, listSegments(directory)[0]?.index ?? 0);
 }
 
 function parseKind(text: string): EntryKind {
@@ -113,19 +113,19 @@ function parseKind(text: string): EntryKind {
   return kind;
 }
 
-/** Standard output in large pieces, as fast as it is read. */
+/** Buffered standard output that respects backpressure. */
 class Output {
   static readonly #chars = 64 * 1024;
-  #gathered = "";
+  #buffer = "";
 
   async line(text: string): Promise<void> {
-    this.#gathered += `${text}\n`;
-    if (this.#gathered.length >= Output.#chars) await this.flush();
+    this.#buffer += `${text}\n`;
+    if (this.#buffer.length >= Output.#chars) await this.flush();
   }
 
   async flush(): Promise<void> {
-    const text = this.#gathered;
-    this.#gathered = "";
+    const text = this.#buffer;
+    this.#buffer = "";
     if (!process.stdout.write(text)) await once(process.stdout, "drain");
   }
 }

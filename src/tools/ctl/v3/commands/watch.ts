@@ -1,4 +1,4 @@
-/** `watch`: prints what happens to keys, as it happens. Source: etcd `etcdctl/ctlv3/command/watch_command.go`. */
+/** `watch`: prints changes to keys as they happen. Source: etcd `etcdctl/ctlv3/command/watch_command.go`. */
 import { messageOf } from "../../../../lib/errors.ts";
 import { quoted } from "../../../../lib/go-quote.ts";
 import { rawOfText, textOfRaw } from "../../../../lib/raw-text.ts";
@@ -39,8 +39,8 @@ export const watch: Command<Session> = command({
     }
     const [keys, program] = split(session, args, behind);
     const connected = await session.connect();
-    const watching = watchingOf(connected, keys, flags);
-    await follow(session, connected, watching, program);
+    const watcher = createWatcher(connected, keys, flags);
+    await follow(session, connected, watcher, program);
     throw new Failure(ExitCode.interrupted, "watch is canceled by the server");
   },
 });
@@ -66,10 +66,10 @@ function split(
 }
 
 /** @throws Failure */
-function watchingOf({ client }: Connected, [first = "", end]: readonly string[], flags: Values): Watching {
+function createWatcher({ client }: Connected, [first = "", end]: readonly string[], flags: Values): Watching {
   if (end !== undefined && flags.prefix) refuse("`range_end` and `--prefix` are mutually exclusive");
   const named = rawOfText(first);
-  // etcd knows no empty key: all keys begin behind it.
+  // etcd has no empty key. The smallest key is a zero byte.
   const key = named.length === 0 ? Uint8Array.of(0) : named;
   const isAll = flags.prefix && named.length === 0;
   return new Watching(client, {
@@ -86,10 +86,10 @@ function watchingOf({ client }: Connected, [first = "", end]: readonly string[],
 async function follow(
   session: Session,
   { show }: Connected,
-  watching: Watching,
+  watcher: Watching,
   program: readonly string[],
 ): Promise<void> {
-  for await (const response of watching.responses()) {
+  for await (const response of watcher.responses()) {
     const { canceled, events, header } = response;
     if (canceled) process.stderr.write(`watch was canceled (${cancelReasonOf(response)})\n`);
     else if (events.length === 0) write(`progress notify: ${header?.revision ?? 0}\n`);
@@ -120,11 +120,11 @@ async function runForEach(
   }
 }
 
-/** Watches as they are typed, all at once, until the input ends. */
+/** Starts a concurrent watch for each input line, until the input ends. */
 async function interactive(session: Session): Promise<never> {
   const connected = await session.connect();
-  const watchings: Watching[] = [];
-  const tell = (line: string, why: string): void => {
+  const watchers: Watching[] = [];
+  const printInvalid = (line: string, why: string): void => {
     process.stderr.write(`Invalid command ${line} (${why})\n`);
   };
   let failed: (error: unknown) => void = () => {};
@@ -136,18 +136,18 @@ async function interactive(session: Session): Promise<never> {
       const [verb, ...argv] = wordsOf(line);
       if (verb === undefined)
         process.stderr.write(`Invalid command: ${line} (watch and progress supported)\n`);
-      else if (verb === "progress") for (const each of watchings) each.requestProgress();
-      else if (verb !== "watch") tell(line, "only support watch");
+      else if (verb === "progress") for (const each of watchers) each.requestProgress();
+      else if (verb !== "watch") printInvalid(line, "only support watch");
       else if (argv.length === 0 && session.environment["ETCDCTL_WATCH_KEY"] === undefined)
-        tell(line, "command type or key is not provided");
+        printInvalid(line, "command type or key is not provided");
       else {
         const [keys, program, flags] = readWatch(session, argv);
         try {
-          const watching = watchingOf(connected, keys, flags);
-          watchings.push(watching);
-          follow(session, connected, watching, program).catch(failed);
+          const watcher = createWatcher(connected, keys, flags);
+          watchers.push(watcher);
+          follow(session, connected, watcher, program).catch(failed);
         } catch (error) {
-          tell(line, messageOf(error));
+          printInvalid(line, messageOf(error));
         }
       }
     }
@@ -156,7 +156,7 @@ async function interactive(session: Session): Promise<never> {
   try {
     return await Promise.race([reading, failure]);
   } finally {
-    // After a failure nobody waits for what else is typed.
+    // An open standard input would keep the process running after a failure.
     process.stdin.destroy();
   }
 }

@@ -1,4 +1,4 @@
-/** One field a line, `"Name" : value`. Source: etcd `etcdctl/ctlv3/command/printer_fields.go`. Pure. */
+/** One field per line: `"Name" : value`. Source: etcd `etcdctl/ctlv3/command/printer_fields.go`. Pure. */
 import { quoted } from "../../../../lib/go-quote.ts";
 import { textOfRaw } from "../../../../lib/raw-text.ts";
 import { EventType, type KeyValue } from "../../../../wire/proto/gen/kv.ts";
@@ -11,7 +11,7 @@ import type {
 import { decoded, type Encoded } from "../../../../wire/proto/wire.ts";
 import type { Forms } from "../answers.ts";
 
-/** By the numbers of AlarmType and PermissionType. */
+/** The names of AlarmType and PermissionType values, by number. */
 const ALARMS = ["NONE", "NOSPACE", "CORRUPT"] as const;
 const PERMISSIONS = ["READ", "WRITE", "READWRITE"] as const;
 
@@ -55,9 +55,12 @@ const del = (response: DeleteRangeResponse): string =>
   header(response.header) +
   lines([["Deleted", response.deleted]]) +
   response.prevKvs.map((kv) => pair(kv, "Prev")).join("");
-/** Of a change that answers nothing else. */
-const done = ({ response }: { readonly response: { readonly header: ResponseHeader | undefined } }): string =>
-  header(response.header);
+/** Formats a response that has only a header. */
+const headerOnly = ({
+  response,
+}: {
+  readonly response: { readonly header: ResponseHeader | undefined };
+}): string => header(response.header);
 
 export const FIELDS: Forms = {
   get: ({ response }) => get(response),
@@ -87,7 +90,7 @@ export const FIELDS: Forms = {
       ["ID", response.id],
       ["TTL", response.ttl],
     ]),
-  leaseRevoke: done,
+  leaseRevoke: headerOnly,
   leaseKeepAlive: ({ response }) =>
     header(response.header) +
     lines([
@@ -167,15 +170,15 @@ export const FIELDS: Forms = {
         return `${lines(fields)}\n`;
       })
       .join(""),
-  userAdd: done,
-  userDelete: done,
-  userPasswd: done,
-  userGrantRole: done,
-  userRevokeRole: done,
-  roleAdd: done,
-  roleDelete: done,
-  roleGrant: done,
-  roleRevoke: done,
+  userAdd: headerOnly,
+  userDelete: headerOnly,
+  userPasswd: headerOnly,
+  userGrantRole: headerOnly,
+  userRevokeRole: headerOnly,
+  roleAdd: headerOnly,
+  roleDelete: headerOnly,
+  roleGrant: headerOnly,
+  roleRevoke: headerOnly,
   roleGet: ({ response }) =>
     header(response.header) +
     lines(

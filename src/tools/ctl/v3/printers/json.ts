@@ -1,6 +1,6 @@
 /**
- * JSON as Go makes it of etcd's messages: names of the .proto files, ids as numbers, bytes in base64, and nothing for what
- * is not set. Source: etcd `etcdctl/ctlv3/command/printer_json.go`, `api/etcdserverpb/rpc.pb.go` (json tags).
+ * JSON as Go encodes etcd's messages: .proto field names, numeric ids, base64 bytes, and no unset fields. Source: etcd
+ * `etcdctl/ctlv3/command/printer_json.go`, `api/etcdserverpb/rpc.pb.go` (json tags).
  */
 
 import { goString } from "../../../../lib/go-json.ts";
@@ -14,7 +14,7 @@ export function json(isHex: boolean): Forms {
   return { ...FORMS, ...(isHex && { memberList: ({ response }) => hexMembers(response) }) };
 }
 
-/** A message of etcd's, as it is. */
+/** Formats the response as the given protobuf message. */
 const as =
   (type: string) =>
   ({ response }: { readonly response: object }): string =>
@@ -84,7 +84,7 @@ const FORMS: Forms = {
   snapshotStatus: (status) => `${JSON.stringify(status)}\n`,
 };
 
-/** Values are JSON already. */
+/** The values are already encoded as JSON. */
 type Fields = Readonly<Record<string, string | number | bigint | boolean>>;
 
 function object(fields: Fields): string {
@@ -97,7 +97,7 @@ const line = (fields: Fields): string => `${object(fields)}\n`;
 const list = (values: readonly string[]): string => `[${values.join(",")}]`;
 const base64 = (bytes: Uint8Array): string => `"${Buffer.from(bytes).toString("base64")}"`;
 
-/** A header whose fields stand among those of the answer. */
+/** Flattens a header into the fields of its response. */
 function flat(header: ResponseHeader | undefined): Fields {
   const { clusterId = 0n, memberId = 0n, revision = 0, raftTerm = 0 } = header ?? {};
   return {
@@ -115,7 +115,7 @@ function byEndpoint(all: readonly OfEndpoint<object>[], name: string, type: stri
   return `${list(objects)}\n`;
 }
 
-/** etcd's one answer with ids in hexadecimal has no other fields than these. */
+/** The member list is the only result that etcdctl prints with hexadecimal ids, and only with these fields. */
 function hexMembers({ header, members }: MemberListResponse): string {
   const hex = (id = 0n): string => `"${id.toString(16)}"`;
   const head = object({
@@ -141,13 +141,13 @@ function message(type: string, given: object): string {
     const text = fieldOf(field, value[field.property]);
     if (text === undefined) return [];
     const named = `"${field.name}":${text}`;
-    // A field of a oneof is a value of its own in Go.
+    // Go wraps a oneof field in its own object.
     return [field.oneof === undefined ? named : `"Response":{${named}}`];
   });
   return `{${parts.join(",")}}`;
 }
 
-/** @returns undefined for what is not set. */
+/** @returns undefined if the field is unset. */
 function fieldOf(field: FieldDescriptor, value: unknown): string | undefined {
   if (!Array.isArray(value)) return isEmpty(value) ? undefined : single(field, value);
   return value.length === 0 ? undefined : `[${value.map((each) => single(field, each)).join(",")}]`;

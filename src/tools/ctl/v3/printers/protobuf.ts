@@ -1,4 +1,4 @@
-/** The answer's own bytes. Source: etcd `etcdctl/ctlv3/command/printer_protobuf.go`. Pure. */
+/** The response in its wire encoding. Source: etcd `etcdctl/ctlv3/command/printer_protobuf.go`. Pure. */
 import * as m from "../../../../wire/proto/gen/rpc.ts";
 import type { Forms } from "../answers.ts";
 

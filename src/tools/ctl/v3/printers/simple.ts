@@ -1,4 +1,4 @@
-/** For people, and for scripts that read a line. Source: etcd `etcdctl/ctlv3/command/printer_simple.go`. Pure. */
+/** The default, line-oriented format. Source: etcd `etcdctl/ctlv3/command/printer_simple.go`. Pure. */
 import { quoted } from "../../../../lib/go-quote.ts";
 import { latin1Of } from "../../../../lib/latin1.ts";
 import { textOfRaw } from "../../../../lib/raw-text.ts";
@@ -16,7 +16,7 @@ import { decoded, type Encoded } from "../../../../wire/proto/wire.ts";
 import type { Answers, Forms } from "../answers.ts";
 import { lineOf } from "../rows.ts";
 
-/** @param isHex Bytes as `\x66\x6f\x6f`. */
+/** @param isHex Whether to print bytes as `\x66\x6f\x6f`. */
 export function simple(isHex: boolean): Forms {
   const bytes = isHex ? hexOf : textOfRaw;
   const pair = (given: KeyValue | Encoded | undefined, isValueOnly = false): string => {
@@ -122,7 +122,7 @@ const member = (id = 0n): string => id.toString(16).padStart(16);
 const cluster = ({ header }: { readonly header: ResponseHeader | undefined }): string =>
   member(header?.clusterId);
 
-/** What the new member is started with. */
+/** The environment variables to start the new member with. */
 function variables({ response, name, peerUrls }: Answers["memberAdd"]): string {
   const members = response.members.flatMap((each) =>
     each.peerUrls.map((url) => `${each.id === response.member?.id ? name : each.name}=${url}`),

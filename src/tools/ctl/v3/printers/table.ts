@@ -1,11 +1,11 @@
 /**
- * Tables, for what has rows: headings in the middle, cells at the right, long ones over several lines. Source: etcd
+ * Tables with centered headings and right-aligned, wrapped cells. Source: etcd
  * `etcdctl/ctlv3/command/printer_table.go`; github.com/olekukonko/tablewriter. Pure.
  */
 import type { Forms } from "../answers.ts";
 import { ROWS } from "../rows.ts";
 
-/** A cell with blanks is broken when it is longer. */
+/** Longer cells are wrapped at spaces. */
 const CELL_WIDTH = 30;
 
 export const TABLE: Forms = {
@@ -36,7 +36,7 @@ function table(headings: readonly string[], rows: readonly (readonly string[])[]
   return `${[rule, line(centered), rule, ...body, rule].join("\n")}\n`;
 }
 
-/** Into lines that are about as long as each other: the least sum of squares of what they lack. */
+/** Wraps a cell into lines of similar length by minimizing the sum of the squared unused widths. */
 function wrapped(cell: string): readonly string[] {
   const words = cell.split(" ");
   const width = Math.max(Math.min(cell.length, CELL_WIDTH), ...words.map(({ length }) => length));
