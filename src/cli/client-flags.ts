@@ -2,7 +2,7 @@
 
 import { UsageError } from "../lib/errors.ts";
 import { type Flag, text } from "../lib/flags/flags.ts";
-import type { ClientTls } from "../wire/net/http-client.ts";
+import type { TlsFiles } from "../wire/net/http-client.ts";
 
 export const TLS_FLAGS: Readonly<Record<"ca-file" | "cert-file" | "key-file", Flag<string>>> = {
   "ca-file": text(
@@ -16,9 +16,9 @@ export const TLS_FLAGS: Readonly<Record<"ca-file" | "cert-file" | "key-file", Fl
 
 /** @param flags How they are called. @throws UsageError when one of certificate and key is missing. */
 export function clientTls(
-  values: ClientTls,
+  values: TlsFiles,
   [certFlag, keyFlag]: readonly [string, string] = ["--cert-file", "--key-file"],
-): ClientTls {
+): TlsFiles {
   if ((values.certFile === "") !== (values.keyFile === ""))
     throw new UsageError(`${certFlag} and ${keyFlag} go together`);
   return values;

@@ -51,7 +51,7 @@ export const newToken: Command = {
     }
     refuseArguments(rest);
     tellWarnings(warnings);
-    const client = new HttpClient(clientTls(values));
+    const client = HttpClient.fromFiles(clientTls(values));
     const url = new ZonedUrl(`${values.server}/new`);
     url.searchParams.set("size", String(values.size));
     for (const member of values.member) url.searchParams.append("member", member);
@@ -60,15 +60,15 @@ export const newToken: Command = {
       method: "POST",
       timeoutMs: values.timeout,
     });
-    const warning = headers.get("X-Quorate-Warning");
-    if (warning !== null) tellWarnings([warning]);
-    process.stdout.write(`${url.addZone(readUrl(url, status, body, headers.get("Retry-After")))}\n`);
+    const warning = headers["x-quorate-warning"];
+    if (warning !== undefined) tellWarnings([warning]);
+    process.stdout.write(`${url.addZone(readUrl(url, status, body, headers["retry-after"]))}\n`);
     return 0;
   },
 };
 
 /** @throws RefusedError with the service's own sentence, or one that says what answered instead of it. */
-function readUrl(asked: URL, status: number, body: string, retryAfter: string | null): string {
+function readUrl(asked: URL, status: number, body: string, retryAfter: string | undefined): string {
   const answer = body.trim();
   if (status === 200 && /^https?:\/\/\S+$/.test(answer)) return answer;
   if (status === 200 || status === 404 || (status >= 300 && status < 400)) {
@@ -77,7 +77,7 @@ function readUrl(asked: URL, status: number, body: string, retryAfter: string | 
       `${asked.origin} is not a discovery service, or not under this path: ${asked.pathname} answered ${status}${excerpt(answer)}`,
     );
   }
-  const later = retryAfter === null ? "" : ` (Retry-After: ${retryAfter})`;
+  const later = retryAfter === undefined ? "" : ` (Retry-After: ${retryAfter})`;
   throw new RefusedError(
     "refused_by_service",
     `the service refused with ${status}${excerpt(answer)}${later}`,

@@ -36,8 +36,13 @@ export type Answer =
   /** Something that is no discovery service answered. */
   | { readonly type: "foreign"; readonly reason: string };
 
-/** @param etcdIndex The `X-Etcd-Index` header, null when absent. */
-export function readAnswer(status: number, etcdIndex: string | null, body: string, afterMs: number): Answer {
+/** @param etcdIndex The `X-Etcd-Index` header. */
+export function readAnswer(
+  status: number,
+  etcdIndex: string | undefined,
+  body: string,
+  afterMs: number,
+): Answer {
   if (status >= 500 || status === 429 || status === 408)
     return { type: "unavailable", reason: `it answered ${status}${excerpt(body)}` };
   const json = parseObject(body);
@@ -51,7 +56,7 @@ export function readAnswer(status: number, etcdIndex: string | null, body: strin
       reason: `it answered ${status} without a key of etcd's v2 API${excerpt(body)}`,
     };
   const { nodes } = found as { nodes?: unknown };
-  const index = etcdIndex === null ? undefined : Number(etcdIndex);
+  const index = etcdIndex === undefined ? undefined : Number(etcdIndex);
   if (index !== undefined && !Number.isSafeInteger(index))
     return { type: "foreign", reason: `its X-Etcd-Index is ${JSON.stringify(etcdIndex)}` };
   return {

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { unreachable } from "../../lib/assert.ts";
 import { RefusedError } from "../../lib/errors.ts";
-import { type ClientTls, HttpClient, UnreachableError } from "../../wire/net/http-client.ts";
+import { HttpClient, type TlsFiles, UnreachableError } from "../../wire/net/http-client.ts";
 import { ZonedUrl } from "../../wire/net/zoned-url.ts";
 import type { InitialCluster } from "./initial-cluster.ts";
 import { type Answer, readAnswer } from "./token-answer.ts";
@@ -33,12 +33,12 @@ const POLL_TIMEOUT_MS = 120_000;
  * @throws RefusedError cluster_full, duplicate_id, duplicate_name, token_unknown … ; whatever `signal` was aborted with.
  */
 export async function joinByToken(
-  request: JoinRequest & { readonly tls: ClientTls; readonly proxyUrl?: URL },
+  request: JoinRequest & { readonly tls: TlsFiles; readonly proxyUrl?: URL },
   watcher: JoinWatcher,
   signal: AbortSignal,
 ): Promise<Joined> {
   const base = parseTokenUrl(request.tokenUrl);
-  const client = new HttpClient(request.tls, request.proxyUrl);
+  const client = HttpClient.fromFiles(request.tls, request.proxyUrl);
   const join = new TokenJoin(request);
   let step = join.start();
   let shown = "";
@@ -78,11 +78,16 @@ async function ask(client: HttpClient, base: URL, question: Ask, signal: AbortSi
   try {
     const { status, headers, body } = await client.request(url, {
       method: question.type === "register" ? "PUT" : "GET",
-      ...(question.type === "register" ? { form: new URLSearchParams({ value: question.value }) } : {}),
+      ...(question.type === "register"
+        ? {
+            headers: { "Content-Type": "application/x-www-form-urlencoded" },
+            body: new URLSearchParams({ value: question.value }).toString(),
+          }
+        : {}),
       timeoutMs: watching ? POLL_TIMEOUT_MS : REQUEST_TIMEOUT_MS,
       signal,
     });
-    return readAnswer(status, headers.get("X-Etcd-Index"), body, lasted());
+    return readAnswer(status, headers["x-etcd-index"], body, lasted());
   } catch (error) {
     if (!(error instanceof UnreachableError)) throw error;
     if (watching && error.timedOut) return { type: "quiet", afterMs: lasted() };

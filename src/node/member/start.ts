@@ -7,7 +7,7 @@ import { filesEnding } from "../../lib/files-ending.ts";
 import type { Logger } from "../../lib/logger.ts";
 import type { Registry } from "../../lib/prom-client.ts";
 import type { ConnectTls } from "../../wire/net/dial.ts";
-import { Pool } from "../../wire/net/dial.ts";
+import { ConnectionPool } from "../../wire/net/http-request.ts";
 import { ETCD_VERSION } from "../../wire/proto/etcd-version.ts";
 import { AlarmAction, AlarmType } from "../../wire/proto/gen/rpc.ts";
 import type { NodeMetrics } from "../api/v2/node-metrics.ts";
@@ -126,7 +126,7 @@ class Node implements RunningNode {
   private readonly check: CorruptionCheck;
   private readonly downgrades: Downgrades;
   /** Connections for questions that come often. */
-  private readonly pool = new Pool();
+  private readonly pool = new ConnectionPool();
   private readonly hastening = new AbortController();
   private readonly end = Promise.withResolvers<StopReason>();
   private stopping: Promise<void> | undefined = undefined;

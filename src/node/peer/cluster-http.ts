@@ -3,8 +3,8 @@
  * in the cluster, which versions run, whether a downgrade is under way, and to promote a learner.
  */
 import { EnvironmentError } from "../../lib/errors.ts";
-import { type Answer, type AskOptions, ask } from "../../wire/net/ask.ts";
 import { reasonOf } from "../../wire/net/failure-text.ts";
+import { type HttpResponse, type MemberRequestOptions, requestMember } from "../../wire/net/http-client.ts";
 import type { Member } from "../membership/member.ts";
 import { parseMembers } from "../membership/member-json.ts";
 import type { PromoteResult } from "./ports.ts";
@@ -13,7 +13,7 @@ import type { PromoteResult } from "./ports.ts";
 export const ASK_TIMEOUT_MS = 1_000;
 export const JOIN_TIMEOUT_MS = 10_000;
 
-export type ClusterHttpOptions = AskOptions;
+export type ClusterHttpOptions = MemberRequestOptions;
 
 export interface RemoteCluster {
   readonly clusterId: bigint;
@@ -30,20 +30,21 @@ export interface RemoteVersion {
 
 /** `GET /members`. @throws EnvironmentError peer_unreachable, peer_answer. */
 export async function getMembers(peerUrl: string, options: ClusterHttpOptions): Promise<RemoteCluster> {
-  const answer = await ask(peerUrl, { method: "GET", path: "/members" }, options);
+  const answer = await requestMember(peerUrl, { method: "GET", path: "/members" }, options);
   const members = parseMembers(answer.body);
   if (members === undefined) throw badAnswer(peerUrl, "/members", answer, "is no list of members");
   if (members.length === 0 || members.some(({ id }) => id === 0n))
     throw badAnswer(peerUrl, "/members", answer, "names no member");
-  if (!/^[\da-f]{1,16}$/i.test(answer.clusterId)) {
+  const clusterId = answer.headers["x-etcd-cluster-id"] ?? "";
+  if (!/^[\da-f]{1,16}$/i.test(clusterId)) {
     throw badAnswer(peerUrl, "/members", answer, "has no X-Etcd-Cluster-Id");
   }
-  return { clusterId: BigInt(`0x${answer.clusterId}`), members };
+  return { clusterId: BigInt(`0x${clusterId}`), members };
 }
 
 /** `GET /version`. @throws EnvironmentError peer_unreachable, peer_answer. */
 export async function getVersion(peerUrl: string, options: ClusterHttpOptions): Promise<RemoteVersion> {
-  const answer = await ask(peerUrl, { method: "GET", path: "/version" }, options);
+  const answer = await requestMember(peerUrl, { method: "GET", path: "/version" }, options);
   const value = parseJson(answer.body);
   if (typeof value !== "object" || value === null) {
     throw badAnswer(peerUrl, "/version", answer, "is no version");
@@ -60,7 +61,7 @@ export async function getVersion(peerUrl: string, options: ClusterHttpOptions): 
  * @throws EnvironmentError peer_unreachable, peer_answer.
  */
 export async function getDowngradeEnabled(peerUrl: string, options: ClusterHttpOptions): Promise<boolean> {
-  const answer = await ask(peerUrl, { method: "GET", path: "/downgrade/enabled" }, options);
+  const answer = await requestMember(peerUrl, { method: "GET", path: "/downgrade/enabled" }, options);
   if (answer.status === 404) return false;
   if (answer.status === 200 && (answer.body === "true" || answer.body === "false"))
     return answer.body === "true";
@@ -81,9 +82,9 @@ export async function promoteMember(
 ): Promise<PromoteResult> {
   const path = `/members/promote/${id}`;
   const headers = token === undefined ? {} : { Authorization: token };
-  let answer: Answer;
+  let answer: HttpResponse;
   try {
-    answer = await ask(peerUrl, { method: "POST", path, headers }, options);
+    answer = await requestMember(peerUrl, { method: "POST", path, headers }, options);
   } catch (error) {
     return { type: "failed", message: reasonOf(error) };
   }
@@ -108,7 +109,7 @@ function parseJson(text: string): unknown {
   }
 }
 
-function badAnswer(peerUrl: string, path: string, answer: Answer, why: string): EnvironmentError {
+function badAnswer(peerUrl: string, path: string, answer: HttpResponse, why: string): EnvironmentError {
   const shown = JSON.stringify(answer.body.slice(0, 200));
   return new EnvironmentError(
     "peer_answer",

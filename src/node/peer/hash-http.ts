@@ -5,8 +5,8 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { EnvironmentError } from "../../lib/errors.ts";
 import { utf8Decode, utf8Encode } from "../../lib/utf8.ts";
-import { type AskOptions, ask } from "../../wire/net/ask.ts";
 import { reasonOf } from "../../wire/net/failure-text.ts";
+import { type MemberRequestOptions, requestMember } from "../../wire/net/http-client.ts";
 import { allowMethod, headerOf, sendError, sendJson } from "./http-responses.ts";
 import type { KeyspaceHash } from "./ports.ts";
 import { BodyError, type ByteBudget, readRequest } from "./request-body.ts";
@@ -29,11 +29,11 @@ export async function getHashKv(
   peerUrl: string,
   revision: number,
   clusterId: bigint,
-  options: AskOptions,
+  options: MemberRequestOptions,
 ): Promise<KeyspaceHash> {
   const headers = { "Content-Type": "application/json", "X-Etcd-Cluster-ID": clusterId.toString(16) };
   const body = utf8Encode(JSON.stringify({ revision }));
-  const answer = await ask(peerUrl, { method: "GET", path: HASH_KV_PATH, headers, body }, options);
+  const answer = await requestMember(peerUrl, { method: "GET", path: HASH_KV_PATH, headers, body }, options);
   if (answer.status === 400) {
     for (const type of ["compacted", "futureRevision"] as const)
       if (answer.body.includes(REFUSALS[type])) return { type };

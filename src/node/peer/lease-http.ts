@@ -3,7 +3,7 @@
  * `server/lease/leasehttp/http.go` (RenewHTTP, TimeToLiveHTTP).
  */
 import { RefusedError } from "../../lib/errors.ts";
-import { type AskOptions, ask } from "../../wire/net/ask.ts";
+import { type MemberRequestOptions, requestMember } from "../../wire/net/http-client.ts";
 import { decodeLeaseInternalResponse, encodeLeaseInternalRequest } from "../../wire/proto/gen/lease.ts";
 import { decodeLeaseKeepAliveResponse, encodeLeaseKeepAliveRequest } from "../../wire/proto/gen/rpc.ts";
 import type { LeaseRefusal, LeaseRenewal, LeaseState } from "./ports.ts";
@@ -29,7 +29,7 @@ type Failed = { readonly type: "failed" };
 export async function renewLease(
   peerUrl: string,
   id: bigint,
-  options: AskOptions,
+  options: MemberRequestOptions,
 ): Promise<LeaseRenewal | Failed> {
   const answer = await askLeader(peerUrl, LEASES_PATH, encodeLeaseKeepAliveRequest({ id }), options);
   if (!(answer instanceof Uint8Array)) return answer;
@@ -44,7 +44,7 @@ export async function leaseState(
   peerUrl: string,
   id: bigint,
   withKeys: boolean,
-  options: AskOptions,
+  options: MemberRequestOptions,
 ): Promise<LeaseState | Failed> {
   const request = encodeLeaseInternalRequest({ leaseTimeToLiveRequest: { id, keys: withKeys } });
   const answer = await askLeader(peerUrl, LEASES_INTERNAL_PATH, request, options);
@@ -60,13 +60,13 @@ async function askLeader(
   peerUrl: string,
   path: string,
   body: Uint8Array,
-  options: AskOptions,
+  options: MemberRequestOptions,
 ): Promise<Uint8Array | Failed | { readonly type: LeaseRefusal }> {
   try {
     const headers = { "Content-Type": PROTOBUF };
-    const { status, bytes } = await ask(
+    const { status, bytes } = await requestMember(
       peerUrl,
-      { method: "POST", path, headers, body, answerBytesMax: ANSWER_BYTES_MAX },
+      { method: "POST", path, headers, body, responseBytesMax: ANSWER_BYTES_MAX },
       options,
     );
     if (status === 200) return bytes;

@@ -1,6 +1,6 @@
 /** One other member, with all ways to and from it (etcd `rafthttp/{peer,remote}.go`). */
 import type { ServerResponse } from "node:http";
-import type { PeerUrl } from "../../wire/net/peer-url.ts";
+import type { DialTarget } from "../../wire/net/dial-target.ts";
 import type { Message } from "../raft/message.ts";
 import { channelFor } from "./channel-choice.ts";
 import { PeerStatus } from "./peer-status.ts";
@@ -18,7 +18,7 @@ export class Remote {
   readonly #pipeline: Pipeline;
   readonly #status: PeerStatus;
 
-  constructor(local: Local, id: bigint, urls: readonly PeerUrl[]) {
+  constructor(local: Local, id: bigint, urls: readonly DialTarget[]) {
     this.#status = new PeerStatus(local, id);
     this.#pipeline = new Pipeline(local, id, new UrlPicker(urls), this.#status, undefined);
   }
@@ -36,7 +36,7 @@ export class Remote {
 
 export class Peer implements SnapshotTarget {
   readonly id: bigint;
-  readonly picker: UrlPicker<PeerUrl>;
+  readonly picker: UrlPicker<DialTarget>;
   readonly status: PeerStatus;
   readonly #writers: Readonly<Record<StreamType, StreamWriter>>;
   readonly #readers: readonly StreamReader[];
@@ -44,7 +44,7 @@ export class Peer implements SnapshotTarget {
   readonly #prober: Prober;
   readonly #ended: Promise<unknown>;
 
-  constructor(local: Local, id: bigint, urls: readonly PeerUrl[]) {
+  constructor(local: Local, id: bigint, urls: readonly DialTarget[]) {
     this.id = id;
     const followerStats = local.stats.addPeer(id);
     const picker = new UrlPicker(urls);
@@ -85,7 +85,7 @@ export class Peer implements SnapshotTarget {
     this.#writers.message.beat(now);
   }
 
-  update(urls: readonly PeerUrl[]): void {
+  update(urls: readonly DialTarget[]): void {
     this.picker.update(urls);
   }
 

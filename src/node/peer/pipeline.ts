@@ -6,9 +6,9 @@
 import type { ClientRequest } from "node:http";
 import { codeOf } from "../../lib/errors.ts";
 import { readBody } from "../../lib/read-body.ts";
-import { dial, responseOf } from "../../wire/net/dial.ts";
+import type { DialTarget } from "../../wire/net/dial-target.ts";
 import { reasonOf } from "../../wire/net/failure-text.ts";
-import type { PeerUrl } from "../../wire/net/peer-url.ts";
+import { responseOf, startRequest } from "../../wire/net/http-request.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import { type Message, MessageType } from "../raft/message.ts";
 import { encodeMessage } from "../raft/raftpb.ts";
@@ -32,7 +32,7 @@ interface Waiting {
 export class Pipeline {
   readonly #local: Local;
   readonly #peerId: bigint;
-  readonly #picker: UrlPicker<PeerUrl>;
+  readonly #picker: UrlPicker<DialTarget>;
   readonly #status: PeerStatus;
   /** Undefined for remotes, which are not followers yet. */
   readonly #followerStats: FollowerStats | undefined;
@@ -44,7 +44,7 @@ export class Pipeline {
   constructor(
     local: Local,
     peerId: bigint,
-    picker: UrlPicker<PeerUrl>,
+    picker: UrlPicker<DialTarget>,
     status: PeerStatus,
     followerStats: FollowerStats | undefined,
   ) {
@@ -105,7 +105,7 @@ export class Pipeline {
   }
 
   /** @throws unless the peer has taken it. */
-  async #request(url: PeerUrl, type: MessageType, body: Uint8Array): Promise<void> {
+  async #request(url: DialTarget, type: MessageType, body: Uint8Array): Promise<void> {
     for (;;) {
       const outgoing = this.#begin(url, type, body.length);
       try {
@@ -127,7 +127,7 @@ export class Pipeline {
     }
   }
 
-  #begin(url: PeerUrl, type: MessageType, length: number): ClientRequest {
+  #begin(url: DialTarget, type: MessageType, length: number): ClientRequest {
     const { tls, dialTimeoutMs, readTimeoutMs } = this.#local;
     // A proposal that came twice would be applied twice: on a connection of its own it is never sent again.
     const pool = type === MessageType.prop ? undefined : this.#local.pool;
@@ -135,7 +135,15 @@ export class Pipeline {
       "Content-Type": "application/protobuf",
       "Content-Length": String(length),
     });
-    const outgoing = dial({ url, path: "/raft", method: "POST", headers, tls, dialTimeoutMs, pool });
+    const outgoing = startRequest({
+      target: url,
+      path: "/raft",
+      method: "POST",
+      headers,
+      tls,
+      dialTimeoutMs,
+      pool,
+    });
     outgoing.setTimeout(readTimeoutMs, () => {
       outgoing.destroy(new Error(`${formatId(this.#peerId)} was silent for ${readTimeoutMs} ms`));
     });

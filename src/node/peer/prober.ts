@@ -3,9 +3,9 @@
  * (etcd `rafthttp/probing_status.go`, `github.com/xiang90/probing`).
  */
 import { readBody } from "../../lib/read-body.ts";
-import { dial, responseOf } from "../../wire/net/dial.ts";
+import type { DialTarget } from "../../wire/net/dial-target.ts";
 import { reasonOf } from "../../wire/net/failure-text.ts";
-import type { PeerUrl } from "../../wire/net/peer-url.ts";
+import { responseOf, startRequest } from "../../wire/net/http-request.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Local } from "./transport-context.ts";
 import type { UrlPicker } from "./url-picker.ts";
@@ -21,14 +21,14 @@ const ANSWER_BYTES_MAX = 4_096;
 export class Prober {
   readonly #local: Local;
   readonly #peerId: bigint;
-  readonly #picker: UrlPicker<PeerUrl>;
+  readonly #picker: UrlPicker<DialTarget>;
   readonly #timer: NodeJS.Timeout;
   readonly #abort = new AbortController();
   #isAsking = false;
   #smoothedMs: number | undefined = undefined;
   #loggedAt = { unhealthy: Number.NEGATIVE_INFINITY, drift: Number.NEGATIVE_INFINITY };
 
-  constructor(local: Local, peerId: bigint, picker: UrlPicker<PeerUrl>) {
+  constructor(local: Local, peerId: bigint, picker: UrlPicker<DialTarget>) {
     this.#local = local;
     this.#peerId = peerId;
     this.#picker = picker;
@@ -72,8 +72,8 @@ export class Prober {
   /** @returns the peer's time, in milliseconds since 1970. */
   async #ask(): Promise<number> {
     const { tls, dialTimeoutMs } = this.#local;
-    const outgoing = dial({
-      url: this.#picker.pick(),
+    const outgoing = startRequest({
+      target: this.#picker.pick(),
       path: "/raft/probing",
       method: "GET",
       headers: {},

@@ -1,7 +1,7 @@
 /** The bodies of requests that other members send, with bounds on their silence and on what they take in memory. */
 import type { IncomingMessage } from "node:http";
 import { BodyBuffer } from "../../lib/body-buffer.ts";
-import { plainBytes } from "../../wire/net/dial.ts";
+import { plainBytes } from "../../wire/net/http-request.ts";
 
 /** The other side stopped sending, or sends more than is allowed. */
 export class BodyError extends Error {

@@ -8,9 +8,9 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { must } from "../../lib/assert.ts";
 import { readBody } from "../../lib/read-body.ts";
-import { dial, responseOf } from "../../wire/net/dial.ts";
+import type { DialTarget } from "../../wire/net/dial-target.ts";
 import { reasonOf } from "../../wire/net/failure-text.ts";
-import type { PeerUrl } from "../../wire/net/peer-url.ts";
+import { responseOf, startRequest } from "../../wire/net/http-request.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import { Writer } from "../../wire/proto/wire.ts";
 import type { Message } from "../raft/message.ts";
@@ -30,7 +30,7 @@ const ANSWER_BYTES_MAX = 4_096;
 
 export interface SnapshotTarget {
   readonly id: bigint;
-  readonly picker: UrlPicker<PeerUrl>;
+  readonly picker: UrlPicker<DialTarget>;
   readonly status: PeerStatus;
 }
 
@@ -88,7 +88,7 @@ export class SnapshotSender {
   }
 
   /** @param failure Why it failed, if it did. */
-  #end(target: SnapshotTarget, url: PeerUrl, failure: string | undefined): void {
+  #end(target: SnapshotTarget, url: DialTarget, failure: string | undefined): void {
     const { sink } = this.#local;
     if (failure === undefined) {
       this.#rest();
@@ -121,11 +121,11 @@ export class SnapshotSender {
     this.#resting.add(timer);
   }
 
-  #begin(url: PeerUrl, signal: AbortSignal): ClientRequest {
+  #begin(url: DialTarget, signal: AbortSignal): ClientRequest {
     const { tls, dialTimeoutMs } = this.#local;
     const headers = this.#local.headers({ "Content-Type": "application/octet-stream" });
     const path = "/raft/snapshot";
-    const outgoing = dial({ url, path, method: "POST", headers, tls, dialTimeoutMs, pool: undefined });
+    const outgoing = startRequest({ target: url, path, method: "POST", headers, tls, dialTimeoutMs });
     outgoing.setTimeout(STALLED_MS, () => {
       outgoing.destroy(new Error(`no progress for ${STALLED_MS} ms`));
     });
@@ -135,7 +135,7 @@ export class SnapshotSender {
 
   /** @returns the bytes sent. @throws unless the peer says that it has taken all. */
   async #transfer(
-    url: PeerUrl,
+    url: DialTarget,
     to: bigint,
     m: Message,
     database: AsyncIterable<Uint8Array>,

@@ -6,9 +6,9 @@
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { RefusedError } from "../../lib/errors.ts";
 import { readBody } from "../../lib/read-body.ts";
-import { dial, plainBytes, responseOf } from "../../wire/net/dial.ts";
+import type { DialTarget } from "../../wire/net/dial-target.ts";
 import { reasonOf } from "../../wire/net/failure-text.ts";
-import type { PeerUrl } from "../../wire/net/peer-url.ts";
+import { plainBytes, responseOf, startRequest } from "../../wire/net/http-request.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Message } from "../raft/message.ts";
 import { type SettledLog, settledLog } from "./debounced-log.ts";
@@ -30,7 +30,7 @@ export class StreamReader {
   readonly #local: Local;
   readonly #peerId: bigint;
   readonly #type: StreamType;
-  readonly #picker: UrlPicker<PeerUrl>;
+  readonly #picker: UrlPicker<DialTarget>;
   readonly #status: PeerStatus;
   /** A connection may come and go ten times a second. */
   readonly #log: SettledLog;
@@ -43,7 +43,7 @@ export class StreamReader {
     local: Local,
     peerId: bigint,
     type: StreamType,
-    picker: UrlPicker<PeerUrl>,
+    picker: UrlPicker<DialTarget>,
     status: PeerStatus,
   ) {
     this.#local = local;
@@ -85,7 +85,7 @@ export class StreamReader {
     const url = this.#picker.pick();
     const path = `/raft/stream/${this.#type}/${formatId(id)}`;
     const headers = this.#local.headers({ "X-Raft-To": formatId(this.#peerId) });
-    const outgoing = dial({ url, path, method: "GET", headers, tls, dialTimeoutMs, pool: undefined });
+    const outgoing = startRequest({ target: url, path, method: "GET", headers, tls, dialTimeoutMs });
     this.#outgoing = outgoing;
     outgoing.on("socket", (socket) => {
       socket.setTimeout(readTimeoutMs, () => {

@@ -4,7 +4,7 @@ import type { IncomingMessage, OutgoingHttpHeaders } from "node:http";
 import type { LogFields, Logger } from "../../lib/logger.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
 import type { ConnectTls } from "../../wire/net/dial.ts";
-import { Pool } from "../../wire/net/dial.ts";
+import { ConnectionPool } from "../../wire/net/http-request.ts";
 import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "../../wire/proto/etcd-version.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import { isLocalThread, type Message, MessageType, NONE } from "../raft/message.ts";
@@ -31,7 +31,7 @@ export class Local {
   readonly writeTimeoutMs: number;
   readonly messageBytesMax: number;
   /** Connections of single requests. */
-  readonly pool: Pool = new Pool();
+  readonly pool: ConnectionPool = new ConnectionPool();
   readonly #headers: OutgoingHttpHeaders;
   readonly #advertised: readonly string[];
   /** Peers are asked ten times a second. */

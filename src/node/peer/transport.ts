@@ -1,7 +1,7 @@
 /** The wire of one member: all its peers, and what comes from them (etcd `rafthttp/transport.go`). */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { type PeerUrl, parsePeerUrl } from "../../wire/net/peer-url.ts";
+import { type DialTarget, dialTarget } from "../../wire/net/dial-target.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Message } from "../raft/message.ts";
 import { MessageType } from "../raft/message.ts";
@@ -181,8 +181,8 @@ class Transport implements PeerTransport, PeerDirectory {
   }
 
   /** The URLs that a peer can be reached at. The cluster's have been checked; those of strangers have not. */
-  #usable(id: bigint, peerUrls: readonly string[]): PeerUrl[] {
-    const urls = peerUrls.toSorted().map(parsePeerUrl);
+  #usable(id: bigint, peerUrls: readonly string[]): DialTarget[] {
+    const urls = peerUrls.toSorted().map(dialTarget);
     const usable = urls.filter((url) => url !== undefined);
     if (usable.length < urls.length || urls.length === 0) {
       this.#local.logger.warn("passed over peer URLs that cannot be used", {

@@ -1,5 +1,5 @@
 /** Probes an unreachable endpoint for up to a second and suggests a fix. */
-import { askConnection, isOfPeerPort } from "../../wire/net/ask-connection.ts";
+import { isPeerPortResponse, probeConnection } from "../../wire/net/probe-connection.ts";
 import type { ClientTls } from "../../wire/pki/tls.ts";
 import type { Environment } from "./command.ts";
 import { proxyFor } from "./http-proxy.ts";
@@ -34,7 +34,7 @@ export async function diagnose(
   const proxy = proxyFor(host, Number(port), environment);
   if (port !== "" && proxy !== undefined)
     return `${target} is asked through the proxy ${proxy.host} (HTTPS_PROXY): does it let you through? NO_PROXY=HOST leaves it out`;
-  const found = await askConnection(url, tls, PATIENCE_MS);
+  const found = await probeConnection(url, tls, PATIENCE_MS);
   switch (found.type) {
     case "refused":
       return scheme.startsWith("unix")
@@ -68,7 +68,7 @@ export async function diagnose(
 }
 
 function sayOfPlain(target: string, answer: string): string | undefined {
-  if (isOfPeerPort(answer))
+  if (isPeerPortResponse(answer))
     return `${target} is where members reach each other: clients have another port, mostly 2379`;
   return /^HTTP\/1\.\d /.test(answer) ? undefined : `${target} is no etcd`;
 }

@@ -2,8 +2,8 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { EnvironmentError } from "../../lib/errors.ts";
-import { ask } from "../../wire/net/ask.ts";
-import { askConnection, type Connection } from "../../wire/net/ask-connection.ts";
+import { requestMember } from "../../wire/net/http-client.ts";
+import { type ProbeResult, probeConnection } from "../../wire/net/probe-connection.ts";
 import type { ClientTls } from "../../wire/pki/tls.ts";
 import * as rpc from "../../wire/proto/gen/rpc.ts";
 import { RpcError } from "../../wire/proto/rpc-error.ts";
@@ -13,7 +13,7 @@ import type { ClockReading } from "./judge-clocks.ts";
 
 export interface EndpointFacts {
   readonly url: string;
-  readonly connection: Connection;
+  readonly connection: ProbeResult;
   /** undefined: it did not say. */
   readonly status: rpc.StatusResponse | undefined;
   /** Why there is no status. */
@@ -65,7 +65,7 @@ export async function askHealth(
   );
   // A plain connection is enough, and needs no peer certificate.
   const connections = await Promise.all(
-    peerUrls.map((url) => askConnection(url.replace(/^https/, "http"), tls, PEER_PORT_MS, false)),
+    peerUrls.map((url) => probeConnection(url.replace(/^https/, "http"), tls, PEER_PORT_MS, false)),
   );
   return {
     members,
@@ -75,7 +75,7 @@ export async function askHealth(
 }
 
 async function askEndpoint(url: string, tls: ClientTls, timeoutMs: number): Promise<EndpointFacts> {
-  const connection = await askConnection(url, tls, timeoutMs);
+  const connection = await probeConnection(url, tls, timeoutMs);
   const facts = { url, connection, reason: "", laterIndex: undefined, ...NO_METRICS };
   if (connection.type !== "connected") return { ...facts, status: undefined };
   try {
@@ -144,13 +144,13 @@ const NO_METRICS: Metrics = { metrics: new Map(), clock: undefined };
 async function metricsOf(url: string, tls: ClientTls, timeoutMs: number): Promise<Metrics> {
   try {
     const options = { tls: () => tls.options(), timeoutMs };
-    const question = { method: "GET", path: "/metrics", answerBytesMax: ANSWER_BYTES_MAX } as const;
+    const question = { method: "GET", path: "/metrics", responseBytesMax: ANSWER_BYTES_MAX } as const;
     const startedAt = Date.now();
-    const { body, date } = await ask(url, question, options);
+    const { body, headers } = await requestMember(url, question, options);
     const metrics = new Map(
       [...body.matchAll(/^([a-z_]+) (\S+)$/gm)].map(([, name = "", value]) => [name, Number(value)]),
     );
-    return { metrics, clock: readClock(date, startedAt, Date.now()) };
+    return { metrics, clock: readClock(headers["date"] ?? "", startedAt, Date.now()) };
   } catch (failure) {
     if (failure instanceof EnvironmentError) return NO_METRICS;
     throw failure;

@@ -1,9 +1,9 @@
 /** What the members say to each other's questions, over their peer URLs: who they are, and what time it is. */
 import { EnvironmentError } from "../../lib/errors.ts";
 import { getMembers, getVersion, type RemoteCluster } from "../../node/peer/cluster-http.ts";
-import { type AskOptions, ask } from "../../wire/net/ask.ts";
-import { askConnection, type Connection } from "../../wire/net/ask-connection.ts";
-import { Pool } from "../../wire/net/dial.ts";
+import { type MemberRequestOptions, requestMember } from "../../wire/net/http-client.ts";
+import { ConnectionPool } from "../../wire/net/http-request.ts";
+import { type ProbeResult, probeConnection } from "../../wire/net/probe-connection.ts";
 import type { ClientTls } from "../../wire/pki/tls.ts";
 import { tlsErrorText } from "../../wire/pki/tls-error.ts";
 
@@ -14,7 +14,7 @@ export interface PeerAddress {
 }
 
 export interface PeerFacts extends PeerAddress {
-  readonly connection: Connection;
+  readonly connection: ProbeResult;
   /** undefined: it listens, and says nothing sensible. */
   readonly answer: PeerAnswer | undefined;
   /** Why there is none. */
@@ -40,12 +40,12 @@ export async function askPeer(
   timeoutMs: number,
   isWaiting: boolean,
 ): Promise<PeerFacts> {
-  const connection = await askConnection(peer.url, tls, timeoutMs, !isWaiting);
+  const connection = await probeConnection(peer.url, tls, timeoutMs, !isWaiting);
   if (connection.type !== "connected" || isWaiting)
     return { ...peer, connection, answer: undefined, reason: "" };
   // One connection for all: what is measured is the way there and back.
-  const pool = new Pool();
-  const options: AskOptions = { tls: () => tls.options(), timeoutMs, pool };
+  const pool = new ConnectionPool();
+  const options: MemberRequestOptions = { tls: () => tls.options(), timeoutMs, pool };
   try {
     const cluster = await getMembers(peer.url, options);
     const { server: version } = await getVersion(peer.url, options);
@@ -67,10 +67,10 @@ export async function askPeer(
 
 async function askTime(
   url: string,
-  options: AskOptions,
+  options: MemberRequestOptions,
 ): Promise<Pick<PeerAnswer, "roundTripMs" | "aheadMs">> {
   const startedAt = performance.now();
-  const { body } = await ask(url, { method: "GET", path: "/raft/probing" }, options);
+  const { body } = await requestMember(url, { method: "GET", path: "/raft/probing" }, options);
   const roundTripMs = performance.now() - startedAt;
   const here = Date.now() - roundTripMs / 2;
   return { roundTripMs, aheadMs: timeIn(url, body) - here };

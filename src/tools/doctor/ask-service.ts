@@ -21,7 +21,7 @@ export async function askService(
     client.request(new ZonedUrl(url, token), { method: "GET", timeoutMs });
   try {
     const [health, status] = await Promise.all([get(healthUrl), get("?status")]);
-    const isOurs = status.headers.get("Content-Type")?.includes("quorate") === true;
+    const isOurs = status.headers["content-type"]?.includes("quorate") === true;
     const reason = `${health.status} ${health.body.trim().slice(0, REASON_LENGTH_MAX)}`;
     const state = health.status >= 500 ? "failing" : isOurs && health.status !== 200 ? "unknown" : "ok";
     const parsed: unknown = isOurs ? JSON.parse(status.body) : undefined;

@@ -7,8 +7,8 @@ import { type Answer, readAnswer } from "../../node/bootstrap/token-answer.ts";
 import { readRegistry } from "../../node/bootstrap/token-v3.ts";
 import { openDiscoveryRpc, RpcFailure } from "../../node/bootstrap/token-v3-rpc.ts";
 import type { DiscoveryV3Config } from "../../node/config/discovery-v3.ts";
-import { askConnection } from "../../wire/net/ask-connection.ts";
-import { type ClientTls, HttpClient, UnreachableError } from "../../wire/net/http-client.ts";
+import { HttpClient, type TlsFiles, UnreachableError } from "../../wire/net/http-client.ts";
+import { probeConnection } from "../../wire/net/probe-connection.ts";
 import { ZonedUrl } from "../../wire/net/zoned-url.ts";
 import { Code } from "../../wire/proto/rpc-error.ts";
 import { askService } from "./ask-service.ts";
@@ -24,7 +24,7 @@ const KEY_NOT_FOUND = 100;
 /** @param proxy The value of `--discovery-proxy`. */
 export async function askToken(
   tokenUrl: string,
-  tls: ClientTls,
+  tls: TlsFiles,
   timeoutMs: number,
   proxy = "",
 ): Promise<TokenFacts> {
@@ -32,7 +32,7 @@ export async function askToken(
   let client: HttpClient;
   try {
     base = parseTokenUrl(tokenUrl);
-    client = new HttpClient(tls, proxy === "" ? undefined : parseProxy(proxy));
+    client = HttpClient.fromFiles(tls, proxy === "" ? undefined : parseProxy(proxy));
   } catch (failure) {
     return { type: "invalid", reason: expectedFailure(failure).message };
   }
@@ -42,7 +42,7 @@ export async function askToken(
     const url = new ZonedUrl(base.href, base);
     url.pathname = `${url.pathname.replace(/\/+$/, "")}${below}`;
     const { status, headers, body } = await client.request(url, { method: "GET", timeoutMs });
-    return readAnswer(status, headers.get("X-Etcd-Index"), body, 0);
+    return readAnswer(status, headers["x-etcd-index"], body, 0);
   };
   try {
     const size = await ask("/_config/size");
@@ -129,7 +129,7 @@ async function askServiceOfV3(
   const base = endpoint.includes("://") ? endpoint : `${config.useTls ? "https" : "http"}://${endpoint}`;
   if (!/^https?:/.test(base) || !ZonedUrl.canParse(base)) return undefined;
   const url = new ZonedUrl(token === config.token ? `/${token}` : `/v2/keys/${token}`, new ZonedUrl(base));
-  return askService(url, config.token, new HttpClient(config), timeoutMs);
+  return askService(url, config.token, HttpClient.fromFiles(config), timeoutMs);
 }
 
 function failureOfRpc({ code, message: reason }: RpcFailure): TokenFacts {
@@ -147,10 +147,10 @@ function failureOfRpc({ code, message: reason }: RpcFailure): TokenFacts {
 }
 
 /** What keeps a service that is there from answering. */
-async function obstacleAt(url: URL, tls: ClientTls, timeoutMs: number): Promise<Obstacle | undefined> {
+async function obstacleAt(url: URL, tls: TlsFiles, timeoutMs: number): Promise<Obstacle | undefined> {
   const { protocol, hostname, port } = url;
   const place = `${protocol}//${hostname}:${port || (protocol === "https:" ? 443 : 80)}`;
-  const found = await askConnection(
+  const found = await probeConnection(
     url instanceof ZonedUrl ? url.addZone(place) : place,
     openFiles(tls),
     timeoutMs,

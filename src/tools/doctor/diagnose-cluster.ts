@@ -3,7 +3,7 @@
 import { differenceOfUrls } from "../../node/bootstrap/same-urls.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
 import type { Member } from "../../node/membership/member.ts";
-import type { ClientTls as TlsFiles } from "../../wire/net/http-client.ts";
+import type { TlsFiles } from "../../wire/net/http-client.ts";
 import { systemResolver } from "../../wire/net/resolver.ts";
 import type { ClientTls } from "../../wire/pki/tls.ts";
 import { formatId } from "../../wire/proto/member-id.ts";

@@ -1,5 +1,5 @@
 /** What is wrong with the certificate that a server shows. */
-import type { ShownCertificate } from "../../wire/net/ask-connection.ts";
+import type { PresentedCertificate } from "../../wire/net/probe-connection.ts";
 import { certificateFaults } from "../../wire/pki/certificate-faults.ts";
 import { oneLine } from "../../wire/pki/key-pair.ts";
 import { error, type Finding } from "./finding.ts";
@@ -9,7 +9,7 @@ export const UNKNOWN_AUTHORITY: RegExp =
   /^(?:UNABLE_TO_GET_ISSUER_CERT(?:_LOCALLY)?|UNABLE_TO_VERIFY_LEAF_SIGNATURE|DEPTH_ZERO_SELF_SIGNED_CERT|SELF_SIGNED_CERT_IN_CHAIN|CERT_SIGNATURE_FAILURE)$/;
 
 export interface CertificateQuestion {
-  readonly shown: ShownCertificate;
+  readonly shown: PresentedCertificate;
   /** `infra1 (https://10.0.1.11:2380)` */
   readonly who: string;
   /** What it has to be for. */

@@ -1,7 +1,7 @@
 /** Why a member does not answer its clients. */
 
 import { plural } from "../../lib/plural.ts";
-import { isOfPeerPort } from "../../wire/net/ask-connection.ts";
+import { isPeerPortResponse } from "../../wire/net/probe-connection.ts";
 import type { Member } from "../../wire/proto/gen/rpc.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { EndpointFacts } from "./ask-health.ts";
@@ -103,7 +103,7 @@ export function judgeEndpoint(question: EndpointQuestion): readonly Finding[] {
       ? []
       : judgeCertificate({ shown, who, host: hostOf(url), usages: ["server"], trustFlag: "--cacert", now });
   if (status !== undefined || certificate.length > 0) return certificate;
-  if (isOfPeerPort(connection.answer))
+  if (isPeerPortResponse(connection.answer))
     return [
       error(
         "endpoint_peer_port",

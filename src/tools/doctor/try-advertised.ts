@@ -3,7 +3,7 @@ import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { type ListenUrl, parseUrl } from "../../lib/flags/go-url.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
-import { askConnection } from "../../wire/net/ask-connection.ts";
+import { probeConnection } from "../../wire/net/probe-connection.ts";
 import { systemResolver } from "../../wire/net/resolver.ts";
 import type { Site } from "./files/launch.ts";
 import { error, type Finding, unchecked, warning } from "./finding.ts";
@@ -93,7 +93,7 @@ async function tryUrl(
   const mayForward =
     own.length === 0 || isMasked
       ? isOpen
-      : (await askConnection(url.text, openFiles(NO_FILES), timeoutMs, false)).type !== "refused";
+      : (await probeConnection(url.text, openFiles(NO_FILES), timeoutMs, false)).type !== "refused";
   if (!mayForward) return mismatch;
   return unchecked(
     "advertised_indirect",

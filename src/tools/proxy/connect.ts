@@ -1,7 +1,7 @@
 /** One connection to a member: plain, TLS, or through a socket file. */
 import { connect as connectPlain, isIP, type Socket } from "node:net";
 import { connect as connectSecure } from "node:tls";
-import type { PeerUrl } from "../../wire/net/peer-url.ts";
+import type { DialTarget } from "../../wire/net/dial-target.ts";
 import type { ClientTls } from "../../wire/pki/tls.ts";
 import { tlsErrorText } from "../../wire/pki/tls-error.ts";
 
@@ -18,7 +18,7 @@ export interface ConnectOptions {
 }
 
 /** Rejects with the reason in words. The connection is the caller's to listen to for errors from then on. */
-export async function connectTo(url: PeerUrl, options: ConnectOptions): Promise<Socket> {
+export async function connectTo(url: DialTarget, options: ConnectOptions): Promise<Socket> {
   const { host, port, socketPath } = url;
   const raw = connectPlain({
     ...(socketPath === undefined ? { host, port } : { path: socketPath }),

@@ -3,14 +3,14 @@
  * `server/proxy/httpproxy/director.go`.
  */
 import type { Logger } from "../../lib/logger.ts";
-import { type PeerUrl, parsePeerUrl } from "../../wire/net/peer-url.ts";
+import { type DialTarget, dialTarget } from "../../wire/net/dial-target.ts";
 
 /** With a refresh interval of this or more, a proxy without endpoints asks again every second. */
 const DEFAULT_REFRESH_MS = 30_000;
 const WITHOUT_ENDPOINTS_MS = 1_000;
 
 export interface Endpoint {
-  readonly url: PeerUrl;
+  readonly url: DialTarget;
   /** It did not answer: it is passed over for a while. */
   fail(): void;
 }
@@ -75,7 +75,7 @@ export class Endpoints {
     // etcd's proxy forgets all members when none of them can be asked. They are where clients will find them again.
     if (found === undefined || this.#closed) return;
     const urls = found.flatMap((text) => {
-      const url = parsePeerUrl(text);
+      const url = dialTarget(text);
       if (url === undefined) logger.info("upstream URL invalid", { url: text });
       return url ?? [];
     });
@@ -85,14 +85,14 @@ export class Endpoints {
 }
 
 class WatchedEndpoint implements Endpoint {
-  readonly url: PeerUrl;
+  readonly url: DialTarget;
   isAvailable = true;
   readonly #failureWaitMs: number;
   readonly #logger: Logger;
   #timer: NodeJS.Timeout | undefined;
   #closed = false;
 
-  constructor(url: PeerUrl, failureWaitMs: number, logger: Logger) {
+  constructor(url: DialTarget, failureWaitMs: number, logger: Logger) {
     this.url = url;
     this.#failureWaitMs = failureWaitMs;
     this.#logger = logger;

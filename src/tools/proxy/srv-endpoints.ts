@@ -6,7 +6,7 @@
 import { messageOf } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { type ClientService, clientServices, type SrvRecord } from "../../node/bootstrap/client-services.ts";
-import type { PeerUrl } from "../../wire/net/peer-url.ts";
+import type { DialTarget } from "../../wire/net/dial-target.ts";
 import { openClientTls } from "../../wire/pki/client-tls.ts";
 import type { ClientTls } from "../../wire/pki/tls.ts";
 import { connectTo } from "./connect.ts";
@@ -75,7 +75,7 @@ function openTls(trustedCaFile: string, domain: string, logger: Logger): ClientT
 async function problemOf(endpoint: SrvEndpoint, tls: ClientTls | undefined): Promise<string | undefined> {
   const { url, host, port } = endpoint;
   if (!url.startsWith("https://")) return `${JSON.stringify(url)} is insecure`;
-  const place: PeerUrl = { text: url, secure: tls !== undefined, host, port, socketPath: undefined };
+  const place: DialTarget = { text: url, secure: tls !== undefined, host, port, socketPath: undefined };
   try {
     const socket = await connectTo(place, {
       tls: tls ?? NO_TLS,

@@ -6,13 +6,13 @@
 import type { Socket } from "node:net";
 import type { Logger } from "../../lib/logger.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
-import type { PeerUrl } from "../../wire/net/peer-url.ts";
+import type { DialTarget } from "../../wire/net/dial-target.ts";
 import type { Endpoints } from "./endpoints.ts";
 import { join } from "./join.ts";
 
 export interface TunnelsOptions {
   readonly endpoints: Pick<Endpoints, "available">;
-  readonly connect: (url: PeerUrl) => Promise<Socket>;
+  readonly connect: (url: DialTarget) => Promise<Socket>;
   /** Writes cannot be told from reads here: with it, no connection is forwarded. */
   readonly isReadonly: boolean;
   readonly logger: Logger;

@@ -9,7 +9,7 @@ import { joinHostPort } from "../../lib/host-port.ts";
 import { withoutZone } from "../../lib/ipv6-zone.ts";
 import { http } from "../../lib/node-http.ts";
 import { holdToDeadlines } from "../../wire/net/deadlines.ts";
-import type { PeerUrl } from "../../wire/net/peer-url.ts";
+import type { DialTarget } from "../../wire/net/dial-target.ts";
 import type { ClientTls } from "../../wire/pki/tls.ts";
 import { connectTo } from "./connect.ts";
 
@@ -41,13 +41,13 @@ export interface Outbound {
 
 export interface Upstream {
   /** Resolves with the head of the answer, whatever its status. Rejects when there is none. */
-  send(url: PeerUrl, outbound: Outbound): Promise<IncomingMessage>;
+  send(url: DialTarget, outbound: Outbound): Promise<IncomingMessage>;
   close(): void;
 }
 
 export function createUpstream(options: UpstreamOptions): Upstream {
   const pools = new Map<string, MemberAgent>();
-  const poolOf = (url: PeerUrl): MemberAgent => {
+  const poolOf = (url: DialTarget): MemberAgent => {
     let pool = pools.get(url.text);
     if (pool === undefined) {
       pool = new MemberAgent(url, options);
@@ -103,10 +103,10 @@ function sendOver(
 
 /** Connections to one member. */
 class MemberAgent extends http.Agent {
-  readonly #url: PeerUrl;
+  readonly #url: DialTarget;
   readonly #options: UpstreamOptions;
 
-  constructor(url: PeerUrl, options: UpstreamOptions) {
+  constructor(url: DialTarget, options: UpstreamOptions) {
     super({ keepAlive: true, maxFreeSockets: IDLE_CONNECTIONS_MAX, timeout: IDLE_MS });
     this.#url = url;
     this.#options = options;
@@ -130,6 +130,6 @@ class MemberAgent extends http.Agent {
 }
 
 /** What stands in the Host header of a request that came without one. */
-export function hostOf({ host, port, socketPath }: PeerUrl): string {
+export function hostOf({ host, port, socketPath }: DialTarget): string {
   return socketPath ?? joinHostPort(withoutZone(host), port);
 }

@@ -4,7 +4,7 @@ import { createServer, type ServerResponse } from "node:http";
 import { connect } from "node:net";
 import { dirname } from "node:path";
 import { EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
-import { ask } from "../../wire/net/ask.ts";
+import { requestMember } from "../../wire/net/http-client.ts";
 import { listen } from "../../wire/net/listen.ts";
 
 export const ORDERS = ["kill", "pause", "resume", "start"] as const;
@@ -62,7 +62,10 @@ export async function giveOrder(path: string, order: Order, name: string): Promi
     );
   }
   const question = { method: "POST", path: `/${order}/${encodeURI(name)}` } as const;
-  const { status, body } = await ask(`unix://${path}`, question, { tls: undefined, timeoutMs: TIMEOUT_MS });
+  const { status, body } = await requestMember(`unix://${path}`, question, {
+    tls: undefined,
+    timeoutMs: TIMEOUT_MS,
+  });
   if (status !== 200) throw new RefusedError("refused_order", body);
   return body;
 }

@@ -4,7 +4,7 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
-import { ask } from "../../wire/net/ask.ts";
+import { requestMember } from "../../wire/net/http-client.ts";
 import { Child } from "./child.ts";
 import type { Order } from "./control-socket.ts";
 import type { ClusterFolder } from "./folder.ts";
@@ -159,7 +159,7 @@ export class LocalCluster {
   async #getToken(): Promise<void> {
     if (this.#plan.discoveryUrl !== "") return;
     const question = { method: "POST", path: newTokenPath(this.#plan) } as const;
-    const { status, body } = await ask(serviceUrl(this.#plan), question, {
+    const { status, body } = await requestMember(serviceUrl(this.#plan), question, {
       tls: undefined,
       timeoutMs: TOKEN_TIMEOUT_MS,
     });

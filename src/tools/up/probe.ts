@@ -1,6 +1,6 @@
 /** Asks a process of the cluster how it is, as any client could. */
 import { EnvironmentError } from "../../lib/errors.ts";
-import { type Answer, ask, type Question } from "../../wire/net/ask.ts";
+import { type HttpResponse, type MemberRequest, requestMember } from "../../wire/net/http-client.ts";
 import type { Seen } from "./process-state.ts";
 
 const TIMEOUT_MS = 1000;
@@ -43,9 +43,9 @@ export async function lookAtService(url: string): Promise<Seen | undefined> {
   return (await answerOf(url, { method: "GET", path: "/health" })) && { type: "service" };
 }
 
-async function answerOf(url: string, question: Question): Promise<Answer | undefined> {
+async function answerOf(url: string, question: MemberRequest): Promise<HttpResponse | undefined> {
   try {
-    const answer = await ask(url, question, { tls: undefined, timeoutMs: TIMEOUT_MS });
+    const answer = await requestMember(url, question, { tls: undefined, timeoutMs: TIMEOUT_MS });
     return answer.status === 200 ? answer : undefined;
   } catch (failure) {
     if (failure instanceof EnvironmentError) return undefined;

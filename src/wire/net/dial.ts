@@ -1,94 +1,127 @@
-/** One HTTP/1.1 request to another member: plain, TLS or through a socket file; headers leave as they are written. */
-import type { Agent, ClientRequest, IncomingMessage, OutgoingHttpHeaders } from "node:http";
-import { Agent as TlsAgent, request as tlsRequest } from "node:https";
-import type { ConnectionOptions } from "node:tls";
-import { joinHostPort } from "../../lib/host-port.ts";
+/** Outgoing connections for every client in the program: TCP or a Unix socket, with optional TLS and HTTP proxy. */
+import { once } from "node:events";
+import type { IncomingMessage } from "node:http";
+import { connect as connectPlain, isIP, type Socket } from "node:net";
+import { type ConnectionOptions, checkServerIdentity, connect as connectTls } from "node:tls";
 import { withoutZone } from "../../lib/ipv6-zone.ts";
 import { http } from "../../lib/node-http.ts";
-import type { PeerUrl } from "./peer-url.ts";
+import { authorityOf, type DialTarget, urlTarget } from "./dial-target.ts";
 
-/** TLS of connections to other members: asked for each connection anew, so that renewed certificates come into use. */
+/** Called for each new connection, so that renewed certificates take effect. */
 export type ConnectTls = () => ConnectionOptions;
 
-/** Idle connections kept to one address: as many as there are posters. */
-const IDLE_SOCKETS_MAX = 4;
-/** The other side closes connections that were silent for 5 s: one that is nearly so old is not used again. */
-const IDLE_MS = 4_000;
-/** TCP keep-alive, as etcd's. */
-const KEEP_ALIVE_MS = 30_000;
+export interface DialOptions {
+  /** Used if the target is secure. It may set `ALPNProtocols`. */
+  readonly tls?: ConnectTls | undefined;
+  /** The limit for connecting, including the TLS handshake. Absent or 0 means no limit. */
+  readonly dialTimeoutMs?: number | undefined;
+  /** Gives the TLS handshake a separate limit. */
+  readonly handshakeTimeoutMs?: number;
+}
 
-/** Connections that are used again; without, each request has its own. */
-export class Pool {
-  readonly plain: Agent;
-  readonly tls: TlsAgent;
+export interface ProxyDialOptions extends DialOptions {
+  /** An HTTP proxy to tunnel through. The URL may contain credentials. */
+  readonly proxy?: URL | undefined;
+  /** Cancels the attempt. It has no effect on an established connection. */
+  readonly signal?: AbortSignal | undefined;
+}
 
-  constructor() {
-    const options = {
-      keepAlive: true,
-      keepAliveMsecs: KEEP_ALIVE_MS,
-      maxFreeSockets: IDLE_SOCKETS_MAX,
-      timeout: IDLE_MS,
-    };
-    this.plain = new http.Agent(options);
-    this.tls = new TlsAgent(options);
+export class DialTimeoutError extends Error {}
+
+/** etcd's TCP keep-alive interval. */
+export const TCP_KEEP_ALIVE_MS = 30_000;
+
+/** Resolves when the connection is ready for data. The caller must then listen for its errors. */
+export async function dial(target: DialTarget, options: ProxyDialOptions): Promise<Socket> {
+  const { proxy, signal } = options;
+  const tunnel = proxy && (await openTunnel(target, proxy, options));
+  if (tunnel !== undefined && !target.secure) return tunnel;
+  let socket = tunnel;
+  try {
+    socket = openSocket(target, options, tunnel);
+    await once(socket, readyEvent(target), { signal });
+    return socket;
+  } catch (error) {
+    socket?.on("error", () => undefined).destroy();
+    throw error;
   }
+}
 
-  close(): void {
-    this.plain.destroy();
-    this.tls.destroy();
+/** Starts connecting. The socket emits `readyEvent(target)` or an error, and destroying it cancels the attempt. */
+export function openSocket(target: DialTarget, options: DialOptions, tunnel?: Socket): Socket {
+  const { host, port, socketPath, secure } = target;
+  const { tls, dialTimeoutMs = 0, handshakeTimeoutMs } = options;
+  const address = socketPath === undefined ? { host, port } : { path: socketPath };
+  const socket = secure
+    ? connectTls({ ...address, ...tlsOptions(target, tls?.()), socket: tunnel })
+    : connectPlain(address);
+  socket.setNoDelay(true).setKeepAlive(true, TCP_KEEP_ALIVE_MS);
+
+  let timer: NodeJS.Timeout | undefined;
+  const stopTimer = (): void => clearTimeout(timer);
+  const startTimer = (ms: number): void => {
+    stopTimer();
+    timer = setTimeout(
+      () => socket.destroy(new DialTimeoutError(`no connection to ${target.text} within ${ms} ms`)),
+      ms,
+    );
+  };
+  if (dialTimeoutMs > 0) startTimer(dialTimeoutMs);
+  if (secure && handshakeTimeoutMs !== undefined)
+    socket.once("connect", () => startTimer(handshakeTimeoutMs));
+  return socket.once(readyEvent(target), stopTimer).once("close", stopTimer);
+}
+
+export function readyEvent({ secure }: DialTarget): string {
+  return secure ? "secureConnect" : "connect";
+}
+
+function tlsOptions({ host, socketPath }: DialTarget, given: ConnectionOptions = {}): ConnectionOptions {
+  // etcd names socket files HOST:PORT, and their certificates are for HOST.
+  const hostname = socketPath === undefined ? withoutZone(host) : /^([^/:]+)(?::\d+)?$/.exec(socketPath)?.[1];
+  const name = given.servername || hostname || "localhost";
+  const check = given.checkServerIdentity ?? checkServerIdentity;
+  return {
+    ...given,
+    // SNI does not allow IP addresses (RFC 6066 §3).
+    ...(isIP(name) === 0 && { servername: name }),
+    checkServerIdentity: (_host, certificate) => check(name, certificate),
+  };
+}
+
+/** Sends CONNECT (RFC 9110 §9.3.6). Only `signal` limits the wait for the proxy's response. */
+async function openTunnel(
+  target: DialTarget,
+  proxy: URL,
+  { dialTimeoutMs, signal }: ProxyDialOptions,
+): Promise<Socket> {
+  const path = authorityOf(target);
+  const request = http.request({
+    method: "CONNECT",
+    path,
+    headers: { Host: path, ...basicAuth("Proxy-Authorization", proxy) },
+    createConnection: () => openSocket(urlTarget(proxy), { dialTimeoutMs }),
+  });
+  try {
+    const connected = await once(request.end(), "connect", { signal });
+    const [{ statusCode, statusMessage }, socket, head] = connected as [IncomingMessage, Socket, Buffer];
+    if (statusCode !== 200) {
+      socket.destroy();
+      throw new Error(`the proxy does not connect to ${path}: ${statusCode} ${statusMessage}`);
+    }
+    // The server's first bytes may have arrived together with the proxy's response.
+    if (head.length > 0) socket.unshift(head);
+    return socket;
+  } catch (error) {
+    request.on("error", () => undefined).destroy();
+    throw error;
   }
 }
 
-export interface Dial {
-  readonly url: PeerUrl;
-  readonly path: string;
-  readonly method: "GET" | "POST";
-  readonly headers: OutgoingHttpHeaders;
-  readonly tls: ConnectTls | undefined;
-  /** Until the connection stands, TLS included. */
-  readonly dialTimeoutMs: number;
-  readonly pool: Pool | undefined;
-}
-
-/**
- * Begins a request; the caller writes the body and ends it, and listens for `response` and `error`. Redirects are
- * answers like others. An error may come after the response: the caller listens on both.
- */
-export function dial({ url, path, method, headers, tls, dialTimeoutMs, pool }: Dial): ClientRequest {
-  const where =
-    url.socketPath === undefined ? { host: url.host, port: url.port } : { socketPath: url.socketPath };
-  const common = { ...where, path, method, headers: { Host: hostOf(url), ...headers } };
-  const outgoing = url.secure
-    ? tlsRequest({ ...tls?.(), ...common, agent: pool?.tls ?? false })
-    : http.request({ ...common, agent: pool?.plain ?? false });
-  outgoing.on("socket", (socket) => {
-    if (!socket.connecting && outgoing.reusedSocket) return;
-    socket.setKeepAlive(true, KEEP_ALIVE_MS);
-    socket.setNoDelay(true);
-    const timer = setTimeout(() => {
-      outgoing.destroy(new Error(`no connection to ${url.text} within ${dialTimeoutMs} ms`));
-    }, dialTimeoutMs);
-    const settle = (): void => clearTimeout(timer);
-    socket.once(url.secure ? "secureConnect" : "connect", settle);
-    socket.once("close", settle);
-  });
-  return outgoing;
-}
-
-function hostOf(url: PeerUrl): string {
-  if (url.socketPath !== undefined) return url.socketPath;
-  return joinHostPort(withoutZone(url.host), url.port);
-}
-
-/** The answer's head. Rejects where none comes. What goes wrong later, the response tells. */
-export function responseOf(outgoing: ClientRequest): Promise<IncomingMessage> {
-  return new Promise((resolve, reject) => {
-    outgoing.on("response", resolve);
-    outgoing.on("error", reject);
-  });
-}
-
-/** The same bytes as what the core knows: a Buffer is another class, with other habits (`slice`). */
-export function plainBytes({ buffer, byteOffset, length }: Buffer): Uint8Array {
-  return new Uint8Array(buffer, byteOffset, length);
+/** @returns the header for the credentials in a URL, if it has any. */
+export function basicAuth(header: string, { username, password }: URL): Record<string, string> {
+  if (username === "" && password === "") return {};
+  return {
+    [header]: `Basic ${Buffer.from(decodeURIComponent(`${username}:${password}`)).toString("base64")}`,
+  };
 }

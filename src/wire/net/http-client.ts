@@ -1,41 +1,69 @@
 /**
- * HTTP as the bootstrap clients need it: a CA and certificate of one's own, a proxy, redirects, limits on time and size, clear
- * errors. By node's own client, which a member has loaded anyway: undici would cost it a fifth of its start.
+ * The buffering layer of the HTTP/1.1 client: whole responses, limited in time and size. `requestMember` goes directly to
+ * a member. `HttpClient` is for URLs that a user gives, and adds redirects, proxies and errors with advice.
  */
 import { readFileSync } from "node:fs";
-import type { IncomingMessage } from "node:http";
+import type { IncomingMessage, OutgoingHttpHeaders } from "node:http";
 import { EnvironmentError, messageOf } from "../../lib/errors.ts";
 import { readBody } from "../../lib/read-body.ts";
-import { type Outgoing, type Route, sendRequest } from "./http-request.ts";
+import { basicAuth, type DialOptions, dial } from "./dial.ts";
+import { type DialTarget, dialTarget, urlTarget } from "./dial-target.ts";
+import { reasonOf } from "./failure-text.ts";
+import { type ConnectionPool, finishRequest, plainBytes, startRequest } from "./http-request.ts";
 import { ZonedUrl } from "./zoned-url.ts";
 
 /** Paths of PEM files; empty for none. */
-export interface ClientTls {
-  /** Trusted instead of the system's authorities. */
+export interface TlsFiles {
+  /** Replaces the system's certificate authorities. */
   readonly caFile: string;
   readonly certFile: string;
   readonly keyFile: string;
 }
 
-export interface HttpRequest {
-  readonly method: "GET" | "PUT" | "POST";
-  readonly form?: URLSearchParams;
-  /** From the start until the whole answer is there. */
+interface RequestContent {
+  readonly method: "GET" | "PUT" | "POST" | "DELETE";
+  readonly headers?: OutgoingHttpHeaders;
+  readonly body?: Uint8Array | string | undefined;
+  readonly responseBytesMax?: number;
+}
+
+export interface MemberRequest extends RequestContent {
+  readonly path: string;
+}
+
+export interface MemberRequestOptions extends DialOptions {
+  /** The limit for the whole request, including the response body. */
   readonly timeoutMs: number;
+  readonly signal?: AbortSignal;
+  readonly pool?: ConnectionPool;
+}
+
+export interface HttpRequest extends RequestContent {
+  /** The limit for the whole request, including redirects. Without it, only `signal` ends the wait. */
+  readonly timeoutMs?: number | undefined;
+  /** Exempts the response body from `timeoutMs`. */
+  readonly allowsSlowBody?: boolean;
   readonly signal?: AbortSignal;
 }
 
-export interface HttpAnswer {
+export interface HttpClientOptions extends DialOptions {
+  readonly proxyFor?: (target: DialTarget) => URL | undefined;
+  readonly pool?: ConnectionPool;
+}
+
+export interface HttpResponse {
   readonly status: number;
-  /** @returns null when the answer has no such header. */
-  readonly headers: Pick<Headers, "get">;
+  /** Names are in lower case. */
+  readonly headers: Readonly<Record<string, string | undefined>>;
+  readonly bytes: Uint8Array;
+  /** `bytes` decoded as UTF-8. */
   readonly body: string;
 }
 
-/** No complete answer came. `reason` says it without the URL: "connection refused". */
+/** No complete response arrived. `reason` is the message without the URL, such as "connection refused". */
 export class UnreachableError extends EnvironmentError {
   readonly reason: string;
-  /** True when only the time was up; the connection may be fine. */
+  /** The time limit was reached. The connection itself may have been healthy. */
   readonly timedOut: boolean;
 
   constructor(url: URL, reason: string, timedOut: boolean, options?: ErrorOptions) {
@@ -45,80 +73,172 @@ export class UnreachableError extends EnvironmentError {
   }
 }
 
-/** A longer answer is cut off: the connection ends with an error. Room for thousands of members. */
+/** A longer response fails. This is enough for a list of thousands of members. */
 const RESPONSE_BYTES_MAX = 4 * 1024 * 1024;
+const DIAL_TIMEOUT_MS = 5000;
 const REDIRECTS_MAX = 10;
 const REDIRECTS: ReadonlySet<number | undefined> = new Set([301, 302, 303, 307, 308]);
 
-export class HttpClient {
-  readonly #route: Route;
+/**
+ * @param url A peer or client URL. Redirects are not followed.
+ * @throws EnvironmentError peer_unreachable
+ */
+export async function requestMember(
+  url: string,
+  request: MemberRequest,
+  options: MemberRequestOptions,
+): Promise<HttpResponse> {
+  const { method, path } = request;
+  const { tls, timeoutMs, dialTimeoutMs, pool, signal } = options;
+  const unreachable = (reason: string, cause?: unknown): EnvironmentError =>
+    new EnvironmentError("peer_unreachable", `cannot ask ${url}${path}: ${reason}`, { cause });
+  const target = dialTarget(url);
+  if (target === undefined) throw unreachable("it is no peer URL, like http://10.0.1.10:2380");
+  if (signal?.aborted === true) throw unreachable(CANCELED);
+  const outgoing = startRequest({
+    target,
+    path,
+    method,
+    headers: headersOf(request),
+    tls,
+    dialTimeoutMs,
+    pool,
+  });
+  let timeout: Error | undefined;
+  const timer = setTimeout(() => {
+    timeout = new Error(`no answer within ${timeoutMs / 1000} s`);
+    outgoing.destroy(timeout);
+  }, timeoutMs);
+  const cancel = (): void => void outgoing.destroy(new Error(CANCELED));
+  signal?.addEventListener("abort", cancel);
+  try {
+    const response = await finishRequest(outgoing, request.body);
+    return bufferedResponse(
+      response,
+      await readBody(response, request.responseBytesMax ?? RESPONSE_BYTES_MAX),
+    );
+  } catch (error) {
+    outgoing.destroy();
+    throw unreachable(reasonOf(timeout ?? error), error);
+  } finally {
+    clearTimeout(timer);
+    signal?.removeEventListener("abort", cancel);
+  }
+}
 
-  /**
-   * @param proxyUrl Of an HTTP proxy that all requests go through; user and password in it are shown to it.
-   * @throws EnvironmentError file_unreadable.
-   */
-  constructor({ caFile, certFile, keyFile }: ClientTls, proxyUrl?: URL) {
-    const tls = {
-      ...(caFile === "" ? {} : { ca: readPem(caFile) }),
-      ...(certFile === "" ? {} : { cert: readPem(certFile) }),
-      ...(keyFile === "" ? {} : { key: readPem(keyFile) }),
-    };
-    this.#route = { tls, proxyUrl };
+export class HttpClient {
+  readonly #options: HttpClientOptions;
+
+  constructor(options: HttpClientOptions) {
+    this.#options = options;
   }
 
-  /** @throws UnreachableError; whatever `signal` was aborted with. */
-  async request(url: URL, { method, form, timeoutMs, signal }: HttpRequest): Promise<HttpAnswer> {
-    const timeout = AbortSignal.timeout(timeoutMs);
-    const until = signal === undefined ? timeout : AbortSignal.any([timeout, signal]);
+  /**
+   * Creates a client without a pool: an idle connection could close just as a registration is sent over it.
+   * @throws EnvironmentError file_unreadable
+   */
+  static fromFiles({ caFile, certFile, keyFile }: TlsFiles, proxy?: URL): HttpClient {
+    const tls = { ca: readPem(caFile), cert: readPem(certFile), key: readPem(keyFile) };
+    return new HttpClient({ tls: () => tls, proxyFor: () => proxy, dialTimeoutMs: DIAL_TIMEOUT_MS });
+  }
+
+  /** @throws UnreachableError, or the abort reason of `signal`. */
+  async request(url: URL, request: HttpRequest): Promise<HttpResponse> {
+    const { timeoutMs, signal, responseBytesMax = RESPONSE_BYTES_MAX } = request;
+    const timeout = new AbortController();
+    const timer =
+      timeoutMs === undefined
+        ? undefined
+        : setTimeout(() => timeout.abort(`no answer within ${timeoutMs / 1000}s`), timeoutMs);
+    const either = signal === undefined ? timeout.signal : AbortSignal.any([timeout.signal, signal]);
     try {
-      const response = await this.#follow(url, { method, body: form?.toString(), signal: until });
-      const { statusCode = 0, headers } = response;
-      return {
-        status: statusCode,
-        headers: { get: (name) => textOf(headers[name.toLowerCase()]) },
-        body: (await readBody(response, RESPONSE_BYTES_MAX)).toString("utf8"),
-      };
-    } catch (error) {
+      const response = await this.#followRedirects(url, request, either);
+      if (request.allowsSlowBody === true) clearTimeout(timer);
+      return bufferedResponse(response, await readBody(response, responseBytesMax));
+    } catch (cause) {
       signal?.throwIfAborted();
-      if (timeout.aborted)
-        throw new UnreachableError(url, `no answer within ${timeoutMs / 1000}s`, true, { cause: error });
-      const reason = reasonOf(error);
-      // Under TLS 1.3 a server refuses a client after the handshake, often without a word.
-      const mayWantOne = url.protocol === "https:" && this.#route.tls.cert === undefined && reason === CLOSED;
-      throw new UnreachableError(url, reason + (mayWantOne ? MAYBE_CERTIFICATE : ""), false, {
-        cause: error,
-      });
+      const timedOut = timeout.signal.aborted;
+      let reason = timedOut ? String(timeout.signal.reason) : explain(cause);
+      // With TLS 1.3, a server rejects a client after the handshake, often without an alert.
+      if (reason === CLOSED && url.protocol === "https:" && this.#options.tls?.().cert === undefined)
+        reason += MAYBE_CERTIFICATE;
+      throw new UnreachableError(url, reason, timedOut, { cause });
+    } finally {
+      clearTimeout(timer);
     }
   }
 
-  /** @returns the first answer that does not send us elsewhere, or the last one of too many that do. */
-  async #follow(first: URL, outgoing: Outgoing): Promise<IncomingMessage> {
+  /** @returns the first response that is not a redirect, or the redirect that exceeds the limit. */
+  async #followRedirects(
+    first: URL,
+    original: RequestContent,
+    signal: AbortSignal,
+  ): Promise<IncomingMessage> {
     const seen = new Set([first.href]);
-    let [url, asked] = [first, outgoing];
+    let [url, request] = [first, original];
     for (;;) {
-      const response = await sendRequest(url, asked, this.#route);
-      const { statusCode, headers } = response;
-      const { location } = headers;
+      const response = await this.#send(url, request, signal);
+      const { statusCode } = response;
+      const { location } = response.headers;
       if (!REDIRECTS.has(statusCode) || location === undefined || seen.size > REDIRECTS_MAX) return response;
       response.destroy();
       const next = ZonedUrl.canParse(location, url.href) ? new ZonedUrl(location, url) : null;
-      if (next === null || !/^https?:$/.test(next.protocol) || seen.has(next.href)) throw new Error(LOST);
+      if (next === null || !/^https?:$/.test(next.protocol) || seen.has(next.href))
+        throw new Error(BAD_REDIRECT);
+      // RFC 9110 §15.4: credentials stay with their origin, and only 307 and 308 repeat a POST.
+      if (next.origin !== url.origin) request = withoutHeader(request, "authorization");
+      if (statusCode === 303 || (request.method === "POST" && (statusCode === 301 || statusCode === 302)))
+        request = { ...withoutHeader(request, "content-type"), method: "GET", body: undefined };
       url = next;
       seen.add(url.href);
-      // RFC 9110 §15.4: what was posted is not posted there, unless the answer says so.
-      const isPosted = asked.method === "POST" && (statusCode === 301 || statusCode === 302);
-      if (isPosted || statusCode === 303) asked = { ...asked, method: "GET", body: undefined };
     }
+  }
+
+  async #send(url: URL, request: RequestContent, signal: AbortSignal): Promise<IncomingMessage> {
+    const target = urlTarget(url);
+    const proxy = this.#options.proxyFor?.(target);
+    const path = url.pathname + url.search;
+    const headers = { Host: url.host, ...basicAuth("Authorization", url), ...headersOf(request) };
+    const options = { ...this.#options, target, method: request.method, path, headers, signal };
+    if (proxy === undefined || target.secure) {
+      const socket = proxy && (await dial(target, { ...options, proxy }));
+      return finishRequest(startRequest({ ...options, socket }), request.body);
+    }
+    // Like Go, we tunnel only TLS, because few proxies allow other tunnels.
+    const proxied = startRequest({
+      ...options,
+      target: urlTarget(proxy),
+      tls: undefined,
+      path: url.origin + path,
+      headers: { ...headers, ...basicAuth("Proxy-Authorization", proxy) },
+    });
+    return finishRequest(proxied, request.body);
   }
 }
 
-function textOf(header: string | string[] | undefined): string | null {
-  return (Array.isArray(header) ? header.join(", ") : header) ?? null;
+/** Node omits Content-Length from a GET, but etcd's hash request is a GET with a body. */
+function headersOf({ headers = {}, body }: RequestContent): OutgoingHttpHeaders {
+  return body === undefined ? headers : { ...headers, "Content-Length": Buffer.byteLength(body) };
 }
 
-function readPem(file: string): Buffer {
+function withoutHeader(request: RequestContent, name: string): RequestContent {
+  const kept = Object.entries(request.headers ?? {}).filter(([key]) => key.toLowerCase() !== name);
+  return { ...request, headers: Object.fromEntries(kept) };
+}
+
+function bufferedResponse({ statusCode = 0, headers }: IncomingMessage, bytes: Buffer): HttpResponse {
+  // Only Set-Cookie is an array, and no caller reads it.
+  return {
+    status: statusCode,
+    headers: headers as HttpResponse["headers"],
+    bytes: plainBytes(bytes),
+    body: bytes.toString(),
+  };
+}
+
+function readPem(file: string): Buffer | undefined {
   try {
-    return readFileSync(file);
+    return file === "" ? undefined : readFileSync(file);
   } catch (error) {
     const reason = messageOf(error);
     throw new EnvironmentError("file_unreadable", `cannot read ${file}: ${reason}`, { cause: error });
@@ -126,7 +246,8 @@ function readPem(file: string): Buffer {
 }
 
 const CLOSED = "the connection closed before the whole answer was there";
-const LOST = "it redirects in a circle, or to what is no http URL";
+const CANCELED = "nobody waits for the answer any more";
+const BAD_REDIRECT = "it redirects in a circle, or to what is no http URL";
 const MAYBE_CERTIFICATE = "; does it want a client certificate (--cert-file, --key-file)?";
 
 const REASONS: Readonly<Record<string, string>> = {
@@ -148,12 +269,12 @@ const REASONS: Readonly<Record<string, string>> = {
   ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED: `${CLOSED}${MAYBE_CERTIFICATE}`,
 };
 
-function reasonOf(error: unknown): string {
+function explain(error: unknown): string {
   // A name with several addresses fails once for each.
   const found: unknown = error instanceof AggregateError ? error.errors.at(-1) : error;
   const code = found instanceof Error && "code" in found ? found.code : undefined;
   if (typeof code !== "string") return messageOf(found);
-  // Without a system call it is node's own word for an end that came too early.
+  // Node also uses this code, without a system call, for a connection that closed early.
   if (code === "ECONNRESET" && !(found instanceof Error && "syscall" in found)) return CLOSED;
   return REASONS[code] ?? messageOf(found);
 }

@@ -1,99 +1,108 @@
-/** One HTTP request on a connection of its own, straight or through a proxy, until the head of its answer is there. */
-import type { IncomingMessage, OutgoingHttpHeaders, RequestOptions } from "node:http";
-import { request as requestSecure } from "node:https";
+/** The streaming layer of the HTTP/1.1 client: one request, with headers sent exactly as given. */
+import type {
+  Agent,
+  ClientRequest,
+  ClientRequestArgs,
+  IncomingMessage,
+  OutgoingHttpHeaders,
+} from "node:http";
 import type { Socket } from "node:net";
-import {
-  type ConnectionOptions,
-  checkServerIdentity,
-  type PeerCertificate,
-  type SecureContextOptions,
-} from "node:tls";
-import { urlToHttpOptions } from "node:url";
-import { withoutZone } from "../../lib/ipv6-zone.ts";
 import { http } from "../../lib/node-http.ts";
-import { socketHost } from "./zoned-url.ts";
+import { type DialOptions, openSocket, readyEvent, TCP_KEEP_ALIVE_MS } from "./dial.ts";
+import { authorityOf, type DialTarget } from "./dial-target.ts";
 
-export interface Route {
-  /** For the server, not for the proxy. */
-  readonly tls: Pick<SecureContextOptions, "ca" | "cert" | "key">;
-  /** Of an HTTP proxy; user and password in it are shown to it. */
-  readonly proxyUrl: URL | undefined;
-}
-
-export interface Outgoing {
+export interface RequestOptions extends DialOptions {
+  readonly target: DialTarget;
   readonly method: string;
-  /** Of a form. */
-  readonly body: string | undefined;
-  readonly signal: AbortSignal;
+  readonly path: string;
+  /** A list alternates names and values, and must include Host. */
+  readonly headers: OutgoingHttpHeaders | string[];
+  /** Without a pool, the request gets its own connection. */
+  readonly pool?: ConnectionPool | undefined;
+  /** An established connection to use instead of the pool or a new one. */
+  readonly socket?: Socket | undefined;
+  /** Called when a new connection is ready. */
+  readonly onConnect?: (socket: Socket) => void;
+  readonly signal?: AbortSignal;
+  /** The limit for the response's headers; Node's default if absent. */
+  readonly headerBytesMax?: number;
 }
 
-const CONNECT_TIMEOUT_MS = 5000;
+/** Per target. The Raft pipeline runs this many requests at a time. */
+const IDLE_SOCKETS_MAX = 4;
+/** Members close peer connections after 5 s of silence, so an older connection is not worth trying. */
+const IDLE_MS = 4_000;
 
-/** Rejects where no answer begins. What goes wrong later, the answer tells. */
-export async function sendRequest(
-  url: URL,
-  { method, body, signal }: Outgoing,
-  { tls, proxyUrl }: Route,
-): Promise<IncomingMessage> {
-  const headers = body === undefined ? {} : { "Content-Type": "application/x-www-form-urlencoded" };
-  const options = { method, headers, signal };
-  if (url.protocol === "https:") {
-    // A tunnel only where the service speaks TLS, as Go does: few proxies allow others.
-    const tunnel = proxyUrl === undefined ? {} : { socket: await openTunnel(url, proxyUrl, signal) };
-    return exchange(url, { ...options, ...tls, ...tunnel, checkServerIdentity: checkHost }, body);
-  }
-  if (proxyUrl === undefined) return exchange(url, options, body);
-  const path = `${url.origin}${url.pathname}${url.search}`;
-  const forProxy = { path, auth: null, headers: { ...headers, ...proxyHeaders(proxyUrl, url.host) } };
-  return exchange(proxyUrl, { ...options, ...forProxy }, body);
-}
+/** Node passes the arguments of a request on to its agent. */
+type AgentArgs = ClientRequestArgs & { readonly request: RequestOptions };
 
-const checkHost = (host: string, shown: PeerCertificate): Error | undefined =>
-  checkServerIdentity(withoutZone(host), shown);
+const BaseAgent: typeof Agent = http.Agent;
 
-async function openTunnel({ hostname, port }: URL, proxyUrl: URL, signal: AbortSignal): Promise<Socket> {
-  const path = `${hostname}:${port === "" ? 443 : port}`;
-  const headers = proxyHeaders(proxyUrl, path);
-  const answer = await exchange(proxyUrl, { method: "CONNECT", path, auth: null, headers, signal });
-  const { socket, statusCode, statusMessage } = answer;
-  if (statusCode === 200) return socket;
-  socket.destroy();
-  throw new Error(`the proxy does not connect to ${path}: ${statusCode} ${statusMessage}`);
-}
-
-function proxyHeaders({ username, password }: URL, host: string): Readonly<Record<string, string>> {
-  if (username === "") return { Host: host };
-  const user = Buffer.from(`${decodeURIComponent(username)}:${decodeURIComponent(password)}`);
-  return { Host: host, "Proxy-Authorization": `Basic ${user.toString("base64")}` };
-}
-
-function exchange(
-  url: URL,
-  options: Omit<RequestOptions, "headers"> & ConnectionOptions & { readonly headers: OutgoingHttpHeaders },
-  body?: string,
-): Promise<IncomingMessage> {
-  const isSecure = url.protocol === "https:";
-  const outgoing = (isSecure ? requestSecure : http.request)({
-    ...urlToHttpOptions(url),
-    // One that was kept open may end just when it is used again, and a registration with it.
-    agent: false,
-    ...options,
-    hostname: socketHost(url),
-    headers: { Host: url.host, ...options.headers },
-  });
-  const timer = setTimeout(() => {
-    outgoing.destroy(new Error(`no connection within ${CONNECT_TIMEOUT_MS / 1000}s`));
-  }, CONNECT_TIMEOUT_MS);
-  outgoing.once("close", () => clearTimeout(timer));
-  outgoing.once("socket", (socket) => {
-    socket.once(isSecure ? "secureConnect" : "connect", () => {
-      clearTimeout(timer);
-      // Not sooner: where a handshake fails, it is the write that would be told of.
-      outgoing.end(body);
+/** Keeps idle connections for reuse. Requests that share a pool must use the same TLS settings. */
+export class ConnectionPool extends BaseAgent {
+  constructor(idleSocketsMax: number = IDLE_SOCKETS_MAX, idleMs: number = IDLE_MS) {
+    super({
+      keepAlive: true,
+      keepAliveMsecs: TCP_KEEP_ALIVE_MS,
+      maxFreeSockets: idleSocketsMax,
+      timeout: idleMs,
     });
-  });
+  }
+
+  override getName({ request }: AgentArgs): string {
+    return request.target.text;
+  }
+
+  override createConnection({ request }: AgentArgs): Socket {
+    return connect(request);
+  }
+
+  close(): void {
+    this.destroy();
+  }
+}
+
+/** The caller writes the body and ends the request. Errors can occur on both the request and its response. */
+export function startRequest(request: RequestOptions): ClientRequest {
+  const { target, method, path, headers, pool, socket, signal } = request;
+  const args: AgentArgs = {
+    request,
+    method,
+    path,
+    headers: Array.isArray(headers) ? headers : { Host: authorityOf(target), ...headers },
+    signal,
+    maxHeaderSize: request.headerBytesMax,
+  };
+  if (pool !== undefined && socket === undefined) args.agent = pool;
+  else args.createConnection = () => socket ?? connect(request);
+  return http.request(args);
+}
+
+function connect(request: RequestOptions): Socket {
+  const socket = openSocket(request.target, request);
+  return socket.once(readyEvent(request.target), () => request.onConnect?.(socket));
+}
+
+/** Resolves when the response's headers arrive, whatever its status. */
+export function responseOf(request: ClientRequest): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
-    outgoing.once(options.method === "CONNECT" ? "connect" : "response", resolve);
-    outgoing.on("error", reject);
+    request.on("response", resolve);
+    request.on("error", reject);
   });
+}
+
+/** Ends the request once it is connected. An earlier write would hide the cause of a failed handshake behind EPROTO. */
+export function finishRequest(request: ClientRequest, body?: Uint8Array | string): Promise<IncomingMessage> {
+  if (request.reusedSocket) return responseOf(request.end(body));
+  request.once("socket", (socket) => {
+    if (socket.connecting)
+      socket.once("encrypted" in socket ? "secureConnect" : "connect", () => request.end(body));
+    else request.end(body);
+  });
+  return responseOf(request);
+}
+
+/** A view of the same bytes without Buffer's methods: `Buffer.slice` does not copy, but the pure cores expect a copy. */
+export function plainBytes({ buffer, byteOffset, length }: Buffer): Uint8Array {
+  return new Uint8Array(buffer, byteOffset, length);
 }

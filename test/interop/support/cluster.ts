@@ -3,8 +3,9 @@
  * same way, over the v2 API.
  */
 import { rmSync } from "node:fs";
+import { type IncomingMessage, request } from "node:http";
 import { join } from "node:path";
-import { request } from "undici";
+import { text as readText } from "node:stream/consumers";
 import { freePort } from "../../support/ports.ts";
 import type { EtcdBinaries } from "./binaries.ts";
 import { READY, startMember } from "./etcd.ts";
@@ -291,14 +292,14 @@ function ask(url: string, options: RequestInit = {}): Promise<Response> {
 
 /** Tests write thousands of values, and `request` needs much less CPU time than `fetch`. */
 async function putValue(url: string, value: string): Promise<Pick<Response, "status" | "text">> {
-  const { statusCode, body } = await request(url, {
-    method: "PUT",
-    headers: { "Content-Type": "application/x-www-form-urlencoded" },
-    body: new URLSearchParams({ value }).toString(),
-    headersTimeout: ANSWER_TIMEOUT_MS,
-    bodyTimeout: ANSWER_TIMEOUT_MS,
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    const headers = { "Content-Type": "application/x-www-form-urlencoded" };
+    const outgoing = request(url, { method: "PUT", headers }, resolve);
+    outgoing.setTimeout(ANSWER_TIMEOUT_MS, () => outgoing.destroy(new Error(`no response from ${url}`)));
+    outgoing.on("error", reject).end(new URLSearchParams({ value }).toString());
   });
-  return { status: statusCode, text: () => body.text() };
+  const body = await readText(response);
+  return { status: response.statusCode ?? 0, text: () => Promise.resolve(body) };
 }
 
 function listOf(members: readonly Omit<ClusterMember, "program">[]): string {

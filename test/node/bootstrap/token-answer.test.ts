@@ -2,8 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { excerpt, readAnswer } from "../../../src/node/bootstrap/token-answer.ts";
 
-const read = (status: number, body: string, index: string | null = null) =>
-  readAnswer(status, index, body, 7);
+const read = (status: number, body: string, index?: string) => readAnswer(status, index, body, 7);
 
 describe("a key", () => {
   test("the size", () => {
@@ -63,16 +62,16 @@ test.each([408, 429, 500, 502, 503, 504])("%i is worth another try", (status) =>
 });
 
 test.each([
-  [200, "<html>", null],
-  [200, "{}", null],
-  [200, "null", null],
-  [200, "[]", null],
-  [200, '{"node":3}', null],
+  [200, "<html>", undefined],
+  [200, "{}", undefined],
+  [200, "null", undefined],
+  [200, "[]", undefined],
+  [200, '{"node":3}', undefined],
   [200, '{"node":{"key":"/t"}}', "zz"],
-  [400, "unable to GET token", null],
-  [404, "404 page not found", null],
-  [404, '{"message":"x"}', null],
-  [204, "", null],
+  [400, "unable to GET token", undefined],
+  [404, "404 page not found", undefined],
+  [404, '{"message":"x"}', undefined],
+  [204, "", undefined],
 ])("%i %j with index %j is no discovery service's", (status, body, index) => {
   expect(read(status, body, index).type).toBe("foreign");
 });

@@ -357,7 +357,7 @@ describe("what cannot go on says why", () => {
   test("an unknown token, with the service's reason", () => {
     const answer = readAnswer(
       404,
-      null,
+      undefined,
       '{"errorCode":100,"message":"Key not found","cause":"expired at noon","index":3}',
       0,
     );
@@ -367,7 +367,7 @@ describe("what cannot go on says why", () => {
   });
 
   test("something else that answers", () => {
-    expect(refusedAtStart(readAnswer(200, null, "<html>hello", 0))).toMatch(
+    expect(refusedAtStart(readAnswer(200, undefined, "<html>hello", 0))).toMatch(
       /^bad_endpoint: discovery: bad discovery endpoint: it answered 200 without .*: <html>hello/,
     );
   });

@@ -1,14 +1,14 @@
 /** What is said of members that do not answer: what was seen, and a thing to type. */
 import { expect, test } from "vitest";
 import { judgeEndpoint } from "../../../src/tools/doctor/judge-endpoint.ts";
-import type { Connection } from "../../../src/wire/net/ask-connection.ts";
+import type { ProbeResult } from "../../../src/wire/net/probe-connection.ts";
 import { newMember } from "../../../src/wire/proto/gen/rpc.ts";
 
 const URL = "http://10.0.0.1:2379";
 const MEMBER = newMember({ id: 0xabcn, name: "infra1", clientUrls: [URL] });
 
 /** @returns `CODE: what; fix` */
-function said(connection: Connection, reason = ""): string | undefined {
+function said(connection: ProbeResult, reason = ""): string | undefined {
   const endpoint = {
     url: URL,
     connection,
@@ -29,9 +29,9 @@ function said(connection: Connection, reason = ""): string | undefined {
   return found && `${found.code}: ${found.what}; ${found.fix}`;
 }
 
-const CONNECTED: Connection = { type: "connected", shown: undefined, answer: "" };
+const CONNECTED: ProbeResult = { type: "connected", shown: undefined, answer: "" };
 
-test.for<[connection: Connection, ...parts: string[]]>([
+test.for<[connection: ProbeResult, ...parts: string[]]>([
   [{ type: "refused" }, "member_down: infra1 (http://10.0.0.1:2379) does not run", "member remove abc`"],
   [{ type: "silent" }, "member_down: infra1", "3 members bear the loss of 1", "firewall"],
   [{ type: "mute" }, "endpoint_mute: infra1", "says nothing: it hangs"],

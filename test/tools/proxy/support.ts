@@ -11,8 +11,8 @@ import { createProxyMetrics, type ProxyMetrics } from "../../../src/tools/proxy/
 import { createForward } from "../../../src/tools/proxy/reverse.ts";
 import { createTunnels, type Tunnels } from "../../../src/tools/proxy/tunnel.ts";
 import { createUpstream, type UpstreamOptions } from "../../../src/tools/proxy/upstream.ts";
+import { dialTarget } from "../../../src/wire/net/dial-target.ts";
 import { openDoor } from "../../../src/wire/net/listener.ts";
-import { parsePeerUrl } from "../../../src/wire/net/peer-url.ts";
 
 export interface FakeMember {
   readonly url: string;
@@ -75,7 +75,7 @@ export async function openProxy(urls: readonly string[], options: TestProxyOptio
       urls
         .filter((url) => !failed.includes(url))
         .map((text) => {
-          const url = parsePeerUrl(text);
+          const url = dialTarget(text);
           if (url === undefined) throw new Error(text);
           return { url, fail: () => failed.push(text) };
         }),

@@ -25,7 +25,7 @@ async function listen(server: Server | ReturnType<typeof createTcpServer>): Prom
 
 const serve = (listener: RequestListener): Promise<URL> => listen(createServer(listener));
 
-const client = (): HttpClient => new HttpClient(NO_TLS);
+const client = (): HttpClient => HttpClient.fromFiles(NO_TLS);
 
 async function reasonOf(request: Promise<unknown>): Promise<string> {
   const error: unknown = await request.catch((thrown: unknown) => thrown);
@@ -44,16 +44,22 @@ test("a form is sent as etcd sends one, and status, headers and body come back",
       response.end(`${request.method} ${request.headers["content-type"]} ${body}`);
     });
   });
+  const headers = { "Content-Type": "application/x-www-form-urlencoded" };
   const form = new URLSearchParams({ value: "m=http://a:1" });
-  const answer = await client().request(url, { method: "PUT", form, timeoutMs: 5000 });
+  const answer = await client().request(url, {
+    method: "PUT",
+    headers,
+    body: form.toString(),
+    timeoutMs: 5000,
+  });
   expect(answer).toMatchObject({
     status: 201,
     body: "PUT application/x-www-form-urlencoded value=m%3Dhttp%3A%2F%2Fa%3A1",
   });
-  expect(answer.headers.get("x-etcd-index")).toBe("7");
+  expect(answer.headers["x-etcd-index"]).toBe("7");
 });
 
-test("redirects are followed, but not for ever", async () => {
+test("redirects are followed, up to a limit", async () => {
   const targets: Record<string, string> = { "/": "/there", "/a": "/b", "/b": "/a", "/ftp": "ftp://x/" };
   const url = await serve((request, response) => {
     const path = request.url ?? "";
@@ -73,6 +79,19 @@ test("an absolute redirect is followed", async () => {
   const target = await serve((_request, response) => response.end("there"));
   const url = await serve((_request, response) => response.writeHead(307, { Location: target.href }).end());
   expect((await client().request(url, { method: "GET", timeoutMs: 5000 })).body).toBe("there");
+});
+
+test("credentials follow a redirect only within their origin", async () => {
+  const echo: RequestListener = (request, response) => {
+    if (request.url === "/") response.end(request.headers.authorization);
+    else response.writeHead(307, { Location: request.url === "/away" ? other.href : "/" }).end();
+  };
+  const [url, other] = [await serve(echo), await serve(echo)];
+  const request = { method: "GET", headers: { Authorization: "secret" } } as const;
+  expect((await client().request(new URL("/near", url), request)).body).toBe("secret");
+  expect((await client().request(new URL("/away", url), request)).body).toBe("");
+  url.username = "me";
+  expect((await client().request(url, { method: "GET" })).body).toBe(`Basic ${btoa("me:")}`);
 });
 
 describe("no answer", () => {
@@ -148,7 +167,7 @@ test("an abort comes through as what it was aborted with", async () => {
 });
 
 test("a file that cannot be read is named", () => {
-  expect(() => new HttpClient({ ...NO_TLS, caFile: "/no/such/ca.pem" })).toThrow(
+  expect(() => HttpClient.fromFiles({ ...NO_TLS, caFile: "/no/such/ca.pem" })).toThrow(
     expect.objectContaining({
       code: "file_unreadable",
       message: expect.stringContaining("/no/such/ca.pem") as string,

@@ -5,10 +5,9 @@ import { createServer as createSecureServer } from "node:https";
 import { type AddressInfo, connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { text } from "node:stream/consumers";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { silentLogger } from "../../../src/lib/logger.ts";
-import { type Route, sendRequest } from "../../../src/wire/net/http-request.ts";
+import { HttpClient } from "../../../src/wire/net/http-client.ts";
 import { selfSigned } from "../../../src/wire/pki/self-signed.ts";
 
 const servers: Server[] = [];
@@ -26,9 +25,9 @@ async function listen(server: Server): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-async function bodyOf(url: string, route: Partial<Route>): Promise<string> {
-  const outgoing = { method: "PUT", body: "value=x", signal: AbortSignal.timeout(5000) };
-  return text(await sendRequest(new URL(url), outgoing, { tls: {}, proxyUrl: undefined, ...route }));
+async function bodyOf(url: string, route: { tls?: { ca: Buffer }; proxyUrl: URL }): Promise<string> {
+  const client = new HttpClient({ tls: () => route.tls ?? {}, proxyFor: () => route.proxyUrl });
+  return (await client.request(new URL(url), { method: "PUT", body: "value=x", timeoutMs: 5000 })).body;
 }
 
 describe("through a proxy", () => {

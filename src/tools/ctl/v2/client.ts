@@ -2,8 +2,9 @@
  * The v2 API of a cluster: a request goes to one endpoint after the other until one answers, but for those that could be
  * done twice. Source: etcd `client/client.go@v3.4.23`.
  */
-import { type Dispatcher, request as requestHttp } from "undici";
+
 import { quoted } from "../../../lib/go-quote.ts";
+import { type HttpClient, UnreachableError } from "../../../wire/net/http-client.ts";
 import { ZonedUrl } from "../../../wire/net/zoned-url.ts";
 import { ClusterError, DeadlineError, NetworkError } from "./failures.ts";
 import { networkErrorOf } from "./network-error.ts";
@@ -11,7 +12,7 @@ import { networkErrorOf } from "./network-error.ts";
 export interface ClientOptions {
   /** URLs. */
   readonly endpoints: readonly string[];
-  readonly dispatcherFor: (endpoint: string) => Dispatcher;
+  readonly http: HttpClient;
   readonly user: { readonly name: string; readonly password: string } | undefined;
   /** Of one endpoint, until its answer begins; 0: as long as it takes. */
   readonly timeoutMs: number;
@@ -101,38 +102,36 @@ export class Client {
 
   /** One endpoint, whatever it answers. @throws NetworkError, DeadlineError */
   async askAt(endpoint: string, request: Request, { signal, isWait = false }: Limits): Promise<Answer> {
-    const { dispatcherFor, timeoutMs, user, onRequest } = this.#options;
+    const { http, timeoutMs, user, onRequest } = this.#options;
     const url = urlOf(endpoint, request);
     const body = bodyOf(request);
     onRequest(`curl -X ${request.method} ${url}${body === undefined ? "" : ` -d ${quoted(body.text)}`}`);
-    const late = new AbortController();
-    const timer = isWait || timeoutMs <= 0 ? undefined : setTimeout(() => late.abort(), timeoutMs);
     try {
-      const answer = await requestHttp(new ZonedUrl(url), {
+      const answer = await http.request(new ZonedUrl(url), {
         method: request.method,
-        dispatcher: dispatcherFor(endpoint),
-        signal: AbortSignal.any([signal, late.signal]),
+        signal,
+        timeoutMs: isWait || timeoutMs <= 0 ? undefined : timeoutMs,
+        allowsSlowBody: true,
+        responseBytesMax: Infinity,
         headers: {
           ...(body && { "content-type": body.type }),
           ...(user && {
             authorization: `Basic ${Buffer.from(`${user.name}:${user.password}`).toString("base64")}`,
           }),
         },
-        body: body?.text ?? null,
+        body: body?.text,
       });
-      clearTimeout(timer);
       return {
-        status: answer.statusCode,
+        status: answer.status,
         index: Number(answer.headers["x-etcd-index"] ?? 0),
-        body: await answer.body.text(),
+        body: answer.body,
       };
     } catch (error) {
       if (signal.aborted) throw new DeadlineError();
-      if (late.signal.aborted)
+      if (!(error instanceof UnreachableError)) throw networkErrorOf(error);
+      if (error.timedOut)
         throw new NetworkError(`client: endpoint ${endpoint} exceeded header timeout`, false);
-      throw networkErrorOf(error);
-    } finally {
-      clearTimeout(timer);
+      throw networkErrorOf(error.cause);
     }
   }
 }

@@ -1,12 +1,14 @@
 /** The cluster that flags name. Source: etcd `etcdctl/ctlv2/command/util.go@v3.4.23`, `client/client.go` (Sync). */
 
+import { HttpClient } from "../../../wire/net/http-client.ts";
+import { ConnectionPool } from "../../../wire/net/http-request.ts";
 import { ZonedUrl } from "../../../wire/net/zoned-url.ts";
 import type { ClientTls } from "../../../wire/pki/tls.ts";
 import { ExitCode, Failure, failingWith } from "../exit.ts";
+import { proxyFor } from "../http-proxy.ts";
 import { srvEndpoints } from "../srv-endpoints.ts";
 import { openTls } from "../tls.ts";
 import { Client } from "./client.ts";
-import { Dispatchers } from "./dispatchers.ts";
 import { BAD_CONNECTION, isConnectionError, RequestError, SERVER_ERROR } from "./failures.ts";
 import { listMembers } from "./members.ts";
 import { splitUser } from "./password.ts";
@@ -16,7 +18,7 @@ const DEFAULT_ENDPOINTS = ["http://127.0.0.1:2379", "http://127.0.0.1:4001"];
 
 export interface Connection {
   readonly client: Client;
-  readonly dispatchers: Dispatchers;
+  readonly pool: ConnectionPool;
 }
 
 /** Nothing is connected yet. @throws Failure */
@@ -26,15 +28,22 @@ export async function open(session: Session): Promise<Connection> {
   const { certFile, keyFile, caFile } = values;
   const hasTls = endpoints.some((url) => url.startsWith("https:")) || `${certFile}${keyFile}${caFile}` !== "";
   const tls = hasTls ? await tlsOf(values) : undefined;
-  const dispatchers = new Dispatchers(tls, values.totalTimeout, environment);
+  const pool = new ConnectionPool();
+  const http = new HttpClient({
+    tls: tls?.options,
+    dialTimeoutMs: values.totalTimeout,
+    pool,
+    proxyFor: ({ host, port, secure }) =>
+      proxyFor(host, port, environment, secure ? "HTTPS_PROXY" : "HTTP_PROXY"),
+  });
   const client = new Client({
     endpoints,
-    dispatcherFor: dispatchers.for,
+    http,
     user: values.username === "" ? undefined : await splitUser(values.username, "Password: "),
     timeoutMs: values.timeout,
     onRequest: (commandLine) => session.debug(`cURL Command: ${commandLine}`),
   });
-  return { client, dispatchers };
+  return { client, pool };
 }
 
 /** @throws Failure */

@@ -1,6 +1,7 @@
 /** Why an endpoint could not be asked, in the words of Go's HTTP client. Source: Go `net/http/transport.go`, `net/net.go`. */
 import { messageOf } from "../../../lib/errors.ts";
 import { joinHostPort } from "../../../lib/host-port.ts";
+import { DialTimeoutError } from "../../../wire/net/dial.ts";
 import { NetworkError } from "./failures.ts";
 
 const CONNECTING: Readonly<Record<string, string>> = {
@@ -10,10 +11,16 @@ const CONNECTING: Readonly<Record<string, string>> = {
   ETIMEDOUT: "i/o timeout",
 };
 
-/** @param error Of undici: what happened may be its cause, and a host of several addresses fails for each. */
+/** A host with several addresses fails once for each, and the first failure is reported. */
 export function networkErrorOf(error: unknown): NetworkError {
   const first: unknown = error instanceof AggregateError ? error.errors[0] : error;
-  const { code = "", address, port, hostname } = first as NodeJS.ErrnoException & Partial<SystemFields>;
+  const {
+    code = "",
+    address,
+    port,
+    hostname,
+    syscall,
+  } = first as NodeJS.ErrnoException & Partial<SystemFields>;
   const options = { cause: error };
   const connecting = CONNECTING[code];
   if (connecting !== undefined && address !== undefined) {
@@ -22,9 +29,9 @@ export function networkErrorOf(error: unknown): NetworkError {
   }
   if (code === "ENOTFOUND" || code === "EAI_AGAIN")
     return new NetworkError(`dial tcp: lookup ${hostname}: no such host`, true, options);
-  if (code === "UND_ERR_CONNECT_TIMEOUT") return new NetworkError("dial tcp: i/o timeout", true, options);
+  if (first instanceof DialTimeoutError) return new NetworkError("dial tcp: i/o timeout", true, options);
+  if (code === "ECONNRESET" && syscall === undefined) return new NetworkError("EOF", false, options);
   if (code === "ECONNRESET") return new NetworkError("read: connection reset by peer", true, options);
-  if (code === "UND_ERR_SOCKET") return new NetworkError("EOF", false, options);
   return new NetworkError(messageOf(first), false, options);
 }
 

@@ -1,7 +1,8 @@
 /** What a command gets: its flags, and the cluster. Source: etcd `etcdctl/ctlv2/command/util.go@v3.4.23`. */
+
+import type { ConnectionPool } from "../../../wire/net/http-request.ts";
 import type { Environment } from "../command.ts";
 import type { Client, Limits } from "./client.ts";
-import type { Dispatchers } from "./dispatchers.ts";
 
 /** The flags of all commands. Times are in milliseconds. */
 export interface GlobalValues {
@@ -26,7 +27,7 @@ export class Session {
   readonly values: GlobalValues;
   readonly environment: Environment;
   #client: Client | undefined;
-  #dispatchers: Dispatchers | undefined;
+  #pool: ConnectionPool | undefined;
 
   constructor(values: GlobalValues, environment: Environment) {
     this.values = values;
@@ -55,9 +56,9 @@ export class Session {
   /** Asks the endpoints that were given, and no others. @throws Failure */
   async connectAsTold(): Promise<Client> {
     const { open } = await import("./connect.ts");
-    const { client, dispatchers } = await open(this);
+    const { client, pool } = await open(this);
     this.#client = client;
-    this.#dispatchers = dispatchers;
+    this.#pool = pool;
     return client;
   }
 
@@ -67,6 +68,6 @@ export class Session {
   }
 
   close(): void {
-    this.#dispatchers?.close();
+    this.#pool?.close();
   }
 }

@@ -25,10 +25,10 @@ export async function discoveredEndpoints(values: GlobalValues): Promise<readonl
 /** A token lists only peer URLs, so this fetches the client URLs from one of the peers. */
 async function byToken(values: GlobalValues): Promise<readonly string[]> {
   const { discoveryUrl, cacert: caFile, cert: certFile, key: keyFile, dialTimeout: timeoutMs } = values;
-  const http = new HttpClient({ caFile, certFile, keyFile });
+  const http = HttpClient.fromFiles({ caFile, certFile, keyFile });
   const url = parseTokenUrl(discoveryUrl);
   const { status, body, headers } = await http.request(url, { method: "GET", timeoutMs });
-  const answer = readAnswer(status, headers.get("x-etcd-index"), body, 0);
+  const answer = readAnswer(status, headers["x-etcd-index"], body, 0);
   if (answer.type !== "node")
     throw new Failure(ExitCode.error, `${url.href} names no cluster`, {
       hint: "reason" in answer ? answer.reason : "is it the URL that the members were started with?",

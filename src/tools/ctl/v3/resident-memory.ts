@@ -16,7 +16,7 @@ export async function residentMemory({ endpoints, cert, key, cacert }: ClusterFl
     "/metrics",
     new ZonedUrl(/^https?:/.test(endpoint) ? endpoint : `http://${endpoint}`),
   );
-  const http = new HttpClient({ caFile: cacert, certFile: cert, keyFile: key });
+  const http = HttpClient.fromFiles({ caFile: cacert, certFile: cert, keyFile: key });
   try {
     const { body } = await http.request(url, { method: "GET", timeoutMs: TIMEOUT_MS });
     const bytes = Number(METRIC.exec(body)?.[1]);

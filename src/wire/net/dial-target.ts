@@ -1,9 +1,11 @@
 /** Where a peer can be reached, as its URL says it (etcd `client/pkg/types/urls.go`). */
-import { decodeZone } from "../../lib/ipv6-zone.ts";
-import { ZonedUrl } from "./zoned-url.ts";
+
+import { joinHostPort } from "../../lib/host-port.ts";
+import { decodeZone, withoutZone } from "../../lib/ipv6-zone.ts";
+import { socketHost, ZonedUrl } from "./zoned-url.ts";
 
 /** Schemes as in etcd: `unix` and `unixs` name a socket file by their host and port, `unix://localhost:2380`. */
-export interface PeerUrl {
+export interface DialTarget {
   /** As it was given. */
   readonly text: string;
   readonly secure: boolean;
@@ -15,7 +17,7 @@ export interface PeerUrl {
 }
 
 /** @returns undefined for what is no peer URL: another scheme, no port, or a path. */
-export function parsePeerUrl(text: string): PeerUrl | undefined {
+export function dialTarget(text: string): DialTarget | undefined {
   const unix = /^unix(s?):\/\/([^?#]+)$/.exec(text);
   if (unix !== null) {
     return { text, secure: unix[1] === "s", host: "", port: 0, socketPath: unix[2] ?? "" };
@@ -32,4 +34,22 @@ export function parsePeerUrl(text: string): PeerUrl | undefined {
     port,
     socketPath: undefined,
   };
+}
+
+/** The server of an http or https URL. */
+export function urlTarget(url: URL): DialTarget {
+  const secure = url.protocol === "https:";
+  const text = url instanceof ZonedUrl ? url.addZone(url.origin) : url.origin;
+  return {
+    text,
+    secure,
+    host: socketHost(url),
+    port: Number(url.port || (secure ? 443 : 80)),
+    socketPath: undefined,
+  };
+}
+
+/** The value of the Host header. */
+export function authorityOf({ host, port, socketPath }: DialTarget): string {
+  return socketPath ?? joinHostPort(withoutZone(host), port);
 }

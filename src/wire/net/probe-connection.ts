@@ -3,24 +3,22 @@
  * for a fault.
  */
 import type { X509Certificate } from "node:crypto";
-import { connect as connectPlain } from "node:net";
-import { connect as connectTls } from "node:tls";
-import { joinHostPort } from "../../lib/host-port.ts";
-import { withoutZone } from "../../lib/ipv6-zone.ts";
+import { TLSSocket } from "node:tls";
 import type { ClientTls } from "../pki/tls.ts";
 import { tlsErrorText } from "../pki/tls-error.ts";
-import { type PeerUrl, parsePeerUrl } from "./peer-url.ts";
+import { openSocket, readyEvent } from "./dial.ts";
+import { authorityOf, type DialTarget, dialTarget } from "./dial-target.ts";
 
-export interface ShownCertificate {
+export interface PresentedCertificate {
   readonly certificate: X509Certificate;
   /** Why it is not accepted here, by OpenSSL's name; undefined where it is. */
   readonly refusal: string | undefined;
 }
 
-export type Connection =
+export type ProbeResult =
   | {
       readonly type: "connected";
-      readonly shown: ShownCertificate | undefined;
+      readonly shown: PresentedCertificate | undefined;
       /** What came first after the greeting, a character a byte; empty without one. */
       readonly answer: string;
     }
@@ -52,13 +50,13 @@ const CLOSED = "EOF";
  * Connects, and goes. With https it looks at the certificate, whatever that is worth.
  * @param greets False: it need not speak.
  */
-export async function askConnection(
+export async function probeConnection(
   url: string,
   tls: ClientTls,
   timeoutMs: number,
   greets = true,
-): Promise<Connection> {
-  const place = parsePeerUrl(url);
+): Promise<ProbeResult> {
+  const place = dialTarget(url);
   if (place === undefined) return { type: "failed", reason: "it is no URL like http://10.0.1.10:2380" };
   const found = await connectTo(place, tls, timeoutMs, greets);
   if (found.type === "connected" && greets && !place.secure && speaksTls(found.answer))
@@ -73,7 +71,7 @@ export async function askConnection(
 }
 
 /** Whether members reach each other where this came from: clients have another port. */
-export const isOfPeerPort = (answer: string): boolean =>
+export const isPeerPortResponse = (answer: string): boolean =>
   /^HTTP\/1\.\d 200 [^]*\r\n\r\n.*\[\{"id":/s.test(answer);
 
 const speaksTls = (answer: string): boolean =>
@@ -82,24 +80,21 @@ const speaksTls = (answer: string): boolean =>
   answer.includes("HTTP request to an HTTPS server");
 
 async function connectTo(
-  place: PeerUrl,
+  place: DialTarget,
   tls: ClientTls,
   timeoutMs: number,
   greets: boolean,
-): Promise<Connection> {
-  const { host, port, socketPath, secure } = place;
-  const where = socketPath === undefined ? { host, port } : { path: socketPath };
+): Promise<ProbeResult> {
+  const { socketPath, secure } = place;
   const greeting = secure
     ? HTTP2
-    : `GET /members HTTP/1.1\r\nHost: ${socketPath === undefined ? joinHostPort(withoutZone(host), port) : "localhost"}\r\nConnection: close\r\n\r\n`;
+    : `GET /members HTTP/1.1\r\nHost: ${socketPath === undefined ? authorityOf(place) : "localhost"}\r\nConnection: close\r\n\r\n`;
   return new Promise((resolve) => {
-    const socket = secure
-      ? connectTls({ ...where, ...tls.options(), rejectUnauthorized: false })
-      : connectPlain(where);
-    let shown: ShownCertificate | undefined;
-    let silence: Connection = { type: "silent" };
+    const socket = openSocket(place, { tls: () => ({ ...tls.options(), rejectUnauthorized: false }) });
+    let shown: PresentedCertificate | undefined;
+    let silence: ProbeResult = { type: "silent" };
     const timer = setTimeout(() => settle(silence), timeoutMs);
-    const settle = (connection: Connection): void => {
+    const settle = (connection: ProbeResult): void => {
       clearTimeout(timer);
       socket.destroy();
       resolve(connection);
@@ -108,8 +103,8 @@ async function connectTo(
     socket.once("error", (failure) => settle(failureOf(failure)));
     // Before a handshake it is the system that takes connections, not the program.
     socket.once("connect", () => (silence = { type: "mute" }));
-    socket.once(secure ? "secureConnect" : "connect", () => {
-      if ("getPeerX509Certificate" in socket) {
+    socket.once(readyEvent(place), () => {
+      if (socket instanceof TLSSocket) {
         const certificate = socket.getPeerX509Certificate();
         // A code, whatever Node's types say.
         const refusal = socket.authorized ? undefined : String(socket.authorizationError);
@@ -123,7 +118,7 @@ async function connectTo(
   });
 }
 
-function failureOf(failure: Error): Connection {
+function failureOf(failure: Error): ProbeResult {
   // One for each address of a name.
   const [first = failure] = failure instanceof AggregateError ? (failure.errors as Error[]) : [failure];
   const code = "code" in first ? first.code : undefined;

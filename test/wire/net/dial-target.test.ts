@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parsePeerUrl } from "../../../src/wire/net/peer-url.ts";
+import { dialTarget } from "../../../src/wire/net/dial-target.ts";
 
 test.for([
   ["http://10.0.1.10:2380", { secure: false, host: "10.0.1.10", port: 2380, socketPath: undefined }],
@@ -11,7 +11,7 @@ test.for([
   ["unix://localhost:2380", { secure: false, host: "", port: 0, socketPath: "localhost:2380" }],
   ["unixs:///run/etcd.sock", { secure: true, host: "", port: 0, socketPath: "/run/etcd.sock" }],
 ] as const)("%s", ([text, parts]) => {
-  expect(parsePeerUrl(text)).toEqual({ text, ...parts });
+  expect(dialTarget(text)).toEqual({ text, ...parts });
 });
 
 test.for([
@@ -29,5 +29,5 @@ test.for([
   "ftp://10.0.1.10:21",
   "unix://",
 ])("%j is none", (text) => {
-  expect(parsePeerUrl(text)).toBeUndefined();
+  expect(dialTarget(text)).toBeUndefined();
 });
