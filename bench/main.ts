@@ -5,7 +5,8 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { EnvironmentError, UsageError } from "../src/lib/errors.ts";
-import { boolean, describeFlags, integer, list, parseFlags, text } from "../src/lib/flags/flags.ts";
+import { boolean, describeFlags, integer, list, text } from "../src/lib/flags/flags.ts";
+import { parseFlags } from "../src/lib/flags/parse.ts";
 import { describeMachine, formatMachine } from "./machine.ts";
 import { findProgram, outputOf, Processes } from "./processes.ts";
 import { formatComparison, type Report } from "./report.ts";

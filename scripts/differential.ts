@@ -6,7 +6,8 @@
  */
 
 import { UsageError } from "../src/lib/errors.ts";
-import { describeFlags, integer, parseFlags, text } from "../src/lib/flags/flags.ts";
+import { describeFlags, integer, text } from "../src/lib/flags/flags.ts";
+import { parseFlags } from "../src/lib/flags/parse.ts";
 import {
   type EtcdBinaries,
   etcd34,

@@ -3,7 +3,8 @@
  * ends the run with exit code 1 and the command that repeats it.
  */
 import { randomInt } from "node:crypto";
-import { choice, describeFlags, integer, parseFlags, refuseArguments } from "../src/lib/flags/flags.ts";
+import { choice, describeFlags, integer } from "../src/lib/flags/flags.ts";
+import { parseFlags, refuseArguments } from "../src/lib/flags/parse.ts";
 import { FUZZERS } from "../test/fuzz/fuzzers.ts";
 import { runMain } from "./run-main.ts";
 

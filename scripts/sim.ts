@@ -5,7 +5,8 @@
  */
 import { spawnSync } from "node:child_process";
 import { UsageError } from "../src/lib/errors.ts";
-import { boolean, describeFlags, integer, list, parseFlags } from "../src/lib/flags/flags.ts";
+import { boolean, describeFlags, integer, list } from "../src/lib/flags/flags.ts";
+import { parseFlags } from "../src/lib/flags/parse.ts";
 import { STATES } from "../test/sim/coverage.ts";
 import { NODE_STATES } from "../test/sim/node/coverage.ts";
 import { runNodeSeed } from "../test/sim/node/run.ts";

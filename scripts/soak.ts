@@ -5,7 +5,8 @@
  */
 import { join } from "node:path";
 import { UsageError } from "../src/lib/errors.ts";
-import { describeFlags, integer, list, parseFlags, text } from "../src/lib/flags/flags.ts";
+import { describeFlags, integer, list, text } from "../src/lib/flags/flags.ts";
+import { parseFlags } from "../src/lib/flags/parse.ts";
 import { seededRandom } from "../test/discovery/torture/random.ts";
 import { Faults } from "../test/interop/node-faults/faults.ts";
 import { type FaultReport, runFaults } from "../test/interop/node-faults/run.ts";

@@ -6,16 +6,8 @@
 
 import { parseMemberValue } from "../discovery/member-value.ts";
 import { EnvironmentError, RefusedError, UsageError } from "../lib/errors.ts";
-import {
-  choice,
-  describeFlags,
-  duration,
-  formatDuration,
-  list,
-  parseFlags,
-  refuseArguments,
-  text,
-} from "../lib/flags/flags.ts";
+import { choice, describeFlags, duration, formatDuration, list, text } from "../lib/flags/flags.ts";
+import { parseFlags, refuseArguments } from "../lib/flags/parse.ts";
 import { createProgressLine, type ProgressLine } from "../lib/progress-line.ts";
 import type { InitialCluster } from "../node/bootstrap/initial-cluster.ts";
 import { joinByToken, parseTokenUrl } from "../node/bootstrap/token.ts";

@@ -1,5 +1,6 @@
 /** `quorate doctor`: says in sentences why a cluster does not form or is unwell, and what to do. */
-import { boolean, describeFlags, duration, parseFlags, text } from "../lib/flags/flags.ts";
+import { boolean, describeFlags, duration, text } from "../lib/flags/flags.ts";
+import { parseFlags } from "../lib/flags/parse.ts";
 import { diagnose } from "../tools/doctor/diagnose.ts";
 import { countOf, describeReport, isWell } from "../tools/doctor/report.ts";
 import { readSubject } from "../tools/doctor/subject.ts";

@@ -1,15 +1,8 @@
 /** `quorate new`: gets a token and prints its discovery URL, alone on standard output. */
 
 import { RefusedError } from "../lib/errors.ts";
-import {
-  describeFlags,
-  duration,
-  integer,
-  list,
-  parseFlags,
-  refuseArguments,
-  text,
-} from "../lib/flags/flags.ts";
+import { describeFlags, duration, integer, list, text } from "../lib/flags/flags.ts";
+import { parseFlags, refuseArguments } from "../lib/flags/parse.ts";
 import { excerpt } from "../node/bootstrap/token-answer.ts";
 import { HttpClient } from "../wire/net/http-client.ts";
 import { ZonedUrl } from "../wire/net/zoned-url.ts";

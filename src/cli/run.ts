@@ -4,8 +4,9 @@
  */
 
 import { EnvironmentError, RefusedError, UsageError } from "../lib/errors.ts";
-import { type FlagGroups, suggestion } from "../lib/flags/flags.ts";
+import type { FlagGroups } from "../lib/flags/flags.ts";
 import { unknownVariables, unknownVariableWarning } from "../lib/flags/unknown-variables.ts";
+import { suggestion } from "../lib/suggestion.ts";
 
 export interface Command {
   /** Their variables are known. */

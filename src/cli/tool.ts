@@ -1,11 +1,6 @@
 /** What the tools of `quorate ctl` and `quorate pki` begin with: flags, help, and what they are to work on. */
-import {
-  describeFlags,
-  type FlagGroups,
-  type Parsed,
-  parseFlags,
-  refuseArguments,
-} from "../lib/flags/flags.ts";
+import { describeFlags, type FlagGroups } from "../lib/flags/flags.ts";
+import { type ParsedFlags, parseFlags, refuseArguments } from "../lib/flags/parse.ts";
 import { tellWarnings } from "./client-flags.ts";
 import type { Command } from "./run.ts";
 
@@ -20,7 +15,7 @@ export interface ToolOptions<G extends FlagGroups> {
    * @returns the exit code.
    */
   readonly run: (
-    values: Parsed<G>["values"],
+    values: ParsedFlags<G>["values"],
     given: string | undefined,
     all: readonly string[],
   ) => number | Promise<number>;

@@ -11,10 +11,10 @@ import {
   type FlagValues,
   integer,
   list,
-  parseFlags,
-  refuseArguments,
+  type MergedGroups,
   text,
 } from "../lib/flags/flags.ts";
+import { parseFlags, refuseArguments } from "../lib/flags/parse.ts";
 import { joinHostPort } from "../lib/host-port.ts";
 import { decodeZone } from "../lib/ipv6-zone.ts";
 import { LOG_LEVELS, type LogLevel } from "../lib/logger.ts";
@@ -111,7 +111,7 @@ const FLAGS = {
     "listen-dns": list(
       "addresses that serve DNS over UDP and TCP: HOST:PORT; empty (--listen-dns=, or the variable set to nothing) for none",
       {
-        emptyCounts: true,
+        acceptsEmptyVariable: true,
         fallback: ["127.0.0.1:8053"],
         placeholder: "HOST:PORT",
         each: parseHostPort,
@@ -258,7 +258,7 @@ export function readServeOptions(
   };
 }
 
-function check(options: FlagValues<typeof FLAGS>, rest: readonly string[]): void {
+function check(options: FlagValues<MergedGroups<typeof FLAGS>>, rest: readonly string[]): void {
   const [extra] = rest;
   if (extra === "true" || extra === "false")
     throw new UsageError(`unexpected argument "${extra}"; give a switch its value as --NAME=${extra}`);

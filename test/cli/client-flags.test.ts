@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { clientTls } from "../../src/cli/client-flags.ts";
 import { UsageError } from "../../src/lib/errors.ts";
-import { refuseArguments } from "../../src/lib/flags/flags.ts";
+import { refuseArguments } from "../../src/lib/flags/parse.ts";
 
 test("a certificate and its key go together", () => {
   const both = { caFile: "", certFile: "c.pem", keyFile: "k.pem" };

@@ -2,7 +2,9 @@
  * Variables that look like ours and are none. A misspelt flag is refused; a misspelt variable would change nothing
  * without a word. Only warned of, since commands of other versions, started in the same environment, may have more.
  */
-import { type FlagGroups, suggestion, variableName } from "./flags.ts";
+
+import { suggestion } from "../suggestion.ts";
+import { type FlagGroups, variableName } from "./flags.ts";
 
 /**
  * What Docker and Kubernetes set in every container beside a service whose name begins with "quorate":

@@ -3,7 +3,8 @@
  * a zone that no resolver knows yet. Names of hosts are still looked up as everything on the machine does.
  */
 import { Resolver, setServers } from "node:dns/promises";
-import { type Flag, list, parseFlags } from "../../lib/flags/flags.ts";
+import { type Flag, list } from "../../lib/flags/flags.ts";
+import { parseFlags } from "../../lib/flags/parse.ts";
 
 export const NAME_SERVER_FLAGS: { readonly DNS: { readonly "name-server": Flag<readonly string[]> } } = {
   DNS: {

@@ -3,264 +3,210 @@
  * exceptions, durations are whole nanoseconds, TLS is nested.
  * Source: etcd `server/embed/config.go` (configYAML, configJSON), facts by trying `etcd --config-file`.
  */
+
+import { must, unreachable } from "../../lib/assert.ts";
 import { messageOf, RefusedError } from "../../lib/errors.ts";
-import { type Flag, suggestion } from "../../lib/flags/flags.ts";
-import { type Found, flagsOf, type Note } from "../../lib/flags/go-flags.ts";
-import type { FileType } from "../../lib/flags/go-values.ts";
+import { type Flag, type FlagTable, text, type ValueType } from "../../lib/flags/flags.ts";
+import { goList } from "../../lib/flags/go-values.ts";
+import { type GivenFlags, valuesOf } from "../../lib/flags/parse.ts";
 import { parseDocument } from "../../lib/flags/yaml.ts";
+import { suggestion } from "../../lib/suggestion.ts";
+import type { LogNote } from "./etcd-dialect.ts";
 import { NODE_FLAGS } from "./node-flags.ts";
 
 export interface FileSettings {
-  /** By flag name, as if they were flags. */
-  readonly found: Found;
+  readonly given: GivenFlags;
   readonly fileOnly: FileOnly;
-  readonly notes: readonly Note[];
+  readonly notes: readonly LogNote[];
 }
 
-/** Settings for which there is no flag. */
+/** Settings that have no flag. */
 export interface FileOnly {
-  /** `client-transport-security: allowed-cn`. */
   readonly clientAllowedCommonNames: readonly string[];
-  /** `discovery-config: client: secure: server-name`; empty: not given. */
+  /** Empty if it is not set. */
   readonly discoveryServerName: string;
 }
 
 export const NO_FILE: FileOnly = { clientAllowedCommonNames: [], discoveryServerName: "" };
 
-/** What a key stands for: a flag, and its type in the file. */
-interface Entry {
-  readonly flag: string;
-  readonly fileType: FileType;
+const FILE_ONLY = {
+  "allowed-cn": goList("common names of which a client's certificate must have one"),
+  "discovery-server-name": text("name in the certificate of the v3 discovery service"),
+};
+const SETTINGS: FlagTable = { ...NODE_FLAGS, ...FILE_ONLY };
+
+/** Maps each key to the name of a setting, or to the keys nested below it. */
+interface Section {
+  readonly [key: string]: string | Section;
 }
 
-type Section = ReadonlyMap<string, Entry>;
-
-const SECURITY_KEYS: Readonly<Record<string, FileType>> = {
-  "cert-file": "string",
-  "key-file": "string",
-  "client-cert-file": "string",
-  "client-key-file": "string",
-  "client-cert-auth": "bool",
-  "trusted-ca-file": "string",
-  "auto-tls": "bool",
-  "allowed-cn": "[]string",
-  "allowed-hostname": "[]string",
-};
-/** Where the flag of a nested key is not the key behind `peer-`. */
-const CLIENT_FLAGS: Readonly<Record<string, string>> = { "allowed-hostname": "client-cert-allowed-hostname" };
-const PEER_FLAGS: Readonly<Record<string, string>> = {
-  "allowed-cn": "peer-cert-allowed-cn",
-  "allowed-hostname": "peer-cert-allowed-hostname",
-};
-
-function securitySection(flagOf: (key: string) => string): Section {
-  return new Map(
-    Object.entries(SECURITY_KEYS).map(([key, fileType]) => [key, { flag: flagOf(key), fileType }]),
-  );
+/** Maps each key to the flag whose name is `prefix` followed by the key. */
+function prefixed(prefix: string, keys: readonly string[]): Section {
+  return Object.fromEntries(keys.map((key) => [key, prefix + key]));
 }
 
-const CLIENT_ALLOWED_CN = "allowed-cn";
-const SECTIONS: Readonly<Record<string, Section>> = {
-  "client-transport-security": securitySection((key) => CLIENT_FLAGS[key] ?? key),
-  "peer-transport-security": securitySection((key) => PEER_FLAGS[key] ?? `peer-${key}`),
-  "socket-options": new Map<string, Entry>([
-    ["reuse-port", { flag: "socket-reuse-port", fileType: "bool" }],
-    ["reuse-address", { flag: "socket-reuse-address", fileType: "bool" }],
-  ]),
+const TLS_KEYS = [
+  "cert-file",
+  "key-file",
+  "client-cert-file",
+  "client-key-file",
+  "client-cert-auth",
+  "trusted-ca-file",
+  "auto-tls",
+];
+
+/** The keys that are nested, or spelt differently from their flags. */
+const IRREGULAR_KEYS: Section = {
+  "experimental-snapshot-catch-up-entries": "experimental-snapshot-catchup-entries",
+  "client-transport-security": {
+    ...prefixed("", [...TLS_KEYS, "allowed-cn"]),
+    "allowed-hostname": "client-cert-allowed-hostname",
+  },
+  "peer-transport-security": {
+    ...prefixed("peer-", TLS_KEYS),
+    ...prefixed("peer-cert-", ["allowed-cn", "allowed-hostname"]),
+  },
+  "socket-options": prefixed("socket-", ["reuse-port", "reuse-address"]),
+  // Source: etcd 3.6's `v3discovery.DiscoveryConfig` and `clientv3.ConfigSpec`.
+  "discovery-config": {
+    token: "discovery-token",
+    client: {
+      endpoints: "discovery-endpoints",
+      ...prefixed("discovery-", ["dial-timeout", "request-timeout", "keepalive-time", "keepalive-timeout"]),
+      secure: {
+        ...prefixed("discovery-", ["cert", "key", "cacert", "server-name"]),
+        ...prefixed("discovery-", ["insecure-transport", "insecure-skip-tls-verify"]),
+      },
+      auth: { username: "discovery-user", password: "discovery-password" },
+    },
+  },
 };
 
-/** Below this key, by path: etcd 3.6's `v3discovery.DiscoveryConfig` and `clientv3.ConfigSpec`. */
-const DISCOVERY = "discovery-config";
-const DISCOVERY_SERVER_NAME = "client.secure.server-name";
-const DISCOVERY_KEYS: Section = new Map<string, Entry>([
-  ["token", { flag: "discovery-token", fileType: "string" }],
-  ["client.endpoints", { flag: "discovery-endpoints", fileType: "[]string" }],
-  ["client.dial-timeout", { flag: "discovery-dial-timeout", fileType: "time.Duration" }],
-  ["client.request-timeout", { flag: "discovery-request-timeout", fileType: "time.Duration" }],
-  ["client.keepalive-time", { flag: "discovery-keepalive-time", fileType: "time.Duration" }],
-  ["client.keepalive-timeout", { flag: "discovery-keepalive-timeout", fileType: "time.Duration" }],
-  ["client.secure.cert", { flag: "discovery-cert", fileType: "string" }],
-  ["client.secure.key", { flag: "discovery-key", fileType: "string" }],
-  ["client.secure.cacert", { flag: "discovery-cacert", fileType: "string" }],
-  [DISCOVERY_SERVER_NAME, { flag: "", fileType: "string" }],
-  ["client.secure.insecure-transport", { flag: "discovery-insecure-transport", fileType: "bool" }],
-  [
-    "client.secure.insecure-skip-tls-verify",
-    { flag: "discovery-insecure-skip-tls-verify", fileType: "bool" },
-  ],
-  ["client.auth.username", { flag: "discovery-user", fileType: "string" }],
-  ["client.auth.password", { flag: "discovery-password", fileType: "string" }],
-]);
-/** What else has keys below it. */
-const DISCOVERY_PARTS: ReadonlySet<string> = new Set(["client", "client.secure", "client.auth"]);
-
-/** Flags that no key sets, though their names suggest one. */
-const NO_KEYS: ReadonlySet<string> = new Set([
-  ...[...DISCOVERY_KEYS.values()].map(({ flag }) => flag),
-  ...Object.values(SECTIONS).flatMap((section) => [...section.values()].map(({ flag }) => flag)),
+/** The flags that have no top-level key of the same name. */
+const NOT_KEYS: ReadonlySet<string> = new Set([
+  ...pathsIn(IRREGULAR_KEYS).map(([setting]) => setting),
   "client-crl-file",
   "peer-crl-file",
   "raft-read-timeout",
   "raft-write-timeout",
   "experimental-peer-skip-client-san-verification",
-  "experimental-snapshot-catchup-entries",
   "config-file",
   "version",
 ]);
 
-const FLAGS = flagsOf(NODE_FLAGS);
-const ENTRIES: Section = new Map<string, Entry>([
-  ...[...FLAGS]
-    .filter(([name, flag]) => !NO_KEYS.has(name) && flag.standing !== "old")
-    .map(([name, { fileType }]): [string, Entry] => [name, { flag: name, fileType }]),
-  [
-    "experimental-snapshot-catch-up-entries",
-    { flag: "experimental-snapshot-catchup-entries", fileType: "uint64" },
-  ],
-]);
+const REGULAR_KEYS = Object.keys(NODE_FLAGS).filter(
+  (name) => !NOT_KEYS.has(name) && NODE_FLAGS[name]?.support !== "obsolete",
+);
+const ROOT: Section = { ...prefixed("", REGULAR_KEYS), ...IRREGULAR_KEYS };
 
-/** Keys of the file, for docs/flags.md: flag name to key. */
-export const FILE_KEYS: ReadonlyMap<string, string> = new Map([
-  ...[...ENTRIES].map(([key, { flag }]): [string, string] => [flag, key]),
-  ...Object.entries(SECTIONS).flatMap(([section, entries]) =>
-    [...entries].map(([key, { flag }]): [string, string] => [flag, `${section}: ${key}`]),
-  ),
-  ...[...DISCOVERY_KEYS].map(([path, { flag }]): [string, string] => [
-    flag,
-    `${DISCOVERY}: ${path.replaceAll(".", ": ")}`,
-  ]),
-]);
+/** Maps a flag's name to its key. A nested key is written `section: key`. */
+export const FILE_KEYS: ReadonlyMap<string, string> = new Map(pathsIn(ROOT));
 
-/** @throws RefusedError config_file, in etcd's words. */
-export function readNodeFile(text: string): FileSettings {
-  const top = parse(text);
-  const found = new Map<string, unknown>();
-  const notes: Note[] = [];
-  let fileOnly = NO_FILE;
-
-  const unknown = (key: string, known: Iterable<string>): void => {
-    const hint = FILE_KEYS.get(key);
-    notes.push({
-      level: "warn",
-      msg: "unknown key in the configuration file",
-      fields: {
-        key,
-        hint: hint === undefined ? `it changes nothing${suggestion("", key, known)}` : `use ${hint}`,
-      },
-    });
-  };
-  const readDiscovery = (above: string, value: unknown): void => {
-    for (const [key, inner] of objectOf(above, value)) {
-      const path = `${above}.${key}`;
-      const below = path.slice(DISCOVERY.length + 1);
-      const entry = DISCOVERY_KEYS.get(below);
-      if (DISCOVERY_PARTS.has(below) && inner !== null) readDiscovery(path, inner);
-      else if (below === DISCOVERY_SERVER_NAME && inner !== null) {
-        if (typeof inner !== "string") throw mismatch(path, inner, "string");
-        fileOnly = { ...fileOnly, discoveryServerName: inner };
-      } else if (entry !== undefined) set(found, path, entry, inner);
-      else if (!DISCOVERY_PARTS.has(below)) unknown(path, DISCOVERY_KEYS.keys());
-    }
-  };
-  for (const [key, value] of top) {
-    const section = SECTIONS[key];
-    const entry = ENTRIES.get(key);
-    if (section !== undefined && value !== null) {
-      for (const [inner, innerValue] of objectOf(key, value)) {
-        const path = `${key}.${inner}`;
-        const nested = section.get(inner);
-        if (nested === undefined) unknown(path, section.keys());
-        else if (nested.flag === CLIENT_ALLOWED_CN)
-          fileOnly = {
-            ...fileOnly,
-            clientAllowedCommonNames: textsOf(path, nested.fileType, innerValue) ?? [],
-          };
-        else set(found, path, nested, innerValue);
-      }
-    } else if (key === DISCOVERY && value !== null) readDiscovery(key, value);
-    else if (entry !== undefined) set(found, key, entry, value);
-    else if (section === undefined && key !== DISCOVERY) unknown(key, ENTRIES.keys());
-  }
-  return { found, fileOnly, notes };
+function pathsIn(section: Section, parent = ""): [setting: string, path: string][] {
+  return Object.entries(section).flatMap(([key, target]) =>
+    typeof target === "string" ? [[target, parent + key]] : pathsIn(target, `${parent}${key}: `),
+  );
 }
 
-/** Keys in lower case, as Go's JSON takes them in any; of several the last counts. */
-function parse(text: string): ReadonlyMap<string, unknown> {
+/** @throws RefusedError config_file, with etcd's message. */
+export function readNodeFile(content: string): FileSettings {
+  const given = new Map<string, unknown>();
+  const notes: LogNote[] = [];
+  const read = (entries: ReadonlyMap<string, unknown>, section: Section, parent: string): void => {
+    for (const [key, value] of entries) {
+      const path = parent + key;
+      const target = Object.hasOwn(section, key) ? section[key] : undefined;
+      if (target === undefined) notes.push(unknownKey(path, section));
+      // A null value keeps the default.
+      if (target === undefined || value === null) continue;
+      if (typeof target === "string") {
+        const flag = must(SETTINGS[target], () => `${path} sets --${target}, which is not declared`);
+        const converted = convert(path, flag, value);
+        if (converted !== undefined) given.set(target, converted);
+      } else read(entriesOf(path, value), target, `${path}.`);
+    }
+  };
+  read(parseYaml(content), ROOT, "");
+  const { allowedCn, discoveryServerName } = valuesOf(FILE_ONLY, given);
+  for (const name of Object.keys(FILE_ONLY)) given.delete(name);
+  return { given, fileOnly: { clientAllowedCommonNames: allowedCn, discoveryServerName }, notes };
+}
+
+function unknownKey(key: string, section: Section): LogNote {
+  const correct = FILE_KEYS.get(key);
+  const hint =
+    correct === undefined
+      ? `it changes nothing${suggestion("", key, Object.keys(section))}`
+      : `use ${correct}`;
+  return { level: "warn", msg: "unknown key in the configuration file", fields: { key, hint } };
+}
+
+/** A file with more aliases of one anchor is rejected, because nested aliases expand exponentially. */
+const ALIASES_MAX = 100;
+
+function parseYaml(content: string): ReadonlyMap<string, unknown> {
   // etcd's library reads YAML 1.1: `yes` and `on` are booleans. Big integers stay exact until they are checked.
-  const document = parseDocument(text, {
+  const document = parseDocument(content, {
     version: "1.1",
     uniqueKeys: false,
     intAsBigInt: true,
     logLevel: "error",
   });
   const [error] = document.errors;
-  if (error !== undefined) throw bad(`error converting YAML to JSON: yaml: ${firstLine(error.message)}`);
+  if (error !== undefined)
+    throw fileError(`error converting YAML to JSON: yaml: ${error.message.split("\n")[0]}`);
   const value: unknown = document.toJS({ maxAliasCount: ALIASES_MAX });
   if (value === null || value === undefined) return new Map();
   if (jsonType(value) !== "object")
-    throw bad(
+    throw fileError(
       `error unmarshaling JSON: cannot unmarshal ${jsonType(value)} into the configuration; expected KEY: VALUE`,
     );
-  return objectOf("the configuration", value);
+  return entriesOf("the configuration", value);
 }
 
-/** Of one anchor; more is an attack, not a configuration. */
-const ALIASES_MAX = 100;
-
-function objectOf(key: string, value: unknown): ReadonlyMap<string, unknown> {
+/** Lowercases the keys, because Go's JSON decoder ignores their case. The last duplicate wins. */
+function entriesOf(key: string, value: unknown): ReadonlyMap<string, unknown> {
   if (typeof value !== "object" || value === null || Array.isArray(value))
     throw mismatch(key, value, "object");
   return new Map(Object.entries(value).map(([name, inner]) => [name.toLowerCase(), inner]));
 }
 
-function set(found: Map<string, unknown>, key: string, { flag, fileType }: Entry, value: unknown): void {
-  const declared = FLAGS.get(flag);
-  // Absent is as good as null: the default stays.
-  if (declared === undefined || value === null) return;
-  switch (fileType) {
+/** Converts a YAML value to the flag's type. Returns undefined to keep the default. */
+function convert(key: string, flag: Flag<unknown>, value: unknown): unknown {
+  const { type } = flag;
+  switch (type) {
     case "bool":
-      if (typeof value !== "boolean") throw mismatch(key, value, fileType);
-      found.set(flag, value);
-      return;
+      if (typeof value !== "boolean") throw mismatch(key, value, type);
+      return value;
     case "int":
     case "int64":
     case "uint":
     case "uint32":
     case "uint64":
-      found.set(
-        flag,
-        integerOf(key, fileType, value, (digits) => declared.parse(digits)),
-      );
-      return;
+      return integerOf(key, type, value, flag.parse);
     case "time.Duration":
-      found.set(flag, Number(integerOf(key, fileType, value, BigInt)) / NANOSECONDS_IN_MS);
-      return;
+      return Number(integerOf(key, type, value, BigInt)) / NANOSECONDS_IN_MS;
     case "string":
-      if (typeof value !== "string") throw mismatch(key, value, fileType);
-      if (value !== "" || isAnyText(declared)) found.set(flag, textOf(key, declared, value));
-      return;
-    case "[]string": {
-      const texts = textsOf(key, fileType, value);
-      if (texts !== undefined) found.set(flag, texts);
-      return;
-    }
+      if (typeof value !== "string") throw mismatch(key, value, type);
+      return value !== "" || isFreeText(flag) ? textOf(key, flag, value) : undefined;
+    case "[]string":
+      if (!Array.isArray(value)) throw mismatch(key, value, type);
+      for (const item of value) if (typeof item !== "string") throw mismatch(key, item, "string");
+      return value;
+    default:
+      return unreachable(type);
   }
 }
 
 const NANOSECONDS_IN_MS = 1e6;
 
-function integerOf(
-  key: string,
-  fileType: FileType,
-  value: unknown,
-  read: (digits: string) => unknown,
-): unknown {
+function integerOf(key: string, type: ValueType, value: unknown, read: (digits: string) => unknown): unknown {
   const whole = typeof value === "bigint" || (typeof value === "number" && Number.isSafeInteger(value));
-  if (!whole) throw mismatch(key, value, fileType);
+  if (!whole) throw mismatch(key, value, type);
   try {
     return read(String(value));
   } catch (error) {
-    throw mismatch(key, value, fileType, error);
+    throw mismatch(key, value, type, error);
   }
 }
 
@@ -270,13 +216,13 @@ function textOf(key: string, flag: Flag<unknown>, value: string): unknown {
   } catch (error) {
     const why = messageOf(error);
     if (key === "initial-cluster-state")
-      throw bad(`unexpected clusterState ${JSON.stringify(value)}: ${why}`);
-    throw bad(`unexpected error setting up ${key}: ${why}`);
+      throw fileError(`unexpected clusterState ${JSON.stringify(value)}: ${why}`);
+    throw fileError(`unexpected error setting up ${key}: ${why}`);
   }
 }
 
-/** Where not any text is a value, an empty one stands for the default. */
-function isAnyText(flag: Flag<unknown>): boolean {
+/** An empty string is a value only for free text. For URLs and choices it selects the default. */
+function isFreeText(flag: Flag<unknown>): boolean {
   try {
     return flag.parse("") === "";
   } catch {
@@ -284,17 +230,8 @@ function isAnyText(flag: Flag<unknown>): boolean {
   }
 }
 
-function textsOf(key: string, fileType: FileType, value: unknown): readonly string[] | undefined {
-  if (value === null) return undefined;
-  if (!Array.isArray(value)) throw mismatch(key, value, fileType);
-  return value.map((each: unknown) => {
-    if (typeof each !== "string") throw mismatch(key, each, "string");
-    return each;
-  });
-}
-
-/** What is expected, as a person would write it. */
-const EXPECTED: Readonly<Record<FileType | "object", string>> = {
+/** Plain descriptions of Go's types, for error messages. */
+const EXPECTED: Readonly<Record<ValueType | "object", string>> = {
   bool: "true or false",
   int: "a whole number",
   int64: "a whole number",
@@ -307,12 +244,12 @@ const EXPECTED: Readonly<Record<FileType | "object", string>> = {
   object: "keys and values below it",
 };
 
-function mismatch(key: string, value: unknown, fileType: FileType | "object", cause?: unknown): RefusedError {
+function mismatch(key: string, value: unknown, type: ValueType | "object", cause?: unknown): RefusedError {
   const what =
-    jsonType(value) === "number" && fileType !== "string" ? `number ${String(value)}` : jsonType(value);
-  return bad(
-    `error unmarshaling JSON: while decoding JSON: json: cannot unmarshal ${what} into ${key} of type ${fileType}; ` +
-      `expected ${EXPECTED[fileType]}`,
+    jsonType(value) === "number" && type !== "string" ? `number ${String(value)}` : jsonType(value);
+  return fileError(
+    `error unmarshaling JSON: while decoding JSON: json: cannot unmarshal ${what} into ${key} of type ${type}; ` +
+      `expected ${EXPECTED[type]}`,
     cause,
   );
 }
@@ -323,10 +260,6 @@ function jsonType(value: unknown): string {
   return typeof value === "boolean" ? "bool" : typeof value;
 }
 
-function firstLine(text: string): string {
-  return text.split("\n", 1)[0] ?? "";
-}
-
-function bad(message: string, cause?: unknown): RefusedError {
+function fileError(message: string, cause?: unknown): RefusedError {
   return new RefusedError("config_file", message, cause === undefined ? {} : { cause });
 }

@@ -4,20 +4,11 @@
  * Source: etcd `server/etcdmain/{config,help}.go`, `server/embed/config.go`.
  */
 
-import { valuesOf } from "../../lib/flags/go-flags.ts";
+import { boolean, type FlagGroups, flagsOf, text } from "../../lib/flags/flags.ts";
 import type { ListenUrl } from "../../lib/flags/go-url.ts";
-import {
-  goBoolean,
-  goChoice,
-  goDuration,
-  goInteger,
-  goOrigins,
-  goText,
-  goTexts,
-  goUrls,
-} from "../../lib/flags/go-values.ts";
-import { DISCOVERY_V3_FLAGS, type DiscoveryV3Settings } from "./discovery-v3-flags.ts";
-import { does, idle, type NodeFlag, old, own, refused } from "./node-flag.ts";
+import { goChoice, goDuration, goInteger, goList, goOrigins, goUrls } from "../../lib/flags/go-values.ts";
+import { type GivenFlags, valuesOf } from "../../lib/flags/parse.ts";
+import { extension, type NodeFlag, noEffect, OBSOLETE, refused, withNote } from "./node-flag.ts";
 
 export const DEFAULT_NAME = "default";
 export const DEFAULT_PEER_URL = "http://localhost:2380";
@@ -27,323 +18,316 @@ export const DEFAULT_LOG_OUTPUT = "default";
 const NO_TRACING = "there is no tracing";
 const NOT_BBOLT = "what it tunes is bbolt, which is not the node's own backend";
 
-const FLAGS = {
+const GROUPS = {
   Member: {
-    name: does(goText(DEFAULT_NAME, "NAME"), "human-readable name of this member"),
-    "data-dir": does(goText("", "DIR"), "data directory; NAME.etcd unless given"),
-    "wal-dir": does(goText("", "DIR"), "directory of its own for the write-ahead log"),
-    "snapshot-count": does(goInteger("uint64", 100_000), "applied entries after which a snapshot is taken"),
-    "heartbeat-interval": does(goInteger("uint", 100), "time between heartbeats, in milliseconds"),
-    "election-timeout": does(
-      goInteger("uint", 1000),
+    name: text("human-readable name of this member", DEFAULT_NAME, "NAME"),
+    "data-dir": text("data directory; NAME.etcd unless given", "", "DIR"),
+    "wal-dir": text("directory of its own for the write-ahead log", "", "DIR"),
+    "snapshot-count": goInteger("applied entries after which a snapshot is taken", 100_000, "uint64"),
+    "heartbeat-interval": goInteger("time between heartbeats, in milliseconds", 100, "uint"),
+    "election-timeout": goInteger(
       "time without a leader until an election, in milliseconds; five heartbeats at least",
+      1000,
+      "uint",
     ),
-    "initial-election-tick-advance": does(
-      goBoolean(true),
-      "skip most of the first election timeout after a start",
-    ),
-    "listen-peer-urls": does(goUrls(DEFAULT_PEER_URL), "URLs to listen on for other members"),
-    "listen-client-urls": does(goUrls(DEFAULT_CLIENT_URL), "URLs to listen on for clients"),
-    "listen-client-http-urls": does(
-      goUrls(""),
+    "initial-election-tick-advance": boolean("skip most of the first election timeout after a start", true),
+    "listen-peer-urls": goUrls("URLs to listen on for other members", DEFAULT_PEER_URL),
+    "listen-client-urls": goUrls("URLs to listen on for clients", DEFAULT_CLIENT_URL),
+    "listen-client-http-urls": goUrls(
       "URLs to listen on for HTTP clients only; --listen-client-urls then serve gRPC alone",
     ),
-    "max-snapshots": does(goInteger("uint", 5), "snapshot files that are kept; 0: all"),
-    "max-wals": does(goInteger("uint", 5), "files of the write-ahead log that are kept; 0: all"),
-    "quota-backend-bytes": does(
-      goInteger("int64", 0),
+    "max-snapshots": goInteger("snapshot files that are kept; 0: all", 5, "uint"),
+    "max-wals": goInteger("files of the write-ahead log that are kept; 0: all", 5, "uint"),
+    "quota-backend-bytes": goInteger(
       "size of the v3 keyspace at which writes are refused; 0: 2 GiB, negative: none",
+      0,
+      "int64",
     ),
-    "backend-bbolt-freelist-type": idle(
-      goText("map"),
-      "how bbolt keeps its free pages: array or map",
+    "backend-bbolt-freelist-type": noEffect(
+      text("how bbolt keeps its free pages: array or map", "map"),
       NOT_BBOLT,
     ),
-    "backend-batch-interval": does(goDuration("0s"), "longest time until the v3 backend commits; 0: 100ms"),
-    "backend-batch-limit": does(goInteger("int", 0), "changes after which the v3 backend commits; 0: 10000"),
-    "max-txn-ops": does(goInteger("uint", 128), "operations that a v3 transaction may have"),
-    "max-request-bytes": does(goInteger("uint", 1_572_864), "largest request that goes through the log"),
-    "max-concurrent-streams": does(
-      goInteger("uint32", 4_294_967_295),
+    "backend-batch-interval": goDuration("longest time until the v3 backend commits; 0: 100ms", "0s"),
+    "backend-batch-limit": goInteger("changes after which the v3 backend commits; 0: 10000", 0, "int"),
+    "max-txn-ops": goInteger("operations that a v3 transaction may have", 128, "uint"),
+    "max-request-bytes": goInteger("largest request that goes through the log", 1_572_864, "uint"),
+    "max-concurrent-streams": goInteger(
       "requests at a time on one gRPC connection, and of all clients of the JSON gateway; 0: no limit",
+      4_294_967_295,
+      "uint32",
     ),
-    "enable-grpc-gateway": does(goBoolean(true), "serve the v3 API as JSON, too"),
-    "grpc-keepalive-min-time": does(
-      goDuration("5s"),
-      "pings from a client that come faster end its connection",
-    ),
-    "grpc-keepalive-interval": does(goDuration("2h0m0s"), "time between pings to a silent client; 0: none"),
-    "grpc-keepalive-timeout": does(
-      goDuration("20s"),
-      "a ping without an answer for this long ends the connection",
-    ),
-    "socket-reuse-port": does(
-      goBoolean(false),
-      "let other processes listen on the same ports (SO_REUSEPORT)",
-    ),
-    "socket-reuse-address": does(
-      goBoolean(false),
-      "listen on addresses in TIME_WAIT (SO_REUSEADDR)",
+    "enable-grpc-gateway": boolean("serve the v3 API as JSON, too", true),
+    "grpc-keepalive-min-time": goDuration("pings from a client that come faster end its connection", "5s"),
+    "grpc-keepalive-interval": goDuration("time between pings to a silent client; 0: none", "2h0m0s"),
+    "grpc-keepalive-timeout": goDuration("a ping without an answer for this long ends the connection", "20s"),
+    "socket-reuse-port": boolean("let other processes listen on the same ports (SO_REUSEPORT)"),
+    "socket-reuse-address": withNote(
+      boolean("listen on addresses in TIME_WAIT (SO_REUSEADDR)"),
       "always on: Node.js sets it on every listener",
     ),
-    "raft-read-timeout": does(goDuration("5s"), "a peer connection silent for this long ends; 5s at least"),
-    "raft-write-timeout": does(
-      goDuration("5s"),
+    "raft-read-timeout": goDuration("a peer connection silent for this long ends; 5s at least", "5s"),
+    "raft-write-timeout": goDuration(
       "a write to a peer that takes longer ends its connection; 5s at least",
+      "5s",
     ),
   },
   Clustering: {
-    "initial-advertise-peer-urls": does(goUrls(DEFAULT_PEER_URL), "own URLs that the other members are told"),
-    "initial-cluster": does(
-      goText(`${DEFAULT_NAME}=${DEFAULT_PEER_URL}`, "NAME=URL"),
+    "initial-advertise-peer-urls": goUrls("own URLs that the other members are told", DEFAULT_PEER_URL),
+    "initial-cluster": text(
       "the first members; each name with its peer URLs",
+      `${DEFAULT_NAME}=${DEFAULT_PEER_URL}`,
+      "NAME=URL",
     ),
-    "initial-cluster-state": does(
-      goChoice(["new", "existing"], "new"),
+    "initial-cluster-state": goChoice(
       "new, or existing to join a cluster that runs; without effect once there is data",
+      ["new", "existing"],
+      "new",
     ),
-    "initial-cluster-token": does(goText("etcd-cluster"), "tells clusters apart that have the same URLs"),
-    "advertise-client-urls": does(goUrls(DEFAULT_CLIENT_URL), "own URLs that clients are told"),
-    discovery: does(goText("", "URL"), "discovery URL for the first start, as `quorate new` prints it"),
-    "discovery-fallback": does(
-      goChoice(["proxy", "exit"], "proxy"),
+    "initial-cluster-token": text("tells clusters apart that have the same URLs", "etcd-cluster"),
+    "advertise-client-urls": goUrls("own URLs that clients are told", DEFAULT_CLIENT_URL),
+    discovery: text("discovery URL for the first start, as `quorate new` prints it", "", "URL"),
+    "discovery-fallback": goChoice(
       "what a node becomes that comes after the token's last member",
+      ["proxy", "exit"],
+      "proxy",
     ),
-    "discovery-proxy": does(goText("", "URL"), "HTTP proxy on the way to the discovery service"),
-    ...DISCOVERY_V3_FLAGS,
-    "discovery-srv": does(goText("", "DOMAIN"), "domain whose SRV records name the first members"),
-    "discovery-srv-name": does(goText("", "NAME"), "suffix of the SRV service names"),
-    "strict-reconfig-check": does(goBoolean(true), "refuse changes of membership that would lose the quorum"),
-    "pre-vote": does(goBoolean(true), "ask before an election whether it could be won"),
-    "auto-compaction-retention": does(
-      goText("0"),
-      "v3 history that is kept; 0: all, a number: hours or revisions",
+    "discovery-proxy": text("HTTP proxy on the way to the discovery service", "", "URL"),
+    "discovery-token": text(
+      "token of a v3 discovery service, as etcd 3.6 has it; with --discovery-endpoints",
+      "",
+      "TOKEN",
     ),
-    "auto-compaction-mode": does(
-      goText("periodic"),
+    "discovery-endpoints": goList(
+      "client URLs of the v3 discovery service: `quorate serve`, or any etcd cluster",
+      [],
+      { unique: true },
+    ),
+    "discovery-dial-timeout": goDuration("time to log in at the v3 discovery service", "2s"),
+    "discovery-request-timeout": goDuration("time for each request to the v3 discovery service", "5s"),
+    "discovery-keepalive-time": goDuration(
+      "the v3 discovery service is pinged after this long without a sign of it; 10s at least",
+      "2s",
+    ),
+    "discovery-keepalive-timeout": goDuration("a ping to it that takes longer ends the connection", "6s"),
+    "discovery-insecure-transport": boolean(
+      "false: TLS to endpoints without a scheme, even without --discovery-cert and --discovery-cacert",
+      true,
+    ),
+    "discovery-insecure-skip-tls-verify": boolean("accept any certificate of the v3 discovery service"),
+    "discovery-cert": text("certificate to show to the v3 discovery service", "", "FILE"),
+    "discovery-key": text("key of --discovery-cert", "", "FILE"),
+    "discovery-cacert": text(
+      "authorities that the v3 discovery service's certificate is checked by",
+      "",
+      "FILE",
+    ),
+    "discovery-user": text("user at the v3 discovery service; with --discovery-password", "", "NAME"),
+    "discovery-password": text("password of --discovery-user", "", "PASSWORD"),
+    "discovery-srv": text("domain whose SRV records name the first members", "", "DOMAIN"),
+    "discovery-srv-name": text("suffix of the SRV service names", "", "NAME"),
+    "strict-reconfig-check": boolean("refuse changes of membership that would lose the quorum", true),
+    "pre-vote": boolean("ask before an election whether it could be won", true),
+    "auto-compaction-retention": text("v3 history that is kept; 0: all, a number: hours or revisions", "0"),
+    "auto-compaction-mode": text(
       "unit of --auto-compaction-retention: periodic (time) or revision",
+      "periodic",
     ),
-    "enable-v2": does(goBoolean(false), "serve the v2 API"),
-    "v2-deprecation": does(
-      goChoice(
-        ["not-yet", "write-only", "write-only-drop-data", "gone"],
-        "not-yet",
-        (given) => `invalid value ${JSON.stringify(given)}`,
-      ),
+    "enable-v2": boolean("serve the v2 API"),
+    "v2-deprecation": goChoice(
       "from write-only on, a snapshot with v2 keys of clients is refused at the start",
+      ["not-yet", "write-only", "write-only-drop-data", "gone"],
+      "not-yet",
+      (given) => `invalid value ${JSON.stringify(given)}`,
     ),
   },
   Security: {
-    "cert-file": does(goText("", "FILE"), "certificate of the client listeners (PEM)"),
-    "key-file": does(goText("", "FILE"), "its private key"),
-    "client-cert-file": does(goText("", "FILE"), "certificate towards members' client listeners, as a proxy"),
-    "client-key-file": does(goText("", "FILE"), "its private key"),
-    "client-cert-auth": does(goBoolean(false), "accept only clients with a certificate of --trusted-ca-file"),
-    "client-crl-file": does(goText("", "FILE"), "revoked client certificates"),
-    "client-cert-allowed-hostname": does(
-      goTexts([], { unique: false }),
-      "names of which a client's certificate must have one",
-    ),
-    "trusted-ca-file": does(
-      goText("", "FILE"),
-      "authorities of client certificates; given, they are required",
-    ),
-    "auto-tls": does(goBoolean(false), "make a self-signed certificate for the client listeners"),
-    "peer-cert-file": does(goText("", "FILE"), "certificate of the peer listeners, and towards peers (PEM)"),
-    "peer-key-file": does(goText("", "FILE"), "its private key"),
-    "peer-client-cert-file": does(goText("", "FILE"), "certificate towards peers, if another one"),
-    "peer-client-key-file": does(goText("", "FILE"), "its private key"),
-    "peer-client-cert-auth": does(
-      goBoolean(false),
-      "accept only peers with a certificate of --peer-trusted-ca-file",
-    ),
-    "peer-trusted-ca-file": does(goText("", "FILE"), "authorities of peers' certificates"),
-    "peer-cert-allowed-cn": does(
-      goTexts([], { unique: false }),
-      "common names of which a peer's certificate must have one",
-    ),
-    "peer-cert-allowed-hostname": does(
-      goTexts([], { unique: false }),
-      "names of which a peer's certificate must have one",
-    ),
-    "peer-auto-tls": does(goBoolean(false), "make a self-signed certificate for the peer listeners"),
-    "peer-crl-file": does(goText("", "FILE"), "revoked peer certificates"),
-    "self-signed-cert-validity": does(goInteger("uint", 1), "years that self-signed certificates are valid"),
-    "cipher-suites": does(
-      goTexts([], { unique: false }),
+    "cert-file": text("certificate of the client listeners (PEM)", "", "FILE"),
+    "key-file": text("its private key", "", "FILE"),
+    "client-cert-file": text("certificate towards members' client listeners, as a proxy", "", "FILE"),
+    "client-key-file": text("its private key", "", "FILE"),
+    "client-cert-auth": boolean("accept only clients with a certificate of --trusted-ca-file"),
+    "client-crl-file": text("revoked client certificates", "", "FILE"),
+    "client-cert-allowed-hostname": goList("names of which a client's certificate must have one", [], {
+      dropsEmpty: true,
+    }),
+    "trusted-ca-file": text("authorities of client certificates; given, they are required", "", "FILE"),
+    "auto-tls": boolean("make a self-signed certificate for the client listeners"),
+    "peer-cert-file": text("certificate of the peer listeners, and towards peers (PEM)", "", "FILE"),
+    "peer-key-file": text("its private key", "", "FILE"),
+    "peer-client-cert-file": text("certificate towards peers, if another one", "", "FILE"),
+    "peer-client-key-file": text("its private key", "", "FILE"),
+    "peer-client-cert-auth": boolean("accept only peers with a certificate of --peer-trusted-ca-file"),
+    "peer-trusted-ca-file": text("authorities of peers' certificates", "", "FILE"),
+    "peer-cert-allowed-cn": goList("common names of which a peer's certificate must have one", [], {
+      dropsEmpty: true,
+    }),
+    "peer-cert-allowed-hostname": goList("names of which a peer's certificate must have one", [], {
+      dropsEmpty: true,
+    }),
+    "peer-auto-tls": boolean("make a self-signed certificate for the peer listeners"),
+    "peer-crl-file": text("revoked peer certificates", "", "FILE"),
+    "self-signed-cert-validity": goInteger("years that self-signed certificates are valid", 1, "uint"),
+    "cipher-suites": goList(
       "TLS 1.2 cipher suites that are accepted, by Go's names; the runtime's choice unless given",
+      [],
+      { dropsEmpty: true },
     ),
-    "tls-min-version": does(goText("TLS1.2"), "lowest TLS version: TLS1.2 or TLS1.3"),
-    "tls-max-version": does(goText(""), "highest TLS version: TLS1.2 or TLS1.3"),
-    cors: does(goOrigins(), "origins of web pages that may ask; *: all"),
-    "host-whitelist": does(
-      goTexts(["*"], { unique: true }),
+    "tls-min-version": text("lowest TLS version: TLS1.2 or TLS1.3", "TLS1.2"),
+    "tls-max-version": text("highest TLS version: TLS1.2 or TLS1.3"),
+    cors: goOrigins("origins of web pages that may ask; *: all"),
+    "host-whitelist": goList(
       "host names that HTTP requests may have where there is no TLS; * or empty: all",
+      ["*"],
+      { unique: true, dropsEmpty: true },
     ),
   },
   Auth: {
-    "auth-token": does(goText("simple"), "v3 token: simple, or jwt with its options"),
-    "bcrypt-cost": does(
-      goInteger("uint", 10),
-      "cost of hashing v3 passwords, 4 to 31",
+    "auth-token": text("v3 token: simple, or jwt with its options", "simple"),
+    "bcrypt-cost": withNote(
+      goInteger("cost of hashing v3 passwords, 4 to 31", 10, "uint"),
       "passwords of the v2 API always cost 10, as in etcd",
     ),
-    "auth-token-ttl": does(goInteger("uint", 300), "seconds that a simple v3 token lives"),
+    "auth-token-ttl": goInteger("seconds that a simple v3 token lives", 300, "uint"),
   },
   "Profiling and monitoring": {
-    "enable-pprof": idle(
-      goBoolean(false),
-      "serve /debug/pprof/",
+    "enable-pprof": noEffect(
+      boolean("serve /debug/pprof/"),
       "it is Go's; use Node.js' --cpu-prof or --inspect in NODE_OPTIONS",
     ),
-    metrics: does(goText("basic"), "basic, or extensive with histograms of every gRPC call"),
-    "listen-metrics-urls": does(goUrls(""), "more URLs that serve /metrics and /health"),
+    metrics: text("basic, or extensive with histograms of every gRPC call", "basic"),
+    "listen-metrics-urls": goUrls("more URLs that serve /metrics and /health"),
   },
   Logging: {
-    logger: does(goText("zap"), "zap is the only one"),
-    "log-outputs": does(
-      goTexts([DEFAULT_LOG_OUTPUT], { unique: true }),
-      "where the log goes: stderr, stdout, systemd/journal, or files",
+    logger: text("zap is the only one", "zap"),
+    "log-outputs": withNote(
+      goList("where the log goes: stderr, stdout, systemd/journal, or files", [DEFAULT_LOG_OUTPUT], {
+        unique: true,
+        dropsEmpty: true,
+      }),
       "default and systemd/journal are standard error, which systemd reads",
     ),
-    "log-level": does(goText("info"), "least level that is logged: debug, info, warn, error, panic or fatal"),
-    "enable-log-rotation": does(goBoolean(false), "rotate the one file in --log-outputs"),
-    "log-rotation-config-json": does(
-      goText('{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}', "JSON"),
+    "log-level": text("least level that is logged: debug, info, warn, error, panic or fatal", "info"),
+    "enable-log-rotation": boolean("rotate the one file in --log-outputs"),
+    "log-rotation-config-json": text(
       "MB after which the file is rotated, days and number of old files that are kept (0: all), names in local time, gzip",
+      '{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}',
+      "JSON",
     ),
   },
   "Distributed tracing": {
-    "experimental-enable-distributed-tracing": idle(goBoolean(false), "trace with OpenTelemetry", NO_TRACING),
-    "experimental-distributed-tracing-address": idle(goText("localhost:4317"), "the collector", NO_TRACING),
-    "experimental-distributed-tracing-service-name": idle(goText("etcd"), "name of the service", NO_TRACING),
-    "experimental-distributed-tracing-instance-id": idle(goText(""), "name of the instance", NO_TRACING),
-    "experimental-distributed-tracing-sampling-rate": idle(
-      goInteger("int", 0),
-      "samples of a million spans",
+    "experimental-enable-distributed-tracing": noEffect(boolean("trace with OpenTelemetry"), NO_TRACING),
+    "experimental-distributed-tracing-address": noEffect(text("the collector", "localhost:4317"), NO_TRACING),
+    "experimental-distributed-tracing-service-name": noEffect(
+      text("name of the service", "etcd"),
+      NO_TRACING,
+    ),
+    "experimental-distributed-tracing-instance-id": noEffect(text("name of the instance"), NO_TRACING),
+    "experimental-distributed-tracing-sampling-rate": noEffect(
+      goInteger("samples of a million spans", 0, "int"),
       NO_TRACING,
     ),
   },
   Proxy: {
-    proxy: does(goChoice(["off", "readonly", "on"], "off"), "serve as a proxy to the cluster's members"),
-    "proxy-failure-wait": does(goInteger("uint", 5000), "milliseconds that a failed endpoint is left alone"),
-    "proxy-refresh-interval": does(goInteger("uint", 30_000), "milliseconds between looks at the membership"),
-    "proxy-dial-timeout": does(goInteger("uint", 1000), "milliseconds to connect to a member"),
-    "proxy-write-timeout": does(goInteger("uint", 5000), "milliseconds to write to a member"),
-    "proxy-read-timeout": does(
-      goInteger("uint", 0),
-      "milliseconds to wait for a member's bytes; 0: for ever",
-    ),
+    proxy: goChoice("serve as a proxy to the cluster's members", ["off", "readonly", "on"], "off"),
+    "proxy-failure-wait": goInteger("milliseconds that a failed endpoint is left alone", 5000, "uint"),
+    "proxy-refresh-interval": goInteger("milliseconds between looks at the membership", 30_000, "uint"),
+    "proxy-dial-timeout": goInteger("milliseconds to connect to a member", 1000, "uint"),
+    "proxy-write-timeout": goInteger("milliseconds to write to a member", 5000, "uint"),
+    "proxy-read-timeout": goInteger("milliseconds to wait for a member's bytes; 0: for ever", 0, "uint"),
   },
   Experimental: {
-    "experimental-initial-corrupt-check": does(
-      goBoolean(false),
-      "compare v3 data with the other members' before serving",
-    ),
-    "experimental-corrupt-check-time": does(goDuration("0s"), "time between comparisons of v3 data; 0: none"),
-    "experimental-compact-hash-check-enabled": does(
-      goBoolean(false),
+    "experimental-initial-corrupt-check": boolean("compare v3 data with the other members' before serving"),
+    "experimental-corrupt-check-time": goDuration("time between comparisons of v3 data; 0: none", "0s"),
+    "experimental-compact-hash-check-enabled": boolean(
       "compare v3 data with the other members' at compactions",
     ),
-    "experimental-compact-hash-check-time": does(goDuration("1m0s"), "time between those comparisons"),
+    "experimental-compact-hash-check-time": goDuration("time between those comparisons", "1m0s"),
     "experimental-enable-v2v3": refused(
-      goText("", "PREFIX"),
-      "serve the v2 API from v3 keys below a prefix",
+      text("serve the v2 API from v3 keys below a prefix", "", "PREFIX"),
       "it is not emulated; --enable-v2 serves the v2 API from its own tree, as etcd does by default",
     ),
-    "experimental-enable-lease-checkpoint": does(
-      goBoolean(false),
-      "tell the others how long leases still live",
-    ),
-    "experimental-enable-lease-checkpoint-persist": does(
-      goBoolean(false),
+    "experimental-enable-lease-checkpoint": boolean("tell the others how long leases still live"),
+    "experimental-enable-lease-checkpoint-persist": boolean(
       "keep that; needs --experimental-enable-lease-checkpoint",
     ),
-    "experimental-compaction-batch-limit": does(goInteger("int", 1000), "v3 revisions deleted in one batch"),
-    "experimental-compaction-sleep-interval": does(goDuration("10ms"), "pause between those batches"),
-    "experimental-peer-skip-client-san-verification": does(
-      goBoolean(false),
+    "experimental-compaction-batch-limit": goInteger("v3 revisions deleted in one batch", 1000, "int"),
+    "experimental-compaction-sleep-interval": goDuration("pause between those batches", "10ms"),
+    "experimental-peer-skip-client-san-verification": boolean(
       "do not compare names in peers' certificates with their addresses",
     ),
-    "experimental-watch-progress-notify-interval": does(
-      goDuration("10m0s"),
+    "experimental-watch-progress-notify-interval": goDuration(
       "time between notes of progress to silent watchers",
+      "10m0s",
     ),
-    "experimental-downgrade-check-time": does(
-      goDuration("5s"),
-      "time between looks at the state of a downgrade",
-    ),
-    "experimental-memory-mlock": idle(
-      goBoolean(false),
-      "keep the process in memory",
+    "experimental-downgrade-check-time": goDuration("time between looks at the state of a downgrade", "5s"),
+    "experimental-memory-mlock": noEffect(
+      boolean("keep the process in memory"),
       "Node.js cannot lock its memory; turn swap off instead",
     ),
-    "experimental-warning-apply-duration": does(goDuration("100ms"), "a request that takes longer is logged"),
-    "experimental-txn-mode-write-with-shared-buffer": idle(
-      goBoolean(true),
-      "share the read buffer in transactions that write",
+    "experimental-warning-apply-duration": goDuration("a request that takes longer is logged", "100ms"),
+    "experimental-txn-mode-write-with-shared-buffer": noEffect(
+      boolean("share the read buffer in transactions that write", true),
       NOT_BBOLT,
     ),
-    "experimental-bootstrap-defrag-threshold-megabytes": does(
-      goInteger("uint", 0),
+    "experimental-bootstrap-defrag-threshold-megabytes": goInteger(
       "defragment the v3 backend at the start if that frees as much; 0: never",
+      0,
+      "uint",
     ),
-    "experimental-stop-grpc-service-on-defrag": does(
-      goBoolean(false),
+    "experimental-stop-grpc-service-on-defrag": boolean(
       "refuse gRPC calls while the v3 backend is defragmented",
     ),
-    "experimental-snapshot-catchup-entries": does(
-      goInteger("uint64", 5000),
+    "experimental-snapshot-catchup-entries": goInteger(
       "entries that stay in the log behind a snapshot, for slow followers",
+      5000,
+      "uint64",
     ),
   },
   Unsafe: {
-    "force-new-cluster": does(goBoolean(false), "start the data directory as a cluster of this one member"),
-    "unsafe-no-fsync": does(goBoolean(false), "do not wait for the disk: a crash of the machine loses data"),
+    "force-new-cluster": boolean("start the data directory as a cluster of this one member"),
+    "unsafe-no-fsync": boolean("do not wait for the disk: a crash of the machine loses data"),
   },
   Other: {
-    "config-file": does(
-      goText("", "FILE"),
-      "YAML or JSON file with the settings; then all other flags are ignored",
-    ),
-    version: does(goBoolean(false), "say which version this is, and exit"),
+    "config-file": text("YAML or JSON file with the settings; then all other flags are ignored", "", "FILE"),
+    version: boolean("say which version this is, and exit"),
   },
   "Only in etcd 3.4": {
-    debug: does(goBoolean(false), "log from level debug on", "deprecated: --log-level=debug"),
-    "log-package-levels": idle(goText(""), "levels by package", "the log has one level: --log-level"),
-    "log-output": does(goText(DEFAULT_LOG_OUTPUT), "where the log goes", "deprecated: --log-outputs"),
-    "experimental-backend-bbolt-freelist-type": idle(
-      goText("array"),
-      "how bbolt keeps its free pages: array or map",
+    debug: withNote(boolean("log from level debug on"), "deprecated: --log-level=debug"),
+    "log-package-levels": noEffect(text("levels by package"), "the log has one level: --log-level"),
+    "log-output": withNote(text("where the log goes", DEFAULT_LOG_OUTPUT), "deprecated: --log-outputs"),
+    "experimental-backend-bbolt-freelist-type": noEffect(
+      text("how bbolt keeps its free pages: array or map", "array"),
       NOT_BBOLT,
     ),
   },
   "Ignored by etcd, too": {
-    "cluster-active-size": old(),
-    "cluster-remove-delay": old(),
-    "cluster-sync-interval": old(),
-    config: old(),
-    force: old(),
-    "max-result-buffer": old(),
-    "max-retry-attempts": old(),
-    "peer-heartbeat-interval": old(),
-    "peer-election-timeout": old(),
-    "retry-interval": old(),
-    snapshot: old(),
-    v: old(),
-    vv: old(),
-    "test.coverprofile": old(),
-    "test.outputdir": old(),
+    "cluster-active-size": OBSOLETE,
+    "cluster-remove-delay": OBSOLETE,
+    "cluster-sync-interval": OBSOLETE,
+    config: OBSOLETE,
+    force: OBSOLETE,
+    "max-result-buffer": OBSOLETE,
+    "max-retry-attempts": OBSOLETE,
+    "peer-heartbeat-interval": OBSOLETE,
+    "peer-election-timeout": OBSOLETE,
+    "retry-interval": OBSOLETE,
+    snapshot: OBSOLETE,
+    v: OBSOLETE,
+    vv: OBSOLETE,
+    "test.coverprofile": OBSOLETE,
+    "test.outputdir": OBSOLETE,
   },
   "Only in quorate": {
-    "ui-write": own(goBoolean(false), "let people change keys on the pages below /ui/, not just read them"),
+    "ui-write": extension(boolean("let people change keys on the pages below /ui/, not just read them")),
   },
 } as const;
 
-export const NODE_FLAGS: Readonly<Record<string, Readonly<Record<string, NodeFlag<unknown>>>>> = FLAGS;
+export const NODE_FLAG_GROUPS: FlagGroups = GROUPS;
+const FLAGS = flagsOf(GROUPS);
+export const NODE_FLAGS: Readonly<Record<string, NodeFlag<unknown>>> = FLAGS;
 
 /** The values that something is made of; the others are only checked. Durations are milliseconds unless said otherwise. */
-export interface NodeSettings extends DiscoveryV3Settings {
+export interface NodeSettings {
   readonly name: string;
   readonly dataDir: string;
   readonly walDir: string;
@@ -378,6 +362,19 @@ export interface NodeSettings extends DiscoveryV3Settings {
   readonly discovery: string;
   readonly discoveryFallback: "proxy" | "exit";
   readonly discoveryProxy: string;
+  readonly discoveryToken: string;
+  readonly discoveryEndpoints: readonly string[];
+  readonly discoveryDialTimeout: number;
+  readonly discoveryRequestTimeout: number;
+  readonly discoveryKeepaliveTime: number;
+  readonly discoveryKeepaliveTimeout: number;
+  readonly discoveryInsecureTransport: boolean;
+  readonly discoveryInsecureSkipTlsVerify: boolean;
+  readonly discoveryCert: string;
+  readonly discoveryKey: string;
+  readonly discoveryCacert: string;
+  readonly discoveryUser: string;
+  readonly discoveryPassword: string;
   readonly discoverySrv: string;
   readonly discoverySrvName: string;
   readonly strictReconfigCheck: boolean;
@@ -457,6 +454,6 @@ export interface NodeSettings extends DiscoveryV3Settings {
 }
 
 /** @param found Flags that were given, by name; the others have their defaults. */
-export function nodeSettings(found: ReadonlyMap<string, unknown>): NodeSettings {
-  return valuesOf(FLAGS, found);
+export function nodeSettings(given: GivenFlags): NodeSettings {
+  return valuesOf(FLAGS, given);
 }

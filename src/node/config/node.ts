@@ -5,19 +5,13 @@
 import { readFileSync } from "node:fs";
 import { codeOf, RefusedError } from "../../lib/errors.ts";
 import { describeFlags } from "../../lib/flags/flags.ts";
-import {
-  ETCD_PREFIX,
-  type Found,
-  flagsOf,
-  type Note,
-  parseCommandLine,
-  withVariables,
-} from "../../lib/flags/go-flags.ts";
 import type { ListenUrl } from "../../lib/flags/go-url.ts";
+import type { GivenFlags } from "../../lib/flags/parse.ts";
 import { joinHostPort } from "../../lib/host-port.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { findDefaultHost } from "./default-host.ts";
 import { discoveryV3Config } from "./discovery-v3.ts";
+import { ETCD_PREFIX, type LogNote, readEtcdFlags, withEtcdVariables } from "./etcd-dialect.ts";
 import { parseLogRotation } from "./log-rotation.ts";
 import { checkNodeSettings } from "./node-checks.ts";
 import type { NodeConfig, TlsFlags } from "./node-config.ts";
@@ -27,6 +21,7 @@ import {
   DEFAULT_LOG_OUTPUT,
   DEFAULT_NAME,
   DEFAULT_PEER_URL,
+  NODE_FLAG_GROUPS,
   NODE_FLAGS,
   type NodeSettings,
   nodeSettings,
@@ -43,7 +38,7 @@ const RAFT_TIMEOUT_LEAST_MS = 5000;
 
 /** The flags by group, for `--help`. */
 export function describeNodeFlags(): string {
-  return describeFlags(NODE_FLAGS, ETCD_PREFIX);
+  return describeFlags(NODE_FLAG_GROUPS, ETCD_PREFIX, true);
 }
 
 /**
@@ -58,29 +53,29 @@ export function readNodeConfig(
   defaultHost: () => string | undefined = findDefaultHost,
   readFile: (path: string) => string = readConfigFile,
 ): NodeCommand {
-  const commandLine = parseCommandLine(NODE_FLAGS, argv);
+  const commandLine = readEtcdFlags(NODE_FLAGS, argv);
   if (commandLine === "help") return { type: "help" };
   const asked = nodeSettings(commandLine);
   if (asked.version) return { type: "version" };
   const file = asked.configFile === "" ? (environment["ETCD_CONFIG_FILE"] ?? "") : asked.configFile;
-  const tell = ({ level, msg, fields }: Note): void => early[level](msg, fields);
+  const tell = ({ level, msg, fields }: LogNote): void => early[level](msg, fields);
 
   if (file !== "") {
-    const { found, fileOnly, notes } = readNodeFile(readFile(file));
+    const { given, fileOnly, notes } = readNodeFile(readFile(file));
     early.info(
       "loaded server configuration, other configuration command line flags and environment variables will be ignored " +
         "if provided",
       { path: file },
     );
     for (const note of notes) tell(note);
-    const settings = checked(clearedForDiscovery(nodeSettings(found), false), found, early);
+    const settings = checked(clearedForDiscovery(nodeSettings(given), false), given, early);
     return { type: "run", config: complete(settings, fileOnly, early, defaultHost) };
   }
-  const { found, notes } = withVariables(NODE_FLAGS, commandLine, environment);
+  const { given, notes } = withEtcdVariables(NODE_FLAGS, commandLine, environment);
   for (const note of notes) tell(note);
-  const cleared = clearedForDiscovery(nodeSettings(found), found.has("initial-cluster"));
-  const settings = checked(withLongTimeouts(cleared, early), found, early);
-  checkAdvertised(settings, found);
+  const cleared = clearedForDiscovery(nodeSettings(given), given.has("initial-cluster"));
+  const settings = checked(withLongTimeouts(cleared, early), given, early);
+  checkAdvertised(settings, given);
   return { type: "run", config: complete(settings, NO_FILE, early, defaultHost) };
 }
 
@@ -99,9 +94,9 @@ export function readConfigFile(file: string): string {
   }
 }
 
-function checked(settings: NodeSettings, found: Found, early: Logger): NodeSettings {
+function checked(settings: NodeSettings, given: GivenFlags, early: Logger): NodeSettings {
   checkNodeSettings(settings);
-  tellStandings(found, early);
+  reportUnsupported(given, early);
   return settings;
 }
 
@@ -117,10 +112,10 @@ function clearedForDiscovery(settings: NodeSettings, initialClusterGiven: boolea
   return discovers && !initialClusterGiven && isDefault ? { ...settings, initialCluster: "" } : settings;
 }
 
-function checkAdvertised(settings: NodeSettings, found: Found): void {
+function checkAdvertised(settings: NodeSettings, given: GivenFlags): void {
   const mayBeProxy =
     settings.proxy !== "off" || (settings.discovery !== "" && settings.discoveryFallback === "proxy");
-  if (found.has("listen-client-urls") && !found.has("advertise-client-urls") && !mayBeProxy) {
+  if (given.has("listen-client-urls") && !given.has("advertise-client-urls") && !mayBeProxy) {
     throw new RefusedError(
       "advertise_client_urls",
       "--advertise-client-urls is required when --listen-client-urls is set explicitly",
@@ -141,26 +136,26 @@ function withLongTimeouts(settings: NodeSettings, early: Logger): NodeSettings {
 }
 
 /** Nothing that was asked for is left out in silence. */
-function tellStandings(found: Found, early: Logger): void {
-  for (const [name, flag] of flagsOf(NODE_FLAGS)) {
-    const value = found.get(name);
+function reportUnsupported(given: GivenFlags, early: Logger): void {
+  for (const [name, flag] of Object.entries(NODE_FLAGS)) {
+    const value = given.get(name);
     if (
       value === undefined ||
-      (flag.standing !== "old" && JSON.stringify(value) === JSON.stringify(flag.fallback))
+      (flag.support !== "obsolete" && JSON.stringify(value) === JSON.stringify(flag.fallback))
     )
       continue;
-    switch (flag.standing) {
-      case "own":
+    switch (flag.support) {
+      case "extension":
         break;
-      case "does":
-        if (flag.note.startsWith("deprecated")) early.warn(`--${name} is ${flag.note}`);
+      case undefined:
+        if (flag.note?.startsWith("deprecated")) early.warn(`--${name} is ${flag.note}`);
         break;
-      case "idle":
+      case "noEffect":
         early.warn(`--${name} has no effect: ${flag.note}`);
         break;
       case "refused":
         throw new RefusedError("not_supported", `--${name} is not supported: ${flag.note}`);
-      case "old":
+      case "obsolete":
         early.warn("flag is no longer supported - ignoring", { "flag-name": name });
         break;
     }

@@ -1,8 +1,8 @@
 /** The types of a command, a tree of commands, and the command table of one API version. */
-import type { CtlFlags, CtlValues } from "./flags.ts";
+import type { FlagTable, FlagValues } from "../../lib/flags/flags.ts";
 
 /** @template S The session, which gives a command its connection and printers. */
-export interface Command<S, F extends CtlFlags = CtlFlags> {
+export interface Command<S, F extends FlagTable = FlagTable> {
   /** The usage line, including the command's name: `get [options] <key> [range_end]`. */
   readonly usage: string;
   /** The description that help prints after the summary. */
@@ -13,14 +13,14 @@ export interface Command<S, F extends CtlFlags = CtlFlags> {
   readonly run: (
     session: S,
     args: readonly string[],
-    flags: CtlValues<F>,
+    flags: FlagValues<F>,
     /** The arguments after `--`, or undefined if there is no `--`. */
     behind: readonly string[] | undefined,
   ) => Promise<void>;
 }
 
 /** Defines a command and infers the types of its flags. */
-export function command<S, const F extends CtlFlags>(made: Command<S, F>): Command<S> {
+export function command<S, const F extends FlagTable>(made: Command<S, F>): Command<S> {
   return made as unknown as Command<S>;
 }
 
@@ -53,7 +53,7 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 /** All commands for one API. */
 export interface CommandSet<S> {
   /** The global flags. Each has an environment variable: `--write-out` is `ETCDCTL_WRITE_OUT`. */
-  readonly flags: CtlFlags;
+  readonly flags: FlagTable;
   /** Known environment variables that belong to no flag. */
   readonly variables: readonly string[];
   readonly commands: Commands<S>;

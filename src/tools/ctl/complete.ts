@@ -1,12 +1,13 @@
 /** Finds the candidates for shell completion. */
+
+import type { FlagTable } from "../../lib/flags/flags.ts";
 import type { CommandGroup } from "./command.ts";
 import { findCommand } from "./find-command.ts";
-import type { CtlFlags } from "./flags.ts";
 
 /** @param line The words after `quorate ctl`. The last one is incomplete. */
 export async function candidates<S>(
   root: CommandGroup<S>,
-  flags: CtlFlags,
+  flags: FlagTable,
   line: readonly string[],
 ): Promise<readonly (readonly [word: string, description: string])[]> {
   const typed = line.at(-1) ?? "";

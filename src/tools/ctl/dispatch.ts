@@ -1,17 +1,18 @@
 /** Runs a command: finds it, reads flags and environment variables, prints help, and reports failures. */
 
-import { EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
-import { suggestion } from "../../lib/flags/flags.ts";
+import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
+import { valuesOf, withVariables } from "../../lib/flags/parse.ts";
 import { unknownVariables, unknownVariableWarning } from "../../lib/flags/unknown-variables.ts";
 import { quoted } from "../../lib/go-quote.ts";
+import { suggestion } from "../../lib/suggestion.ts";
 import type { CommandGroup, CommandSet, Environment, Explained } from "./command.ts";
+import { ETCDCTL_DIALECT, FlagError, readFlags } from "./etcdctl-dialect.ts";
 import { CallFailure, ExitCode, Failure, type Meaning } from "./exit.ts";
 import { findCommand } from "./find-command.ts";
-import { type CtlFlags, FlagError, readFlags, valuesOf } from "./flags.ts";
 import { endWithOutput, write } from "./output.ts";
 import { systemErrorText } from "./system-error.ts";
 
-const PREFIX = "ETCDCTL_";
+const PREFIX = ETCDCTL_DIALECT.variablePrefix;
 const NAME = "quorate ctl";
 const VERSION_FLAGS: readonly string[] = ["--version", "-version", "-v"];
 /** The hidden command that the completion scripts call. */
@@ -57,11 +58,11 @@ export async function dispatch<S>(
       write(commandHelp(name, entry.summary, command, set.flags));
       return 0;
     }
-    const given = withVariables(set.flags, read.given, environment);
+    const given = withVariables(set.flags, read.given, environment, ETCDCTL_DIALECT);
     warnOfUnknown(set, environment);
     const session = set.open(given, environment);
     return await runIn(set, session, () =>
-      command.run(session, read.args, valuesOf(command.flags, given), read.behind),
+      command.run(session, read.args, valuesOf(command.flags, given), read.afterDashes),
     );
   } catch (error) {
     if (!(error instanceof FlagError)) throw error;
@@ -91,33 +92,6 @@ async function runIn<S>(set: CommandSet<S>, session: S, run: () => Promise<void>
 function explainSystemError(error: unknown): Explained | undefined {
   if (error instanceof EnvironmentError || error instanceof RefusedError) return { message: error.message };
   return error instanceof Error && "syscall" in error ? { message: systemErrorText(error) } : undefined;
-}
-
-/** A flag that is given counts more than its variable, and an empty variable not at all. @throws FlagError */
-function withVariables(
-  flags: CtlFlags,
-  given: ReadonlyMap<string, unknown>,
-  environment: Environment,
-): ReadonlyMap<string, unknown> {
-  const all = new Map(given);
-  for (const [name, flag] of Object.entries(flags)) {
-    const variable = PREFIX + name.toUpperCase().replaceAll("-", "_");
-    const text = environment[variable] ?? "";
-    if (text === "" || given.has(name)) continue;
-    try {
-      all.set(name, flag.parse(text));
-    } catch (error) {
-      const why = messageOf(error);
-      throw new FlagError(
-        `invalid value ${quoted(text)} for ${variable}: ${why}`,
-        "unset it, or correct it",
-        {
-          cause: error,
-        },
-      );
-    }
-  }
-  return all;
 }
 
 /** A misspelled flag is rejected, but a misspelled variable would otherwise be ignored silently. */

@@ -1,6 +1,7 @@
 /** Finds the command in a command line. Its words may be abbreviated and mixed with flags. Pure. */
+
+import { type FlagTable, isSwitch } from "../../lib/flags/flags.ts";
 import type { CommandEntry, CommandGroup, Commands } from "./command.ts";
-import type { CtlFlags } from "./flags.ts";
 
 export interface CommandMatch<S> {
   readonly words: readonly string[];
@@ -15,7 +16,7 @@ export interface CommandMatch<S> {
 /** @param flags The global flags, needed to know which of them take a value. */
 export function findCommand<S>(
   root: CommandGroup<S>,
-  flags: CtlFlags,
+  flags: FlagTable,
   argv: readonly string[],
 ): CommandMatch<S> {
   let entry: CommandEntry<S> | CommandGroup<S> = root;
@@ -44,7 +45,7 @@ function nameOf<S>(commands: Commands<S>, typed: string): string | undefined {
 }
 
 /** @returns the index of the first positional argument, or -1. */
-function firstArgument<S>(argv: readonly string[], flags: CtlFlags, commands: Commands<S>): number {
+function firstArgument<S>(argv: readonly string[], flags: FlagTable, commands: Commands<S>): number {
   for (let at = 0; at < argv.length; at += 1) {
     const argument = argv[at] ?? "";
     if (argument === "--") return -1;
@@ -57,7 +58,7 @@ function firstArgument<S>(argv: readonly string[], flags: CtlFlags, commands: Co
     const next = argv[at + 1] ?? "";
     // The command's own flags are not known yet. The word after such a flag is its value unless it names a command.
     const isValue =
-      flag === undefined ? !next.startsWith("-") && !Object.hasOwn(commands, next) : flag.placeholder !== "";
+      flag === undefined ? !next.startsWith("-") && !Object.hasOwn(commands, next) : !isSwitch(flag);
     if (isValue) at += 1;
   }
   return -1;

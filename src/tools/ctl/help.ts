@@ -1,10 +1,12 @@
 /** Help in etcdctl's layout: name, usage, options with their defaults, and global options. Pure. */
+
+import type { FlagTable } from "../../lib/flags/flags.ts";
+import { quoted } from "../../lib/go-quote.ts";
 import type { Command, CommandGroup, Commands } from "./command.ts";
-import type { CtlFlags } from "./flags.ts";
 
 const GAP = 3;
 
-export function groupHelp<S>(name: string, group: CommandGroup<S>, flags: CtlFlags): string {
+export function groupHelp<S>(name: string, group: CommandGroup<S>, flags: FlagTable): string {
   return sections([
     ["NAME", [`${name} - ${group.summary}`]],
     ["USAGE", [`${name} <command> [flags]`]],
@@ -13,7 +15,7 @@ export function groupHelp<S>(name: string, group: CommandGroup<S>, flags: CtlFla
   ]);
 }
 
-export function commandHelp<S>(name: string, summary: string, command: Command<S>, flags: CtlFlags): string {
+export function commandHelp<S>(name: string, summary: string, command: Command<S>, flags: FlagTable): string {
   const group = name.split(" ").slice(0, -1).join(" ");
   return sections([
     ["NAME", [`${name} - ${summary}`]],
@@ -32,10 +34,11 @@ function listed<S>(commands: Commands<S>, before: string): [string, string][] {
   );
 }
 
-function flagRows(flags: CtlFlags): [string, string][] {
-  return Object.entries(flags).map(([name, { short, shown, placeholder, help }]) => {
+function flagRows(flags: FlagTable): [string, string][] {
+  return Object.entries(flags).map(([name, { type, short, shown, placeholder, help }]) => {
     const letter = short === undefined ? "    " : `-${short}, `;
-    return [`${letter}--${name}${placeholder === "" ? `[=${shown}]` : `=${shown}`}`, help];
+    const value = placeholder === "TEXT" ? quoted(shown) : type === "[]string" ? `[${shown}]` : shown;
+    return [`${letter}--${name}${type === "bool" ? `[=${value}]` : `=${value}`}`, help];
   });
 }
 

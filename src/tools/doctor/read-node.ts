@@ -2,10 +2,10 @@
 
 import { RefusedError, UsageError } from "../../lib/errors.ts";
 import { variableName } from "../../lib/flags/flags.ts";
-import { ETCD_PREFIX, flagsOf } from "../../lib/flags/go-flags.ts";
 import { OF_A_SERVICE } from "../../lib/flags/unknown-variables.ts";
 import type { LogFields } from "../../lib/logger.ts";
 import { findDefaultHost } from "../../node/config/default-host.ts";
+import { ETCD_PREFIX } from "../../node/config/etcd-dialect.ts";
 import { readConfigFile, readNodeConfig } from "../../node/config/node.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
 import { NODE_FLAGS } from "../../node/config/node-flags.ts";
@@ -21,7 +21,7 @@ export interface Node {
   readonly findings: readonly Finding[];
 }
 
-const FLAGS = flagsOf(NODE_FLAGS);
+const FLAGS = new Map(Object.entries(NODE_FLAGS));
 /** etcd 3.6 added these flags, and dropped the prefix `experimental-` from others. */
 const ADDED_FLAGS = /^(?:feature-gates|log-format|max-learners|warning-unary-request-duration)$/;
 /** Install scripts, wrappers and images read these variables, so they are not misspelt settings. */

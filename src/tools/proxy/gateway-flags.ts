@@ -1,15 +1,8 @@
 /** Flags of `quorate gateway start`, which are etcd's. Source: etcd `server/etcdmain/gateway.go@v3.5.16`. */
 import { UsageError } from "../../lib/errors.ts";
-import {
-  boolean,
-  type Flag,
-  type FlagGroups,
-  list,
-  parseFlags,
-  refuseArguments,
-  text,
-} from "../../lib/flags/flags.ts";
+import { boolean, type FlagGroups, list, text } from "../../lib/flags/flags.ts";
 import { goDuration } from "../../lib/flags/go-values.ts";
+import { parseFlags, refuseArguments } from "../../lib/flags/parse.ts";
 import { decodeZone } from "../../lib/ipv6-zone.ts";
 
 /** Where a listener is bound; a name is looked up. */
@@ -47,7 +40,7 @@ const FLAGS = {
     endpoints: list("etcd cluster endpoints; the scheme of a URL is ignored", {
       fallback: ["127.0.0.1:2379"],
     }),
-    "retry-delay": duration("delay before retrying failed endpoints", "1m0s"),
+    "retry-delay": goDuration("delay before retrying failed endpoints", "1m0s"),
   },
   DNS: {
     "discovery-srv": text(
@@ -66,11 +59,6 @@ const FLAGS = {
 };
 
 export const GATEWAY_FLAGS: FlagGroups = FLAGS;
-
-/** As Go's duration, with its help. */
-export function duration(help: string, fallback: string): Flag<number> {
-  return { ...goDuration(fallback), help };
-}
 
 /** @throws UsageError */
 export function readGatewayOptions(

@@ -8,10 +8,10 @@ import {
   formatDuration,
   integer,
   list,
-  parseFlags,
   text,
   variableName,
 } from "../../../src/lib/flags/flags.ts";
+import { parseFlags } from "../../../src/lib/flags/parse.ts";
 
 const GROUPS = {
   Registry: {

@@ -1,12 +1,11 @@
 import { describe, expect, test } from "vitest";
+import { boolean, text } from "../../../src/lib/flags/flags.ts";
 import {
-  goBoolean,
   goChoice,
   goDuration,
   goInteger,
+  goList,
   goOrigins,
-  goText,
-  goTexts,
   goUrls,
 } from "../../../src/lib/flags/go-values.ts";
 import { formatGoDuration, parseGoDuration } from "../../../src/lib/go-duration.ts";
@@ -23,13 +22,13 @@ describe("whole numbers are Go's, with its prefixes", () => {
     ["0x_ff", 255],
     ["18446744073709551615", Number.MAX_SAFE_INTEGER],
   ])("%s is %d", (text, value) => {
-    expect(goInteger("uint64", 1).parse(text)).toBe(value);
+    expect(goInteger("", 1, "uint64").parse(text)).toBe(value);
   });
 
   test.each(["", "-1", "+1", "1.5", "abc", "08", "1__0", "1_", "_1", "0x", "1e3", " 1", "½"])(
     "%j is none without a sign",
     (text) => {
-      expect(() => goInteger("uint", 1).parse(text)).toThrow(/^parse error$/);
+      expect(() => goInteger("", 1, "uint").parse(text)).toThrow(/^parse error$/);
     },
   );
 
@@ -39,18 +38,18 @@ describe("whole numbers are Go's, with its prefixes", () => {
     ["-0x10", -16],
     ["-9223372036854775808", -Number.MAX_SAFE_INTEGER],
   ])("%s is %d with a sign", (text, value) => {
-    expect(goInteger("int64", 1).parse(text)).toBe(value);
+    expect(goInteger("", 1, "int64").parse(text)).toBe(value);
   });
 
   test.each([
     ["uint", "18446744073709551616"],
     ["int", "9223372036854775808"],
   ] as const)("%s ends before %s", (kind, text) => {
-    expect(() => goInteger(kind, 1).parse(text)).toThrow(/^value out of range$/);
+    expect(() => goInteger("", 1, kind).parse(text)).toThrow(/^value out of range$/);
   });
 
   test("the one kind that etcd reads itself has strconv's sentences", () => {
-    const flag = goInteger("uint32", 1);
+    const flag = goInteger("", 1, "uint32");
     expect(flag.parse("4294967295")).toBe(4_294_967_295);
     expect(() => flag.parse("4294967296")).toThrow(
       'strconv.ParseUint: parsing "4294967296": value out of range',
@@ -60,10 +59,11 @@ describe("whole numbers are Go's, with its prefixes", () => {
 });
 
 test("booleans", () => {
-  const flag = goBoolean(false);
+  const flag = boolean("");
   expect(["1", "t", "T", "true", "TRUE", "True"].map(flag.parse)).toEqual(Array(6).fill(true));
   expect(["0", "f", "F", "false", "FALSE", "False"].map(flag.parse)).toEqual(Array(6).fill(false));
-  for (const text of ["", "yes", "tRUE", "2"]) expect(() => flag.parse(text)).toThrow("parse error");
+  for (const text of ["", "yes", "tRUE", "2"])
+    expect(() => flag.parse(text)).toThrow("expected true or false");
 });
 
 describe("durations", () => {
@@ -96,7 +96,7 @@ describe("durations", () => {
     ["2600000h", 'time: invalid duration "2600000h"'],
   ])("%j is none", (text, message) => {
     expect(() => parseGoDuration(text)).toThrow(message);
-    expect(() => goDuration("5s").parse(text)).toThrow(/^parse error$/);
+    expect(() => goDuration("", "5s").parse(text)).toThrow(message);
   });
 
   test.each([
@@ -116,28 +116,28 @@ describe("durations", () => {
 });
 
 test("a word of a few; the others are told", () => {
-  const flag = goChoice(["new", "existing"], "new");
+  const flag = goChoice("", ["new", "existing"], "new");
   expect(flag.parse("existing")).toBe("existing");
   expect(() => flag.parse("old")).toThrow("invalid value; expected new or existing");
   expect(() => flag.parse("")).toThrow("invalid value");
 });
 
 test("texts", () => {
-  expect(goText("x").parse("")).toBe("");
-  expect(goTexts([], { unique: false }).parse("b,a,b, c")).toEqual(["b", "a", "b", " c"]);
-  expect(goTexts(["*"], { unique: true }).parse("b,a,b")).toEqual(["a", "b"]);
-  expect(goTexts(["*"], { unique: true }).parse("")).toEqual([]);
+  expect(text("", "x").parse("")).toBe("");
+  expect(goList("", [], { dropsEmpty: true }).parse("b,a,b, c")).toEqual(["b", "a", "b", " c"]);
+  expect(goList("", ["*"], { unique: true, dropsEmpty: true }).parse("b,a,b")).toEqual(["a", "b"]);
+  expect(goList("", ["*"], { unique: true, dropsEmpty: true }).parse("")).toEqual([]);
 });
 
 test("an empty list of URLs is as if it was not given", () => {
-  const flag = goUrls("http://localhost:2380");
+  const flag = goUrls("", "http://localhost:2380");
   expect(flag.parse("").map(({ text }) => text)).toEqual(["http://localhost:2380"]);
   expect(flag.parse("http://b:1,http://a:1").map(({ text }) => text)).toEqual(["http://a:1", "http://b:1"]);
   expect(goUrls("").parse("")).toEqual([]);
 });
 
 test("origins", () => {
-  expect(goOrigins().parse("*")).toEqual(["*"]);
-  expect(goOrigins().parse("https://b:1,http://a:2")).toEqual(["http://a:2", "https://b:1"]);
-  expect(() => goOrigins().parse("")).toThrow("URL scheme must be");
+  expect(goOrigins("").parse("*")).toEqual(["*"]);
+  expect(goOrigins("").parse("https://b:1,http://a:2")).toEqual(["http://a:2", "https://b:1"]);
+  expect(() => goOrigins("").parse("")).toThrow("URL scheme must be");
 });

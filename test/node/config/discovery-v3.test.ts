@@ -88,7 +88,7 @@ test.each([
 });
 
 test("the configuration file's discovery-config, as etcd 3.6 nests it", () => {
-  const { found, fileOnly, notes } = readNodeFile(`
+  const { given, fileOnly, notes } = readNodeFile(`
 discovery-config:
   token: T
   client:
@@ -98,7 +98,7 @@ discovery-config:
     auth: { username: u, password: p }
     max-recv-bytes: 7
 `);
-  expect(Object.fromEntries(found)).toEqual({
+  expect(Object.fromEntries(given)).toEqual({
     "discovery-token": "T",
     "discovery-endpoints": ["http://h:1"],
     "discovery-dial-timeout": 1000,

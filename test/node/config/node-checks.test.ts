@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { flagsOf, parseCommandLine } from "../../../src/lib/flags/go-flags.ts";
+import { readEtcdFlags } from "../../../src/node/config/etcd-dialect.ts";
 import { checkNodeSettings } from "../../../src/node/config/node-checks.ts";
 import { NODE_FLAGS, nodeSettings } from "../../../src/node/config/node-flags.ts";
 
 function check(argv: readonly string[]): void {
-  const found = parseCommandLine(NODE_FLAGS, argv);
+  const found = readEtcdFlags(NODE_FLAGS, argv);
   if (found === "help") throw new Error("help");
   checkNodeSettings(nodeSettings(found));
 }
@@ -102,8 +102,8 @@ test.each([
 });
 
 test("every flag reads its own default", () => {
-  for (const [name, flag] of flagsOf(NODE_FLAGS)) {
-    if (flag.standing === "old") continue;
+  for (const [name, flag] of Object.entries(NODE_FLAGS)) {
+    if (flag.support === "obsolete") continue;
     expect([name, flag.parse(flag.shown)]).toEqual([name, flag.fallback]);
   }
 });

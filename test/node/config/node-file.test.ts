@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { FILE_KEYS, readNodeFile } from "../../../src/node/config/node-file.ts";
 
-const found = (text: string): Record<string, unknown> => Object.fromEntries(readNodeFile(text).found);
+const given = (text: string): Record<string, unknown> => Object.fromEntries(readNodeFile(text).given);
 
 test("every type of value, as YAML and as JSON", () => {
   const expected = {
@@ -24,28 +24,28 @@ log-outputs: [stderr, /var/log/x]
 initial-cluster-state: existing
 cors: http://a:1
 `;
-  expect(found(yaml)).toEqual(expected);
+  expect(given(yaml)).toEqual(expected);
   const json =
     '{"name":"a","snapshot-count":10,"pre-vote":false,"grpc-keepalive-interval":5000000000,"quota-backend-bytes":-1,' +
     '"log-outputs":["stderr","/var/log/x"],"initial-cluster-state":"existing","cors":"http://a:1"}';
-  expect(found(json)).toEqual(expected);
+  expect(given(json)).toEqual(expected);
 });
 
 test("keys in any case of letters, of several the last", () => {
-  expect(found("NAME: a\nname: b\nName: c")).toEqual({ name: "c" });
+  expect(given("NAME: a\nname: b\nName: c")).toEqual({ name: "c" });
 });
 
 test("null, and empty where not any text is a value, leave the default", () => {
-  expect(found("name: null\nsnapshot-count: ~\npre-vote:\ncipher-suites:\npeer-transport-security:")).toEqual(
+  expect(given("name: null\nsnapshot-count: ~\npre-vote:\ncipher-suites:\npeer-transport-security:")).toEqual(
     {},
   );
-  expect(found("initial-cluster-state: ''\nproxy: ''\ncors: ''")).toEqual({});
-  expect(found("name: ''")).toEqual({ name: "" });
-  expect(found("")).toEqual({});
+  expect(given("initial-cluster-state: ''\nproxy: ''\ncors: ''")).toEqual({});
+  expect(given("name: ''")).toEqual({ name: "" });
+  expect(given("")).toEqual({});
 });
 
 test("TLS is nested, for both sides", () => {
-  const { found: values, fileOnly } = readNodeFile(`
+  const { given: values, fileOnly } = readNodeFile(`
 client-transport-security: {cert-file: c, key-file: k, client-cert-auth: true, trusted-ca-file: t, auto-tls: true, allowed-cn: [x], allowed-hostname: [h]}
 peer-transport-security: {cert-file: pc, client-cert-file: pcc, allowed-cn: [px, py], allowed-hostname: [ph]}
 socket-options: {reuse-port: true, reuse-address: true}
@@ -68,7 +68,7 @@ socket-options: {reuse-port: true, reuse-address: true}
 });
 
 test("the one key that is spelt otherwise than its flag", () => {
-  expect(found("experimental-snapshot-catch-up-entries: 7")).toEqual({
+  expect(given("experimental-snapshot-catch-up-entries: 7")).toEqual({
     "experimental-snapshot-catchup-entries": 7,
   });
 });
@@ -103,7 +103,7 @@ describe("a value of another type is refused with its key and what is expected",
 });
 
 test("a key that changes nothing is told, with the one that would", () => {
-  const { notes, found: values } = readNodeFile(
+  const { notes, given: values } = readNodeFile(
     "nam: x\ncert-file: y\npeer-transport-security: {foo: z}\nconfig: a",
   );
   expect(values.size).toBe(0);

@@ -5,15 +5,9 @@ import { expect, test } from "vitest";
 import { variableName } from "../../../src/lib/flags/flags.ts";
 import { FILE_KEYS } from "../../../src/node/config/node-file.ts";
 import type { NodeFlag } from "../../../src/node/config/node-flag.ts";
-import { NODE_FLAGS } from "../../../src/node/config/node-flags.ts";
+import { NODE_FLAG_GROUPS, NODE_FLAGS } from "../../../src/node/config/node-flags.ts";
 
-const STANDINGS: Readonly<Record<NodeFlag<unknown>["standing"], string>> = {
-  does: "as etcd",
-  idle: "no effect",
-  refused: "refused",
-  old: "ignored",
-  own: "ours",
-};
+const SUPPORT = { noEffect: "no effect", refused: "refused", obsolete: "ignored", extension: "ours" };
 
 const code = (text: string): string => (text === "" ? "–" : `\`${text}\``);
 
@@ -21,36 +15,32 @@ const code = (text: string): string => (text === "" ? "–" : `\`${text}\``);
 function row(name: string, flag: NodeFlag<unknown>): string {
   const cells = [
     `\`--${name}\``,
-    code(flag.standing === "old" ? "" : variableName(name, "ETCD_")),
+    code(flag.support === "obsolete" ? "" : variableName(name, "ETCD_")),
     code(FILE_KEYS.get(name) ?? ""),
     code(flag.shown),
-    STANDINGS[flag.standing],
-    [flag.help, flag.note].filter((text) => text !== "").join("; "),
+    flag.support === undefined ? "as etcd" : SUPPORT[flag.support],
+    [flag.help, flag.note].filter((text) => text !== undefined).join("; "),
   ];
   return `| ${cells.map((cell) => cell.replaceAll("|", "\\|")).join(" | ")} |`;
 }
 
 const squeezed = (line: string): string => line.replaceAll(/\s+/g, " ");
 
-test("docs/flags.md has exactly the flags there are, with their variables, keys, defaults and standing", () => {
+test("docs/flags.md has exactly the flags there are, with their variables, keys, defaults and support", () => {
   const document = readFileSync(join(import.meta.dirname, "../../../docs/flags.md"), "utf8");
   const written = document
     .split("\n")
     .filter((line) => line.startsWith("| `--"))
     .map(squeezed);
-  const rows = Object.values(NODE_FLAGS).flatMap((table) =>
-    Object.entries(table).map(([name, flag]) => squeezed(row(name, flag))),
-  );
+  const rows = Object.entries(NODE_FLAGS).map(([name, flag]) => squeezed(row(name, flag)));
   expect(written).toEqual(rows);
 });
 
 test("all of etcd's flags are there", () => {
-  const names = Object.values(NODE_FLAGS).flatMap((table) => Object.keys(table));
+  const names = Object.values(NODE_FLAG_GROUPS).flatMap((table) => Object.keys(table));
   // 112 of 3.5.16, 4 that only 3.4.23 has, 15 that both ignore, 13 of 3.6; and one that etcd does not know.
   expect(names).toHaveLength(145);
   expect(new Set(names).size).toBe(names.length);
-  const old = Object.values(NODE_FLAGS)
-    .flatMap((table) => Object.values(table))
-    .filter(({ standing }) => standing === "old");
+  const old = Object.values(NODE_FLAGS).filter(({ support }) => support === "obsolete");
   expect(old).toHaveLength(15);
 });

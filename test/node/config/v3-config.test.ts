@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { parseCommandLine } from "../../../src/lib/flags/go-flags.ts";
+import { readEtcdFlags } from "../../../src/node/config/etcd-dialect.ts";
 import { NODE_FLAGS, nodeSettings } from "../../../src/node/config/node-flags.ts";
 import { type V3Config, v3Config } from "../../../src/node/config/v3-config.ts";
 
 function read(...argv: string[]): V3Config {
-  const found = parseCommandLine(NODE_FLAGS, argv);
+  const found = readEtcdFlags(NODE_FLAGS, argv);
   if (found === "help") throw new Error("help");
   return v3Config(nodeSettings(found));
 }

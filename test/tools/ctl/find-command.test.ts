@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
+import { boolean, text, withShort } from "../../../src/lib/flags/flags.ts";
 import type { CommandGroup } from "../../../src/tools/ctl/command.ts";
 import { findCommand } from "../../../src/tools/ctl/find-command.ts";
-import { toggle, word } from "../../../src/tools/ctl/flags.ts";
 
 const leaf = { summary: "", load: (): never => expect.unreachable() };
 const ROOT: CommandGroup<undefined> = {
@@ -12,7 +12,7 @@ const ROOT: CommandGroup<undefined> = {
     "make-mirror": leaf,
   },
 };
-const FLAGS = { endpoints: word(""), "write-out": word("", "", "w"), hex: toggle("") };
+const FLAGS = { endpoints: text(""), "write-out": withShort("w", text("")), hex: boolean("") };
 
 test.each([
   ["get a", "get", "a"],

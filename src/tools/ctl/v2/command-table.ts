@@ -1,25 +1,28 @@
 /** The command table of the v2 API. Flag names and defaults are those of etcdctl 3.4. */
+
+import { boolean, text, withShort } from "../../../lib/flags/flags.ts";
+import { goDuration, goList } from "../../../lib/flags/go-values.ts";
+import { valuesOf } from "../../../lib/flags/parse.ts";
 import type { CommandSet } from "../command.ts";
-import { time, toggle, valuesOf, word, words } from "../flags.ts";
 import { COMMANDS } from "./commands.ts";
 import { Session } from "./session.ts";
 
 const FLAGS = {
-  debug: toggle("print each request as a command line of curl"),
-  "no-sync": toggle("ask the endpoints as they were given, not those that the members name"),
-  output: word("how answers are printed: simple, extended, json", "simple", "o"),
-  "discovery-srv": word("domain whose SRV records name the members", "", "D"),
-  "discovery-srv-name": word("suffix of the service's name in those records"),
-  "insecure-discovery": toggle("take members without TLS, too, from SRV records"),
-  endpoints: words("URLs of members; without it http://127.0.0.1:2379 and http://127.0.0.1:4001", []),
-  endpoint: words("an old name of --endpoints", []),
-  peers: words("an old name of --endpoints", [], "C"),
-  "cert-file": word("client certificate (PEM)"),
-  "key-file": word("its private key (PEM)"),
-  "ca-file": word("authority of the members' certificates (PEM); without it the system's"),
-  username: word("NAME:PASSWORD, or NAME: then you are asked", "", "u"),
-  timeout: time("how long a member may take to begin its answer", "2s"),
-  "total-timeout": time("how long a command may take, if it does not follow something", "5s"),
+  debug: boolean("print each request as a command line of curl"),
+  "no-sync": boolean("ask the endpoints as they were given, not those that the members name"),
+  output: withShort("o", text("how answers are printed: simple, extended, json", "simple")),
+  "discovery-srv": withShort("D", text("domain whose SRV records name the members")),
+  "discovery-srv-name": text("suffix of the service's name in those records"),
+  "insecure-discovery": boolean("take members without TLS, too, from SRV records"),
+  endpoints: goList("URLs of members; without it http://127.0.0.1:2379 and http://127.0.0.1:4001"),
+  endpoint: goList("an old name of --endpoints"),
+  peers: withShort("C", goList("an old name of --endpoints")),
+  "cert-file": text("client certificate (PEM)"),
+  "key-file": text("its private key (PEM)"),
+  "ca-file": text("authority of the members' certificates (PEM); without it the system's"),
+  username: withShort("u", text("NAME:PASSWORD, or NAME: then you are asked")),
+  timeout: goDuration("how long a member may take to begin its answer", "2s"),
+  "total-timeout": goDuration("how long a command may take, if it does not follow something", "5s"),
 };
 
 /** Source: etcd `etcdctl/ctlv2/ctl.go@v3.4.23`; github.com/urfave/cli for unknown commands. */

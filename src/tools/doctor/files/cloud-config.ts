@@ -2,7 +2,7 @@
 import { gunzipSync } from "node:zlib";
 import { messageOf } from "../../../lib/errors.ts";
 import { variableName } from "../../../lib/flags/flags.ts";
-import { ETCD_PREFIX } from "../../../lib/flags/go-flags.ts";
+import { ETCD_PREFIX } from "../../../node/config/etcd-dialect.ts";
 import { error } from "../finding.ts";
 import { embeddedFiles, FILE_BYTES_MAX } from "./file-tree.ts";
 import { HERE, invocationOf, type Launch, notUnderstood, SAMPLE_ADDRESS } from "./launch.ts";

@@ -2,7 +2,7 @@
 import { basename, join, relative, resolve } from "node:path";
 import { RefusedError } from "../../../lib/errors.ts";
 import { variableName } from "../../../lib/flags/flags.ts";
-import { ETCD_PREFIX, flagsOf } from "../../../lib/flags/go-flags.ts";
+import { ETCD_PREFIX } from "../../../node/config/etcd-dialect.ts";
 import { NODE_FLAGS } from "../../../node/config/node-flags.ts";
 import type { Finding } from "../finding.ts";
 import { shellCommand } from "./words.ts";
@@ -137,6 +137,6 @@ export function imageDefaults(image: string, command: readonly string[]): Enviro
 /** Drops the variables that are no settings and only serve to build `text`, such as `ETCD_OPTS`. */
 export function withoutHelpers(environment: Environment, text: string): Environment {
   const used = new Set(Array.from(text.matchAll(/\$[{(]?(\w+)/g), ([, name]) => name));
-  for (const flag of flagsOf(NODE_FLAGS).keys()) used.delete(variableName(flag, ETCD_PREFIX));
+  for (const flag of Object.keys(NODE_FLAGS)) used.delete(variableName(flag, ETCD_PREFIX));
   return Object.fromEntries(Object.entries(environment).filter(([name]) => !used.has(name)));
 }

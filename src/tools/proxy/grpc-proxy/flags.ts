@@ -6,11 +6,12 @@ import {
   type FlagValues,
   integer,
   list,
-  parseFlags,
-  refuseArguments,
+  type MergedGroups,
   text,
 } from "../../../lib/flags/flags.ts";
-import { duration, type HostPort, parseHostPort, type SrvOptions } from "../gateway-flags.ts";
+import { goDuration } from "../../../lib/flags/go-values.ts";
+import { parseFlags, refuseArguments } from "../../../lib/flags/parse.ts";
+import { type HostPort, parseHostPort, type SrvOptions } from "../gateway-flags.ts";
 
 /** Certificate, key and authority, as paths; empty for none. */
 export interface TlsFiles {
@@ -63,7 +64,7 @@ const FLAGS = {
   Proxy: {
     "listen-addr": text("listen address", "127.0.0.1:23790", "HOST:PORT"),
     endpoints: list("etcd cluster endpoints", { fallback: ["127.0.0.1:2379"], placeholder: "URL" }),
-    "endpoints-auto-sync-interval": duration(
+    "endpoints-auto-sync-interval": goDuration(
       "how often the cluster is asked for its endpoints; 0: never",
       "0s",
     ),
@@ -80,8 +81,8 @@ const FLAGS = {
     "enable-pprof": boolean("no effect: Go's; use Node.js' --cpu-prof or --inspect in NODE_OPTIONS"),
   },
   "Connections to the cluster": {
-    "dial-keepalive-time": duration("after this without a word, the connection is tried; 0: never", "0s"),
-    "dial-keepalive-timeout": duration("how long the answer to that may take", DURATION),
+    "dial-keepalive-time": goDuration("after this without a word, the connection is tried; 0: never", "0s"),
+    "dial-keepalive-timeout": goDuration("how long the answer to that may take", DURATION),
     "permit-without-stream": boolean("try connections without calls, too"),
     "max-send-bytes": integer("bytes of a message to the cluster", 1_572_864, 0, MAX_INT32),
     "max-recv-bytes": integer("bytes of a message from the cluster", MAX_INT32, 0, MAX_INT32),
@@ -98,9 +99,9 @@ const FLAGS = {
     "client-crl-file": text("revoked client certificates", "", "FILE"),
     "listen-cipher-suites": list("TLS cipher suites, by Go's names"),
     "self-signed-cert-validity": integer("validity of the certificate of --auto-tls, in years", 1, 0, 1000),
-    "grpc-keepalive-min-time": duration("clients may not ping more often than this", "5s"),
-    "grpc-keepalive-interval": duration("after this without a word, the client is pinged", "2h0m0s"),
-    "grpc-keepalive-timeout": duration("how long the answer to that may take", DURATION),
+    "grpc-keepalive-min-time": goDuration("clients may not ping more often than this", "5s"),
+    "grpc-keepalive-interval": goDuration("after this without a word, the client is pinged", "2h0m0s"),
+    "grpc-keepalive-timeout": goDuration("how long the answer to that may take", DURATION),
     "max-concurrent-streams": integer("open calls of one connection", MAX_UINT32, 0, MAX_UINT32),
   },
   DNS: {
@@ -193,7 +194,7 @@ function unsupported(flag: string, alternative: string): UsageError {
 }
 
 /** @throws UsageError in etcd's words, where it has any. */
-function check(values: FlagValues<typeof FLAGS>): void {
+function check(values: FlagValues<MergedGroups<typeof FLAGS>>): void {
   const { resolverPrefix: prefix, resolverTtl: ttl, advertiseClientUrl: advertised } = values;
   if (prefix !== "" && ttl < 1)
     throw new UsageError(`invalid resolver-ttl ${ttl}: --resolver-prefix needs one`);

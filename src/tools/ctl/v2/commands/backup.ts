@@ -2,6 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { boolean, text } from "../../../../lib/flags/flags.ts";
 import { bytesOfLatin1 } from "../../../../lib/latin1.ts";
 import { silentLogger } from "../../../../lib/logger.ts";
 import { makeDirectory } from "../../../../lib/make-directory.ts";
@@ -21,7 +22,6 @@ import { writeFileDurably } from "../../../../node/storage/snap/write-file.ts";
 import { readContents } from "../../../../node/storage/wal/contents.ts";
 import { createWal, validMarks } from "../../../../node/storage/wal/wal.ts";
 import { type Command, command } from "../../command.ts";
-import { toggle, word } from "../../flags.ts";
 import { refusePlainly } from "../failures.ts";
 import type { Session } from "../session.ts";
 import { translateBuckets, translateEntry, translateTree } from "../translate.ts";
@@ -30,11 +30,11 @@ export const backup: Command<Session> = command({
   usage: "backup --data-dir=<dir> --backup-dir=<dir> [options]",
   more: "A member with --force-new-cluster begins a new cluster from it. With --with-v3 the copied one must not run.",
   flags: {
-    "data-dir": word("data directory of the member, of quorate or of etcd"),
-    "wal-dir": word("where its log is, if not below the data directory"),
-    "backup-dir": word("the data directory that is made"),
-    "backup-wal-dir": word("where its log goes, if not below"),
-    "with-v3": toggle("the keys of the v3 API, too"),
+    "data-dir": text("data directory of the member, of quorate or of etcd"),
+    "wal-dir": text("where its log is, if not below the data directory"),
+    "backup-dir": text("the data directory that is made"),
+    "backup-wal-dir": text("where its log goes, if not below"),
+    "with-v3": boolean("the keys of the v3 API, too"),
   },
   async run(_session, _args, { dataDir, walDir, backupDir, backupWalDir, withV3 }) {
     if (dataDir === "" || backupDir === "") refusePlainly("--data-dir and --backup-dir are needed");

@@ -1,8 +1,8 @@
 /** `cluster-health`. Source: etcd `etcdctl/ctlv2/command/cluster_health.go@v3.4.23`. */
 import { setTimeout as pause } from "node:timers/promises";
+import { boolean, withShort } from "../../../../lib/flags/flags.ts";
 import { type Command, command } from "../../command.ts";
 import { Failure, failingWith } from "../../exit.ts";
-import { toggle } from "../../flags.ts";
 import { onInterrupt } from "../../interrupted.ts";
 import { write } from "../../output.ts";
 import type { Client } from "../client.ts";
@@ -14,7 +14,7 @@ const EVERY_SECONDS = 10;
 
 export const clusterHealth: Command<Session> = command({
   usage: "cluster-health [options]",
-  flags: { forever: toggle("look again every 10 seconds", false, "f") },
+  flags: { forever: withShort("f", boolean("look again every 10 seconds")) },
   async run(session, _args, { forever }) {
     const client = await session.connectAsTold();
     const members = await failingWith(SERVER_ERROR, membersOf(client, session));

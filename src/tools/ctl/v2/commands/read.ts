@@ -1,6 +1,7 @@
 /** `get` and `ls`. Source: etcd `etcdctl/ctlv2/command/{get,ls}_command.go@v3.4.23`. */
+
+import { boolean, withShort } from "../../../../lib/flags/flags.ts";
 import { type Command, command } from "../../command.ts";
-import { toggle } from "../../flags.ts";
 import { write } from "../../output.ts";
 import { refuse, refusePlainly } from "../failures.ts";
 import { askKeys, type Node } from "../keys.ts";
@@ -8,8 +9,8 @@ import { printAnswer } from "../print.ts";
 import type { Session } from "../session.ts";
 
 const FLAGS = {
-  sort: toggle("in the order of the keys"),
-  quorum: toggle("ask the majority, so that nothing old is printed", false, "q"),
+  sort: boolean("in the order of the keys"),
+  quorum: withShort("q", boolean("ask the majority, so that nothing old is printed")),
 };
 
 export const get: Command<Session> = command({
@@ -29,8 +30,8 @@ export const ls: Command<Session> = command({
   usage: "ls [options] [key]",
   flags: {
     ...FLAGS,
-    recursive: toggle("all keys below", false, "r"),
-    p: toggle("put a slash behind directories", false, "p"),
+    recursive: withShort("r", boolean("all keys below")),
+    p: withShort("p", boolean("put a slash behind directories")),
   },
   async run(session, [key = "/"], { sort, quorum, recursive, p }) {
     const client = await session.connect();

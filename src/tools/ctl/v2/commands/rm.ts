@@ -1,6 +1,8 @@
 /** `rm` and `rmdir`. Source: etcd `etcdctl/ctlv2/command/{rm,rmdir}_command.go@v3.4.23`. */
+
+import { boolean, text, withShort } from "../../../../lib/flags/flags.ts";
+import { goDecimal } from "../../../../lib/flags/go-values.ts";
 import { type Command, command } from "../../command.ts";
-import { toggle, whole, word } from "../../flags.ts";
 import type { Query } from "../client.ts";
 import { refuse } from "../failures.ts";
 import { askKeys } from "../keys.ts";
@@ -10,10 +12,10 @@ import type { Session } from "../session.ts";
 export const rm: Command<Session> = command({
   usage: "rm [options] <key>",
   flags: {
-    dir: toggle("an empty directory, too"),
-    recursive: toggle("a directory with all that is in it", false, "r"),
-    "with-value": word("only if this is the value"),
-    "with-index": whole("only if it was changed last at this index"),
+    dir: boolean("an empty directory, too"),
+    recursive: withShort("r", boolean("a directory with all that is in it")),
+    "with-value": text("only if this is the value"),
+    "with-index": goDecimal("only if it was changed last at this index"),
   },
   async run(session, [key], { dir, recursive, withValue, withIndex }) {
     await remove(session, key, {

@@ -1,7 +1,7 @@
 /** `role …`: manages roles and their permissions. Source: etcd `etcdctl/ctlv2/command/role_commands.go@v3.4.23`. */
 import { posix } from "node:path";
+import { boolean, text } from "../../../../lib/flags/flags.ts";
 import { type Command, command } from "../../command.ts";
-import { toggle, word } from "../../flags.ts";
 import { write } from "../../output.ts";
 import { askAuth, type Role } from "../auth.ts";
 import { RequestError, refusePlainly } from "../failures.ts";
@@ -70,11 +70,11 @@ function changePermissions(change: "grant" | "revoke"): Command<Session> {
     usage: `${change} --path=<path> [--read|--write|--readwrite] <role>`,
     more: "A path that ends in * is of all keys that begin with it.",
     flags: {
-      path: word("which keys"),
-      read: toggle("to read them"),
-      write: toggle("to write them"),
-      readwrite: toggle("both"),
-      rw: toggle("both, in short"),
+      path: text("which keys"),
+      read: boolean("to read them"),
+      write: boolean("to write them"),
+      readwrite: boolean("both"),
+      rw: boolean("both, in short"),
     },
     async run(session, args, { path, read, write: isWrite, readwrite, rw }) {
       if (path === "") refusePlainly("No path specified; please use `--path`");

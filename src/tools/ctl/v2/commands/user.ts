@@ -1,6 +1,7 @@
 /** `user …`: manages users. Source: etcd `etcdctl/ctlv2/command/user_commands.go@v3.4.23`. */
+
+import { goList } from "../../../../lib/flags/go-values.ts";
 import { type Command, command } from "../../command.ts";
-import { words } from "../../flags.ts";
 import { askSecret } from "../../input.ts";
 import { write } from "../../output.ts";
 import { askAuth, type User } from "../auth.ts";
@@ -8,7 +9,7 @@ import { refusePlainly } from "../failures.ts";
 import { splitUser } from "../password.ts";
 import type { Session } from "../session.ts";
 
-const ROLES = { roles: words("roles: ROLE,ROLE", []) };
+const ROLES = { roles: goList("roles: ROLE,ROLE") };
 const PROMPT = "New password: ";
 
 export const userAdd: Command<Session> = command({

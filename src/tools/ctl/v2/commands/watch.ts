@@ -1,6 +1,8 @@
 /** `watch` and `exec-watch`. Source: etcd `etcdctl/ctlv2/command/{watch,exec_watch}_command.go@v3.4.23`. */
+
+import { boolean, withShort } from "../../../../lib/flags/flags.ts";
+import { goDecimal } from "../../../../lib/flags/go-values.ts";
 import { type Command, command } from "../../command.ts";
-import { toggle, whole } from "../../flags.ts";
 import { onInterrupt } from "../../interrupted.ts";
 import { write } from "../../output.ts";
 import { runProgram } from "../../run-program.ts";
@@ -10,13 +12,13 @@ import { printAnswer } from "../print.ts";
 import type { Session } from "../session.ts";
 
 const FLAGS = {
-  "after-index": whole("changes after this index, also those that were before"),
-  recursive: toggle("changes of all keys below, too", false, "r"),
+  "after-index": goDecimal("changes after this index, also those that were before"),
+  recursive: withShort("r", boolean("changes of all keys below, too")),
 };
 
 export const watch: Command<Session> = command({
   usage: "watch [options] <key>",
-  flags: { ...FLAGS, forever: toggle("go on after the first change", false, "f") },
+  flags: { ...FLAGS, forever: withShort("f", boolean("go on after the first change")) },
   async run(session, [key], flags) {
     if (key === undefined) refuse("key required");
     for await (const answer of changes(session, key, flags)) {

@@ -1,13 +1,15 @@
 /** `set`, `mk`, `update`, and the same for directories. Source: etcd `etcdctl/ctlv2/command/*_command.go@v3.4.23`. */
+
+import { boolean, text } from "../../../../lib/flags/flags.ts";
+import { goDecimal } from "../../../../lib/flags/go-values.ts";
 import { type Command, command } from "../../command.ts";
-import { toggle, whole, word } from "../../flags.ts";
 import { readStdin } from "../../input.ts";
 import { refuse } from "../failures.ts";
 import { askKeys } from "../keys.ts";
 import { printAnswer } from "../print.ts";
 import type { Session } from "../session.ts";
 
-const TTL = { ttl: whole("after how many seconds it goes by itself") };
+const TTL = { ttl: goDecimal("after how many seconds it goes by itself") };
 const VALUE = "Without a value it is what comes on standard input. Put -- ahead of one that begins with -.";
 
 export const set: Command<Session> = command({
@@ -15,8 +17,8 @@ export const set: Command<Session> = command({
   more: VALUE,
   flags: {
     ...TTL,
-    "swap-with-value": word("only if this is the value"),
-    "swap-with-index": whole("only if it was changed last at this index"),
+    "swap-with-value": text("only if this is the value"),
+    "swap-with-index": goDecimal("only if it was changed last at this index"),
   },
   async run(session, args, { ttl, swapWithValue, swapWithIndex }) {
     await write(session, args, ttl, {
@@ -29,7 +31,7 @@ export const set: Command<Session> = command({
 export const mk: Command<Session> = command({
   usage: "mk [options] <key> <value>",
   more: VALUE,
-  flags: { ...TTL, "in-order": toggle("make a key with a number for its name, below <key>") },
+  flags: { ...TTL, "in-order": boolean("make a key with a number for its name, below <key>") },
   async run(session, args, { ttl, inOrder }) {
     await write(session, args, ttl, inOrder ? undefined : { prevExist: false });
   },

@@ -1,6 +1,7 @@
 /** `check …`: measures a cluster's throughput and memory use. Source: etcd `etcdctl/ctlv3/command/check.go`. */
 import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
+import { boolean, text } from "../../../../lib/flags/flags.ts";
 import { quoted } from "../../../../lib/go-quote.ts";
 import { rawOfText } from "../../../../lib/raw-text.ts";
 import {
@@ -12,7 +13,6 @@ import {
 import { prefixEnd } from "../../../../wire/proto/prefix-end.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure } from "../../exit.ts";
-import { toggle, word } from "../../flags.ts";
 import { onInterrupt } from "../../interrupted.ts";
 import { write } from "../../output.ts";
 import { bar, progress } from "../../progress.ts";
@@ -61,10 +61,10 @@ const CLEAN_UP = { timeoutMs: 30_000 };
 
 const flags = (prefix: string) =>
   ({
-    load: word("s, m, l or xl", "s"),
-    prefix: word("what the keys begin with that are written, and deleted at the end", prefix),
-    "auto-compact": toggle("compact the history at the end"),
-    "auto-defrag": toggle("defragment the database at the end"),
+    load: text("s, m, l or xl", "s"),
+    prefix: text("what the keys begin with that are written, and deleted at the end", prefix),
+    "auto-compact": boolean("compact the history at the end"),
+    "auto-defrag": boolean("defragment the database at the end"),
   }) as const;
 
 export const checkPerf: Command<Session> = command({

@@ -1,9 +1,10 @@
 /** `compaction`: discards the history before a revision. Source: etcd `etcdctl/ctlv3/command/compaction_command.go`. */
 import { messageOf } from "../../../../lib/errors.ts";
+import { boolean } from "../../../../lib/flags/flags.ts";
+import { parseGoDecimal } from "../../../../lib/flags/go-values.ts";
 import { newCompactionRequest } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure, refuse } from "../../exit.ts";
-import { toggle, whole } from "../../flags.ts";
 import { write } from "../../output.ts";
 import * as rpc from "../rpc.ts";
 import type { Session } from "../session.ts";
@@ -11,7 +12,7 @@ import type { Session } from "../session.ts";
 export const compaction: Command<Session> = command({
   usage: "compaction [options] <revision>",
   more: "The keys as they are now stay, and so does what they were at REVISION and after it.",
-  flags: { physical: toggle("wait until it is gone from the database, too") },
+  flags: { physical: boolean("wait until it is gone from the database, too") },
   async run(session, args, { physical }) {
     const [given, ...more] = args;
     if (given === undefined || more.length > 0) refuse("compaction command needs 1 argument");
@@ -24,7 +25,7 @@ export const compaction: Command<Session> = command({
 
 function revisionOf(text: string): number {
   try {
-    return whole("").parse(text);
+    return parseGoDecimal(text);
   } catch (error) {
     throw new Failure(ExitCode.error, messageOf(error));
   }

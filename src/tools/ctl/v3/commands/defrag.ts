@@ -1,8 +1,9 @@
 /** `defrag`: returns free database space to the file system. Source: etcd `etcdctl/ctlv3/command/defrag_command.go`. */
+
+import { boolean, text } from "../../../../lib/flags/flags.ts";
 import { humanBytes } from "../../../../lib/human-bytes.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure } from "../../exit.ts";
-import { toggle, word } from "../../flags.ts";
 import { write } from "../../output.ts";
 import { telling } from "../../progress.ts";
 import { endpointsOf } from "../endpoints.ts";
@@ -14,8 +15,8 @@ export const defrag: Command<Session> = command({
   usage: "defrag",
   more: "One member after the other. An etcd answers nobody while it does that: leave the leader for last.",
   flags: {
-    cluster: toggle("all members of the cluster, not only --endpoints"),
-    "data-dir": word("data directory of a member that does not run, instead of asking one that does"),
+    cluster: boolean("all members of the cluster, not only --endpoints"),
+    "data-dir": text("data directory of a member that does not run, instead of asking one that does"),
   },
   async run(session, _args, { cluster, dataDir }) {
     if (dataDir !== "") return defragmentStopped(dataDir);

@@ -1,17 +1,20 @@
 /** `del`: removes a key, or a range of keys. Source: etcd `etcdctl/ctlv3/command/del_command.go`. */
+
+import { boolean, type FlagValues } from "../../../../lib/flags/flags.ts";
+import { valuesOf } from "../../../../lib/flags/parse.ts";
 import { type DeleteRangeRequest, newDeleteRangeRequest } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
+import { readFlags } from "../../etcdctl-dialect.ts";
 import { refuse } from "../../exit.ts";
-import { type CtlValues, readFlags, toggle, valuesOf } from "../../flags.ts";
 import { keyRange } from "../key-range.ts";
 import * as rpc from "../rpc.ts";
 import type { Session } from "../session.ts";
 
 const FLAGS = {
-  prefix: toggle("all keys that begin so"),
-  "prev-kv": toggle("print what was deleted"),
-  "from-key": toggle("this key and all behind it, in the order of their bytes"),
-  range: toggle("says that the second argument is meant: the end of a range"),
+  prefix: boolean("all keys that begin so"),
+  "prev-kv": boolean("print what was deleted"),
+  "from-key": boolean("this key and all behind it, in the order of their bytes"),
+  range: boolean("says that the second argument is meant: the end of a range"),
 };
 
 export const del: Command<Session> = command({
@@ -32,7 +35,7 @@ export function readDel(argv: readonly string[]): DeleteRangeRequest {
 }
 
 /** @throws Failure */
-function delRequest(args: readonly string[], flags: CtlValues<typeof FLAGS>): DeleteRangeRequest {
+function delRequest(args: readonly string[], flags: FlagValues<typeof FLAGS>): DeleteRangeRequest {
   if (args.length === 0 || args.length > 2)
     refuse("del command needs one argument as key and an optional argument as range_end");
   return newDeleteRangeRequest({ ...keyRange(args, flags), prevKv: flags.prevKv });

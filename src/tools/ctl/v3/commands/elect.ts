@@ -1,4 +1,6 @@
 /** `elect`: campaigns in an election or observes it. Source: etcd `etcdctl/ctlv3/command/elect_command.go`. */
+
+import { boolean, withShort } from "../../../../lib/flags/flags.ts";
 import { rawOfText } from "../../../../lib/raw-text.ts";
 import {
   type CampaignRequest,
@@ -17,7 +19,6 @@ import {
 import { newRangeResponse } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure, refuse } from "../../exit.ts";
-import { toggle } from "../../flags.ts";
 import { onInterrupt } from "../../interrupted.ts";
 import { withTenure } from "../hold-with-lease.ts";
 import type { Rpc } from "../rpc.ts";
@@ -47,7 +48,7 @@ const TTL_SECONDS = 60;
 export const elect: Command<Session> = command({
   usage: "elect <election-name> [proposal]",
   more: "Waits until it is elected, prints the proposal, and leads until it is interrupted.",
-  flags: { listen: toggle("print who leads, whenever that changes", false, "l") },
+  flags: { listen: withShort("l", boolean("print who leads, whenever that changes")) },
   async run(session, args, { listen }) {
     const [name, proposal, ...more] = args;
     if (name === undefined || more.length > 0)

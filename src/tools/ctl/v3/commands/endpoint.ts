@@ -1,11 +1,13 @@
 /** `endpoint …`: reports on individual members. Source: etcd `etcdctl/ctlv3/command/ep_command.go`. */
+
+import { boolean } from "../../../../lib/flags/flags.ts";
+import { goDecimal } from "../../../../lib/flags/go-values.ts";
 import { formatGoDuration } from "../../../../lib/go-duration.ts";
 import { utf8Encode } from "../../../../lib/utf8.ts";
 import { AlarmAction, AlarmType, newAlarmRequest, newRangeRequest } from "../../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "../../../../wire/proto/rpc-error.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure } from "../../exit.ts";
-import { toggle, whole } from "../../flags.ts";
 import { write } from "../../output.ts";
 import type { Health, OfEndpoint } from "../answers.ts";
 import type { CallLimits, Client } from "../client.ts";
@@ -14,7 +16,7 @@ import { hintFor, textOf } from "../explain.ts";
 import * as rpc from "../rpc.ts";
 import type { Session } from "../session.ts";
 
-const CLUSTER = toggle("ask all members of the cluster, not only --endpoints");
+const CLUSTER = boolean("ask all members of the cluster, not only --endpoints");
 
 export const endpointHealth: Command<Session> = command({
   usage: "health",
@@ -105,7 +107,7 @@ export const endpointStatus: Command<Session> = command({
 export const endpointHashKv: Command<Session> = command({
   usage: "hashkv",
   more: "Members with the same keys and history have the same hash, at the same --rev.",
-  flags: { cluster: CLUSTER, rev: whole("up to this revision; 0 for all") },
+  flags: { cluster: CLUSTER, rev: goDecimal("up to this revision; 0 for all") },
   async run(session, _args, { cluster, rev }) {
     const { client, show } = await session.connect();
     const { results, failed } = await callEach(session, cluster, "hash", (limits) =>

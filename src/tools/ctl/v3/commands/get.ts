@@ -1,23 +1,27 @@
 /** `get`: prints a key or a range of keys. Source: etcd `etcdctl/ctlv3/command/get_command.go`. */
+
+import { boolean, type FlagValues, text } from "../../../../lib/flags/flags.ts";
+import { goDecimal } from "../../../../lib/flags/go-values.ts";
+import { valuesOf } from "../../../../lib/flags/parse.ts";
 import { newRangeRequest, type RangeRequest, SortOrder, SortTarget } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
+import { readFlags } from "../../etcdctl-dialect.ts";
 import { ExitCode, Failure, refuse } from "../../exit.ts";
-import { type CtlValues, readFlags, toggle, valuesOf, whole, word } from "../../flags.ts";
 import { keyRange } from "../key-range.ts";
 import * as rpc from "../rpc.ts";
 import type { Session } from "../session.ts";
 
 const FLAGS = {
-  consistency: word("l: as of now (linearizable); s: as the asked member knows it (serializable)", "l"),
-  order: word("ASCEND or DESCEND"),
-  "sort-by": word("CREATE, KEY, MODIFY, VALUE or VERSION"),
-  limit: whole("maximum number of keys; 0 for all"),
-  prefix: toggle("all keys that begin so"),
-  "from-key": toggle("this key and all behind it, in the order of their bytes"),
-  rev: whole("as of this revision"),
-  "keys-only": toggle("no values"),
-  "count-only": toggle("only how many there are, with --write-out=fields"),
-  "print-value-only": toggle("no keys, with --write-out=simple"),
+  consistency: text("l: as of now (linearizable); s: as the asked member knows it (serializable)", "l"),
+  order: text("ASCEND or DESCEND"),
+  "sort-by": text("CREATE, KEY, MODIFY, VALUE or VERSION"),
+  limit: goDecimal("maximum number of keys; 0 for all"),
+  prefix: boolean("all keys that begin so"),
+  "from-key": boolean("this key and all behind it, in the order of their bytes"),
+  rev: goDecimal("as of this revision"),
+  "keys-only": boolean("no values"),
+  "count-only": boolean("only how many there are, with --write-out=fields"),
+  "print-value-only": boolean("no keys, with --write-out=simple"),
 };
 
 const ORDERS = { "": SortOrder.none, ASCEND: SortOrder.ascend, DESCEND: SortOrder.descend };
@@ -52,7 +56,7 @@ export function readGet(argv: readonly string[]): RangeRequest {
 }
 
 /** @throws Failure */
-function getRequest(args: readonly string[], flags: CtlValues<typeof FLAGS>): RangeRequest {
+function getRequest(args: readonly string[], flags: FlagValues<typeof FLAGS>): RangeRequest {
   if (args.length === 0)
     refuse(
       "get command needs one argument as key and an optional argument as range_end",

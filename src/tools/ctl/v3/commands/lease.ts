@@ -1,9 +1,10 @@
 /** `lease …`: manages leases. Source: etcd `etcdctl/ctlv3/command/lease_command.go`. */
 import { messageOf } from "../../../../lib/errors.ts";
+import { boolean } from "../../../../lib/flags/flags.ts";
+import { parseGoDecimal } from "../../../../lib/flags/go-values.ts";
 import { newLeaseGrantRequest } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure, failingWith, refuse } from "../../exit.ts";
-import { toggle, whole } from "../../flags.ts";
 import { write } from "../../output.ts";
 import { leaseId } from "../ids.ts";
 import { keepAlive } from "../keep-alive.ts";
@@ -46,7 +47,7 @@ export const leaseRevoke: Command<Session> = command({
 
 export const leaseTimeToLive: Command<Session> = command({
   usage: "timetolive <leaseID> [options]",
-  flags: { keys: toggle("print the lease's keys, too") },
+  flags: { keys: boolean("print the lease's keys, too") },
   async run(session, args, { keys }) {
     const [given = ""] = args;
     if (args.length !== 1) refuse("lease timetolive command needs lease ID as argument");
@@ -72,7 +73,7 @@ export const leaseList: Command<Session> = command({
 export const leaseKeepAlive: Command<Session> = command({
   usage: "keep-alive [options] <leaseID>",
   more: "Goes on until it is interrupted, or the lease is gone.",
-  flags: { once: toggle("renew it once, and end") },
+  flags: { once: boolean("renew it once, and end") },
   async run(session, args, { once }) {
     const [given = ""] = args;
     if (args.length !== 1) refuse("lease keep-alive command needs lease ID as argument");
@@ -96,7 +97,7 @@ export const leaseKeepAlive: Command<Session> = command({
 
 function secondsOf(text: string): number {
   try {
-    return whole("").parse(text);
+    return parseGoDecimal(text);
   } catch (error) {
     return refuse(`bad TTL (${messageOf(error)})`);
   }

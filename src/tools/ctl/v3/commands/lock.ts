@@ -1,4 +1,6 @@
 /** `lock`: holds a lock while a program runs, or until it is interrupted. Source: etcd `etcdctl/ctlv3/command/lock_command.go`. */
+
+import { goDecimal } from "../../../../lib/flags/go-values.ts";
 import { rawOfText, textOfRaw } from "../../../../lib/raw-text.ts";
 import {
   decodeLockResponse,
@@ -12,7 +14,6 @@ import {
 } from "../../../../wire/proto/gen/lock.ts";
 import { type Command, command } from "../../command.ts";
 import { Failure, refuse } from "../../exit.ts";
-import { whole } from "../../flags.ts";
 import { runProgram } from "../../run-program.ts";
 import { withTenure } from "../hold-with-lease.ts";
 import type { Rpc } from "../rpc.ts";
@@ -35,7 +36,7 @@ const UNLOCK: Rpc<UnlockRequest, UnlockResponse> = {
 export const lock: Command<Session> = command({
   usage: "lock <lockname> [exec-command arg1 arg2 ...]",
   more: "The program finds the lock's key in ETCD_LOCK_KEY and its revision in ETCD_LOCK_REV; its exit code is ours.",
-  flags: { ttl: whole("after how many seconds the lock is free if this process dies", 10) },
+  flags: { ttl: goDecimal("after how many seconds the lock is free if this process dies", 10) },
   async run(session, args, { ttl }) {
     const [name, ...program] = args;
     if (name === undefined) refuse("lock takes a lock name argument and an optional command to execute");

@@ -3,6 +3,7 @@
  * `etcdctl/ctlv3/command/make_mirror_command.go`, `client/v3/mirror/syncer.go`.
  */
 
+import { boolean, type FlagValues, text } from "../../../../lib/flags/flags.ts";
 import { rawOfText } from "../../../../lib/raw-text.ts";
 import { EventType, type KeyValue } from "../../../../wire/proto/gen/kv.ts";
 import {
@@ -19,7 +20,6 @@ import { RPC_ERRORS } from "../../../../wire/proto/rpc-error.ts";
 import { decoded } from "../../../../wire/proto/wire.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure, refuse } from "../../exit.ts";
-import { type CtlValues, toggle, word } from "../../flags.ts";
 import { secretAskedOnce } from "../../input.ts";
 import { write } from "../../output.ts";
 import { progress } from "../../progress.ts";
@@ -30,15 +30,15 @@ import * as rpc from "../rpc.ts";
 import { FOREVER, type Session } from "../session.ts";
 
 const FLAGS = {
-  prefix: word("copy keys that begin so; without it all"),
-  "dest-prefix": word("prefix that replaces --prefix at the destination"),
-  "no-dest-prefix": toggle("remove --prefix from the keys at the destination"),
-  "dest-cert": word("client certificate for the destination (PEM)"),
-  "dest-key": word("its private key (PEM)"),
-  "dest-cacert": word("authority of the destination's certificates (PEM)"),
-  "dest-insecure-transport": toggle("no TLS for a destination without a scheme", true),
-  "dest-user": word("NAME:PASSWORD at the destination, or NAME: then you are asked"),
-  "dest-password": word("password of --dest-user"),
+  prefix: text("copy keys that begin so; without it all"),
+  "dest-prefix": text("prefix that replaces --prefix at the destination"),
+  "no-dest-prefix": boolean("remove --prefix from the keys at the destination"),
+  "dest-cert": text("client certificate for the destination (PEM)"),
+  "dest-key": text("its private key (PEM)"),
+  "dest-cacert": text("authority of the destination's certificates (PEM)"),
+  "dest-insecure-transport": boolean("no TLS for a destination without a scheme", true),
+  "dest-user": text("NAME:PASSWORD at the destination, or NAME: then you are asked"),
+  "dest-password": text("password of --dest-user"),
 };
 
 const BATCH = 1000;
@@ -79,7 +79,7 @@ class Mirror {
   readonly #newPrefix: Uint8Array;
   #copied = 0;
 
-  constructor(from: Client, to: Client, flags: CtlValues<typeof FLAGS>) {
+  constructor(from: Client, to: Client, flags: FlagValues<typeof FLAGS>) {
     this.#from = from;
     this.#to = to;
     this.#prefix = rawOfText(flags.prefix);

@@ -1,17 +1,17 @@
 /** `member …`: manages the cluster's members. Source: etcd `etcdctl/ctlv3/command/member_command.go`. */
 
 import { messageOf } from "../../../../lib/errors.ts";
+import { boolean, text } from "../../../../lib/flags/flags.ts";
 import { parseUrls } from "../../../../lib/flags/go-url.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure, refuse } from "../../exit.ts";
-import { toggle, word } from "../../flags.ts";
 import { warnOfLostQuorum } from "../../quorum-advice.ts";
 import { memberId } from "../ids.ts";
 import { listMembers } from "../list-members.ts";
 import * as rpc from "../rpc.ts";
 import type { Session } from "../session.ts";
 
-const PEER_URLS = word("where the other members reach it: URLs, with commas");
+const PEER_URLS = text("where the other members reach it: URLs, with commas");
 
 export const memberList: Command<Session> = command({
   usage: "list",
@@ -26,7 +26,7 @@ export const memberList: Command<Session> = command({
 export const memberAdd: Command<Session> = command({
   usage: "add <memberName> [options]",
   more: "Prints the variables that the new member is to be started with.",
-  flags: { "peer-urls": PEER_URLS, learner: toggle("it follows without a vote, until 'member promote'") },
+  flags: { "peer-urls": PEER_URLS, learner: boolean("it follows without a vote, until 'member promote'") },
   async run(session, args, flags) {
     const [name, ...more] = args;
     if (name === undefined) refuse("member name not provided");

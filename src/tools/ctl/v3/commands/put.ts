@@ -1,20 +1,23 @@
 /** `put`: stores a value under a key. Source: etcd `etcdctl/ctlv3/command/put_command.go`. */
+
+import { boolean, type FlagValues, text } from "../../../../lib/flags/flags.ts";
+import { valuesOf } from "../../../../lib/flags/parse.ts";
 import { quoted } from "../../../../lib/go-quote.ts";
 import { rawOfText } from "../../../../lib/raw-text.ts";
 import { newPutRequest, type PutRequest } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
+import { readFlags } from "../../etcdctl-dialect.ts";
 import { refuse } from "../../exit.ts";
-import { type CtlValues, readFlags, toggle, valuesOf, word } from "../../flags.ts";
 import { readStdin } from "../../input.ts";
 import { leaseId } from "../ids.ts";
 import * as rpc from "../rpc.ts";
 import type { Session } from "../session.ts";
 
 const FLAGS = {
-  lease: word("lease that the key goes with, in hexadecimal", "0"),
-  "prev-kv": toggle("print what was there before, too"),
-  "ignore-value": toggle("keep the value: only the lease changes"),
-  "ignore-lease": toggle("keep the lease: only the value changes"),
+  lease: text("lease that the key goes with, in hexadecimal", "0"),
+  "prev-kv": boolean("print what was there before, too"),
+  "ignore-value": boolean("keep the value: only the lease changes"),
+  "ignore-lease": boolean("keep the lease: only the value changes"),
 };
 
 const NEEDS = "put command needs 1 argument and input from stdin or 2 arguments";
@@ -45,7 +48,7 @@ export async function readPut(argv: readonly string[]): Promise<PutRequest> {
 /** @param input Supplies the value if the arguments do not. @throws Failure */
 async function putRequest(
   args: readonly string[],
-  flags: CtlValues<typeof FLAGS>,
+  flags: FlagValues<typeof FLAGS>,
   input: () => Promise<Uint8Array>,
 ): Promise<PutRequest> {
   const [key, given] = args;

@@ -1,18 +1,18 @@
 /** `role …`: manages roles and their permissions. Source: etcd `etcdctl/ctlv3/command/role_command.go`. */
 
+import { boolean } from "../../../../lib/flags/flags.ts";
 import { rawOfText, textOfRaw } from "../../../../lib/raw-text.ts";
 import { PermissionType } from "../../../../wire/proto/gen/auth.ts";
 import { prefixEnd } from "../../../../wire/proto/prefix-end.ts";
 import { type Command, command } from "../../command.ts";
 import { only, refuse } from "../../exit.ts";
-import { toggle } from "../../flags.ts";
 import { type KeyRange } from "../key-range.ts";
 import * as rpc from "../rpc.ts";
 import { FOREVER, type Session } from "../session.ts";
 
 const RANGE_FLAGS = {
-  prefix: toggle("all keys that begin so"),
-  "from-key": toggle("this key and all behind it, in the order of their bytes"),
+  prefix: boolean("all keys that begin so"),
+  "from-key": boolean("this key and all behind it, in the order of their bytes"),
 };
 const TYPES: Readonly<Record<string, PermissionType>> = PermissionType;
 

@@ -2,10 +2,11 @@
  * `snapshot export`: writes a stopped member's v3 database in etcd's format. The result is either a snapshot or
  * `member/snap/db`, from which etcd continues where the member stopped.
  */
+
+import { text } from "../../../../lib/flags/flags.ts";
 import { exportForEtcd, exportSnapshot } from "../../../../node/storage/backend/export-backend.ts";
 import { type Command, command } from "../../command.ts";
 import { refuse } from "../../exit.ts";
-import { word } from "../../flags.ts";
 import { write } from "../../output.ts";
 import type { Session } from "../session.ts";
 import { withStoppedMember } from "../stopped-member.ts";
@@ -16,8 +17,8 @@ export const snapshotExport: Command<Session> = command({
   quorate goes on after that etcd. With one it is a snapshot, as 'snapshot save' writes it. Either way what the log has
   beyond the database's last entry is not in it: an etcd reads that from the log.`,
   flags: {
-    "data-dir": word("data directory of the member, which does not run"),
-    "wal-dir": word("where its log is, if not below the data directory"),
+    "data-dir": text("data directory of the member, which does not run"),
+    "wal-dir": text("where its log is, if not below the data directory"),
   },
   async run(_session, [file, ...more], { dataDir, walDir }) {
     if (dataDir === "" || more.length > 0)

@@ -5,8 +5,8 @@
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { EnvironmentError, messageOf, RefusedError, UsageError } from "../../../../lib/errors.ts";
-import { integer } from "../../../../lib/flags/flags.ts";
-import { goUrls } from "../../../../lib/flags/go-values.ts";
+import { boolean, integer, text } from "../../../../lib/flags/flags.ts";
+import { goDecimal, goUrls } from "../../../../lib/flags/go-values.ts";
 import { silentLogger } from "../../../../lib/logger.ts";
 import { makeDirectory } from "../../../../lib/make-directory.ts";
 import {
@@ -38,28 +38,27 @@ import { createPatientResolver } from "../../../../wire/net/retrying-resolver.ts
 import { formatId } from "../../../../wire/proto/member-id.ts";
 import { type Command, command } from "../../command.ts";
 import { only, refuse } from "../../exit.ts";
-import { toggle, whole, word } from "../../flags.ts";
 import { write } from "../../output.ts";
 import type { Session } from "../session.ts";
 
 const DEFAULT_URL = "http://localhost:2380";
 
 const FLAGS = {
-  name: word("the member's name, as --initial-cluster has it", "default"),
-  "data-dir": word("the folder that is made; without it NAME.etcd"),
-  "wal-dir": word("where its log goes; without it into the data directory"),
-  "initial-advertise-peer-urls": { ...goUrls(DEFAULT_URL), help: "where the other members reach it" },
-  "initial-cluster": word("the members of the new cluster", `default=${DEFAULT_URL}`),
-  "initial-cluster-token": word("tells clusters apart that have the same URLs", "etcd-cluster"),
-  "skip-hash-check": toggle("take a file without a hash at its end: a copy of member/snap/db"),
+  name: text("the member's name, as --initial-cluster has it", "default"),
+  "data-dir": text("the folder that is made; without it NAME.etcd"),
+  "wal-dir": text("where its log goes; without it into the data directory"),
+  "initial-advertise-peer-urls": goUrls("where the other members reach it", DEFAULT_URL),
+  "initial-cluster": text("the members of the new cluster", `default=${DEFAULT_URL}`),
+  "initial-cluster-token": text("tells clusters apart that have the same URLs", "etcd-cluster"),
+  "skip-hash-check": boolean("take a file without a hash at its end: a copy of member/snap/db"),
   "bump-revision": integer(
     "revisions that are passed over, so that none is given a second time",
     0,
     0,
     Number.MAX_SAFE_INTEGER,
   ),
-  "mark-compacted": toggle("tell clients that what they have seen is compacted; with --bump-revision"),
-  "initial-memory-map-size": whole("taken as etcdctl takes it; without effect"),
+  "mark-compacted": boolean("tell clients that what they have seen is compacted; with --bump-revision"),
+  "initial-memory-map-size": goDecimal("taken as etcdctl takes it; without effect"),
 };
 
 export const snapshotRestore: Command<Session> = command({

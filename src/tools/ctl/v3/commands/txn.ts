@@ -1,10 +1,12 @@
 /** `txn`: reads a transaction from standard input. Source: etcd `etcdctl/ctlv3/command/txn_command.go`. */
+
+import { boolean, withShort } from "../../../../lib/flags/flags.ts";
 import { quoted } from "../../../../lib/go-quote.ts";
 import type { Compare, RequestOp } from "../../../../wire/proto/gen/rpc.ts";
 import { newRequestOp } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
+import { FlagError } from "../../etcdctl-dialect.ts";
 import { ExitCode, Failure, refuse } from "../../exit.ts";
-import { FlagError, toggle } from "../../flags.ts";
 import { inputLines } from "../../input.ts";
 import { write } from "../../output.ts";
 import { readCompare } from "../compare.ts";
@@ -22,7 +24,7 @@ const MORE = `Reads three lists from standard input, each ended by an empty line
 export const txn: Command<Session> = command({
   usage: "txn [options]",
   more: MORE,
-  flags: { interactive: toggle("say what is wanted next", false, "i") },
+  flags: { interactive: withShort("i", boolean("say what is wanted next")) },
   async run(session, args, { interactive }) {
     if (args.length > 0) refuse("txn command does not accept argument");
     const { client, show } = await session.connect();

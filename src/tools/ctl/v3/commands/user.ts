@@ -1,21 +1,25 @@
 /** `user …`: manages users. Source: etcd `etcdctl/ctlv3/command/user_command.go`. */
+
+import { boolean, text } from "../../../../lib/flags/flags.ts";
 import { newAuthUserAddRequest, newAuthUserChangePasswordRequest } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { only, refuse } from "../../exit.ts";
-import { toggle, word } from "../../flags.ts";
 import { askSecret, nextLine } from "../../input.ts";
 import { write } from "../../output.ts";
 import * as rpc from "../rpc.ts";
 import { FOREVER, type Session } from "../session.ts";
 
-const INTERACTIVE = toggle("ask for the password on the terminal; =false reads it from standard input", true);
+const INTERACTIVE = boolean(
+  "ask for the password on the terminal; =false reads it from standard input",
+  true,
+);
 
 export const userAdd: Command<Session> = command({
   usage: "add <user name or user:password> [options]",
   flags: {
     interactive: INTERACTIVE,
-    "new-user-password": word("the password"),
-    "no-password": toggle("the user logs in by certificate alone"),
+    "new-user-password": text("the password"),
+    "no-password": boolean("the user logs in by certificate alone"),
   },
   async run(session, args, { interactive, newUserPassword, noPassword }) {
     const name = only(args, "user add command requires user name as its argument");
@@ -45,7 +49,7 @@ export const userDelete: Command<Session> = command({
 
 export const userGet: Command<Session> = command({
   usage: "get <user name> [options]",
-  flags: { detail: toggle("print what the user's roles may do") },
+  flags: { detail: boolean("print what the user's roles may do") },
   async run(session, args, { detail }) {
     const user = only(args, "user get command requires user name as its argument");
     const { client, show } = await session.connect();

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { join } from "node:path";
 import { RefusedError } from "../../../../lib/errors.ts";
-import { type Flag, integer, list } from "../../../../lib/flags/flags.ts";
+import { boolean, type Flag, integer, list } from "../../../../lib/flags/flags.ts";
 import { decodeEntry } from "../../../../node/raft/raftpb.ts";
 import { decoded } from "../../../../node/storage/wal/contents.ts";
 import {
@@ -20,7 +20,6 @@ import {
 import { RecordType } from "../../../../node/storage/wal/record.ts";
 import { type Command, command } from "../../command.ts";
 import { Failure, only } from "../../exit.ts";
-import { toggle } from "../../flags.ts";
 import type { Session } from "../session.ts";
 
 /** Values are cut to this length unless `--full` is given. */
@@ -38,7 +37,7 @@ export const walDump: Command<Session> = command({
     "entry-type": list("print only entries, of these kinds: conf, empty, v2, v3, unreadable", {
       each: parseKind,
     }) satisfies Flag<readonly EntryKind[]>,
-    full: toggle("print values whole, however long"),
+    full: boolean("print values whole, however long"),
   },
   async run(_session, args, values) {
     const given = only(args, "wal dump requires exactly one argument");

@@ -1,5 +1,8 @@
 /** `watch`: prints changes to keys as they happen. Source: etcd `etcdctl/ctlv3/command/watch_command.go`. */
 import { messageOf } from "../../../../lib/errors.ts";
+import { boolean, type FlagValues, withShort } from "../../../../lib/flags/flags.ts";
+import { goDecimal } from "../../../../lib/flags/go-values.ts";
+import { valuesOf } from "../../../../lib/flags/parse.ts";
 import { quoted } from "../../../../lib/go-quote.ts";
 import { rawOfText, textOfRaw } from "../../../../lib/raw-text.ts";
 import { EventType } from "../../../../wire/proto/gen/kv.ts";
@@ -7,8 +10,8 @@ import type { WatchResponse } from "../../../../wire/proto/gen/rpc.ts";
 import { prefixEnd } from "../../../../wire/proto/prefix-end.ts";
 import { decoded } from "../../../../wire/proto/wire.ts";
 import { type Command, command } from "../../command.ts";
+import { FlagError, readFlags } from "../../etcdctl-dialect.ts";
 import { ExitCode, Failure, refuse } from "../../exit.ts";
-import { type CtlValues, FlagError, readFlags, toggle, valuesOf, whole } from "../../flags.ts";
 import { inputLines } from "../../input.ts";
 import { write } from "../../output.ts";
 import { runProgram } from "../../run-program.ts";
@@ -17,13 +20,13 @@ import type { Connected, Session } from "../session.ts";
 import { wordsOf } from "../split-words.ts";
 
 const FLAGS = {
-  interactive: toggle("read watches from standard input: 'watch KEY', and 'progress'", false, "i"),
-  prefix: toggle("all keys that begin so"),
-  rev: whole("from this revision on; 0 for what comes"),
-  "prev-kv": toggle("print what was there before, too"),
-  "progress-notify": toggle("say now and then up to which revision nothing was missed"),
+  interactive: withShort("i", boolean("read watches from standard input: 'watch KEY', and 'progress'")),
+  prefix: boolean("all keys that begin so"),
+  rev: goDecimal("from this revision on; 0 for what comes"),
+  "prev-kv": boolean("print what was there before, too"),
+  "progress-notify": boolean("say now and then up to which revision nothing was missed"),
 };
-type Values = CtlValues<typeof FLAGS>;
+type Values = FlagValues<typeof FLAGS>;
 
 const ARGS = "bad number of arguments";
 
@@ -164,7 +167,7 @@ async function interactive(session: Session): Promise<never> {
 /** @throws Failure */
 function readWatch(session: Session, argv: readonly string[]): readonly [...Split, Values] {
   try {
-    const { args, given, behind } = readFlags(FLAGS, argv);
+    const { args, given, afterDashes: behind } = readFlags(FLAGS, argv);
     return [...split(session, args, behind), valuesOf(FLAGS, given)];
   } catch (error) {
     if (error instanceof FlagError) refuse(error.message);

@@ -1,7 +1,7 @@
 import { Duplex } from "node:stream";
 import { expect, test } from "vitest";
+import { valuesOf } from "../../../../../src/lib/flags/parse.ts";
 import { utf8Encode } from "../../../../../src/lib/utf8.ts";
-import { valuesOf } from "../../../../../src/tools/ctl/flags.ts";
 import { makeMirror } from "../../../../../src/tools/ctl/v3/commands/make-mirror.ts";
 import type { Session } from "../../../../../src/tools/ctl/v3/session.ts";
 import { EventType, newEvent, newKeyValue } from "../../../../../src/wire/proto/gen/kv.ts";

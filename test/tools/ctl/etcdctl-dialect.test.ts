@@ -1,14 +1,17 @@
 import { expect, test } from "vitest";
-import { readFlags, time, toggle, valuesOf, whole, word, words } from "../../../src/tools/ctl/flags.ts";
+import { boolean, text, withShort } from "../../../src/lib/flags/flags.ts";
+import { goDecimal, goDuration, goList } from "../../../src/lib/flags/go-values.ts";
+import { valuesOf } from "../../../src/lib/flags/parse.ts";
+import { readFlags } from "../../../src/tools/ctl/etcdctl-dialect.ts";
 
 const FLAGS = {
-  prefix: toggle("", false),
-  "keys-only": toggle(""),
-  limit: whole(""),
-  timeout: time("", "5s"),
-  endpoints: words("", ["one"]),
-  "write-out": word("", "simple", "w"),
-  interactive: toggle("", false, "i"),
+  prefix: boolean(""),
+  "keys-only": boolean(""),
+  limit: goDecimal(""),
+  timeout: goDuration("", "5s"),
+  endpoints: goList("", ["one"]),
+  "write-out": withShort("w", text("", "simple")),
+  interactive: withShort("i", boolean("")),
 };
 
 const read = (line: string): unknown => {

@@ -1,20 +1,21 @@
 import { describe, expect, test } from "vitest";
 import { RefusedError, UsageError } from "../../../src/lib/errors.ts";
-import { parseCommandLine, valuesOf, withVariables } from "../../../src/lib/flags/go-flags.ts";
-import { goBoolean, goInteger, goText, goTexts } from "../../../src/lib/flags/go-values.ts";
+import { boolean, text } from "../../../src/lib/flags/flags.ts";
+import { goDuration, goInteger, goList } from "../../../src/lib/flags/go-values.ts";
+import { valuesOf } from "../../../src/lib/flags/parse.ts";
+import { readEtcdFlags, withEtcdVariables } from "../../../src/node/config/etcd-dialect.ts";
 
 const FLAGS = {
-  Some: {
-    name: goText("default"),
-    "pre-vote": goBoolean(true),
-    "max-wals": goInteger("uint", 5),
-    "log-outputs": goTexts(["default"], { unique: true }),
-    version: goBoolean(false),
-    "test.outputdir": goText(""),
-  },
+  name: text("", "default"),
+  "pre-vote": boolean("", true),
+  "max-wals": goInteger("", 5, "uint"),
+  "log-outputs": goList("", ["default"], { unique: true, dropsEmpty: true }),
+  version: boolean(""),
+  "test.outputdir": text(""),
+  timeout: goDuration("", "5s"),
 };
 
-const parse = (...argv: string[]) => parseCommandLine(FLAGS, argv);
+const parse = (...argv: string[]) => readEtcdFlags(FLAGS, argv);
 
 describe("the command line", () => {
   test.each([
@@ -50,6 +51,8 @@ describe("the command line", () => {
     [["--=x"], "bad flag syntax: --=x"],
     [["--max-wals=x"], 'invalid value "x" for flag -max-wals: parse error'],
     [["--pre-vote=x"], 'invalid boolean value "x" for -pre-vote: parse error'],
+    [["--timeout=5"], 'invalid value "5" for flag -timeout: parse error'],
+    [["--max-wals=x", "--max-wals=1"], 'invalid value "x" for flag -max-wals: parse error'],
     [["--max-wals=x", "--help"], 'invalid value "x" for flag -max-wals: parse error'],
   ])("%j is bad usage", (argv, message) => {
     expect(() => parse(...argv)).toThrow(UsageError);
@@ -71,12 +74,12 @@ describe("variables", () => {
   const read = (argv: string[], environment: Record<string, string>) => {
     const commandLine = parse(...argv);
     if (commandLine === "help") throw new Error("help");
-    return withVariables(FLAGS, commandLine, environment);
+    return withEtcdVariables(FLAGS, commandLine, environment);
   };
 
   test("count for flags that are not given, and are told", () => {
-    const { found, notes } = read(["--max-wals=1"], { ETCD_NAME: "x", ETCD_PRE_VOTE: "false", PATH: "/" });
-    expect(valuesOf(FLAGS, found)).toMatchObject({
+    const { given, notes } = read(["--max-wals=1"], { ETCD_NAME: "x", ETCD_PRE_VOTE: "false", PATH: "/" });
+    expect(valuesOf(FLAGS, given)).toMatchObject({
       name: "x",
       preVote: false,
       maxWals: 1,
@@ -89,7 +92,7 @@ describe("variables", () => {
   });
 
   test("an empty one is as if it was not there", () => {
-    expect(read([], { ETCD_NAME: "" }).found).toEqual(new Map());
+    expect(read([], { ETCD_NAME: "" }).given).toEqual(new Map());
   });
 
   test.each(["x", "y", ""])("beside its flag stops the start, also with the value %j", (value) => {
@@ -105,13 +108,13 @@ describe("variables", () => {
   });
 
   test("an unknown one is warned of, a version is left alone", () => {
-    const { found, notes } = read([], {
+    const { given, notes } = read([], {
       ETCD_NAMES: "x",
       ETCD_VERSION: "3.4",
       ETCDCTL_API: "3",
       ETCD_UNSUPPORTED_ARCH: "arm",
     });
-    expect(found).toEqual(new Map());
+    expect(given).toEqual(new Map());
     expect(notes).toEqual([
       {
         level: "warn",

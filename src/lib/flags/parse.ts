@@ -1,0 +1,229 @@
+/**
+ * The flag parser of every command. Pure.
+ *
+ * It reads `-name value`, `--name value` and `--name=value`. A boolean stands alone or takes `=true` or `=false`, and
+ * `--` ends the flags. A flag overrides its environment variable, which overrides the default. A `Dialect` holds the
+ * differences between quorate's own commands, etcd and etcdctl.
+ */
+import { must, unreachable } from "../assert.ts";
+import { messageOf, UsageError } from "../errors.ts";
+import { suggestion } from "../suggestion.ts";
+import {
+  type Flag,
+  type FlagGroups,
+  type FlagTable,
+  type FlagValues,
+  flagsOf,
+  isSwitch,
+  type MergedGroups,
+  QUORATE_PREFIX,
+  variableName,
+} from "./flags.ts";
+
+export type Environment = Readonly<Record<string, string | undefined>>;
+
+/** The parsed values of the flags that were set, by flag name. */
+export type GivenFlags = ReadonlyMap<string, unknown>;
+
+export interface Dialect {
+  readonly variablePrefix: string;
+  /** Matches the arguments that are flags. All others are positional. */
+  readonly flagPattern: RegExp;
+  /**
+   * Reads strictly from left to right, like Go's `flag` package. Each value is checked at once and replaces the
+   * previous one, even for a list. The first positional argument ends the flags.
+   */
+  readonly isSequential?: boolean;
+  /** Reads `-iw json` as one-letter flags, unless the letters are the full name of a flag. */
+  readonly hasShortFlags?: boolean;
+  /** Builds the error to throw, in the wording of the program that the dialect imitates. */
+  readonly error: (problem: FlagProblem) => Error;
+}
+
+interface NamedFlag {
+  readonly name: string;
+  readonly flag: Flag<unknown>;
+}
+
+export interface BadValue extends NamedFlag {
+  readonly type: "badValue";
+  readonly text: string;
+  /** The environment variable that held the text, or undefined for the command line. */
+  readonly variable: string | undefined;
+  readonly cause: unknown;
+}
+
+/** If the problem is in a group of one-letter flags, `letters` is that group from the offending letter on. */
+export type FlagProblem =
+  | { readonly type: "badSyntax"; readonly argument: string }
+  | { readonly type: "unknownFlag"; readonly name: string; readonly hint: string; readonly letters?: string }
+  | (NamedFlag & { readonly type: "missingValue"; readonly letters?: string })
+  | BadValue;
+
+export interface CommandLine {
+  readonly given: GivenFlags;
+  /** All positional arguments, including those after `--`. */
+  readonly args: readonly string[];
+  /** The arguments after `--`, or undefined if there is no `--`. */
+  readonly afterDashes?: readonly string[] | undefined;
+  /** True for `--help` or `-h`. Later arguments are not read, and `given` is empty. */
+  readonly isHelp: boolean;
+}
+
+/** A flag as one argument names it. `text` is undefined if the argument does not include the value. */
+interface Occurrence extends NamedFlag {
+  readonly text: string | undefined;
+  readonly letters?: string;
+}
+
+/** @throws The dialect's error. */
+export function readCommandLine(flags: FlagTable, argv: readonly string[], dialect: Dialect): CommandLine {
+  const unread = [...argv];
+  const texts = new Map<string, string>();
+  const args: string[] = [];
+  let afterDashes: readonly string[] | undefined;
+  for (let argument = unread.shift(); argument !== undefined; argument = unread.shift()) {
+    if (/^--?h(?:elp)?(?:=|$)/.test(argument)) return { given: new Map(), args, isHelp: true };
+    if (argument === "--") {
+      afterDashes = unread;
+      break;
+    }
+    if (!dialect.flagPattern.test(argument)) {
+      args.push(argument);
+      if (dialect.isSequential) break;
+      continue;
+    }
+    for (const occurrence of flagsIn(argument, flags, dialect)) {
+      const { name, flag } = occurrence;
+      const text = occurrence.text ?? (isSwitch(flag) ? "true" : unread.shift());
+      if (text === undefined) throw dialect.error({ type: "missingValue", ...occurrence });
+      if (dialect.isSequential) parseValue(flags, name, text, dialect);
+      const appends = flag.type === "[]string" && texts.has(name) && !dialect.isSequential;
+      texts.set(name, appends ? `${texts.get(name)},${text}` : text);
+    }
+  }
+  const given = new Map([...texts].map(([name, text]) => [name, parseValue(flags, name, text, dialect)]));
+  return { given, args: [...args, ...unread], afterDashes, isHelp: false };
+}
+
+function flagsIn(argument: string, flags: FlagTable, dialect: Dialect): Occurrence[] {
+  const [, dashes, name = "", text] = /^(--?)([^=]*)(?:=(.*))?$/s.exec(argument) ?? [];
+  const flag = Object.hasOwn(flags, name) ? flags[name] : undefined;
+  if (flag !== undefined) return [{ name, flag, text }];
+  if (dialect.hasShortFlags && dashes === "-") return shortFlagsIn(argument.slice(1), flags, dialect);
+  if (name === "" || name.startsWith("-")) throw dialect.error({ type: "badSyntax", argument });
+  throw dialect.error({ type: "unknownFlag", name, hint: suggestion("--", name, Object.keys(flags)) });
+}
+
+/** Splits `iwjson` into `-i` and `-w json`: the first flag that needs a value takes the remaining letters. */
+function shortFlagsIn(letters: string, flags: FlagTable, dialect: Dialect): Occurrence[] {
+  const [letter, rest] = [letters.slice(0, 1), letters.slice(1)];
+  const entry = Object.entries(flags).findLast(([, { short }]) => short === letter);
+  if (entry === undefined) throw dialect.error({ type: "unknownFlag", name: letter, hint: "", letters });
+  const [name, flag] = entry;
+  if (rest === "") return [{ name, flag, text: undefined, letters }];
+  if (rest.startsWith("=") || !isSwitch(flag)) return [{ name, flag, text: rest.replace(/^=/, "") }];
+  return [{ name, flag, text: undefined }, ...shortFlagsIn(rest, flags, dialect)];
+}
+
+function parseValue(
+  flags: FlagTable,
+  name: string,
+  text: string,
+  dialect: Dialect,
+  variable?: string,
+): unknown {
+  const flag = must(flags[name], () => `--${name} is not declared`);
+  try {
+    return flag.parse(text);
+  } catch (cause) {
+    throw dialect.error({ type: "badValue", name, flag, text, variable, cause });
+  }
+}
+
+/**
+ * Adds the variables of the flags that are not in `given`. An empty variable is ignored, because `X=${Y}` in a unit
+ * file leaves X empty when Y is unset.
+ * @throws The dialect's error.
+ */
+export function withVariables(
+  flags: FlagTable,
+  given: GivenFlags,
+  environment: Environment,
+  dialect: Dialect,
+): GivenFlags {
+  const all = new Map(given);
+  for (const [name, flag] of Object.entries(flags)) {
+    const variable = variableName(name, dialect.variablePrefix);
+    const text = environment[variable];
+    if (given.has(name) || text === undefined || (text === "" && !flag.acceptsEmptyVariable)) continue;
+    all.set(name, parseValue(flags, name, text, dialect, variable));
+  }
+  return all;
+}
+
+/** Returns each flag's given value or its default, under the flag's name in camelCase. */
+export function valuesOf<F extends FlagTable>(flags: F, given: GivenFlags): FlagValues<F> {
+  const values = Object.entries(flags).map(([name, { fallback }]) => [
+    name.replaceAll(/[-.]([a-z0-9])/g, (_match, letter: string) => letter.toUpperCase()),
+    given.has(name) ? given.get(name) : fallback,
+  ]);
+  return Object.fromEntries(values) as FlagValues<F>;
+}
+
+// ---- quorate's own dialect
+
+export interface ParsedFlags<G extends FlagGroups> extends Pick<CommandLine, "afterDashes"> {
+  readonly values: FlagValues<MergedGroups<G>>;
+  /** The names of the flags that were set on the command line or by a variable. */
+  readonly given: ReadonlySet<string>;
+  /** All positional arguments, including those after `--`. */
+  readonly rest: readonly string[];
+  /** True for `--help` or `-h`. All values are then the defaults. */
+  readonly help: boolean;
+}
+
+/**
+ * Reads the command line and the variables of one of quorate's own commands.
+ * @throws UsageError naming the flag or variable, the value, and what was expected.
+ */
+export function parseFlags<G extends FlagGroups>(
+  groups: G,
+  argv: readonly string[],
+  environment: Environment,
+  variablePrefix: string = QUORATE_PREFIX,
+): ParsedFlags<G> {
+  const dialect: Dialect = { variablePrefix, flagPattern: /^--?[A-Za-z0-9]/, error: usageError };
+  const flags = flagsOf(groups);
+  const { given, args, afterDashes, isHelp } = readCommandLine(flags, argv, dialect);
+  const all = isHelp ? given : withVariables(flags, given, environment, dialect);
+  return { values: valuesOf(flags, all), given: new Set(all.keys()), rest: args, afterDashes, help: isHelp };
+}
+
+function usageError(problem: FlagProblem): UsageError {
+  switch (problem.type) {
+    case "badSyntax":
+      return new UsageError(`bad flag syntax: ${problem.argument}`);
+    case "unknownFlag":
+      return new UsageError(`unknown flag --${problem.name}${problem.hint}; --help lists the flags`);
+    case "missingValue":
+      return new UsageError(
+        `--${problem.name} needs a value (${problem.flag.placeholder}): ${problem.flag.help}`,
+      );
+    case "badValue": {
+      const { name, text, variable, cause } = problem;
+      const source = variable ?? `--${name}`;
+      return new UsageError(`bad value ${JSON.stringify(text)} for ${source}: ${messageOf(cause)}`, {
+        cause,
+      });
+    }
+    default:
+      return unreachable(problem);
+  }
+}
+
+/** @throws UsageError if there is any positional argument. */
+export function refuseArguments([extra]: readonly string[]): void {
+  if (extra !== undefined)
+    throw new UsageError(`unexpected argument ${JSON.stringify(extra)}; flags begin with --`);
+}

@@ -1,0 +1,110 @@
+/**
+ * etcd's flag syntax and error texts, and its extra rules for positional arguments and variables. Pure.
+ * Source: Go's `flag` package, etcd `pkg/flags`.
+ */
+import { unreachable } from "../../lib/assert.ts";
+import { messageOf, RefusedError, UsageError } from "../../lib/errors.ts";
+import { type FlagTable, variableName } from "../../lib/flags/flags.ts";
+import {
+  type BadValue,
+  type Dialect,
+  type Environment,
+  type FlagProblem,
+  type GivenFlags,
+  readCommandLine,
+  withVariables,
+} from "../../lib/flags/parse.ts";
+import { suggestion } from "../../lib/suggestion.ts";
+
+export const ETCD_PREFIX = "ETCD_";
+
+const ETCD_DIALECT: Dialect = {
+  variablePrefix: ETCD_PREFIX,
+  flagPattern: /^-./s,
+  isSequential: true,
+  error: flagError,
+};
+
+/** A log line for the caller to write once all settings have been read. */
+export interface LogNote {
+  readonly level: "info" | "warn";
+  readonly msg: string;
+  readonly fields: Readonly<Record<string, unknown>>;
+}
+
+/** @throws UsageError for an invalid flag; RefusedError not_a_flag for a positional argument. */
+export function readEtcdFlags(flags: FlagTable, argv: readonly string[]): GivenFlags | "help" {
+  const { given, args, isHelp } = readCommandLine(flags, argv, ETCD_DIALECT);
+  const [extra] = args;
+  if (extra === undefined) return isHelp ? "help" : given;
+  const isBoolean = extra === "true" || extra === "false";
+  const hint = isBoolean ? `a switch has its value as --NAME=${extra}` : "flags begin with --";
+  throw new RefusedError("not_a_flag", `'${extra}' is not a valid flag; ${hint}`);
+}
+
+/** @throws RefusedError variable_bad, or variable_shadowed if both a flag and its variable are set. */
+export function withEtcdVariables(
+  flags: FlagTable,
+  commandLine: GivenFlags,
+  { ETCD_VERSION: version = "", ...environment }: Environment,
+): { readonly given: GivenFlags; readonly notes: readonly LogNote[] } {
+  const notes: LogNote[] = [];
+  const note = (level: LogNote["level"], msg: string, fields: LogNote["fields"]): void => {
+    notes.push({ level, msg, fields });
+  };
+  // Packages and images set ETCD_VERSION. Read as --version, it would make the node exit.
+  if (version !== "")
+    note("warn", "cannot set special environment variable", { key: "ETCD_VERSION", value: version });
+
+  const given = withVariables(flags, commandLine, environment, ETCD_DIALECT);
+  const variables = new Map(Object.keys(flags).map((name) => [variableName(name, ETCD_PREFIX), name]));
+  for (const [variable, name] of variables) {
+    const text = environment[variable];
+    if (text === undefined || !given.has(name)) continue;
+    if (commandLine.has(name)) {
+      throw new RefusedError(
+        "variable_shadowed",
+        "conflicting environment variable is shadowed by corresponding command-line flag (either unset environment " +
+          `variable or disable flag)): ${variable}`,
+      );
+    }
+    note("info", "recognized and used environment variable", {
+      "variable-name": variable,
+      "variable-value": text,
+    });
+  }
+  for (const [variable, text] of Object.entries(environment)) {
+    if (!variable.startsWith(ETCD_PREFIX) || variables.has(variable) || text === undefined) continue;
+    // etcd needs this variable on unsupported processors. quorate has no such check.
+    if (variable === "ETCD_UNSUPPORTED_ARCH") continue;
+    note("warn", "unrecognized environment variable", {
+      "environment-variable": `${variable}=${text}`,
+      hint: `it changes nothing${suggestion("", variable, variables.keys())}`,
+    });
+  }
+  return { given, notes };
+}
+
+function flagError(problem: FlagProblem): RefusedError {
+  switch (problem.type) {
+    case "badSyntax":
+      return new UsageError(`bad flag syntax: ${problem.argument}`);
+    case "unknownFlag":
+      return new UsageError(`flag provided but not defined: -${problem.name}${problem.hint}`);
+    case "missingValue":
+      return new UsageError(`flag needs an argument: -${problem.name}`);
+    case "badValue":
+      return valueError(problem);
+    default:
+      return unreachable(problem);
+  }
+}
+
+function valueError({ name, flag, text, variable, cause }: BadValue): RefusedError {
+  const value = JSON.stringify(text);
+  const why = flag.type === "bool" || flag.type === "time.Duration" ? "parse error" : messageOf(cause);
+  if (variable !== undefined)
+    return new RefusedError("variable_bad", `invalid value ${value} for ${variable}: ${why}`, { cause });
+  const what = flag.type === "bool" ? `boolean value ${value} for` : `value ${value} for flag`;
+  return new UsageError(`invalid ${what} -${name}: ${why}`, { cause });
+}

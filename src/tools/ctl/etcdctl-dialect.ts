@@ -1,0 +1,69 @@
+/** etcdctl's flag syntax and error texts, which come from github.com/spf13/pflag. Pure. */
+import { unreachable } from "../../lib/assert.ts";
+import { messageOf } from "../../lib/errors.ts";
+import type { FlagTable } from "../../lib/flags/flags.ts";
+import {
+  type BadValue,
+  type CommandLine,
+  type Dialect,
+  type FlagProblem,
+  readCommandLine,
+} from "../../lib/flags/parse.ts";
+import { quoted } from "../../lib/go-quote.ts";
+
+export const ETCDCTL_DIALECT: Dialect = {
+  variablePrefix: "ETCDCTL_",
+  flagPattern: /^-./s,
+  hasShortFlags: true,
+  error: flagError,
+};
+
+/** An invalid flag or variable. The exit code is 1, as in etcdctl. */
+export class FlagError extends Error {
+  readonly hint: string | undefined;
+
+  constructor(message: string, hint?: string, options?: ErrorOptions) {
+    super(message, options);
+    this.name = "FlagError";
+    this.hint = hint;
+  }
+}
+
+/** @throws FlagError */
+export function readFlags(flags: FlagTable, argv: readonly string[]): CommandLine {
+  return readCommandLine(flags, argv, ETCDCTL_DIALECT);
+}
+
+function flagError(problem: FlagProblem): FlagError {
+  switch (problem.type) {
+    case "badSyntax":
+      return new FlagError(`bad flag syntax: ${problem.argument}`);
+    case "unknownFlag":
+      if (problem.letters === undefined)
+        return new FlagError(`unknown flag: --${problem.name}`, problem.hint.slice(2));
+      return new FlagError(
+        `unknown shorthand flag: '${problem.name}' in -${problem.letters}`,
+        "what begins with - is a flag; where it is not, put -- ahead of it",
+      );
+    case "missingValue": {
+      const { name, flag, letters } = problem;
+      const shown = letters === undefined ? `--${name}` : `'${flag.short}' in -${letters}`;
+      return new FlagError(`flag needs an argument: ${shown}`);
+    }
+    case "badValue":
+      return valueError(problem);
+    default:
+      return unreachable(problem);
+  }
+}
+
+function valueError({ name, flag, text, variable, cause }: BadValue): FlagError {
+  const value = quoted(text);
+  const why = flag.type === "bool" ? `strconv.ParseBool: parsing ${value}: invalid syntax` : messageOf(cause);
+  if (variable !== undefined)
+    return new FlagError(`invalid value ${value} for ${variable}: ${why}`, "unset it, or correct it", {
+      cause,
+    });
+  const shown = flag.short === undefined ? `--${name}` : `-${flag.short}, --${name}`;
+  return new FlagError(`invalid argument ${value} for ${quoted(shown)} flag: ${why}`, undefined, { cause });
+}
