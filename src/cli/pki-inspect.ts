@@ -2,7 +2,7 @@
 import { boolean } from "../lib/flags/flags.ts";
 import { certificateFiles } from "../wire/pki/authority.ts";
 import { dayOf, daysUntil } from "../wire/pki/certificate-faults.ts";
-import { type Inspected, inspectFile } from "../wire/pki/inspect.ts";
+import { type CertificateReport, inspectFile } from "../wire/pki/inspect.ts";
 import { DIR } from "./pki-issue.ts";
 import type { Command } from "./run.ts";
 import { toolCommand } from "./tool.ts";
@@ -35,7 +35,10 @@ export const pkiInspect: Command = toolCommand({
   },
 });
 
-function describe({ file, subject, issuer, usages, names, notAfter, faults }: Inspected, now: Date): string {
+function describe(
+  { file, subject, issuer, usages, names, notAfter, faults }: CertificateReport,
+  now: Date,
+): string {
   const kind = usages === "authority" ? "authority" : usages.join(" and ");
   const days = daysUntil(notAfter, now);
   const lines = [

@@ -7,14 +7,19 @@ import { boolean, describeFlags, integer, text } from "../lib/flags/flags.ts";
 import { parseFlags, refuseArguments } from "../lib/flags/parse.ts";
 import { PACKAGE_FOLDER } from "../lib/package-folder.ts";
 import { plural } from "../lib/plural.ts";
-import { newsOf } from "../tools/up/changes.ts";
-import { giveOrder, ORDERS, refuseSecond, takeOrders } from "../tools/up/control-socket.ts";
+import { describeChanges } from "../tools/up/changes.ts";
+import {
+  CONTROL_ACTIONS,
+  refuseIfRunning,
+  sendControlRequest,
+  serveControlSocket,
+} from "../tools/up/control-socket.ts";
 import { ClusterFolder } from "../tools/up/folder.ts";
 import { hintsFor } from "../tools/up/hints.ts";
 import { LocalCluster } from "../tools/up/local-cluster.ts";
 import { openPlan } from "../tools/up/open-plan.ts";
 import { foundersOf, type Plan } from "../tools/up/plan.ts";
-import type { Sight } from "../tools/up/process-state.ts";
+import type { ProcessStatus } from "../tools/up/process-state.ts";
 import { tableOf } from "../tools/up/table.ts";
 import { tellWarnings } from "./client-flags.ts";
 import { createLiveLines, type LiveLines } from "./live-lines.ts";
@@ -81,14 +86,14 @@ export const up: Command = {
       );
     }
     const folder = new ClusterFolder(shortPath(values.data));
-    const orders = ORDERS.filter((order) => values[order] !== "");
+    const orders = CONTROL_ACTIONS.filter((order) => values[order] !== "");
     if (orders.length > 1) throw new UsageError(`--${orders.join(" and --")}: one at a time`);
     for (const order of orders) {
-      process.stdout.write(`${await giveOrder(folder.socket, order, values[order])}\n`);
+      process.stdout.write(`${await sendControlRequest(folder.socket, order, values[order])}\n`);
       return 0;
     }
     folder.make();
-    await refuseSecond(folder.socket);
+    await refuseIfRunning(folder.socket);
     const plan = await openPlan(folder, values, given);
     const data = given.has("data") ? ` --data ${folder.path}` : "";
     return runCluster(plan, folder, moreFlags, { data, isRemoved: values.rm });
@@ -114,7 +119,7 @@ async function runCluster(
   const cluster = new LocalCluster({ plan, folder, quorate: LAUNCHER, environment, moreFlags, isRemoved });
   const stopping = new AbortController();
   const signalled = stopSignal(() => void cluster.kill()).then(() => stopping.abort());
-  const closeOrders = await takeOrders(folder.socket, (order, name) => cluster.obey(order, name));
+  const closeOrders = await serveControlSocket(folder.socket, (order, name) => cluster.obey(order, name));
   try {
     await show(cluster, plan, hintsFor(plan, quorate, data), screen, stopping.signal);
     await signalled;
@@ -143,11 +148,11 @@ async function show(
 ): Promise<void> {
   const founders = new Set(foundersOf(plan).map(({ name }) => name));
   const began = performance.now();
-  let before: readonly Sight[] = [];
+  let before: readonly ProcessStatus[] = [];
   let isUp = false;
   while (!signal.aborted) {
     const now = await cluster.look();
-    for (const news of newsOf(before, now, founders)) screen.note(news);
+    for (const news of describeChanges(before, now, founders)) screen.note(news);
     before = now;
     const table = tableOf(now);
     if (!isUp && (await cluster.goOn())) {

@@ -9,7 +9,7 @@ import { opensslCiphers } from "../../wire/pki/cipher-suites.ts";
 import { openClientTls } from "../../wire/pki/client-tls.ts";
 import type { KeyPairFiles } from "../../wire/pki/key-pair.ts";
 import { selfSigned } from "../../wire/pki/self-signed.ts";
-import { openServerTls, type Protocol } from "../../wire/pki/server-tls.ts";
+import { openServerTls, type TlsProtocol } from "../../wire/pki/server-tls.ts";
 import type { TlsSide } from "../../wire/pki/tls.ts";
 import type { NodeConfig, TlsFlags } from "../config/node-config.ts";
 
@@ -55,7 +55,7 @@ export async function openTlsSide(
   logger: Logger,
   options: SideOptions = {},
 ): Promise<TlsSide> {
-  const protocol: Protocol = {
+  const protocol: TlsProtocol = {
     minVersion: config.tlsMinVersion,
     maxVersion: config.tlsMaxVersion,
     ciphers: opensslCiphers(config.cipherSuites),

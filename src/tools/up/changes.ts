@@ -1,10 +1,10 @@
 /** What has happened to a cluster between two looks at it, in sentences. Pure. */
-import { leaderAmong, type Seen, type Sight } from "./process-state.ts";
+import { leaderAmong, type ProcessState, type ProcessStatus } from "./process-state.ts";
 
 /** @param founders Names of the voting members. */
-export function newsOf(
-  before: readonly Sight[],
-  now: readonly Sight[],
+export function describeChanges(
+  before: readonly ProcessStatus[],
+  now: readonly ProcessStatus[],
   founders: ReadonlySet<string>,
 ): readonly string[] {
   const earlier = new Map(before.map(({ name, seen }) => [name, seen]));
@@ -14,10 +14,10 @@ export function newsOf(
   ];
 }
 
-function changeOf(before: Seen | undefined, { type, ...now }: Seen): readonly string[] {
+function changeOf(before: ProcessState | undefined, { type, ...now }: ProcessState): readonly string[] {
   if (before?.type === type) return [];
   if (type === "ended" && "reason" in now)
-    return [`has ended: ${now.reason}`, ...now.lastWords.map((words) => `said: ${words}`)];
+    return [`has ended: ${now.reason}`, ...now.errorLines.map((words) => `said: ${words}`)];
   if (before === undefined) return [];
   if (type === "paused") return ["is paused"];
   if (type === "silent") return ["does not answer"];
@@ -26,8 +26,8 @@ function changeOf(before: Seen | undefined, { type, ...now }: Seen): readonly st
 }
 
 function electionOf(
-  before: readonly Sight[],
-  now: readonly Sight[],
+  before: readonly ProcessStatus[],
+  now: readonly ProcessStatus[],
   founders: ReadonlySet<string>,
 ): readonly string[] {
   const [old, leader] = [leaderAmong(before), leaderAmong(now)];
@@ -36,7 +36,7 @@ function electionOf(
     return isNew ? [`${leader.name} leads in term ${leader.term}`] : [];
   }
   const quorum = Math.floor(founders.size / 2) + 1;
-  const alive = (sights: readonly Sight[]): number =>
+  const alive = (sights: readonly ProcessStatus[]): number =>
     sights.filter(({ name, seen }) => founders.has(name) && seen.type === "member").length;
   if (old === undefined) return [];
   return alive(now) >= quorum

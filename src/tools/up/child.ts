@@ -1,13 +1,13 @@
 /** One process of the cluster: started, halted, killed and started again, with a log of its own. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, openSync, readSync, statSync } from "node:fs";
-import { lastWords } from "./exit-reason.ts";
+import { exitReason } from "./exit-reason.ts";
 
 export type ChildState =
   | { readonly type: "running" }
   | { readonly type: "paused" }
   /** `exit code 1`, `killed by SIGKILL` */
-  | { readonly type: "ended"; readonly reason: string; readonly lastWords: readonly string[] };
+  | { readonly type: "ended"; readonly reason: string; readonly errorLines: readonly string[] };
 
 export interface ChildOptions {
   readonly name: string;
@@ -27,7 +27,7 @@ export class Child {
   readonly logFile: string;
   readonly #options: ChildOptions;
   #process: ChildProcess | undefined;
-  #state: ChildState = { type: "ended", reason: "not started", lastWords: [] };
+  #state: ChildState = { type: "ended", reason: "not started", errorLines: [] };
   #exited: Promise<void> = Promise.resolve();
 
   constructor(options: ChildOptions) {
@@ -64,7 +64,7 @@ export class Child {
     this.#state = { type: "running" };
     this.#exited = new Promise((resolve) => {
       const end = (reason: string, words: readonly string[]): void => {
-        this.#state = { type: "ended", reason, lastWords: words };
+        this.#state = { type: "ended", reason, errorLines: words };
         this.#options.changed();
         resolve();
       };
@@ -74,7 +74,7 @@ export class Child {
         if (signal === "SIGKILL") end("killed by SIGKILL", []);
         else {
           const reason = signal === null ? `exit code ${code}` : `killed by ${signal}`;
-          end(reason, lastWords(tailOf(this.logFile, began)));
+          end(reason, exitReason(tailOf(this.logFile, began)));
         }
       });
     });

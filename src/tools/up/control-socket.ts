@@ -7,15 +7,15 @@ import { EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
 import { requestMember } from "../../wire/net/http-client.ts";
 import { listen } from "../../wire/net/listen.ts";
 
-export const ORDERS = ["kill", "pause", "resume", "start"] as const;
-export type Order = (typeof ORDERS)[number];
+export const CONTROL_ACTIONS = ["kill", "pause", "resume", "start"] as const;
+export type ControlAction = (typeof CONTROL_ACTIONS)[number];
 
 /** The least that a system has room for, macOS. */
 const PATH_BYTES_MAX = 103;
 const TIMEOUT_MS = 10_000;
 
 /** @throws EnvironmentError folder_in_use: somebody takes orders there already; folder. */
-export async function refuseSecond(path: string): Promise<void> {
+export async function refuseIfRunning(path: string): Promise<void> {
   if (Buffer.byteLength(path) > PATH_BYTES_MAX) {
     throw new EnvironmentError(
       "folder",
@@ -31,13 +31,13 @@ export async function refuseSecond(path: string): Promise<void> {
 }
 
 /** For as long as the cluster runs. @returns what ends it. */
-export async function takeOrders(
+export async function serveControlSocket(
   path: string,
-  obey: (order: Order, name: string) => Promise<string>,
+  obey: (order: ControlAction, name: string) => Promise<string>,
 ): Promise<() => void> {
   const answer = async (url: string, response: ServerResponse): Promise<void> => {
     const [, given = "", name = ""] = url.split("/");
-    const order = ORDERS.find((known) => known === given);
+    const order = CONTROL_ACTIONS.find((known) => known === given);
     try {
       if (order === undefined) throw new RefusedError("no_such_order", `there is no order ${given}`);
       response.end(await obey(order, name));
@@ -54,7 +54,7 @@ export async function takeOrders(
 }
 
 /** @returns what was done. @throws RefusedError refused_order; EnvironmentError not_running. */
-export async function giveOrder(path: string, order: Order, name: string): Promise<string> {
+export async function sendControlRequest(path: string, order: ControlAction, name: string): Promise<string> {
   if (!(await isAnswered(path))) {
     throw new EnvironmentError(
       "not_running",

@@ -8,7 +8,7 @@ const GRAVE: ReadonlySet<string> = new Set(["warn", "error", "panic", "fatal"]);
 const CRASH = /^(?:\w*Error\b|panic:|fatal error:)/;
 
 /** @param log JSON lines, as ours and etcd's, of which the grave ones count; or any other text. */
-export function lastWords(log: string): readonly string[] {
+export function exitReason(log: string): readonly string[] {
   const all = log.split("\n").filter((line) => line.trim() !== "");
   const help = all.findIndex((line) => line.startsWith("Usage:"));
   const lines = help > 0 ? all.slice(0, help) : all;

@@ -6,7 +6,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
 import { requestMember } from "../../wire/net/http-client.ts";
 import { Child } from "./child.ts";
-import type { Order } from "./control-socket.ts";
+import type { ControlAction } from "./control-socket.ts";
 import type { ClusterFolder } from "./folder.ts";
 import {
   clientUrl,
@@ -21,8 +21,8 @@ import {
   serviceArguments,
   serviceUrl,
 } from "./plan.ts";
-import { lookAtMember, lookAtProxy, lookAtService } from "./probe.ts";
-import { leaderAmong, type Seen, type Sight } from "./process-state.ts";
+import { probeMember, probeProxy, probeService } from "./probe.ts";
+import { leaderAmong, type ProcessState, type ProcessStatus } from "./process-state.ts";
 import { startKeeper } from "./reaper.ts";
 
 /** Who has not ended this long after it was told to is ended. */
@@ -51,7 +51,7 @@ export class LocalCluster {
   /** Of the founders, to begin with: all for a new cluster, a quorum for one that has been. */
   readonly #needed: number;
   #stage: Stage = "service";
-  #sights: readonly Sight[] = [];
+  #sights: readonly ProcessStatus[] = [];
 
   constructor(options: LocalClusterOptions) {
     this.#options = options;
@@ -62,12 +62,12 @@ export class LocalCluster {
   }
 
   /** Asks every process, and starts those whose time has come. @throws EnvironmentError cannot_form, no_token. */
-  async look(): Promise<readonly Sight[]> {
+  async look(): Promise<readonly ProcessStatus[]> {
     const { members } = this.#plan;
-    const all = [this.#lookAt(SERVICE, serviceUrl(this.#plan), lookAtService)];
+    const all = [this.#lookAt(SERVICE, serviceUrl(this.#plan), probeService)];
     for (const member of members) {
       const isProxy = this.#options.folder.isProxy(member.name);
-      all.push(this.#lookAt(member.name, clientUrl(member), isProxy ? lookAtProxy : lookAtMember));
+      all.push(this.#lookAt(member.name, clientUrl(member), isProxy ? probeProxy : probeMember));
     }
     this.#sights = (await Promise.all(all)).filter((sight) => sight !== undefined);
     return this.#sights;
@@ -79,7 +79,7 @@ export class LocalCluster {
    */
   async goOn(): Promise<boolean> {
     const sights = this.#sights;
-    const seen = (name: string): Seen["type"] | undefined =>
+    const seen = (name: string): ProcessState["type"] | undefined =>
       sights.find((sight) => sight.name === name)?.seen.type;
     if (this.#stage === "service") {
       if (seen(SERVICE) === "ended") throw this.#cannotForm("without the discovery service");
@@ -102,7 +102,7 @@ export class LocalCluster {
   }
 
   /** @returns what was done. @throws RefusedError. */
-  async obey(order: Order, given: string): Promise<string> {
+  async obey(order: ControlAction, given: string): Promise<string> {
     const name = given === "leader" ? leaderAmong(this.#sights)?.name : given;
     if (name === undefined)
       throw new RefusedError("no_leader", "nobody leads now; try again, or give a name");
@@ -143,8 +143,8 @@ export class LocalCluster {
   async #lookAt(
     name: string,
     address: string,
-    lookAt: (url: string) => Promise<Seen | undefined>,
-  ): Promise<Sight | undefined> {
+    lookAt: (url: string) => Promise<ProcessState | undefined>,
+  ): Promise<ProcessStatus | undefined> {
     const child = this.#children.get(name);
     if (child === undefined) return undefined;
     const answer = child.state.type === "running" ? await lookAt(address) : undefined;
@@ -195,7 +195,8 @@ export class LocalCluster {
   }
 }
 
-const isSettled = (type: Seen["type"] | undefined): boolean => type !== undefined && type !== "starting";
+const isSettled = (type: ProcessState["type"] | undefined): boolean =>
+  type !== undefined && type !== "starting";
 
 async function stopInTime(child: Child): Promise<void> {
   const late = new AbortController();

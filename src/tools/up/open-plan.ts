@@ -4,7 +4,7 @@ import type { ClusterFolder } from "./folder.ts";
 import { memberNames, type Plan, SERVICE } from "./plan.ts";
 import { findPorts, isFree, portTaken } from "./ports.ts";
 
-export interface Wishes {
+export interface PlanOptions {
   readonly size: number;
   readonly extra: number;
   readonly dns: boolean;
@@ -22,12 +22,12 @@ const DNS_PORT = 8053;
  */
 export async function openPlan(
   folder: ClusterFolder,
-  wishes: Wishes,
+  wishes: PlanOptions,
   given: ReadonlySet<string>,
 ): Promise<Plan> {
   const plan = folder.read();
   if (plan === undefined) return newPlan(folder, wishes, given.has("port"));
-  const had: Wishes = {
+  const had: PlanOptions = {
     size: plan.size,
     extra: plan.members.length - plan.size,
     dns: plan.bootstrap === "dns",
@@ -55,7 +55,7 @@ export async function openPlan(
   return plan;
 }
 
-async function newPlan(folder: ClusterFolder, wishes: Wishes, isPortGiven: boolean): Promise<Plan> {
+async function newPlan(folder: ClusterFolder, wishes: PlanOptions, isPortGiven: boolean): Promise<Plan> {
   const { size, extra, dns, etcd, port } = wishes;
   const count = size + extra;
   const ports = await findPorts({

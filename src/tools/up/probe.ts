@@ -1,7 +1,7 @@
 /** Asks a process of the cluster how it is, as any client could. */
 import { EnvironmentError } from "../../lib/errors.ts";
 import { type HttpResponse, type MemberRequest, requestMember } from "../../wire/net/http-client.ts";
-import type { Seen } from "./process-state.ts";
+import type { ProcessState } from "./process-state.ts";
 
 const TIMEOUT_MS = 1000;
 
@@ -14,7 +14,7 @@ interface Status {
 }
 
 /** @returns undefined: no answer. */
-export async function lookAtMember(url: string): Promise<Seen | undefined> {
+export async function probeMember(url: string): Promise<ProcessState | undefined> {
   const path = "/v3/maintenance/status";
   const answer = await answerOf(url, { method: "POST", path, body: new TextEncoder().encode("{}") });
   if (answer === undefined) return undefined;
@@ -35,11 +35,11 @@ export async function lookAtMember(url: string): Promise<Seen | undefined> {
 }
 
 /** A proxy passes on what it is asked, so this is whether a member answers through it. */
-export async function lookAtProxy(url: string): Promise<Seen | undefined> {
+export async function probeProxy(url: string): Promise<ProcessState | undefined> {
   return (await answerOf(url, { method: "GET", path: "/version" })) && { type: "proxy" };
 }
 
-export async function lookAtService(url: string): Promise<Seen | undefined> {
+export async function probeService(url: string): Promise<ProcessState | undefined> {
   return (await answerOf(url, { method: "GET", path: "/health" })) && { type: "service" };
 }
 

@@ -1,12 +1,12 @@
 /** What is seen of a cluster's processes from outside. Pure. */
 
-export type Seen =
+export type ProcessState =
   /** It runs, and has not answered since it was started. */
   | { readonly type: "starting" }
   /** It runs, has answered before, and does not now. */
   | { readonly type: "silent" }
   | { readonly type: "paused" }
-  | { readonly type: "ended"; readonly reason: string; readonly lastWords: readonly string[] }
+  | { readonly type: "ended"; readonly reason: string; readonly errorLines: readonly string[] }
   | { readonly type: "service" }
   | { readonly type: "proxy" }
   | {
@@ -20,10 +20,10 @@ export type Seen =
       readonly applied: number;
     };
 
-export interface Sight {
+export interface ProcessStatus {
   readonly name: string;
   readonly address: string;
-  readonly seen: Seen;
+  readonly seen: ProcessState;
 }
 
 export interface Leader {
@@ -32,7 +32,7 @@ export interface Leader {
 }
 
 /** Of several that think so, which may be for a moment, the one of the latest term. */
-export function leaderAmong(sights: readonly Sight[]): Leader | undefined {
+export function leaderAmong(sights: readonly ProcessStatus[]): Leader | undefined {
   return sights
     .flatMap(({ name, seen }) =>
       seen.type === "member" && seen.leader === seen.id ? [{ name, term: seen.term }] : [],

@@ -1,11 +1,11 @@
 /** The cluster as a table, a line for each process. Pure. */
-import type { Seen, Sight } from "./process-state.ts";
+import type { ProcessState, ProcessStatus } from "./process-state.ts";
 
 const HEADINGS = ["NAME", "ROLE", "TERM", "INDEX", "LAG", "ADDRESS"] as const;
 /** Numbers stand at the right of their columns. */
 const NUMBERS: ReadonlySet<string> = new Set(["TERM", "INDEX", "LAG"]);
 
-export function tableOf(sights: readonly Sight[]): readonly string[] {
+export function tableOf(sights: readonly ProcessStatus[]): readonly string[] {
   const newest = Math.max(...sights.map(({ seen }) => (seen.type === "member" ? seen.committed : 0)));
   const rows = [
     HEADINGS,
@@ -22,13 +22,13 @@ export function tableOf(sights: readonly Sight[]): readonly string[] {
   );
 }
 
-function roleOf(seen: Seen): string {
+function roleOf(seen: ProcessState): string {
   if (seen.type !== "member") return seen.type;
   if (seen.leader === seen.id) return "leader";
   return seen.leader === "0" ? "no leader" : "follower";
 }
 
-function numbersOf(seen: Seen, newest: number): readonly string[] {
+function numbersOf(seen: ProcessState, newest: number): readonly string[] {
   if (seen.type !== "member") return ["-", "-", "-"];
   return [seen.term, seen.applied, newest - seen.applied].map(String);
 }

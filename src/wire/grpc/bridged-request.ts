@@ -12,7 +12,7 @@ import { Http1Meter } from "../../lib/http1-meter.ts";
 import { http } from "../../lib/node-http.ts";
 import type { Meter } from "../../lib/slow-client-budget.ts";
 import type { Bridge, QueuedRequest } from "./bridge.ts";
-import type { Connection } from "./connection.ts";
+import type { Http2Connection } from "./connection.ts";
 import { ErrorCode } from "./http2.ts";
 import { CONNECTION_FIELDS, type RequestHead } from "./request-head.ts";
 import { Stream } from "./stream.ts";
@@ -35,7 +35,7 @@ export class BridgedRequest extends Stream implements QueuedRequest {
   #serverEnd: Duplex | undefined;
   #meter: Meter | undefined;
 
-  constructor(connection: Connection, id: number, head: RequestHead, bridge: Bridge) {
+  constructor(connection: Http2Connection, id: number, head: RequestHead, bridge: Bridge) {
     super(connection, id, head.contentLength);
     this.#head = head;
     this.#bridge = bridge;

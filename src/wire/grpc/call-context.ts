@@ -1,7 +1,7 @@
 /** A call's circumstances: what came with its headers, who asks, until when, and what goes out beside the answer. */
 import type { RpcError } from "../proto/rpc-error.ts";
 import { decodeBinary } from "./binary-metadata.ts";
-import type { Connection } from "./connection.ts";
+import type { Http2Connection } from "./connection.ts";
 import { type GrpcHead, type RequestHead, valuesOf } from "./request-head.ts";
 import type { Call } from "./service.ts";
 import { Stream } from "./stream.ts";
@@ -23,7 +23,7 @@ export abstract class CallContext extends Stream implements Call {
   #aborter: AbortController | undefined;
   #listeners: readonly CancelListener[] = NOBODY;
 
-  constructor(connection: Connection, id: number, head: RequestHead, grpc: GrpcHead, now: number) {
+  constructor(connection: Http2Connection, id: number, head: RequestHead, grpc: GrpcHead, now: number) {
     super(connection, id, head.contentLength);
     this.path = head.path;
     this.grpc = grpc;

@@ -9,7 +9,7 @@ import { Code, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";
 import { CallContext } from "./call-context.ts";
 import { CallFlow } from "./call-flow.ts";
 import { COMPRESSED_BYTES_MIN, compress, decompressed } from "./compression.ts";
-import type { Connection } from "./connection.ts";
+import type { Http2Connection } from "./connection.ts";
 import type { Deadlines, Expiring } from "./deadlines.ts";
 import { ErrorCode, INITIAL_WINDOW } from "./http2.ts";
 import { MessageQueue } from "./message-queue.ts";
@@ -78,7 +78,7 @@ export class GrpcCall
   #onDrain: (() => void) | undefined;
 
   constructor(
-    connection: Connection,
+    connection: Http2Connection,
     id: number,
     head: RequestHead,
     grpc: GrpcHead,

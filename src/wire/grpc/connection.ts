@@ -49,15 +49,15 @@ export interface ConnectionHost {
   /** What of those a client may have; undefined: all. */
   readonly placesOf: ((socket: Socket) => ClientSlots | undefined) | undefined;
   /** Begins what the headers ask for. @param head undefined: they were too many. */
-  accept(connection: Connection, id: number, head: RequestHead | undefined): Stream;
-  closed(connection: Connection): void;
+  accept(connection: Http2Connection, id: number, head: RequestHead | undefined): Stream;
+  closed(connection: Http2Connection): void;
   /** @param error A ConnectionError, where it is the client's fault. */
-  failed(connection: Connection, error: Error): void;
+  failed(connection: Http2Connection, error: Error): void;
   /** Called with an unexpected exception, which ends its connection only. */
   onBug(error: unknown): void;
 }
 
-export class Connection implements FrameContext {
+export class Http2Connection implements FrameContext {
   readonly socket: Socket;
   readonly sender: Sender;
   readonly streams: StreamTable;

@@ -4,7 +4,7 @@
  */
 
 import { ConnectionError, ErrorCode } from "./http2.ts";
-import { Allowance } from "./token-bucket.ts";
+import { TokenBucket } from "./token-bucket.ts";
 
 /** Streams that a client ends before they are answered, or makes us end: at once, and a second. */
 const RESETS = { burst: 10_000, perSecond: 1000 } as const;
@@ -15,13 +15,13 @@ const CONTROL_BYTES_MAX = 65_536;
 
 /** Each throws ConnectionError when it is too much. */
 export class FloodGuard {
-  readonly #resets: Allowance;
-  readonly #idleFrames: Allowance;
+  readonly #resets: TokenBucket;
+  readonly #idleFrames: TokenBucket;
   #controlBytes = 0;
 
   constructor(now: number) {
-    this.#resets = new Allowance(RESETS.burst, RESETS.perSecond, now);
-    this.#idleFrames = new Allowance(IDLE_FRAMES.burst, IDLE_FRAMES.perSecond, now);
+    this.#resets = new TokenBucket(RESETS.burst, RESETS.perSecond, now);
+    this.#idleFrames = new TokenBucket(IDLE_FRAMES.burst, IDLE_FRAMES.perSecond, now);
   }
 
   /** A stream was reset, by the client or for what it did. */

@@ -1,12 +1,12 @@
 /** A request that is answered with a status and nothing else, whatever its body is. */
-import type { Connection } from "./connection.ts";
+import type { Http2Connection } from "./connection.ts";
 import { Stream } from "./stream.ts";
 
 export class RefusedRequest extends Stream {
   readonly #headers: readonly string[];
 
   /** @param headers Names and values in turn, `:status` first. */
-  constructor(connection: Connection, id: number, headers: readonly string[]) {
+  constructor(connection: Http2Connection, id: number, headers: readonly string[]) {
     super(connection, id, undefined);
     this.#headers = headers;
   }

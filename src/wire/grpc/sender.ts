@@ -7,7 +7,7 @@ import type { Writable } from "node:stream";
 import { HpackEncoder } from "./hpack-encoder.ts";
 import { ErrorCode, Flag, FRAME_BYTES_MAX, FrameType, INITIAL_WINDOW, WINDOW_MAX } from "./http2.ts";
 import { PREFIX_BYTES } from "./message-reader.ts";
-import { Output } from "./write-buffer.ts";
+import { WriteBuffer } from "./write-buffer.ts";
 
 /** Bytes in the socket from which on data waits in the queues: what a slow client has costs no more than this. */
 const SOCKET_BYTES_MAX = 524_288;
@@ -46,7 +46,7 @@ export class OutState {
 }
 
 export class Sender {
-  readonly output: Output = new Output();
+  readonly output: WriteBuffer = new WriteBuffer();
   readonly encoder: HpackEncoder = new HpackEncoder();
   /** Headers or data have left since this was made false. */
   hasAnswered = false;

@@ -12,7 +12,7 @@ import { throttledLog } from "../../lib/throttled-log.ts";
 import { Bridge } from "./bridge.ts";
 import { BridgedRequest } from "./bridged-request.ts";
 import { type CallHost, GrpcCall, type ServedMethod } from "./call.ts";
-import { Connection, type ConnectionHost } from "./connection.ts";
+import { type ConnectionHost, Http2Connection } from "./connection.ts";
 import { Deadlines } from "./deadlines.ts";
 import { ConnectionError } from "./http2.ts";
 import type { KeepaliveTimes } from "./keepalive.ts";
@@ -70,14 +70,14 @@ const LOOKS = 4;
 export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
   const { limits, keepalive } = options;
   const logger = options.logger.named("grpc/server");
-  const connections = new Set<Connection>();
+  const connections = new Set<Http2Connection>();
   const calls = callHost(options);
   const bridge = options.fallback && new Bridge(options.fallback, HEADER_LIST_BYTES_MAX);
   const warnOfClient = throttledLog((msg, fields) => logger.warn(msg, fields));
   let looking: NodeJS.Timeout | undefined;
   let closed: (() => void) | undefined;
 
-  const accept = (connection: Connection, id: number, head: RequestHead | undefined): Stream => {
+  const accept = (connection: Http2Connection, id: number, head: RequestHead | undefined): Stream => {
     if (head === undefined) return new RefusedRequest(connection, id, HEADERS_TOO_LARGE);
     const { grpc } = head;
     if (grpc !== undefined) return new GrpcCall(connection, id, head, grpc, calls, performance.now());
@@ -123,7 +123,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
         socket.destroy();
         return;
       }
-      connections.add(new Connection(socket, host, performance.now()));
+      connections.add(new Http2Connection(socket, host, performance.now()));
       looking ??= setInterval(() => {
         const now = performance.now();
         for (const connection of connections) connection.look(now);

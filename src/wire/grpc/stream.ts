@@ -1,11 +1,11 @@
 /** One stream of a connection, as the connection sees it: windows, what is held, which half is closed. */
-import type { Connection } from "./connection.ts";
+import type { Http2Connection } from "./connection.ts";
 import { ErrorCode, INITIAL_WINDOW } from "./http2.ts";
 import { OutState, type OutStream } from "./sender.ts";
 
 export abstract class Stream implements OutStream {
   readonly id: number;
-  readonly connection: Connection;
+  readonly connection: Http2Connection;
   readonly out: OutState = new OutState();
   /** END_STREAM has come. */
   isRemoteEnded = false;
@@ -21,7 +21,7 @@ export abstract class Stream implements OutStream {
   headBytes = 0;
   readonly contentLength: number | undefined;
 
-  constructor(connection: Connection, id: number, contentLength: number | undefined) {
+  constructor(connection: Http2Connection, id: number, contentLength: number | undefined) {
     this.connection = connection;
     this.id = id;
     this.contentLength = contentLength;

@@ -1,5 +1,5 @@
 /** How often a client may do what costs us more than it. Pure: the time is an argument. */
-export class Allowance {
+export class TokenBucket {
   readonly #burst: number;
   readonly #perMs: number;
   #left: number;

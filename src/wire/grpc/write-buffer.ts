@@ -14,7 +14,7 @@ const SHARED_BYTES_MIN = 4096;
 const slabs: Buffer[] = [];
 const NO_SLAB: Buffer = Buffer.alloc(0);
 
-export class Output {
+export class WriteBuffer {
   /** Written here and not flushed yet. */
   pendingBytes = 0;
   #slab: Buffer = NO_SLAB;

@@ -19,7 +19,7 @@ import { type ClientSlots, clientKey } from "../../lib/per-client-limit.ts";
 import { accountOf } from "../../lib/slow-client-budget.ts";
 import { INITIAL_WINDOW } from "../grpc/http2.ts";
 import { headerListBytes } from "../grpc/request-head.ts";
-import { Allowance } from "../grpc/token-bucket.ts";
+import { TokenBucket } from "../grpc/token-bucket.ts";
 import { limitFragments, SMALL_BODIES } from "./limit-fragments.ts";
 
 /** Requests of one connection that are being answered; RFC 9113 §6.5.2 asks for no fewer. Polls count, too. */
@@ -69,12 +69,12 @@ export interface Http2 {
 export function createHttp2(options: Http2Options): Http2 {
   let requests = 0;
   const connections = new WeakMap<Http2Session, { socket: Socket; places: ClientSlots | undefined }>();
-  const allowances = new LRUCache<string, Allowance>(CLIENTS);
+  const allowances = new LRUCache<string, TokenBucket>(CLIENTS);
   const flooders = new LRUCache<string, true>(CLIENTS);
   /** @returns false if the client has abandoned too many requests. */
   const countAbandoned = (client: string): boolean => {
     const now = performance.now();
-    const allowance = allowances.get(client) ?? new Allowance(ABANDONED.burst, ABANDONED.perSecond, now);
+    const allowance = allowances.get(client) ?? new TokenBucket(ABANDONED.burst, ABANDONED.perSecond, now);
     allowances.set(client, allowance);
     if (allowance.take(now)) return true;
     flooders.set(client, true);

@@ -4,7 +4,7 @@
  */
 import type { Socket } from "node:net";
 import type { Readable } from "node:stream";
-import { Allowance } from "../grpc/token-bucket.ts";
+import { TokenBucket } from "../grpc/token-bucket.ts";
 
 /** The fragments of each body that are not counted. */
 const FREE_FRAGMENTS = 8;
@@ -26,7 +26,7 @@ export const SMALL_BODIES: FragmentLimit = {
 /** The limit for nodes, where a body may be an endless stream of short JSON messages. */
 export const STREAMED_BODIES: FragmentLimit = { burst: 2000, perSecond: 1000, freeBytes: 32 };
 
-const allowances = new WeakMap<Socket, Allowance>();
+const allowances = new WeakMap<Socket, TokenBucket>();
 
 /** Counts the fragments that a parser pushes into `body`, whether or not a handler reads them. */
 export function limitFragments(
@@ -58,7 +58,7 @@ export function limitFragments(
 
 function countFragment(socket: Socket, { burst, perSecond }: FragmentLimit): boolean {
   const now = performance.now();
-  const allowance = allowances.get(socket) ?? new Allowance(burst, perSecond, now);
+  const allowance = allowances.get(socket) ?? new TokenBucket(burst, perSecond, now);
   allowances.set(socket, allowance);
   return allowance.take(now);
 }

@@ -5,7 +5,7 @@
  */
 import type { X509Certificate } from "node:crypto";
 import { UsageError } from "../../lib/errors.ts";
-import { isFor } from "./host-name.ts";
+import { matchesHost } from "./host-name.ts";
 
 export interface AllowedNames {
   readonly commonNames: readonly string[];
@@ -30,7 +30,7 @@ export function nameCheck({
     const allowed =
       commonNames.length > 0
         ? commonNames.includes(commonNameOf(certificate))
-        : hostnames.some((host) => isFor(certificate, host));
+        : hostnames.some((host) => matchesHost(certificate, host));
     if (!allowed) throw new Error("client certificate authentication failed");
   };
 }

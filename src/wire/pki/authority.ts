@@ -7,12 +7,17 @@ import { generateKeyPairSync, type KeyObject, type X509Certificate } from "node:
 import { existsSync, readdirSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
-import { type Dates, issueCertificate, reissueCertificate, type Wanted } from "./certificate.ts";
+import {
+  type CertificateRequest,
+  issueCertificate,
+  reissueCertificate,
+  type ValidityPeriod,
+} from "./certificate.ts";
 import { dayOf } from "./certificate-faults.ts";
 import { CERTIFICATE_MODE, KEY_MODE, refuseExisting, replaceFile, writeNewFile } from "./key-files.ts";
 import { certificatesIn, isSignedBy, type KeyPairFiles, oneLine, privateKeyIn } from "./key-pair.ts";
-import { readCertificateFile } from "./renewed.ts";
-import { type ListFile, revocationList, revokedSerials } from "./revocation-list.ts";
+import { readCertificateFile } from "./reloading.ts";
+import { type CrlFile, revocationList, revokedSerials } from "./revocation-list.ts";
 import type { Issuer } from "./signing.ts";
 
 export interface Authority extends Issuer {
@@ -45,7 +50,7 @@ export const authorityFiles = (
 
 /** @throws RefusedError file_exists; EnvironmentError */
 export function createAuthority(folder: string, commonName: string, lifeMs: number, now: Date): Authority {
-  const wanted: Omit<Wanted, "key"> = { commonName, hosts: [], usages: "authority" };
+  const wanted: Omit<CertificateRequest, "key"> = { commonName, hosts: [], usages: "authority" };
   const { caFile: certFile, keyFile, crlFile } = authorityFiles(folder);
   // Else an authority would be made, and then its list refused.
   refuseExisting(certFile, "that authority signs on without init; for a new one take another folder (--dir)");
@@ -92,7 +97,7 @@ export function openAuthority(folder: string): Authority {
 export function issuePair(
   authority: Authority,
   files: KeyPairFiles,
-  wanted: Omit<Wanted, "key">,
+  wanted: Omit<CertificateRequest, "key">,
   lifeMs: number,
   now: Date,
 ): void {
@@ -158,7 +163,7 @@ export function revocationFiles({ crlFile }: Pick<Authority, "crlFile">): readon
   return [crlFile, join(dirname(crlFile), "crl.pem")].filter((path) => existsSync(path));
 }
 
-const readLists = (authority: Pick<Authority, "crlFile">): readonly ListFile[] =>
+const readLists = (authority: Pick<Authority, "crlFile">): readonly CrlFile[] =>
   revocationFiles(authority).map((path) => ({ path, content: readCertificateFile(path) }));
 
 /** Creates `crl.der` in a folder that has only `crl.pem`. @throws EnvironmentError */
@@ -205,7 +210,7 @@ function writePair({ certFile, keyFile }: KeyPairFiles, certificateFor: (key: Ke
   writeNewFile(certFile, certificate, CERTIFICATE_MODE);
 }
 
-function datesFrom(now: Date, lifeMs: number): Dates {
+function datesFrom(now: Date, lifeMs: number): ValidityPeriod {
   return {
     notBefore: new Date(now.getTime() - BACKDATED_MS),
     notAfter: new Date(now.getTime() + lifeMs),
@@ -213,7 +218,11 @@ function datesFrom(now: Date, lifeMs: number): Dates {
 }
 
 /** What outlives its authority only looks valid. */
-function datesWithin({ certificate: { validToDate }, caFile }: Authority, now: Date, lifeMs: number): Dates {
+function datesWithin(
+  { certificate: { validToDate }, caFile }: Authority,
+  now: Date,
+  lifeMs: number,
+): ValidityPeriod {
   if (validToDate <= now) {
     throw new RefusedError(
       "authority_expired",

@@ -1,40 +1,40 @@
-/** What keeps a certificate from being accepted, now or soon, with what to do about it. */
+/** Finds the reasons why a certificate is rejected now or will be soon, each with a remedy. */
 import type { X509Certificate } from "node:crypto";
 import { plural } from "../../lib/plural.ts";
-import { alternativeNames, isFor } from "./host-name.ts";
+import { alternativeNames, matchesHost } from "./host-name.ts";
 
 export interface CertificateFault {
-  /** Stable: `expired`. */
+  /** A stable identifier, such as `expired`. */
   readonly code: string;
   /** Continues a sentence that begins with the certificate: "expired on 2026-01-31". */
   readonly what: string;
   readonly fix: string;
 }
 
-export interface Expected {
+export interface ExpectedUse {
   readonly now: Date;
-  /** What it is used for; `authority`: it signs others. */
+  /** The intended use. `authority` means signing other certificates. */
   readonly usages: "authority" | readonly ("server" | "client")[];
-  /** As whom others know it. */
+  /** The hosts for which the certificate must be valid. */
   readonly hosts?: readonly string[];
 }
 
 const DAY_MS = 24 * 3_600_000;
-/** Long enough for whoever renews by hand. */
+/** This leaves enough time for a manual renewal. */
 export const EXPIRES_SOON_DAYS = 30;
 const PURPOSES = { server: "1.3.6.1.5.5.7.3.1", client: "1.3.6.1.5.5.7.3.2" } as const;
 const ANY_PURPOSE = "2.5.29.37.0";
 
-/** Of a moment, in UTC: `2026-01-31`. */
+/** Formats the UTC day, such as `2026-01-31`. */
 export const dayOf = (date: Date): string => date.toISOString().slice(0, 10);
 
-/** Whole days until then; below 0 when it is past. */
+/** Counts whole days. The result is negative for a past date. */
 export const daysUntil = (date: Date, now: Date): number =>
   Math.floor((date.getTime() - now.getTime()) / DAY_MS);
 
 export function certificateFaults(
   certificate: X509Certificate,
-  { now, usages, hosts = [] }: Expected,
+  { now, usages, hosts = [] }: ExpectedUse,
 ): readonly CertificateFault[] {
   const faults = [...faultsOfDates(certificate, now)];
   if (usages === "authority") return faults;
@@ -46,7 +46,7 @@ export function certificateFaults(
       fix: `make one with ${usage}Auth: etcd's members are servers and clients to each other`,
     });
   }
-  for (const host of hosts.filter((each) => !isFor(certificate, each))) {
+  for (const host of hosts.filter((each) => !matchesHost(certificate, each))) {
     const { dns, ip } = alternativeNames(certificate);
     const names = [...dns, ...ip];
     faults.push({
@@ -81,10 +81,10 @@ function* faultsOfDates(
   }
 }
 
-/** Without the extension it is for everything. */
+/** A certificate without the extended key usage extension is valid for every purpose. */
 export function purposesOf({ keyUsage }: X509Certificate): readonly ("server" | "client")[] {
   const all = ["server", "client"] as const;
-  // Of what Node's types say, undefined is left out.
+  // Node's types omit that `keyUsage` can be undefined.
   const oids: readonly string[] | undefined = keyUsage;
   if (oids === undefined || oids.includes(ANY_PURPOSE)) return all;
   return all.filter((each) => oids.includes(PURPOSES[each]));

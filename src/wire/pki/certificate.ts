@@ -32,6 +32,7 @@ import {
 import { newSerial, nextSerial } from "./serial-number.ts";
 import {
   algorithmIdentifier,
+  authorityKeyExtension,
   extension,
   type Issuer,
   identityOf,
@@ -40,15 +41,14 @@ import {
   pemOf,
   plainBytes,
   signAsn,
-  signedBy,
 } from "./signing.ts";
 
-export interface Dates {
+export interface ValidityPeriod {
   readonly notBefore: Date;
   readonly notAfter: Date;
 }
 
-export interface Wanted {
+export interface CertificateRequest {
   readonly commonName?: string;
   readonly organization?: string;
   /** Names and addresses that it is for. */
@@ -61,7 +61,11 @@ export interface Wanted {
 const PURPOSES = { server: id_kp_serverAuth, client: id_kp_clientAuth } as const;
 
 /** @param issuer `self`: it is signed by its own key. @returns PEM. */
-export function issueCertificate(wanted: Wanted, dates: Dates, issuer: Issuer | "self"): string {
+export function issueCertificate(
+  wanted: CertificateRequest,
+  dates: ValidityPeriod,
+  issuer: Issuer | "self",
+): string {
   const { usages, key } = wanted;
   const isAuthority = usages === "authority";
   const spki = createPublicKey(key).export({ type: "spki", format: "der" });
@@ -91,7 +95,11 @@ export function issueCertificate(wanted: Wanted, dates: Dates, issuer: Issuer | 
 }
 
 /** The same certificate, for the same key, with other dates and the next serial number. @returns PEM. */
-export function reissueCertificate(certificate: X509Certificate, dates: Dates, issuer: Issuer): string {
+export function reissueCertificate(
+  certificate: X509Certificate,
+  dates: ValidityPeriod,
+  issuer: Issuer,
+): string {
   const serial = nextSerial(certificate.serialNumber);
   return signed(parseCertificate(certificate).tbsCertificate, serial, dates, issuer);
 }
@@ -100,7 +108,7 @@ export function reissueCertificate(certificate: X509Certificate, dates: Dates, i
 function signed(
   content: TBSCertificate,
   serial: Buffer,
-  { notBefore, notAfter }: Dates,
+  { notBefore, notAfter }: ValidityPeriod,
   issuer: Issuer | KeyObject,
 ): string {
   const { subject, subjectPublicKeyInfo, extensions = [] } = content;
@@ -119,14 +127,14 @@ function signed(
     subjectPublicKeyInfo,
     extensions: new Extensions([
       ...extensions.filter(({ extnID }) => extnID !== id_ce_authorityKeyIdentifier),
-      signedBy(identity),
+      authorityKeyExtension(identity),
     ]),
   });
   const signatureValue = signAsn(tbsCertificate, key);
   return pemOf("CERTIFICATE", new Certificate({ tbsCertificate, signatureAlgorithm, signatureValue }));
 }
 
-function nameOf({ organization, commonName }: Wanted): Name {
+function nameOf({ organization, commonName }: CertificateRequest): Name {
   const part = (type: string, utf8String: string | undefined): RelativeDistinguishedName[] =>
     utf8String === undefined
       ? []

@@ -4,10 +4,10 @@ import { createSecureContext } from "node:tls";
 import { toError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { type AllowedNames, nameCheck } from "./allowed-names.ts";
-import { alternativeNames, isFor } from "./host-name.ts";
-import { type KeyPairFiles, keyPairOf } from "./key-pair.ts";
-import { renewed } from "./renewed.ts";
-import { caOf, contextOptions, DEFAULT_PROTOCOL, type Protocol, tryContext } from "./server-tls.ts";
+import { alternativeNames, matchesHost } from "./host-name.ts";
+import { checkKeyPair, type KeyPairFiles } from "./key-pair.ts";
+import { reloading } from "./reloading.ts";
+import { caOf, contextOptions, DEFAULT_PROTOCOL, type TlsProtocol, tryContext } from "./server-tls.ts";
 import type { ClientTls } from "./tls.ts";
 
 export interface ClientTlsOptions {
@@ -18,7 +18,7 @@ export interface ClientTlsOptions {
   /** Whatever a server shows is good enough: `--auto-tls`. */
   readonly skipVerification: boolean;
   readonly allowed: AllowedNames;
-  readonly protocol?: Protocol;
+  readonly protocol?: TlsProtocol;
 }
 
 /** @throws EnvironmentError naming the file that cannot be read, or what does not fit. */
@@ -28,13 +28,13 @@ export function openClientTls(options: ClientTlsOptions, logger: Logger): Client
     ...(trustedCaFile === undefined ? [] : [trustedCaFile]),
     ...(files === undefined ? [] : [files.certFile, files.keyFile]),
   ];
-  const material = renewed(
+  const material = reloading(
     paths,
     (contents) => {
       const ca = trustedCaFile === undefined ? undefined : contents[0];
       const [cert = Buffer.alloc(0), key = Buffer.alloc(0)] = contents.slice(ca === undefined ? 0 : 1);
       const made = {
-        ...(files === undefined ? {} : keyPairOf(files, { cert, key }, logger)),
+        ...(files === undefined ? {} : checkKeyPair(files, { cert, key }, logger)),
         ...(ca === undefined ? {} : { ca: caOf(trustedCaFile, ca) }),
         // An authority that another has signed is trusted for itself, as in Go.
         allowPartialTrustChain: true,
@@ -54,7 +54,7 @@ export function openClientTls(options: ClientTlsOptions, logger: Logger): Client
   const checkServerIdentity = (host: string, { raw }: { readonly raw: Buffer }): Error | undefined => {
     const certificate = new X509Certificate(raw);
     try {
-      if (!isFor(certificate, host)) throw new Error(misnamed(certificate, host));
+      if (!matchesHost(certificate, host)) throw new Error(misnamed(certificate, host));
       checkName?.(certificate);
       return undefined;
     } catch (error) {

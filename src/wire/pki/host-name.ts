@@ -7,7 +7,7 @@ import { isIP } from "node:net";
 import { withoutZone } from "../../lib/ipv6-zone.ts";
 
 /** @param host A name, or an address; an IPv6 one may stand in brackets. */
-export function isFor(certificate: X509Certificate, host: string): boolean {
+export function matchesHost(certificate: X509Certificate, host: string): boolean {
   const bare = host.startsWith("[") && host.endsWith("]") ? host.slice(1, -1) : host;
   if (isIP(bare) !== 0) return certificate.checkIP(withoutZone(bare)) !== undefined;
   return certificate.checkHost(bare, { subject: "never", partialWildcards: false }) !== undefined;

@@ -3,12 +3,17 @@ import type { X509Certificate } from "node:crypto";
 import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { authorityFiles, isRevoked, isSelfSigned, readCertificates, revocationFiles } from "./authority.ts";
-import { type CertificateFault, certificateFaults, type Expected, purposesOf } from "./certificate-faults.ts";
+import {
+  type CertificateFault,
+  certificateFaults,
+  type ExpectedUse,
+  purposesOf,
+} from "./certificate-faults.ts";
 import { alternativeNames } from "./host-name.ts";
-import { isSignedBy, missingAbove, oneLine, privateKeyIn } from "./key-pair.ts";
-import { readCertificateFile } from "./renewed.ts";
+import { isSignedBy, missingIssuer, oneLine, privateKeyIn } from "./key-pair.ts";
+import { readCertificateFile } from "./reloading.ts";
 
-export interface Inspected {
+export interface CertificateReport {
   readonly file: string;
   readonly subject: string;
   readonly issuer: string;
@@ -22,11 +27,11 @@ export interface Inspected {
 }
 
 /** @throws EnvironmentError where it holds none. */
-export function inspectFile(file: string, now: Date): readonly Inspected[] {
+export function inspectFile(file: string, now: Date): readonly CertificateReport[] {
   const certificates = readCertificates(file);
   return certificates.map((certificate, at) => {
     const { dns, ip } = alternativeNames(certificate);
-    const expected: Expected = { now, usages: certificate.ca ? "authority" : usagesByName(file) };
+    const expected: ExpectedUse = { now, usages: certificate.ca ? "authority" : usagesByName(file) };
     return {
       file,
       subject: oneLine(certificate.subject),
@@ -90,7 +95,7 @@ function* faultsOfFolder(
   const { caFile, crlFile } = authorityFiles(dirname(file));
   if (certificate === undefined) return;
   if (file === caFile) {
-    const missing = missingAbove([certificate, ...above]);
+    const missing = missingIssuer([certificate, ...above]);
     if (missing === undefined) return;
     yield {
       code: "root_missing",

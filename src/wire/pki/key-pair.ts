@@ -2,7 +2,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { messageOf } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
-import { unusable } from "./renewed.ts";
+import { unusable } from "./reloading.ts";
 
 export interface KeyPair {
   readonly cert: Buffer;
@@ -15,7 +15,7 @@ export interface KeyPairFiles {
 }
 
 /** @throws EnvironmentError naming the file that holds something else, or does not fit the other. */
-export function keyPairOf({ certFile, keyFile }: KeyPairFiles, pair: KeyPair, logger: Logger): KeyPair {
+export function checkKeyPair({ certFile, keyFile }: KeyPairFiles, pair: KeyPair, logger: Logger): KeyPair {
   const served = certificateIn(certFile, pair.cert);
   if (!served.checkPrivateKey(privateKeyIn(keyFile, pair.key))) {
     throw unusable(keyFile, `this key does not belong to the certificate in ${certFile}`);
@@ -48,7 +48,7 @@ export const isSignedBy = (certificate: X509Certificate, authority: X509Certific
   certificate.checkIssued(authority) && certificate.verify(authority.publicKey);
 
 /** The authority above those of a file that the file does not have; undefined where it goes up to the root. */
-export function missingAbove(certificates: readonly X509Certificate[]): string | undefined {
+export function missingIssuer(certificates: readonly X509Certificate[]): string | undefined {
   const top = certificates.find(
     (each) => each.ca && !certificates.some((authority) => isSignedBy(each, authority)),
   );

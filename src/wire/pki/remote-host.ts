@@ -7,17 +7,17 @@ import type { X509Certificate } from "node:crypto";
 import { lookup, reverse } from "node:dns/promises";
 import { messageOf } from "../../lib/errors.ts";
 import { withoutZone } from "../../lib/ipv6-zone.ts";
-import { alternativeNames, isFor } from "./host-name.ts";
+import { alternativeNames, matchesHost } from "./host-name.ts";
 
 /** What is asked of DNS; tests answer themselves. */
-export interface Names {
-  /** Names of an address. */
+export interface HostResolver {
+  /** HostResolver of an address. */
   reverse(address: string): Promise<readonly string[]>;
   /** Addresses of a name. */
   addresses(name: string): Promise<readonly string[]>;
 }
 
-const DNS: Names = {
+const DNS: HostResolver = {
   reverse,
   addresses: async (name) => (await lookup(name, { all: true })).map(({ address }) => address),
 };
@@ -29,12 +29,12 @@ const MAPPED = /^::ffff:(?=\d+\.)/i;
 export async function checkRemoteHost(
   certificate: X509Certificate,
   address: string,
-  names: Names = DNS,
+  names: HostResolver = DNS,
 ): Promise<void> {
   const { dns, ip } = alternativeNames(certificate);
   const host = withoutZone(address).replace(MAPPED, "");
   if (ip.length > 0) {
-    if (isFor(certificate, host)) return;
+    if (matchesHost(certificate, host)) return;
     if (dns.length === 0) throw new Error(`x509: certificate is valid for ${ip.join(", ")}, not ${host}`);
   }
   if (dns.length === 0) return;
@@ -45,7 +45,11 @@ export async function checkRemoteHost(
 }
 
 /** @returns undefined when one of the names is the address's, else what DNS had against it, in brackets, or nothing. */
-async function findAmong(dns: readonly string[], host: string, names: Names): Promise<string | undefined> {
+async function findAmong(
+  dns: readonly string[],
+  host: string,
+  names: HostResolver,
+): Promise<string | undefined> {
   const suffixes = dns.filter((name) => name.startsWith("*.")).map((name) => name.slice(1));
   const whole = dns.filter((name) => !name.startsWith("*."));
   let problem = "";

@@ -11,17 +11,17 @@ import {
   Version,
 } from "@peculiar/asn1-x509";
 import { messageOf } from "../../lib/errors.ts";
-import { unusable } from "./renewed.ts";
+import { unusable } from "./reloading.ts";
 import { serialsUpTo } from "./serial-number.ts";
 import {
   algorithmIdentifier,
+  authorityKeyExtension,
   extension,
   type Issuer,
   identityOf,
   pemOf,
   plainBytes,
   signAsn,
-  signedBy,
 } from "./signing.ts";
 
 /** ASN.1 values in a list: some five for each certificate. The file is the operator's own. */
@@ -31,14 +31,14 @@ const LIST_BYTES_MAX = 256 * 1024 * 1024;
 const PEM = /-----BEGIN [^-]+-----([^-]+)-----END/;
 
 /** A file as it was read. */
-export interface ListFile {
+export interface CrlFile {
   readonly path: string;
   /** PEM or DER. */
   readonly content: Buffer;
 }
 
 /** Serial numbers. @throws EnvironmentError when it is no list. */
-export function revokedSerials(list: ListFile): ReadonlySet<bigint> {
+export function revokedSerials(list: CrlFile): ReadonlySet<bigint> {
   return serialsOf(revokedIn(list));
 }
 
@@ -59,7 +59,7 @@ export function revocationList(
   issuer: Issuer,
   more: readonly X509Certificate[],
   now: Date,
-  before: readonly ListFile[],
+  before: readonly CrlFile[],
 ): { readonly der: Uint8Array; readonly pem: string } {
   const known = [
     ...new Map(before.flatMap(revokedIn).map((entry) => [serialOfEntry(entry), entry])).values(),
@@ -82,14 +82,17 @@ export function revocationList(
     nextUpdate: new Time(issuer.certificate.validToDate),
     // An empty sequence is malformed there.
     ...(revoked.length === 0 ? {} : { revokedCertificates: revoked }),
-    crlExtensions: [signedBy(identity), extension(id_ce_cRLNumber, false, new CRLNumber(now.getTime()))],
+    crlExtensions: [
+      authorityKeyExtension(identity),
+      extension(id_ce_cRLNumber, false, new CRLNumber(now.getTime())),
+    ],
   });
   const signature = signAsn(tbsCertList, issuer.key);
   const list = new CertificateList({ tbsCertList, signatureAlgorithm, signature });
   return { der: new Uint8Array(AsnConvert.serialize(list)), pem: pemOf("X509 CRL", list) };
 }
 
-function revokedIn({ path, content }: ListFile): readonly RevokedCertificate[] {
+function revokedIn({ path, content }: CrlFile): readonly RevokedCertificate[] {
   const [, base64] = PEM.exec(content.toString("latin1")) ?? [];
   const der = base64 === undefined ? content : Buffer.from(base64, "base64");
   const berOptions = { maxNodes: NODES_MAX, maxContentLength: LIST_BYTES_MAX };

@@ -6,7 +6,7 @@
  */
 import type { X509Certificate } from "node:crypto";
 import type { Logger } from "../../lib/logger.ts";
-import { type Renewed, renewed } from "./renewed.ts";
+import { type Reloading, reloading } from "./reloading.ts";
 
 /** No chain is longer; one that goes round would be. */
 const CHAIN_MAX = 16;
@@ -15,10 +15,10 @@ const CHAIN_MAX = 16;
 export async function openRevocations(
   crlFile: string,
   logger: Logger,
-): Promise<Renewed<ReadonlySet<bigint>>> {
+): Promise<Reloading<ReadonlySet<bigint>>> {
   // Only needed here, and slow to load.
   const { revokedSerials } = await import("./revocation-list.ts");
-  return renewed(
+  return reloading(
     [crlFile],
     ([content = Buffer.alloc(0)]) => revokedSerials({ path: crlFile, content }),
     logger,

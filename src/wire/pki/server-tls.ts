@@ -5,14 +5,14 @@ import { messageOf } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { type AllowedNames, nameCheck } from "./allowed-names.ts";
 import { authoritiesIn, machineAuthorities } from "./authorities.ts";
-import { certificatesIn, type KeyPairFiles, keyPairOf, missingAbove } from "./key-pair.ts";
+import { certificatesIn, checkKeyPair, type KeyPairFiles, missingIssuer } from "./key-pair.ts";
+import { reloading, unusable } from "./reloading.ts";
 import { checkRemoteHost } from "./remote-host.ts";
-import { renewed, unusable } from "./renewed.ts";
 import { openRevocations, refuseRevoked } from "./revocation.ts";
 import type { ServerTls } from "./tls.ts";
 
 /** What both sides of a handshake agree on. */
-export interface Protocol {
+export interface TlsProtocol {
   readonly minVersion: "TLSv1.2" | "TLSv1.3";
   /** undefined: the newest there is. */
   readonly maxVersion: "TLSv1.2" | "TLSv1.3" | undefined;
@@ -20,7 +20,7 @@ export interface Protocol {
   readonly ciphers: string | undefined;
 }
 
-export const DEFAULT_PROTOCOL: Protocol = {
+export const DEFAULT_PROTOCOL: TlsProtocol = {
   minVersion: "TLSv1.2",
   maxVersion: undefined,
   ciphers: undefined,
@@ -36,7 +36,7 @@ export interface ServerTlsOptions {
   readonly allowed?: AllowedNames;
   /** A client has to come from an address that its certificate is for. */
   readonly checkRemoteHost?: boolean;
-  readonly protocol?: Protocol;
+  readonly protocol?: TlsProtocol;
 }
 
 /** @throws EnvironmentError naming the file that cannot be read, or what does not fit. */
@@ -44,11 +44,11 @@ export async function openServerTls(options: ServerTlsOptions, logger: Logger): 
   const { files, trustedCaFile, protocol = DEFAULT_PROTOCOL } = options;
   const clientCertAuth = options.clientCertAuth === true || trustedCaFile !== undefined;
   const paths = [files.certFile, files.keyFile, ...(trustedCaFile === undefined ? [] : [trustedCaFile])];
-  const material = renewed(
+  const material = reloading(
     paths,
     ([cert = Buffer.alloc(0), key = Buffer.alloc(0), ca]): SecureContextOptions => {
       const made = {
-        ...keyPairOf(files, { cert, key }, logger),
+        ...checkKeyPair(files, { cert, key }, logger),
         ...(clientCertAuth ? { ca: caOf(trustedCaFile, ca) } : {}),
         ...contextOptions(protocol),
       };
@@ -63,7 +63,7 @@ export async function openServerTls(options: ServerTlsOptions, logger: Logger): 
 
 /** Go trusts an authority for itself; Node's server wants all those above it, too. */
 function warnOfMissingRoot(path: string, pem: Buffer, logger: Logger): void {
-  const missing = missingAbove(certificatesIn(path, pem));
+  const missing = missingIssuer(certificatesIn(path, pem));
   if (missing === undefined) return;
   logger.warn(
     "clients will be refused: append the certificate of the authority above to the trusted CA file",
@@ -88,7 +88,7 @@ export function caOf(path: string | undefined, pem: Buffer | undefined): Buffer 
   return path === undefined || pem === undefined ? machineAuthorities() : authoritiesIn(path, pem);
 }
 
-export function contextOptions({ minVersion, maxVersion, ciphers }: Protocol): SecureContextOptions {
+export function contextOptions({ minVersion, maxVersion, ciphers }: TlsProtocol): SecureContextOptions {
   return {
     minVersion,
     ...(maxVersion === undefined ? {} : { maxVersion }),

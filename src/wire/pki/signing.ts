@@ -21,12 +21,12 @@ export interface Issuer {
 }
 
 /** An issuer as what it has signed refers to it. */
-export interface Identity {
+export interface IssuerIdentity {
   readonly name: Name;
   readonly keyId: ArrayBuffer;
 }
 
-export function identityOf(issuer: X509Certificate): Identity {
+export function identityOf(issuer: X509Certificate): IssuerIdentity {
   const { subject, subjectPublicKeyInfo, extensions = [] } = parseCertificate(issuer).tbsCertificate;
   const own = extensions.find(({ extnID }) => extnID === id_ce_subjectKeyIdentifier);
   const keyId =
@@ -41,7 +41,7 @@ export const keyIdOf = ({ subjectPublicKey }: SubjectPublicKeyInfo): ArrayBuffer
   plainBytes(createHash("sha1").update(new Uint8Array(subjectPublicKey)).digest());
 
 /** Says by which key something was signed: an authority may have had several under one name. */
-export function signedBy({ keyId }: Identity): Extension {
+export function authorityKeyExtension({ keyId }: IssuerIdentity): Extension {
   const keyIdentifier = new KeyIdentifier(keyId);
   return extension(id_ce_authorityKeyIdentifier, false, new AuthorityKeyIdentifier({ keyIdentifier }));
 }

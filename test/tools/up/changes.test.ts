@@ -1,16 +1,16 @@
 import { expect, test } from "vitest";
-import { newsOf } from "../../../src/tools/up/changes.ts";
-import type { Seen, Sight } from "../../../src/tools/up/process-state.ts";
+import { describeChanges } from "../../../src/tools/up/changes.ts";
+import type { ProcessState, ProcessStatus } from "../../../src/tools/up/process-state.ts";
 import { tableOf } from "../../../src/tools/up/table.ts";
 
 const FOUNDERS = new Set(["a", "b", "c"]);
-const killed: Seen = { type: "ended", reason: "killed by SIGKILL", lastWords: [] };
+const killed: ProcessState = { type: "ended", reason: "killed by SIGKILL", errorLines: [] };
 
-function member(id: string, leader: string, term: number, applied = 9): Seen {
+function member(id: string, leader: string, term: number, applied = 9): ProcessState {
   return { type: "member", id, leader, term, committed: 9, applied };
 }
 
-function sights(...seen: readonly Seen[]): readonly Sight[] {
+function sights(...seen: readonly ProcessState[]): readonly ProcessStatus[] {
   return seen.map((each, at) => ({ name: "abc"[at] ?? "", address: `http://127.0.0.1:${at}`, seen: each }));
 }
 
@@ -19,29 +19,29 @@ const healthy = sights(member("1", "1", 2), member("2", "1", 2), member("3", "1"
 test("an election is told from the loss of the leader to the next one", () => {
   const without = sights(killed, member("2", "0", 2), member("3", "0", 2));
   const next = sights(killed, member("2", "2", 3), member("3", "2", 3));
-  expect(newsOf([], healthy, FOUNDERS)).toEqual(["a leads in term 2"]);
-  expect(newsOf(healthy, healthy, FOUNDERS)).toEqual([]);
-  expect(newsOf(healthy, without, FOUNDERS)).toEqual([
+  expect(describeChanges([], healthy, FOUNDERS)).toEqual(["a leads in term 2"]);
+  expect(describeChanges(healthy, healthy, FOUNDERS)).toEqual([]);
+  expect(describeChanges(healthy, without, FOUNDERS)).toEqual([
     "a has ended: killed by SIGKILL",
     "nobody leads; the members elect",
   ]);
-  expect(newsOf(without, next, FOUNDERS)).toEqual(["b leads in term 3"]);
+  expect(describeChanges(without, next, FOUNDERS)).toEqual(["b leads in term 3"]);
 });
 
 test("of two that think they lead, the later term counts", () => {
   const split = sights(member("1", "1", 2), member("2", "2", 3), member("3", "2", 3));
-  expect(newsOf(healthy, split, FOUNDERS)).toEqual(["b leads in term 3"]);
+  expect(describeChanges(healthy, split, FOUNDERS)).toEqual(["b leads in term 3"]);
 });
 
 test("without a quorum it says how many are needed", () => {
-  expect(newsOf(healthy, sights(killed, killed, member("3", "0", 2)), FOUNDERS).at(-1)).toBe(
+  expect(describeChanges(healthy, sights(killed, killed, member("3", "0", 2)), FOUNDERS).at(-1)).toBe(
     "nobody leads: 1 of 3 members answer, and a quorum is 2",
   );
 });
 
 test("one member's ways: halted, silent, dead with its last words, and back", () => {
-  const failed: Seen = { type: "ended", reason: "exit code 1", lastWords: ["no space left"] };
-  const ways: readonly Seen[] = [
+  const failed: ProcessState = { type: "ended", reason: "exit code 1", errorLines: ["no space left"] };
+  const ways: readonly ProcessState[] = [
     { type: "starting" },
     member("2", "1", 2),
     { type: "paused" },
@@ -52,8 +52,8 @@ test("one member's ways: halted, silent, dead with its last words, and back", ()
   ];
   const told = ways.flatMap((now, at) => {
     const before = ways[at - 1];
-    const at2 = (seen: Seen): readonly Sight[] => sights(member("1", "1", 2), seen);
-    return before === undefined ? [] : newsOf(at2(before), at2(now), FOUNDERS);
+    const at2 = (seen: ProcessState): readonly ProcessStatus[] => sights(member("1", "1", 2), seen);
+    return before === undefined ? [] : describeChanges(at2(before), at2(now), FOUNDERS);
   });
   expect(told).toEqual([
     "b is paused",
@@ -66,8 +66,8 @@ test("one member's ways: halted, silent, dead with its last words, and back", ()
 });
 
 test("one that has ended before anybody looked", () => {
-  const failed: Seen = { type: "ended", reason: "spawn /nope ENOENT", lastWords: [] };
-  expect(newsOf([], sights(failed), FOUNDERS)).toEqual(["a has ended: spawn /nope ENOENT"]);
+  const failed: ProcessState = { type: "ended", reason: "spawn /nope ENOENT", errorLines: [] };
+  expect(describeChanges([], sights(failed), FOUNDERS)).toEqual(["a has ended: spawn /nope ENOENT"]);
 });
 
 test("the table has a line for each, and says how far behind one is", () => {

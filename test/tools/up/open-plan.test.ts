@@ -4,10 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { ClusterFolder } from "../../../src/tools/up/folder.ts";
-import { openPlan, type Wishes } from "../../../src/tools/up/open-plan.ts";
+import { openPlan, type PlanOptions } from "../../../src/tools/up/open-plan.ts";
 import { freePort } from "../../support/ports.ts";
 
-const WISHES: Wishes = { size: 2, extra: 0, dns: false, etcd: "", port: 2379 };
+const WISHES: PlanOptions = { size: 2, extra: 0, dns: false, etcd: "", port: 2379 };
 
 function newFolder(): ClusterFolder {
   const path = mkdtempSync(join(tmpdir(), "quorate-plan-"));

@@ -3,7 +3,7 @@ import { generateKeyPairSync, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { issueCertificate } from "../../../src/wire/pki/certificate.ts";
-import { alternativeNames, isFor } from "../../../src/wire/pki/host-name.ts";
+import { alternativeNames, matchesHost } from "../../../src/wire/pki/host-name.ts";
 import { HAS_OPENSSL, makeAuthority } from "../../support/certificates.ts";
 
 function certificate(name: string, names: string): X509Certificate {
@@ -14,9 +14,9 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
   test("names, wildcards and addresses", () => {
     const one = certificate("c", "DNS:a.test,DNS:*.b.test,IP:10.0.0.1,IP:fd00::1");
     const hosts = ["a.test", "A.TEST", "x.b.test", "10.0.0.1", "fd00::1", "[fd00::1]", "fd00:0::1"];
-    expect(hosts.filter((host) => isFor(one, host))).toEqual(hosts);
+    expect(hosts.filter((host) => matchesHost(one, host))).toEqual(hosts);
     const others = ["b.test", "x.y.b.test", "a.test.evil", "10.0.0.2", "fd00::2", "", "c"];
-    expect(others.filter((host) => isFor(one, host))).toEqual([]);
+    expect(others.filter((host) => matchesHost(one, host))).toEqual([]);
     expect(alternativeNames(one)).toEqual({
       dns: ["a.test", "*.b.test"],
       ip: ["10.0.0.1", "FD00:0:0:0:0:0:0:1"],
@@ -25,12 +25,12 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
 
   test("the common name does not count, not even where there is no other", () => {
     const one = certificate("a.test", "");
-    expect(isFor(one, "a.test")).toBe(false);
+    expect(matchesHost(one, "a.test")).toBe(false);
     expect(alternativeNames(one)).toEqual({ dns: [], ip: [] });
   });
 
   test("a star counts for a whole label only", () => {
-    expect(isFor(certificate("c", "DNS:a*.b.test"), "ax.b.test")).toBe(false);
+    expect(matchesHost(certificate("c", "DNS:a*.b.test"), "ax.b.test")).toBe(false);
   });
 
   test("a name that would look like two is one", () => {
@@ -46,5 +46,5 @@ test("ignores the zone of a link-local address", () => {
   const issued = new X509Certificate(
     issueCertificate({ commonName: "a", hosts: ["fe80::11"], usages: ["server"], key }, dates, "self"),
   );
-  expect(["fe80::11%eth0", "fe80::12%eth0"].map((host) => isFor(issued, host))).toEqual([true, false]);
+  expect(["fe80::11%eth0", "fe80::12%eth0"].map((host) => matchesHost(issued, host))).toEqual([true, false]);
 });

@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { checkRemoteHost, type Names } from "../../../src/wire/pki/remote-host.ts";
+import { checkRemoteHost, type HostResolver } from "../../../src/wire/pki/remote-host.ts";
 import { HAS_OPENSSL, makeAuthority } from "../../support/certificates.ts";
 
 function certificate(names: string): X509Certificate {
@@ -10,7 +10,7 @@ function certificate(names: string): X509Certificate {
 }
 
 /** DNS as an object: `PTR` of addresses, addresses of names; what is not there does not exist. */
-function dns(reverse: Record<string, string[]>, forward: Record<string, string[]> = {}): Names {
+function dns(reverse: Record<string, string[]>, forward: Record<string, string[]> = {}): HostResolver {
   const find = async (from: Record<string, string[]>, key: string): Promise<string[]> =>
     from[key] ?? Promise.reject(new Error(`ENOTFOUND ${key}`));
   return { reverse: (address) => find(reverse, address), addresses: (name) => find(forward, name) };

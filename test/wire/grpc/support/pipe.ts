@@ -3,7 +3,7 @@ import { Duplex } from "node:stream";
 import { createLogger } from "../../../../src/lib/logger.ts";
 import type { SlowClientBudget } from "../../../../src/lib/slow-client-budget.ts";
 import { type CallHost, GrpcCall } from "../../../../src/wire/grpc/call.ts";
-import { Connection, type ConnectionHost } from "../../../../src/wire/grpc/connection.ts";
+import { type ConnectionHost, Http2Connection } from "../../../../src/wire/grpc/connection.ts";
 import { Deadlines } from "../../../../src/wire/grpc/deadlines.ts";
 import { RefusedRequest } from "../../../../src/wire/grpc/refused-request.ts";
 import { echoMethods } from "./echo.ts";
@@ -12,7 +12,7 @@ import { FrameLog, type Seen } from "./raw-client.ts";
 type Ends = Duplex & { allowHalfOpen: boolean };
 
 export class Pipe {
-  readonly connection: Connection;
+  readonly connection: Http2Connection;
   /** How it failed, if it did. */
   readonly failures: string[] = [];
   isClosed = false;
@@ -56,7 +56,7 @@ export class Pipe {
       ...options,
     };
     options.budget?.open(this.#end as never);
-    this.connection = new Connection(this.#end as never, host, now);
+    this.connection = new Http2Connection(this.#end as never, host, now);
   }
 
   get seen(): readonly Seen[] {

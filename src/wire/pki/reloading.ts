@@ -8,7 +8,7 @@ import { readFileSync } from "node:fs";
 import { EnvironmentError, messageOf } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 
-export interface Renewed<T> {
+export interface Reloading<T> {
   /** The same object until the files change. What cannot be used is logged once, and the old value stays. */
   (): T;
 }
@@ -17,11 +17,11 @@ export interface Renewed<T> {
  * @param make Throws an EnvironmentError that names the file.
  * @throws EnvironmentError when the files cannot be read, or used, now.
  */
-export function renewed<T>(
+export function reloading<T>(
   paths: readonly string[],
   make: (contents: readonly Buffer[]) => T,
   logger: Logger,
-): Renewed<T> {
+): Reloading<T> {
   const read = (): Buffer[] => paths.map(readCertificateFile);
   let contents = read();
   let value = make(contents);
