@@ -5,7 +5,7 @@
 import { createServer } from "node:net";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import { silentLogger } from "../../src/lib/logger.ts";
-import { createGrpcServer } from "../../src/wire/grpc/server.ts";
+import { GrpcServer } from "../../src/wire/grpc/server.ts";
 import { unary } from "../../src/wire/grpc/service.ts";
 
 const EMPTY = Buffer.alloc(0);
@@ -35,7 +35,7 @@ if (which === "grpc-js") {
     if (error !== null) throw error;
   });
 } else {
-  const grpc = createGrpcServer({
+  const grpc = new GrpcServer({
     methods: new Map([
       [
         `/${SERVICE}/${METHOD}`,

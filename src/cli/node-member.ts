@@ -26,7 +26,7 @@ import { hasMemberData, type RunningNode, startNode } from "../node/member/start
 import type { StopReason } from "../node/member/stop-reason.ts";
 import { getDowngradeEnabled, getMembers, getVersion } from "../node/peer/cluster-http.ts";
 import { type AuthTokens, openAuthTokens } from "../node/state/auth/auth-tokens.ts";
-import { createGrpcServer, type GrpcServer } from "../wire/grpc/server.ts";
+import { GrpcServer } from "../wire/grpc/server.ts";
 import type { ConnectTls } from "../wire/net/dial.ts";
 import type { Door } from "../wire/net/listener.ts";
 import { systemResolver } from "../wire/net/resolver.ts";
@@ -218,7 +218,7 @@ class Starting {
   #openGrpc(v3Api: V3Api, api: V2Api): GrpcServer {
     const { v3, maxRequestBytes } = this.#config;
     const { logger } = this.#log;
-    const grpc = createGrpcServer({
+    const grpc = new GrpcServer({
       methods: v3Api.methods,
       limits: {
         receiveBytesMax: maxRequestBytes + GRPC_OVERHEAD_BYTES,

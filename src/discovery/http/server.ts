@@ -12,7 +12,7 @@ import { withoutZone } from "../../lib/ipv6-zone.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { type ClientSlots, PerClientLimit } from "../../lib/per-client-limit.ts";
 import type { SlowClientBudget } from "../../lib/slow-client-budget.ts";
-import { createGrpcServer } from "../../wire/grpc/server.ts";
+import { GrpcServer } from "../../wire/grpc/server.ts";
 import { connectionLimit, warnOfLowConnectionLimit } from "../../wire/net/connection-limit.ts";
 import { createHttp2 } from "../../wire/net/http2.ts";
 import { splitHttp2 } from "../../wire/net/http2-split.ts";
@@ -155,7 +155,7 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
     stalledMs: waitTimeoutMs + STALLED_MS,
     logger,
   });
-  const grpc = createGrpcServer({
+  const grpc = new GrpcServer({
     methods: options.v3?.methods ?? new Map(),
     limits: { receiveBytesMax: MESSAGE_BYTES_MAX, concurrentStreamsMax: CALLS_MAX, rejectsGzip: true },
     keepalive: GRPC_KEEPALIVE,

@@ -197,7 +197,7 @@ export class Http2Connection implements FrameContext {
   }
 
   /** To be asked now and then: what is due by time alone. */
-  look(now: number): void {
+  tick(now: number): void {
     if (this.#state === "over") return;
     this.now = now;
     if (!this.#handler.hasSettings && now - this.#startedAt >= SETTINGS_MS) {

@@ -45,104 +45,97 @@ export interface GrpcServerOptions {
   readonly logger: Logger;
 }
 
-export interface GrpcServer {
-  /** Takes a connection over from its first byte (the preface) on: plain, or with TLS taken off. */
-  serve(socket: Socket): void;
-  /**
-   * Takes no new calls, lets those in flight end, and resolves when all connections are closed.
-   * @param deadlineMs What is open then is cut.
-   */
-  close(deadlineMs: number): Promise<void>;
-}
-
 /** Open on one connection, whatever was asked for: each costs memory before it has said anything. */
 const STREAMS_MAX = 65_536;
 /** Open streams of all connections; more are refused. An idle watch stream costs about 2 KB. */
 const ALL_STREAMS_MAX = 400_000;
 /** Of a request's headers, as SETTINGS_MAX_HEADER_LIST_SIZE counts them: tokens may be long. */
 const HEADER_LIST_BYTES_MAX = 65_536;
-/** How often connections are looked at for pings that are due, at most. */
-const LOOK_MS_MAX = 1000;
-const LOOK_MS_MIN = 10;
-/** Of the shortest of the times, how often. */
-const LOOKS = 4;
+/** Connections check their timers `TICKS` times in the shortest keepalive period, within these bounds. */
+const TICK_MS_MAX = 1000;
+const TICK_MS_MIN = 10;
+const TICKS = 4;
 
-export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
-  const { limits, keepalive } = options;
-  const logger = options.logger.named("grpc/server");
-  const connections = new Set<Http2Connection>();
-  const calls = callHost(options);
-  const bridge = options.fallback && new Bridge(options.fallback, HEADER_LIST_BYTES_MAX);
-  const warnOfClient = throttledLog((msg, fields) => logger.warn(msg, fields));
-  let looking: NodeJS.Timeout | undefined;
-  let closed: (() => void) | undefined;
+export class GrpcServer {
+  readonly #connections = new Set<Http2Connection>();
+  readonly #calls: CallHost;
+  readonly #bridge: Bridge | undefined;
+  readonly #host: ConnectionHost;
+  readonly #tickMs: number;
+  #ticker: NodeJS.Timeout | undefined;
+  /** Set once `close` has been called. */
+  #onAllClosed: (() => void) | undefined;
 
-  const accept = (connection: Http2Connection, id: number, head: RequestHead | undefined): Stream => {
+  constructor(options: GrpcServerOptions) {
+    const { limits, keepalive } = options;
+    const logger = options.logger.named("grpc/server");
+    const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
+    const shortestMs = Math.min(keepalive.intervalMs || TICK_MS_MAX, keepalive.timeoutMs || TICK_MS_MAX);
+    this.#tickMs = Math.max(TICK_MS_MIN, Math.min(TICK_MS_MAX, shortestMs / TICKS));
+    this.#calls = callHost(options);
+    this.#bridge = options.fallback && new Bridge(options.fallback, HEADER_LIST_BYTES_MAX);
+    this.#host = {
+      streamsMax: Math.min(limits.concurrentStreamsMax, STREAMS_MAX),
+      headerListBytesMax: HEADER_LIST_BYTES_MAX,
+      keepalive,
+      open: { streams: 0, streamsMax: ALL_STREAMS_MAX },
+      placesOf: options.placesOf,
+      accept: (connection, id, head) => this.#accept(connection, id, head),
+      closed: (connection) => this.#remove(connection),
+      onBug: (error) => logBug(logger, "an HTTP/2 frame", error),
+      failed(connection, error) {
+        const remote = connection.client.address;
+        if (error instanceof ConnectionError) {
+          warn("closed an HTTP/2 connection", { "remote-addr": remote, reason: error.message });
+        } else logger.debug("lost an HTTP/2 connection", { "remote-addr": remote, error });
+      },
+    };
+  }
+
+  /** Takes over a plain or TLS socket whose next bytes are the HTTP/2 preface. */
+  serve(socket: Socket): void {
+    if (this.#onAllClosed !== undefined) {
+      socket.destroy();
+      return;
+    }
+    this.#connections.add(new Http2Connection(socket, this.#host, performance.now()));
+    this.#ticker ??= setInterval(() => {
+      const now = performance.now();
+      for (const connection of this.#connections) connection.tick(now);
+    }, this.#tickMs);
+  }
+
+  /** Refuses new calls and waits until all connections have closed. It destroys any that remain after `deadlineMs`. */
+  async close(deadlineMs: number): Promise<void> {
+    assert(this.#onAllClosed === undefined, () => "the gRPC server is closed twice");
+    const { promise: allClosed, resolve } = Promise.withResolvers<void>();
+    this.#onAllClosed = resolve;
+    if (this.#connections.size === 0) return;
+    for (const connection of this.#connections) connection.drain();
+    const deadline = setTimeout(() => {
+      for (const connection of this.#connections) connection.destroy();
+    }, deadlineMs);
+    await allClosed;
+    clearTimeout(deadline);
+  }
+
+  #accept(connection: Http2Connection, id: number, head: RequestHead | undefined): Stream {
     if (head === undefined) return new RefusedRequest(connection, id, HEADERS_TOO_LARGE);
     const { grpc } = head;
-    if (grpc !== undefined) return new GrpcCall(connection, id, head, grpc, calls, performance.now());
-    if (bridge === undefined) return new RefusedRequest(connection, id, notGrpc(head));
+    if (grpc !== undefined) return new GrpcCall(connection, id, head, grpc, this.#calls, performance.now());
+    if (this.#bridge === undefined) return new RefusedRequest(connection, id, notGrpc(head));
     if (head.method === "CONNECT") return new RefusedRequest(connection, id, NO_TUNNEL);
-    if (!bridge.hasRoomFor(connection)) return new RefusedRequest(connection, id, BUSY);
-    return new BridgedRequest(connection, id, head, bridge);
-  };
-  const host: ConnectionHost = {
-    streamsMax: Math.min(limits.concurrentStreamsMax, STREAMS_MAX),
-    headerListBytesMax: HEADER_LIST_BYTES_MAX,
-    keepalive,
-    open: { streams: 0, streamsMax: ALL_STREAMS_MAX },
-    placesOf: options.placesOf,
-    accept,
-    closed(connection) {
-      connections.delete(connection);
-      if (connections.size > 0) return;
-      clearInterval(looking);
-      looking = undefined;
-      closed?.();
-    },
-    onBug: (error) => logBug(logger, "an HTTP/2 frame", error),
-    failed(connection, error) {
-      const remote = connection.client.address;
-      if (error instanceof ConnectionError) {
-        warnOfClient("closed an HTTP/2 connection", { "remote-addr": remote, reason: error.message });
-      } else logger.debug("lost an HTTP/2 connection", { "remote-addr": remote, error });
-    },
-  };
-  const lookMs = Math.max(
-    LOOK_MS_MIN,
-    Math.min(
-      LOOK_MS_MAX,
-      (keepalive.intervalMs || LOOK_MS_MAX) / LOOKS,
-      (keepalive.timeoutMs || LOOK_MS_MAX) / LOOKS,
-    ),
-  );
+    if (!this.#bridge.hasRoomFor(connection)) return new RefusedRequest(connection, id, BUSY);
+    return new BridgedRequest(connection, id, head, this.#bridge);
+  }
 
-  return {
-    serve(socket) {
-      if (closed !== undefined) {
-        socket.destroy();
-        return;
-      }
-      connections.add(new Http2Connection(socket, host, performance.now()));
-      looking ??= setInterval(() => {
-        const now = performance.now();
-        for (const connection of connections) connection.look(now);
-      }, lookMs);
-    },
-    async close(deadlineMs) {
-      assert(closed === undefined, () => "the gRPC server is closed twice");
-      const allClosed = new Promise<void>((resolve) => {
-        closed = resolve;
-      });
-      if (connections.size === 0) return;
-      for (const connection of connections) connection.drain();
-      const deadline = setTimeout(() => {
-        for (const connection of connections) connection.destroy();
-      }, deadlineMs);
-      await allClosed;
-      clearTimeout(deadline);
-    },
-  };
+  #remove(connection: Http2Connection): void {
+    this.#connections.delete(connection);
+    if (this.#connections.size > 0) return;
+    clearInterval(this.#ticker);
+    this.#ticker = undefined;
+    this.#onAllClosed?.();
+  }
 }
 
 const HEADERS_TOO_LARGE: readonly string[] = Object.freeze([":status", "431"]);

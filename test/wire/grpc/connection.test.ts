@@ -111,9 +111,9 @@ test("a message of half a window has room, wherever in the window it begins", as
 
 test("one that never says what it allows is given up after ten seconds", () => {
   const pipe = new Pipe({}, 1000);
-  pipe.connection.look(10_999);
+  pipe.connection.tick(10_999);
   expect(pipe.failures).toEqual([]);
-  pipe.connection.look(11_000);
+  pipe.connection.tick(11_000);
   expect(pipe.failures).toEqual(["no SETTINGS came"]);
 });
 
@@ -122,16 +122,16 @@ test("a silent one is pinged, and closed when it does not answer", async () => {
   const pipe = new Pipe({ keepalive: { minTimeMs: 0, intervalMs: 1000, timeoutMs: 500 } }, start);
   pipe.receive(HELLO);
   await pipe.settled();
-  pipe.connection.look(start + 2000);
+  pipe.connection.tick(start + 2000);
   await pipe.settled();
   const ping = pipe.seen.find(({ type }) => type === "ping");
   pipe.receive(frame(FrameType.ping, Flag.ack, 0, ping?.payload));
   await pipe.settled();
-  pipe.connection.look(start + 2600);
+  pipe.connection.tick(start + 2600);
   await pipe.settled();
   expect(pipe.isClosed).toBe(false);
-  pipe.connection.look(start + 4000);
-  pipe.connection.look(start + 4500);
+  pipe.connection.tick(start + 4000);
+  pipe.connection.tick(start + 4500);
   await pipe.settled();
   expect(pipe.isClosed).toBe(true);
 });

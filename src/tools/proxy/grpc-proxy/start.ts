@@ -9,7 +9,7 @@ import { Registry } from "../../../lib/prom-client.ts";
 import { KEYSPACE_LIMITS, SlowClientBudget } from "../../../lib/slow-client-budget.ts";
 import { throttledLog } from "../../../lib/throttled-log.ts";
 import { createGrpcMetrics } from "../../../node/api/v3/grpc-metrics.ts";
-import { createGrpcServer } from "../../../wire/grpc/server.ts";
+import { GrpcServer } from "../../../wire/grpc/server.ts";
 import { connectionLimit, warnOfLowConnectionLimit } from "../../../wire/net/connection-limit.ts";
 import { type Door, type DoorOptions, openDoor } from "../../../wire/net/listener.ts";
 import { commonNameOf } from "../../../wire/pki/allowed-names.ts";
@@ -87,7 +87,7 @@ export async function startGrpcProxy(options: GrpcProxyOptions, logger: Logger):
     opened.push(() => watch.close());
     const { advertiseClientUrl: address, resolverPrefix } = options;
     const members: MembersOptions = { upstream, kv: keys, address, prefix: resolverPrefix, logger };
-    const server = createGrpcServer({
+    const server = new GrpcServer({
       methods: createMethods({
         upstream,
         kv: new Kv(keys, counts),

@@ -4,11 +4,7 @@ import type { AddressInfo } from "node:net";
 import { createServer } from "node:net";
 import { onTestFinished } from "vitest";
 import { silentLogger } from "../../../../src/lib/logger.ts";
-import {
-  createGrpcServer,
-  type GrpcServer,
-  type GrpcServerOptions,
-} from "../../../../src/wire/grpc/server.ts";
+import { GrpcServer, type GrpcServerOptions } from "../../../../src/wire/grpc/server.ts";
 import { echoMethods } from "./echo.ts";
 
 export const RECEIVE_BYTES_MAX = 2_097_152;
@@ -21,7 +17,7 @@ export interface Serving {
 }
 
 export async function serve(options: Partial<GrpcServerOptions> = {}): Promise<Serving> {
-  const server = createGrpcServer({
+  const server = new GrpcServer({
     methods: echoMethods(),
     limits: { receiveBytesMax: RECEIVE_BYTES_MAX, concurrentStreamsMax: 2 ** 32 - 1 },
     keepalive: { minTimeMs: 5000, intervalMs: 0, timeoutMs: 0 },

@@ -8,7 +8,7 @@ import {
   type V3Api,
   type V3ApiOptions,
 } from "../../../../../src/node/api/v3/api.ts";
-import { createGrpcServer } from "../../../../../src/wire/grpc/server.ts";
+import { GrpcServer } from "../../../../../src/wire/grpc/server.ts";
 import { TestNode } from "./node.ts";
 
 export interface Served {
@@ -46,7 +46,7 @@ export async function serveV3(
     registry,
     logger,
   });
-  const grpc = createGrpcServer({
+  const grpc = new GrpcServer({
     methods: api.methods,
     limits: { receiveBytesMax: MAX_REQUEST_BYTES + GRPC_OVERHEAD_BYTES, concurrentStreamsMax: 1000 },
     keepalive: { minTimeMs: 5000, intervalMs: 7_200_000, timeoutMs: 20_000 },
