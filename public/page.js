@@ -1,8 +1,8 @@
 /**
- * What makes a page live, and copies. Everything can be read without it.
+ * Live updates and Copy buttons. Pages are readable without this script.
  *
- * The server makes the page, the first time and every time after; here the new one is laid over the old one, node by
- * node, so that focus, selection and what is unfolded stay as they are.
+ * The server renders every update. The script patches the DOM node by node to preserve focus, selection and open
+ * details.
  */
 
 const main = /** @type {HTMLElement} */ (document.getElementById("main"));
@@ -10,11 +10,11 @@ const live = main.getAttribute("data-live");
 const line = document.getElementById("line");
 const spoken = /** @type {HTMLElement} */ (document.getElementById("spoken"));
 
-/** After an answer that was no stream (a proxy's 502) a browser gives up by itself. */
+/** Browsers do not reconnect after a response that is not a stream, such as a proxy's 502, so we retry ourselves. */
 const RETRY_MS = 5000;
 
 /** @param {string} text */
-function say(text) {
+function setStatus(text) {
   if (line !== null && line.textContent !== text) line.textContent = text;
 }
 
@@ -23,19 +23,19 @@ let events;
 
 function listen() {
   events?.close();
-  // What is costly to show is made for eyes only.
+  // An expensive page is updated only while it is visible.
   if (live === "seen" && document.hidden) return;
   const source = new EventSource(location.pathname);
   events = source;
-  source.addEventListener("open", () => say("Live"));
+  source.addEventListener("open", () => setStatus("Live"));
   source.addEventListener("view", (event) => show(event.data));
   source.addEventListener("over", (event) => {
     source.close();
     show(event.data);
-    say("");
+    setStatus("");
   });
   source.addEventListener("error", () => {
-    say("No connection. Trying again …");
+    setStatus("No connection. Trying again …");
     if (source.readyState === EventSource.CLOSED) setTimeout(listen, RETRY_MS);
   });
 }
@@ -45,7 +45,7 @@ function show(data) {
   const next = document.createElement("main");
   next.innerHTML = JSON.parse(data);
   const before = main.querySelector("h1")?.textContent;
-  lay(next, main);
+  patch(next, main);
   const after = main.querySelector("h1")?.textContent ?? "";
   if (after === before) return;
   spoken.textContent = after;
@@ -53,28 +53,25 @@ function show(data) {
 }
 
 /**
- * Makes `old` the same as `next` inside, and changes no node that is the same already.
+ * Makes the children of `old` match those of `next`, leaving equal nodes untouched.
  * @param {Node} next
  * @param {Node} old
  */
-function lay(next, old) {
+function patch(next, old) {
   const [wanted, present] = [[...next.childNodes], [...old.childNodes]];
   for (const [at, node] of wanted.entries()) {
-    const twin = present[at];
-    if (twin === undefined) old.appendChild(node);
-    else if (twin.nodeName !== node.nodeName || idOf(twin) !== idOf(node)) old.replaceChild(node, twin);
-    else if (node instanceof Element && twin instanceof Element) {
-      layAttributes(node, twin);
-      lay(node, twin);
-    } else if (twin.nodeValue !== node.nodeValue) twin.nodeValue = node.nodeValue;
+    const current = present[at];
+    if (current === undefined) old.appendChild(node);
+    else if (current.nodeName !== node.nodeName || idOf(current) !== idOf(node)) old.replaceChild(node, current);
+    else if (node instanceof Element && current instanceof Element) {
+      patchAttributes(node, current);
+      patch(node, current);
+    } else if (current.nodeValue !== node.nodeValue) current.nodeValue = node.nodeValue;
   }
   for (const rest of present.slice(wanted.length)) rest.remove();
 }
 
-/**
- * What has another id is another thing.
- * @param {Node} node
- */
+/** @param {Node} node */
 function idOf(node) {
   return node instanceof Element ? node.id : "";
 }
@@ -83,8 +80,8 @@ function idOf(node) {
  * @param {Element} next
  * @param {Element} old
  */
-function layAttributes(next, old) {
-  // Whether something is unfolded is up to the person.
+function patchAttributes(next, old) {
+  // The user decides which details are open.
   const names = new Set([...next.getAttributeNames(), ...old.getAttributeNames()]);
   names.delete("open");
   for (const name of names) {
@@ -94,7 +91,7 @@ function layAttributes(next, old) {
   }
 }
 
-/** Copies by selecting: the clipboard's own interface exists on https pages only, and few of these are. */
+/** Copies through the selection, because the Clipboard API requires https and most of these pages use http. */
 document.addEventListener("click", (event) => {
   const button = event.target instanceof Element ? event.target.closest("button.copy") : null;
   const text = button?.previousElementSibling;

@@ -1,7 +1,6 @@
 /**
- * The rules of the discovery service. Pure: a cluster, a request, the next index and the time go in; the new cluster
- * comes out, or a RefusedError that says why not. What a rule returns becomes true only when the service has made it
- * durable. The rules in words: docs/protocol.md.
+ * The rules of the discovery service, as described in docs/protocol.md. Pure. A rule takes a cluster, a request, the
+ * next index and the time. It returns the new cluster or throws a RefusedError. The service then stores the result.
  */
 import { assert } from "../lib/assert.ts";
 import { RefusedError } from "../lib/errors.ts";
@@ -18,7 +17,7 @@ import {
 } from "./cluster.ts";
 import {
   describeMember,
-  type Newcomer,
+  type NewMember,
   refuseConflicts,
   refuseOtherProtocol,
   sameMachine,
@@ -31,26 +30,25 @@ import { refuse } from "./refusal.ts";
 import type { CreateRequest, Declaration, RegisterRequest } from "./requests.ts";
 import type { Tombstone } from "./store.ts";
 
-/** Registrations beyond the size that one token records; further ones are refused with too_many_members. */
+/** The most registrations that a token records beyond its size. Further ones fail with too_many_members. */
 export const EXTRAS_MAX = 1000;
 /**
- * Characters of all values of one token; what goes beyond is refused. Whoever asks for a token gets them all, so without a
- * bound a short question would have megabytes for an answer. A thousand members have room for two long host names each.
+ * The most characters in all member values of one token, enough for 1,000 members with two long host names each. Every
+ * parsed returns all values, so without this limit a short request could produce megabytes.
  */
 export const VALUES_LENGTH_MAX = 262_144;
-/** Deletions before the seal that one token remembers for its waiting members; further ones are refused. */
+/** The most member deletions that a token records. Further deletions fail with too_many_removals. */
 export const REMOVALS_MAX = 1000;
 
 export interface Rules {
-  /** Greatest size of a cluster. */
   readonly maxSize: number;
-  /** Milliseconds from creation to expiry; what is gone is remembered for as long again. */
+  /** The time from creation to expiry. A tombstone is stored for the same time. */
   readonly tokenTtlMs: number;
-  /** Domains, with all below them, that clusters may own: lower case, no final dot. */
+  /** Domains that clusters may own, including subdomains. Lower case, no trailing dot. */
   readonly allowedDomains: readonly string[];
 }
 
-/** The time, and the first index that is free: a rule uses as many from there as it makes events. */
+/** The current time and the first unused index. A rule uses one index for each event that it creates. */
 export interface Moment {
   /** Milliseconds since 1970. */
   readonly now: number;
@@ -60,9 +58,9 @@ export interface Moment {
 // ---- creating
 
 /**
- * A new cluster under a minted token. Uses one index, and one more for each declared member.
- * @throws RefusedError size_out_of_range, bad_declaration, bad_domain, domain_not_allowed, or what is wrong between
- * two declared members.
+ * Creates a cluster for a minted token. Uses one index, plus one for each declared member.
+ * @throws RefusedError size_out_of_range, bad_declaration, bad_domain, domain_not_allowed, or a conflict between two
+ *   declared members.
  */
 export function createCluster(rules: Rules, token: Token, request: CreateRequest, moment: Moment): Cluster {
   checkSize(rules, request.size);
@@ -86,15 +84,13 @@ export function createCluster(rules: Rules, token: Token, request: CreateRequest
   return { ...cluster, members, sealedIndex };
 }
 
-/** The URL handed out for a token: `baseUrl` with or without its final slash. */
 export function discoveryUrlOf(baseUrl: string, token: Token): string {
   return `${baseUrl.replace(/\/+$/, "")}/${token}`;
 }
 
 /**
- * `PUT …/TOKEN/_config/size`: a new cluster under a token that the caller chose. Uses one index.
- * @param existing The live cluster of that token.
- * @returns `existing` itself when it has that size.
+ * Creates a cluster for a token that the client named (`PUT …/TOKEN/_config/size`). Uses one index.
+ * @param existing The token's live cluster, which is returned unchanged if it has the same size.
  * @throws RefusedError size_out_of_range, size_fixed.
  */
 export function createCustomCluster(
@@ -149,7 +145,7 @@ function checkDomain({ allowedDomains }: Rules, text: string): string {
   );
 }
 
-/** Members named before any node runs, under the ids that etcd will compute when it comes. */
+/** Builds the members declared at creation, with the IDs that etcd will compute when they start. */
 function declareMembers(
   cluster: Cluster,
   declared: readonly Declaration[],
@@ -164,13 +160,13 @@ function declareMembers(
   const members: Member[] = [];
   for (const { name, peerUrl } of declared) {
     const value = `${name}=${peerUrl}`;
-    const read = readDeclaration(value);
+    const parsed = readDeclaration(value);
     if (cluster.domain !== undefined && !isHostLabel(name.toLowerCase()))
       refuse(
         "bad_declaration",
         `the declared name ${JSON.stringify(name)} cannot be a host name below ${cluster.domain}: use letters, digits and hyphens`,
       );
-    refuseConflicts({ ...read, protocol: "v2", from: "", discoveryUrl }, members);
+    refuseConflicts({ ...parsed, protocol: "v2", from: "", discoveryUrl }, members);
     members.push({
       id: memberIdOf([peerUrl], discoveryUrl),
       protocol: "v2",
@@ -189,8 +185,8 @@ function declareMembers(
 
 function readDeclaration(value: string): MemberValue {
   try {
-    const read = parseMemberValue(value);
-    if (read.peerUrls.length === 1) return read;
+    const parsed = parseMemberValue(value);
+    if (parsed.peerUrls.length === 1) return parsed;
   } catch (error) {
     if (!(error instanceof RefusedError)) throw error;
     return refuse(
@@ -207,9 +203,9 @@ function readDeclaration(value: string): MemberValue {
 // ---- registering
 
 export interface RegistrationPlan {
-  /** False when the same id and value are there already and their success is repeated: no event. */
+  /** False if the request repeats an existing registration, which creates no event. */
   readonly created: boolean;
-  /** The cluster afterwards; the very one that came in when there is nothing to keep. */
+  /** The resulting cluster. It is the input object itself if nothing needs to be stored. */
   readonly cluster: Cluster;
   readonly member: Member;
   readonly rank: number;
@@ -217,12 +213,11 @@ export interface RegistrationPlan {
 }
 
 /**
- * A member's registration. Uses one index when `created`.
- * @throws RefusedError value_malformed, member_exists, defaulted_url, too_many_members; below the size also
- * protocol_mismatch, name_taken, url_taken, loopback_url, discovery_url_mismatch.
+ * Registers a member. Uses one index if the member is new.
+ * @throws RefusedError value_malformed, member_exists, defaulted_url, too_many_members, or an error of conflicts.ts.
  */
 export function registerMember(cluster: Cluster, request: RegisterRequest, moment: Moment): RegistrationPlan {
-  const read = parseMemberValue(request.value);
+  const parsed = parseMemberValue(request.value);
   const rank = cluster.members.findIndex(
     (member) => idIn(request.protocol, cluster.token, member) === request.id,
   );
@@ -231,14 +226,14 @@ export function registerMember(cluster: Cluster, request: RegisterRequest, momen
   const holder = cluster.members.find((member) => member.id === request.id && member !== existing);
   if (holder !== undefined) refuseTakenId(request.id, holder);
   return existing === undefined
-    ? addMember(cluster, request, read, moment)
-    : repeatMember(cluster, request, read, existing, rank);
+    ? addMember(cluster, request, parsed, moment)
+    : repeatMember(cluster, request, parsed, existing, rank);
 }
 
 function addMember(
   cluster: Cluster,
   request: RegisterRequest,
-  read: MemberValue,
+  parsed: MemberValue,
   { now, nextIndex }: Moment,
 ): RegistrationPlan {
   assert(
@@ -258,10 +253,10 @@ function addMember(
       "too_many_members",
       `the values of all members would be ${length} characters long, more than ${VALUES_LENGTH_MAX} for one token: give each member one short peer URL`,
     );
-  const discoveryUrl = discoveryUrlBehind(request, read, cluster);
+  const discoveryUrl = matchDiscoveryUrl(request, parsed, cluster);
   if (role === "member") {
-    const newcomer: Newcomer = { ...read, protocol: request.protocol, from: request.from, discoveryUrl };
-    refuseConflicts(newcomer, votersOf(cluster));
+    const newMember: NewMember = { ...parsed, protocol: request.protocol, from: request.from, discoveryUrl };
+    refuseConflicts(newMember, votersOf(cluster));
   }
   // The page shows a recorded URL and later members must match it, so a Host header must not override --public-url.
   const isTrusted =
@@ -270,8 +265,8 @@ function addMember(
     id: request.id,
     protocol: request.protocol,
     value: request.value,
-    name: read.name,
-    peerUrls: read.peerUrls.map((url) => url.text),
+    name: parsed.name,
+    peerUrls: parsed.peerUrls.map((url) => url.text),
     createdIndex: nextIndex,
     registeredAt: now,
     from: request.from,
@@ -286,14 +281,14 @@ function addMember(
   return { created: true, cluster: after, member, rank, role };
 }
 
-/** The spelling of the discovery URL that gives this id, among those the request may have used and the others did. */
-function discoveryUrlBehind(
+/** Finds the spelling of the discovery URL that hashes to the request's member ID. */
+function matchDiscoveryUrl(
   request: RegisterRequest,
-  read: MemberValue,
+  parsed: MemberValue,
   cluster: Cluster,
 ): string | undefined {
   if (request.protocol === "v3") return undefined;
-  const urls = read.peerUrls.map((url) => url.text);
+  const urls = parsed.peerUrls.map((url) => url.text);
   const known = votersOf(cluster).flatMap((member) => member.discoveryUrl ?? []);
   const candidates = new Set([...request.discoveryUrls, ...known]);
   return [...candidates].find((candidate) => memberIdOf(urls, candidate) === request.id);
@@ -302,18 +297,18 @@ function discoveryUrlBehind(
 function repeatMember(
   cluster: Cluster,
   request: RegisterRequest,
-  read: MemberValue,
+  parsed: MemberValue,
   existing: Member,
   rank: number,
 ): RegistrationPlan {
   const role = roleOf(cluster, rank);
   if (existing.value !== request.value) refuseTakenId(request.id, existing);
-  if (role === "member") refuseOtherProtocol({ ...request, name: read.name }, votersOf(cluster));
+  if (role === "member") refuseOtherProtocol({ ...request, name: parsed.name }, votersOf(cluster));
   const elsewhere = existing.from !== "" && !sameMachine(existing.from, request.from);
-  if (elsewhere && role === "member" && read.peerUrls.every(staysOnMachine))
+  if (elsewhere && role === "member" && parsed.peerUrls.every(staysOnMachine))
     refuse(
       "defaulted_url",
-      `${JSON.stringify(read.name)} (from ${request.from}) and ${describeMember(existing)} both advertise ${existing.peerUrls.join(" and ")}, as every node without --initial-advertise-peer-urls does: etcd takes them for one member; set that flag, and --name, on each`,
+      `${JSON.stringify(parsed.name)} (from ${request.from}) and ${describeMember(existing)} both advertise ${existing.peerUrls.join(" and ")}, as every node without --initial-advertise-peer-urls does: etcd takes them for one member; set that flag, and --name, on each`,
     );
   const plan = { created: false, rank, role } as const;
   if (existing.answered) {
@@ -324,7 +319,7 @@ function repeatMember(
       );
     return { ...plan, cluster, member: existing };
   }
-  // From now on an answer counts as delivered, unless its connection is seen to break too.
+  // The response counts as delivered until `markResponseLost` says otherwise.
   const member: Member = {
     ...existing,
     ...(!hasCome(existing) && request.protocol === "v3"
@@ -348,9 +343,9 @@ function replaceMember(cluster: Cluster, before: Member, after: Member): Cluster
 }
 
 /**
- * Notes that the answer to a registration never arrived: the member may register once more, also after the seal.
- * @param createdIndex Of the registration meant: a later one under the same id is left alone.
- * @returns undefined when there is nothing to note.
+ * Records that the response to a registration was lost, so the member may register again even after the seal.
+ * @param createdIndex Identifies the registration. A later registration with the same ID is not affected.
+ * @returns undefined if nothing changes.
  */
 export function loseAnswer(cluster: Cluster, id: MemberId, createdIndex: number): Cluster | undefined {
   const member = cluster.members.find(
@@ -359,7 +354,7 @@ export function loseAnswer(cluster: Cluster, id: MemberId, createdIndex: number)
   return member && replaceMember(cluster, member, { ...member, answered: false });
 }
 
-// ---- leaving
+// ---- deleting and expiring
 
 /**
  * Deletes a member of an incomplete cluster. Uses one index.
@@ -381,12 +376,12 @@ export function removeMember(
       "sealed",
       `the cluster has its ${cluster.size} members and is running on its own: ${describeMember(member)} cannot be deleted here, use \`etcdctl member remove\``,
     );
-  // A v2 client that waits is made to read anew; a v3 client would count what it has seen for ever.
+  // A waiting v2 client can be forced to reread the token. A v3 client would keep counting the deleted member.
   const waiting = cluster.members.find(({ protocol }) => protocol === "v3");
   if (waiting !== undefined)
     refuse(
       "waited_for",
-      `${describeMember(member)} cannot be deleted: ${describeMember(waiting)} came by --discovery-token, and who waits so cannot be told; delete the whole token, and start all members with a new one`,
+      `${describeMember(member)} cannot be deleted: ${describeMember(waiting)} came by --discovery-token, and a member that waits that way ignores deletions; delete the whole token, and start all members with a new one`,
     );
   if (cluster.removed.length >= REMOVALS_MAX)
     refuse("too_many_removals", `${REMOVALS_MAX} members were deleted from this token: get a new token`);
@@ -401,28 +396,24 @@ export function removeMember(
   };
 }
 
-/** True from the very millisecond of its expiry. */
 export function isExpired(cluster: Cluster, now: number): boolean {
   return cluster.expiresAt !== undefined && now >= cluster.expiresAt;
 }
 
-/** What is kept of a token: a cluster, what is left of one, or nothing. */
+/** The stored state of a token. Undefined means that the token is unknown. */
 export type Kept = Cluster | Tombstone | undefined;
 
-export function isCluster(kept: Kept): kept is Cluster {
-  return kept !== undefined && "members" in kept;
+export function isCluster(stored: Kept): stored is Cluster {
+  return stored !== undefined && "members" in stored;
 }
 
-/**
- * What a token stands for now, collected or not: an expired cluster is its tombstone already, and a tombstone past
- * its time is nothing.
- */
-export function stateAt(rules: Rules, kept: Kept, now: number): Kept {
-  const state = isCluster(kept) && isExpired(kept, now) ? tombstoneOf(rules, kept, now) : kept;
+/** Applies expiry to a stored state: an expired cluster becomes a tombstone, and an expired tombstone disappears. */
+export function stateAt(rules: Rules, stored: Kept, now: number): Kept {
+  const state = isCluster(stored) && isExpired(stored, now) ? tombstoneOf(rules, stored, now) : stored;
   return state !== undefined && !isCluster(state) && now >= state.forgetAt ? undefined : state;
 }
 
-/** What remains of a cluster that has expired, or is deleted now. */
+/** Returns the tombstone of a cluster that has expired or is deleted now. */
 export function tombstoneOf(rules: Rules, { token, expiresAt }: Cluster, now: number): Tombstone {
   if (expiresAt === undefined || now < expiresAt) return deletionOf(rules, token, now);
   return { token, reason: "expired", at: expiresAt, forgetAt: expiresAt + rules.tokenTtlMs };

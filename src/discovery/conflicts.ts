@@ -1,62 +1,61 @@
 /**
- * What can never work between two members of one cluster, so that it is refused where it arrives, naming both nodes,
- * and not found out when the whole cluster is there and every member exits.
+ * Detects members that cannot be in the same cluster. The second one is refused when it registers, with an error that
+ * names both. etcd would notice only once the cluster is complete, and then every member would exit.
  */
 import { hasCome, type Member, type Protocol } from "./cluster.ts";
 import { canonicalUrl, knownPeerUrls, type PeerUrl, staysOnMachine } from "./peer-url.ts";
 import { refuse } from "./refusal.ts";
 
-/** What the newcomer says about itself. */
-export interface Newcomer {
+/** The member that is trying to register. */
+export interface NewMember {
   readonly protocol: Protocol;
   readonly name: string;
   readonly peerUrls: readonly PeerUrl[];
-  /** Normalised address of the client; empty when declared. */
+  /** The client's normalised address. Empty for a declared member. */
   readonly from: string;
-  /** The discovery URL its id was computed from, where known. */
+  /** The discovery URL that the member's ID was computed from, if known. */
   readonly discoveryUrl: string | undefined;
 }
 
 /** @throws RefusedError protocol_mismatch, name_taken, url_taken, loopback_url or discovery_url_mismatch. */
-export function refuseConflicts(newcomer: Newcomer, members: readonly Member[]): void {
-  // First: to whom the name and the URLs belong says nothing to a member that should go elsewhere.
-  refuseOtherProtocol(newcomer, members);
+export function refuseConflicts(newMember: NewMember, members: readonly Member[]): void {
+  // This check comes first, because name and URL conflicts would only mislead a member on the wrong protocol.
+  refuseOtherProtocol(newMember, members);
   for (const member of members) {
-    refuseName(newcomer, member);
+    refuseName(newMember, member);
     const urls = knownPeerUrls(member.peerUrls);
-    refuseUrls(newcomer, member, urls);
-    refuseLoopback(newcomer, member, urls);
-    refuseSpelling(newcomer, member);
+    refuseUrls(newMember, member, urls);
+    refuseLoopback(newMember, member, urls);
+    refuseSpelling(newMember, member);
   }
 }
 
 /**
- * Ids hash the discovery URL in v2 and the token in v3: half of each would make two clusters that refuse each other for
- * ever. A declared member that has not come yet may come either way.
+ * The two protocols compute different IDs, so mixing them creates two clusters that reject each other. A declared
+ * member may use either protocol for its first registration.
  * @throws RefusedError protocol_mismatch.
  */
 export function refuseOtherProtocol(
-  newcomer: Pick<Newcomer, "protocol" | "name" | "from">,
+  newMember: Pick<NewMember, "protocol" | "name" | "from">,
   members: readonly Member[],
 ): void {
-  const other = members.find((member) => member.protocol !== newcomer.protocol && hasCome(member));
+  const other = members.find((member) => member.protocol !== newMember.protocol && hasCome(member));
   if (other === undefined) return;
   const [flag, otherFlag] =
-    newcomer.protocol === "v3"
+    newMember.protocol === "v3"
       ? ["--discovery-token", "--discovery URL"]
       : ["--discovery", "--discovery-token TOKEN"];
   refuse(
     "protocol_mismatch",
-    `${describeNewcomer(newcomer)} cannot register by ${flag}: ${describeMember(other)} came by ${otherFlag}, and the two compute different ids; start all members of a cluster with the same of these flags, or this one with a token of its own`,
+    `${describeNewMember(newMember)} cannot register by ${flag}: ${describeMember(other)} came by ${otherFlag}, and the two compute different ids; start all members of a cluster with the same of these flags, or this one with a token of its own`,
   );
 }
 
-/** True when two addresses are known to be one machine's: the same one, or both loopback. */
 export function sameMachine(a: string, b: string): boolean {
   return a === b || (isLoopbackAddress(a) && isLoopbackAddress(b));
 }
 
-/** `member "infra0" (id 3f…, registered from 10.0.1.10)`. */
+/** Example: `member "infra0" (id 3f…, registered from 10.0.1.10)`. */
 export function describeMember(member: Member): string {
   const origin = member.from === "" ? "declared at creation" : `registered from ${member.from}`;
   return `member ${JSON.stringify(member.name)} (id ${member.id}, ${origin})`;
@@ -66,55 +65,55 @@ function isLoopbackAddress(address: string): boolean {
   return address === "::1" || address.startsWith("127.");
 }
 
-/** `"infra1" (from 10.0.1.11)`. */
-function describeNewcomer({ name, from }: Pick<Newcomer, "name" | "from">): string {
+/** Example: `"infra1" (from 10.0.1.11)`. */
+function describeNewMember({ name, from }: Pick<NewMember, "name" | "from">): string {
   return JSON.stringify(name) + (from === "" ? " (declared)" : ` (from ${from})`);
 }
 
-function refuseName(newcomer: Newcomer, member: Member): void {
-  if (newcomer.name !== member.name) return;
+function refuseName(newMember: NewMember, member: Member): void {
+  if (newMember.name !== member.name) return;
   refuse(
     "name_taken",
-    `${describeNewcomer(newcomer)} cannot register: ${describeMember(member)} with ${member.peerUrls.join(" and ")} has that name already; etcd stops on duplicate names, so give every node a --name of its own`,
+    `${describeNewMember(newMember)} cannot register: ${describeMember(member)} with ${member.peerUrls.join(" and ")} has that name already; etcd stops on duplicate names, so give every node a --name of its own`,
   );
 }
 
-function refuseUrls(newcomer: Newcomer, member: Member, theirs: readonly PeerUrl[]): void {
+function refuseUrls(newMember: NewMember, member: Member, theirs: readonly PeerUrl[]): void {
   const taken = new Set(theirs.map(canonicalUrl));
-  const clash = newcomer.peerUrls.find((url) => taken.has(canonicalUrl(url)));
+  const clash = newMember.peerUrls.find((url) => taken.has(canonicalUrl(url)));
   if (clash === undefined) return;
   refuse(
     "url_taken",
-    `${describeNewcomer(newcomer)} cannot register with peer URL ${clash.text}: ${describeMember(member)} advertises it already; etcd stops on duplicate URLs, so check --initial-advertise-peer-urls of both`,
+    `${describeNewMember(newMember)} cannot register with peer URL ${clash.text}: ${describeMember(member)} advertises it already; etcd stops on duplicate URLs, so check --initial-advertise-peer-urls of both`,
   );
 }
 
 /**
- * A loopback address is fine while everything may be on one machine. It is not once another member advertises an
- * address (a name proves nothing: it may resolve to loopback), or registered from another machine.
+ * A loopback peer URL works only if all members share a machine. Another member disproves that by registering from
+ * elsewhere or by advertising an external address. A host name proves nothing, since it may resolve to loopback.
  */
-function refuseLoopback(newcomer: Newcomer, member: Member, theirs: readonly PeerUrl[]): void {
-  const ours = newcomer.peerUrls.find(staysOnMachine);
+function refuseLoopback(newMember: NewMember, member: Member, theirs: readonly PeerUrl[]): void {
+  const ours = newMember.peerUrls.find(staysOnMachine);
   const other = theirs.find(staysOnMachine);
   if (ours === undefined && other === undefined) return;
-  const known = newcomer.from !== "" && member.from !== "";
-  const apart = known && !sameMachine(newcomer.from, member.from);
-  const reachable = ours === undefined ? newcomer.peerUrls.find(isRealAddress) : theirs.find(isRealAddress);
+  const known = newMember.from !== "" && member.from !== "";
+  const apart = known && !sameMachine(newMember.from, member.from);
+  const reachable = ours === undefined ? newMember.peerUrls.find(isRealAddress) : theirs.find(isRealAddress);
   if (!apart && (reachable === undefined || (ours !== undefined && other !== undefined))) return;
   if (ours !== undefined) {
     const reason = reachable === undefined ? "is on another machine" : `advertises ${reachable.text}`;
     refuse(
       "loopback_url",
-      `${describeNewcomer(newcomer)} cannot register with peer URL ${ours.text}, which only its own machine can reach, while ${describeMember(member)} ${reason}; set --initial-advertise-peer-urls to an address that the other members can reach`,
+      `${describeNewMember(newMember)} cannot register with peer URL ${ours.text}, which only its own machine can reach, while ${describeMember(member)} ${reason}; set --initial-advertise-peer-urls to an address that the other members can reach`,
     );
   }
-  const cure =
-    newcomer.from === ""
+  const remedy =
+    newMember.from === ""
       ? "declare it with an address that the others can reach"
       : "delete that member, set its --initial-advertise-peer-urls to an address that the others can reach, and register it again";
   refuse(
     "loopback_url",
-    `${describeNewcomer(newcomer)} cannot register: ${describeMember(member)} advertises ${other?.text}, which only its own machine can reach; ${cure}`,
+    `${describeNewMember(newMember)} cannot register: ${describeMember(member)} advertises ${other?.text}, which only its own machine can reach; ${remedy}`,
   );
 }
 
@@ -122,12 +121,12 @@ function isRealAddress(url: PeerUrl): boolean {
   return url.reach !== "name" && !staysOnMachine(url);
 }
 
-/** Ids hash the discovery URL: two spellings of it make two clusters that refuse each other for ever. */
-function refuseSpelling(newcomer: Newcomer, member: Member): void {
-  if (newcomer.discoveryUrl === undefined || member.discoveryUrl === undefined) return;
-  if (newcomer.discoveryUrl === member.discoveryUrl) return;
+/** IDs hash the discovery URL, so two spellings create two clusters that reject each other. */
+function refuseSpelling(newMember: NewMember, member: Member): void {
+  if (newMember.discoveryUrl === undefined || member.discoveryUrl === undefined) return;
+  if (newMember.discoveryUrl === member.discoveryUrl) return;
   refuse(
     "discovery_url_mismatch",
-    `${describeNewcomer(newcomer)} was started with the discovery URL ${newcomer.discoveryUrl}, but ${describeMember(member)} with ${member.discoveryUrl}; etcd hashes the URL into its ids, so every member needs exactly the same spelling`,
+    `${describeNewMember(newMember)} was started with the discovery URL ${newMember.discoveryUrl}, but ${describeMember(member)} with ${member.discoveryUrl}; etcd hashes the URL into its ids, so every member needs exactly the same spelling`,
   );
 }

@@ -1,27 +1,24 @@
-/** Names in the DNS: what may be a label, a domain, and which label stands for a token. */
+/** The rules for host names and domains, and the mapping between tokens and DNS labels. */
 import type { Token } from "./cluster.ts";
 
-/** RFC 1035 §2.3.4: characters of a name without its final dot. */
+/** The longest name, without its trailing dot (RFC 1035 §2.3.4). */
 export const DOMAIN_LENGTH_MAX = 253;
 
 const LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 const MINTED = /^(?:[0-9a-f]{32}|[0-9a-f]{40})$/;
 const CUSTOM_FOLDER = "discovery/";
 
-/** True for a lower-case host label (RFC 1123 §2.1). */
+/** Returns whether the text is a host name label, in any case (RFC 1123 §2.1). */
 export function isHostLabel(label: string): boolean {
   return LABEL.test(label);
 }
 
-/** True for 32 lower-case hex digits, or the 40 that etcd's documents show. */
+/** Accepts 32 lower-case hex digits, or 40 as in the examples of etcd's documentation. */
 export function isMintedToken(text: string): text is Token {
   return MINTED.test(text);
 }
 
-/**
- * A domain in lower case without final dot, or undefined when it is none: two labels or more, each a host label, the
- * last not all digits.
- */
+/** Normalises a domain that a cluster wants to own. Returns undefined if it is invalid or has only one label. */
 export function normalDomain(text: string): string | undefined {
   const domain = text.toLowerCase().replace(/\.$/, "");
   const labels = domain.split(".");
@@ -33,15 +30,14 @@ export function normalDomain(text: string): string | undefined {
   return usable ? domain : undefined;
 }
 
-/** True when `domain` is `parent` or below it; both in lower case without final dot. */
+/** Returns whether `domain` is `parent` or a subdomain of it. Both must be normalised. */
 export function isWithin(domain: string, parent: string): boolean {
   return domain === parent || domain.endsWith(`.${parent}`);
 }
 
 /**
- * The label below a zone that stands for a token: a minted token itself, LABEL of the custom token
- * `discovery/LABEL`. Undefined for what has no name in the DNS: other custom tokens, upper case (the DNS cannot tell
- * it from lower case), and custom names that look like a minted token (they would answer in its place).
+ * Returns a token's DNS label: a minted token itself, or LABEL for the custom token `discovery/LABEL`. A custom name
+ * has no label if it contains upper case or looks like a minted token, because it could collide with another token.
  */
 export function labelOfToken(token: Token): string | undefined {
   if (MINTED.test(token)) return token;

@@ -1,6 +1,6 @@
 /**
- * Collects what has expired, a small slice at a time, so that requests are never kept waiting. Nothing depends on it
- * being punctual: an expired token answers as gone from its last millisecond on, collected or not.
+ * Deletes expired tokens in small batches, so that requests are not delayed. Collection may run late, because reads
+ * check the expiry time themselves.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { EnvironmentError } from "../lib/errors.ts";
@@ -9,17 +9,17 @@ import type { Logger } from "../lib/logger.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Store } from "./store.ts";
 
-/** Clusters or tombstones in one slice, which is one batch of the store: well under a millisecond each. */
-const SLICE = 50;
+/** The number of clusters or tombstones per batch. Each takes well under a millisecond. */
+const BATCH_SIZE = 50;
 
 export interface CollectorOptions {
   readonly store: Pick<Store, "expired" | "forget">;
   /** Milliseconds since 1970. */
   readonly now: () => number;
-  /** Between collections; 0: never. */
+  /** The time between collections. 0 disables them. */
   readonly intervalMs: number;
   readonly logger: Logger;
-  /** Turns an expired cluster into its tombstone; resolves when that is durable. */
+  /** Replaces an expired cluster with its tombstone, and resolves when that is durable. */
   readonly retire: (cluster: Cluster) => Promise<void>;
 }
 
@@ -39,7 +39,7 @@ export class Collector {
     }
   }
 
-  /** One collection, or the one that is under way. Never rejects: what the store refuses is tried again next time. */
+  /** Starts a collection or joins the running one. Never rejects, since the next collection retries any failure. */
   collect(): Promise<void> {
     this.#running ??= this.#collect().finally(() => {
       this.#running = undefined;
@@ -47,7 +47,7 @@ export class Collector {
     return this.#running;
   }
 
-  /** Ends after the slice under way. */
+  /** Stops after the current batch. */
   async stop(): Promise<void> {
     this.#stopped = true;
     clearInterval(this.#timer);
@@ -59,16 +59,16 @@ export class Collector {
     let [retired, forgotten] = [0, 0];
     try {
       while (!this.#stopped) {
-        const slice = await store.expired(now(), SLICE);
-        if (slice.length === 0) break;
-        await Promise.all(slice.map(retire));
-        retired += slice.length;
+        const batch = await store.expired(now(), BATCH_SIZE);
+        if (batch.length === 0) break;
+        await Promise.all(batch.map(retire));
+        retired += batch.length;
         await nextTurn();
       }
       while (!this.#stopped) {
-        const dropped = await store.forget(now(), SLICE);
+        const dropped = await store.forget(now(), BATCH_SIZE);
         forgotten += dropped;
-        if (dropped < SLICE) break;
+        if (dropped < BATCH_SIZE) break;
         await nextTurn();
       }
     } catch (error) {

@@ -1,8 +1,8 @@
 /**
- * Group commit: all changes of one turn of the event loop become one durable batch. Batches never overlap and stay in
- * order; what arrives while one is being written gathers for the next. Nothing is acknowledged before its batch is
- * durable, and a batch that fails takes with it what was decided on top of it. If the store rejects a single change,
- * only that change and the later changes of the same token fail.
+ * Writes all changes from one turn of the event loop as one durable batch. Batches are written one at a time, in order.
+ *
+ * If a batch fails, the changes staged after it also fail, because they were decided on top of it. If the store rejects
+ * a single change, only that change and the later changes of the same token fail.
  */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -11,9 +11,8 @@ import { InvariantError } from "../lib/errors.ts";
 import type { Token } from "./cluster.ts";
 import { type Change, RejectedChangeError, type Store, tokenOfChange } from "./store.ts";
 
-/** What the owner does when a batch has ended, before anybody who waits for it hears of it. */
-export interface Outcomes {
-  /** The batch is durable, and so is the index of its last event. */
+/** Callbacks that run at the end of a batch, before its promises settle. */
+export interface BatchCallbacks {
   readonly committed: (changes: readonly Change[]) => void;
   /** These changes were not stored, and their tokens have no staged changes left. */
   readonly failed: (changes: readonly Change[], error: unknown) => void;
@@ -25,42 +24,40 @@ interface StagedChange extends PromiseWithResolvers<void> {
 
 export class GroupCommit {
   readonly #store: Store;
-  readonly #outcomes: Outcomes;
-  #gathering: StagedChange[] = [];
+  readonly #callbacks: BatchCallbacks;
+  #nextBatch: StagedChange[] = [];
   /** Set from when a batch is scheduled until no change is left. */
   #flushing: Promise<void> | undefined;
-  /** The last index given to an event. After a failure there is a gap: an index is never given twice. */
+  /** The last index assigned to an event. Indexes are never reused, so a failed batch leaves a gap. */
   #assigned: number;
   #durable: number;
 
-  constructor(store: Store, lastIndex: number, outcomes: Outcomes) {
+  constructor(store: Store, lastIndex: number, callbacks: BatchCallbacks) {
     this.#store = store;
     this.#assigned = lastIndex;
     this.#durable = lastIndex;
-    this.#outcomes = outcomes;
+    this.#callbacks = callbacks;
   }
 
-  /** The last durable event. */
+  /** The index of the last durable event. */
   get durable(): number {
     return this.#durable;
   }
 
-  /** The first index that no event has. */
   get nextIndex(): number {
     return this.#assigned + 1;
   }
 
   /**
-   * Adds a change to the batch that is gathering.
-   * @param lastIndex Of the events that this change makes; unchanged when it makes none.
-   * @returns settles with the batch.
-   * @throws EnvironmentError (as a rejection) when the store could not keep the batch.
+   * Adds a change to the next batch, and resolves when that batch is durable.
+   * @param lastIndex The index of the change's last event, or `nextIndex - 1` if it has no events.
+   * @throws EnvironmentError if the batch could not be stored.
    */
   stage(change: Change, lastIndex: number): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     // Not every change has a caller that waits for it. The `failed` callback reports every failure.
     promise.catch(() => {});
-    this.#gathering.push({ change, promise, resolve, reject });
+    this.#nextBatch.push({ change, promise, resolve, reject });
     if (lastIndex > this.#assigned) this.#assigned = lastIndex;
     this.#flushing ??= this.#flushAll();
     return promise;
@@ -72,10 +69,10 @@ export class GroupCommit {
   }
 
   async #flushAll(): Promise<void> {
-    while (this.#gathering.length > 0) {
-      // After the poll phase: every request whose bytes have arrived this turn has been read by then.
+    while (this.#nextBatch.length > 0) {
+      // Wait for the end of the poll phase, so that the batch includes every request received in this turn.
       await nextTurn();
-      await this.#flush(this.#gathering.splice(0), this.#assigned);
+      await this.#flush(this.#nextBatch.splice(0), this.#assigned);
     }
     this.#flushing = undefined;
   }
@@ -87,19 +84,19 @@ export class GroupCommit {
       stored = await this.#commit(batch, index, rejections);
     } catch (error) {
       // The changes that gathered meanwhile were decided on top of the lost batch.
-      this.#fail([...batch, ...this.#gathering.splice(0)], error);
+      this.#fail([...batch, ...this.#nextBatch.splice(0)], error);
       // A broken invariant of the store stops the process on purpose: further writes could damage the registry.
       if (error instanceof InvariantError) throw error;
       return;
     }
     this.#durable = index;
-    this.#outcomes.committed(stored.map(({ change }) => change));
+    this.#callbacks.committed(stored.map(({ change }) => change));
     for (const { resolve } of stored) resolve();
     for (const [token, error] of rejections) {
       const isLost = (staged: StagedChange): boolean =>
         tokenOfChange(staged.change) === token && !stored.includes(staged);
-      this.#fail([...batch, ...this.#gathering].filter(isLost), error);
-      this.#gathering = this.#gathering.filter((staged) => !isLost(staged));
+      this.#fail([...batch, ...this.#nextBatch].filter(isLost), error);
+      this.#nextBatch = this.#nextBatch.filter((staged) => !isLost(staged));
     }
   }
 
@@ -124,7 +121,7 @@ export class GroupCommit {
   }
 
   #fail(lost: readonly StagedChange[], error: unknown): void {
-    this.#outcomes.failed(
+    this.#callbacks.failed(
       lost.map(({ change }) => change),
       error,
     );

@@ -7,7 +7,7 @@ import { throttledLog } from "../lib/throttled-log.ts";
 /** A full disk fails every request, and the log may be on that disk, so each logger writes one line a second. */
 const logs = new WeakMap<Logger, ReturnType<typeof throttledLog>>();
 
-/** @param request What was requested. It must not contain a token. */
+/** @param request A description of the request. It must not contain a token. */
 export function logFailure(logger: Logger, request: string, error: unknown): void {
   if (!(error instanceof EnvironmentError)) {
     logBug(logger, request, error);

@@ -2,15 +2,15 @@ import { formatId, memberId } from "../wire/proto/member-id.ts";
 import type { Member, MemberId, Protocol, Token } from "./cluster.ts";
 import { v3NameOf } from "./v3-name.ts";
 
-/** The id an etcd member computes for itself when it is started with exactly this discovery URL. */
+/** Computes the ID that an etcd member gives itself when it starts with this exact discovery URL. */
 export function memberIdOf(peerUrls: readonly string[], discoveryUrl: string): MemberId {
   return formatId(memberId(peerUrls, discoveryUrl)) as MemberId;
 }
 
-/** Hashed once for a member: all of a token are looked at for each registration and each watch. */
+/** Cached, because every registration and every watch needs the IDs of all members. */
 const v3Ids = new WeakMap<object, MemberId>();
 
-/** The id by which a member is known in a protocol: its own, or the one that it would have, had it come that way. */
+/** Returns a member's ID as clients of a protocol see it. A v2 member has a different ID in v3. */
 export function idIn(
   protocol: Protocol,
   token: Token,

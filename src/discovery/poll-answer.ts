@@ -1,19 +1,18 @@
 /**
- * What a long poll is owed. The token's history is its members themselves: complete as long as the token lives, so
- * no read and wait can lose an event between them, not over a restart either.
+ * Decides how to answer a long poll. The member list serves as the event history and lasts as long as the token. No
+ * event can therefore be lost between a read and a poll, even across a restart.
  */
 import type { Cluster, Member, MemberId } from "./cluster.ts";
 
 export type HistoryAnswer =
   | { readonly type: "event"; readonly member: Member }
-  /** The client has counted a member that was deleted since. */
+  /** The client has seen a member that is now deleted. */
   | { readonly type: "stale" }
-  /** Nothing yet. */
   | { readonly type: "none" };
 
 /**
- * @param id Only this member's events; undefined: any member's.
- * @param waitIndex The first index wanted: the client has seen everything before it.
+ * @param id The member to wait for. Undefined waits for any member.
+ * @param waitIndex The first index that the client has not seen.
  */
 export function answerFromHistory(
   cluster: Cluster,
@@ -25,7 +24,7 @@ export function answerFromHistory(
   );
   if (id !== undefined) {
     if (member !== undefined) return { type: "event", member };
-    // Whoever waits for its own registration and was deleted would wait for ever.
+    // A deleted member that waits for its own registration would otherwise never get an answer.
     const removed = cluster.removed.some((gone) => gone.id === id && gone.removedIndex >= waitIndex);
     return removed ? { type: "stale" } : { type: "none" };
   }

@@ -1,6 +1,6 @@
 /**
- * Every reason for which the discovery service says no. The edge (HTTP, command line) maps these to status numbers
- * with a table that does not compile until a new reason has its row.
+ * Every reason for which the service refuses a request. http/v2-error.ts and v3/refusals.ts map them to status codes,
+ * and do not compile until a new reason has its row.
  */
 import { RefusedError } from "../lib/errors.ts";
 
@@ -16,35 +16,35 @@ export const REFUSAL_CODES = [
   // any request for a token
   "token_unknown",
   "token_expired",
-  /** Deleted by whoever held it. */
+  /** A client deleted the token. */
   "token_retired",
   // a member's registration
   "value_malformed",
-  /** The id is taken: by another value, or by the same one in a sealed cluster. */
+  /** The ID is registered with another value, or with the same value in a complete cluster. */
   "member_exists",
   "name_taken",
   "url_taken",
   /** A loopback or unspecified address in a cluster of several machines. */
   "loopback_url",
-  /** The id and value that a defaulted peer URL gives to every machine, from a second machine. */
+  /** Two machines use etcd's default peer URL, which gives them the same ID and value. */
   "defaulted_url",
   "discovery_url_mismatch",
-  /** Others of its cluster came by the other protocol. */
+  /** The other members use the other discovery protocol. */
   "protocol_mismatch",
   "too_many_members",
-  /** Of one client, for now. */
+  /** The client has reached `--registration-limit`. */
   "too_many_registrations",
   // a member's deletion
   "member_unknown",
   "sealed",
-  /** Members of v3 wait, who cannot be told. */
+  /** A v3 member is waiting and would not notice the deletion. */
   "waited_for",
   "too_many_removals",
 ] as const;
 
 export type RefusalCode = (typeof REFUSAL_CODES)[number];
 
-/** Refused for now: the same may be asked again later. */
+/** A temporary refusal. The client may repeat the request later. */
 export class PutOffError extends RefusedError {
   readonly retryAfterSeconds: number;
 
@@ -54,9 +54,9 @@ export class PutOffError extends RefusedError {
   }
 }
 
-/** @throws RefusedError always. @param sentence What was wrong, with which value, and what to do. */
-export function refuse(code: RefusalCode, sentence: string, options?: ErrorOptions): never {
-  throw new RefusedError(code, sentence, options);
+/** Throws a RefusedError. The message must name the problem, the offending value and the next step. */
+export function refuse(code: RefusalCode, message: string, options?: ErrorOptions): never {
+  throw new RefusedError(code, message, options);
 }
 
 export function isRefusalCode(code: string): code is RefusalCode {

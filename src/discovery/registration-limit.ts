@@ -1,13 +1,13 @@
 /**
- * How many members each client has registered of late. What is registered stays on the disk for as long as its token, so
- * one client may not add to it without end; an hour's worth at once is how a data centre starts. Pure.
+ * Limits the new members per client and hour, because registrations use disk space until their token expires. A client
+ * may use its whole quota at once, as it does when a data centre starts. Pure.
  */
 import { clientKey } from "../lib/per-client-limit.ts";
 import { PutOffError } from "./refusal.ts";
 
 const HOUR_MS = 3_600_000;
 const MINUTE_MS = 60_000;
-/** Clients counted at once; beyond it the one that came first starts over. */
+/** The most clients tracked. Beyond this number, the earliest client's count is reset. */
 const CLIENTS_MAX = 100_000;
 
 export class Registrations {
@@ -15,15 +15,15 @@ export class Registrations {
   readonly #byClient = new Map<string, number>();
   #hourBeganAt = Number.NEGATIVE_INFINITY;
 
-  /** @param perHour New members of one client; 0: no limit. */
+  /** @param perHour The limit for each client. 0 disables it. */
   constructor(perHour: number) {
     this.#perHour = perHour;
   }
 
-  /** Counts one. @param now Milliseconds. @throws PutOffError too_many_registrations */
+  /** Counts a new member at `now`, in milliseconds. @throws PutOffError too_many_registrations. */
   add(from: string, now: number): void {
     if (this.#perHour === 0) return;
-    // A clock that was set back begins an hour, too.
+    // Setting the clock back also starts a new hour.
     if (now - this.#hourBeganAt >= HOUR_MS || now < this.#hourBeganAt) {
       this.#byClient.clear();
       this.#hourBeganAt = now;

@@ -1,4 +1,4 @@
-/** What a caller asks of the discovery service, in the form that the rules read. */
+/** Requests to the discovery service, independent of the protocol that carried them. */
 import type { MemberId, Protocol, Token } from "./cluster.ts";
 
 /** A member named at creation, before any node runs: `infra0=http://10.0.1.10:2380`. */
@@ -11,10 +11,7 @@ export interface CreateRequest {
   readonly size: number;
   readonly domain?: string;
   readonly declared?: readonly Declaration[];
-  /**
-   * The URL that will be handed out, up to and without the token: it is hashed into declared members' ids. A final slash
-   * may be there or not.
-   */
+  /** The discovery URL without the token. A trailing slash is optional. Declared members' IDs depend on it. */
   readonly baseUrl: string;
 }
 
@@ -23,12 +20,9 @@ export interface RegisterRequest {
   readonly protocol: Protocol;
   readonly id: MemberId;
   readonly value: string;
-  /**
-   * Normalised address of the client. A client on this very machine (its address is the socket's local one too) is
-   * best given as `127.0.0.1`: that is how two of them are known to be one machine.
-   */
+  /** The client's normalised address. All clients on the service's own machine should appear as `127.0.0.1`. */
   readonly from: string;
-  /** Discovery URLs that a v2 member may have been started with, to be tried against its id. */
+  /** Discovery URLs that a v2 member may have been started with. Its ID shows which one it used. */
   readonly discoveryUrls: readonly string[];
   /** The value of `--public-url`. A discovery URL outside it is never recorded. */
   readonly publicUrl?: string | undefined;

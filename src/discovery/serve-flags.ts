@@ -1,4 +1,4 @@
-/** The flags of `quorate serve` as one typed object, checked as a whole. */
+/** Defines, parses and validates the flags of `quorate serve`. */
 import { isIP } from "node:net";
 import ipaddr from "ipaddr.js";
 import { UsageError } from "../lib/errors.ts";
@@ -22,10 +22,10 @@ import { parseNetwork } from "../lib/networks.ts";
 import { ZonedUrl } from "../wire/net/zoned-url.ts";
 
 const HOUR_MS = 3_600_000;
-/** Ten years: beyond it a duration is a mistake. */
+/** Ten years. A longer duration is assumed to be a mistake. */
 const LONGEST_MS = 87_600 * HOUR_MS;
 
-/** In the folder of `--data`. */
+/** The registry's file name inside `--data`. */
 export const REGISTRY_FILE = "registry.db";
 
 export interface HttpAddress {
@@ -163,17 +163,14 @@ const FLAGS = {
 
 export const SERVE_FLAGS: FlagGroups = FLAGS;
 
-/** What `quorate serve` was told, durations in milliseconds. Absent files and URLs are undefined. */
+/** The validated flags. The help texts above describe each field. */
 export interface ServeOptions {
   readonly listenHttp: readonly HttpAddress[];
-  /** Canonical, without a final slash. */
+  /** Canonical, without a trailing slash. */
   readonly publicUrl: string | undefined;
   readonly trustProxy: readonly string[];
-  /** New tokens a second for one client; 0: no limit. */
   readonly rateLimit: number;
-  /** Connections, and polls, that one client may have open; 0: no limit. */
   readonly clientLimit: number;
-  /** New members an hour of one client; 0: no limit. */
   readonly registrationLimit: number;
   readonly waitTimeoutMs: number;
   readonly tls:
@@ -184,18 +181,15 @@ export interface ServeOptions {
         readonly crlFile: string | undefined;
       }
     | undefined;
-  /** Folder of the registry. */
   readonly data: string;
   readonly maxSize: number;
   readonly tokenTtlMs: number;
   readonly gcIntervalMs: number;
   readonly allowCustomTokens: boolean;
-  /** Empty: no DNS. */
   readonly listenDns: readonly HostPort[];
   readonly dnsZones: readonly string[];
   readonly dnsAllowedDomains: readonly string[];
   readonly dnsClientPort: number;
-  /** UDP answers a second for one client network; 0: no limit. */
   readonly dnsRateLimit: number;
   readonly dnsThreads: number;
   readonly dnsNameServers: readonly string[];
@@ -211,8 +205,8 @@ export function describeServeFlags(): string {
 }
 
 /**
- * @returns undefined when `--help` was asked for.
- * @throws UsageError for a flag that cannot be used, alone or together with another.
+ * @returns undefined for `--help`.
+ * @throws UsageError for an invalid flag or combination of flags.
  */
 export function readServeOptions(
   argv: readonly string[],
@@ -244,7 +238,7 @@ export function readServeOptions(
     gcIntervalMs: values.gcInterval,
     allowCustomTokens: values.allowCustomTokens,
     listenDns: values.listenDns,
-    // One zone named twice is still one; DNS would serve it, and tell its secondaries of it, twice.
+    // A repeated zone would be served twice and cause duplicate NOTIFY messages.
     dnsZones: [...new Set(values.dnsZone)],
     dnsAllowedDomains: values.dnsAllowDomain,
     dnsClientPort: values.dnsClientPort,
@@ -292,11 +286,11 @@ function check(options: FlagValues<MergedGroups<typeof FLAGS>>, rest: readonly s
   }
 }
 
-/** The second of two would fail with "the port is in use", which sends people looking for another program. */
+/** A repeated address would fail with "the port is in use", which wrongly suggests another program. */
 function refuseRepeated(flag: string, addresses: readonly HostPort[]): void {
   const seen = new Set<string>();
   for (const { host, port } of addresses) {
-    // Port 0 is another free port each time.
+    // Port 0 picks a different free port each time.
     if (port === 0) continue;
     const canonical = isIP(host) === 0 ? host.toLowerCase() : ipaddr.parse(host).toString();
     const address = joinHostPort(canonical, port);
@@ -305,7 +299,7 @@ function refuseRepeated(flag: string, addresses: readonly HostPort[]): void {
   }
 }
 
-// ---- kinds of values
+// ---- value parsers
 
 function parseHttpAddress(given: string): HttpAddress {
   const match = /^(https?):\/\/(.+?)\/?$/i.exec(given);
@@ -314,7 +308,7 @@ function parseHttpAddress(given: string): HttpAddress {
   return { scheme: match[1]?.toLowerCase() === "https" ? "https" : "http", host, port };
 }
 
-/** `HOST:PORT`; IPv6 addresses in brackets; no host means every address. */
+/** Parses `HOST:PORT`, with IPv6 addresses in brackets. An empty host means all addresses. */
 function parseHostPort(given: string): HostPort {
   const match = /^(?:\[([^\]]+)\]|([^:[\]/]*)):(\d{1,5})$/.exec(given);
   const port = Number(match?.[3]);
@@ -326,7 +320,7 @@ function parseHostPort(given: string): HostPort {
   return { host: ipv6 ?? (name === "" ? "::" : (name ?? "")), port };
 }
 
-/** A secondary without a port is told on 53. An address, because it also says who may transfer. */
+/** The port defaults to 53. The host must be an IP address, because it also authorises zone transfers. */
 function parseSecondary(given: string): HostPort {
   if (isIP(given) !== 0) return { host: given, port: 53 };
   const { host, port } = parseHostPort(/:\d+$/.test(given) ? given : `${given}:53`);
@@ -344,7 +338,6 @@ function parseNetworkText(given: string): string {
   return given;
 }
 
-/** Lower case, no final dot. Letters, digits, dashes and underscores in labels of at most 63. */
 function parseDomain(given: string): string {
   const domain = given.toLowerCase().replace(/\.$/, "");
   const isLabel = (label: string): boolean => /^[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?$/.test(label);
@@ -354,7 +347,7 @@ function parseDomain(given: string): string {
   return domain;
 }
 
-/** In its one canonical spelling: lower case, no default port, no final slash. Empty: none. */
+/** Returns the canonical URL: lower-case host, no default port and no trailing slash. */
 function parsePublicUrl(given: string): string {
   if (given === "") return "";
   const url = ZonedUrl.canParse(given) ? new ZonedUrl(given) : undefined;

@@ -1,7 +1,7 @@
 /**
- * The discovery service: joins the rules (cluster-rules.ts) and a store, and holds none of either. Decisions are made on
- * the newest state, staged or durable; whoever asks sees only what is durable. Every answer, a refusal too, waits
- * until the state it was decided on is durable.
+ * The discovery service, which connects the rules (cluster-rules.ts) to a store. Writes are decided on the newest
+ * state, including staged changes, while reads see only durable state. Every result, even a refusal, waits until the
+ * state it was based on is durable.
  */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -59,25 +59,25 @@ export interface DiscoveryOptions {
   readonly now?: () => number;
   /** Milliseconds on a clock that never jumps. Default: `performance.now`. */
   readonly monotonicNow?: () => number;
-  /** A fresh token, never given before. Default: 128 bits from the system's secure source. */
+  /** Returns a unique token. Default: 128 cryptographically random bits. */
   readonly mintToken?: () => Token;
   /** Default: a week. */
   readonly tokenTtlMs?: number;
   /** Default: 100. */
   readonly maxSize?: number;
-  /** Domains, with all below them, that clusters may own. Default: none. */
+  /** Domains that clusters may own, including subdomains. Default: none. */
   readonly allowedDomains?: readonly string[];
-  /** New members an hour of one client. Default: 0, no limit. */
+  /** New members per client and hour. Default: 0, which means no limit. */
   readonly registrationLimit?: number;
-  /** Long polls open at once; beyond it the oldest is ended quietly. Default: 100,000. */
+  /** The most open long polls. Beyond this number, the oldest ends without an event. Default: 100,000. */
   readonly maxWaits?: number;
-  /** Time between collections of what has expired, in milliseconds; 0: never. Default: 5 minutes. */
+  /** How often to delete expired tokens. 0 disables it. Default: 5 minutes. */
   readonly gcIntervalMs?: number;
   readonly logger?: Logger;
 }
 
 const WEEK_MS = 7 * 24 * 3_600_000;
-/** Clusters read at once when all are walked. */
+/** The number of clusters that `all` reads at a time. */
 const PAGE_CLUSTERS = 200;
 /** How often the trusted time is stored. After a crash, the next start continues from the stored time. */
 const SAVE_TIME_INTERVAL_MS = 30_000;
@@ -107,7 +107,7 @@ class DiscoveryService implements Discovery {
   readonly #listeners = new Set<(change: ClusterChange) => void>();
   readonly #tokens: Tokens;
   readonly #refusals = new RefusalLog();
-  /** Domains of creations that are not durable yet. */
+  /** The domains of new clusters that are not durable yet. */
   readonly #claimedDomains = new Set<string>();
   #closing = false;
 
@@ -205,7 +205,7 @@ class DiscoveryService implements Discovery {
     }
   }
 
-  /** A fresh token needs no entry: nobody can know it before it is acknowledged. */
+  /** A minted token needs no cache entry, because no client knows it before it is acknowledged. */
   #stageNew(cluster: Cluster): Promise<void> {
     const last = cluster.members.at(-1)?.createdIndex ?? cluster.createdIndex;
     return this.#commits.stage({ type: "save", before: undefined, after: cluster }, last);
@@ -293,7 +293,7 @@ class DiscoveryService implements Discovery {
   async #retireExpired(cluster: Cluster): Promise<void> {
     await this.#decide(cluster.token, (entry) => {
       const now = this.#now();
-      // It may have been retired, and a custom token created again, since the store was read.
+      // Since the store was read, the token may have been deleted or even created again.
       if (isCluster(entry.newest) && isExpired(entry.newest, now))
         this.#stageRetirement(entry, entry.newest, now, this.#commits.nextIndex);
     });
@@ -321,7 +321,7 @@ class DiscoveryService implements Discovery {
   }
 
   domainBelow(domain: string): Promise<boolean> {
-    // A cluster with a domain never expires, so the store's answer is the live one.
+    // A cluster with a domain never expires, so no expiry check is needed.
     return this.#store.domainBelow(domain);
   }
 
@@ -341,7 +341,7 @@ class DiscoveryService implements Discovery {
 
   async wait(request: WaitRequest): Promise<WaitOutcome> {
     const found = await this.find(request.token);
-    // From here to the registration of the wait nothing can happen in between: it is one synchronous step.
+    // The rest of this method must be synchronous, or the poll could miss a change.
     if (found.type !== "live")
       return {
         type: "gone",
@@ -405,12 +405,9 @@ class DiscoveryService implements Discovery {
     await this.#store.close();
   }
 
-  // ---- deciding on the newest state, answering from the durable one
+  // ---- staging and committing
 
-  /**
-   * Makes one decision about a token, in one synchronous step on its newest state.
-   * @returns once everything it was based on is durable; so does a refusal.
-   */
+  /** Runs a synchronous decision on a token's newest state. Returns or throws only once that state is durable. */
   async #decide<T>(token: Token, decision: (entry: Entry) => T): Promise<T> {
     const entry = this.#tokens.resident(token) ?? this.#tokens.adopt(await this.#tokens.load(token));
     this.#refuseWhenClosing();
@@ -436,7 +433,7 @@ class DiscoveryService implements Discovery {
   }
 
   #committed(changes: readonly Change[]): void {
-    // First all of the batch becomes visible, then those who watch are told: they may look at any of it.
+    // The whole batch must be visible before any listener runs, because a listener may read any token.
     const events: ClusterChange[] = [];
     for (const change of changes) {
       const token = tokenOfChange(change);
@@ -446,8 +443,8 @@ class DiscoveryService implements Discovery {
       this.#tokens.commit(token, change.type === "save" ? change.after : change.tombstone);
     }
     for (const event of events) {
-      this.#tell(event);
-      this.#wake(event);
+      this.#notifyListeners(event);
+      this.#wakePolls(event);
     }
   }
 
@@ -456,7 +453,7 @@ class DiscoveryService implements Discovery {
     for (const change of changes) this.#tokens.drop(tokenOfChange(change));
   }
 
-  #tell(change: ClusterChange): void {
+  #notifyListeners(change: ClusterChange): void {
     for (const listener of this.#listeners) {
       try {
         listener(change);
@@ -466,7 +463,7 @@ class DiscoveryService implements Discovery {
     }
   }
 
-  #wake({ before, after }: ClusterChange): void {
+  #wakePolls({ before, after }: ClusterChange): void {
     const token = after?.token ?? before?.token;
     if (token === undefined) return;
     for (const wait of this.#waits.on(token)) {

@@ -1,15 +1,12 @@
-/**
- * What the service needs kept. A store holds no rules: it is given changes that the rules have already allowed, and
- * makes a batch of them durable as one. The embedded one is stores/sqlite.ts.
- */
+/** The storage interface, implemented by stores/sqlite.ts. A store persists changes that the rules have approved. */
 
 import { EnvironmentError, messageOf } from "../lib/errors.ts";
 import type { Cluster, Token } from "./cluster.ts";
 
-/** One durable step. `save` carries the whole new value of a cluster and what it replaces (undefined: new). */
+/** A change to one token. `before` is undefined for a new cluster. */
 export type Change =
   | { readonly type: "save"; readonly before: Cluster | undefined; readonly after: Cluster }
-  /** Deletes a cluster and remembers that, and why, until `forgetAt`. */
+  /** Replaces a cluster with its tombstone. */
   | { readonly type: "retire"; readonly cluster: Cluster; readonly tombstone: Tombstone };
 
 export function tokenOfChange(change: Change): Token {
@@ -43,13 +40,13 @@ export function clientMessageOf(error: unknown): string {
   return error instanceof EnvironmentError ? error.message : "internal error";
 }
 
-/** What is left of a token: enough to say why it is gone. */
+/** The record of when and why a token ceased to exist. */
 export interface Tombstone {
   readonly token: Token;
   readonly reason: "expired" | "deleted";
-  /** Milliseconds since 1970: when it expired or was deleted. */
+  /** The time of expiry or deletion, in milliseconds since 1970. */
   readonly at: number;
-  /** Milliseconds since 1970: after this the tombstone may be dropped. */
+  /** When the tombstone may be dropped, in milliseconds since 1970. */
   readonly forgetAt: number;
 }
 
@@ -60,34 +57,30 @@ export interface StoreStats {
 }
 
 export interface Store {
-  /** The index of the last durable event; 1 for an empty registry (members' indexes must be 2 or more). */
+  /** Returns the index of the last durable event. An empty registry returns 1, as member indexes must be at least 2. */
   lastIndex(): Promise<number>;
   /** Returns the time last given to `saveTime`, or undefined for a new registry. */
   savedTime(): Promise<number | undefined>;
   /** Stores a time, in milliseconds since 1970, for the next start. */
   saveTime(time: number): Promise<void>;
   load(token: Token): Promise<Cluster | Tombstone | undefined>;
-  /** The cluster that owns exactly this domain (lower case, no final dot). */
+  /** Returns the cluster that owns exactly this domain (lower case, no trailing dot). */
   loadByDomain(domain: string): Promise<Cluster | undefined>;
-  /** Whether a cluster owns a domain that ends in `.` and this one (lower case, no final dot). */
+  /** Returns whether a cluster owns a subdomain of `domain` (lower case, no trailing dot). */
   domainBelow(domain: string): Promise<boolean>;
   /**
-   * Makes all changes durable, or none, and records `index` as the last event. Resolves only when it would survive a
-   * power cut.
-   * @throws EnvironmentError when the disk refuses; nothing of the batch was kept then.
-   * @throws RejectedChangeError when one change is at fault. Nothing was kept, and the other changes can be retried.
+   * Stores the changes atomically and records `index` as the last event. Resolves once they would survive a power cut.
+   * @throws EnvironmentError if the disk fails. Nothing was stored.
+   * @throws RejectedChangeError if one change is at fault. Nothing was stored, and the others can be retried.
    */
   commit(changes: readonly Change[], index: number): Promise<void>;
-  /** Clusters whose `expiresAt <= now`, oldest first: at most `limit`, fewer when they are large, none only at the end. */
+  /** Returns up to `limit` clusters with `expiresAt <= now`, oldest first. Only an empty result marks the end. */
   expired(now: number, limit: number): Promise<readonly Cluster[]>;
-  /** Drops tombstones with `forgetAt <= now`, at most `limit`. @returns how many. */
+  /** Drops up to `limit` tombstones with `forgetAt <= now` and returns their number. */
   forget(now: number, limit: number): Promise<number>;
-  /**
-   * Every cluster, by createdIndex ascending, in pages so that a zone transfer never holds them all: at most `limit`,
-   * fewer when they are large, none only at the end.
-   */
+  /** Returns up to `limit` clusters by `createdIndex`, fewer if they are large. Only an empty page marks the end. */
   page(afterCreatedIndex: number, limit: number): Promise<readonly Cluster[]>;
-  /** Whether a write would succeed now, without a trace that a client could see. @throws EnvironmentError saying why not. */
+  /** Tests a write that clients cannot see. @throws EnvironmentError if it fails. */
   checkWritable(): Promise<void>;
   stats(): Promise<StoreStats>;
   close(): Promise<void>;

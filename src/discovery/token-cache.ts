@@ -1,44 +1,40 @@
-/**
- * The tokens in memory: what is durable about each, and what is staged on top of it. A cache in front of the store,
- * except that what is staged cannot be forgotten.
- */
+/** Caches the durable and the staged state of tokens. A token with staged changes is never evicted. */
 import { LRUCache } from "lru-cache";
 import { assert } from "../lib/assert.ts";
 import type { Token } from "./cluster.ts";
 import { isCluster, type Kept } from "./cluster-rules.ts";
 import type { Store } from "./store.ts";
 
-/** Clusters kept in memory; the least recently used one is read from the store again when it is wanted. */
+/** Beyond either limit, the least recently used cluster is evicted. A single cluster can take megabytes. */
 const CACHED_CLUSTERS_MAX = 100_000;
-/** Their estimated size, in bytes: full clusters of long values weigh megabytes. */
 const CACHED_BYTES_MAX = 128 * 1024 * 1024;
-/** A token in memory. `newest` runs ahead of `durable` while a change of it is staged. */
+/** A cached token. `newest` differs from `durable` while a change is staged. */
 export interface Entry {
   readonly token: Token;
   readonly durable: Kept;
   readonly newest: Kept;
 }
 
-interface OwnEntry extends Entry {
+interface MutableEntry extends Entry {
   durable: Kept;
   newest: Kept;
   stored?: Promise<void>;
 }
 
 /**
- * To read: `resident(token) ?? adopt(await load(token))`, and what follows in the same synchronous step. There is one
- * entry for a token at any time, so that decisions about it are made one on top of the other.
+ * Get an entry with `resident(token) ?? adopt(await load(token))` and use it before the next `await`. A token has only
+ * one entry at a time, so each decision builds on the previous one.
  */
 export class Tokens {
   readonly #read: Store["load"];
-  readonly #cache = new LRUCache<Token, OwnEntry>({
+  readonly #cache = new LRUCache<Token, MutableEntry>({
     max: CACHED_CLUSTERS_MAX,
     maxSize: CACHED_BYTES_MAX,
     sizeCalculation: ({ durable }) => estimateBytes(durable),
   });
   /** Entries with staged changes. */
-  readonly #staged = new Map<Token, OwnEntry>();
-  /** Reads of the store under way, so that a token is read once however many ask. */
+  readonly #staged = new Map<Token, MutableEntry>();
+  /** Pending store reads, shared by concurrent requests for the same token. */
   readonly #loading = new Map<Token, Promise<Entry>>();
 
   constructor(read: Store["load"]) {
@@ -56,46 +52,46 @@ export class Tokens {
 
   /** Reads a token that is not resident. @throws EnvironmentError when the store cannot be read. */
   load(token: Token): Promise<Entry> {
-    const under = this.#loading.get(token);
-    if (under !== undefined) return under;
+    const pending = this.#loading.get(token);
+    if (pending !== undefined) return pending;
     const loading = this.#read(token)
-      .then((kept): Entry => ({ token, durable: kept, newest: kept }))
+      .then((state): Entry => ({ token, durable: state, newest: state }))
       .finally(() => this.#loading.delete(token));
     this.#loading.set(token, loading);
     return loading;
   }
 
   /**
-   * Takes a freshly read entry into memory, unless another reader of the same token was faster. A change needs an
-   * entry, and its commit another turn of the event loop: so what was read cannot be out of date yet.
+   * Caches a loaded entry, unless a concurrent request already did. The entry cannot be stale, because a change needs
+   * an entry first and commits in a later turn of the event loop.
    */
   adopt(loaded: Entry): Entry {
     const resident = this.resident(loaded.token);
     if (resident !== undefined) return resident;
-    // Unknown tokens are not kept: anybody can ask for any number of them.
+    // Unknown tokens are not cached, or random requests could evict real clusters.
     if (loaded.durable !== undefined) this.#cache.set(loaded.token, loaded);
     return loaded;
   }
 
-  /** `newest` is what the next decision is made on. */
+  /** Records a staged change. The next decision builds on `newest`. */
   stage(entry: Entry, newest: Kept, stored: Promise<void>): void {
     const resident = this.resident(entry.token);
     assert(resident === undefined || resident === entry, () => "one token has two entries in memory");
-    const own: OwnEntry = entry;
-    own.newest = newest;
-    own.stored = stored;
-    this.#staged.set(entry.token, own);
+    const mutable: MutableEntry = entry;
+    mutable.newest = newest;
+    mutable.stored = stored;
+    this.#staged.set(entry.token, mutable);
   }
 
-  /** The oldest staged change of a token is durable: `durable` is what everybody may see. */
+  /** Makes a token's oldest staged change visible to reads, once it is durable. */
   commit(token: Token, durable: Kept): void {
     const entry = this.#staged.get(token);
-    // A minted token comes without an entry: nobody could have asked for it.
+    // A newly minted token has no entry.
     if (entry === undefined) return;
     entry.durable = durable;
     if (entry.durable !== entry.newest) return;
     this.#staged.delete(token);
-    // Its size is taken anew only when it comes in anew.
+    // lru-cache recomputes the size of the same object only if it is deleted first.
     this.#cache.delete(token);
     this.#cache.set(token, entry);
   }
@@ -107,7 +103,6 @@ export class Tokens {
   }
 }
 
-/** Roughly what a token weighs in memory, in bytes. */
 function estimateBytes(state: Kept): number {
   if (!isCluster(state)) return 256;
   return state.members.reduce(

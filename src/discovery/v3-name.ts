@@ -1,22 +1,22 @@
 /**
- * The name of a token in the v3 protocol (`--discovery-token`), and in the registry. Pure. A minted token is its own name;
- * any other name is the custom token below `_etcd/registry/`, where the etcd v2 API keeps the same keys.
+ * Maps between registry tokens and the names used with `--discovery-token`. Pure. A minted token is its own name. Any
+ * other name is a custom token below `_etcd/registry/`, where the v2 API serves the same keys.
  */
 import type { Token } from "./cluster.ts";
 import { isMintedToken } from "./domain-name.ts";
 
 const CUSTOM_FOLDER = "_etcd/registry/";
 
-/** @param name As `--discovery-token` has it, and without slashes that mean nothing. */
+/** @param name The value of `--discovery-token`, without redundant slashes. */
 export function tokenOfV3Name(name: string): Token {
   return isMintedToken(name) ? name : ((CUSTOM_FOLDER + name) as Token);
 }
 
-/** @returns undefined for a custom token that v3 has no key for. */
+/** @returns undefined for a custom token that v3 clients cannot address. */
 export function v3NameOf(token: Token): string | undefined {
   const text: string = token;
   if (isMintedToken(text)) return text;
   const name = text.startsWith(CUSTOM_FOLDER) ? text.slice(CUSTOM_FOLDER.length) : "";
-  // Below the folder a name that looks minted would be two tokens.
+  // A custom name that looks like a minted token would be ambiguous.
   return name === "" || isMintedToken(name) ? undefined : name;
 }

@@ -1,4 +1,4 @@
-/** What is unwise about a cluster though it can work: sentences for the person, in the status and in a header. */
+/** Warnings about cluster configurations that can work but are risky. They appear in the status, page and headers. */
 import { type Cluster, type Member, votersOf } from "./cluster.ts";
 import { isHostLabel, labelOfToken } from "./domain-name.ts";
 import { authorityOf, knownPeerUrls, type PeerUrl, staysOnMachine } from "./peer-url.ts";
@@ -9,7 +9,7 @@ const SIZE_ADVISED_MAX = 7;
 /** A cluster is immutable, and every page, status and repeated registration needs its warnings. */
 const cache = new WeakMap<Cluster, readonly string[]>();
 
-/** All warnings about a cluster as it stands; proxies are not looked at. */
+/** Returns the warnings about a cluster's size and voting members. */
 export function warningsOf(cluster: Cluster): readonly string[] {
   if (cluster.members.length === 0) return findWarnings(cluster);
   const warnings = cache.get(cluster) ?? findWarnings(cluster);
@@ -41,7 +41,7 @@ function quoted(voters: readonly Voter[]): string {
   return voters.map(({ member }) => JSON.stringify(member.name)).join(", ");
 }
 
-/** `"a" advertises`, `"a", "b" advertise`. */
+/** Returns `"a" advertises` or `"a", "b" advertise`. */
 function advertise(voters: readonly Voter[]): string {
   return `${quoted(voters)} advertise${voters.length === 1 ? "s" : ""}`;
 }
@@ -71,10 +71,10 @@ function nameWarnings(cluster: Cluster, voters: readonly Voter[]): string[] {
   const byLower = new Map<string, Voter>();
   for (const voter of voters) {
     const { name } = voter.member;
-    const twin = byLower.get(name.toLowerCase());
-    if (twin !== undefined)
+    const duplicate = byLower.get(name.toLowerCase());
+    if (duplicate !== undefined)
       warnings.push(
-        `the names ${JSON.stringify(twin.member.name)} and ${JSON.stringify(name)} differ only in case: people and the DNS will take them for one`,
+        `the names ${JSON.stringify(duplicate.member.name)} and ${JSON.stringify(name)} differ only in case: people and the DNS will take them for one`,
       );
     byLower.set(name.toLowerCase(), voter);
     if (name === "default")
@@ -140,10 +140,10 @@ function addressWarnings(voters: readonly Voter[]): string[] {
   const byAuthority = new Map<string, Voter>();
   for (const voter of voters) {
     for (const authority of new Set(voter.urls.map(authorityOf))) {
-      const twin = byAuthority.get(authority);
-      if (twin !== undefined)
+      const duplicate = byAuthority.get(authority);
+      if (duplicate !== undefined)
         warnings.push(
-          `${quoted([twin, voter])} both advertise ${authority}, one with http and one with https`,
+          `${quoted([duplicate, voter])} both advertise ${authority}, one with http and one with https`,
         );
       byAuthority.set(authority, voter);
     }

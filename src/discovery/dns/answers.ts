@@ -1,32 +1,29 @@
 /**
- * The wire cache: what has been answered once is answered again from its bytes.
+ * Caches encoded DNS answers by question. reply.ts copies a cached answer and adapts it to each client.
  *
- * One entry serves every client that asks the same: id, case, OPT, size limit and the SOA's serial are patched into
- * a copy (reply.ts). An entry belongs to a scope (a cluster's label, or a zone of domains) and lives until a change in
- * that scope: each scope has a generation, an entry remembers the one it was computed *from*, and is worth nothing
- * once they differ. So dropping costs one addition, and an answer computed from what was read before a change can
- * never be taken for one after it, however late it comes.
+ * Every entry belongs to a scope: a cluster's label, or a zone of domains. A change increments the scope's generation,
+ * which invalidates all its entries at once. An entry carries the generation from before the registry was read, so a
+ * slow lookup cannot cache stale data.
  *
- * The places are a set-associative table, as in a processor's cache: the hash of the question names a set of eight
- * places. It is bounded by its making, needs no list to be kept in order, and makes no garbage when it answers.
+ * The table is set-associative, like a CPU cache: the question's hash selects a set of eight slots.
  */
 import type { Answer } from "./reply.ts";
 
-/** Entries that could be kept if the bytes allow: a question of 60 bytes and its answer take some 300. */
-const PLACES = 65_536;
-/** The first place of a set is for names that do not exist: a flood of random ones pushes out only its like. */
-const PLACES_PER_SET = 8;
+/** The most entries. A 60-byte question and its answer take about 300 bytes. */
+const SLOTS = 65_536;
+/** NXDOMAIN answers use only the first slot of a set, so a flood of random names cannot evict real answers. */
+const SLOTS_PER_SET = 8;
 const BYTES_MAX = 32 * 1024 * 1024;
-/** Scopes share generations when their hashes meet: then a change drops a few answers too many. */
+/** Scopes with the same hash share a generation, which only causes some extra invalidation. */
 const GENERATIONS = 65_536;
 const FNV_PRIME = 0x0100_0193;
 
-/** ASCII letters to lower case, all other bytes to themselves. Lengths of labels are below 64, so below letters. */
+/** Maps ASCII letters to lower case. Label lengths are below 64 and stay unchanged. */
 const LOWER = Uint8Array.from({ length: 256 }, (_value, byte) =>
   byte >= 65 && byte <= 90 ? byte + 32 : byte,
 );
 
-/** Scope of what no change of a cluster touches. */
+/** The scope of answers that do not depend on any cluster. */
 export const UNCHANGING = 0;
 
 interface Entry {
@@ -36,11 +33,11 @@ interface Entry {
   readonly generation: number;
 }
 
-/** What the caches of one process share: a change that one of them hears of, all of them obey at once. */
+/** State shared by the caches of all threads, so that an invalidation reaches all of them at once. */
 export interface Scopes {
-  /** Random, so that nobody can choose names that meet in one set of places. */
+  /** Random, so that an attacker cannot choose names that collide. */
   readonly seed: number;
-  /** In shared memory when other threads have caches too. */
+  /** Backed by shared memory. */
   readonly generations: Uint32Array;
 }
 
@@ -52,43 +49,43 @@ export function createScopes(seed: number): Scopes {
 }
 
 export interface AnswerCacheLimits {
-  readonly places: number;
+  readonly slots: number;
   readonly bytesMax: number;
 }
 
 export class AnswerCache {
-  readonly #places: (Entry | undefined)[];
-  /** Of the entry in each place: eight neighbours are compared faster than eight objects are visited. */
+  readonly #slots: (Entry | undefined)[];
+  /** The hash of each slot's entry. Scanning this array is faster than visiting eight objects. */
   readonly #hashes: Uint32Array;
   readonly #bytesMax: number;
   readonly #generations: Uint32Array;
   readonly #seed: number;
   #bytes = 0;
-  /** Next place to be emptied for bytes, and next of a set to be overwritten. */
-  #hand = 0;
-  #turn = 0;
+  /** Round-robin positions for eviction: one over the whole table when it has too many bytes, one within a full set. */
+  #tableCursor = 0;
+  #setCursor = 0;
 
-  /** @param limits `places`: a power of two. */
-  constructor(scopes: Scopes, limits: AnswerCacheLimits = { places: PLACES, bytesMax: BYTES_MAX }) {
+  /** `limits.slots` must be a power of two. */
+  constructor(scopes: Scopes, limits: AnswerCacheLimits = { slots: SLOTS, bytesMax: BYTES_MAX }) {
     this.#seed = scopes.seed;
     this.#generations = scopes.generations;
-    this.#places = Array<Entry | undefined>(limits.places).fill(undefined);
-    this.#hashes = new Uint32Array(limits.places);
+    this.#slots = Array<Entry | undefined>(limits.slots).fill(undefined);
+    this.#hashes = new Uint32Array(limits.slots);
     this.#bytesMax = limits.bytesMax;
   }
 
-  /** Bytes of wire kept, also of answers that a change has made worthless and nothing has replaced yet. */
+  /** The size of all cached answers, including invalidated ones that have not been replaced yet. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** @param message A query without a problem, with one question, that ends at `questionEnd`. */
+  /** @param message A valid query whose only question ends at `questionEnd`. */
   find(message: Uint8Array, questionEnd: number): Answer | undefined {
     const hash = this.#hash(message, questionEnd);
     const first = this.#setOf(hash);
-    for (let place = first; place < first + PLACES_PER_SET; place++) {
-      if (this.#hashes[place] !== hash) continue;
-      const entry = this.#places[place];
+    for (let slot = first; slot < first + SLOTS_PER_SET; slot++) {
+      if (this.#hashes[slot] !== hash) continue;
+      const entry = this.#slots[slot];
       if (entry !== undefined && this.#isCurrent(entry) && isSameQuestion(entry, message, questionEnd)) {
         return entry.answer;
       }
@@ -96,31 +93,30 @@ export class AnswerCache {
     return undefined;
   }
 
-  /** To be taken before the registry is read for an answer, and given back with that answer. */
+  /** Call this before reading the registry, and pass the result to `put`. */
   generation(scope: number): number {
     return Atomics.load(this.#generations, scope);
   }
 
-  /** @param denied Whether it says that the name does not exist. */
-  keep(answer: Answer, questionEnd: number, scope: number, generation: number, denied: boolean): void {
+  put(answer: Answer, questionEnd: number, scope: number, generation: number, isNameError: boolean): void {
     const hash = this.#hash(answer.wire, questionEnd);
-    const place = denied ? this.#setOf(hash) : this.#placeFor(hash, questionEnd, answer);
-    this.#empty(place);
-    this.#places[place] = { answer, questionEnd, scope, generation };
-    this.#hashes[place] = hash;
+    const slot = isNameError ? this.#setOf(hash) : this.#slotFor(hash, questionEnd, answer);
+    this.#evict(slot);
+    this.#slots[slot] = { answer, questionEnd, scope, generation };
+    this.#hashes[slot] = hash;
     this.#bytes += answer.wire.length;
     while (this.#bytes > this.#bytesMax) {
-      this.#empty(this.#hand);
-      this.#hand = (this.#hand + 1) % this.#places.length;
+      this.#evict(this.#tableCursor);
+      this.#tableCursor = (this.#tableCursor + 1) % this.#slots.length;
     }
   }
 
-  /** Forgets every answer of a scope, also those that are being computed. */
-  drop(scope: number): void {
+  /** Invalidates all answers of a scope, including those still being computed. */
+  invalidate(scope: number): void {
     Atomics.add(this.#generations, scope, 1);
   }
 
-  /** Number of a scope that changes, from its name (any text). */
+  /** Maps a name to a scope other than UNCHANGING. */
   scopeOf(name: string): number {
     let hash = this.#seed;
     for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), FNV_PRIME);
@@ -132,35 +128,34 @@ export class AnswerCache {
   }
 
   #setOf(hash: number): number {
-    // The low bits of this hash are its best mixed after the final shift in #hash.
-    return (hash * PLACES_PER_SET) & (this.#places.length - 1);
+    return (hash * SLOTS_PER_SET) & (this.#slots.length - 1);
   }
 
-  /** The place of the same question, else a worthless one, else the next in turn. */
-  #placeFor(hash: number, questionEnd: number, answer: Answer): number {
+  /** Prefers the slot with the same question, then an empty or invalid slot, then the next one in turn. */
+  #slotFor(hash: number, questionEnd: number, answer: Answer): number {
     const first = this.#setOf(hash);
-    let best = first + 1 + (this.#turn++ % (PLACES_PER_SET - 1));
-    for (let place = first + 1; place < first + PLACES_PER_SET; place++) {
-      const entry = this.#places[place];
-      if (entry === undefined || !this.#isCurrent(entry)) best = place;
-      else if (this.#hashes[place] === hash && isSameQuestion(entry, answer.wire, questionEnd)) return place;
+    let best = first + 1 + (this.#setCursor++ % (SLOTS_PER_SET - 1));
+    for (let slot = first + 1; slot < first + SLOTS_PER_SET; slot++) {
+      const entry = this.#slots[slot];
+      if (entry === undefined || !this.#isCurrent(entry)) best = slot;
+      else if (this.#hashes[slot] === hash && isSameQuestion(entry, answer.wire, questionEnd)) return slot;
     }
     return best;
   }
 
-  #empty(place: number): void {
-    const entry = this.#places[place];
+  #evict(slot: number): void {
+    const entry = this.#slots[slot];
     if (entry === undefined) return;
     this.#bytes -= entry.answer.wire.length;
-    this.#places[place] = undefined;
+    this.#slots[slot] = undefined;
   }
 
-  /** FNV-1a of the question, letters in lower case. */
+  /** Hashes the question, ignoring the case of its name. */
   #hash(message: Uint8Array, questionEnd: number): number {
     let hash = this.#seed;
     const nameEnd = questionEnd - 4;
     for (let at = 12; at < nameEnd; at++) hash = Math.imul(hash ^ (LOWER[message[at] ?? 0] ?? 0), FNV_PRIME);
-    // Type and class: numbers, not letters.
+    // Type and class are numbers and must not be case-folded.
     for (let at = nameEnd; at < questionEnd; at++) hash = Math.imul(hash ^ (message[at] ?? 0), FNV_PRIME);
     return (hash ^ (hash >>> 15)) >>> 0;
   }
@@ -168,9 +163,9 @@ export class AnswerCache {
 
 function isSameQuestion(entry: Entry, message: Uint8Array, questionEnd: number): boolean {
   if (entry.questionEnd !== questionEnd) return false;
-  const kept = entry.answer.wire;
+  const cached = entry.answer.wire;
   const nameEnd = questionEnd - 4;
-  for (let at = 12; at < nameEnd; at++) if (kept[at] !== LOWER[message[at] ?? 0]) return false;
-  for (let at = nameEnd; at < questionEnd; at++) if (kept[at] !== message[at]) return false;
+  for (let at = 12; at < nameEnd; at++) if (cached[at] !== LOWER[message[at] ?? 0]) return false;
+  for (let at = nameEnd; at < questionEnd; at++) if (cached[at] !== message[at]) return false;
   return true;
 }

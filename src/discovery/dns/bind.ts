@@ -1,4 +1,4 @@
-/** Binds DNS sockets: UDP and TCP on the same address and port, or one clear error that says what to do. */
+/** Binds DNS sockets and turns failures into errors that name the flag and the next step. */
 import { createSocket, type Socket } from "node:dgram";
 import { lookup } from "node:dns/promises";
 import { once } from "node:events";
@@ -6,10 +6,10 @@ import { isIPv6, type Server } from "node:net";
 import { codeOf, EnvironmentError, messageOf } from "../../lib/errors.ts";
 import { joinHostPort } from "../../lib/host-port.ts";
 
-/** Connections the kernel keeps for us while the event loop is busy. */
+/** The number of connections that the kernel queues while the event loop is busy. */
 const TCP_BACKLOG = 511;
 
-/** The addresses a listen host stands for: itself, those of a name of this machine, both wildcards for none. */
+/** Resolves a listen host to its addresses. An empty host means both wildcard addresses. */
 export async function addressesOf(host: string): Promise<readonly string[]> {
   if (host === "") return ["0.0.0.0", "::"];
   try {
@@ -23,7 +23,7 @@ export async function addressesOf(host: string): Promise<readonly string[]> {
   }
 }
 
-/** @param port 0: the kernel's choice. @returns the port. @throws EnvironmentError */
+/** Returns the bound port, which the kernel chooses if `port` is 0. @throws EnvironmentError */
 export async function bindUdp(socket: Socket, address: string, port: number): Promise<number> {
   const listening = once(socket, "listening");
   socket.bind({ address, port, exclusive: true });
@@ -34,8 +34,8 @@ export async function bindUdp(socket: Socket, address: string, port: number): Pr
 }
 
 /**
- * Finds out whether a UDP port can be bound, and which one, without keeping it: sockets that share a port are not
- * refused by the kernel when a stranger shares it too.
+ * Binds a UDP port exclusively, releases it and returns its number. The threads bind with SO_REUSEPORT, so they would
+ * not notice another program that does the same.
  * @throws EnvironmentError
  */
 export async function probeUdp(address: string, port: number): Promise<number> {
@@ -66,12 +66,12 @@ function cannotListen(
 ): EnvironmentError {
   const code = codeOf(error);
   const where = `--listen-dns ${joinHostPort(address, port)} (${transport})`;
-  const sentences: Readonly<Record<string, string>> = {
+  const reasons: Readonly<Record<string, string>> = {
     EADDRINUSE: "the port is in use by another program; stop that, or choose another port",
     EACCES: `this user may not use port ${port}; allow it (CAP_NET_BIND_SERVICE), or choose a port from 1024`,
     EADDRNOTAVAIL: "this machine does not have that address",
     EAFNOSUPPORT: "this machine has no IPv6",
   };
-  const reason = sentences[code] ?? messageOf(error);
+  const reason = reasons[code] ?? messageOf(error);
   return new EnvironmentError(code, `${where}: ${reason}`, { cause: error });
 }

@@ -1,8 +1,8 @@
 /**
- * A cluster's records at one place of the tree: `TOKEN.ZONE`, or a domain it owns.
+ * Builds a cluster's SRV, A, AAAA and TXT records, below `TOKEN.ZONE` or a domain that it owns.
  *
- * Exactly one of the http and https server names has records, that of the scheme of the first member: from both, etcd
- * 3.4 takes only the https ones, and 3.5 numbers the two lists from 0 each and takes two machines for one.
+ * Only the first member's scheme, http or https, gets SRV records. Given both, etcd 3.4 uses only the https records.
+ * etcd 3.5 numbers each list from 0 and mistakes two machines for one.
  */
 import ipaddr from "ipaddr.js";
 import { type Cluster, isSealed, type Member, type Scheme, votersOf } from "../cluster.ts";
@@ -12,11 +12,11 @@ import { addressSets, FORMING_TTL_SECONDS, STABLE_TTL_SECONDS } from "./zone.ts"
 
 /** Where and how a cluster is published. */
 export interface Site {
-  /** Its own name: `TOKEN.ZONE` or a domain; lower case. */
+  /** `TOKEN.ZONE` or the cluster's domain, in lower case. */
   readonly origin: string;
-  /** How members that advertise an address are called: by id, or by their names where those can be host names. */
+  /** Whether address records are named after the member's ID or, where possible, its name. */
   readonly labels: "id" | "name";
-  /** Names of the zone that no member can have, in lower case. */
+  /** Lower-case names that the zone reserves. */
   readonly taken: ReadonlySet<string>;
   readonly clientPort: number;
 }
@@ -25,23 +25,22 @@ export interface Site {
 const SERVICES = ["_etcd-server", "_etcd-server-ssl", "_etcd-client", "_etcd-client-ssl"] as const;
 const SUFFIX: Readonly<Record<Scheme, string>> = { http: "", https: "-ssl" };
 
-/** Host as it was written: `new URL` would change its case, and peers compare URLs as text. */
+/** `new URL` would change the case of the host, and peers compare URLs as text. */
 const PEER_URL = /^(https?):\/\/(?:\[([^\]]+)\]|([^[\]/:?#@]+)):(\d{1,5})\/?$/i;
 
 interface Peer {
   readonly scheme: Scheme;
   readonly port: number;
-  /** A name; or the address where the host is one. */
   readonly host: string;
   readonly isAddress: boolean;
 }
 
-/** Names that exist from the token's creation, with records or without: asking early is never answered NXDOMAIN. */
+/** Returns the names that exist even before they have records, so that an early query never gets NXDOMAIN. */
 export function clusterNames(origin: string): readonly string[] {
   return [origin, ...SERVICES.map((service) => `${service}._tcp.${origin}`)].filter(isName);
 }
 
-/** Everything published of a cluster at a site. Voters only: proxies are nobody's peers. */
+/** Returns all records of a cluster at a site. Proxies are not published. */
 export function clusterRecords(cluster: Cluster, site: Site): readonly RRset[] {
   const ttl = isSealed(cluster) ? STABLE_TTL_SECONDS : FORMING_TTL_SECONDS;
   const voters = votersOf(cluster);
@@ -78,16 +77,15 @@ export function clusterRecords(cluster: Cluster, site: Site): readonly RRset[] {
   return [summary, ...srv("_etcd-server", servers), ...srv("_etcd-client", clients), ...addresses];
 }
 
-/** One record for each distinct host and port, also where a member has several URLs. */
+/** Adds a record unless its host and port are already present. */
 function addSrv(set: Map<string, Srv>, target: string, port: number): void {
   const key = `${target.toLowerCase()}:${port}`;
   if (!set.has(key)) set.set(key, { priority: 0, weight: 0, port, target });
 }
 
 /**
- * The label of each member that needs an address record. A member's name serves where it is a host name that means
- * nobody else: not an id, not a name of the zone, not a host that some member advertises, and not an earlier member's
- * in other letters.
+ * Selects the members whose names can label their address records. A name must be a valid host label. Ignoring case, it
+ * must also differ from all IDs, reserved names, advertised hosts and earlier members' names.
  */
 function labelsOf(
   voters: readonly Member[],

@@ -1,4 +1,4 @@
-/** DNS over TCP: each message follows its length in two bytes (RFC 1035 §4.2.2, RFC 7766 §8). */
+/** Framing for DNS over TCP: each message has a two-byte length prefix (RFC 1035 §4.2.2, RFC 7766 §8). */
 import { assert } from "../../lib/assert.ts";
 import { MESSAGE_BYTES_MAX } from "./protocol.ts";
 
@@ -15,15 +15,15 @@ export function frame(message: Uint8Array): Buffer {
 }
 
 /**
- * Cuts a byte stream into messages, however the segments fall. Memory follows what has arrived, never what a length
- * promises; messages handed out stay valid, because no byte is written twice.
+ * Splits a byte stream into messages. It allocates for the bytes received, never for the announced length. Returned
+ * messages stay valid, because the buffer is never overwritten.
  */
 export class FrameReader {
   #bytes: Buffer = Buffer.alloc(0);
   #start = 0;
   #end = 0;
 
-  /** Bytes that are not handed out yet. */
+  /** The number of buffered bytes. */
   get pending(): number {
     return this.#end - this.#start;
   }
@@ -36,7 +36,7 @@ export class FrameReader {
       this.#end = chunk.length;
       return;
     }
-    // Doubling keeps a message that comes byte by byte from being copied byte by byte.
+    // Doubling avoids quadratic copying when a message arrives byte by byte.
     if (this.#end + chunk.length > this.#bytes.length) {
       const grown = Buffer.allocUnsafe(2 * (pending + chunk.length));
       this.#bytes.copy(grown, 0, this.#start, this.#end);
@@ -48,7 +48,7 @@ export class FrameReader {
     this.#end += chunk.length;
   }
 
-  /** The next whole message; undefined until more has arrived. */
+  /** Returns the next message, or undefined if it is incomplete. */
   next(): Buffer | undefined {
     if (this.pending < 2) return undefined;
     const length = this.#bytes.readUInt16BE(this.#start);

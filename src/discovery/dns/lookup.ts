@@ -3,7 +3,7 @@ import { isBelow } from "./name.ts";
 import { TYPE } from "./protocol.ts";
 import type { RRset } from "./records.ts";
 
-/** All that exists at and around a name. */
+/** The part of a zone that is relevant to a question. */
 export interface Part {
   readonly records: readonly RRset[];
   /** Names that exist even without records, in lower case. */
@@ -12,13 +12,13 @@ export interface Part {
 
 export type Outcome =
   | { readonly type: "success"; readonly answer: RRset; readonly additional: readonly RRset[] }
-  /** The name exists, or one below it does, but no such record. */
+  /** The name or a name below it exists, but there is no record of this type. */
   | { readonly type: "noData" }
   | { readonly type: "nameError" };
 
 /**
- * @param name In lower case.
- * @param type A type's number; ANY finds one set, which need not be all (RFC 8482 §4.1).
+ * @param name A lower-case name.
+ * @param type A `TYPE` number. ANY returns only one record set (RFC 8482 §4.1).
  */
 export function lookup(part: Part, name: string, type: number): Outcome {
   const here = part.records.filter((set) => set.name.toLowerCase() === name);
@@ -37,7 +37,7 @@ export function lookup(part: Part, name: string, type: number): Outcome {
   return { type: exists ? "noData" : "nameError" };
 }
 
-/** A and AAAA of the names that an answer points to, where they are known here (RFC 1035 §3.3.11, RFC 2782). */
+/** Returns the known A and AAAA records of an answer's targets (RFC 1035 §3.3.11, RFC 2782). */
 function addressesFor(answer: RRset, records: readonly RRset[]): RRset[] {
   const targets = new Set(
     answer.type === "SRV"

@@ -1,8 +1,8 @@
 /**
- * Writes DNS messages (RFC 1035 §4): a question, records with compressed names, and their counts.
+ * Encodes DNS messages with name compression (RFC 1035 §4).
  *
- * Not dns2 or dns-packet: dns2 compresses SRV targets, which RFC 2782 forbids and etcd 3.4 cannot read, writes
- * broken TXT strings beyond 255 bytes and wrong bytes for IPv4-mapped addresses, and neither can stop at a size.
+ * Neither dns2 nor dns-packet can stop at a size limit. dns2 also compresses SRV targets, which RFC 2782 forbids and
+ * etcd 3.4 cannot read, and it corrupts long TXT strings and IPv4-mapped addresses.
  */
 import ipaddr from "ipaddr.js";
 import { assert, unreachable } from "../../lib/assert.ts";
@@ -20,7 +20,7 @@ export interface MessageHeader {
   readonly rcode: number;
 }
 
-/** Where each section's count stands in the header. */
+/** The offset of each section's record count in the header. */
 const COUNT_AT: Readonly<Record<Section, number>> = { answer: 6, authority: 8, additional: 10 };
 const SECTIONS: readonly Section[] = ["answer", "authority", "additional"];
 const FIRST_BYTES = 1024;
@@ -29,7 +29,7 @@ const POINTER = 0xc000;
 const POINTER_REACH = 0x4000;
 const TXT_STRING_BYTES_MAX = 255;
 
-/** Thrown inside `add` and caught there: the set does not fit. */
+/** Thrown and caught inside `add` when a record set does not fit. */
 class Overflow extends Error {}
 
 export class MessageWriter {
@@ -37,13 +37,13 @@ export class MessageWriter {
   readonly #bytesMax: number;
   #at = HEADER_BYTES;
   #section = 0;
-  /** Where names (lower case: pointers ignore it) start that later ones may point to. */
+  /** The offsets of names that compression pointers may refer to, keyed in lower case. */
   readonly #names = new Map<string, number>();
-  /** Those of the set being written, forgotten again when it does not fit. */
+  /** The names added by the current record set. They are removed if it does not fit. */
   #newNames: string[] = [];
   #serialAt = 0;
 
-  /** @param bytesMax Nothing is written beyond: `add` says false instead. At most 65,535. */
+  /** @param bytesMax The size limit of the message, at most 65,535. */
   constructor(header: MessageHeader, bytesMax: number) {
     assert(bytesMax <= MESSAGE_BYTES_MAX, () => `a DNS message of ${bytesMax} bytes has no length prefix`);
     this.#bytesMax = bytesMax;
@@ -57,12 +57,12 @@ export class MessageWriter {
     return this.#at;
   }
 
-  /** Where the last SOA's serial stands; 0 when there is none. */
+  /** The offset of the last SOA record's serial, or 0 without an SOA record. */
   get serialAt(): number {
     return this.#serialAt;
   }
 
-  /** @param name Text without the final dot. @param type Its number. The class is IN. */
+  /** Writes a question of class IN. The name has no trailing dot. */
   question(name: string, type: number): void {
     this.#name(name);
     this.#uint16(type);
@@ -70,7 +70,7 @@ export class MessageWriter {
     this.#set16(4, 1);
   }
 
-  /** Writes the question of a query that was read without a problem, as it came but in lower case. */
+  /** Copies the question of a valid query, with its name in lower case. */
   echoQuestion(query: Uint8Array, questionEnd: number): void {
     const labels = questionLabels(query);
     let next = HEADER_BYTES;
@@ -79,21 +79,21 @@ export class MessageWriter {
       next += 1 + (query[start] ?? 0);
       return start;
     });
-    // Lengths of labels are below 64, so below the letters; type and class behind the name are copied as they are.
+    // Label lengths are below 64, so case folding leaves them alone. Type and class are copied unchanged.
     for (let at = HEADER_BYTES; at < questionEnd; at++) {
       const byte = query[at] ?? 0;
       this.#uint8(byte >= 65 && byte <= 90 && at < questionEnd - 4 ? byte + 32 : byte);
     }
     this.#set16(4, 1);
-    // Names of ours can point to the labels at the end, up to the first that no name of ours has.
+    // Register each suffix without an unusable label as a compression target.
     for (let i = labels.length - 1; i >= 0 && labels[i] !== UNUSABLE_LABEL; i--) {
       this.#names.set(labels.slice(i).join("."), starts[i] ?? 0);
     }
   }
 
   /**
-   * Adds a whole set to a section; sections are filled in their order.
-   * @returns false, with nothing written, when it does not fit.
+   * Adds a record set. Sections must be filled in order.
+   * @returns false, with nothing written, if the set does not fit.
    */
   add(section: Section, set: RRset): boolean {
     assert(SECTIONS.indexOf(section) >= this.#section, () => `section ${section} comes too late`);
@@ -113,7 +113,7 @@ export class MessageWriter {
     return true;
   }
 
-  /** The message with its counts; the writer must not be used after. */
+  /** Returns the message. The writer must not be used afterwards. */
   finish(): Uint8Array {
     return this.#bytes.subarray(0, this.#at);
   }
@@ -188,7 +188,7 @@ export class MessageWriter {
     this.#uint8(0);
   }
 
-  /** Neither points nor is pointed to: some resolvers take no pointer in a target (RFC 2782, RFC 3597 §4). */
+  /** Writes an uncompressed name. Some resolvers reject pointers in SRV targets (RFC 2782, RFC 3597 §4). */
   #literalName(name: string): void {
     for (const label of name === "" ? [] : name.split(".")) this.#label(label);
     this.#uint8(0);

@@ -1,6 +1,6 @@
 /**
- * Domain names as text: labels joined by dots, without the final dot; the root is `""`. What quorate publishes has
- * letters, digits, `-` and `_` only, so text and wire form are the same labels and nothing needs an escape.
+ * Domain names as text, without the trailing dot. The root is `""`. Published names contain only letters, digits, `-`
+ * and `_`, so they need no escaping.
  */
 
 /** RFC 1035 §2.3.4: 255 octets on the wire, of which one is the root and one each label's length. */
@@ -9,7 +9,7 @@ export const NAME_CHARS_MAX = 253;
 const NAME = /^[A-Za-z0-9_-]{1,63}(?:\.[A-Za-z0-9_-]{1,63})*$/;
 const HOST_LABEL = /^[A-Za-z0-9](?:[A-Za-z0-9-]{0,61}[A-Za-z0-9])?$/;
 
-/** Whether quorate can publish this name: plain characters, labels of 1 to 63, 253 at most. */
+/** Returns whether a name can be published. This is less strict than the rule for host names. */
 export function isName(text: string): boolean {
   return text.length <= NAME_CHARS_MAX && NAME.test(text);
 }
@@ -19,18 +19,18 @@ export function isHostLabel(text: string): boolean {
   return HOST_LABEL.test(text);
 }
 
-/** Whether `name` is below `ancestor`, and not itself. Both in lower case; everything is below the root. */
+/** Returns whether `name` is a proper subdomain of `ancestor`. Both must be in lower case. */
 export function isBelow(name: string, ancestor: string): boolean {
   return ancestor === "" ? name !== "" : name.endsWith(`.${ancestor}`);
 }
 
-/** `c` of `a.b.c` below `d` when asked about `a.b.c.d`. `name` must be below `ancestor`. */
+/** Returns the label directly below `ancestor`: `c` for the name `a.b.c.d` and its ancestor `d`. */
 export function labelAbove(name: string, ancestor: string): string {
   const left = ancestor === "" ? name : name.slice(0, -ancestor.length - 1);
   return left.slice(left.lastIndexOf(".") + 1);
 }
 
-/** `b.c` of `a.b.c`; `""` of a single label. */
+/** Returns `b.c` for `a.b.c`, and `""` for a single label. */
 export function parentOf(name: string): string {
   const dot = name.indexOf(".");
   return dot === -1 ? "" : name.slice(dot + 1);

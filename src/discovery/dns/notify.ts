@@ -1,7 +1,6 @@
 /**
- * Tells secondaries that a zone has changed (RFC 1996), so that they transfer it within moments and not when their
- * refresh interval ends. Changes in quick succession share a NOTIFY; one that is not answered is sent again, at
- * growing intervals, until it is or the next change replaces it.
+ * Notifies secondaries of zone changes (RFC 1996), so that they need not wait for their refresh interval. Changes in
+ * quick succession share one NOTIFY. An unanswered NOTIFY is retried with exponential backoff.
  */
 import { randomInt } from "node:crypto";
 import { createSocket, type Socket } from "node:dgram";
@@ -16,24 +15,24 @@ import { bareReply } from "./reply.ts";
 import type { Reply } from "./responder.ts";
 
 export interface NotifyTimes {
-  /** Between two NOTIFYs to one secondary about one zone, however many changes there are. */
+  /** The minimum time between NOTIFY messages for the same secondary and zone. */
   readonly intervalMs: number;
-  /** Before the first repetition; doubled with each one. */
+  /** The delay before the first retry. It doubles with each retry. */
   readonly retryMs: number;
   readonly retryMaxMs: number;
 }
 
 export const NOTIFY_TIMES: NotifyTimes = { intervalMs: 250, retryMs: 1_000, retryMaxMs: 60_000 };
 
-/** Repetitions without an answer after which a line in the log says so. */
-const SILENT_AFTER = 3;
+/** The number of unanswered attempts after which a warning is logged. */
+const WARN_AFTER_ATTEMPTS = 3;
 
 export interface NotifyOptions {
   /** IP addresses and ports. */
   readonly secondaries: readonly { readonly host: string; readonly port: number }[];
-  /** Addresses the servers listen on: a NOTIFY comes from one of them, because secondaries check where from. */
+  /** Our listen addresses. A NOTIFY is sent from one of them, because secondaries check its source. */
   readonly sources: readonly string[];
-  /** A NOTIFY for a zone as it is now, with this id. */
+  /** Encodes a NOTIFY with the zone's current serial. */
   readonly write: (zone: string, id: number) => Uint8Array;
   readonly logger: Logger;
   readonly times?: NotifyTimes;
@@ -56,14 +55,14 @@ export function createNotifier(options: NotifyOptions): Notifier {
   };
 }
 
-/** What one secondary has been told about one zone. */
-interface Told {
+/** The notification state of one zone at one secondary. */
+interface ZoneState {
   id: number;
-  /** Milliseconds of the monotonic clock; of the last NOTIFY sent. */
+  /** When the last NOTIFY was sent, by `performance.now()`. */
   sentAt: number;
-  /** How often this change was told without an answer so far. */
+  /** The number of unanswered attempts for the latest change. */
   attempts: number;
-  /** Of the next NOTIFY; undefined when the secondary knows all there is. */
+  /** The timer for the next NOTIFY. Undefined once the secondary has acknowledged the latest change. */
   timer: NodeJS.Timeout | undefined;
 }
 
@@ -72,10 +71,10 @@ class Secondary {
   readonly #options: NotifyOptions;
   readonly #times: NotifyTimes;
   readonly #name: string;
-  readonly #told = new Map<string, Told>();
+  readonly #zones = new Map<string, ZoneState>();
   readonly #socket: Socket;
-  #silent = false;
-  #refusal = 0;
+  #hasWarned = false;
+  #lastRcode = 0;
 
   constructor(target: NotifyOptions["secondaries"][number], options: NotifyOptions) {
     const { logger } = options;
@@ -90,38 +89,38 @@ class Secondary {
   }
 
   changed(zone: string): void {
-    const told = this.#told.get(zone) ?? {
+    const state = this.#zones.get(zone) ?? {
       id: 0,
       sentAt: Number.NEGATIVE_INFINITY,
       attempts: 0,
       timer: undefined,
     };
-    this.#told.set(zone, told);
-    // Waiting to be told for the first time already: this change will be part of it.
-    if (told.timer !== undefined && told.attempts === 0) return;
-    told.attempts = 0;
-    const waitMs = told.sentAt + this.#times.intervalMs - performance.now();
-    if (waitMs > 0) this.#later(zone, told, waitMs);
+    this.#zones.set(zone, state);
+    // A first attempt is already scheduled and will cover this change.
+    if (state.timer !== undefined && state.attempts === 0) return;
+    state.attempts = 0;
+    const waitMs = state.sentAt + this.#times.intervalMs - performance.now();
+    if (waitMs > 0) this.#schedule(zone, state, waitMs);
     else this.#send(zone);
   }
 
-  #later(zone: string, told: Told, ms: number): void {
-    clearTimeout(told.timer);
-    told.timer = setTimeout(() => this.#send(zone), ms);
+  #schedule(zone: string, state: ZoneState, ms: number): void {
+    clearTimeout(state.timer);
+    state.timer = setTimeout(() => this.#send(zone), ms);
   }
 
   #send(zone: string): void {
-    const told = this.#told.get(zone);
-    if (told === undefined) return;
-    if (told.attempts === 0) told.id = randomInt(0x1_0000);
-    told.attempts++;
-    told.sentAt = performance.now();
-    // Without a callback: what the network refuses now is repeated like what it loses.
-    this.#socket.send(this.#options.write(zone, told.id), this.#target.port, this.#target.host);
+    const state = this.#zones.get(zone);
+    if (state === undefined) return;
+    if (state.attempts === 0) state.id = randomInt(0x1_0000);
+    state.attempts++;
+    state.sentAt = performance.now();
+    // No callback is needed, because a failed send is retried like a lost datagram.
+    this.#socket.send(this.#options.write(zone, state.id), this.#target.port, this.#target.host);
     const { retryMs, retryMaxMs } = this.#times;
-    this.#later(zone, told, Math.min(retryMs * 2 ** (told.attempts - 1), retryMaxMs));
-    if (told.attempts === SILENT_AFTER && !this.#silent) {
-      this.#silent = true;
+    this.#schedule(zone, state, Math.min(retryMs * 2 ** (state.attempts - 1), retryMaxMs));
+    if (state.attempts === WARN_AFTER_ATTEMPTS && !this.#hasWarned) {
+      this.#hasWarned = true;
       this.#options.logger.warn("a secondary does not answer NOTIFY", { secondary: this.#name, zone });
     }
   }
@@ -131,29 +130,29 @@ class Secondary {
     if (answer.length < HEADER_BYTES || (flags & FLAG.QR) === 0 || ((flags >> 11) & 15) !== OPCODE.NOTIFY)
       return;
     const id = uint16(answer, 0);
-    for (const [zone, told] of this.#told) {
-      if (told.id !== id || told.attempts === 0) continue;
-      clearTimeout(told.timer);
-      told.timer = undefined;
-      told.attempts = 0;
-      this.#silent = false;
-      const refusal = flags & 15;
-      if (refusal !== 0 && refusal !== this.#refusal) {
+    for (const [zone, state] of this.#zones) {
+      if (state.id !== id || state.attempts === 0) continue;
+      clearTimeout(state.timer);
+      state.timer = undefined;
+      state.attempts = 0;
+      this.#hasWarned = false;
+      const rcode = flags & 15;
+      if (rcode !== 0 && rcode !== this.#lastRcode) {
         const cure = "is the zone configured there, with this server as its primary?";
         this.#options.logger.warn("a secondary refuses NOTIFY", {
           secondary: this.#name,
           zone,
-          rcode: refusal,
+          rcode,
           cure,
         });
       }
-      this.#refusal = refusal;
+      this.#lastRcode = rcode;
     }
   }
 
   close(): void {
-    for (const told of this.#told.values()) clearTimeout(told.timer);
-    this.#told.clear();
+    for (const state of this.#zones.values()) clearTimeout(state.timer);
+    this.#zones.clear();
     this.#socket.close();
   }
 }
@@ -162,7 +161,7 @@ export function isLoopback(address: string): boolean {
   return address === "::1" || address.startsWith("127.");
 }
 
-/** The listen address to send from; undefined, the kernel's choice, where we listen on all or on none that fits. */
+/** Returns the listen address to send from, or undefined to let the kernel choose. */
 export function sourceFor(target: string, sources: readonly string[]): string | undefined {
   return sources.find(
     (source) =>
@@ -173,7 +172,7 @@ export function sourceFor(target: string, sources: readonly string[]): string | 
   );
 }
 
-/** RFC 1996 §3.7: the changed zone as a question, and its SOA, so that a secondary which has it need not ask. */
+/** Encodes a NOTIFY. It includes the SOA record, which saves an up-to-date secondary a query (RFC 1996 §3.7). */
 export function notifyMessage(zone: string, soa: RRset, id: number): Uint8Array {
   const header = { id, flags: FLAG.AA, opcode: OPCODE.NOTIFY, rcode: RCODE.NOERROR };
   const writer = new MessageWriter(header, UDP_BYTES_CLASSIC);

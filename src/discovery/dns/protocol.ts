@@ -1,4 +1,4 @@
-/** The numbers of the DNS protocol that quorate speaks or must recognise. Source: the IANA DNS parameters. */
+/** DNS protocol constants, from the IANA DNS parameters registry. */
 
 /** RFC 1035 §3.2.2, RFC 2782, RFC 3596, RFC 6891, RFC 5936, RFC 8482. */
 export const TYPE = {
@@ -38,9 +38,9 @@ export const FLAG = { QR: 0x8000, AA: 0x0400, TC: 0x0200, RD: 0x0100 } as const;
 
 /** RFC 1035 §4.1.1: six 16-bit words. */
 export const HEADER_BYTES = 12;
-/** RFC 1035 §2.3.4: what a client without EDNS can take over UDP. */
+/** The UDP size limit for a client without EDNS (RFC 1035 §2.3.4). */
 export const UDP_BYTES_CLASSIC = 512;
-/** What every path carries unfragmented: the most that is sent over UDP, and the size our OPT record announces. */
+/** The largest UDP reply, also announced in our OPT record. This size avoids IP fragmentation. */
 export const UDP_BYTES_MAX = 1232;
 /** The length prefix of TCP has 16 bits (RFC 1035 §4.2.2). */
 export const MESSAGE_BYTES_MAX = 65_535;

@@ -1,29 +1,28 @@
 /**
- * Reads queries strictly: everything that decides how a message is answered, before anything looks at names.
+ * Parses and validates DNS queries.
  *
- * This stands where dns2's decoder could. dns2 joins labels with dots (a label may hold one), forgets where the
- * question's bytes are (they are echoed as they came), and checks neither QR, opcode, counts, pointers nor OPT.
+ * dns2's decoder does not check QR, opcode, counts, pointers or OPT. It also joins labels with dots, although a label
+ * may contain one, and it loses the offset of the question, which a reply must echo.
  */
 import { CLASS, FLAG, HEADER_BYTES, OPCODE, RCODE, type Rcode, TYPE } from "./protocol.ts";
 
-/** A message that deserves an answer. */
 export interface Query {
   readonly id: number;
-  /** The header's second word, as it came. */
+  /** The second word of the header, unchanged. */
   readonly flags: number;
   readonly opcode: number;
-  /** Where the question ends, to be echoed up to here; `HEADER_BYTES` when there is none to be echoed. */
+  /** The offset after the question, or `HEADER_BYTES` if there is no question to echo. */
   readonly questionEnd: number;
-  /** Of the question; 0 without one. */
+  /** The question's type, or 0 without a question. */
   readonly type: number;
   readonly class: number;
-  /** Whether there was an OPT record: then the answer has one too. */
+  /** Whether the query has an OPT record, in which case the reply needs one. */
   readonly edns: boolean;
-  /** What the client can take over UDP, as its OPT says; 0 without one. */
+  /** The client's UDP size limit, or 0 without an OPT record. */
   readonly udpBytes: number;
-  /** The DO bit of the OPT, which is copied (RFC 3225 §3). */
+  /** The DO bit, which the reply must copy (RFC 3225 §3). */
   readonly dnssecOk: boolean;
-  /** NOERROR, or what is wrong with the message itself: FORMERR, NOTIMP, BADVERS. */
+  /** NOERROR for a valid message, otherwise FORMERR, NOTIMP or BADVERS. */
   readonly problem: Rcode;
 }
 
@@ -32,17 +31,17 @@ const LABEL_BYTES_MAX = 63;
 const NAME_BYTES_MAX = 255;
 /** The two high bits of a length byte mark a pointer (RFC 1035 §4.1.4). */
 const POINTER = 0xc0;
-/** Where something ends that does not end inside the message. */
+/** The offset returned for a malformed or truncated field. */
 export const BROKEN = -1;
 
-/** A big-endian word; bytes beyond the end count as 0, so lengths must be checked before. */
+/** Reads a big-endian word. Bytes past the end read as 0, so the caller must check lengths. */
 export function uint16(bytes: Uint8Array, at: number): number {
   return ((bytes[at] ?? 0) << 8) | (bytes[at + 1] ?? 0);
 }
 
 /**
- * @returns undefined for what must not be answered: shorter than a header, or a response (answering those makes two
- * servers answer each other for ever).
+ * Returns undefined for a message that must be ignored: one shorter than a header, or a response. Answering responses
+ * could put two servers into an endless loop.
  */
 export function readQuery(message: Uint8Array): Query | undefined {
   if (message.length < HEADER_BYTES) return undefined;
@@ -65,7 +64,7 @@ export function readQuery(message: Uint8Array): Query | undefined {
     }
   }
 
-  // Answers in a query mean nothing (an IXFR's authority does, to its own handler), but the OPT stands behind them.
+  // Skip the answer and authority sections to reach the OPT record. transfer.ts reads an IXFR's authority itself.
   let passed = uint16(message, 6) + uint16(message, 8);
   for (; passed > 0 && at !== BROKEN; passed--) at = skipRecord(message, skipName(message, at));
 
@@ -79,13 +78,13 @@ export function readQuery(message: Uint8Array): Query | undefined {
     if (at === BROKEN || uint16(message, fixed) !== TYPE.OPT) continue;
     opts++;
     optAt = fixed;
-    // RFC 6891 §6.1.2: one only, and its owner is the root.
+    // RFC 6891 §6.1.2 allows only one OPT record, and its owner must be the root.
     badOpt ||= opts > 1 || fixed !== start + 1 || !optionsFit(message, fixed, at);
   }
 
   let problem: Rcode = RCODE.NOERROR;
   if (opcode !== OPCODE.QUERY && opcode !== OPCODE.NOTIFY) problem = RCODE.NOTIMP;
-  // RFC 9619: a query has one question, no more and no less.
+  // RFC 9619 requires exactly one question.
   else if (at === BROKEN || badOpt || questions !== 1) problem = RCODE.FORMERR;
   else if (opts === 1 && message[optAt + 5] !== 0) problem = RCODE.BADVERS;
 
@@ -98,13 +97,13 @@ export function readQuery(message: Uint8Array): Query | undefined {
     class: qclass,
     edns: opts > 0,
     udpBytes: opts > 0 ? uint16(message, optAt + 2) : 0,
-    // Type 2, class 2, extended rcode 1, version 1, then the flags whose first bit is DO.
+    // The flags, which start with DO, follow the type (2 bytes), class (2), extended rcode (1) and version (1).
     dnssecOk: opts > 0 && ((message[optAt + 6] ?? 0) & 0x80) !== 0,
     problem,
   };
 }
 
-/** Whether it asks for what this server can look up at all; else with what to refuse it. */
+/** Returns the rcode with which to reject a query, or NOERROR if it can be looked up. */
 export function refusalOf(query: Query): Rcode {
   if (query.problem !== RCODE.NOERROR) return query.problem;
   if (query.class === CLASS.ANY || query.class === CLASS.NONE || query.type === TYPE.OPT)
@@ -112,18 +111,18 @@ export function refusalOf(query: Query): Rcode {
   return query.class === CLASS.IN ? RCODE.NOERROR : RCODE.REFUSED;
 }
 
-/** Stands for a label with a byte that no name of ours has. */
+/** A placeholder for a label with a byte that never occurs in published names. */
 export const UNUSABLE_LABEL = "\0";
 
-/** What each byte of a name of ours stands for, in lower case; nothing for the other bytes. */
+/** Maps each byte allowed in published names to its lower-case character. */
 const PLAIN: readonly (string | undefined)[] = Array.from({ length: 256 }, (_value, byte) => {
   const character = String.fromCharCode(byte);
   return /[A-Za-z0-9_-]/.test(character) ? character.toLowerCase() : undefined;
 });
 
 /**
- * The labels of the question, in lower case; those that no name of ours can have are `UNUSABLE_LABEL` and equal
- * nothing, so that joined by dots all are safe to compare (a label may hold a dot).
+ * Returns the question's labels in lower case. A label with a dot or another unusual byte becomes `UNUSABLE_LABEL`, so
+ * the labels can safely be joined with dots.
  */
 export function questionLabels(message: Uint8Array): string[] {
   const labels: string[] = [];
@@ -138,8 +137,8 @@ export function questionLabels(message: Uint8Array): string[] {
 }
 
 /**
- * @returns where a name ends in place, or BROKEN: bad label type, too long, past the end, pointer not backwards. The
- * first name has nothing before it to point to, so a question is always literal.
+ * Returns the offset after a name, or BROKEN. Compression pointers must point backwards, so the first name in a message
+ * is never compressed.
  */
 export function skipName(message: Uint8Array, start: number): number {
   let at = start;
@@ -156,14 +155,14 @@ export function skipName(message: Uint8Array, start: number): number {
   return BROKEN;
 }
 
-/** @param fixed Where the record's owner ends, or BROKEN. @returns where the record ends, or BROKEN. */
+/** Takes the offset after a record's owner name and returns the offset after the record. Either may be BROKEN. */
 function skipRecord(message: Uint8Array, fixed: number): number {
   if (fixed === BROKEN || fixed + RECORD_FIXED_BYTES > message.length) return BROKEN;
   const end = fixed + RECORD_FIXED_BYTES + uint16(message, fixed + 8);
   return end <= message.length ? end : BROKEN;
 }
 
-/** Whether the options of the OPT record, whose type stands at `fixed`, fill it exactly up to `end`. */
+/** Returns whether the options of the OPT record at `fixed` end exactly at `end`. */
 function optionsFit(message: Uint8Array, fixed: number, end: number): boolean {
   let at = fixed + RECORD_FIXED_BYTES;
   while (at + 4 <= end) at += 4 + uint16(message, at + 2);

@@ -1,34 +1,34 @@
 /**
- * Response rate limiting for UDP, where a source address may be forged: each client network has answers that refill
- * every second. Whoever has used his up gets empty truncated answers, no larger than the question, so a forged source
- * gains nothing and a real client goes on over TCP at once. (Dropping instead, as BIND does with every second one,
- * makes Go's resolver wait 5 s.) The method is BIND's and Knot's "RRL".
+ * Response rate limiting (RRL, as in BIND and Knot) for UDP, where source addresses can be forged.
  *
- * A network is one number, the time at which all its answers are there again, in a table of fixed size that threads
- * share. They do not lock it: two that answer one network in the same instant may give it one answer too many.
+ * A network over its limit gets empty truncated replies. They amplify nothing, and a real client retries over TCP at
+ * once. BIND drops every second reply instead, which makes Go's resolver wait 5 s.
+ *
+ * Each network has a token bucket, stored as the time at which it is full again. Threads share the table without locks,
+ * so a race may allow one extra reply.
  */
 
-/** Networks remembered. Those that have all their answers need no place; two more in one place: one starts over. */
-const PLACES = 65_536;
+/** The most networks tracked. A full bucket needs no slot. When slots collide, one network's bucket is reset. */
+const SLOTS = 65_536;
 const WINDOW_MS = 1_000;
 const FNV_PRIME = 0x0100_0193;
 
-/** In shared memory. */
+/** The buckets, in shared memory. */
 export interface RateTable {
-  /** Random, so that nobody can choose networks that meet in one place. */
+  /** Random, so that an attacker cannot choose networks that collide. */
   readonly seed: number;
-  /** Hash of the network in each place. */
+  /** The hash of the network in each slot. */
   readonly networks: Uint32Array;
-  /** Milliseconds of the clock: when it has all its answers again. */
+  /** When each bucket is full again, in milliseconds. */
   readonly fullAt: Float64Array;
 }
 
-/** @param places A power of two. */
-export function createRateTable(seed: number, places: number = PLACES): RateTable {
+/** @param slots A power of two. */
+export function createRateTable(seed: number, slots: number = SLOTS): RateTable {
   return {
     seed,
-    networks: new Uint32Array(new SharedArrayBuffer(places * Uint32Array.BYTES_PER_ELEMENT)),
-    fullAt: new Float64Array(new SharedArrayBuffer(places * Float64Array.BYTES_PER_ELEMENT)),
+    networks: new Uint32Array(new SharedArrayBuffer(slots * Uint32Array.BYTES_PER_ELEMENT)),
+    fullAt: new Float64Array(new SharedArrayBuffer(slots * Float64Array.BYTES_PER_ELEMENT)),
   };
 }
 
@@ -36,33 +36,30 @@ export class ResponseRateLimiter {
   readonly #costMs: number;
   readonly #table: RateTable;
 
-  /** @param perSecond Answers a second for each network, 1 or more; as many may come at once after a quiet second. */
+  /** @param perSecond Replies per second for each network, at least 1. This is also the burst size. */
   constructor(perSecond: number, table: RateTable) {
     this.#costMs = WINDOW_MS / perSecond;
     this.#table = table;
   }
 
-  /**
-   * @param address The client's, as Node gives it. @param nowMs Of one clock for all threads.
-   * @returns whether the network may have a whole answer.
-   */
+  /** Returns whether the client may get a full reply. All threads must read `nowMs` from the same clock. */
   allow(address: string, nowMs: number): boolean {
     const { fullAt, networks } = this.#table;
     const network = hashOf(networkOf(address), this.#table.seed);
-    const place = this.#placeOf(network, nowMs);
-    const known = networks[place] === network ? (fullAt[place] ?? 0) : 0;
-    // Half an answer more than a second: sums of fractions are not exact.
+    const slot = this.#slotOf(network, nowMs);
+    const known = networks[slot] === network ? (fullAt[slot] ?? 0) : 0;
+    // The extra half reply absorbs floating-point error.
     const latest = nowMs + WINDOW_MS + this.#costMs / 2;
-    // Later still can only be when the clock was set back.
+    // A stored time after `latest` means that the clock was set back.
     const full = (known > nowMs && known <= latest ? known : nowMs) + this.#costMs;
     if (full > latest) return false;
-    networks[place] = network;
-    fullAt[place] = full;
+    networks[slot] = network;
+    fullAt[slot] = full;
     return true;
   }
 
-  /** One of two places: where the network is, else a free one. */
-  #placeOf(network: number, nowMs: number): number {
+  /** Picks one of two slots, preferring the network's current slot and then a free one. */
+  #slotOf(network: number, nowMs: number): number {
     const { fullAt, networks } = this.#table;
     const mask = networks.length - 1;
     const first = network & mask;
@@ -80,10 +77,7 @@ function hashOf(text: string, seed: number): number {
   return (hash ^ (hash >>> 15)) >>> 0;
 }
 
-/**
- * The network that shares its answers: the /24 of an IPv4 address (also inside `::ffff:`), the /56 of an IPv6 one.
- * Those are what one site can freely change its address in.
- */
+/** Returns the /24 of an IPv4 or IPv4-mapped address, or the /56 of an IPv6 address. One site may own all of it. */
 export function networkOf(address: string): string {
   if (!address.includes(":")) return address.slice(0, address.lastIndexOf("."));
   const dotted = /^::ffff:(\d+\.\d+\.\d+)\.\d+$/i.exec(address);

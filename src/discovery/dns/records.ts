@@ -1,7 +1,4 @@
-/**
- * Resource records as values. Names are text without the final dot (`""` is the root), in the case they are to be
- * published in; quorate publishes letters, digits, `-` and `_` only, so no escapes occur.
- */
+/** Resource record types. Names follow name.ts and keep the case in which they are published. */
 
 export type RecordType = "SOA" | "NS" | "A" | "AAAA" | "SRV" | "TXT";
 
@@ -13,7 +10,7 @@ export interface Soa {
   readonly refresh: number;
   readonly retry: number;
   readonly expire: number;
-  /** How long a resolver may remember that something does not exist (RFC 2308 §4). */
+  /** The TTL of negative answers (RFC 2308 §4). */
   readonly minimum: number;
 }
 
@@ -26,19 +23,17 @@ export interface Srv {
 }
 
 interface Set<Type extends RecordType, Data> {
-  /** The owner. */
   readonly name: string;
   readonly type: Type;
-  /** Seconds; one for the whole set (RFC 2181 §5.2). */
+  /** The TTL in seconds, shared by the whole set (RFC 2181 §5.2). */
   readonly ttl: number;
-  /** At least one, without repetitions, in the order to be sent. */
+  /** At least one record, without duplicates, in sending order. */
   readonly data: readonly Data[];
 }
 
 /** All records of one name and type. */
 export type RRset =
   | Set<"SOA", Soa>
-  /** Names of servers. */
   | Set<"NS", string>
   /** Dotted decimal. */
   | Set<"A", string>

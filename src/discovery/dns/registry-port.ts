@@ -1,6 +1,6 @@
 /**
- * The registry for responders in other threads: they ask over a message port, and read the serial from shared memory.
- * Changes need no message: the responder that hears of them counts up the shared generations (answers.ts).
+ * Gives UDP threads access to the registry: lookups use a message port, and the index is in shared memory. Changes need
+ * no message, because the main thread increments the shared cache generations (answers.ts).
  */
 import type { MessagePort, Worker } from "node:worker_threads";
 import { EnvironmentError, InvariantError } from "../../lib/errors.ts";
@@ -18,10 +18,10 @@ export interface RegistryCall {
 
 export type RegistryResult =
   | { readonly type: "result"; readonly id: number; readonly value: Cluster | boolean | undefined }
-  /** The registry could not be read; it has been logged. */
+  /** The registry could not be read. The main thread has logged why. */
   | { readonly type: "failure"; readonly id: number };
 
-/** Answers one call. @param onError Told why the registry could not be read. */
+/** Serves one call on the main thread. */
 export async function answerCall(
   port: Pick<Worker, "postMessage">,
   call: RegistryCall,
@@ -38,10 +38,7 @@ export async function answerCall(
   }
 }
 
-/**
- * The registry, as another thread sees it. It has no `all`: transfers are the first thread's.
- * @param index The last durable event's index, modulo 2^32, in its only place.
- */
+/** The registry as a UDP thread sees it. `index[0]` holds the last durable index, modulo 2^32. */
 export class RemoteRegistry implements ClusterSource {
   readonly #port: Pick<MessagePort, "postMessage">;
   readonly #index: Uint32Array;
@@ -57,7 +54,7 @@ export class RemoteRegistry implements ClusterSource {
     return Atomics.load(this.#index, 0);
   }
 
-  /** To be called with each result that comes over the port. */
+  /** Call this with each result that arrives on the port. */
   take(result: RegistryResult): void {
     this.#waiting.get(result.id)?.(result);
     this.#waiting.delete(result.id);
@@ -83,7 +80,7 @@ export class RemoteRegistry implements ClusterSource {
     return () => {};
   }
 
-  /** Bounded by the responder, which has so many questions pending and no more. */
+  /** The responder's PENDING_MAX bounds the number of pending calls. */
   async #call(method: Method, name: string): Promise<Cluster | boolean | undefined> {
     const id = ++this.#lastId;
     const result = await new Promise<RegistryResult>((resolve) => {

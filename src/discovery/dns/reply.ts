@@ -1,7 +1,4 @@
-/**
- * Turns what is known into the bytes for one client: its id, its question as it came, its flags, an OPT record where
- * it sent one, and no more than it can take.
- */
+/** Builds the reply for one client, with its ID, question, flags, OPT record and size limit. */
 import {
   FLAG,
   HEADER_BYTES,
@@ -13,25 +10,25 @@ import {
 } from "./protocol.ts";
 import { type Query, uint16 } from "./query.ts";
 
-/** A whole answer, fit for whoever asks the same: without OPT, with id 0 and the question in lower case. */
+/** An encoded answer that is independent of the client: ID 0, a lower-case question and no OPT record. */
 export interface Answer {
   readonly wire: Buffer;
-  /** Where the additional section starts: the first to go when there is no room. */
+  /** The offset of the additional section, which is dropped first if the reply is too large. */
   readonly additionalAt: number;
-  /** Where an SOA's serial stands, to be brought up to date; 0 without one. */
+  /** The offset of the SOA serial, which is updated in each reply. 0 without an SOA record. */
   readonly serialAt: number;
 }
 
 /** The opcode and RD are copied into every reply (RFC 1035 §4.1.1). */
 const COPIED_FLAGS = 0x7800 | FLAG.RD;
 
-/** How large a reply may be. Sizes below 512 count as 512 (RFC 6891 §6.2.3); none leaves in fragments. */
+/** Returns the size limit of a reply. Announced sizes below 512 count as 512 (RFC 6891 §6.2.3). */
 export function replyBytesMax(query: Query, overUdp: boolean): number {
   if (!overUdp) return MESSAGE_BYTES_MAX;
   return Math.min(Math.max(query.udpBytes, UDP_BYTES_CLASSIC), UDP_BYTES_MAX);
 }
 
-/** A reply without records. @param rcode Also extended ones, where there was an OPT. @param flags `FLAG` bits besides QR. */
+/** Builds a reply without records. An extended `rcode` requires EDNS. `flags` are `FLAG` bits other than QR. */
 export function bareReply(query: Query, message: Uint8Array, rcode: number, flags = 0): Buffer {
   const end = query.questionEnd;
   const reply = Buffer.allocUnsafe(end + (query.edns ? OPT_BYTES : 0));
@@ -43,7 +40,7 @@ export function bareReply(query: Query, message: Uint8Array, rcode: number, flag
   return reply;
 }
 
-/** @param serial The SOA's as of now. */
+/** Copies an answer and adapts it to the query. `serial` is the current SOA serial. */
 export function replyWith(
   answer: Answer,
   query: Query,
@@ -76,7 +73,7 @@ function writeFlags(reply: Buffer, flags: number): void {
   reply[3] = flags;
 }
 
-/** RFC 6891 §6.1.2: version 0, our size, the high bits of the rcode, and of the flags only DO, as it came. */
+/** Writes an OPT record with version 0, our UDP size, the high rcode bits and the query's DO bit (RFC 6891 §6.1.2). */
 export function writeOpt(reply: Buffer, at: number, query: Query, rcode: number, additional: number): void {
   reply[at] = 0;
   reply[at + 1] = 0;

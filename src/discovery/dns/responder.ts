@@ -1,7 +1,4 @@
-/**
- * Answers DNS messages: bytes in, bytes out, no socket. What has been answered before is answered from its wire
- * bytes at once (answers.ts); else the registry is asked and the names are looked up (lookup.ts).
- */
+/** Turns DNS queries into replies, without any sockets. It tries the cache (answers.ts) and then the registry. */
 import { getRandomValues } from "node:crypto";
 import { unreachable } from "../../lib/assert.ts";
 import type { Cluster } from "../cluster.ts";
@@ -19,17 +16,15 @@ import type { RRset } from "./records.ts";
 import { type Answer, bareReply, replyBytesMax, replyWith } from "./reply.ts";
 import { negativeSoaOf, serialOf, soaOf, type Zone, zoneOf, zonesOf } from "./zone.ts";
 
-/** How the query came: over UDP answers are cut to what the client can take. */
 export type Transport = "udp" | "tcp" | "https";
 
 export interface QueryContext {
   readonly transport: Transport;
 }
 
-/** undefined: the message deserves no answer (it is not a query, or too short to be one). */
+/** Undefined means that the message is not a query and gets no reply. */
 export type Reply = Buffer | undefined;
 
-/** What the responder needs of the registry. */
 export type ClusterSource = Pick<
   Discovery,
   "index" | "findByLabel" | "findByDomain" | "domainBelow" | "all" | "onChange"
@@ -54,11 +49,11 @@ export interface ResponderOptions {
 }
 
 export interface ResponderStats {
-  /** Queries answered from kept wire bytes. */
+  /** Queries answered from the cache. */
   readonly hits: number;
-  /** Queries for which names were looked up. */
+  /** Queries that needed a lookup. */
   readonly misses: number;
-  /** Wire bytes kept now. */
+  /** The current size of the cache. */
   readonly bytes: number;
 }
 
@@ -87,9 +82,9 @@ export interface Responder {
   close(): void;
 }
 
-/** Questions waiting for the registry at one time; more get SERVFAIL at once, and a resolver asks again. */
+/** The most queries waiting for the registry. Further queries get SERVFAIL, which resolvers retry. */
 const PENDING_MAX = 4096;
-/** Records of one set that are sure to fit a message of a transfer: each has 330 bytes at most. */
+/** The number of records that always fit in one transfer message, at up to 330 bytes each. */
 const PIECE_RECORDS = 100;
 
 /** @throws UsageError for a zone, domain or name server that is not a usable name. */
@@ -113,7 +108,7 @@ class ZoneResponder implements Responder {
     this.#source = options.discovery;
     this.#answers = new AnswerCache(options.scopes ?? createScopes(randomSeed()));
     this.zones = zonesOf(options);
-    this.#unsubscribe = options.discovery.onChange((change) => this.#drop(change));
+    this.#unsubscribe = options.discovery.onChange((change) => this.#invalidate(change));
   }
 
   respond(message: Uint8Array, context: QueryContext): Reply | Promise<Reply> {
@@ -130,10 +125,10 @@ class ZoneResponder implements Responder {
       return this.#respondTransfer(query, message, bytesMax, context);
     }
 
-    const kept = this.#answers.find(message, query.questionEnd);
-    if (kept !== undefined) {
+    const cached = this.#answers.find(message, query.questionEnd);
+    if (cached !== undefined) {
       this.#hits++;
-      return replyWith(kept, query, message, bytesMax, serialOf(this.#source.index));
+      return replyWith(cached, query, message, bytesMax, serialOf(this.#source.index));
     }
     const name = questionLabels(message).join(".");
     const zone = zoneOf(this.zones, name);
@@ -171,7 +166,7 @@ class ZoneResponder implements Responder {
     this.#unsubscribe();
   }
 
-  /** Over UDP, an IXFR is told the current serial and comes back over TCP (RFC 1995 §2); AXFR does not exist there. */
+  /** Over UDP, IXFR gets the current SOA so that the client retries over TCP (RFC 1995 §2), and AXFR is invalid. */
   #respondTransfer(query: Query, message: Uint8Array, bytesMax: number, context: QueryContext): Reply {
     if (context.transport !== "udp") return bareReply(query, message, RCODE.REFUSED);
     if (query.type === TYPE.AXFR) return bareReply(query, message, RCODE.FORMERR);
@@ -193,21 +188,20 @@ class ZoneResponder implements Responder {
     const label = name === zone.name ? undefined : labelAbove(name, zone.name);
     const scope = this.#scopeOf(zone, label);
     const generation = this.#answers.generation(scope);
-    const conclude = (outcome: Outcome): Reply => {
+    const cacheAndReply = (outcome: Outcome): Reply => {
       const answer = answerOf(query, message, zone, outcome);
-      this.#answers.keep(answer, query.questionEnd, scope, generation, outcome.type === "nameError");
+      this.#answers.put(answer, query.questionEnd, scope, generation, outcome.type === "nameError");
       return replyWith(answer, query, message, bytesMax, serialOf(this.#source.index));
     };
-    if (scope === UNCHANGING) return conclude(lookup(fixedPartOf(zone), name, query.type));
+    if (scope === UNCHANGING) return cacheAndReply(lookup(fixedPartOf(zone), name, query.type));
     if (this.#pending >= PENDING_MAX) return bareReply(query, message, RCODE.SERVFAIL);
     this.#pending++;
-    return this.#ask(zone, name, label, query.type, generation)
-      .then(conclude)
+    return this.#lookUpInRegistry(zone, name, label, query.type, generation)
+      .then(cacheAndReply)
       .finally(() => this.#pending--);
   }
 
-  /** Looks up a name that clusters may have something at. */
-  async #ask(
+  async #lookUpInRegistry(
     zone: Zone,
     name: string,
     label: string | undefined,
@@ -225,14 +219,14 @@ class ZoneResponder implements Responder {
       ...domains.map((domain) => partsOf("findByDomain", domain)),
     ]);
     const outcome = lookup(join([fixedPartOf(zone), ...found.flat()]), name, type);
-    // Only the registry knows whether a name is there because of a domain somewhere below it.
+    // A name also exists if a cluster owns a domain below it.
     if (outcome.type === "nameError" && domains.length > 0 && (await this.#source.domainBelow(name))) {
       return { type: "noData" };
     }
     return outcome;
   }
 
-  /** What a zone holds of a cluster: its names below its token, and those in a domain of its own. */
+  /** Returns a cluster's records in a zone: those below its token and those in its own domain. */
   #partsIn(zone: Zone, cluster: Cluster): readonly Part[] {
     const site = { taken: zone.taken, clientPort: this.#options.clientPort };
     const parts: Part[] = [];
@@ -254,31 +248,30 @@ class ZoneResponder implements Responder {
     return parts;
   }
 
-  /** A zone of domains is one scope: they are few, and one may show in names of another. */
+  /** A zone of domains is a single scope, because domains are few and one can affect the names of another. */
   #scopeOf(zone: Zone, label: string | undefined): number {
     if (zone.holdsDomains) return this.#answers.scopeOf(zone.name);
     return label === undefined || label === UNUSABLE_LABEL ? UNCHANGING : this.#answers.scopeOf(label);
   }
 
-  #drop({ before, after }: ClusterChange): void {
+  #invalidate({ before, after }: ClusterChange): void {
     for (const cluster of [before, after]) {
       if (cluster === undefined) continue;
       const label = labelOfToken(cluster.token);
       for (const zone of this.zones) {
         const isOwned = cluster.domain !== undefined && zoneOf(this.zones, cluster.domain) === zone;
         if (isOwned || (zone.holdsTokens && label !== undefined))
-          this.#answers.drop(this.#scopeOf(zone, label));
+          this.#answers.invalidate(this.#scopeOf(zone, label));
       }
     }
   }
 }
 
-/** For `createScopes`. */
 export function randomSeed(): number {
   return getRandomValues(new Uint32Array(1))[0] ?? 0;
 }
 
-/** What a zone holds that no registration changes. The SOA's serial is set when an answer leaves. */
+/** Returns the records that do not depend on clusters. `replyWith` fills in the SOA serial. */
 function fixedPartOf(zone: Zone): Part {
   return { records: [soaOf(zone, 0), ...zone.records], names: [...zone.taken] };
 }
@@ -288,8 +281,8 @@ function join(parts: readonly Part[]): Part {
 }
 
 /**
- * The domains whose clusters may have something at a name: itself, its parent (`infra0.DOMAIN`, `_tcp.DOMAIN`) and
- * the one above (`_etcd-server._tcp.DOMAIN`). Never outside the zone.
+ * Returns the domains in the zone whose clusters could have records at a name: the name itself, its parent
+ * (`infra0.DOMAIN`) and its grandparent (`_etcd-server._tcp.DOMAIN`).
  */
 function domainsAround(zone: Zone, name: string): readonly string[] {
   if (name.includes(UNUSABLE_LABEL)) return [];

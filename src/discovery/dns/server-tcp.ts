@@ -1,7 +1,6 @@
 /**
- * DNS over TCP (RFC 7766): pipelined queries, replies as they are ready, zone transfers as streams of messages.
- * Whatever a client does, what it can hold here is bounded: connections, queries in flight, unsent bytes, and time
- * without a whole query or a byte taken.
+ * DNS over TCP (RFC 7766), with pipelined queries, out-of-order replies and zone transfers. Each client's connections,
+ * pending queries, unsent bytes and idle time are limited.
  */
 import { createServer, type Server, type Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -14,8 +13,8 @@ import { HEADER_BYTES } from "./protocol.ts";
 import type { Reply } from "./responder.ts";
 
 /**
- * Answers at once, later, or by a stream of messages (a zone transfer). Never throws; a promise never rejects, but a
- * stream may: the connection is broken off then, so that half a transfer is not taken for a whole one.
+ * Returns a reply, a promise that never rejects, or the messages of a zone transfer. It must not throw. If a transfer
+ * fails, the connection is closed so that the client does not accept a partial zone.
  */
 export type AnswerStream = (
   query: Buffer,
@@ -23,13 +22,13 @@ export type AnswerStream = (
 ) => Uint8Array | undefined | Promise<Reply> | AsyncIterable<Uint8Array>;
 
 export interface TcpLimits {
-  /** In all. When there are more, the one that has been quiet for longest makes room. */
+  /** Beyond this total, the connection that has been idle longest is closed. */
   readonly connectionsMax: number;
-  /** Of one address (IPv6: of one /64). A further one is closed at once. */
+  /** The limit per address (per /64 for IPv6). Further connections are closed at once. */
   readonly connectionsPerClientMax: number;
-  /** Without a whole query, an answer or a byte taken by the client (RFC 7766 §6.2.3 advises seconds). */
+  /** A connection is closed after this long without a reply being written or drained (RFC 7766 §6.2.3). */
   readonly idleMs: number;
-  /** Queries of one connection that wait for their answers; beyond that nothing more is read from it. */
+  /** The most pending queries per connection. Reading pauses at this limit. */
   readonly inFlightMax: number;
   /** Charged with unsent replies and unfinished queries. */
   readonly budget?: SlowClientBudget | undefined;
@@ -59,8 +58,8 @@ interface Shared {
   readonly limits: TcpLimits;
   readonly answer: AnswerStream;
   readonly onError: (error: unknown) => void;
-  /** In the order in which something last happened, so the head is the quietest. */
-  readonly connections: Set<Connection>;
+  /** Ordered by last activity, oldest first. */
+  readonly connections: Set<TcpConnection>;
 }
 
 /** The caller listens on `server`. */
@@ -69,7 +68,7 @@ export function createTcpServer(
   onError: (error: unknown) => void,
   limits: TcpLimits = TCP_LIMITS,
 ): TcpServer {
-  const connections = new Set<Connection>();
+  const connections = new Set<TcpConnection>();
   const clients = new PerClientLimit(limits.connectionsPerClientMax);
   const shared: Shared = { limits, answer, onError, connections, pacer: new Pacer() };
 
@@ -87,7 +86,7 @@ export function createTcpServer(
         break;
       }
     }
-    const connection = new Connection(socket, client, shared);
+    const connection = new TcpConnection(socket, client, shared);
     socket.once("close", () => {
       places.release();
       connection.closed();
@@ -124,7 +123,7 @@ export function createTcpServer(
   };
 }
 
-class Connection {
+class TcpConnection {
   readonly #socket: Socket;
   readonly #client: string;
   readonly #shared: Shared;
@@ -135,8 +134,8 @@ class Connection {
   #cacheMisses = 0;
   /** True while further queries wait for the connection's next turn. */
   #isYielding = false;
-  /** No further query is taken: the client has said its last, or what makes no sense, or we are closing. */
-  #last = false;
+  /** Set when no more input is accepted: after end of stream, after a framing error or during shutdown. */
+  #isClosing = false;
   activeAt: number = performance.now();
 
   constructor(socket: Socket, client: string, shared: Shared) {
@@ -147,29 +146,29 @@ class Connection {
       ?.open(socket)
       .meter(() => socket.writableLength + this.#reader.pending);
     shared.connections.add(this);
-    // A reset by the client is its way to say goodbye; "close" follows and cleans up.
+    // Clients often end with a reset. The "close" event follows and cleans up.
     socket.on("error", () => {});
     socket.on("data", (chunk) => {
-      if (this.#last) return;
+      if (this.#isClosing) return;
       this.#reader.push(chunk);
-      this.#work();
+      this.#processQueries();
     });
     socket.on("drain", () => {
       this.#touch();
-      this.#work();
+      this.#processQueries();
     });
     socket.on("end", () => this.finish());
   }
 
-  /** Takes nothing more; closes when everything asked so far is answered. */
+  /** Stops accepting queries, and closes the connection once the received ones are answered. */
   finish(): void {
-    this.#last = true;
-    this.#work();
+    this.#isClosing = true;
+    this.#processQueries();
   }
 
   destroy(): void {
     this.#socket.destroy();
-    // At once, not when "close" comes: a burst of connections must not find this one again and again.
+    // Do not wait for "close", or a burst of new connections would all evict this same one.
     this.closed();
   }
 
@@ -189,8 +188,8 @@ class Connection {
     );
   }
 
-  /** Answers what has arrived, as far as the limits let it; called again whenever one of them eases. */
-  #work(): void {
+  /** Answers buffered queries until a limit is reached. It runs again whenever there is new capacity. */
+  #processQueries(): void {
     const socket = this.#socket;
     if (socket.destroyed) return;
     socket.cork();
@@ -198,12 +197,12 @@ class Connection {
       const query = this.#reader.next();
       if (query === undefined) break;
       if (query.length < HEADER_BYTES) {
-        // No DNS client sends this; whatever follows on the stream cannot be trusted to be framed.
-        this.#last = true;
+        // No DNS client sends this, so the framing of the remaining bytes cannot be trusted.
+        this.#isClosing = true;
         this.#reader = new FrameReader();
         break;
       }
-      this.#take(query);
+      this.#answer(query);
     }
     socket.uncork();
     this.#meter?.update();
@@ -211,12 +210,12 @@ class Connection {
       socket.pause();
       return;
     }
-    // Also after the last query: closing with bytes unread would reset the connection and lose our answers.
+    // Keep reading even while closing. Unread bytes would cause a reset, which could discard our replies.
     socket.resume();
-    if (this.#last && this.#inFlight === 0 && !socket.writableEnded) socket.end();
+    if (this.#isClosing && this.#inFlight === 0 && !socket.writableEnded) socket.end();
   }
 
-  #take(query: Buffer): void {
+  #answer(query: Buffer): void {
     const answer = this.#shared.answer(query, this.#client);
     if (answer === undefined || answer instanceof Uint8Array) this.#send(answer);
     else void this.#sendLater(answer);
@@ -232,7 +231,7 @@ class Connection {
     this.#isYielding = true;
     const resume = (): void => {
       this.#isYielding = false;
-      this.#work();
+      this.#processQueries();
     };
     turn.then(resume).catch((error: unknown) => {
       this.#shared.onError(error);
@@ -241,7 +240,7 @@ class Connection {
   }
 
   #send(reply: Uint8Array | undefined): void {
-    // A message that deserves no answer does not keep the connection open either.
+    // An ignored message does not count as activity.
     if (reply === undefined || this.#socket.destroyed) return;
     this.#touch();
     this.#socket.write(frame(reply));
@@ -252,7 +251,7 @@ class Connection {
     if (answer instanceof Promise) this.#send(await answer);
     else await this.#stream(answer);
     this.#inFlight--;
-    this.#work();
+    this.#processQueries();
   }
 
   async #stream(messages: AsyncIterable<Uint8Array>): Promise<void> {

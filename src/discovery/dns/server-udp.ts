@@ -1,15 +1,14 @@
 /**
- * DNS over UDP: one datagram in, at most one out. The path of a cached answer has no promise, no callback and no name
- * lookup on it; what is left is almost only the kernel's.
+ * DNS over UDP. A cached answer is sent without a promise, callback or name lookup, so its cost is mostly the kernel's.
  */
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
 import type { Reply } from "./responder.ts";
 
-/** Room for bursts while the event loop is busy with something else; the kernel's own limit may be lower. */
+/** Absorbs bursts while the event loop is busy. The kernel may apply a lower limit. */
 const SOCKET_BUFFER_BYTES = 4 * 1024 * 1024;
 
-/** Never throws or rejects. Answers at once where it can, and bounds how many wait. */
+/** The handler must never throw or reject, and must limit its pending queries. */
 export type AnswerDatagram = (query: Buffer, from: string) => Reply | Promise<Reply>;
 
 export interface UdpServer {

@@ -1,4 +1,4 @@
-/** What every thread that serves DNS does around its responder: NOTIFY, failures, and the rate limit of UDP. */
+/** The error handling and UDP rate limiting that every DNS thread puts around its responder. */
 import { answerNotify } from "./notify.ts";
 import { FLAG, RCODE } from "./protocol.ts";
 import { questionLabels, readQuery } from "./query.ts";
@@ -20,18 +20,18 @@ export type ZoneSettings = Pick<
 >;
 
 export interface RateSettings {
-  /** UDP answers a second for one client network; 0: no limit. */
+  /** UDP replies per second for each client network. 0 disables the limit. */
   readonly perSecond: number;
   readonly table: RateTable;
 }
 
-/** Counted where it happens; each thread has its own. */
+/** The counters of one thread. */
 export interface DatagramCounts {
   queries: number;
   rateLimited: number;
 }
 
-/** Answers messages, and those it cannot find an answer to with SERVFAIL. Never rejects. */
+/** Answers a message, with SERVFAIL on any error. Never throws or rejects. */
 export type Respond = (query: Uint8Array, context: QueryContext) => Reply | Promise<Reply>;
 
 export function createServingResponder(
@@ -91,14 +91,14 @@ export function createDatagramAnswer(
   const limiter = new ResponseRateLimiter(rate.perSecond, rate.table);
   return (query, from) => {
     counts.queries++;
-    // The wall clock is the only one that all threads read alike.
+    // Only the wall clock is the same in all threads.
     if (limiter.allow(from, Date.now())) return respond(query, UDP);
     counts.rateLimited++;
     return truncated(query);
   };
 }
 
-/** What a client beyond its rate gets: nothing but the advice to come over TCP, where its address is proven. */
+/** Builds an empty truncated reply. It makes the client retry over TCP, where addresses cannot be forged. */
 function truncated(message: Uint8Array): Reply {
   const query = readQuery(message);
   if (query === undefined) return undefined;

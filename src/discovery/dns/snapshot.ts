@@ -1,31 +1,30 @@
 /**
- * All clusters as they were at one moment, though reading them takes many pages and registrations go on meanwhile:
- * what changes before its page has been passed is remembered as it was. Nothing waits, and memory follows the changes
- * of that time, not the registry's size.
+ * Reads a consistent snapshot of all clusters without blocking writes. If a cluster changes before its page is read,
+ * its old value is saved. Memory use grows with the concurrent changes, not with the size of the registry.
  */
 import type { Cluster, Token } from "../cluster.ts";
 import type { ClusterSource } from "./responder.ts";
 
-/** The moment is the first `next()`. Clusters come by createdIndex, those retired meanwhile at the end. */
+/** The snapshot starts at the first `next()`. Clusters come by `createdIndex`, then those deleted in the meantime. */
 export async function* snapshotOf(
   discovery: Pick<ClusterSource, "all" | "onChange">,
 ): AsyncGenerator<Cluster> {
-  /** As of the moment; undefined: not there yet. */
-  const then = new Map<Token, Cluster | undefined>();
+  /** The old values of changed clusters. Undefined marks a cluster created after the snapshot started. */
+  const saved = new Map<Token, Cluster | undefined>();
   let passedIndex = 0;
   const unsubscribe = discovery.onChange(({ before, after }) => {
     const changed = before ?? after;
-    if (changed === undefined || changed.createdIndex <= passedIndex || then.has(changed.token)) return;
-    then.set(changed.token, before);
+    if (changed === undefined || changed.createdIndex <= passedIndex || saved.has(changed.token)) return;
+    saved.set(changed.token, before);
   });
   try {
-    for await (const now of discovery.all()) {
-      const cluster = then.has(now.token) ? then.get(now.token) : now;
-      then.delete(now.token);
-      passedIndex = now.createdIndex;
+    for await (const current of discovery.all()) {
+      const cluster = saved.has(current.token) ? saved.get(current.token) : current;
+      saved.delete(current.token);
+      passedIndex = current.createdIndex;
       if (cluster !== undefined) yield cluster;
     }
-    for (const retired of then.values()) if (retired !== undefined) yield retired;
+    for (const retired of saved.values()) if (retired !== undefined) yield retired;
   } finally {
     unsubscribe();
   }

@@ -1,7 +1,4 @@
-/**
- * Starts the DNS half of the service: a responder over the registry, UDP and TCP servers on every listen address,
- * transfers to secondaries and the NOTIFYs that wake them. The command line and the HTTP server meet DNS only here.
- */
+/** Starts the DNS server: UDP and TCP on every listen address, zone transfers and NOTIFY. */
 import { networkInterfaces } from "node:os";
 import { must } from "../../lib/assert.ts";
 import { codeOf, EnvironmentError } from "../../lib/errors.ts";
@@ -39,10 +36,9 @@ import { snapshotting } from "./snapshot.ts";
 import { createTransfers } from "./transfer.ts";
 import { CAN_SHARE_PORTS, startUdpThreads, type UdpThreads, type UdpThreadsOptions } from "./udp-threads.ts";
 
-/** Where a socket is or should be: an IP address (or a name of this machine) and a port. */
 export interface Endpoint {
   readonly host: string;
-  /** 0: any free port; UDP and TCP get the same one. */
+  /** 0 picks a port that is free for both UDP and TCP. */
   readonly port: number;
 }
 
@@ -55,9 +51,9 @@ export interface DnsOptions {
   readonly allowedDomains: readonly string[];
   /** Port of the client records (`_etcd-client._tcp`). */
   readonly clientPort: number;
-  /** UDP answers a second for one client network (IPv4 /24, IPv6 /56); 0 is off. */
+  /** UDP replies per second for each client network (IPv4 /24, IPv6 /56). 0 disables the limit. */
   readonly rateLimit: number;
-  /** Threads that answer UDP; 0: the one that does everything else. Where ports cannot be shared, 1 at most. */
+  /** The number of UDP threads, capped at 1 without SO_REUSEPORT. 0 serves UDP on the main thread. */
   readonly udpThreads: number;
   /** Charged with the bytes that wait for TCP clients. */
   readonly budget?: SlowClientBudget;
@@ -73,23 +69,22 @@ export interface DnsOptions {
   readonly logger: Logger;
 }
 
-/** What has happened since the start, for metrics; and two gauges. */
+/** Counters and gauges for `/metrics`. */
 export interface DnsStats {
   readonly udpQueries: number;
   readonly tcpQueries: number;
   /** Over HTTPS. */
   readonly httpsQueries: number;
-  /** UDP queries that were told to come over TCP by the rate limit. */
+  /** UDP queries that got a truncated reply because of the rate limit. */
   readonly rateLimited: number;
   readonly transfers: number;
-  /** Now. */
   readonly tcpConnections: number;
   readonly cache: ResponderStats;
 }
 
 export interface DnsServer {
   readonly stats: DnsStats;
-  /** As bound: real ports, in the order of `listen`. */
+  /** The bound addresses, in the order of `listen`. */
   readonly addresses: readonly Endpoint[];
   /**
    * Answers one query that came some other way (DNS over HTTPS): no truncation, no rate limit.
@@ -97,23 +92,23 @@ export interface DnsServer {
    * @returns the answer in wire format; undefined when it deserves none (not a query at all).
    */
   answer(query: Uint8Array): Promise<Reply>;
-  /** All records that are published of a cluster, for people to read. */
+  /** Returns all published records of a cluster. */
   recordsOf(cluster: Cluster): readonly RRset[];
-  /** Answers what is in flight and closes every socket. */
+  /** Finishes pending queries and closes all sockets. */
   close(): Promise<void>;
 }
 
-/** For queries that wait for the registry, and for TCP clients that have not taken their answers yet. */
+/** How long shutdown waits for pending queries and slow TCP clients. */
 const CLOSE_GRACE_MS = 2_000;
-/** Ports tried where any will do: the one UDP got may be taken for TCP. */
+/** The number of attempts for port 0. A port that is free for UDP may be in use for TCP. */
 const FREE_PORT_TRIES = 20;
 
 const TCP: QueryContext = { transport: "tcp" };
 const HTTPS: QueryContext = { transport: "https" };
 
 /**
- * @throws EnvironmentError naming --listen-dns and the address, when it is in use or not allowed.
- * @throws UsageError for zones, names and networks that cannot be used.
+ * @throws EnvironmentError if an address is in use or not permitted.
+ * @throws UsageError for an invalid zone, name or network.
  */
 export async function startDns(options: DnsOptions): Promise<DnsServer> {
   const { discovery, secondaries, zones, allowedDomains, clientPort, nameServers, nameServerAddresses } =
@@ -159,7 +154,7 @@ export async function startDns(options: DnsOptions): Promise<DnsServer> {
         )),
       );
     }
-    // Later errors (out of file descriptors at accept) concern one client, not the server.
+    // A later error, such as running out of file descriptors, affects one client and must not stop the server.
     for (const { tcp } of bound) tcp.server.on("error", onError);
     const rate = { perSecond: options.rateLimit, table: createRateTable(randomSeed()) };
     const udp = await startUdp({
@@ -226,7 +221,7 @@ interface Bound extends Endpoint {
   readonly tcp: TcpServer;
 }
 
-/** TCP of one `--listen-dns`, on each address it stands for, at ports that UDP can have too. */
+/** Listens on every address of one `--listen-dns` value, at a port that is also free for UDP. */
 async function listenTcp(endpoint: Endpoint, open: () => TcpServer): Promise<readonly Bound[]> {
   const addresses = await addressesOf(endpoint.host);
   const bound: Bound[] = [];
@@ -235,7 +230,7 @@ async function listenTcp(endpoint: Endpoint, open: () => TcpServer): Promise<rea
     try {
       bound.push(await listenTcpOn(host, endpoint.port, open));
     } catch (error) {
-      // A name may stand for an address of a family that this machine does not have.
+      // A name may resolve to an address family that this machine lacks.
       const absent = ["EADDRNOTAVAIL", "EAFNOSUPPORT"].includes(codeOf(error));
       if (absent && addresses.length > 1) {
         missing = error;
@@ -295,7 +290,7 @@ function sumOf(a: ResponderStats, b: ResponderStats): ResponderStats {
   return { hits: a.hits + b.hits, misses: a.misses + b.misses, bytes: a.bytes + b.bytes };
 }
 
-/** Every change of a cluster is a change of the zones its names are in; at first all of them are news. */
+/** Notifies secondaries of all zones at startup, and then of the zones affected by each change. */
 function followChanges(
   discovery: Pick<ClusterSource, "onChange">,
   responder: Pick<Responder, "zones">,
@@ -312,7 +307,7 @@ function followChanges(
   });
 }
 
-/** On a wildcard address the kernel picks the address that an answer comes from, and resolvers drop a wrong one. */
+/** On a wildcard address the kernel picks a reply's source address, and resolvers drop replies from the wrong one. */
 function warnOfWildcards(bound: readonly Endpoint[], logger: Logger): void {
   for (const { host, port } of bound) {
     if (host !== "0.0.0.0" && host !== "::") continue;

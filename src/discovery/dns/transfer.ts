@@ -1,7 +1,6 @@
 /**
- * Zone transfers to secondaries (AXFR, RFC 5936; IXFR, RFC 1995) over TCP: who may have one, and the stream of
- * messages. A transfer is a consistent picture (snapshot.ts) under the serial of its start or an older one, so a
- * change that lands meanwhile has a higher serial, and its NOTIFY makes the secondary come again.
+ * Zone transfers over TCP (AXFR, RFC 5936; IXFR, RFC 1995). A transfer sends a consistent snapshot (snapshot.ts) with a
+ * serial read before it started. A concurrent change has a higher serial, so its NOTIFY triggers another transfer.
  */
 import { assert } from "../../lib/assert.ts";
 import type { Logger } from "../../lib/logger.ts";
@@ -15,12 +14,12 @@ import { bareReply, writeOpt } from "./reply.ts";
 import type { Responder } from "./responder.ts";
 import type { Zone } from "./zone.ts";
 
-/** Transfers at a time; further ones get SERVFAIL, and secondaries come again. */
+/** The most concurrent transfers. Further requests get SERVFAIL, which secondaries retry. */
 const TRANSFERS_MAX = 10;
 
 export interface TransferOptions {
   readonly responder: Pick<Responder, "zoneNamed" | "soa" | "zoneRecords">;
-  /** Who may transfer. */
+  /** The networks that may transfer zones. */
   readonly allowed: Networks;
   readonly logger: Logger;
 }
@@ -65,7 +64,7 @@ export function createTransfers(options: TransferOptions): Transfers {
     },
     answer: (message, from) => {
       const query = readQuery(message);
-      // What is wrong with the message in other ways is the responder's to say.
+      // The responder rejects invalid queries.
       if (query?.problem !== RCODE.NOERROR || query.opcode !== OPCODE.QUERY || query.class !== CLASS.IN)
         return undefined;
       if (query.type !== TYPE.AXFR && query.type !== TYPE.IXFR) return undefined;
@@ -89,7 +88,7 @@ export function createTransfers(options: TransferOptions): Transfers {
   };
 }
 
-/** "You are current" (RFC 1995 §2). */
+/** Builds the reply for a client that is up to date (RFC 1995 §2). */
 function onlySoa(query: Query, zone: Zone, soa: RRset): Uint8Array {
   const writer = startMessage(query, zone.name, true);
   writer.add("answer", soa);
@@ -106,7 +105,7 @@ async function* transferSets(
   yield soa;
 }
 
-/** Packs sets into messages, each sent when the next set does not fit. The question is in the first one only. */
+/** Packs record sets into messages. Only the first message repeats the question. */
 async function* messages(
   query: Query,
   zone: string,
@@ -144,9 +143,9 @@ function finishMessage(writer: MessageWriter, query: Query): Uint8Array {
   return withOpt;
 }
 
-/** The serial an IXFR client has: that of the SOA in its authority section (RFC 1995 §3); undefined without one. */
+/** Returns the serial in an IXFR query's authority section, if there is one (RFC 1995 §3). */
 function clientSerial(message: Uint8Array, query: Query): number | undefined {
-  // readQuery has seen that the records end inside the message, not what is in them.
+  // `readQuery` has checked the lengths of the records but not their content.
   if (uint16(message, 6) !== 0 || uint16(message, 8) === 0) return undefined;
   const fixed = skipName(message, query.questionEnd);
   if (uint16(message, fixed) !== TYPE.SOA) return undefined;

@@ -1,6 +1,6 @@
 /**
- * A thread that answers UDP, started by udp-threads.ts. It has sockets of its own on the same addresses as its
- * siblings (the kernel deals the clients out), kept answers of its own, and asks the first thread for clusters.
+ * The entry point of a UDP thread, started by udp-threads.ts. Each thread has its own sockets and answer cache, and
+ * gets clusters from the main thread. The kernel distributes clients among the threads.
  */
 import { parentPort, workerData } from "node:worker_threads";
 import { must } from "../../lib/assert.ts";
@@ -11,18 +11,18 @@ import { createUdpServer } from "./server-udp.ts";
 import { createDatagramAnswer, createServingResponder, respondAlways } from "./serving.ts";
 import { STAT, type ThreadData, type ThreadMessage, type ThreadOrder } from "./udp-threads.ts";
 
-/** How old the numbers about kept answers may be. */
+/** How often the cache statistics are published. */
 const STATS_INTERVAL_MS = 250;
 
 const port = must(parentPort, () => "this file is a thread, not a program");
 const { listen, settings, rate, index, stats, closeGraceMs } = workerData as ThreadData;
-const say = (message: ThreadMessage): void => port.postMessage(message);
+const post = (message: ThreadMessage): void => port.postMessage(message);
 
 const registry = new RemoteRegistry(port, index);
 const responder = createServingResponder(settings, registry);
-// Why the registry could not be read is in the log already, by the thread that tried.
+// The main thread has already logged registry failures.
 const respond = respondAlways(responder, (error) => {
-  if (!(error instanceof EnvironmentError)) say({ type: "bug", error });
+  if (!(error instanceof EnvironmentError)) post({ type: "bug", error });
 });
 const counts = {
   get queries(): number {
@@ -54,20 +54,20 @@ async function close(): Promise<void> {
   port.close();
 }
 
-port.on("message", (order: ThreadOrder) => {
-  if (order.type === "close") void close();
-  else registry.take(order);
+port.on("message", (command: ThreadOrder) => {
+  if (command.type === "close") void close();
+  else registry.take(command);
 });
 
 try {
   for (const [i, { host, port: wanted }] of listen.entries()) {
     const { socket } = must(servers[i], () => "a server for each address");
     await bindUdp(socket, host, wanted);
-    socket.on("error", (error) => say({ type: "error", message: error.message }));
+    socket.on("error", (error) => post({ type: "error", message: error.message }));
   }
-  say({ type: "listening" });
+  post({ type: "listening" });
 } catch (error) {
-  say({
+  post({
     type: "failed",
     code: codeOf(error),
     message: messageOf(error),

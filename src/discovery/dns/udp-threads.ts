@@ -1,9 +1,8 @@
 /**
- * UDP on several threads. A datagram costs Node twice what it costs the kernel, so one thread cannot keep up with
- * servers in C; and answers do not wait behind the HTTP requests and disk writes of the first thread.
+ * Serves UDP on worker threads. A datagram costs Node twice as much as it costs the kernel, so one thread cannot match
+ * servers written in C. Threads also keep queries from waiting for HTTP requests and disk writes.
  *
- * An answer is never older than an acknowledged registration: before that is acknowledged, the first thread's
- * responder counts up a generation in shared memory, and no thread uses an answer it kept under an earlier one.
+ * No thread serves a stale answer: the main thread invalidates all caches before it acknowledges a change (answers.ts).
  */
 import type { Worker } from "node:worker_threads";
 import { EnvironmentError } from "../../lib/errors.ts";
@@ -14,41 +13,41 @@ import type { DatagramCounts, RateSettings, ZoneSettings } from "./serving.ts";
 
 const startThread = threadStarter(import.meta.url, "udp-thread");
 
-/** Only there does the kernel spread datagrams over sockets that share a port. */
+/** Only Linux distributes datagrams among sockets that share a port. */
 export const CAN_SHARE_PORTS: boolean = process.platform === "linux";
 
-/** Places in a thread's statistics. */
+/** Indexes into `ThreadData.stats`. */
 export const STAT = { queries: 0, rateLimited: 1, hits: 2, misses: 3, bytes: 4 } as const;
 
 export interface ThreadData {
-  /** IP addresses and real ports. */
+  /** IP addresses and non-zero ports. */
   readonly listen: readonly { readonly host: string; readonly port: number }[];
   readonly settings: ZoneSettings;
   readonly rate: RateSettings;
-  /** Shared: the last durable event's index, modulo 2^32. */
+  /** The last durable index modulo 2^32, in shared memory. */
   readonly index: Uint32Array;
-  /** Shared, by `STAT`: written by the thread alone. */
+  /** Statistics in shared memory. Only the UDP thread writes them. */
   readonly stats: Float64Array;
   readonly closeGraceMs: number;
 }
 
-/** From a thread. */
+/** A message from a UDP thread to the main thread. */
 export type ThreadMessage =
   | RegistryCall
   | { readonly type: "listening" }
   | { readonly type: "failed"; readonly code: string; readonly message: string }
   /** An unexpected exception failed one query. */
   | { readonly type: "bug"; readonly error: unknown }
-  /** Of a socket, while it serves. */
+  /** A socket reported an error after it was bound. */
   | { readonly type: "error"; readonly message: string };
 
-/** To a thread. */
+/** A message from the main thread to a UDP thread. */
 export type ThreadOrder = RegistryResult | { readonly type: "close" };
 
 export interface UdpThreads {
   readonly counts: Readonly<DatagramCounts>;
   readonly cache: ResponderStats;
-  /** Sends what is being answered, then ends the threads. The registry must be there until then. */
+  /** Finishes pending queries and stops the threads. The registry must stay open until then. */
   close(): Promise<void>;
 }
 
@@ -62,11 +61,11 @@ export interface UdpThreadsOptions extends Omit<ThreadData, "stats" | "index"> {
 export async function startUdpThreads(options: UdpThreadsOptions): Promise<UdpThreads> {
   const { threads, discovery, onError, listen, settings, rate, closeGraceMs } = options;
   const index = new Uint32Array(new SharedArrayBuffer(Uint32Array.BYTES_PER_ELEMENT));
-  const follow = (): void => {
+  const publishIndex = (): void => {
     Atomics.store(index, 0, discovery.index % 2 ** 32);
   };
-  follow();
-  const unsubscribe = discovery.onChange(follow);
+  publishIndex();
+  const unsubscribe = discovery.onChange(publishIndex);
 
   const all = Array.from({ length: threads }, () => {
     const stats = new Float64Array(

@@ -1,25 +1,21 @@
-/**
- * The zones we are authoritative for, and what each holds besides clusters: SOA, NS and the addresses of its name
- * servers. A zone of tokens has every cluster at `TOKEN.ZONE`; an allowed domain holds the clusters that own it or a
- * domain below it.
- */
+/** Our authoritative zones and their fixed records: SOA, NS and name server addresses. */
 import ipaddr from "ipaddr.js";
 import { UsageError } from "../../lib/errors.ts";
 import { isBelow, isName, NAME_CHARS_MAX } from "./name.ts";
 import type { RRset } from "./records.ts";
 
 export interface Zone {
-  /** Lower case, no final dot. */
+  /** Lower case, no trailing dot. */
   readonly name: string;
-  /** Every cluster has its names here, at `TOKEN.ZONE`. */
+  /** Whether every cluster is published here, at `TOKEN.ZONE` (`--dns-zone`). */
   readonly holdsTokens: boolean;
-  /** Clusters may own this domain, or domains below it. */
+  /** Whether clusters may own this domain or its subdomains (`--dns-allow-domain`). */
   readonly holdsDomains: boolean;
-  /** NS and the addresses of name servers inside; the SOA changes with every event (`soaOf`). */
+  /** The NS records and the addresses of name servers inside the zone. `soaOf` builds the SOA record. */
   readonly records: readonly RRset[];
-  /** NS, and addresses inside, of our zones right below: what a parent has of them (RFC 1034 §4.2.1). */
+  /** NS and glue records for our own child zones (RFC 1034 §4.2.1). */
   readonly delegations: readonly RRset[];
-  /** Names that no member may have, in lower case: those of name servers, and of zones below. */
+  /** Lower-case names that members cannot use, because they belong to name servers or child zones. */
   readonly taken: ReadonlySet<string>;
 }
 
@@ -30,25 +26,22 @@ export interface ZoneOptions {
   readonly nameServerAddresses: readonly string[];
 }
 
-/** Seconds that NS, SOA and the records of complete clusters may be remembered: they hardly ever change. */
+/** The TTL of NS and SOA records and of complete clusters, which rarely change. */
 export const STABLE_TTL_SECONDS = 300;
-/** Seconds that anything about a cluster that is still forming may be remembered: it changes with each member. */
+/** The TTL of an incomplete cluster's records, which change with each registration. */
 export const FORMING_TTL_SECONDS = 2;
-/**
- * Seconds that an absence may be remembered, both NXDOMAIN and NODATA: the SOA's MINIMUM, one for a whole zone. Small,
- * because a member that asks too early must not be told so again by a resolver once its cluster is there.
- */
+/** The TTL of NXDOMAIN and NODATA. It is short, so that a member that queried too early soon finds its cluster. */
 export const NEGATIVE_TTL_SECONDS = 2;
-/** How often a secondary looks that missed a NOTIFY, tries again, and for how long it serves without us. */
+/** SOA timers for secondaries (RFC 1035 §3.3.13). The refresh interval covers a missed NOTIFY. */
 const REFRESH_SECONDS = 60;
 const RETRY_SECONDS = 10;
 const EXPIRE_SECONDS = 604_800;
 
-/** The longest thing in front of a domain of a cluster, and the longest token that is not custom. */
+/** A zone's name must leave room for the longest service prefix and the longest minted token. */
 const SERVICE_CHARS = "_etcd-server-ssl._tcp.".length;
 const TOKEN_CHARS = 40;
 
-/** @returns longest names first: the first that fits a name is the one it belongs to. @throws UsageError naming the flag. */
+/** Builds the zones, longest name first. @throws UsageError naming the invalid flag. */
 export function zonesOf(options: ZoneOptions): readonly Zone[] {
   const tokens = new Set(
     options.zones.map((zone) =>
@@ -80,12 +73,12 @@ export function zonesOf(options: ZoneOptions): readonly Zone[] {
   });
 }
 
-/** The zone a name belongs to; undefined: not ours. @param name Lower case. @param zones As `zonesOf` gives them. */
+/** Returns the most specific zone that contains a lower-case name. `zones` must be in the order of `zonesOf`. */
 export function zoneOf(zones: readonly Zone[], name: string): Zone | undefined {
   return zones.find((zone) => name === zone.name || isBelow(name, zone.name));
 }
 
-/** @param index Of the registry's last event: grows with every visible change, also over restarts. */
+/** @param index The registry's last index. It grows with every visible change, even across restarts. */
 export function soaOf(zone: Zone, index: number): Extract<RRset, { type: "SOA" }> {
   return {
     name: zone.name,
@@ -105,12 +98,12 @@ export function soaOf(zone: Zone, index: number): Extract<RRset, { type: "SOA" }
   };
 }
 
-/** The SOA as negative answers carry it: its TTL is how long they may be remembered (RFC 2308 §3). */
+/** Returns the SOA record for negative answers, whose TTL limits how long they are cached (RFC 2308 §3). */
 export function negativeSoaOf(zone: Zone): RRset {
   return { ...soaOf(zone, 0), ttl: NEGATIVE_TTL_SECONDS };
 }
 
-/** Serials are 32 bits and compared around the circle (RFC 1982), so a steady step forward is always newer. */
+/** Serials have 32 bits and may wrap around (RFC 1982). */
 export function serialOf(index: number): number {
   return index % 0x1_0000_0000;
 }
@@ -128,7 +121,7 @@ function apexRecords(name: string, servers: readonly string[], addresses: readon
   ];
 }
 
-/** A and AAAA of one name, whichever there are. @param addresses In the text of RFC 5952 or dotted decimal. */
+/** Returns a name's A and AAAA record sets. Addresses must be in dotted decimal or RFC 5952 form. */
 export function addressSets(name: string, ttl: number, addresses: readonly string[]): RRset[] {
   const distinct = [...new Set(addresses)];
   const v4 = distinct.filter((address) => !address.includes(":"));

@@ -1,11 +1,11 @@
-/** One line a request, at debug level. A path that holds a token is a secret: its hash stands there instead. */
+/** Logs one line per request at debug level. Tokens are secrets, so only their hashes appear. */
 import type { Logger } from "../../lib/logger.ts";
 import { tokenHash } from "../token-hash.ts";
 import type { ClientAddresses } from "./client-address.ts";
 import type { HttpContext } from "./context.ts";
 import { keyNamesOf, pathOf } from "./key-path.ts";
 
-/** @param ms Until the answer was ready. */
+/** @param ms The time until the response was ready. */
 export type AccessLog = (c: HttpContext, status: number, ms: number) => void;
 
 export function createAccessLog(logger: Logger, clients: ClientAddresses): AccessLog {
@@ -20,7 +20,7 @@ export function createAccessLog(logger: Logger, clients: ClientAddresses): Acces
   };
 }
 
-/** Pages by their path; everything else may hold a token, well-formed or not. */
+/** Only well-known paths are logged, because any other path may contain a token. */
 function nameOf(path: string): Readonly<Record<string, string>> {
   if (PAGES.has(path)) return { path };
   const name = keyNamesOf(path)?.at(-1);

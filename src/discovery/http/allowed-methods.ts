@@ -1,11 +1,11 @@
-/** One path's methods: runs the right one, answers OPTIONS, and refuses the others with what is allowed. */
+/** Dispatches a path's requests by method, answers OPTIONS and rejects unsupported methods. */
 import type { HttpContext, HttpHandler } from "./context.ts";
 
 export type MethodTable = Readonly<Record<string, HttpHandler>>;
 
 /**
- * @param table GET serves HEAD too unless `HEAD: false` says that its GET changes something.
- * @param refuse The answer to every other method, given what goes into `Allow`.
+ * @param table The GET handler also serves HEAD. Set `head: false` if it has side effects.
+ * @param refuse Builds the response to an unsupported method from the value of the `Allow` header.
  */
 export function methods(
   table: MethodTable,

@@ -1,4 +1,4 @@
-/** Joins the routes into one application. It knows no socket: `app.request("/new")` works in a test. */
+/** The route table. It does not depend on sockets, so tests can call `app.request("/new")`. */
 import { Hono } from "hono";
 import { wantedBy } from "../../wire/web/accept.ts";
 import type { AccessLog } from "./access-log.ts";
@@ -22,7 +22,6 @@ export interface AppOptions {
   readonly services: HttpServices;
   /** Answers DNS over HTTPS at `/dns-query`; undefined: no DNS is served. */
   readonly dnsQuery?: HttpHandler | undefined;
-  /** Called for every request that was answered; undefined: no access log. */
   readonly accessLog?: AccessLog | undefined;
 }
 
@@ -30,7 +29,7 @@ export function createApp({ services, dnsQuery, accessLog }: AppOptions): App {
   const { discovery, metrics } = services;
   const app: App = new Hono<{ Bindings: Connection }>({ getPath: (request) => pathOf(request.url) });
 
-  const keep = answerHeadAsGet(app);
+  const finish = answerHeadAsGet(app);
   const browser = createBrowserPages(services);
 
   const observed = (endpoint: Endpoint, handler: HttpHandler): HttpHandler => {
@@ -45,11 +44,11 @@ export function createApp({ services, dnsQuery, accessLog }: AppOptions): App {
       const isPoll = endpoint === "token" && c.req.raw.url.includes("wait=true");
       metrics.answered(endpoint, c.req.method, response.status, isPoll ? undefined : startedAt);
       accessLog?.(c, response.status, performance.now() - startedAt);
-      return keep(c, response);
+      return finish(c, response);
     };
   };
-  const quiet = (handler: HttpHandler): HttpHandler => {
-    return async (c) => keep(c, await handler(c));
+  const unobserved = (handler: HttpHandler): HttpHandler => {
+    return async (c) => finish(c, await handler(c));
   };
   const page = (table: MethodTable, options?: { head: boolean }): HttpHandler =>
     methods(table, refuseMethod, options);
@@ -58,19 +57,21 @@ export function createApp({ services, dnsQuery, accessLog }: AppOptions): App {
   const creating = observed("new", page({ GET: create, PUT: create, POST: create }, { head: false }));
   app.all("/new", browser.creating(creating));
   app.all("/health", observed("health", page({ GET: health(createHealthCheck(discovery)) })));
-  app.all("/metrics", quiet(page({ GET: metricsPage(metrics) })));
-  app.all("/version", quiet(page({ GET: version })));
-  app.all("/robots.txt", quiet(page({ GET: robots })));
+  app.all("/metrics", unobserved(page({ GET: metricsPage(metrics) })));
+  app.all("/version", unobserved(page({ GET: version })));
+  app.all("/robots.txt", unobserved(page({ GET: robots })));
   app.all(
     "/",
-    quiet(page({ GET: (c) => (wantedBy(c.req.header("accept")) === "page" ? browser.home(c) : home(c)) })),
+    unobserved(
+      page({ GET: (c) => (wantedBy(c.req.header("accept")) === "page" ? browser.home(c) : home(c)) }),
+    ),
   );
-  app.all("/assets/*", quiet(page({ GET: asset })));
-  app.all("/docs/*", quiet(page({ GET: document })));
-  if (dnsQuery !== undefined) app.all("/dns-query", quiet(page({ GET: dnsQuery, POST: dnsQuery })));
+  app.all("/assets/*", unobserved(page({ GET: asset })));
+  app.all("/docs/*", unobserved(page({ GET: document })));
+  if (dnsQuery !== undefined) app.all("/dns-query", unobserved(page({ GET: dnsQuery, POST: dnsQuery })));
 
-  // Every other path is a key, or a miss that etcd must be able to read. Not a `*` route: that would match the
-  // pages too, and send each of them through hono's middleware chain.
+  // Every other path is a key, or needs an error that etcd can parse. A `*` route would also match the paths above and
+  // send them through hono's slower middleware chain.
   app.notFound(observed("token", createTokenRoutes(services, browser)));
   app.onError((error, c) => tokenFailure(services, c, error));
   return app;

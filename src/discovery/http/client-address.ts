@@ -1,7 +1,4 @@
-/**
- * Who is asking: the socket's own address, unless that is a proxy the operator trusts (`--trust-proxy`), whose
- * X-Forwarded-For, -Host and -Proto then count. Nobody else's do: anyone can write these headers.
- */
+/** Determines a client's address. Anyone can forge X-Forwarded-* headers, so they count only from `--trust-proxy`. */
 import type { Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 import ipaddr from "ipaddr.js";
@@ -9,7 +6,7 @@ import { createNetworks } from "../../lib/networks.ts";
 import type { Call } from "../../wire/grpc/service.ts";
 import { type Connection, connectionOf, type HttpContext } from "./context.ts";
 
-/** Proxies in one chain that are looked at; what lies further left is not believed. */
+/** The most X-Forwarded-For entries examined, counting from the right. */
 const PROXY_CHAIN_MAX = 32;
 const LOOPBACK = "127.0.0.1";
 
@@ -77,7 +74,7 @@ export function createClientAddresses(trusted: readonly string[]): ClientAddress
   };
 }
 
-/** A machine that connects to one of its own addresses does so from that very address. */
+/** A connection to one of the machine's own addresses has that address as its source. */
 function isOwn({ socket }: Connection["incoming"], address: string): boolean {
   return address !== "" && address === normalise(socket.localAddress ?? "");
 }
@@ -87,7 +84,7 @@ const OWN_ADDRESSES_MS = 5000;
 let ownAddresses = new Set<string>();
 let ownAddressesUntil = 0;
 
-/** A call does not know to which of the machine's addresses it came. */
+/** A gRPC call does not expose its local address, so this checks all network interfaces. */
 function isOfThisMachine(address: string): boolean {
   if (performance.now() >= ownAddressesUntil) {
     const interfaces = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
@@ -97,7 +94,7 @@ function isOfThisMachine(address: string): boolean {
   return ownAddresses.has(address);
 }
 
-/** An IPv4 address written as IPv6 becomes IPv4; a zone (`%eth0`) is dropped. */
+/** Converts an IPv4-mapped address to IPv4 and drops any zone (`%eth0`). */
 function normalise(address: string): string {
   if (!address.includes(":")) return address;
   const plain = address.split("%", 1)[0] ?? "";
@@ -105,7 +102,7 @@ function normalise(address: string): string {
   return ipaddr.isValid(plain) ? ipaddr.process(plain).toString() : "";
 }
 
-/** `1.2.3.4:80` and `[2001:db8::1]:80`, as some proxies write entries. */
+/** Some proxies write entries with a port, such as `1.2.3.4:80` or `[2001:db8::1]:80`. */
 function withoutPort(entry: string): string {
   const match = /^\[([^\]]+)\](?::\d+)?$/.exec(entry) ?? /^([^:]+):\d+$/.exec(entry);
   return match?.[1] ?? entry;

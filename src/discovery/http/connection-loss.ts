@@ -1,20 +1,20 @@
-/** Whether an answer reaches its client, and how to break one off: over HTTP/1.1 a connection, over HTTP/2 a stream. */
+/** Aborts responses and detects lost ones, for both HTTP/1.1 connections and HTTP/2 streams. */
 import { constants, Http2ServerResponse } from "node:http2";
 import type { Connection } from "./context.ts";
 
-/** Ends the answer such that its client cannot take it for a whole one. */
+/** Aborts the response so that the client cannot mistake it for a complete one. */
 export function breakOff({ outgoing }: Pick<Connection, "outgoing">): void {
   if (outgoing instanceof Http2ServerResponse) outgoing.stream.close(constants.NGHTTP2_CANCEL);
   else outgoing.destroy();
 }
 
-/** The rest of the request is not read: its connection ends with the answer, as an HTTP/2 stream does anyway. */
+/** Closes the connection after the response, leaving the request unread. An HTTP/2 stream ends anyway. */
 export function endAfterAnswer(connection: Connection | undefined): void {
   if (connection === undefined || connection.outgoing instanceof Http2ServerResponse) return;
   connection.outgoing.shouldKeepAlive = false;
 }
 
-/** Calls back when the connection breaks, or has broken already, before the answer went out. */
+/** Calls `lost` if the connection is already broken or breaks before the response is sent. */
 export function whenLost(connection: Connection, lost: () => void): void {
   if (isBroken(connection)) {
     lost();
@@ -31,7 +31,7 @@ function isBroken({ incoming, outgoing }: Connection): boolean {
   return outgoing.closed || incoming.socket.destroyed || incoming.socket.readableEnded;
 }
 
-/** As far as the operating system has taken it; of a stream, all but what the client has cancelled. */
+/** A response counts as delivered once the kernel has accepted it, unless the client reset its HTTP/2 stream. */
 function isDelivered(outgoing: Connection["outgoing"]): boolean {
   if (!(outgoing instanceof Http2ServerResponse)) return outgoing.writableFinished;
   return outgoing.writableFinished && outgoing.stream.rstCode === constants.NGHTTP2_NO_ERROR;

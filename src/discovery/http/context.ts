@@ -1,4 +1,4 @@
-/** What every route is given: the service behind it, and the request with its connection. */
+/** The services and the request context that routes receive. */
 import type { Http2Bindings, HttpBindings } from "@hono/node-server";
 import type { Context } from "hono";
 import type { Logger } from "../../lib/logger.ts";
@@ -12,7 +12,7 @@ import type { HttpMetrics } from "./metrics.ts";
 import type { OpenPolls } from "./open-polls.ts";
 import type { PublicUrls } from "./public-url.ts";
 
-/** A request and its answer as node has them: over HTTP/1.1, or one stream of an HTTP/2 connection. */
+/** Node's request and response objects, for HTTP/1.1 or HTTP/2. */
 export type Connection = HttpBindings | Http2Bindings;
 
 export type HttpContext = Context<{ Bindings: Connection }>;
@@ -24,21 +24,20 @@ export interface HttpServices {
   readonly metrics: HttpMetrics;
   readonly clients: ClientAddresses;
   readonly urls: PublicUrls;
-  /** undefined: no limit. */
+  /** Undefined if there is no rate limit. */
   readonly limiter: ChangeLimiter | undefined;
   readonly polls: OpenPolls;
-  /** A quiet long poll ends after this. */
+  /** How long a long poll waits for an event. */
   readonly waitTimeoutMs: number;
   readonly allowCustomTokens: boolean;
-  /** What the front page lets people choose from. */
   readonly offer: Offer;
-  /** What the DNS has of a cluster; nothing where none is served. */
+  /** Returns a cluster's DNS records, or an empty list if DNS is disabled. */
   readonly recordsOf: (cluster: Cluster) => readonly RRset[];
 }
 
-/** What is under a request; undefined in tests that call the app without any. */
+/** Returns undefined in tests that call the app without a socket. */
 export function connectionOf(c: HttpContext): Connection | undefined {
-  // hono hands on whatever env it was called with, which `app.request()` leaves out.
+  // `app.request()` passes no env, despite the type.
   const env = c.env as Partial<Connection> | undefined;
   return env?.incoming !== undefined && env.outgoing !== undefined ? (env as Connection) : undefined;
 }

@@ -1,6 +1,6 @@
 /**
- * The custom form: `PUT /v2/keys/ANY/PATH/_config/size` with `value=N` prepares a token of the caller's own name, as
- * etcd's guides do it against a real etcd. Everything else below `/v2/keys` is what token.ts does.
+ * Creates custom tokens with `PUT /v2/keys/ANY/PATH/_config/size` and `value=N`, as etcd's guides do with a real etcd.
+ * token.ts handles all other requests below `/v2/keys`.
  */
 import type { HttpContext, HttpServices } from "./context.ts";
 import type { KeyName } from "./key-path.ts";
@@ -15,7 +15,7 @@ export function customTokensRefusal(): V2Refusal {
   );
 }
 
-/** Nobody has prepared that token, or long ago. @param baseUrl This service's own. */
+/** Builds the error for an unknown custom token, with the command that creates it. */
 export function unpreparedRefusal({ key }: KeyName, baseUrl: string): V2Refusal {
   const path = key.split("/").map(encodeURIComponent).join("/");
   return new V2Refusal(
@@ -24,7 +24,7 @@ export function unpreparedRefusal({ key }: KeyName, baseUrl: string): V2Refusal 
   );
 }
 
-/** @param value The size as text; null when none was given. */
+/** @param value The size as text, or null if it is missing. */
 export async function putSize(
   services: HttpServices,
   c: HttpContext,

@@ -1,4 +1,4 @@
-/** What the DNS server has counted, as Prometheus metrics: read when they are asked for. */
+/** Exposes the DNS server's statistics as Prometheus metrics, read on each scrape. */
 
 import { Counter, Gauge, type Registry } from "../../lib/prom-client.ts";
 import type { DnsStats } from "../dns/start.ts";

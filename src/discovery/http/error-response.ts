@@ -1,4 +1,4 @@
-/** What went wrong in a handler, as the answer to it: below a token in etcd's JSON, elsewhere in plain words. */
+/** Turns handler errors into responses: etcd's JSON for token paths, and plain text elsewhere. */
 import { codeOf, RefusedError } from "../../lib/errors.ts";
 import { logFailure } from "../log-failure.ts";
 import { PutOffError } from "../refusal.ts";
@@ -11,7 +11,7 @@ export function tokenFailure(services: HttpServices, c: HttpContext, error: unkn
   return v2Error(reason, message, services.discovery.index, headers);
 }
 
-/** Turns a failure below a token into its response. */
+/** Converts any error on a token path to a V2Refusal, and logs it if the service is at fault. */
 export function refusalOf(services: HttpServices, c: HttpContext, error: unknown): V2Refusal {
   if (error instanceof V2Refusal) return error;
   if (error instanceof PutOffError) {
@@ -37,7 +37,7 @@ function reasonOf({ logger }: HttpServices, request: string, error: unknown): st
   return clientMessageOf(error);
 }
 
-/** The client closed the connection in the middle of its body: nobody reads the answer. */
+/** Returns whether the client disconnected while sending its body. */
 function isAbort(error: unknown): boolean {
   return (
     error instanceof Error &&

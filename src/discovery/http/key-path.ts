@@ -1,14 +1,11 @@
-/**
- * From a request's path to the node it names: `/TOKEN/…` of a minted token, `/v2/keys/ANY/PATH/…` of a custom one.
- * Pure text work; whether the node exists is asked elsewhere.
- */
+/** Parses request paths: `/TOKEN/…` for minted tokens and `/v2/keys/ANY/PATH/…` for custom tokens. Pure. */
 import type { MemberId, Token } from "../cluster.ts";
 import { isMintedToken } from "../domain-name.ts";
 
-/** Characters of a custom token, slashes included. */
+/** The longest custom token, including slashes. */
 export const CUSTOM_TOKEN_LENGTH_MAX = 255;
 
-/** Where etcd v2 keeps its keys; node keys in answers are relative to it. */
+/** The prefix of etcd's v2 keys API. Keys in responses are relative to it. */
 const KEYS_ROOT = "/v2/keys/";
 
 const MEMBER_ID = /^[0-9a-f]{1,16}$/;
@@ -19,7 +16,7 @@ export type NodeName =
   | { readonly type: "member"; readonly id: MemberId }
   | { readonly type: "config" }
   | { readonly type: "size" }
-  /** Below a token, but nothing that can be there. */
+  /** A key below a token that can never exist. */
   | { readonly type: "none"; readonly name: string };
 
 export interface KeyName {
@@ -30,14 +27,14 @@ export interface KeyName {
   readonly node: NodeName;
 }
 
-/** The path collapsed as routes match it: no double slash, no final one (`//TOKEN//` is `/TOKEN`). */
+/** Removes repeated and trailing slashes: `//TOKEN//` becomes `/TOKEN`. */
 export function collapseSlashes(path: string): string {
   let clean = path.includes("//") ? path.replaceAll(/\/{2,}/g, "/") : path;
   if (clean.length > 1 && clean.endsWith("/")) clean = clean.slice(0, -1);
   return clean;
 }
 
-/** The path of an absolute URL, as `collapseSlashes` leaves it, still percent-encoded. */
+/** Returns the path of an absolute URL, with slashes collapsed and still percent-encoded. */
 export function pathOf(url: string): string {
   const start = url.indexOf("/", 8);
   let end = url.indexOf("?", start);
@@ -48,10 +45,10 @@ export function pathOf(url: string): string {
 }
 
 /**
- * What a path may name, most likely first; none when it can name nothing.
- * A custom path is ambiguous: `discovery/abc` is a token of that name, or member `abc` of token `discovery`.
- * @param path Collapsed and percent-encoded.
- * @returns undefined when the percent-encoding is broken.
+ * Returns the keys that a path may refer to, most likely first. A custom path is ambiguous: `discovery/abc` is either a
+ * token or the member `abc` of the token `discovery`.
+ * @param path A result of `pathOf`.
+ * @returns undefined if the percent-encoding is invalid.
  */
 export function keyNamesOf(path: string): readonly KeyName[] | undefined {
   const decoded = decode(path);
@@ -70,7 +67,7 @@ function customNames(path: string): readonly KeyName[] {
   const segments = path.split("/");
   const name = (count: number): readonly KeyName[] => {
     const token = segments.slice(0, count).join("/");
-    // A minted token has one place, and its members' ids hash the URL of that place.
+    // A minted token must have only one URL, because member IDs hash that URL.
     if (count < 1 || token.length > CUSTOM_TOKEN_LENGTH_MAX || isMintedToken(token)) return [];
     return [{ token: token as Token, kind: "custom", key: `/${token}`, node: nodeOf(segments.slice(count)) }];
   };
@@ -79,7 +76,7 @@ function customNames(path: string): readonly KeyName[] {
   return [...name(segments.length), ...name(segments.length - 1)];
 }
 
-/** @returns why a path that names nothing cannot be a custom token's; undefined when that is not what it meant. */
+/** Explains why a path below `/v2/keys` has an empty or overlong token name. Returns undefined for other paths. */
 export function customNameProblem(path: string): string | undefined {
   const decoded = decode(path);
   if (decoded?.startsWith(KEYS_ROOT) !== true) return undefined;

@@ -1,8 +1,8 @@
 /**
- * Bounds on what one client may do, and on how much is read at once.
+ * Limits on request size, concurrency and rate.
  *
- * 429 is for what a person or a script repeats: making tokens. An etcd that gets one exits, so its polls are put off with
- * 503, which it retries, and its registration only where its address has registered thousands (`../registration-limit.ts`).
+ * etcd exits when it gets a 429, so excess reads and polls get a 503, which it retries. A 429 is used only for token
+ * creation and for an address that has registered thousands of members (`../registration-limit.ts`).
  */
 import { RateLimiterMemory, type RateLimiterRes } from "rate-limiter-flexible";
 import type { Logger } from "../../lib/logger.ts";
@@ -10,25 +10,25 @@ import { clientKey } from "../../lib/per-client-limit.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
 import type { Crowd, HttpMetrics } from "./metrics.ts";
 
-/** Bytes of a request body. A registration has some hundred; a declared cluster of 100 members some thousand. */
+/** The largest request body. A registration has a few hundred bytes, and 100 declared members a few thousand. */
 export const BODY_BYTES_MAX = 65_536;
 
-/** Reads being answered at once; above it, reads get 503 with Retry-After. */
+/** The most concurrent reads. Further reads get 503 with Retry-After. */
 export const READS_IN_FLIGHT_MAX = 10_000;
 
-/** To a client that may have no more polls, watches and pages open (`--client-limit`). */
+/** The error for a client with too many open polls, watches and live pages. */
 export const TOO_MANY_WAIT: string =
   "too many requests from your address wait for an answer already (--client-limit)";
 
 export interface ChangeLimiter {
-  /** @returns undefined when the change may happen, else whole seconds until one may again. */
+  /** @returns undefined if the client may create a token, otherwise the whole seconds to wait. */
   take(address: string): Promise<number | undefined>;
 }
 
-/** @param perSecond Changes of one client in one second; 0: no limit, hence no limiter. */
+/** @param perSecond New tokens per client and second. For 0, no limiter is created. */
 export function createChangeLimiter(perSecond: number): ChangeLimiter | undefined {
   if (perSecond === 0) return undefined;
-  // An entry lives for the second it counts, so the table holds no more than one second's clients.
+  // Entries expire after one second, which bounds the size of the table.
   const limiter = new RateLimiterMemory({ points: perSecond, duration: 1 });
   return {
     take: (address) =>
@@ -39,7 +39,7 @@ export function createChangeLimiter(perSecond: number): ChangeLimiter | undefine
   };
 }
 
-/** @returns says that a client has all it may have: in the log, where who runs the service looks, and in the metrics. */
+/** Returns a function that logs and counts each time a client exceeds `--client-limit`. */
 export function reportCrowds(
   logger: Logger,
   metrics: Pick<HttpMetrics, "crowded">,

@@ -1,6 +1,6 @@
 /**
- * `?wait=true`: one event, as soon as there is one. The headers leave at once, so that proxies and clients see the
- * poll alive; a quiet poll ends with an empty body, and the client asks again without a pause.
+ * Serves `?wait=true`, which returns one event. Headers are sent at once, so that proxies and clients see that the poll
+ * is alive. A poll that times out ends with an empty body, and the client polls again immediately.
  */
 import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
 import { unreachable } from "../../lib/assert.ts";
@@ -15,10 +15,10 @@ import { quote } from "./parameters.ts";
 import { JSON_TYPE, V2Refusal } from "./v2-error.ts";
 import { eventBody, memberNode } from "./v2-node.ts";
 
-/** When the registry cannot be read: the poll ends after this, so that its client does not ask in a hot loop. */
+/** Delays the end of a poll if the registry is unreadable, so that the client does not retry in a busy loop. */
 const UNREADABLE_PAUSE_MS = 2000;
 
-/** A poll of a live token. @throws V2Refusal for a bad waitIndex, or when there is nothing to wait for. */
+/** Answers a poll on a live token. @throws V2Refusal for an invalid waitIndex or a key that never changes. */
 export async function answerPoll(
   services: HttpServices,
   c: HttpContext,
@@ -40,7 +40,7 @@ export async function answerPoll(
     timeoutMs: services.waitTimeoutMs,
     signal: ended.signal,
   });
-  // What is in the history already is answered in one piece; only a real wait becomes a stream.
+  // A past event gets an ordinary response. Only a poll that has to wait needs a stream.
   const settled = await Promise.race([waited, nextTurn(undefined)]);
   const headers = {
     "Content-Type": JSON_TYPE,
@@ -55,7 +55,7 @@ export async function answerPoll(
   const forget = services.polls.add(services.clients.addressOf(c), () => ended.abort());
   if (forget === undefined) {
     ended.abort();
-    // A 5xx, as an etcd that has registered survives no other refusal: it asks again after its back-off.
+    // A registered etcd retries after a 5xx, but exits on any other error.
     throw new V2Refusal("unavailable", TOO_MANY_WAIT, { "Retry-After": "2" });
   }
   let cancelled = false;
@@ -64,7 +64,7 @@ export async function answerPoll(
       const outcome = await Promise.race([waited, aborted(ended.signal)]);
       forget();
       if (cancelled) return;
-      // Headers have left: only an answer that breaks off makes etcd read the token anew.
+      // The headers are already sent, so only an aborted response makes etcd reread the token.
       if (outcome?.type === "stale") cutOff();
       const text = outcome === undefined ? "" : bodyOf(key, outcome);
       if (text !== "") controller.enqueue(new TextEncoder().encode(text));
@@ -78,7 +78,7 @@ export async function answerPoll(
   return new Response(body, { headers });
 }
 
-/** The event's JSON, or nothing: a deleted token too ends its polls empty, and the next request is told with a 404. */
+/** Returns the event as JSON, or an empty body. If the token was deleted, the client's next request gets the 404. */
 function bodyOf(key: KeyName, outcome: WaitOutcome): string {
   switch (outcome.type) {
     case "event":
@@ -92,7 +92,7 @@ function bodyOf(key: KeyName, outcome: WaitOutcome): string {
   }
 }
 
-/** `discovery.wait`, which an unreadable registry makes a quiet one: a poll must never get a 5xx. */
+/** Waits for an event. A registry failure is treated as a timeout instead of causing a 5xx. */
 async function outcomeOf(
   { discovery, logger }: HttpServices,
   request: Parameters<HttpServices["discovery"]["wait"]>[0],
@@ -113,7 +113,7 @@ function aborted(signal: AbortSignal): Promise<undefined> {
   });
 }
 
-/** The first event wanted; 0, and nothing given, mean the next one from now. */
+/** Returns the index of the first wanted event. The default, 0, means the next event. */
 function waitIndexOf(parameters: URLSearchParams): number {
   const given = parameters.get("waitIndex") ?? "0";
   if (!/^\d{1,20}$/.test(given)) {

@@ -1,6 +1,6 @@
 /**
- * What Prometheus reads. The three `endpoint_*` counters are discovery.etcd.io's, name and labels, so that its
- * dashboards keep working; everything else begins with `quorate_`.
+ * The service's Prometheus metrics. The three `endpoint_*` counters match those of discovery.etcd.io, so that its
+ * dashboards keep working. Our own metrics begin with `quorate_`.
  */
 
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "../../lib/prom-client.ts";
@@ -10,10 +10,10 @@ import { registerDnsMetrics } from "./dns-metrics.ts";
 
 export type Endpoint = "new" | "token" | "health";
 
-/** What of one client there can be too many of. */
+/** The resources that `--client-limit` applies to. */
 export type Crowd = "connections" | "polls";
 
-/** Methods that get a label of their own; others could be made up without end. */
+/** Other methods share one label, so that clients cannot create unlimited time series. */
 const METHODS: ReadonlySet<string> = new Set(["GET", "HEAD", "PUT", "POST", "DELETE", "OPTIONS"]);
 
 const SECONDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5];

@@ -1,6 +1,6 @@
 /**
- * `/new`: makes a token and answers with its URL, as plain text without a newline (so did discovery.etcd.io).
- * This is the busiest path of all: what is not needed for an ordinary request is not done for it.
+ * Serves `/new`, which creates a token and returns its URL as plain text without a newline, like discovery.etcd.io. The
+ * parameters are `size`, `domain` and `member`. `createCluster` in ../cluster-rules.ts validates their values.
  */
 
 import { RefusedError } from "../../lib/errors.ts";
@@ -13,7 +13,7 @@ import { warningHeader } from "./warning-header.ts";
 
 const DEFAULT_SIZE = 3;
 
-/** The whole query of nearly every request. */
+/** Nearly every request has this query, so it gets a fast path. */
 const ONLY_SIZE = /^size=([1-9]\d{0,8})$/;
 
 const HEADERS = { "Content-Type": "text/plain; charset=utf-8", "Cache-Control": "no-store" };
@@ -52,7 +52,7 @@ async function requestOf(c: HttpContext, baseUrl: string): Promise<CreateRequest
   };
 
   const domain = one("domain", all("domain"));
-  // A browser's form has them in one field, a line each; left empty it is sent all the same.
+  // The browser form sends all members in one field, one per line, even if the field is empty.
   const members = all("member").flatMap((value) => value.split(/\r?\n/));
   const declared = members.filter((line) => line !== "").map(declarationOf);
   return {
@@ -70,11 +70,10 @@ function one(name: string, values: readonly string[]): string | undefined {
   return values[0];
 }
 
-/** Whether the number is in range is the registry's to say. */
 function sizeOf(given: string | undefined): number {
   // discovery.etcd.io treats an empty size as the default, and scripts rely on that.
   if (given === undefined || given === "") return DEFAULT_SIZE;
-  // Beyond what a number holds exactly, the registry's sentence would not quote what was typed.
+  // An unsafe integer is rejected here, because the range error would quote a rounded value.
   if (!/^[+-]?\d+$/.test(given) || !Number.isSafeInteger(Number(given))) {
     throw new RefusedError(
       "size_malformed",
@@ -84,7 +83,7 @@ function sizeOf(given: string | undefined): number {
   return Number(given);
 }
 
-/** `infra0=http://10.0.1.10:2380`. */
+/** Parses a declared member, such as `infra0=http://10.0.1.10:2380`. */
 function declarationOf(given: string): Declaration {
   const at = given.indexOf("=");
   if (at < 1 || at === given.length - 1) {

@@ -1,4 +1,4 @@
-/** The small pages beside the keys: health, metrics, version, robots, and a word for whoever opens the address. */
+/** The small endpoints: health, metrics, version, robots.txt, static files and the plain-text home page. */
 import { VERSION } from "../../lib/version.ts";
 import type { HttpHandler } from "./context.ts";
 import type { HealthCheck } from "./health.ts";
@@ -7,7 +7,7 @@ import { plainError } from "./v2-error.ts";
 
 const PLAIN = { "Content-Type": "text/plain; charset=utf-8", "Cache-Control": "no-store" };
 
-/** `OK`, as discovery.etcd.io says it, or 503 with the reason. */
+/** Responds with `OK`, like discovery.etcd.io, or with 503 and the reason. */
 export function health(check: HealthCheck): HttpHandler {
   return async () => {
     const reason = await check();
@@ -17,7 +17,7 @@ export function health(check: HealthCheck): HttpHandler {
   };
 }
 
-/** One rendering serves all that ask meanwhile: it takes a millisecond, and one packet can hold 1,500 requests. */
+/** Concurrent requests share one rendering, because it takes a millisecond and one packet can hold 1,500 requests. */
 export function metricsPage(metrics: HttpMetrics): HttpHandler {
   let rendering: Promise<string> | undefined;
   return async () => {

@@ -1,4 +1,4 @@
-/** Reads parameters: the query, and an urlencoded body of bounded size, whose values come first. */
+/** Reads request parameters from the query string and from a URL-encoded body of limited size. */
 
 import { parseGoBool } from "../../lib/go-bool.ts";
 import { endAfterAnswer } from "./connection-loss.ts";
@@ -10,21 +10,21 @@ const FORM_TYPE = "application/x-www-form-urlencoded";
 const BROKEN_ESCAPE = /%(?![0-9a-f]{2})/i;
 const NO_PARAMETERS: URLSearchParams = new URLSearchParams();
 
-/** The query of an absolute URL, without `?`; empty when there is none. */
+/** Returns the query of an absolute URL without the `?`, or an empty string. */
 export function queryText(url: string): string {
   const start = url.indexOf("?");
   return start === -1 ? "" : url.slice(start + 1);
 }
 
-/** A query whose escapes are broken is read as far as it can be: it may belong to somebody on the way. */
+/** Invalid escapes are tolerated, because part of the query may be meant for a proxy. */
 export function queryOf(c: HttpContext): URLSearchParams {
   const text = queryText(c.req.raw.url);
   return text === "" ? NO_PARAMETERS : new URLSearchParams(text);
 }
 
 /**
- * The body's parameters.
- * @throws V2Refusal bodyTooLarge, or invalidForm when it is of another type, compressed, or cannot be decoded.
+ * Returns the parameters in the body.
+ * @throws V2Refusal bodyTooLarge, or invalidForm for a compressed, malformed or non-form body.
  */
 export async function formOf(c: HttpContext): Promise<URLSearchParams> {
   const type = c.req.header("content-type");
@@ -43,12 +43,12 @@ export async function formOf(c: HttpContext): Promise<URLSearchParams> {
   return new URLSearchParams(text);
 }
 
-/** Everything the body holds, as text, never more than the limit in memory. */
+/** Reads the body as text, without buffering more than BODY_BYTES_MAX. */
 async function bodyText(c: HttpContext): Promise<string> {
   const declared = c.req.header("content-length");
   if (declared !== undefined) {
     if (declared === "0") return "";
-    // Both parsers deliver exactly as many bytes as were declared.
+    // Node's HTTP/1.1 and HTTP/2 parsers both enforce the declared length.
     if (Number(declared) > BODY_BYTES_MAX) throw tooLarge(c);
     return c.req.text();
   }
@@ -77,20 +77,17 @@ function tooLarge(c: HttpContext): V2Refusal {
 
 const QUOTED_LENGTH_MAX = 80;
 
-/** What somebody sent, for a sentence: quoted and cut to a length that fits one. */
+/** Quotes and shortens client input for an error message. */
 export function quote(text: string): string {
   return JSON.stringify(text.length > QUOTED_LENGTH_MAX ? `${text.slice(0, QUOTED_LENGTH_MAX)}…` : text);
 }
 
-/**
- * A flag of etcd's v2 API, as Go's `strconv.ParseBool` reads it; false when absent.
- * @throws V2Refusal invalidField.
- */
+/** Reads a parameter like Go's `strconv.ParseBool`, with false as the default. @throws V2Refusal invalidField. */
 export function booleanParameter(parameters: URLSearchParams, name: string): boolean {
   return optionalBoolean(parameters, name) ?? false;
 }
 
-/** As `booleanParameter`; undefined when absent. */
+/** Like `booleanParameter`, but returns undefined if the parameter is absent. */
 export function optionalBoolean(parameters: URLSearchParams, name: string): boolean | undefined {
   const given = parameters.get(name);
   if (given === null) return undefined;

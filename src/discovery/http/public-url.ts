@@ -1,12 +1,12 @@
 /**
- * The URL that is handed out for a token, without the token. One cluster must see one spelling: etcd hashes the text
- * of its discovery URL into ids, and members started with two spellings refuse each other for ever.
+ * Determines the base of discovery URLs. etcd hashes the URL's text into its IDs, so members that were started with
+ * different spellings reject each other.
  */
 import type { ClientAddresses } from "./client-address.ts";
 import type { HttpContext } from "./context.ts";
 import { connectionOf } from "./context.ts";
 
-/** Letters, digits, dots, dashes and underscores, or an IPv6 address in brackets; then perhaps a port. */
+/** A host name or a bracketed IPv6 address, with an optional port. */
 const HOST = /^(?:[a-z0-9_](?:[a-z0-9._-]{0,253}[a-z0-9_.])?|\[[0-9a-f:.]{2,45}\])(?::\d{1,5})?$/;
 
 /** A longer discovery URL is not recognised. It would be stored with each member and repeated all over the page. */
@@ -71,7 +71,7 @@ export function createPublicUrls(
   };
 }
 
-/** Lower case, no default port, no final slash or dot; undefined when it is no `http(s)://host[:port]`. */
+/** Returns the origin in lower case, without a default port or a trailing slash or dot. Undefined if it is invalid. */
 export function canonicalBase(text: string): string | undefined {
   const match = /^(https?):\/\/([^/]+)\/*$/i.exec(text);
   const scheme = match?.[1]?.toLowerCase();

@@ -1,6 +1,5 @@
 /**
- * The application on its doors: several addresses, plain or TLS, HTTP/1.1 and HTTP/2 on each, with the limits and
- * time-outs of a service that faces strangers, and a shutdown that breaks no answer.
+ * Serves HTTP/1.1, HTTP/2 and gRPC on every listen address, with limits for untrusted clients and graceful shutdown.
  */
 
 import type { RequestListener } from "node:http";
@@ -27,32 +26,32 @@ import { hostRefusal } from "./host-header.ts";
 import type { OpenPolls } from "./open-polls.ts";
 import { JSON_TYPE, type V2ErrorName, v2Error, v2ErrorBody } from "./v2-error.ts";
 
-/** Bytes of a request's line and headers. */
+/** The size limit of the request line and headers together. */
 const HEADER_BYTES_MAX = 16 * 1024;
 const HEADER_COUNT_MAX = 100;
 /** How long a client may take to send a request. */
 export type RequestTimeouts = Pick<DoorLimits, "headersMs" | "requestMs" | "checkMs">;
 
-/** Generous: etcd itself gives up on a request after 5 s. */
+/** These timeouts are generous, since etcd itself gives up on a request after 5 s. */
 const TIMEOUTS: RequestTimeouts = { headersMs: 10_000, requestMs: 30_000, checkMs: 2_000 };
-/** An idle connection is kept for longer than load balancers do (60 s), so that they close first. */
+/** Longer than the 60 s idle timeout of load balancers, so that they close the connection first. */
 const KEEP_ALIVE_MS = 75_000;
-/** A connection on which nothing at all moved, in the middle of an answer, beyond what a quiet poll takes. */
+/** A response that makes no progress for `--wait-timeout` plus this time loses its connection. */
 const STALLED_MS = 60_000;
-/** Connections to one address of ours; more are closed at once. One that waits costs some 30 KB (measured). */
+/** The limit per listen address. Further connections are closed at once. An idle one costs about 30 KB (measured). */
 const CONNECTIONS_MAX = 20_000;
 
-/** Of a gRPC message that is received: a registration has some hundred bytes. */
+/** The largest incoming gRPC message. A registration has a few hundred bytes. */
 const MESSAGE_BYTES_MAX = 64 * 1024;
 const CALLS_MAX = 100;
-/** etcd's discovery client pings every 10 s while it waits; a client that has vanished holds its place no longer. */
+/** Allows the pings that etcd's discovery client sends every 10 s, and detects clients that have vanished. */
 const GRPC_KEEPALIVE = { minTimeMs: 5_000, intervalMs: 60_000, timeoutMs: 20_000 };
 
 export interface ListenAddress {
   readonly scheme: "http" | "https";
-  /** Name or address, IPv6 without brackets. */
+  /** A host name or an IP address without brackets. */
   readonly host: string;
-  /** 0: any free port. */
+  /** 0 picks a free port. */
   readonly port: number;
 }
 
@@ -64,34 +63,31 @@ export interface HttpServerOptions {
   readonly polls: OpenPolls;
   readonly budget?: SlowClientBudget;
   readonly clients: Pick<ClientAddresses, "neighbourOf">;
-  /** Connections, and HTTP/2 requests, that one client may have open; 0: no limit. More are refused. */
+  /** The most connections, and the most HTTP/2 requests, that one client may have open. 0 disables the limit. */
   readonly clientLimit: number;
-  /** Told of each client that wants more connections. */
+  /** Called for each connection that exceeds `clientLimit`. */
   readonly onCrowd: (client: string) => void;
-  /** What gRPC is answered by; undefined: there is none. */
+  /** The gRPC service, if any. */
   readonly v3: V3Face | undefined;
   readonly waitTimeoutMs: number;
   readonly timeouts?: RequestTimeouts;
-  /** The index that goes into answers to requests that no route ever sees. */
+  /** Returns the registry index for error responses that are sent before routing. */
   readonly index: () => number;
   readonly logger: Logger;
 }
 
 export interface HttpServer {
-  /** As bound, as URLs: `http://127.0.0.1:8087`. */
+  /** The bound addresses as URLs, such as `http://127.0.0.1:8087`. */
   readonly addresses: readonly string[];
-  /**
-   * Takes no new connection, ends the polls, answers what is in flight, and resolves when all connections are closed.
-   * @param deadlineMs What is still open then is cut.
-   */
+  /** Stops listening, ends the polls and finishes pending requests. Connections are cut after `deadlineMs`. */
   close(deadlineMs: number): Promise<void>;
 }
 
-/** @throws EnvironmentError when an address cannot be listened on; none is left open then. */
+/** @throws EnvironmentError if any address cannot be bound, after closing the others. */
 export async function startHttp(options: HttpServerOptions): Promise<HttpServer> {
   const { timeouts = TIMEOUTS, waitTimeoutMs, logger } = options;
   const listener = getRequestListener(options.app.fetch, {
-    // What the request line or the Host header made impossible: no route has seen it.
+    // This handles an invalid request target or Host header, before routing.
     errorHandler: () =>
       v2Error("invalidField", "the request's target and its host make no valid URL", options.index()),
   });
@@ -100,7 +96,7 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
       const refusal = hostRefusal(incoming.rawHeaders, incoming.httpVersion);
       if (refusal !== undefined) {
         const body = v2ErrorBody("invalidField", refusal, options.index());
-        // In its turn, after the answers to what came before, and as the last one.
+        // Respond after any earlier pipelined requests, then close the connection.
         outgoing.shouldKeepAlive = false;
         outgoing.writeHead(400, {
           "Content-Type": JSON_TYPE,
@@ -111,7 +107,7 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
         return Promise.resolve();
       }
     }
-    // HTTP/1.0, as simple health probes still speak it, has no Host header: the address it came to stands in.
+    // Simple health probes use HTTP/1.0 without a Host header, so substitute the local address.
     if (incoming.headers.host === undefined && incoming.httpVersion === "1.0") {
       const { localAddress = "localhost", localPort } = incoming.socket;
       incoming.headers.host = joinHostPort(withoutZone(localAddress), localPort ?? 0);
@@ -144,7 +140,7 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
   const http2 = createHttp2({
     onRequest: respond,
     onFlood: (socket) => grpc.serve(socket),
-    // As many as HTTP/1.1 can have: there it is one on each connection.
+    // This matches HTTP/1.1, which has one active request per connection.
     requestsMax: CONNECTIONS_MAX,
     placesOf,
     headerBytesMax: HEADER_BYTES_MAX,
@@ -222,7 +218,7 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
   };
 }
 
-/** What is no HTTP, or too much of it, is told so in etcd's JSON. */
+/** Builds etcd's JSON error for a malformed, oversized or slow request. */
 function refusalInJson(reason: RefusalReason, index: number): Refusal {
   const [name, cause, headers = ""] = REFUSALS[reason];
   return {
@@ -248,8 +244,8 @@ const REFUSALS: Readonly<
   tooSlow: ["invalidField", "the request did not arrive in time"],
   connect: [
     "methodNotAllowed",
-    "CONNECT is for proxies, and this is none",
-    // What some path or other allows.
+    "CONNECT is for proxies, and this server is not a proxy",
+    // These are the methods of all routes combined.
     "Allow: GET, HEAD, POST, PUT, DELETE, OPTIONS\r\n",
   ],
 };

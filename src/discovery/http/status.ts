@@ -1,8 +1,4 @@
-/**
- * A token's state in words and numbers, for people and tools: `GET /TOKEN?status`, or with
- * `Accept: application/vnd.quorate+json`. etcd's own reader never asks for it.
- */
-
+/** A token's status for people and tools: `GET /TOKEN?status` or `Accept: application/vnd.quorate+json`. */
 import { plural } from "../../lib/plural.ts";
 import { type Cluster, initialCluster, isSealed, roleOf, votersOf } from "../cluster.ts";
 import type { RefusedRegistration } from "../refusal-log.ts";
@@ -20,7 +16,7 @@ export interface StatusMember {
   readonly role: "member" | "proxy";
   /** RFC 3339. */
   readonly registered_at: string;
-  /** Address its registration came from; absent when it was declared at creation and has not come yet. */
+  /** The client's address. Absent for a declared member that has not registered yet. */
   readonly from?: string;
 }
 
@@ -32,13 +28,13 @@ export interface StatusRefusal extends Omit<RefusedRegistration, "time"> {
 export interface Status {
   /** `waiting` until `size` members have registered, then `complete`. */
   readonly state: "waiting" | "complete";
-  /** The same for a person, in a sentence. */
+  /** The state as a human-readable phrase. */
   readonly summary: string;
   readonly size: number;
   readonly registered: number;
   readonly missing: number;
   readonly members: readonly StatusMember[];
-  /** Names of those that are held up by the missing ones, and since when. */
+  /** The members that are waiting for the missing ones. */
   readonly waiting: readonly { readonly name: string; readonly since: string }[];
   readonly warnings: readonly string[];
   /** The last ten refused registrations since the service started, oldest first. */
@@ -47,7 +43,7 @@ export interface Status {
   readonly initial_cluster?: string;
   readonly domain?: string;
   readonly created_at: string;
-  /** Absent: never. */
+  /** Absent if the token never expires. */
   readonly expires_at?: string;
 }
 
@@ -55,7 +51,7 @@ export function wantsStatus(c: HttpContext, parameters: URLSearchParams): boolea
   return parameters.has("status") || (c.req.header("accept")?.includes(STATUS_TYPE) ?? false);
 }
 
-/** @param index Up to which `cluster` is known. */
+/** @param index The registry index at which `cluster` was read. */
 export function answerStatus(
   cluster: Cluster,
   refusals: readonly RefusedRegistration[],
@@ -77,7 +73,7 @@ function statusOf(cluster: Cluster, refusals: readonly RefusedRegistration[]): S
   const voters = votersOf(cluster);
   const missing = cluster.size - voters.length;
   const complete = initialCluster(cluster);
-  const since = (ms: number): string => new Date(ms).toISOString();
+  const isoTime = (ms: number): string => new Date(ms).toISOString();
   return {
     state: isSealed(cluster) ? "complete" : "waiting",
     summary: summaryOf(cluster),
@@ -90,21 +86,21 @@ function statusOf(cluster: Cluster, refusals: readonly RefusedRegistration[]): S
       peer_urls: member.peerUrls,
       rank,
       role: roleOf(cluster, rank),
-      registered_at: since(member.registeredAt),
+      registered_at: isoTime(member.registeredAt),
       ...(member.from === "" ? {} : { from: member.from }),
     })),
-    // A declared member that has not come yet waits for nobody: others wait for it.
+    // A declared member is not waiting until it has registered.
     waiting: isSealed(cluster)
       ? []
       : voters
           .filter((member) => member.from !== "")
-          .map((member) => ({ name: member.name, since: since(member.registeredAt) })),
+          .map((member) => ({ name: member.name, since: isoTime(member.registeredAt) })),
     warnings: warningsOf(cluster),
-    refusals: refusals.map((refusal) => ({ ...refusal, time: since(refusal.time) })),
+    refusals: refusals.map((refusal) => ({ ...refusal, time: isoTime(refusal.time) })),
     ...(complete === undefined ? {} : { initial_cluster: complete }),
     ...(cluster.domain === undefined ? {} : { domain: cluster.domain }),
-    created_at: since(cluster.createdAt),
-    ...(cluster.expiresAt === undefined ? {} : { expires_at: since(cluster.expiresAt) }),
+    created_at: isoTime(cluster.createdAt),
+    ...(cluster.expiresAt === undefined ? {} : { expires_at: isoTime(cluster.expiresAt) }),
   };
 }
 

@@ -1,6 +1,6 @@
 /**
- * `/TOKEN`, `/TOKEN/MEMBER`, `/TOKEN/_config/size` and, on the same handlers, the custom form below `/v2/keys`:
- * etcd's v2 keys as far as its discovery client uses them.
+ * Serves `/TOKEN`, `/TOKEN/MEMBER` and `/TOKEN/_config/size`, and the same paths for custom tokens below `/v2/keys`.
+ * This is the subset of etcd's v2 keys API that its discovery client uses.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { RefusedError } from "../../lib/errors.ts";
@@ -37,20 +37,22 @@ import { warningHeader } from "./warning-header.ts";
 /** Parameters of etcd's v2 API that would change what a registration means, and are not part of discovery. */
 const UNSUPPORTED = ["ttl", "prevValue", "prevIndex", "dir", "refresh"] as const;
 
-/** A live cluster, what of it is asked for, and the index up to which it is known. */
+/** A requested key, its live cluster and the registry index at which the cluster was read. */
 interface Located {
   readonly key: KeyName;
   readonly cluster: Cluster;
   readonly index: number;
 }
 
-/** The handler of every path that names a token or something below one. */
 export function createTokenRoutes(services: HttpServices, browser: BrowserPages): HttpHandler {
   const get = boundedReads(
     services,
-    explaining(services, async (_, c) => (await readAsPage(services, browser, c)) ?? read(services, c)),
+    withCustomTokenAdvice(
+      services,
+      async (_, c) => (await readAsPage(services, browser, c)) ?? read(services, c),
+    ),
   );
-  const [set, drop] = [explaining(services, put), explaining(services, remove)];
+  const [set, drop] = [withCustomTokenAdvice(services, put), withCustomTokenAdvice(services, remove)];
   return methods({ GET: get, PUT: set, DELETE: drop }, (c, allow) =>
     v2Error("methodNotAllowed", `${c.req.method} is not for this path; allowed: ${allow}`, index(services), {
       Allow: allow,
@@ -58,8 +60,8 @@ export function createTokenRoutes(services: HttpServices, browser: BrowserPages)
   );
 }
 
-/** Whoever asks for a custom token that is not there is told how to prepare it: `/new` would make another one. */
-function explaining(
+/** Replaces the advice to call `/new` when the unknown token is a custom one, which `/new` cannot create. */
+function withCustomTokenAdvice(
   services: HttpServices,
   handler: (services: HttpServices, c: HttpContext) => Promise<Response>,
 ): (c: HttpContext) => Promise<Response> {
@@ -80,7 +82,7 @@ const index = (services: HttpServices): number => services.discovery.index;
 
 // ---- GET
 
-/** Of a cluster's directory, and of what is not there, for browsers; undefined for whoever wants etcd's JSON. */
+/** Serves browsers the page of a cluster or a missing token. Returns undefined if the client should get JSON. */
 async function readAsPage(
   services: HttpServices,
   browser: BrowserPages,
@@ -91,11 +93,11 @@ async function readAsPage(
   const parameters = queryOf(c);
   if (parameters.has("wait") || wantsStatus(c, parameters)) return undefined;
   try {
-    const sought = await seek(services, c);
-    if (sought.found.type === "live" && sought.key?.node.type !== "directory") return undefined;
+    const lookup = await lookUp(services, c);
+    if (lookup.found.type === "live" && lookup.key?.node.type !== "directory") return undefined;
     return wanted === "events" && c.req.method === "GET"
-      ? browser.events(c, sought)
-      : await browser.cluster(c, sought);
+      ? browser.events(c, lookup)
+      : await browser.cluster(c, lookup);
   } catch (error) {
     return browser.refusal(c, refusalOf(services, c, error));
   }
@@ -106,13 +108,13 @@ async function read(services: HttpServices, c: HttpContext): Promise<Response> {
   const located = await locate(services, c);
   const { key, cluster } = located;
   if (booleanParameter(parameters, "wait") && c.req.method === "GET") {
-    if (key.node.type === "none") throw new V2Refusal("keyNotFound", missing(key));
+    if (key.node.type === "none") throw new V2Refusal("keyNotFound", fullKey(key));
     return answerPoll(services, c, key, parameters);
   }
   if (key.node.type === "directory" && isLarge(cluster)) await pacer.turn(services.clients.addressOf(c));
   if (key.node.type === "directory" && wantsStatus(c, parameters))
     return answerStatus(cluster, services.discovery.refusalsOf(cluster), located.index);
-  // The index of what was read, not of now: etcd waits from the one after it, and must miss nothing in between.
+  // Report the index of the read, not the current one. etcd polls from the next index and must not miss an event.
   const node = nodeOf(key, cluster, booleanParameter(parameters, "sorted"));
   return answer(200, "get", node, located.index, key.node.type === "directory" ? { Vary: "Accept" } : {});
 }
@@ -123,11 +125,11 @@ function nodeOf(key: KeyName, cluster: Cluster, sorted: boolean): V2Node {
   if (node.type === "size") return sizeNode(key, cluster);
   if (node.type === "config") return configNode(key, cluster);
   const member = node.type === "member" ? cluster.members.find(({ id }) => id === node.id) : undefined;
-  if (member === undefined) throw new V2Refusal("keyNotFound", missing(key));
+  if (member === undefined) throw new V2Refusal("keyNotFound", fullKey(key));
   return memberNode(key, member);
 }
 
-/** Reads beyond the bound are put off with 503, which etcd answers with a retry; polls wait and are not counted. */
+/** Rejects excess reads with 503, which etcd retries. Long polls are not counted. */
 function boundedReads(services: HttpServices, handler: (c: HttpContext) => Promise<Response>): HttpHandler {
   let inFlight = 0;
   return async (c) => {
@@ -195,7 +197,7 @@ async function register(
     const found = await discovery.find(key.token);
     if (found.type !== "live" || !found.cluster.members.some((member) => member.id === id)) {
       if (found.type !== "live") refuseGone(tombstoneIn(found));
-      throw new V2Refusal("keyNotFound", missing(key));
+      throw new V2Refusal("keyNotFound", fullKey(key));
     }
   }
   const path = pathOf(c.req.raw.url);
@@ -205,11 +207,11 @@ async function register(
     id,
     value,
     from: services.clients.addressOf(c),
-    discoveryUrls: services.urls.candidates(c, path.slice(0, path.lastIndexOf("/")), foreignQuery(c)),
+    discoveryUrls: services.urls.candidates(c, path.slice(0, path.lastIndexOf("/")), discoveryUrlQuery(c)),
     publicUrl: services.urls.publicUrl,
   });
   metrics.registered(registration.role, registration.created);
-  // The commit held the event loop: a client that went away meanwhile is seen by the next look at its socket.
+  // The commit blocked the event loop. Wait one turn to notice a client that disconnected meanwhile.
   await nextTurn();
   const connection = connectionOf(c);
   if (connection !== undefined) {
@@ -222,8 +224,8 @@ async function register(
   return answer(201, "create", node, registration.index, warningHeader(registration.warnings));
 }
 
-/** What the query holds besides etcd's own parameters: a discovery URL with a query of its own adds it everywhere. */
-function foreignQuery(c: HttpContext): string {
+/** Recovers the query of the member's discovery URL, which etcd repeats next to its own parameters. */
+function discoveryUrlQuery(c: HttpContext): string {
   const rest = queryText(c.req.raw.url)
     .split("&")
     .filter((part) => part !== "" && !part.startsWith("prevExist="));
@@ -237,7 +239,7 @@ async function remove(services: HttpServices, c: HttpContext): Promise<Response>
   const { node } = key;
   if (node.type === "directory") {
     const retired = await services.discovery.retire(key.token);
-    // etcd shows a deleted directory without what was in it.
+    // etcd omits the children of a deleted directory.
     const before = directoryNode(key, { ...retired.cluster, members: [] }, false);
     return answer(200, "delete", deleted(before, retired.index), retired.index, {}, before);
   }
@@ -255,7 +257,7 @@ function deleted(before: V2Node, atIndex: number): V2Node {
   return { key, ...(dir === true ? { dir } : {}), modifiedIndex: atIndex, createdIndex };
 }
 
-// ---- finding
+// ---- looking up tokens
 
 function namesOf(services: HttpServices, c: HttpContext): readonly KeyName[] {
   const path = pathOf(c.req.raw.url);
@@ -267,8 +269,8 @@ function namesOf(services: HttpServices, c: HttpContext): readonly KeyName[] {
   return names;
 }
 
-/** The first that is live of what the path may name, or else what is left of one. */
-async function seek(services: HttpServices, c: HttpContext): Promise<Sought> {
+/** Tries each interpretation of the path. Prefers a live token, then a tombstone. */
+async function lookUp(services: HttpServices, c: HttpContext): Promise<Sought> {
   let missed: Sought = { key: undefined, found: { type: "unknown", index: index(services) } };
   for (const key of namesOf(services, c)) {
     const found = await services.discovery.find(key.token);
@@ -278,9 +280,9 @@ async function seek(services: HttpServices, c: HttpContext): Promise<Sought> {
   return missed;
 }
 
-/** @throws RefusedError saying that there is no such token, or since when: every miss has the same shape. */
+/** @throws RefusedError token_unknown, token_expired or token_retired. */
 async function locate(services: HttpServices, c: HttpContext): Promise<Located> {
-  const { key, found } = await seek(services, c);
+  const { key, found } = await lookUp(services, c);
   if (key === undefined || found.type !== "live") return refuseGone(tombstoneIn(found));
   return { key, cluster: found.cluster, index: found.index };
 }
@@ -289,8 +291,8 @@ function tombstoneIn(found: Found): Tombstone | undefined {
   return found.type === "gone" ? found.tombstone : undefined;
 }
 
-/** etcd's cause of a missing key is the key. */
-function missing(key: KeyName): string {
+/** Returns the full key, which etcd reports as the cause of "Key not found". */
+function fullKey(key: KeyName): string {
   const { node } = key;
   return node.type === "member"
     ? `${key.key}/${node.id}`
@@ -299,7 +301,7 @@ function missing(key: KeyName): string {
       : key.key;
 }
 
-// ---- answering
+// ---- responding
 
 function answer(
   status: 200 | 201,

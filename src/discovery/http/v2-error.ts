@@ -1,7 +1,7 @@
 /**
- * The one table from what was refused to what an etcd v2 client is told. etcd prints `message (cause) [index]` when
- * it exits, so `cause` is the sentence for the person.
- * Source: etcd server/etcdserver/api/v2error/error.go for numbers and messages.
+ * Maps refusals to etcd v2 errors. etcd prints `message (cause) [index]` when it exits, so `cause` holds our
+ * explanation.
+ * Source of codes and messages: etcd server/etcdserver/api/v2error/error.go.
  */
 import { isRefusalCode, type RefusalCode } from "../refusal.ts";
 
@@ -18,7 +18,6 @@ export type V2ErrorName =
   | "notStored"
   | "unavailable";
 
-/** Name to HTTP status, etcd errorCode and etcd's message. */
 const V2_ERRORS: Readonly<Record<V2ErrorName, { status: number; errorCode: number; message: string }>> = {
   keyNotFound: { status: 404, errorCode: 100, message: "Key not found" },
   alreadyExists: { status: 412, errorCode: 105, message: "Key already exists" },
@@ -27,16 +26,15 @@ const V2_ERRORS: Readonly<Record<V2ErrorName, { status: number; errorCode: numbe
   invalidField: { status: 400, errorCode: 209, message: "Invalid field" },
   invalidForm: { status: 400, errorCode: 210, message: "Invalid POST form" },
   bodyTooLarge: { status: 413, errorCode: 210, message: "Invalid POST form" },
-  // etcd has no number for these two: 0 is what its client makes of an error without one.
+  // etcd has no code for these two errors. Its client reads a missing code as 0.
   methodNotAllowed: { status: 405, errorCode: 0, message: "Method Not Allowed" },
   tooManyRequests: { status: 429, errorCode: 0, message: "Too Many Requests" },
   /** A registration that could not be stored: a 5xx would make etcd exit without printing why. */
   notStored: { status: 403, errorCode: 300, message: "Raft Internal Error" },
-  /** A read that could not be answered now: etcd asks again after its back-off. */
+  /** A read that failed temporarily. etcd retries it with backoff. */
   unavailable: { status: 503, errorCode: 300, message: "Raft Internal Error" },
 };
 
-/** Every refusal of the rules to its answer; a new one does not compile until it has its row. */
 const BY_CODE: Readonly<Record<RefusalCode, V2ErrorName>> = {
   size_out_of_range: "invalidField",
   bad_declaration: "invalidField",
@@ -63,7 +61,7 @@ const BY_CODE: Readonly<Record<RefusalCode, V2ErrorName>> = {
   too_many_removals: "readOnly",
 };
 
-/** A code from outside the rules is a parameter that cannot be read. */
+/** Codes that the rules do not define come from parameter parsing. */
 export function errorNameOf(code: string): V2ErrorName {
   return isRefusalCode(code) ? BY_CODE[code] : "invalidField";
 }
@@ -74,7 +72,6 @@ export function statusOf(name: V2ErrorName): number {
 
 export const JSON_TYPE = "application/json";
 
-/** The answer's body: etcd's JSON. */
 export function v2ErrorBody(name: V2ErrorName, cause: string, index: number): string {
   const { errorCode, message } = V2_ERRORS[name];
   return JSON.stringify({ errorCode, message, cause, index });
@@ -98,13 +95,13 @@ export function v2Error(
   });
 }
 
-/** An error in the words of a person rather than etcd's: for `/new` and everything that is no key. */
+/** Builds a plain-text error, for `/new` and the other paths that etcd does not request. */
 export function plainError(
   status: number,
-  sentence: string,
+  message: string,
   extra: Readonly<Record<string, string>> = {},
 ): Response {
-  return new Response(`${sentence}\n`, {
+  return new Response(`${message}\n`, {
     status,
     headers: {
       "Content-Type": "text/plain; charset=utf-8",
@@ -115,7 +112,7 @@ export function plainError(
   });
 }
 
-/** Thrown by handlers below a token; `app.ts` turns it into the answer. */
+/** An error thrown by token routes. error-response.ts turns it into a response. */
 export class V2Refusal extends Error {
   readonly reason: V2ErrorName;
   readonly headers: Readonly<Record<string, string>>;

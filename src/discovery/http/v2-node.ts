@@ -1,5 +1,5 @@
 /**
- * etcd's JSON for what a token holds. Field names and order are etcd's; its client reads `node.value`,
+ * Presents a token as etcd v2 nodes, with etcd's field names and order. etcd's client reads `node.value`,
  * `node.nodes[]`, `createdIndex` and `modifiedIndex`, and panics on a 200 without a `node`.
  * Source: etcd server/etcdserver/api/v2store/{event,node_extern}.go.
  */
@@ -21,7 +21,7 @@ export function memberNode(key: KeyName, member: Member): V2Node {
   return leaf(`${key.key}/${member.id}`, member.value, member.createdIndex);
 }
 
-/** The token's directory. Names that begin with `_` are hidden, as in etcd. @param sorted By key, not by rank. */
+/** Lists the members by rank, or by key if `sorted`. Like etcd, it hides names that begin with `_`. */
 export function directoryNode(key: KeyName, cluster: Cluster, sorted: boolean): V2Node {
   const nodes = cluster.members.map((member) => memberNode(key, member));
   if (sorted) nodes.sort((a, b) => (a.key < b.key ? -1 : 1));
@@ -50,7 +50,7 @@ export function configNode(key: KeyName, cluster: Cluster): V2Node {
   };
 }
 
-/** One event as etcd writes it. @param prevNode What was there before, of a deletion. */
+/** Encodes an event. Only deletions have a `prevNode`. */
 export function eventBody(action: V2Action, node: V2Node, prevNode?: V2Node): string {
   return JSON.stringify({ action, node, ...(prevNode === undefined ? {} : { prevNode }) });
 }

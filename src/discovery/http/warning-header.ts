@@ -1,9 +1,9 @@
-/** `X-Quorate-Warning`: sentences for the person who looks at headers. etcd ignores it. */
+/** Builds the `X-Quorate-Warning` header, which is meant for people. etcd ignores it. */
 
 /** Longer lists are cut: some clients refuse headers of several KB. */
 const WARNING_LENGTH_MAX = 2000;
 
-/** Empty when there is nothing to say. Whatever is not printable ASCII is written as `\uXXXX`. */
+/** Returns no header if there are no warnings. Characters outside printable ASCII are escaped as `\uXXXX`. */
 export function warningHeader(warnings: readonly string[]): Readonly<Record<string, string>> {
   if (warnings.length === 0) return {};
   const text = warnings

@@ -1,8 +1,9 @@
 /**
- * Lets `quorate backup` (registry-copy.ts) copy the registry while the service runs. The service holds the file alone,
- * so that nobody else can ask SQLite for it; but the file stands still while nothing is moved into it from the log. Over a
- * socket beside it the service says `still`; the other side copies the file and says `done`; and the service says `whole`,
- * if the file stood still all the time.
+ * Lets `quorate backup` (registry-copy.ts) copy the registry while the service holds SQLite's exclusive lock.
+ *
+ * 1. The client connects to a Unix socket. The service suspends checkpoints and sends `still`.
+ * 2. The client copies the file, which now cannot change, and sends `done`.
+ * 3. The service confirms with `whole` that checkpoints were suspended the entire time.
  */
 import { chmodSync, rmSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
@@ -11,21 +12,21 @@ import { messageOf } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import type { SqliteRegistry } from "./sqlite.ts";
 
-/** A copy that takes longer is given up: the log grows with each registration meanwhile. */
+/** A slower backup is aborted, because the WAL grows while checkpoints are suspended. */
 const HELD_MS_MAX = 600_000;
 const OWNER_ONLY = 0o600;
 
 export interface BackupDoor {
-  /** Copies under way are given up. */
+  /** Aborts any running backup. */
   close(): Promise<void>;
 }
 
-/** @param registry The registry's file. */
+/** @param registry The path of the registry file. */
 export function backupSocketOf(registry: string): string {
   return join(dirname(registry), "backup.sock");
 }
 
-/** Where no socket can be made, the log says so, and the service goes on without. */
+/** If the socket cannot be created, this logs a warning and the service runs without online backups. */
 export async function openBackupDoor(
   store: Pick<SqliteRegistry, "holdFile">,
   registry: string,
@@ -60,7 +61,7 @@ export async function openBackupDoor(
     });
     socket.write("still\n");
   });
-  // Of a service that was killed; ours is the only one, as it has the registry.
+  // We hold the registry's lock, so an existing socket was left by a killed process.
   rmSync(path, { force: true });
   const error = await listen(server, path);
   if (error !== undefined) {
@@ -76,7 +77,7 @@ export async function openBackupDoor(
   };
 }
 
-/** @returns why it does not. */
+/** Resolves with the error if listening fails. */
 function listen(server: Server, path: string): Promise<Error | undefined> {
   return new Promise((resolve) => {
     server.once("error", resolve);

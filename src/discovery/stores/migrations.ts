@@ -1,4 +1,4 @@
-/** The numbered steps of the registry's format, `migrations/NNNN_WHAT.sql`: applied at start, all or none. */
+/** Applies the schema migrations, `migrations/NNNN_NAME.sql`, at startup. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type Database from "better-sqlite3";
@@ -8,7 +8,7 @@ import { PACKAGE_FOLDER } from "../../lib/package-folder.ts";
 
 const MIGRATIONS = join(PACKAGE_FOLDER, "migrations");
 
-/** "quor" in ASCII: tells a registry from any other SQLite file (https://www.sqlite.org/fileformat.html §1.3.9). */
+/** "quor" in ASCII. It identifies the file as a registry (https://www.sqlite.org/fileformat.html §1.3.9). */
 const APPLICATION_ID = 0x71_75_6f_72;
 
 export interface Migration {
@@ -16,7 +16,7 @@ export interface Migration {
   readonly sql: string;
 }
 
-/** All known migrations, versions 1, 2, 3 … without a gap. */
+/** Reads all migrations. Their versions must start at 1 and have no gaps. */
 export function readMigrations(folder: string = MIGRATIONS): readonly Migration[] {
   const files = readdirSync(folder)
     .filter((file) => /^\d{4}_.*\.sql$/.test(file))
@@ -29,7 +29,7 @@ export function readMigrations(folder: string = MIGRATIONS): readonly Migration[
 }
 
 /**
- * Only reads: what it refuses stays as it is.
+ * Rejects the database of another program or a newer quorate, without modifying it.
  * @throws EnvironmentError registry_newer, registry_foreign.
  */
 export function refuseForeign(

@@ -1,4 +1,4 @@
-/** A copy of the registry in one file of its own: of a service that runs, through backup-socket.ts, or of one that does not. */
+/** Backs up the registry to a single file. A running service takes part through backup-socket.ts. */
 import { constants, existsSync, statSync } from "node:fs";
 import { copyFile, open, rename, rm } from "node:fs/promises";
 import { connect, type Socket } from "node:net";
@@ -13,11 +13,10 @@ import { toEnvironmentError } from "./sqlite-errors.ts";
 import { checkSound } from "./sqlite-file.ts";
 
 /**
- * What begins with a copy goes on so many events later, as the service may have given as many indexes since. Secondaries
- * would take a serial that went back for the old one, and not notice what is new; they take one for later that is less than
- * 2^31 ahead (RFC 1982 §3.2).
+ * Added to the index of a backup, because the service keeps assigning indexes afterwards. DNS secondaries would ignore
+ * a restored registry whose serial went backwards. They accept a jump of less than 2^31 (RFC 1982 §3.2).
  */
-const LEAP = 1_000_000_000;
+const INDEX_JUMP = 1_000_000_000;
 
 export interface RegistryCopy {
   readonly clusters: number;
@@ -25,26 +24,26 @@ export interface RegistryCopy {
 }
 
 /**
- * Makes `target` a copy of the registry as it is now, or leaves it as it was.
- * @throws EnvironmentError, RefusedError registry_missing, UsageError for the registry as its own copy.
+ * Atomically replaces `target` with a copy of the registry.
+ * @throws EnvironmentError, RefusedError registry_missing, or UsageError if `target` is the registry itself.
  */
 export async function copyRegistry(registry: string, target: string): Promise<RegistryCopy> {
   if (!existsSync(registry))
     throw new RefusedError("registry_missing", `there is no registry ${registry}; --data names its folder`);
-  // A service that runs would go on in the old file, which nobody finds again.
+  // A running service would keep writing to the replaced, unlinked file.
   if (existsSync(target) && isSameFile(registry, target))
     throw new UsageError(`${target} is the registry itself; name another file for its copy`);
   const part = `${target}.part`;
-  // With what SQLite has written beside it: what a killed copy left would be rolled back into this one.
+  // Also remove SQLite's side files. The journal of a killed backup would be rolled back into this copy.
   const clear = (): Promise<unknown> =>
     Promise.all(["", "-journal", "-wal", "-shm"].map((end) => rm(part + end, { force: true })));
   try {
     await clear();
-    // Tells at once where nothing can be written; only its owner may read it.
+    // This fails early if the target is not writable, and restricts the file to its owner.
     await (await open(part, "w", 0o600)).close();
-    const service = await connected(backupSocketOf(registry));
-    if (service === undefined) await copyAtRest(registry, part);
-    else await copyHeld(service, registry, part);
+    const service = await tryConnect(backupSocketOf(registry));
+    if (service === undefined) await copyOffline(registry, part);
+    else await copyOnline(service, registry, part);
     const copy = finish(part);
     await sync(part);
     await rename(part, target);
@@ -66,8 +65,8 @@ function isSameFile(one: string, other: string): boolean {
   return a.ino === b.ino && a.dev === b.dev;
 }
 
-/** @returns undefined where no service runs. */
-function connected(path: string): Promise<Socket | undefined> {
+/** @returns undefined if no service is running. */
+function tryConnect(path: string): Promise<Socket | undefined> {
   return new Promise((resolve, reject) => {
     const socket = connect(path, () => resolve(socket));
     socket.on("error", (error: NodeJS.ErrnoException) => {
@@ -78,7 +77,7 @@ function connected(path: string): Promise<Socket | undefined> {
 }
 
 /** @throws EnvironmentError backup_failed */
-async function copyHeld(service: Socket, registry: string, part: string): Promise<void> {
+async function copyOnline(service: Socket, registry: string, part: string): Promise<void> {
   const lines = createInterface({ input: service })[Symbol.asyncIterator]();
   const expectLine = async (wanted: string): Promise<void> => {
     const { value = "the service stopped, or gave the copy up; try again" } = (await lines.next()) as {
@@ -89,7 +88,7 @@ async function copyHeld(service: Socket, registry: string, part: string): Promis
   };
   try {
     await expectLine("still");
-    // Where the file system can, the two share what is in them.
+    // Use copy-on-write if the file system supports it.
     await copyFile(registry, part, constants.COPYFILE_FICLONE);
     service.write("done\n");
     await expectLine("whole");
@@ -98,11 +97,11 @@ async function copyHeld(service: Socket, registry: string, part: string): Promis
   }
 }
 
-async function copyAtRest(registry: string, part: string): Promise<void> {
+async function copyOffline(registry: string, part: string): Promise<void> {
   try {
     const db = new Database(registry, { fileMustExist: true });
     try {
-      // No service may start on it meanwhile.
+      // The lock keeps a service from starting during the copy.
       db.pragma("locking_mode = EXCLUSIVE");
       refuseForeign(db, registry);
       await db.backup(part);
@@ -114,7 +113,7 @@ async function copyAtRest(registry: string, part: string): Promise<void> {
   }
 }
 
-/** Makes it a file that stands alone, and looks whether it can be restored. */
+/** Makes the copy self-contained, checks its integrity and advances its index. */
 function finish(part: string): RegistryCopy {
   try {
     const db = new Database(part, { fileMustExist: true });
@@ -122,7 +121,7 @@ function finish(part: string): RegistryCopy {
       refuseForeign(db, part);
       db.pragma("journal_mode = DELETE");
       checkSound(db, part, Number.POSITIVE_INFINITY);
-      db.prepare("UPDATE registry SET last_index = last_index + ?").run(LEAP);
+      db.prepare("UPDATE registry SET last_index = last_index + ?").run(INDEX_JUMP);
       return db
         .prepare<[], RegistryCopy>(
           "SELECT (SELECT count(*) FROM clusters WHERE gone_at IS NULL) AS clusters, (SELECT count(*) FROM members) AS members",

@@ -1,4 +1,4 @@
-/** The registry file itself: made for its owner only, locked, in WAL mode with full sync, of our format, sound. */
+/** Creates, locks, configures and checks the registry's SQLite file. */
 import {
   chmodSync,
   closeSync,
@@ -17,40 +17,40 @@ import type { Logger } from "../../lib/logger.ts";
 import { makeDirectory } from "../../lib/make-directory.ts";
 import { migrate, refuseForeign } from "./migrations.ts";
 
-/** How long to wait at start for a predecessor that is just ending, in milliseconds. */
+/** How long to wait for a previous process to release the lock. */
 const LOCK_WAIT_MS = 3000;
 /**
- * Pages in the log before they are moved into the file: 4 KiB each, so the log stays near 4 MiB. Creations go to the
- * same few pages, so a longer log saves little, and moving it holds everything up for longer.
+ * The WAL length, in 4 KiB pages, that triggers a checkpoint. New tokens touch the same few pages, so a longer WAL
+ * would save little and make each checkpoint block for longer.
  */
 const WAL_PAGES = 1000;
-/** Length that the log is given at start: a little more than those pages take. */
+/** The preallocated WAL size, slightly more than WAL_PAGES need. */
 const WAL_BYTES_RESERVED = 4.5 * 1024 * 1024;
-/** What the log file is cut back to after an outsized transaction, in bytes. */
+/** The size to which the WAL is truncated after a very large transaction. */
 const WAL_BYTES_KEPT = 64 * 1024 * 1024;
 const PAGE_CACHE_KIB = 32 * 1024;
-/** Up to this size the whole file is checked for damage at start (half a second); above, damage shows when met. */
+/** Larger files skip the integrity check at startup, which takes half a second at this size. */
 const CHECKED_BYTES_MAX = 64 * 1024 * 1024;
-/** Owner only: tokens are capabilities. */
+/** Only the owner has access, because tokens are secrets. */
 const FILE_MODE = 0o600;
 const FOLDER_MODE = 0o700;
 
 /**
- * Opens the file, makes it where it is missing, locks it and brings it to the newest format.
- * @throws EnvironmentError, or what SQLite and the file system say (sqlite-errors.ts).
+ * Opens or creates the file, locks it and migrates it to the newest schema.
+ * @throws EnvironmentError, or a raw SQLite or file system error.
  */
 export function openRegistryFile(path: string, logger: Logger): Database.Database {
   prepareFile(path);
   const db = new Database(path, { timeout: LOCK_WAIT_MS });
   try {
-    // Exclusive: a second quorate on this file is told so, and the log's index needs no shared memory.
+    // The exclusive lock rejects a second quorate process, and lets the WAL index work without shared memory.
     db.pragma("locking_mode = EXCLUSIVE");
-    // Before anything is changed: WAL mode stays with a file, and this one may be another program's.
+    // Check before configuring, because WAL mode is persistent and the file may belong to another program.
     refuseForeign(db, path);
     configure(db);
     migrate(db, path);
     checkSound(db, path);
-    keepFromOthers(path, logger);
+    restrictToOwner(path, logger);
     return db;
   } catch (error) {
     db.close();
@@ -70,7 +70,7 @@ function prepareFile(path: string): void {
   closeSync(handle);
 }
 
-function keepFromOthers(path: string, logger: Logger): void {
+function restrictToOwner(path: string, logger: Logger): void {
   const { mode } = statSync(path);
   if ((mode & 0o077) === 0) return;
   logger.warn(
@@ -91,16 +91,15 @@ function configure(db: Database.Database): void {
   db.pragma(`cache_size = -${PAGE_CACHE_KIB}`);
 }
 
-/** @param isKept Whether the log grows, and nothing is moved from it into the file. */
-export function keepLog(db: Database.Database, isKept: boolean): void {
-  db.pragma(`wal_autocheckpoint = ${isKept ? 0 : WAL_PAGES}`);
+/** While checkpoints are suspended, the WAL grows and the main file does not change. */
+export function keepLog(db: Database.Database, isSuspended: boolean): void {
+  db.pragma(`wal_autocheckpoint = ${isSuspended ? 0 : WAL_PAGES}`);
 }
 
 /**
- * Gives the log its length at once, when something has been written to it. A commit that makes the file longer has to make its length durable too, which
- * takes as long again as the rest of it (measured: 0.27 ms against 0.13 ms), until the log has once been filled.
- * To SQLite the zeros are no frames: after a crash it reads up to them. The registry is locked, so nobody else writes
- * here, and what was written stays as it is.
+ * Preallocates an existing WAL. A commit that extends the file must also sync its length, which doubles the latency
+ * (measured: 0.27 ms instead of 0.13 ms). Appending zeros is safe: SQLite's recovery stops at them, and we hold the
+ * lock.
  */
 export function reserveLog(path: string): void {
   const log = openSync(path, "r+");
@@ -110,7 +109,7 @@ export function reserveLog(path: string): void {
     for (let at = 0; at < zeros.length; ) at += writeSync(log, zeros, at, undefined, size + at);
     fsyncSync(log);
   } catch {
-    // No room for it: registrations may still have some, and only speed is lost.
+    // The disk may still have room for registrations, and preallocation only affects speed.
     ftruncateSync(log, size);
   } finally {
     closeSync(log);
@@ -118,7 +117,7 @@ export function reserveLog(path: string): void {
 }
 
 /**
- * @param bytesMax A larger file is not read as a whole.
+ * @param bytesMax A larger file skips SQLite's `quick_check`.
  * @throws EnvironmentError registry_corrupt.
  */
 export function checkSound(db: Database.Database, path: string, bytesMax: number = CHECKED_BYTES_MAX): void {

@@ -1,4 +1,4 @@
-/** Rows of the registry file, and the values they stand for. */
+/** The registry's row types and their conversion to domain values. */
 import type { Cluster, Member, MemberId, Protocol, RemovedMember, Token } from "../cluster.ts";
 import type { Tombstone } from "../store.ts";
 
@@ -80,7 +80,7 @@ export function toTombstone(row: ClusterRow): Tombstone | undefined {
   return { token: row.token as Token, reason, at, forgetAt };
 }
 
-/** `infra.example.com` as `com.example.infra` and back: in this order a domain stands before all below it. */
+/** Turns `infra.example.com` into `com.example.infra` and back. Reversed subdomains form one index range. */
 export function reverseLabels(domain: string): string {
   return domain.split(".").toReversed().join(".");
 }

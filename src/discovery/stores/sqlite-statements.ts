@@ -1,4 +1,4 @@
-/** Every statement of the SQLite store: parameters and rows in one table, SQL in the other. */
+/** The prepared statements of the SQLite store. */
 import type Database from "better-sqlite3";
 import type { ClusterRow, MemberRow, RemovedRow } from "./sqlite-rows.ts";
 
@@ -28,13 +28,12 @@ export interface Statements {
   readonly deleteMember: Database.Statement<[number]>;
   readonly removed: Database.Statement<[number], RemovedRow>;
   readonly insertRemoved: Database.Statement<[number, number, string, number]>;
-  readonly bury: Database.Statement<[string, number, number, number]>;
+  readonly setTombstone: Database.Statement<[string, number, number, number]>;
   readonly deleteMembers: Database.Statement<[number]>;
   readonly deleteRemoved: Database.Statement<[number]>;
-  readonly forgettable: Database.Statement<[number, number], ClusterRow>;
+  readonly expiredTombstones: Database.Statement<[number, number], ClusterRow>;
 }
 
-/** Compiles them, once. */
 export function prepareStatements(db: Database.Database): Statements {
   return {
     begin: db.prepare("BEGIN IMMEDIATE"),
@@ -64,11 +63,11 @@ export function prepareStatements(db: Database.Database): Statements {
     deleteMember: db.prepare("DELETE FROM members WHERE created_index = ?"),
     removed: db.prepare("SELECT * FROM removed_members WHERE cluster = ? ORDER BY removed_index"),
     insertRemoved: db.prepare("INSERT INTO removed_members VALUES (?, ?, ?, ?)"),
-    bury: db.prepare(
+    setTombstone: db.prepare(
       "UPDATE clusters SET gone_reason = ?, gone_at = ?, forget_at = ?, domain_path = NULL WHERE created_index = ?",
     ),
     deleteMembers: db.prepare("DELETE FROM members WHERE cluster = ?"),
     deleteRemoved: db.prepare("DELETE FROM removed_members WHERE cluster = ?"),
-    forgettable: db.prepare("SELECT * FROM clusters WHERE forget_at <= ? ORDER BY forget_at LIMIT ?"),
+    expiredTombstones: db.prepare("SELECT * FROM clusters WHERE forget_at <= ? ORDER BY forget_at LIMIT ?"),
   };
 }

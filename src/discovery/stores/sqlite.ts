@@ -1,6 +1,6 @@
 /**
- * The embedded store: one SQLite file, held by one process. WAL mode with full sync: a batch costs one fsync and
- * survives a power cut. SQLite works synchronously; the promises are the interface's, for stores that have to wait.
+ * The embedded store: one SQLite file, locked by one process. In WAL mode with full sync, a batch costs one fsync and
+ * survives a power cut. All work is synchronous. Methods return promises only because `Store` requires them.
  */
 import { statSync } from "node:fs";
 import type Database from "better-sqlite3";
@@ -23,23 +23,23 @@ import {
 import { prepareStatements, type Statements } from "./sqlite-statements.ts";
 import { TokenIndex } from "./token-index.ts";
 
-/** What a probe writes: more than any one registration, so that health fails before registrations do. */
+/** A probe writes more than any registration, so the health check fails before registrations do. */
 const PROBE_BYTES = 64 * 1024;
-/** Members after which a page of clusters ends: a few clusters with a thousand proxies each are enough for one. */
+/** A page of clusters ends once it has this many members. */
 const PAGE_MEMBERS = 2000;
 
 export interface SqliteRegistry extends Store {
   /**
-   * Brings all that is durable into the file, and leaves the file as it is until the returned function is called; what
-   * comes meanwhile is kept in the log beside it. So another process can copy the file. One at a time.
+   * Runs a checkpoint, then leaves the main file unchanged until the returned function is called, so that another
+   * process can copy it. New writes stay in the WAL. Calls must not overlap.
    */
   holdFile(): () => void;
 }
 
 /**
- * Opens the registry file, makes it (and its folder) where it is missing, and brings it to the newest format.
+ * Opens or creates the registry file and migrates it to the newest schema.
  * @throws EnvironmentError registry_in_use, registry_newer, registry_foreign, registry_not_a_database,
- * registry_corrupt, registry_read_only, registry_unwritable, disk_full, disk_error.
+ *   registry_corrupt, registry_read_only, registry_unwritable, disk_full, disk_error.
  */
 export function openSqliteStore(path: string, logger: Logger = silentLogger): Promise<SqliteRegistry> {
   return settle<SqliteRegistry>(path, () => {
@@ -56,7 +56,7 @@ export function openSqliteStore(path: string, logger: Logger = silentLogger): Pr
   });
 }
 
-/** Runs synchronous work as the interface wants it. */
+/** Wraps synchronous work in a promise and translates its errors. */
 function settle<T>(path: string, work: () => T): Promise<T> {
   try {
     return Promise.resolve(work());
@@ -107,20 +107,20 @@ class SqliteStore implements SqliteRegistry {
     return settle(this.#path, () => {
       const createdIndex = this.#tokens.find(token);
       const row = createdIndex === undefined ? undefined : this.#sql.cluster.get(createdIndex);
-      return row && (toTombstone(row) ?? this.#whole(row));
+      return row && (toTombstone(row) ?? this.#loadCluster(row));
     });
   }
 
   loadByDomain(domain: string): Promise<Cluster | undefined> {
     return settle(this.#path, () => {
       const row = this.#sql.clusterByDomain.get(reverseLabels(domain));
-      return row && this.#whole(row);
+      return row && this.#loadCluster(row);
     });
   }
 
   domainBelow(domain: string): Promise<boolean> {
     const above = reverseLabels(domain);
-    // "/" is the character after ".": all that begins with `above` and a dot.
+    // "/" is the character after ".", so this range covers all subdomains.
     return settle(this.#path, () => this.#sql.domainBetween.get(`${above}.`, `${above}/`) !== undefined);
   }
 
@@ -157,14 +157,14 @@ class SqliteStore implements SqliteRegistry {
   }
 
   expired(now: number, limit: number): Promise<readonly Cluster[]> {
-    return settle(this.#path, () => this.#wholes(this.#sql.expired.all(now, limit)));
+    return settle(this.#path, () => this.#loadPage(this.#sql.expired.all(now, limit)));
   }
 
   forget(now: number, limit: number): Promise<number> {
     return settle(this.#path, () => {
       let forgotten = 0;
       this.#transact(() => {
-        const rows = this.#sql.forgettable.all(now, limit);
+        const rows = this.#sql.expiredTombstones.all(now, limit);
         for (const { token, created_index } of rows) {
           this.#sql.deleteCluster.run(created_index);
           this.#tokens.drop(token, created_index);
@@ -176,17 +176,14 @@ class SqliteStore implements SqliteRegistry {
   }
 
   page(afterCreatedIndex: number, limit: number): Promise<readonly Cluster[]> {
-    return settle(this.#path, () => this.#wholes(this.#sql.page.all(afterCreatedIndex, limit)));
+    return settle(this.#path, () => this.#loadPage(this.#sql.page.all(afterCreatedIndex, limit)));
   }
 
   checkWritable(): Promise<void> {
     return settle(this.#path, () => this.probe());
   }
 
-  /**
-   * Writes as a registration would, up to the fsync: anything less (a rollback, a look at free space) says yes on a
-   * full or failing disk.
-   */
+  /** Commits a real write. A rollback or a free-space check could succeed on a full or failing disk. */
   probe(): void {
     this.#transact(() => this.#sql.probe.run(PROBE_BYTES));
   }
@@ -221,7 +218,7 @@ class SqliteStore implements SqliteRegistry {
     });
   }
 
-  /** All or nothing; durable when it returns. */
+  /** Runs `work` in a transaction, which is durable on return. */
   #transact(work: () => void): void {
     this.#files.write(() => {
       this.#sql.begin.run();
@@ -238,7 +235,7 @@ class SqliteStore implements SqliteRegistry {
     });
   }
 
-  /** @returns by how many members the registry grew. */
+  /** @returns the change in the number of members. */
   #save(before: Cluster | undefined, after: Cluster): number {
     const sql = this.#sql;
     if (before === undefined) {
@@ -263,7 +260,7 @@ class SqliteStore implements SqliteRegistry {
     return after.members.length - (before?.members.length ?? 0);
   }
 
-  /** Writes the difference: members are values, so one that did not change is the very same object. */
+  /** Writes only the differences. Members are immutable, so an unchanged member is the same object. */
   #saveMembers(cluster: number, before: readonly Member[], after: readonly Member[]): void {
     if (before === after || before.length + after.length === 0) return;
     const sql = this.#sql;
@@ -301,27 +298,27 @@ class SqliteStore implements SqliteRegistry {
     }
   }
 
-  /** The row stays as the tombstone: what is created together goes together, and so few pages are touched. */
+  /** Turns the row into a tombstone in place. Adjacent rows expire together, so this touches few pages. */
   #retire(cluster: Cluster, { reason, at, forgetAt }: Tombstone): void {
     if (cluster.members.length > 0) this.#sql.deleteMembers.run(cluster.createdIndex);
     if (cluster.removed.length > 0) this.#sql.deleteRemoved.run(cluster.createdIndex);
-    this.#sql.bury.run(reason, at, forgetAt, cluster.createdIndex);
+    this.#sql.setTombstone.run(reason, at, forgetAt, cluster.createdIndex);
   }
 
-  /** As many from the front as fit into one page. */
-  #wholes(rows: readonly ClusterRow[]): readonly Cluster[] {
+  /** Loads clusters until the page has PAGE_MEMBERS members. */
+  #loadPage(rows: readonly ClusterRow[]): readonly Cluster[] {
     const clusters: Cluster[] = [];
     let members = 0;
     for (const row of rows) {
       if (members >= PAGE_MEMBERS) break;
-      const cluster = this.#whole(row);
+      const cluster = this.#loadCluster(row);
       members += cluster.members.length;
       clusters.push(cluster);
     }
     return clusters;
   }
 
-  #whole(row: ClusterRow): Cluster {
+  #loadCluster(row: ClusterRow): Cluster {
     return toCluster(
       row,
       this.#sql.members.all(row.created_index).map(toMember),

@@ -1,62 +1,61 @@
 /**
- * Finds the cluster of a token. Tokens are random: entered into an index of a large registry one by one, each dirties
- * a page of its own, four times the cost of the cluster's row itself. So the newest minted tokens are looked up in
- * memory (their rows are in the file, in order of creation: a restart reads them again), and entered into the file's
- * index a neighbourhood at a time, within the commits of later creations.
+ * Maps tokens to cluster rows. Tokens are random, so inserting each into a large index dirties its own page, at four
+ * times the cost of the cluster's row. New minted tokens therefore stay in memory, and later commits flush them in
+ * sorted buckets. A restart recovers unflushed tokens from the cluster rows.
  */
 import type Database from "better-sqlite3";
 
-/** Tokens in memory before they are entered; at most twice as many are there at any time, some 15 MiB. */
+/** The number of tokens that starts a flush. Memory holds at most two generations, about 15 MiB. */
 const GENERATION_TOKENS = 65_536;
-/** Neighbourhoods: tokens that share their first two hex digits. Few enough that their ends stay in the CPU's cache. */
+/** A bucket holds tokens with the same first two hex digits. The ends of 256 arrays fit in the CPU cache. */
 const BUCKETS = 16 ** 2;
-/** Tokens entered for each one created: 2 ends one generation well before the next is full. */
-const ENTERED_PER_CREATED = 2;
+/** At this rate, a generation is flushed well before the next one is full. */
+const FLUSHED_PER_CREATED = 2;
 
-/** Tokens that came in one after another. */
+/** Consecutively created tokens. */
 interface Generation {
   readonly clusters: Map<string, number>;
   readonly buckets: (string[] | undefined)[];
-  /** The last of their creations. */
+  /** The creation index of the newest token. */
   until: number;
 }
 
 export class TokenIndex {
   readonly #select;
-  readonly #enter;
+  readonly #insert;
   readonly #drop;
   readonly #setUntil;
   #recent = newGeneration();
-  #entering: Generation | undefined;
-  /** Buckets of `#entering` that are in the file. */
-  #entered = 0;
-  /** Of the transaction under way: becomes true by `committed`, is forgotten by `rolledBack`. */
+  #flushing: Generation | undefined;
+  /** The number of buckets of `#flushing` that are in the file. */
+  #flushed = 0;
+  /** State of the open transaction. `committed` applies it and `rolledBack` discards it. */
   #created: (readonly [token: string, cluster: number])[] = [];
-  #enteredThen = 0;
-  /** Tokens that may be entered for those created so far. */
+  #flushedAfterCommit = 0;
+  /** The number of tokens that may be flushed now. */
   #credit = 0;
 
   constructor(db: Database.Database) {
     this.#select = db.prepare<[string], { cluster: number }>(
       "SELECT cluster FROM token_index WHERE token = ?",
     );
-    this.#enter = db.prepare<[string, number]>("INSERT OR REPLACE INTO token_index VALUES (?, ?)");
+    this.#insert = db.prepare<[string, number]>("INSERT OR REPLACE INTO token_index VALUES (?, ?)");
     this.#drop = db.prepare<[string, number]>("DELETE FROM token_index WHERE token = ? AND cluster = ?");
     this.#setUntil = db.prepare<[number]>("UPDATE registry SET indexed_until = ?");
-    const late = db.prepare<[], { token: string; created_index: number }>(
+    const unflushed = db.prepare<[], { token: string; created_index: number }>(
       `SELECT token, created_index FROM clusters
        WHERE created_index > (SELECT indexed_until FROM registry) AND kind = 'minted' ORDER BY created_index`,
     );
-    for (const row of late.iterate()) remember(this.#recent, row.token, row.created_index);
-    // Restarts must not keep a full generation from ever being entered.
-    if (this.#recent.clusters.size >= GENERATION_TOKENS) db.transaction(() => this.#enterAll()).immediate();
+    for (const row of unflushed.iterate()) remember(this.#recent, row.token, row.created_index);
+    // Frequent restarts must not postpone the flush of a full generation indefinitely.
+    if (this.#recent.clusters.size >= GENERATION_TOKENS) db.transaction(() => this.#flushAll()).immediate();
   }
 
   /** @returns the index of the cluster's creation. */
   find(token: string): number | undefined {
     return (
       this.#recent.clusters.get(token) ??
-      this.#entering?.clusters.get(token) ??
+      this.#flushing?.clusters.get(token) ??
       this.#select.get(token)?.cluster
     );
   }
@@ -67,67 +66,67 @@ export class TokenIndex {
     this.#created.push([token, cluster]);
   }
 
-  /** A name that someone chose: there are few of them, and one may come again for a new cluster. */
+  /** Custom tokens are written immediately, because they are rare and a name can be reused. */
   addCustom(token: string, cluster: number): void {
-    this.#enter.run(token, cluster);
+    this.#insert.run(token, cluster);
   }
 
-  /** Drops a token, unless it stands for another cluster by now. */
+  /** Removes a token, unless it now refers to a newer cluster. */
   drop(token: string, cluster: number): void {
     this.#drop.run(token, cluster);
-    // Early if the transaction fails; then a forgotten token is unknown until the next start, as it should be.
-    for (const { clusters } of [this.#recent, this.#entering ?? this.#recent])
+    // A rollback does not undo this, which is harmless because the tombstone has expired.
+    for (const { clusters } of [this.#recent, this.#flushing ?? this.#recent])
       if (clusters.get(token) === cluster) clusters.delete(token);
   }
 
-  /** Enters the next neighbourhoods, in proportion to what was created. */
+  /** Flushes the next buckets, in proportion to the number of tokens created. */
   advance(): void {
-    this.#enteredThen = this.#entered;
-    if (this.#entering === undefined) {
+    this.#flushedAfterCommit = this.#flushed;
+    if (this.#flushing === undefined) {
       if (this.#recent.clusters.size < GENERATION_TOKENS) return;
-      this.#entering = this.#recent;
+      this.#flushing = this.#recent;
       this.#recent = newGeneration();
-      this.#entered = this.#enteredThen = this.#credit = 0;
+      this.#flushed = this.#flushedAfterCommit = this.#credit = 0;
     }
-    const { buckets, clusters, until } = this.#entering;
-    this.#credit += this.#created.length * ENTERED_PER_CREATED;
-    while (this.#enteredThen < BUCKETS) {
-      const bucket = buckets[this.#enteredThen] ?? [];
-      // Whole buckets only, as they are paid for: a lone creation seldom carries one.
+    const { buckets, clusters, until } = this.#flushing;
+    this.#credit += this.#created.length * FLUSHED_PER_CREATED;
+    while (this.#flushedAfterCommit < BUCKETS) {
+      const bucket = buckets[this.#flushedAfterCommit] ?? [];
+      // Only whole buckets are flushed, so most small commits flush nothing.
       if (bucket.length > this.#credit) break;
       this.#credit -= bucket.length;
-      this.#enterBucket(bucket, clusters);
-      this.#enteredThen++;
+      this.#flushBucket(bucket, clusters);
+      this.#flushedAfterCommit++;
     }
-    if (this.#enteredThen === BUCKETS) this.#setUntil.run(until);
+    if (this.#flushedAfterCommit === BUCKETS) this.#setUntil.run(until);
   }
 
-  #enterAll(): void {
+  #flushAll(): void {
     const { buckets, clusters, until } = this.#recent;
-    for (const bucket of buckets) this.#enterBucket(bucket ?? [], clusters);
+    for (const bucket of buckets) this.#flushBucket(bucket ?? [], clusters);
     this.#setUntil.run(until);
     this.#recent = newGeneration();
   }
 
-  #enterBucket(bucket: readonly string[], clusters: ReadonlyMap<string, number>): void {
+  #flushBucket(bucket: readonly string[], clusters: ReadonlyMap<string, number>): void {
     for (const token of bucket.toSorted()) {
       const cluster = clusters.get(token);
-      if (cluster !== undefined) this.#enter.run(token, cluster);
+      if (cluster !== undefined) this.#insert.run(token, cluster);
     }
   }
 
-  // ---- after it
+  // ---- after a transaction
 
   committed(): void {
     for (const [token, cluster] of this.#created) remember(this.#recent, token, cluster);
     this.#created = [];
-    this.#entered = this.#enteredThen;
-    if (this.#entered === BUCKETS) this.#entering = undefined;
+    this.#flushed = this.#flushedAfterCommit;
+    if (this.#flushed === BUCKETS) this.#flushing = undefined;
   }
 
   rolledBack(): void {
     this.#created = [];
-    this.#enteredThen = this.#entered;
+    this.#flushedAfterCommit = this.#flushed;
   }
 }
 

@@ -1,21 +1,22 @@
 /**
- * Which clients were told why their token is not there. A member of etcd 3.6 that finds no size key ends with "size key not
- * found" and nothing else, but it logs the text of a call that fails, and asks once more after 2 s. So the first time it is
- * told what to do, and the second time that there is no key, which ends it. Pure.
+ * Tracks the clients that have received an explanation for a missing token. Pure.
+ *
+ * Without a size key, etcd 3.6 exits with only "size key not found". If the call fails instead, it logs the error and
+ * retries after 2 s. So the first request gets a helpful error, and the second gets the empty result that stops etcd.
  */
 
-/** Beyond it the oldest is forgotten, and told once more. */
+/** Beyond this number, the oldest client is forgotten and gets the explanation again. */
 const CLIENTS_MAX = 1000;
 
 export class FirstAsk {
-  readonly #told = new Set<string>();
+  readonly #seen = new Set<string>();
 
-  /** @param client The address of its connection, which a member keeps. */
+  /** @param client The remote address of the connection, which a member reuses for its retry. */
   isFirst(client: string): boolean {
-    if (this.#told.delete(client)) return false;
-    this.#told.add(client);
-    const [oldest] = this.#told;
-    if (this.#told.size > CLIENTS_MAX && oldest !== undefined) this.#told.delete(oldest);
+    if (this.#seen.delete(client)) return false;
+    this.#seen.add(client);
+    const [oldest] = this.#seen;
+    if (this.#seen.size > CLIENTS_MAX && oldest !== undefined) this.#seen.delete(oldest);
     return true;
   }
 }

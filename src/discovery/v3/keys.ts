@@ -1,7 +1,7 @@
 /**
- * A token as keys of etcd's v3 API, as `--discovery-token` reads and writes them: `/_etcd/registry/TOKEN/_config/size` and
- * `/_etcd/registry/TOKEN/members/ID`. No other key exists, and no range reaches beyond one token. Pure. Keys are latin1
- * strings, which compare as their bytes do. Source: etcd `server/etcdserver/api/v3discovery/discovery.go@release-3.6`.
+ * Presents a token as the v3 keys `/_etcd/registry/TOKEN/_config/size` and `/_etcd/registry/TOKEN/members/ID`. No other
+ * keys exist, and no range may span tokens. Keys are latin1 strings, which sort like their bytes. Pure.
+ * Source: etcd `server/etcdserver/api/v3discovery/discovery.go@release-3.6`.
  */
 import { bytesOfLatin1, latin1Of } from "../../lib/latin1.ts";
 import { utf8Decode, utf8Encode } from "../../lib/utf8.ts";
@@ -14,23 +14,23 @@ const ROOT = "/_etcd/registry/";
 const SIZE = "_config/size";
 const MEMBERS = "members/";
 const MEMBER_ID = /^[0-9a-f]{1,16}$/;
-/** Characters of a token's name, slashes included; as in the custom form of v2, less its folder. */
+/** The longest token name, including slashes. It equals the v2 limit minus the `_etcd/registry/` prefix. */
 const NAME_LENGTH_MAX = 240;
-/** What such a name takes at most, with what stands around it. Longer keys are none of ours, and not looked at. */
+/** Longer keys cannot be valid and are rejected without parsing. */
 const KEY_BYTES_MAX = 1024;
 
-/** A key of a token with what it holds. An index of the registry is a revision here. */
+/** A key and its value. */
 export interface Pair {
   readonly key: string;
   readonly value: string;
-  /** Of its creation; it never changes. */
+  /** The registry index at which the key was created. Keys are never modified. */
   readonly revision: number;
 }
 
-/** What is asked for: some keys of one token. */
+/** A key range within one token. */
 export interface TokenRange extends KeyRange {
   readonly token: Token;
-  /** With which all keys of the token begin. */
+  /** The common prefix of the token's keys. */
   readonly prefix: string;
 }
 
@@ -38,7 +38,7 @@ export type KeyName =
   | { readonly type: "size"; readonly token: Token }
   | { readonly type: "member"; readonly token: Token; readonly id: MemberId };
 
-/** The key of a Put. @returns undefined for what can never be written. */
+/** Parses the key of a Put. Returns undefined if the key is not writable. */
 export function keyNameOf(key: Uint8Array): KeyName | undefined {
   if (key.length > KEY_BYTES_MAX) return undefined;
   const text = latin1Of(key);
@@ -54,7 +54,7 @@ export function keyNameOf(key: Uint8Array): KeyName | undefined {
   return token && { type: "member", token, id: id as MemberId };
 }
 
-/** @returns undefined for a range that is not within one token: what it would show is somebody's secret. */
+/** Returns undefined unless the range lies within one token, because a wider range would reveal other tokens. */
 export function tokenRangeOf(key: Uint8Array, rangeEnd: Uint8Array): TokenRange | undefined {
   if (key.length > KEY_BYTES_MAX || rangeEnd.length > KEY_BYTES_MAX) return undefined;
   const range = keyRangeOf(key, rangeEnd);
@@ -69,7 +69,7 @@ export function tokenRangeOf(key: Uint8Array, rangeEnd: Uint8Array): TokenRange 
   return isWithin ? { ...range, token, prefix } : undefined;
 }
 
-/** A name as `path.Join` leaves it, and nothing that would forge a line of a log. */
+/** Accepts only names that Go's `path.Join` leaves unchanged and that cannot forge a log line. */
 function tokenIn(name: string): Token | undefined {
   const parts = name.split("/");
   if (name.length > NAME_LENGTH_MAX || parts.some((part) => ["", ".", ".."].includes(part))) return undefined;
@@ -77,7 +77,7 @@ function tokenIn(name: string): Token | undefined {
   return /\p{C}|\uFFFD/u.test(text) ? undefined : tokenOfV3Name(text);
 }
 
-/** All that a range holds, in the order of keys. @param since The least revision that is wanted. */
+/** Returns the pairs in a range with a revision of at least `since`, sorted by key. */
 export function pairsIn(cluster: Cluster, range: TokenRange, since = 0): readonly Pair[] {
   let pairs = pairsOf.get(cluster);
   if (pairs === undefined) {
@@ -90,7 +90,7 @@ export function pairsIn(cluster: Cluster, range: TokenRange, since = 0): readonl
   );
 }
 
-/** Made once for a cluster as it is: thousands of watches may want to know what is new in it. */
+/** Cached for each version of a cluster, because thousands of watches may read it. */
 const pairsOf = new WeakMap<Cluster, readonly Pair[]>();
 
 function allPairs(cluster: Cluster, { token, prefix }: TokenRange): readonly Pair[] {
@@ -107,7 +107,6 @@ function allPairs(cluster: Cluster, { token, prefix }: TokenRange): readonly Pai
   return [size, ...members.toSorted((a, b) => (a.key < b.key ? -1 : 1))];
 }
 
-/** As etcd shows it. */
 export function keyValueOf(pair: Pair): {
   readonly key: Uint8Array;
   readonly value: Uint8Array;

@@ -1,4 +1,4 @@
-/** Range and Put of etcd's KV service, over the registry. What a Put means is the rules' to say. */
+/** Implements Range and Put of etcd's KV service on the registry. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { latin1Of } from "../../lib/latin1.ts";
 import type { Logger } from "../../lib/logger.ts";
@@ -27,13 +27,13 @@ export interface RegistryKvServices {
   readonly discovery: Discovery;
   readonly logger: Logger;
   readonly clients: ClientAddresses;
-  /** undefined: no limit. */
+  /** Undefined if there is no rate limit. */
   readonly limiter: ChangeLimiter | undefined;
   readonly metrics: Pick<HttpMetrics, "registered" | "answerLost">;
   readonly allowCustomTokens: boolean;
 }
 
-/** The size as Go reads it. */
+/** The integer syntax that Go accepts. */
 const SIZE = /^[+-]?\d+$/;
 
 export class RegistryKv {
@@ -44,11 +44,11 @@ export class RegistryKv {
     this.#services = services;
   }
 
-  /** A token that does not exist has no keys, but who asks for its size is first told what to do. */
+  /** A missing token has no keys, but the first request for its size fails with an explanation (first-request.ts). */
   async range(request: RangeRequest, call: Call): Promise<RangeResponse> {
     if (request.key.length === 0) throw RPC_ERRORS.emptyKey;
     const range = tokenRangeOf(request.key, request.rangeEnd);
-    // `etcdctl endpoint health` asks for this key, and takes exactly this refusal for health.
+    // `etcdctl endpoint health` reads this key and treats exactly this error as healthy.
     if (range === undefined) throw latin1Of(request.key) === "health" ? RPC_ERRORS.permissionDenied : OUTSIDE;
     try {
       const found = await this.#services.discovery.find(range.token);
@@ -89,7 +89,7 @@ export class RegistryKv {
     }
   }
 
-  /** Prepares a token of the caller's own name, as etcd's documents say. */
+  /** Creates a custom token in the way that etcd's documentation describes. */
   async #putSize(token: Token, value: string, call: Call): Promise<[Cluster, isNew: boolean]> {
     const { discovery, limiter, clients, allowCustomTokens } = this.#services;
     const size = Number(value);
@@ -144,7 +144,7 @@ export class RegistryKv {
       discoveryUrls: [],
     });
     metrics.registered(registration.role, registration.created);
-    // The commit held the event loop: a client that went away meanwhile is seen by the next look at its socket.
+    // The commit blocked the event loop. Wait one turn to notice a client that disconnected meanwhile.
     await nextTurn();
     if (call.isCanceled) {
       metrics.answerLost();
@@ -154,7 +154,7 @@ export class RegistryKv {
   }
 }
 
-/** @throws RefusedError with what to do. */
+/** @throws RefusedError explaining why the token is missing. */
 function refuseMissing(token: Token, found: Exclude<Found, { type: "live" }>): never {
   if (found.type === "gone") return refuseGone(found.tombstone);
   const name = v3NameOf(token) ?? token;
@@ -165,7 +165,7 @@ function refuseMissing(token: Token, found: Exclude<Found, { type: "live" }>): n
       `that is a discovery URL; its last part is the token: --discovery-token ${lastPart}`,
     );
   }
-  // Nobody has prepared that name, or long ago: `/new` would make another token.
+  // `/new` cannot create a custom token, so that case needs different advice.
   return isMintedToken(token)
     ? refuseGone(undefined)
     : refuse(

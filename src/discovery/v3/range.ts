@@ -1,4 +1,4 @@
-/** What a RangeRequest gets out of a token's keys: every option, over at most some thousand of them. Pure. */
+/** Applies the options of a RangeRequest to a token's keys, of which there are at most a few thousand. Pure. */
 import {
   newRangeResponse,
   type RangeRequest,
@@ -11,8 +11,8 @@ import { RPC_ERRORS } from "../../wire/proto/rpc-error.ts";
 import { keyValueOf, type Pair } from "./keys.ts";
 
 /**
- * @param pairs Of the range, in the order of keys.
- * @param header Its revision is that of the newest event.
+ * @param pairs The pairs in the requested range, sorted by key.
+ * @param header A header with the current revision.
  * @throws RpcError invalidSortOption, futureRevision.
  */
 export function answerRange(
@@ -23,16 +23,16 @@ export function answerRange(
   const { sortTarget, sortOrder, revision, limit } = request;
   if (sortTarget < SortTarget.key || sortTarget > SortTarget.value) throw RPC_ERRORS.invalidSortOption;
   if (revision > header.revision) throw RPC_ERRORS.futureRevision;
-  // Keys never change: what there was at a revision is what had been created by then.
-  const there = revision <= 0 ? pairs : pairs.filter((pair) => pair.revision <= revision);
-  if (request.countOnly) return newRangeResponse({ header, count: there.length });
-  const chosen = there.filter((pair) => isWanted(pair, request));
-  // As etcd: to ask for a target is to ask for an order.
+  // Keys are never modified, so a past revision consists of the keys created up to then.
+  const existing = revision <= 0 ? pairs : pairs.filter((pair) => pair.revision <= revision);
+  if (request.countOnly) return newRangeResponse({ header, count: existing.length });
+  const chosen = existing.filter((pair) => isWanted(pair, request));
+  // In etcd, a sort target without an order implies ascending order.
   const isSorted = sortOrder !== SortOrder.none || sortTarget !== SortTarget.key;
   if (isSorted) chosen.sort(comparator(sortTarget, sortOrder === SortOrder.descend));
   const shown = limit > 0 ? chosen.slice(0, limit) : chosen;
   const kvs = shown.map((pair) => keyValueOf(request.keysOnly ? { ...pair, value: "" } : pair));
-  return { header, kvs, more: shown.length < chosen.length, count: there.length };
+  return { header, kvs, more: shown.length < chosen.length, count: existing.length };
 }
 
 function isWanted({ revision }: Pair, request: RangeRequest): boolean {

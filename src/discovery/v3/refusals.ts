@@ -1,13 +1,9 @@
-/**
- * What was refused, as a gRPC status. A member that is refused its Put logs the text, and tries again for ever; so the
- * text says what to do. Pure.
- */
+/** Maps errors to gRPC statuses. etcd logs a failed Put and keeps retrying, so messages must name the fix. Pure. */
 import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
 import { Code, RpcError } from "../../wire/proto/rpc-error.ts";
 import { isRefusalCode, type RefusalCode } from "../refusal.ts";
 import { clientMessageOf } from "../store.ts";
 
-/** Every refusal of the rules to its status; a new one does not compile until it has its row. */
 const BY_CODE: Readonly<Record<RefusalCode, Code>> = {
   size_out_of_range: Code.invalidArgument,
   bad_declaration: Code.invalidArgument,

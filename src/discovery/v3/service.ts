@@ -1,7 +1,4 @@
-/**
- * The registry as etcd 3.6 and later ask for it (`--discovery-token`): the few methods of etcd's API that its discovery
- * client calls, over the same rules as the v2 keys. Who asks for any other method is told so.
- */
+/** The gRPC methods that etcd 3.6 and later call for `--discovery-token`. They apply the same rules as the v2 API. */
 import { bidiStream, type Method, type Methods, unary } from "../../wire/grpc/service.ts";
 import {
   decodeHealthCheckRequest,
@@ -36,9 +33,9 @@ export interface V3Face {
   readonly watching: number;
 }
 
-/** Unavailable, as a member that waits takes any other code for news, and asks the same again for ever. */
+/** The code must be Unavailable. After any other code, a waiting member repeats its watch in an endless loop. */
 const TOO_MANY = new RpcError(Code.unavailable, TOO_MANY_WAIT);
-const PUT_OFF_MS = 2000;
+const REJECT_DELAY_MS = 2000;
 const UNKNOWN_SERVICE = new RpcError(Code.notFound, "unknown service");
 
 export function createV3Face(services: V3Services): V3Face {
@@ -70,15 +67,15 @@ export function createV3Face(services: V3Services): V3Face {
           onFailure,
           onClose: () => forget?.(),
         });
-        // As a service that stops does: the client connects again, and misses nothing.
+        // This error makes the client reconnect and resume without missing an event.
         const end = (): void => open.fail(RPC_ERRORS.stopped);
         const forget = polls.add(address, end);
         if (forget !== undefined) open.start();
-        // Not at once, because it comes again at once.
-        else setTimeout(() => open.fail(TOO_MANY), PUT_OFF_MS).unref();
+        // Delay the error, because the client retries immediately.
+        else setTimeout(() => open.fail(TOO_MANY), REJECT_DELAY_MS).unref();
       }),
     ],
-    // A member that was given a user is told that none is needed, and goes on without.
+    // A member that was configured with a user continues without authentication after this error.
     ["/etcdserverpb.Auth/Authenticate", refused(RPC_ERRORS.authNotEnabled)],
     [
       "/grpc.health.v1.Health/Check",

@@ -1,6 +1,6 @@
 /**
- * One Watch stream of a client, and the watches on it. Events are read from the token itself, so a slow reader costs
- * nothing: what it has not taken is read again when it has.
+ * One Watch stream and its watches. Events are not queued: a slow client catches up by rereading the token. The member
+ * list is the complete history, so a watch is never cancelled as compacted, which would send etcd into a busy loop.
  */
 
 import { bytesOfLatin1 } from "../../lib/latin1.ts";
@@ -22,13 +22,13 @@ import { keyValueOf, type Pair, pairsIn, type TokenRange, tokenRangeOf } from ".
 import { OUTSIDE, rpcErrorOf } from "./refusals.ts";
 import type { TokenWatch, Watches } from "./watches.ts";
 
-/** Watches of one stream; etcd's discovery client has one. More are refused. */
+/** The most watches per stream. etcd's discovery client uses one. */
 const PER_STREAM_MAX = 100;
-/** Events in one message; a value has up to 8 KiB. */
+/** The most events per message. Each value can have 8 KiB. */
 const EVENTS_MAX = 100;
-/** Between two notes of progress to who has asked for them, as etcd's. */
+/** The interval of progress notifications, the same as in etcd. */
 const PROGRESS_MS = 600_000;
-/** For no watch in particular, or one that is not made. */
+/** The watch ID in responses that concern the whole stream or a rejected watch. */
 const NO_ID = -1;
 
 export interface WatchStreamOptions {
@@ -37,7 +37,7 @@ export interface WatchStreamOptions {
   /** The client's address. */
   readonly address: string;
   readonly onFailure: (error: unknown) => void;
-  /** The stream is over, whoever ended it. */
+  /** Called when the stream ends for any reason. */
   readonly onClose: () => void;
 }
 
@@ -46,7 +46,7 @@ export class WatchStream {
   readonly #options: WatchStreamOptions;
   readonly #watches = new Map<number, OpenWatch>();
   #nextId = 0;
-  /** The client reads what it is sent. */
+  /** False while backpressure or the pacer holds back events. */
   isReading = true;
   #isCreating = false;
   #hasTurn = false;
@@ -62,7 +62,7 @@ export class WatchStream {
     const stream = this.#stream;
     stream.onMessage((request) => this.#request(request));
     stream.onDrain(() => this.#drained());
-    // etcd, too, ends a stream whose client has nothing more to say.
+    // Like etcd, end the stream when the client closes its side.
     stream.onEnd(() => {
       stream.end();
       this.#close();
@@ -78,7 +78,7 @@ export class WatchStream {
   send(fields: Partial<WatchResponse>): void {
     if (this.#stream.write(newWatchResponse({ header: headerAt(this.revision), ...fields }))) return;
     this.isReading = false;
-    this.#regulate();
+    this.#applyBackpressure();
   }
 
   get revision(): number {
@@ -87,13 +87,13 @@ export class WatchStream {
 
   #request({ createRequest, cancelRequest, progressRequest }: WatchRequest): void {
     if (createRequest !== undefined) {
-      // One at a time: the answers come in the order of the requests.
+      // Watches are created one at a time to keep the responses in request order.
       this.#isCreating = true;
-      this.#regulate();
+      this.#applyBackpressure();
       this.#create(createRequest)
         .finally(() => {
           this.#isCreating = false;
-          this.#regulate();
+          this.#applyBackpressure();
         })
         .catch((error: unknown) => this.fail(rpcErrorOf(error, this.#options.onFailure)));
     } else if (cancelRequest !== undefined) {
@@ -114,13 +114,13 @@ export class WatchStream {
       return this.#refuse("mvcc: duplicate watch ID provided on the WatchStream");
     const found = await this.#options.discovery.find(range.token);
     if (this.#isClosed) return undefined;
-    // From here to the end nothing can happen in between: it is one synchronous step.
+    // The rest of this method must be synchronous, or the watch could miss a change.
     const watch = new OpenWatch(this, this.#idFor(request), range, request, found.index);
     this.#watches.set(watch.id, watch);
     this.send({ watchId: watch.id, created: true });
     this.#options.watches.add(watch);
     if (found.type === "live") watch.changed(found.cluster);
-    if (request.progressNotify) this.#progress ??= setInterval(() => this.#tellProgress(), PROGRESS_MS);
+    if (request.progressNotify) this.#progress ??= setInterval(() => this.#sendProgress(), PROGRESS_MS);
     return undefined;
   }
 
@@ -138,11 +138,11 @@ export class WatchStream {
   #drained(): void {
     this.isReading = true;
     for (const watch of this.#watches.values()) this.#catchUp(watch);
-    this.#regulate();
+    this.#applyBackpressure();
   }
 
   /** Every request gets a response, so no request is read while the client does not read. */
-  #regulate(): void {
+  #applyBackpressure(): void {
     if (this.isReading && !this.#isCreating) this.#stream.resume();
     else this.#stream.pause();
   }
@@ -172,15 +172,15 @@ export class WatchStream {
   }
 
   #catchUp(watch: OpenWatch): void {
-    const look = async (): Promise<void> => {
+    const reread = async (): Promise<void> => {
       const found = await this.#options.discovery.find(watch.token);
       if (this.#watches.get(watch.id) === watch)
         watch.resume(found.type === "live" ? found.cluster : undefined);
     };
-    look().catch((error: unknown) => this.fail(rpcErrorOf(error, this.#options.onFailure)));
+    reread().catch((error: unknown) => this.fail(rpcErrorOf(error, this.#options.onFailure)));
   }
 
-  #tellProgress(): void {
+  #sendProgress(): void {
     for (const { id, wantsProgress } of this.#watches.values())
       if (wantsProgress && this.isReading) this.send({ watchId: id });
   }
@@ -205,9 +205,9 @@ class OpenWatch implements TokenWatch {
   readonly #stream: WatchStream;
   readonly #range: TokenRange;
   readonly #request: WatchCreateRequest;
-  /** The first revision that was not told yet. */
+  /** The first revision that has not been sent. */
   #next: number;
-  /** What was deleted while the client did not read. */
+  /** A cluster that was deleted while events were held back. */
   #deleted: Cluster | undefined;
 
   constructor(
@@ -239,7 +239,7 @@ class OpenWatch implements TokenWatch {
     }
   }
 
-  /** As etcd tells of keys that were deleted at once. A member that waits takes no notice; other clients may. */
+  /** Sends a delete event for every key, as etcd does for a range deletion. Waiting members ignore these events. */
   gone(before: Cluster): void {
     if (!this.#stream.checkRoom()) {
       this.#deleted ??= before;
@@ -256,7 +256,7 @@ class OpenWatch implements TokenWatch {
     if (events.length > 0) this.#stream.send({ watchId: this.id, events });
   }
 
-  /** The client reads again. @param cluster What there is now. */
+  /** Sends the events that were held back, up to the current `cluster`. */
   resume(cluster: Cluster | undefined): void {
     const deleted = this.#deleted;
     this.#deleted = undefined;

@@ -1,4 +1,4 @@
-/** Who asks: a browser that wants a page, a page that wants to stay up to date, or anything else, which wants data. */
+/** Decides from the Accept header whether a client wants a page, its live updates or data. */
 import { parseAccept } from "hono/utils/accept";
 
 export type Wanted = "data" | "page" | "events";
@@ -9,10 +9,10 @@ const KINDS: ReadonlyMap<string, Wanted> = new Map([
   ["text/event-stream", "events"],
 ]);
 
-/** Characters; browsers send some hundred. Thousands of types would take longer to read than all else of a request. */
+/** Longer headers are ignored, because they are slow to parse. Browsers send a few hundred characters at most. */
 const ACCEPT_LENGTH_MAX = 1000;
 
-/** @param accept The header. Who names no type of ours, as curl and etcd do not, is given data. */
+/** Clients that name none of these types, such as curl and etcd, get data. */
 export function wantedBy(accept: string | undefined): Wanted {
   if (accept === undefined || accept === "*/*" || accept.length > ACCEPT_LENGTH_MAX) return "data";
   const [first] = parseAccept(accept)

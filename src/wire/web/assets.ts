@@ -1,7 +1,4 @@
-/**
- * The files that pages load, from `public/`. A name holds a hash of the content, so a browser may keep the file for
- * ever, and a newer version is another file.
- */
+/** The static files in `public/`. Their URLs contain a content hash, so browsers may cache them indefinitely. */
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { extname, join, parse } from "node:path";
@@ -17,7 +14,7 @@ const TYPES: Readonly<Record<string, string>> = {
 };
 
 export interface Asset {
-  /** `page.0a1b2c3d.css`. */
+  /** A name such as `page.0a1b2c3d.css`. */
   readonly hashedName: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Uint8Array<ArrayBuffer>;
@@ -36,7 +33,7 @@ const ASSETS: readonly (readonly [name: string, asset: Asset])[] = readdirSync(F
   return [file, { hashedName: `${name}.${hash}${ext}`, headers, body }];
 });
 
-/** @param file In `public/`. @returns the name it is served by. */
+/** Returns the hashed name of a file in `public/`. */
 export function assetName(file: string): string {
   return must(
     ASSETS.find(([name]) => name === file),
@@ -44,7 +41,7 @@ export function assetName(file: string): string {
   )[1].hashedName;
 }
 
-/** @returns undefined when there is no such file, or not with this content. */
+/** @returns undefined for an unknown name or an outdated hash. */
 export function findAsset(hashedName: string): Asset | undefined {
   return ASSETS.find(([, asset]) => asset.hashedName === hashedName)?.[1];
 }

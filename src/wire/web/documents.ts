@@ -1,4 +1,4 @@
-/** The documentation that this version came with, as the text it is: an operator may have no other way to it. */
+/** The documentation of this version, for operators who have no other access to it. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { PACKAGE_FOLDER } from "../../lib/package-folder.ts";
@@ -16,7 +16,7 @@ function readDocuments(): Map<string, Buffer> {
   );
 }
 
-/** @param name `README.md`, or a file of `docs/`. @returns undefined when there is none of that name. */
+/** Returns the Markdown source of `README.md` or a file in `docs/`, if it exists. */
 export function findDocument(name: string): string | undefined {
   return DOCUMENTS.get(name)?.toString();
 }

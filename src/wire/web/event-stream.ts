@@ -1,41 +1,40 @@
 /**
- * Keeps open pages up to date by server-sent events (https://html.spec.whatwg.org/multipage/server-sent-events.html).
- * Pages that show the same share one view: it is made once for all of them, and not at all while nobody looks.
+ * Updates open pages with server-sent events (https://html.spec.whatwg.org/multipage/server-sent-events.html).
+ * Identical pages share one view, which is rendered once per change and only while a page is open.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 
-/** What a page shows now. */
 export interface View {
-  /** What stands in its `main`. */
+  /** The HTML inside the page's `main` element. */
   readonly content: string;
-  /** It will never change again: the page need not listen any longer. */
+  /** True if the content is final, so the page can stop listening. */
   readonly over: boolean;
 }
 
 export interface EventStreamOptions {
-  /** Streams open at once, and of them those of one topic. Beyond it the oldest ends, and its page asks anew. */
+  /** The most open streams, in total and per topic. Beyond either limit, the oldest ends and its page reconnects. */
   readonly streamsMax: number;
   readonly topicStreamsMax: number;
-  /** A view is looked at this often without having changed. A stream without news has a sign of life then. */
+  /** How often views are rendered without a change. If the content is the same, a keep-alive is sent. */
   readonly refreshMs: number;
-  /** A view could not be made; its pages keep what they have until the next time. */
+  /** Called when rendering fails. Pages keep their content until the next refresh. */
   readonly onError: (error: unknown) => void;
 }
 
-/** After a broken connection a browser asks again in this time. */
+/** How long a browser waits before it reconnects. */
 const RETRY_MS = 2000;
 const HEADERS = {
   "Content-Type": "text/event-stream",
   "Cache-Control": "no-store",
   Vary: "Accept",
-  // nginx would hold events back until it has a buffer full.
+  // nginx would otherwise hold events back until its buffer is full.
   "X-Accel-Buffering": "no",
 };
 
 export class EventStreams {
   readonly #options: EventStreamOptions;
   readonly #topics = new Map<string, Map<string, SharedView>>();
-  /** Oldest first, as in every set here. */
+  /** Oldest first. */
   readonly #open = new Set<Stream>();
   #timer: NodeJS.Timeout | undefined;
 
@@ -48,19 +47,20 @@ export class EventStreams {
   }
 
   /**
-   * A stream of what a page shows: at once, and whenever it has changed.
-   * @param topic What `changed` is called with. @param variant Tells apart pages on one topic that look different.
-   * @param opened Told how to end it. @returns a function to call when it has ended.
+   * Opens a stream that sends the view immediately and after every change.
+   * @param topic The key that is passed to `changed`.
+   * @param variant Distinguishes pages that render the same topic differently.
+   * @param opened Receives a function that ends the stream, and returns a cleanup function.
    */
   open(
     topic: string,
     variant: string,
-    look: () => Promise<View>,
+    render: () => Promise<View>,
     opened: (end: () => void) => () => void,
   ): Response {
     const views = this.#topics.get(topic) ?? new Map<string, SharedView>();
     this.#topics.set(topic, views);
-    const view = views.get(variant) ?? new SharedView(look, this.#options.onError);
+    const view = views.get(variant) ?? new SharedView(render, this.#options.onError);
     views.set(variant, view);
 
     const stream = new Stream(view, () => {
@@ -78,17 +78,17 @@ export class EventStreams {
     this.#open.add(stream);
     view.streams.add(stream);
     const forget = opened(() => stream.end());
-    this.#makeRoom(views);
+    this.#enforceLimits(views);
     view.refresh(false);
     return new Response(stream.body, { headers: HEADERS });
   }
 
-  /** What pages on a topic show may have changed. Costs nothing when there are none. */
+  /** Refreshes the open pages of a topic, if there are any. */
   changed(topic: string): void {
     for (const view of this.#topics.get(topic)?.values() ?? []) view.refresh(false);
   }
 
-  #makeRoom(views: ReadonlyMap<string, SharedView>): void {
+  #enforceLimits(views: ReadonlyMap<string, SharedView>): void {
     const onTopic = [...views.values()].flatMap(({ streams }) => [...streams]);
     if (onTopic.length > this.#options.topicStreamsMax) onTopic[0]?.end();
     if (this.#open.size > this.#options.streamsMax) this.#open.values().next().value?.end();
@@ -99,56 +99,55 @@ export class EventStreams {
   }
 }
 
-/** What several pages show, as it was last made. */
 class SharedView {
   readonly streams = new Set<Stream>();
-  /** The last event; empty before the first. */
+  /** The latest encoded event. Empty until the first rendering. */
   event = "";
-  readonly #look: () => Promise<View>;
+  readonly #render: () => Promise<View>;
   readonly #onError: (error: unknown) => void;
   #isStale = false;
-  #looking = false;
+  #isRendering = false;
 
-  constructor(look: () => Promise<View>, onError: (error: unknown) => void) {
-    this.#look = look;
+  constructor(render: () => Promise<View>, onError: (error: unknown) => void) {
+    this.#render = render;
     this.#onError = onError;
   }
 
-  /** Looks once for all that has changed in this turn. @param alive Say something even where nothing has changed. */
-  refresh(alive: boolean): void {
+  /** Renders once for all changes in this turn of the event loop. */
+  refresh(sendKeepAlive: boolean): void {
     this.#isStale = true;
-    if (this.#looking) return;
-    this.#looking = true;
-    void this.#lookWhileStale(alive).finally(() => {
-      this.#looking = false;
+    if (this.#isRendering) return;
+    this.#isRendering = true;
+    void this.#renderWhileStale(sendKeepAlive).finally(() => {
+      this.#isRendering = false;
     });
   }
 
-  async #lookWhileStale(alive: boolean): Promise<void> {
+  async #renderWhileStale(sendKeepAlive: boolean): Promise<void> {
     while (this.#isStale) {
       await nextTurn();
       this.#isStale = false;
       try {
-        this.#show(await this.#look(), alive);
+        this.#broadcast(await this.#render(), sendKeepAlive);
       } catch (error) {
         this.#onError(error);
       }
     }
   }
 
-  #show({ content, over }: View, alive: boolean): void {
+  #broadcast({ content, over }: View, sendKeepAlive: boolean): void {
     const event = `event: ${over ? "over" : "view"}\ndata: ${JSON.stringify(content)}\n\n`;
-    const isNews = event !== this.event;
+    const hasChanged = event !== this.event;
     this.event = event;
     for (const stream of this.streams) {
-      if (isNews || !stream.hasBegun) stream.send();
-      else if (alive) stream.keepAlive();
+      if (hasChanged || !stream.hasBegun) stream.send();
+      else if (sendKeepAlive) stream.keepAlive();
       if (over) stream.end();
     }
   }
 }
 
-/** One page's connection. It holds one event at most: who reads slowly gets the newest, not all. */
+/** One page's connection. It buffers at most one event, so a slow reader skips to the newest. */
 class Stream {
   readonly body: ReadableStream<Uint8Array>;
   hasBegun = false;
@@ -187,7 +186,7 @@ class Stream {
     this.#leave();
   }
 
-  /** @returns false when what was written before is still waiting to be read. */
+  /** @returns false, without writing, if the previous chunk has not been read yet. */
   #write(text: string): boolean {
     if (this.#controller === undefined || (this.#controller.desiredSize ?? 0) <= 0) return false;
     this.#controller.enqueue(new TextEncoder().encode(text));

@@ -1,35 +1,34 @@
-/** A whole document around what a page shows, and the headers that every page goes out with. */
+/** The HTML layout and response headers shared by all pages. */
 import { html } from "hono/html";
 import { VERSION } from "../../lib/version.ts";
 import { assetName } from "./assets.ts";
 
-/** Text that is escaped already: what `html` makes. */
+/** HTML that is already escaped. */
 export type Markup = ReturnType<typeof html>;
 
-/** `place` is seen from the root. */
-export type Link = readonly [text: string, place: string];
+/** `path` is relative to the root. */
+export type Link = readonly [text: string, path: string];
 
 export interface Page {
-  /** To the other pages; the first leads home. */
+  /** The navigation links. The first leads to the home page. */
   readonly links: readonly Link[];
-  /** The place of the link that leads here. */
+  /** The path of the link to mark as the current page. */
   readonly here?: string;
-  /** Of the window; also what a screen reader says first. */
   readonly title: string;
-  /** From this page's address to the place that all others are below: `""`, or `../../` for each folder between. */
+  /** The relative path from this page to the root, such as `""` or `../../`. */
   readonly root: string;
   readonly main: Markup;
-  /** The page hears of changes at its own address: for as long as it is open, or only while somebody sees it. */
+  /** Enables live updates from the page's own URL, either while it is open or only while it is visible. */
   readonly live?: "open" | "seen";
-  /** To sign out with, and the like. */
+  /** Extra header content, such as a sign-out button. */
   readonly aside?: Markup;
   readonly status?: number;
   readonly headers?: Readonly<Record<string, string>>;
 }
 
 /**
- * Nothing is loaded from elsewhere, nothing inline runs, nobody may frame the page. An address can be a secret (a token is):
- * it is told to nobody, kept by no cache and found by no search.
+ * These headers forbid external resources, inline scripts and framing. A URL may contain a secret token, so they also
+ * disable referrers, caching and indexing.
  */
 const HEADERS = {
   "Content-Type": "text/html; charset=utf-8",
@@ -57,8 +56,8 @@ export async function pageResponse(page: Page): Promise<Response> {
 
 function documentOf({ links, here, title, root, main, live, aside = html`` }: Page): Markup {
   const asset = (file: string): string => `${root}assets/${assetName(file)}`;
-  const link = ([text, place]: Link): Markup =>
-    html`<a href="${root + place || "./"}"${place === here ? html` aria-current="page"` : ""}>${text}</a> `;
+  const link = ([text, path]: Link): Markup =>
+    html`<a href="${root + path || "./"}"${path === here ? html` aria-current="page"` : ""}>${text}</a> `;
   return html`<!doctype html>
 <html lang="en">
 <head>

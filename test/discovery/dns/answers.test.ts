@@ -15,7 +15,7 @@ const answerTo = (message: Buffer, padding = 0): Answer => {
 
 function keep(cache: AnswerCache, message: Buffer, scope = UNCHANGING, denied = false): Answer {
   const answer = answerTo(message);
-  cache.keep(answer, message.length, scope, cache.generation(scope), denied);
+  cache.put(answer, message.length, scope, cache.generation(scope), denied);
   return answer;
 }
 
@@ -48,7 +48,7 @@ describe("an answer", () => {
   test("of the largest size is kept", () => {
     const cache = new AnswerCache(createScopes(1));
     const message = asked("a");
-    cache.keep(answerTo(message, 65_535), message.length, UNCHANGING, 0, false);
+    cache.put(answerTo(message, 65_535), message.length, UNCHANGING, 0, false);
     expect(cache.find(message, message.length)).toBeDefined();
     expect(cache.bytes).toBeGreaterThanOrEqual(65_535);
   });
@@ -61,7 +61,7 @@ describe("a change", () => {
     const kept = keep(cache, asked("b"), other);
     keep(cache, asked("a"), mine);
     const still = keep(cache, asked("c"));
-    cache.drop(mine);
+    cache.invalidate(mine);
     expect(cache.find(asked("a"), 19)).toBeUndefined();
     expect(cache.find(asked("b"), 19)).toBe(kept);
     expect(cache.find(asked("c"), 19)).toBe(still);
@@ -71,8 +71,8 @@ describe("a change", () => {
     const cache = new AnswerCache(createScopes(1));
     const scope = cache.scopeOf("mine");
     const before = cache.generation(scope);
-    cache.drop(scope);
-    cache.keep(answerTo(asked("a")), 19, scope, before, false);
+    cache.invalidate(scope);
+    cache.put(answerTo(asked("a")), 19, scope, before, false);
     expect(cache.find(asked("a"), 19)).toBeUndefined();
   });
 
@@ -84,14 +84,14 @@ describe("a change", () => {
 
 describe("memory", () => {
   test("is bounded in bytes", () => {
-    const cache = new AnswerCache(createScopes(1), { places: 1024, bytesMax: 4000 });
+    const cache = new AnswerCache(createScopes(1), { slots: 1024, bytesMax: 4000 });
     for (let i = 0; i < 5000; i++) keep(cache, asked(`n${i}`));
     expect(cache.bytes).toBeLessThanOrEqual(4000);
     expect(cache.bytes).toBeGreaterThan(3000);
   });
 
   test("is bounded in entries", () => {
-    const cache = new AnswerCache(createScopes(1), { places: 64, bytesMax: 1e9 });
+    const cache = new AnswerCache(createScopes(1), { slots: 64, bytesMax: 1e9 });
     for (let i = 0; i < 5000; i++) keep(cache, asked(`n${10_000 + i}`));
     const size = asked("n10000").length;
     expect(cache.bytes).toBeLessThanOrEqual(64 * size);
@@ -99,7 +99,7 @@ describe("memory", () => {
   });
 
   test("a flood of names that do not exist leaves the answers of those that do", () => {
-    const cache = new AnswerCache(createScopes(1), { places: 64, bytesMax: 1e9 });
+    const cache = new AnswerCache(createScopes(1), { slots: 64, bytesMax: 1e9 });
     const mine = Array.from({ length: 8 }, (_value, i) => asked(`c${i}`));
     const kept = mine.map((message) => keep(cache, message));
     for (let i = 0; i < 10_000; i++) keep(cache, asked(`n${i}`), UNCHANGING, true);
@@ -107,10 +107,10 @@ describe("memory", () => {
   });
 
   test("worthless entries are overwritten first", () => {
-    const cache = new AnswerCache(createScopes(1), { places: 8, bytesMax: 1e9 });
+    const cache = new AnswerCache(createScopes(1), { slots: 8, bytesMax: 1e9 });
     const scope = cache.scopeOf("mine");
     for (let i = 0; i < 7; i++) keep(cache, asked(`a${i}`), i === 3 ? scope : UNCHANGING);
-    cache.drop(scope);
+    cache.invalidate(scope);
     keep(cache, asked("b0"));
     const left = Array.from({ length: 7 }, (_value, i) => cache.find(asked(`a${i}`), 20) !== undefined);
     expect(left).toEqual([true, true, true, false, true, true, true]);

@@ -354,11 +354,11 @@ describe("the work for a question is bounded", () => {
   });
 
   test("a cached answer holds no more memory than it is charged for", async () => {
-    const keep = vi.spyOn(AnswerCache.prototype, "keep");
-    onTestFinished(() => keep.mockRestore());
+    const put = vi.spyOn(AnswerCache.prototype, "put");
+    onTestFinished(() => put.mockRestore());
     const { responder } = setUp();
     await ask(responder, { name: ZONE, type: "SOA" });
-    expect(keep.mock.lastCall?.[0].wire.buffer.byteLength).toBe(responder.stats.bytes);
+    expect(put.mock.lastCall?.[0].wire.buffer.byteLength).toBe(responder.stats.bytes);
   });
 });
 

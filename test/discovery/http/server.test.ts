@@ -181,7 +181,7 @@ test("CONNECT is answered, even when its client has gone", async () => {
   expect(answer).toMatch(/^HTTP\/1\.1 405 Method Not Allowed\r\n.*Allow: GET, .*Connection: close\r\n/s);
   expect(JSON.parse(answer.slice(answer.indexOf("\r\n\r\n")))).toMatchObject({
     errorCode: 0,
-    cause: "CONNECT is for proxies, and this is none",
+    cause: "CONNECT is for proxies, and this server is not a proxy",
   });
   const gone = await harness.connect();
   gone.write("CONNECT example.com:443 HTTP/1.1\r\nHost: example.com:443\r\n\r\n");

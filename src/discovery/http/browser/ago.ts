@@ -1,4 +1,4 @@
-/** How long ago something was, as a person says it. Pure. */
+/** Formats a duration for people. Pure. */
 import { plural } from "../../../lib/plural.ts";
 
 const UNITS = [
@@ -7,7 +7,7 @@ const UNITS = [
   ["minute", 60_000],
 ] as const;
 
-/** `4 minutes`, `2 days`; what took less than a minute is `less than a minute`. */
+/** Examples: `2 days`, `4 minutes`, `less than a minute`. */
 export function spanText(ms: number): string {
   for (const [unit, length] of UNITS) {
     const count = Math.floor(ms / length);

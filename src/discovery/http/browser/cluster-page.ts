@@ -1,4 +1,4 @@
-/** A cluster as a person sees it: who is here, who is missing, what is unwise, and what to do next. */
+/** The page of a cluster: registered and missing members, warnings and the next commands to run. */
 import { html } from "hono/html";
 import { truncate } from "../../../lib/truncate.ts";
 import { copyable } from "../../../wire/web/copyable.ts";
@@ -16,26 +16,25 @@ export interface ClusterView extends CommandContext {
   readonly now: number;
 }
 
-/** Rows of one list; `?status` has all of them. */
+/** The most rows per list. `?status` returns the complete data. */
 const ROWS_MAX = 50;
 /** Characters of members' text in one list. The list ends with the row that exceeds this number. */
 const LIST_LENGTH_MAX = 4096;
 /** Characters of one warning, or of one member's URLs. Longer text is cut. */
 const TEXT_LENGTH_MAX = 600;
 
-/** @returns the headline, which is the page's title too, and what stands in `main`. */
 export function clusterPage(view: ClusterView): { readonly title: string; readonly main: Markup } {
   const { cluster } = view;
   const title = titleOf(cluster);
   const main = html`<h1>${title}</h1>
-${part("members", undefined, membersOf(view))}
-${part("late", "Came too late", lateOf(view))}
-${part("warnings", "Warnings", warningsList(warningsOf(cluster)))}
-${part("start", "Start the members", startOf(startCommands(cluster, view), cluster))}
-${part("result", "All members in one line", resultOf(cluster))}
-${part("address", "Discovery URL", addressOf(view))}
-${part("trouble", "When a member does not come", troubleOf(view))}
-${part("dns", "Names in the DNS", namesOf(view.records))}`;
+${section("members", undefined, membersOf(view))}
+${section("late", "Came too late", lateOf(view))}
+${section("warnings", "Warnings", warningsList(warningsOf(cluster)))}
+${section("start", "Start the members", startOf(startCommands(cluster, view), cluster))}
+${section("result", "All members in one line", resultOf(cluster))}
+${section("address", "Discovery URL", addressOf(view))}
+${section("trouble", "When a member does not come", troubleOf(view))}
+${section("dns", "Names in the DNS", namesOf(view.records))}`;
   return { title, main };
 }
 
@@ -57,8 +56,8 @@ function rowTextOf(member: Member): string {
   return member.name + urlsOf(member);
 }
 
-/** A part that is empty keeps its place, so that in an open page nothing moves into another's. */
-function part(id: string, heading: string | undefined, content: Markup | undefined): Markup {
+/** An empty section is hidden instead of omitted, so that a live update does not shift the other sections. */
+function section(id: string, heading: string | undefined, content: Markup | undefined): Markup {
   if (content === undefined) return html`<section id="${id}" hidden></section>`;
   return heading === undefined
     ? html`<section id="${id}" aria-label="Members">${content}</section>`
@@ -134,7 +133,7 @@ function resultOf(cluster: Cluster): Markup | undefined {
   if (members.length > LIST_LENGTH_MAX)
     return html`<p>The line is too long for this page. See <code>initial_cluster</code> in <a href="?status">the status</a>.</p>`;
   const text = quoted(members);
-  // Each URL breaks as a whole.
+  // The spans make the line wrap between URLs.
   const line = text.split(",").map((url, at) => html`${at === 0 ? "" : ","}<span>${url}</span>`);
   return html`<p>For <code>--initial-cluster</code>.</p>${copyable(html`${line}`, "Copy all members")}`;
 }
@@ -151,10 +150,10 @@ function addressOf({ cluster, discoveryUrl, now }: ClusterView): Markup {
 }
 
 function troubleOf({ cluster, discoveryUrl }: ClusterView): Markup {
-  // Who waits by --discovery-token cannot be told of a deletion.
+  // `removeMember` refuses deletions once a v3 member is waiting.
   const isFixed = isSealed(cluster) || cluster.members.some(({ protocol }) => protocol === "v3");
   const removable = isFixed ? [] : fitting(cluster.members, ({ name }) => name + discoveryUrl);
-  // A URL may have a query of its own, which says nothing about the member.
+  // The member's path must not include the query of the discovery URL.
   const [address] = discoveryUrl.split("?", 1);
   const removal = html`<details id="removal"><summary>It has registered before, and lost its data since</summary><p>Delete it here, and start it again.</p>${removable.map(
     ({ id, name }) =>

@@ -1,10 +1,9 @@
-/** What a browser is shown in the place of a cluster that is not there: why, whether that is bad, and the way out. */
+/** The page for an unknown, expired or deleted token. */
 import { html } from "hono/html";
 import type { Markup } from "../../../wire/web/page.ts";
 import type { Tombstone } from "../../store.ts";
 import { newClusterForm, type Offer } from "./home-page.ts";
 
-/** @param tombstone What is left of a cluster that was there. */
 export function gonePage(
   tombstone: Tombstone | undefined,
   root: string,

@@ -1,12 +1,12 @@
-/** The front page: what this is, and a form that makes a token. */
+/** The home page, with the form that creates a token. */
 import { html } from "hono/html";
 import { copyable } from "../../../wire/web/copyable.ts";
 import type { Markup } from "../../../wire/web/page.ts";
 
-/** What the operator allows. */
+/** The operator's limits on new tokens, which determine the choices in the form. */
 export interface Offer {
   readonly maxSize: number;
-  /** Domains that clusters may own, themselves or below them. */
+  /** Domains that clusters may own, including subdomains. */
   readonly allowedDomains: readonly string[];
 }
 
@@ -18,7 +18,10 @@ const SIZES = [
 ] as const;
 const USUAL_SIZE = 3;
 
-/** @param base The service, without a final slash. @param refusal Why the last attempt made none. */
+/**
+ * @param base The service's URL, without a trailing slash.
+ * @param refusal The reason why the submitted form was rejected.
+ */
 export function homePage(
   offer: Offer,
   base: string,
@@ -63,7 +66,7 @@ function domainForm({ maxSize, allowedDomains }: Offer): Markup {
 <input name="domain" required placeholder="${example}" autocapitalize="off" spellcheck="false"></label>
 <label>Number of members
 <input name="size" type="number" min="1" max="${maxSize}" value="${Math.min(USUAL_SIZE, maxSize)}" required></label>
-<label>Members that are known already <span>one a line; all of them, if they shall start by <code>-discovery-srv</code></span>
+<label>Members that are known already <span>one a line; all of them, if they start with <code>-discovery-srv</code></span>
 <textarea name="member" rows="3" spellcheck="false" placeholder="infra0=http://10.0.1.10:2380"></textarea></label>
 <button>Make a token</button>
 </form>

@@ -1,4 +1,4 @@
-/** What browsers get: the front page, clusters that keep themselves up to date, and refusals with the way out. */
+/** Serves browsers: the home page, live cluster pages and error pages. */
 import { html } from "hono/html";
 import { wantedBy } from "../../../wire/web/accept.ts";
 import { EventStreams, type View } from "../../../wire/web/event-stream.ts";
@@ -13,10 +13,12 @@ import { clusterPage } from "./cluster-page.ts";
 import { gonePage } from "./gone-page.ts";
 import { homePage } from "./home-page.ts";
 
-/** Pages that stay open, in all and on one cluster; beyond it the oldest asks anew. Each costs one connection. */
+/** The most live pages, in total and per cluster. Beyond either limit, the oldest page has to reconnect. */
 const STREAMS_MAX = 2000;
 const CLUSTER_STREAMS_MAX = 200;
-/** A quiet stream says something this often, before load balancers cut it, and shows how time passes. */
+/**
+ * How often an idle page is refreshed. This updates relative times and keeps load balancers from closing the stream.
+ */
 const REFRESH_MS = 20_000;
 /** A page at a deeper path uses absolute links, because every relative link would grow with the path. */
 const RELATIVE_DEPTH_MAX = 16;
@@ -26,7 +28,7 @@ const LINKS: readonly Link[] = [
   ["Documentation", "docs/README.md"],
 ];
 
-/** `key` is undefined where the path cannot name a token. */
+/** `key` is undefined if the path cannot refer to a token. */
 export interface Sought {
   readonly key: KeyName | undefined;
   readonly found: Found;
@@ -37,9 +39,9 @@ export interface BrowserPages {
   /** Wraps `/new`: a browser is taken to the new cluster's page, or back to the form with the reason. */
   readonly creating: (create: HttpHandler) => HttpHandler;
   /** A cluster's page, or why there is none. */
-  readonly cluster: (c: HttpContext, sought: Sought) => Promise<Response>;
+  readonly cluster: (c: HttpContext, lookup: Sought) => Promise<Response>;
   /** The same page's news. */
-  readonly events: (c: HttpContext, sought: Sought) => Response;
+  readonly events: (c: HttpContext, lookup: Sought) => Response;
   readonly refusal: (c: HttpContext, refusal: V2Refusal) => Promise<Response>;
 }
 
@@ -62,7 +64,7 @@ export function createBrowserPages(services: HttpServices): BrowserPages {
     }
     const { cluster } = found;
     const own = `${base}${key.kind === "custom" ? "/v2/keys" : ""}${encodeURI(key.key)}`;
-    // Who comes next has to use the very spelling of those that are there.
+    // New members must spell the URL exactly as the registered members did.
     const discoveryUrl =
       cluster.members.find((member) => member.discoveryUrl !== undefined)?.discoveryUrl ?? own;
     return clusterPage({ cluster, base, discoveryUrl, records: recordsOf(cluster), now: Date.now() });
@@ -74,7 +76,7 @@ export function createBrowserPages(services: HttpServices): BrowserPages {
       if (wantedBy(c.req.header("accept")) !== "page") return create(c);
       const response = await create(c);
       const text = await response.text();
-      // Relative: the browser may have come by another way than members do.
+      // The redirect is relative, because the browser may use a different address than the members.
       if (response.ok) {
         return new Response(null, {
           status: 303,
@@ -88,30 +90,30 @@ export function createBrowserPages(services: HttpServices): BrowserPages {
         status: response.status,
       });
     },
-    async cluster(c, sought) {
+    async cluster(c, lookup) {
       const root = rootOf(c);
-      const isLive = sought.found.type === "live";
+      const isLive = lookup.found.type === "live";
       if (isLive) await pacer.turn(clients.addressOf(c));
       return pageResponse({
         links: LINKS,
-        ...contentOf(urls.baseOf(c), root, sought),
+        ...contentOf(urls.baseOf(c), root, lookup),
         root,
         ...(isLive ? { live: "open" } : {}),
         status: isLive ? 200 : 404,
       });
     },
-    events(c, sought) {
-      const [base, root, token] = [urls.baseOf(c), rootOf(c), sought.key?.token];
+    events(c, lookup) {
+      const [base, root, token] = [urls.baseOf(c), rootOf(c), lookup.key?.token];
       const address = clients.addressOf(c);
-      const look = async (): Promise<View> => {
+      const render = async (): Promise<View> => {
         await pacer.turn(address);
-        const found = token === undefined ? sought.found : await discovery.find(token);
-        const { main } = contentOf(base, root, { key: sought.key, found });
+        const found = token === undefined ? lookup.found : await discovery.find(token);
+        const { main } = contentOf(base, root, { key: lookup.key, found });
         return { content: String(await main), over: found.type !== "live" };
       };
-      return streams.open(token ?? "", `${base} ${root}`, look, (end) => {
+      return streams.open(token ?? "", `${base} ${root}`, render, (end) => {
         const forget = polls.add(address, end);
-        // One too many of its client's: it ends, and asks again in a moment.
+        // The client has reached its limit. The browser reconnects shortly after the stream ends.
         if (forget === undefined) queueMicrotask(end);
         metrics.pageOpened();
         return () => {
@@ -133,7 +135,7 @@ interface Content {
   readonly main: Markup;
 }
 
-/** From the path as it was sent, with every slash, to the service's own place: a proxy may have put it in a folder. */
+/** Returns the relative path to the service's root. Relative links keep working under a proxy's path prefix. */
 function rootOf(c: HttpContext): string {
   const { pathname } = new URL(c.req.raw.url);
   const depth = pathname.split("/").length - 2;

@@ -1,6 +1,6 @@
 /**
- * The commands that start a cluster's next members, for each program that can join it. Pure. They are meant to be pasted as
- * they are: a machine that was not declared takes its own name and address.
+ * Builds the shell commands that start a cluster's missing members. Pure. They can be pasted unchanged, because an
+ * undeclared machine fills in its own name and address.
  */
 
 import { type Cluster, hasCome, isSealed, type Member, type Scheme, votersOf } from "../../cluster.ts";
@@ -8,54 +8,52 @@ import type { RRset } from "../../dns/records.ts";
 import { v3NameOf } from "../../v3-name.ts";
 
 export interface StartCommand {
-  /** `etcd 3.6 and newer`. */
+  /** A label such as `etcd 3.6 and newer`. */
   readonly program: string;
   readonly note?: string;
-  /** One that fits every machine, without a name; or one for each member that was declared. */
+  /** One command per declared member, or a single unnamed command that works on any machine. */
   readonly commands: readonly { readonly name: string | undefined; readonly text: string }[];
 }
 
 export interface CommandContext {
-  /** The service, without a final slash. */
+  /** The service's URL, without a trailing slash. */
   readonly base: string;
-  /** What members are started with. */
   readonly discoveryUrl: string;
-  /** All that the DNS has of the cluster. */
+  /** The cluster's DNS records. */
   readonly records: readonly RRset[];
 }
 
-/** Commands for declared members; the others start in the same way, and follow as these have come. */
+/** The most declared members shown at once. Further ones appear as these register. */
 const DECLARED_SHOWN_MAX = 9;
 
 const PEER_URL = /^(https?):\/\/(.+):(\d+)\/?$/i;
 
-/** Who is to be started. */
-interface Newcomer {
-  /** Undefined: whoever runs the command. */
+interface MissingMember {
+  /** Undefined stands for the host name of the machine that runs the command. */
   readonly name: string | undefined;
   readonly scheme: Scheme;
-  /** As others reach it, brackets around IPv6. */
+  /** The advertised host, with brackets around an IPv6 address. */
   readonly host: string;
-  /** The address it listens on: etcd takes no names there. */
+  /** The listen address. etcd does not accept a host name there. */
   readonly listen: string;
   readonly port: string;
 }
 
-/** Nothing when everybody is there: further machines would become proxies. */
+/** Returns no commands once all members have registered, because further machines would become proxies. */
 export function startCommands(cluster: Cluster, context: CommandContext): readonly StartCommand[] {
   const declared = votersOf(cluster).filter((member) => !hasCome(member));
   if (declared.length === 0 && isSealed(cluster)) return [];
-  const newcomers = declared.length === 0 ? [anybody(cluster)] : declared.map(declaredOne);
+  const missing = declared.length === 0 ? [undeclaredMember(cluster)] : declared.map(declaredMember);
   const offer = (
     program: string,
     binary: string,
     discovery: string,
-    who: readonly Newcomer[] = newcomers,
+    members: readonly MissingMember[] = missing,
     note?: string,
   ): StartCommand => ({
     program,
     ...(note === undefined ? {} : { note }),
-    commands: who.slice(0, DECLARED_SHOWN_MAX).map((each) => ({
+    commands: members.slice(0, DECLARED_SHOWN_MAX).map((each) => ({
       name: each.name,
       text: commandOf(binary, discovery, each),
     })),
@@ -73,9 +71,9 @@ export function startCommands(cluster: Cluster, context: CommandContext): readon
             "DNS, any etcd",
             "etcd",
             `--discovery-srv ${domain}`,
-            newcomers.map((each) => ({ ...each, host: dnsNameOf(each.host, domain, context.records) })),
-            newcomers.some(({ scheme }) => scheme === "http")
-              ? "etcd 3.4 finds only members that use https; 3.5 and newer find these, too."
+            missing.map((each) => ({ ...each, host: dnsNameOf(each.host, domain, context.records) })),
+            missing.some(({ scheme }) => scheme === "http")
+              ? "etcd 3.4 finds only members that use https; 3.5 and newer also find these."
               : undefined,
           ),
         ];
@@ -92,12 +90,12 @@ export function startCommands(cluster: Cluster, context: CommandContext): readon
   ];
 }
 
-function anybody(cluster: Cluster): Newcomer {
+function undeclaredMember(cluster: Cluster): MissingMember {
   const isSecure = cluster.members[0]?.peerUrls[0]?.toLowerCase().startsWith("https:") ?? false;
   return { name: undefined, scheme: isSecure ? "https" : "http", host: "$IP", listen: "$IP", port: "2380" };
 }
 
-function declaredOne({ name, peerUrls: [url = ""] }: Member): Newcomer {
+function declaredMember({ name, peerUrls: [url = ""] }: Member): MissingMember {
   const [, scheme = "", host = "", port = "2380"] = PEER_URL.exec(url) ?? [];
   const isAddress = host.startsWith("[") || /^[\d.]+$/.test(host);
   return {
@@ -109,7 +107,7 @@ function declaredOne({ name, peerUrls: [url = ""] }: Member): Newcomer {
   };
 }
 
-/** By which the records of the domain call a host: etcd looks for itself among them. */
+/** Returns a host's name in the cluster's domain. etcd must find its own peer URL among the SRV records. */
 function dnsNameOf(host: string, domain: string, records: readonly RRset[]): string {
   const address = host.replaceAll(/[[\]]/g, "");
   const named = records.find(
@@ -124,7 +122,7 @@ function dnsNameOf(host: string, domain: string, records: readonly RRset[]): str
 function commandOf(
   binary: string,
   discovery: string,
-  { name, scheme, host, listen, port }: Newcomer,
+  { name, scheme, host, listen, port }: MissingMember,
 ): string {
   const local = listen === "0.0.0.0" ? "" : ",http://127.0.0.1:2379";
   const url = (at: string): string => (name === undefined ? at : quoted(at));
@@ -146,7 +144,7 @@ function commandOf(
   return name === undefined ? `IP=$(hostname -I | cut -d' ' -f1)\n${command}` : command;
 }
 
-/** For a shell: names, of members and of tokens, are free text, and so is the URL that a member says it was started with. */
+/** Quotes text for a shell. Member names, token names and discovery URLs are all untrusted input. */
 export function quoted(text: string): string {
   return /^[\w.,:=/%-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
