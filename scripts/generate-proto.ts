@@ -6,11 +6,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { codecsText } from "./proto/codecs.ts";
 import { descriptorsText } from "./proto/descriptors.ts";
-import { fileDescriptorsText } from "./proto/file-descriptors.ts";
 import { generatedName, loadProtoFiles, PROTO } from "./proto/files.ts";
-
-/** Files whose messages are the same on the wire as those of another, which are used. */
-const WITHOUT_CODECS: ReadonlySet<string> = new Set(["reflection_v1alpha"]);
 
 /** Text of each generated file, by name. */
 export function generate(): Map<string, string> {
@@ -20,10 +16,8 @@ export function generate(): Map<string, string> {
   );
   return new Map([
     ...files
-      .filter(({ name }) => !WITHOUT_CODECS.has(name))
       .map((file) => [generatedName(file.name), codecsText(file, protoOf)] as const),
     ["descriptors.ts", descriptorsText(files, protoOf)],
-    ["file-descriptors.ts", fileDescriptorsText(files)],
   ]);
 }
 

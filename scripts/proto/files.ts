@@ -16,8 +16,6 @@ export const PROTO_FILES: readonly string[] = [
   "lock",
   "election",
   "health",
-  "reflection",
-  "reflection_v1alpha",
 ];
 
 /** Names of enums that say nothing without the message that they are in. */
@@ -47,9 +45,6 @@ export const isCount = (field: protobuf.Field): boolean =>
 /** All that one .proto file declares, in its order. */
 export interface ProtoFile {
   readonly name: string;
-  readonly source: string;
-  readonly imports: readonly string[];
-  readonly package: string;
   readonly types: readonly (protobuf.Type | protobuf.Enum)[];
   readonly services: readonly protobuf.Service[];
 }
@@ -59,12 +54,11 @@ const parser: typeof protobuf.parse & { filename?: string } = protobuf.parse;
 
 export function loadProtoFiles(): ProtoFile[] {
   const root = new protobuf.Root();
-  const parsed = PROTO_FILES.map((name) => {
+  for (const name of PROTO_FILES) {
     const source = readFileSync(join(PROTO, `${name}.proto`), "utf8");
     parser.filename = name;
-    const result = parser(source, root, { keepCase: true, alternateCommentMode: true });
-    return { name, source, imports: result.imports ?? [], package: result.package ?? "" };
-  });
+    parser(source, root, { keepCase: true, alternateCommentMode: true });
+  }
   root.resolveAll();
   const types: (protobuf.Type | protobuf.Enum)[] = [];
   const services: protobuf.Service[] = [];
@@ -76,9 +70,9 @@ export function loadProtoFiles(): ProtoFile[] {
     }
   };
   visit(root);
-  return parsed.map((file) => ({
-    ...file,
-    types: types.filter(({ filename }) => filename === file.name),
-    services: services.filter(({ filename }) => filename === file.name),
+  return PROTO_FILES.map((name) => ({
+    name,
+    types: types.filter(({ filename }) => filename === name),
+    services: services.filter(({ filename }) => filename === name),
   }));
 }

@@ -57,16 +57,3 @@ export function message<T extends object>(
   const made = (given: Readonly<Record<string, unknown>>): T => create(given as Partial<T>);
   return { name, fields, byName, decode, encode: (given) => encode(made(given)), create: made };
 }
-
-/** One .proto file, as reflection tells of it. */
-export interface FileDescriptor {
-  readonly name: string;
-  /** Names of files that it imports. */
-  readonly dependencies: readonly string[];
-  /** Full names. */
-  readonly services: readonly string[];
-  /** Full names of all that it declares: services, methods, messages, enums. */
-  readonly symbols: readonly string[];
-  /** google.protobuf.FileDescriptorProto, in base64. */
-  readonly descriptor: string;
-}

@@ -68,7 +68,6 @@ async function codecs(): Promise<Codec[]> {
     lock: "v3lockpb",
     membership: "membershippb",
     "raft-internal": "etcdserverpb",
-    reflection: "grpc.reflection.v1",
     rpc: "etcdserverpb",
   };
   for (const [file, space] of Object.entries(packages)) {
@@ -177,7 +176,7 @@ function messages(type: protobuf.Type, depth = 0): fc.Arbitrary<{ ours: Message;
 
 test("there is a codec for every message", () => {
   const files = readdirSync(join(PROTO, "gen")).filter((file) => !file.includes("descriptors"));
-  expect(files).toHaveLength(PROTO_FILES.length - 1);
+  expect(files).toHaveLength(PROTO_FILES.length);
   expect(all.length).toBeGreaterThan(120);
 });
 

@@ -27,7 +27,6 @@ import { addServices } from "./methods.ts";
 import type { V3NodePort } from "./node-port.ts";
 import { OpenStreams } from "./open-streams.ts";
 import { Proposer } from "./proposer.ts";
-import { reflectionMethods } from "./reflection.ts";
 import { Admins } from "./root-only.ts";
 import { registerDurations, registerV3Metrics } from "./v3-metrics.ts";
 import { PROGRESS_MS_MIN, WatchService } from "./watch.ts";
@@ -124,7 +123,7 @@ export function createV3Api(options: V3ApiOptions): V3Api {
     headers,
   });
   return {
-    methods: new Map([...table.methods, ...reflectionMethods(table.methods)]),
+    methods: table.methods,
     ofMethod: metrics.ofMethod,
     async close() {
       streams.close();
