@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { codecsText } from "./proto/codecs.ts";
 import { descriptorsText } from "./proto/descriptors.ts";
 import { generatedName, loadProtoFiles, PROTO } from "./proto/files.ts";
+import { methodsText } from "./proto/methods.ts";
 
 /** Text of each generated file, by name. */
 export function generate(): Map<string, string> {
@@ -15,9 +16,9 @@ export function generate(): Map<string, string> {
     files.flatMap(({ name, types }) => types.map((type) => [type.fullName, name] as const)),
   );
   return new Map([
-    ...files
-      .map((file) => [generatedName(file.name), codecsText(file, protoOf)] as const),
+    ...files.map((file) => [generatedName(file.name), codecsText(file, protoOf)] as const),
     ["descriptors.ts", descriptorsText(files, protoOf)],
+    ["methods.ts", methodsText(files)],
   ]);
 }
 

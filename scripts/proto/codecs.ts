@@ -1,6 +1,7 @@
 /** For each message its type, its default, a constructor, and its codec as plain code on `src/wire/proto/wire.ts`. */
 import protobuf from "protobufjs";
 import { camel, enumName, generatedName, isCount, type ProtoFile, upper } from "./files.ts";
+import { serviceText } from "./methods.ts";
 
 /** A message that may be given as its bytes wherever another holds it: what the store keeps goes out as it is. */
 const ENCODED = ".mvccpb.KeyValue";
@@ -255,5 +256,7 @@ export function codecsText(file: ProtoFile, protoOf: ReadonlyMap<string, string>
   const head = `/** Messages of \`${file.name}.proto\`, written by \`scripts/generate-proto.ts\`: do not edit. Pure. */\n`;
   const slab =
     "\n// Messages of one file live about as long: those of the log, of the store, of a call.\nconst slab = new Slab();\n";
-  return `${head}${importsText(types, protoOf, file.name, body)}${slab}\n${body}`;
+  const services = file.services.map(serviceText).join("");
+  const methodImport = services === "" ? "" : 'import type { RpcMethod } from "../rpc-method.ts";\n';
+  return `${head}${methodImport}${importsText(types, protoOf, file.name, body)}${slab}\n${body}${services}`;
 }

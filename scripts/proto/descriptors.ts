@@ -1,11 +1,7 @@
 /** Tables of what the messages of services look like, for who knows no message by name: the JSON gateway. */
 import protobuf from "protobufjs";
-import { camel, generatedName, isCount, type ProtoFile } from "./files.ts";
+import { camel, ETCD_API_FILES, fullName, generatedName, isCount, type ProtoFile } from "./files.ts";
 
-/** Files of the services that the gateway offers. */
-const OFFERED: ReadonlySet<string> = new Set(["rpc", "lock", "election"]);
-
-const fullName = (object: { readonly fullName: string }): string => object.fullName.slice(1);
 /** protoc's: what is before an underscore is joined to what is after it. */
 const jsonName = (name: string): string =>
   name.replaceAll(/_(.)/g, (_, letter: string) => letter.toUpperCase());
@@ -51,7 +47,7 @@ function reached(files: readonly ProtoFile[]): { types: protobuf.Type[]; enums: 
 }
 
 export function descriptorsText(all: readonly ProtoFile[], protoOf: ReadonlyMap<string, string>): string {
-  const files = all.filter(({ name }) => OFFERED.has(name));
+  const files = all.filter(({ name }) => ETCD_API_FILES.has(name));
   const { types, enums } = reached(files);
   const modules = [...new Set(types.map(({ fullName: name }) => protoOf.get(name) ?? ""))].toSorted();
   const imports = modules

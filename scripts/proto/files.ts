@@ -18,6 +18,12 @@ export const PROTO_FILES: readonly string[] = [
   "health",
 ];
 
+/** The files that declare etcd's own services. The JSON gateway and the gRPC proxy serve exactly these. */
+export const ETCD_API_FILES: ReadonlySet<string> = new Set(["rpc", "lock", "election"]);
+
+/** Returns the full name without protobufjs's leading dot. */
+export const fullName = (object: protobuf.ReflectionObject): string => object.fullName.slice(1);
+
 /** Names of enums that say nothing without the message that they are in. */
 const BARE_ENUM = "Type";
 

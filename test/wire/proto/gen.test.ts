@@ -175,7 +175,7 @@ function messages(type: protobuf.Type, depth = 0): fc.Arbitrary<{ ours: Message;
 }
 
 test("there is a codec for every message", () => {
-  const files = readdirSync(join(PROTO, "gen")).filter((file) => !file.includes("descriptors"));
+  const files = readdirSync(join(PROTO, "gen")).filter((file) => !/^(descriptors|methods)\./.test(file));
   expect(files).toHaveLength(PROTO_FILES.length);
   expect(all.length).toBeGreaterThan(120);
 });

@@ -1,4 +1,5 @@
 /** Messages of `election.proto`, written by `scripts/generate-proto.ts`: do not edit. Pure. */
+import type { RpcMethod } from "../rpc-method.ts";
 import { Slab } from "../slab.ts";
 import { decoded, EMPTY_BYTES, type Encoded, emptyWriter, Reader, type Writer } from "../wire.ts";
 import {
@@ -511,3 +512,72 @@ export function writeProclaimResponse(writer: Writer, message: ProclaimResponse)
     writer.end(body);
   }
 }
+
+export const Election: {
+  readonly Campaign: RpcMethod<CampaignRequest, CampaignResponse, "unary">;
+  readonly Proclaim: RpcMethod<ProclaimRequest, ProclaimResponse, "unary">;
+  readonly Leader: RpcMethod<LeaderRequest, LeaderResponse, "unary">;
+  readonly Observe: RpcMethod<LeaderRequest, LeaderResponse, "server_stream">;
+  readonly Resign: RpcMethod<ResignRequest, ResignResponse, "unary">;
+} = {
+  Campaign: {
+    path: "/v3electionpb.Election/Campaign",
+    type: "unary",
+    requestName: "v3electionpb.CampaignRequest",
+    responseName: "v3electionpb.CampaignResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeCampaignRequest,
+    decodeRequest: decodeCampaignRequest,
+    encodeResponse: encodeCampaignResponse,
+    decodeResponse: decodeCampaignResponse,
+  },
+  Proclaim: {
+    path: "/v3electionpb.Election/Proclaim",
+    type: "unary",
+    requestName: "v3electionpb.ProclaimRequest",
+    responseName: "v3electionpb.ProclaimResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeProclaimRequest,
+    decodeRequest: decodeProclaimRequest,
+    encodeResponse: encodeProclaimResponse,
+    decodeResponse: decodeProclaimResponse,
+  },
+  Leader: {
+    path: "/v3electionpb.Election/Leader",
+    type: "unary",
+    requestName: "v3electionpb.LeaderRequest",
+    responseName: "v3electionpb.LeaderResponse",
+    isRepeatable: true,
+    changesData: false,
+    encodeRequest: encodeLeaderRequest,
+    decodeRequest: decodeLeaderRequest,
+    encodeResponse: encodeLeaderResponse,
+    decodeResponse: decodeLeaderResponse,
+  },
+  Observe: {
+    path: "/v3electionpb.Election/Observe",
+    type: "server_stream",
+    requestName: "v3electionpb.LeaderRequest",
+    responseName: "v3electionpb.LeaderResponse",
+    isRepeatable: true,
+    changesData: false,
+    encodeRequest: encodeLeaderRequest,
+    decodeRequest: decodeLeaderRequest,
+    encodeResponse: encodeLeaderResponse,
+    decodeResponse: decodeLeaderResponse,
+  },
+  Resign: {
+    path: "/v3electionpb.Election/Resign",
+    type: "unary",
+    requestName: "v3electionpb.ResignRequest",
+    responseName: "v3electionpb.ResignResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeResignRequest,
+    decodeRequest: decodeResignRequest,
+    encodeResponse: encodeResignResponse,
+    decodeResponse: decodeResignResponse,
+  },
+};

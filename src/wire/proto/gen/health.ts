@@ -1,4 +1,5 @@
 /** Messages of `health.proto`, written by `scripts/generate-proto.ts`: do not edit. Pure. */
+import type { RpcMethod } from "../rpc-method.ts";
 import { Slab } from "../slab.ts";
 import { emptyWriter, Reader, type Writer } from "../wire.ts";
 
@@ -101,3 +102,33 @@ export function encodeHealthCheckResponse(message: HealthCheckResponse): Uint8Ar
 export function writeHealthCheckResponse(writer: Writer, message: HealthCheckResponse): void {
   if (message.status !== 0) writer.int(1, message.status);
 }
+
+export const Health: {
+  readonly Check: RpcMethod<HealthCheckRequest, HealthCheckResponse, "unary">;
+  readonly Watch: RpcMethod<HealthCheckRequest, HealthCheckResponse, "server_stream">;
+} = {
+  Check: {
+    path: "/grpc.health.v1.Health/Check",
+    type: "unary",
+    requestName: "grpc.health.v1.HealthCheckRequest",
+    responseName: "grpc.health.v1.HealthCheckResponse",
+    isRepeatable: true,
+    changesData: false,
+    encodeRequest: encodeHealthCheckRequest,
+    decodeRequest: decodeHealthCheckRequest,
+    encodeResponse: encodeHealthCheckResponse,
+    decodeResponse: decodeHealthCheckResponse,
+  },
+  Watch: {
+    path: "/grpc.health.v1.Health/Watch",
+    type: "server_stream",
+    requestName: "grpc.health.v1.HealthCheckRequest",
+    responseName: "grpc.health.v1.HealthCheckResponse",
+    isRepeatable: true,
+    changesData: false,
+    encodeRequest: encodeHealthCheckRequest,
+    decodeRequest: decodeHealthCheckRequest,
+    encodeResponse: encodeHealthCheckResponse,
+    decodeResponse: decodeHealthCheckResponse,
+  },
+};

@@ -1,4 +1,5 @@
 /** Messages of `lock.proto`, written by `scripts/generate-proto.ts`: do not edit. Pure. */
+import type { RpcMethod } from "../rpc-method.ts";
 import { Slab } from "../slab.ts";
 import { EMPTY_BYTES, emptyWriter, Reader, type Writer } from "../wire.ts";
 import {
@@ -210,3 +211,33 @@ export function writeUnlockResponse(writer: Writer, message: UnlockResponse): vo
     writer.end(body);
   }
 }
+
+export const Lock: {
+  readonly Lock: RpcMethod<LockRequest, LockResponse, "unary">;
+  readonly Unlock: RpcMethod<UnlockRequest, UnlockResponse, "unary">;
+} = {
+  Lock: {
+    path: "/v3lockpb.Lock/Lock",
+    type: "unary",
+    requestName: "v3lockpb.LockRequest",
+    responseName: "v3lockpb.LockResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeLockRequest,
+    decodeRequest: decodeLockRequest,
+    encodeResponse: encodeLockResponse,
+    decodeResponse: decodeLockResponse,
+  },
+  Unlock: {
+    path: "/v3lockpb.Lock/Unlock",
+    type: "unary",
+    requestName: "v3lockpb.UnlockRequest",
+    responseName: "v3lockpb.UnlockResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeUnlockRequest,
+    decodeRequest: decodeUnlockRequest,
+    encodeResponse: encodeUnlockResponse,
+    decodeResponse: decodeUnlockResponse,
+  },
+};

@@ -1,4 +1,5 @@
 /** Messages of `rpc.proto`, written by `scripts/generate-proto.ts`: do not edit. Pure. */
+import type { RpcMethod } from "../rpc-method.ts";
 import { Slab } from "../slab.ts";
 import { decoded, EMPTY_BYTES, type Encoded, emptyWriter, listWriter, Reader, type Writer } from "../wire.ts";
 import {
@@ -5454,3 +5455,560 @@ export function writeAuthRoleRevokePermissionResponse(writer: Writer, message: A
     writer.end(body);
   }
 }
+
+export const KV: {
+  readonly Range: RpcMethod<RangeRequest, RangeResponse, "unary">;
+  readonly Put: RpcMethod<PutRequest, PutResponse, "unary">;
+  readonly DeleteRange: RpcMethod<DeleteRangeRequest, DeleteRangeResponse, "unary">;
+  readonly Txn: RpcMethod<TxnRequest, TxnResponse, "unary">;
+  readonly Compact: RpcMethod<CompactionRequest, CompactionResponse, "unary">;
+} = {
+  Range: {
+    path: "/etcdserverpb.KV/Range",
+    type: "unary",
+    requestName: "etcdserverpb.RangeRequest",
+    responseName: "etcdserverpb.RangeResponse",
+    isRepeatable: true,
+    changesData: false,
+    encodeRequest: encodeRangeRequest,
+    decodeRequest: decodeRangeRequest,
+    encodeResponse: encodeRangeResponse,
+    decodeResponse: decodeRangeResponse,
+  },
+  Put: {
+    path: "/etcdserverpb.KV/Put",
+    type: "unary",
+    requestName: "etcdserverpb.PutRequest",
+    responseName: "etcdserverpb.PutResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodePutRequest,
+    decodeRequest: decodePutRequest,
+    encodeResponse: encodePutResponse,
+    decodeResponse: decodePutResponse,
+  },
+  DeleteRange: {
+    path: "/etcdserverpb.KV/DeleteRange",
+    type: "unary",
+    requestName: "etcdserverpb.DeleteRangeRequest",
+    responseName: "etcdserverpb.DeleteRangeResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeDeleteRangeRequest,
+    decodeRequest: decodeDeleteRangeRequest,
+    encodeResponse: encodeDeleteRangeResponse,
+    decodeResponse: decodeDeleteRangeResponse,
+  },
+  Txn: {
+    path: "/etcdserverpb.KV/Txn",
+    type: "unary",
+    requestName: "etcdserverpb.TxnRequest",
+    responseName: "etcdserverpb.TxnResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeTxnRequest,
+    decodeRequest: decodeTxnRequest,
+    encodeResponse: encodeTxnResponse,
+    decodeResponse: decodeTxnResponse,
+  },
+  Compact: {
+    path: "/etcdserverpb.KV/Compact",
+    type: "unary",
+    requestName: "etcdserverpb.CompactionRequest",
+    responseName: "etcdserverpb.CompactionResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeCompactionRequest,
+    decodeRequest: decodeCompactionRequest,
+    encodeResponse: encodeCompactionResponse,
+    decodeResponse: decodeCompactionResponse,
+  },
+};
+
+export const Watch: {
+  readonly Watch: RpcMethod<WatchRequest, WatchResponse, "bidi_stream">;
+} = {
+  Watch: {
+    path: "/etcdserverpb.Watch/Watch",
+    type: "bidi_stream",
+    requestName: "etcdserverpb.WatchRequest",
+    responseName: "etcdserverpb.WatchResponse",
+    isRepeatable: true,
+    changesData: false,
+    encodeRequest: encodeWatchRequest,
+    decodeRequest: decodeWatchRequest,
+    encodeResponse: encodeWatchResponse,
+    decodeResponse: decodeWatchResponse,
+  },
+};
+
+export const Lease: {
+  readonly LeaseGrant: RpcMethod<LeaseGrantRequest, LeaseGrantResponse, "unary">;
+  readonly LeaseRevoke: RpcMethod<LeaseRevokeRequest, LeaseRevokeResponse, "unary">;
+  readonly LeaseKeepAlive: RpcMethod<LeaseKeepAliveRequest, LeaseKeepAliveResponse, "bidi_stream">;
+  readonly LeaseTimeToLive: RpcMethod<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, "unary">;
+  readonly LeaseLeases: RpcMethod<LeaseLeasesRequest, LeaseLeasesResponse, "unary">;
+} = {
+  LeaseGrant: {
+    path: "/etcdserverpb.Lease/LeaseGrant",
+    type: "unary",
+    requestName: "etcdserverpb.LeaseGrantRequest",
+    responseName: "etcdserverpb.LeaseGrantResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeLeaseGrantRequest,
+    decodeRequest: decodeLeaseGrantRequest,
+    encodeResponse: encodeLeaseGrantResponse,
+    decodeResponse: decodeLeaseGrantResponse,
+  },
+  LeaseRevoke: {
+    path: "/etcdserverpb.Lease/LeaseRevoke",
+    type: "unary",
+    requestName: "etcdserverpb.LeaseRevokeRequest",
+    responseName: "etcdserverpb.LeaseRevokeResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeLeaseRevokeRequest,
+    decodeRequest: decodeLeaseRevokeRequest,
+    encodeResponse: encodeLeaseRevokeResponse,
+    decodeResponse: decodeLeaseRevokeResponse,
+  },
+  LeaseKeepAlive: {
+    path: "/etcdserverpb.Lease/LeaseKeepAlive",
+    type: "bidi_stream",
+    requestName: "etcdserverpb.LeaseKeepAliveRequest",
+    responseName: "etcdserverpb.LeaseKeepAliveResponse",
+    isRepeatable: true,
+    changesData: true,
+    encodeRequest: encodeLeaseKeepAliveRequest,
+    decodeRequest: decodeLeaseKeepAliveRequest,
+    encodeResponse: encodeLeaseKeepAliveResponse,
+    decodeResponse: decodeLeaseKeepAliveResponse,
+  },
+  LeaseTimeToLive: {
+    path: "/etcdserverpb.Lease/LeaseTimeToLive",
+    type: "unary",
+    requestName: "etcdserverpb.LeaseTimeToLiveRequest",
+    responseName: "etcdserverpb.LeaseTimeToLiveResponse",
+    isRepeatable: true,
+    changesData: false,
+    encodeRequest: encodeLeaseTimeToLiveRequest,
+    decodeRequest: decodeLeaseTimeToLiveRequest,
+    encodeResponse: encodeLeaseTimeToLiveResponse,
+    decodeResponse: decodeLeaseTimeToLiveResponse,
+  },
+  LeaseLeases: {
+    path: "/etcdserverpb.Lease/LeaseLeases",
+    type: "unary",
+    requestName: "etcdserverpb.LeaseLeasesRequest",
+    responseName: "etcdserverpb.LeaseLeasesResponse",
+    isRepeatable: true,
+    changesData: false,
+    encodeRequest: encodeLeaseLeasesRequest,
+    decodeRequest: decodeLeaseLeasesRequest,
+    encodeResponse: encodeLeaseLeasesResponse,
+    decodeResponse: decodeLeaseLeasesResponse,
+  },
+};
+
+export const Cluster: {
+  readonly MemberAdd: RpcMethod<MemberAddRequest, MemberAddResponse, "unary">;
+  readonly MemberRemove: RpcMethod<MemberRemoveRequest, MemberRemoveResponse, "unary">;
+  readonly MemberUpdate: RpcMethod<MemberUpdateRequest, MemberUpdateResponse, "unary">;
+  readonly MemberList: RpcMethod<MemberListRequest, MemberListResponse, "unary">;
+  readonly MemberPromote: RpcMethod<MemberPromoteRequest, MemberPromoteResponse, "unary">;
+} = {
+  MemberAdd: {
+    path: "/etcdserverpb.Cluster/MemberAdd",
+    type: "unary",
+    requestName: "etcdserverpb.MemberAddRequest",
+    responseName: "etcdserverpb.MemberAddResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeMemberAddRequest,
+    decodeRequest: decodeMemberAddRequest,
+    encodeResponse: encodeMemberAddResponse,
+    decodeResponse: decodeMemberAddResponse,
+  },
+  MemberRemove: {
+    path: "/etcdserverpb.Cluster/MemberRemove",
+    type: "unary",
+    requestName: "etcdserverpb.MemberRemoveRequest",
+    responseName: "etcdserverpb.MemberRemoveResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeMemberRemoveRequest,
+    decodeRequest: decodeMemberRemoveRequest,
+    encodeResponse: encodeMemberRemoveResponse,
+    decodeResponse: decodeMemberRemoveResponse,
+  },
+  MemberUpdate: {
+    path: "/etcdserverpb.Cluster/MemberUpdate",
+    type: "unary",
+    requestName: "etcdserverpb.MemberUpdateRequest",
+    responseName: "etcdserverpb.MemberUpdateResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeMemberUpdateRequest,
+    decodeRequest: decodeMemberUpdateRequest,
+    encodeResponse: encodeMemberUpdateResponse,
+    decodeResponse: decodeMemberUpdateResponse,
+  },
+  MemberList: {
+    path: "/etcdserverpb.Cluster/MemberList",
+    type: "unary",
+    requestName: "etcdserverpb.MemberListRequest",
+    responseName: "etcdserverpb.MemberListResponse",
+    isRepeatable: true,
+    changesData: false,
+    encodeRequest: encodeMemberListRequest,
+    decodeRequest: decodeMemberListRequest,
+    encodeResponse: encodeMemberListResponse,
+    decodeResponse: decodeMemberListResponse,
+  },
+  MemberPromote: {
+    path: "/etcdserverpb.Cluster/MemberPromote",
+    type: "unary",
+    requestName: "etcdserverpb.MemberPromoteRequest",
+    responseName: "etcdserverpb.MemberPromoteResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeMemberPromoteRequest,
+    decodeRequest: decodeMemberPromoteRequest,
+    encodeResponse: encodeMemberPromoteResponse,
+    decodeResponse: decodeMemberPromoteResponse,
+  },
+};
+
+export const Maintenance: {
+  readonly Alarm: RpcMethod<AlarmRequest, AlarmResponse, "unary">;
+  readonly Status: RpcMethod<StatusRequest, StatusResponse, "unary">;
+  readonly Defragment: RpcMethod<DefragmentRequest, DefragmentResponse, "unary">;
+  readonly Hash: RpcMethod<HashRequest, HashResponse, "unary">;
+  readonly HashKV: RpcMethod<HashKVRequest, HashKVResponse, "unary">;
+  readonly Snapshot: RpcMethod<SnapshotRequest, SnapshotResponse, "server_stream">;
+  readonly MoveLeader: RpcMethod<MoveLeaderRequest, MoveLeaderResponse, "unary">;
+  readonly Downgrade: RpcMethod<DowngradeRequest, DowngradeResponse, "unary">;
+} = {
+  Alarm: {
+    path: "/etcdserverpb.Maintenance/Alarm",
+    type: "unary",
+    requestName: "etcdserverpb.AlarmRequest",
+    responseName: "etcdserverpb.AlarmResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeAlarmRequest,
+    decodeRequest: decodeAlarmRequest,
+    encodeResponse: encodeAlarmResponse,
+    decodeResponse: decodeAlarmResponse,
+  },
+  Status: {
+    path: "/etcdserverpb.Maintenance/Status",
+    type: "unary",
+    requestName: "etcdserverpb.StatusRequest",
+    responseName: "etcdserverpb.StatusResponse",
+    isRepeatable: true,
+    changesData: false,
+    encodeRequest: encodeStatusRequest,
+    decodeRequest: decodeStatusRequest,
+    encodeResponse: encodeStatusResponse,
+    decodeResponse: decodeStatusResponse,
+  },
+  Defragment: {
+    path: "/etcdserverpb.Maintenance/Defragment",
+    type: "unary",
+    requestName: "etcdserverpb.DefragmentRequest",
+    responseName: "etcdserverpb.DefragmentResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeDefragmentRequest,
+    decodeRequest: decodeDefragmentRequest,
+    encodeResponse: encodeDefragmentResponse,
+    decodeResponse: decodeDefragmentResponse,
+  },
+  Hash: {
+    path: "/etcdserverpb.Maintenance/Hash",
+    type: "unary",
+    requestName: "etcdserverpb.HashRequest",
+    responseName: "etcdserverpb.HashResponse",
+    isRepeatable: true,
+    changesData: false,
+    encodeRequest: encodeHashRequest,
+    decodeRequest: decodeHashRequest,
+    encodeResponse: encodeHashResponse,
+    decodeResponse: decodeHashResponse,
+  },
+  HashKV: {
+    path: "/etcdserverpb.Maintenance/HashKV",
+    type: "unary",
+    requestName: "etcdserverpb.HashKVRequest",
+    responseName: "etcdserverpb.HashKVResponse",
+    isRepeatable: true,
+    changesData: false,
+    encodeRequest: encodeHashKVRequest,
+    decodeRequest: decodeHashKVRequest,
+    encodeResponse: encodeHashKVResponse,
+    decodeResponse: decodeHashKVResponse,
+  },
+  Snapshot: {
+    path: "/etcdserverpb.Maintenance/Snapshot",
+    type: "server_stream",
+    requestName: "etcdserverpb.SnapshotRequest",
+    responseName: "etcdserverpb.SnapshotResponse",
+    isRepeatable: true,
+    changesData: false,
+    encodeRequest: encodeSnapshotRequest,
+    decodeRequest: decodeSnapshotRequest,
+    encodeResponse: encodeSnapshotResponse,
+    decodeResponse: decodeSnapshotResponse,
+  },
+  MoveLeader: {
+    path: "/etcdserverpb.Maintenance/MoveLeader",
+    type: "unary",
+    requestName: "etcdserverpb.MoveLeaderRequest",
+    responseName: "etcdserverpb.MoveLeaderResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeMoveLeaderRequest,
+    decodeRequest: decodeMoveLeaderRequest,
+    encodeResponse: encodeMoveLeaderResponse,
+    decodeResponse: decodeMoveLeaderResponse,
+  },
+  Downgrade: {
+    path: "/etcdserverpb.Maintenance/Downgrade",
+    type: "unary",
+    requestName: "etcdserverpb.DowngradeRequest",
+    responseName: "etcdserverpb.DowngradeResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeDowngradeRequest,
+    decodeRequest: decodeDowngradeRequest,
+    encodeResponse: encodeDowngradeResponse,
+    decodeResponse: decodeDowngradeResponse,
+  },
+};
+
+export const Auth: {
+  readonly AuthEnable: RpcMethod<AuthEnableRequest, AuthEnableResponse, "unary">;
+  readonly AuthDisable: RpcMethod<AuthDisableRequest, AuthDisableResponse, "unary">;
+  readonly AuthStatus: RpcMethod<AuthStatusRequest, AuthStatusResponse, "unary">;
+  readonly Authenticate: RpcMethod<AuthenticateRequest, AuthenticateResponse, "unary">;
+  readonly UserAdd: RpcMethod<AuthUserAddRequest, AuthUserAddResponse, "unary">;
+  readonly UserGet: RpcMethod<AuthUserGetRequest, AuthUserGetResponse, "unary">;
+  readonly UserList: RpcMethod<AuthUserListRequest, AuthUserListResponse, "unary">;
+  readonly UserDelete: RpcMethod<AuthUserDeleteRequest, AuthUserDeleteResponse, "unary">;
+  readonly UserChangePassword: RpcMethod<AuthUserChangePasswordRequest, AuthUserChangePasswordResponse, "unary">;
+  readonly UserGrantRole: RpcMethod<AuthUserGrantRoleRequest, AuthUserGrantRoleResponse, "unary">;
+  readonly UserRevokeRole: RpcMethod<AuthUserRevokeRoleRequest, AuthUserRevokeRoleResponse, "unary">;
+  readonly RoleAdd: RpcMethod<AuthRoleAddRequest, AuthRoleAddResponse, "unary">;
+  readonly RoleGet: RpcMethod<AuthRoleGetRequest, AuthRoleGetResponse, "unary">;
+  readonly RoleList: RpcMethod<AuthRoleListRequest, AuthRoleListResponse, "unary">;
+  readonly RoleDelete: RpcMethod<AuthRoleDeleteRequest, AuthRoleDeleteResponse, "unary">;
+  readonly RoleGrantPermission: RpcMethod<AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse, "unary">;
+  readonly RoleRevokePermission: RpcMethod<AuthRoleRevokePermissionRequest, AuthRoleRevokePermissionResponse, "unary">;
+} = {
+  AuthEnable: {
+    path: "/etcdserverpb.Auth/AuthEnable",
+    type: "unary",
+    requestName: "etcdserverpb.AuthEnableRequest",
+    responseName: "etcdserverpb.AuthEnableResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeAuthEnableRequest,
+    decodeRequest: decodeAuthEnableRequest,
+    encodeResponse: encodeAuthEnableResponse,
+    decodeResponse: decodeAuthEnableResponse,
+  },
+  AuthDisable: {
+    path: "/etcdserverpb.Auth/AuthDisable",
+    type: "unary",
+    requestName: "etcdserverpb.AuthDisableRequest",
+    responseName: "etcdserverpb.AuthDisableResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeAuthDisableRequest,
+    decodeRequest: decodeAuthDisableRequest,
+    encodeResponse: encodeAuthDisableResponse,
+    decodeResponse: decodeAuthDisableResponse,
+  },
+  AuthStatus: {
+    path: "/etcdserverpb.Auth/AuthStatus",
+    type: "unary",
+    requestName: "etcdserverpb.AuthStatusRequest",
+    responseName: "etcdserverpb.AuthStatusResponse",
+    isRepeatable: true,
+    changesData: false,
+    encodeRequest: encodeAuthStatusRequest,
+    decodeRequest: decodeAuthStatusRequest,
+    encodeResponse: encodeAuthStatusResponse,
+    decodeResponse: decodeAuthStatusResponse,
+  },
+  Authenticate: {
+    path: "/etcdserverpb.Auth/Authenticate",
+    type: "unary",
+    requestName: "etcdserverpb.AuthenticateRequest",
+    responseName: "etcdserverpb.AuthenticateResponse",
+    isRepeatable: true,
+    changesData: true,
+    encodeRequest: encodeAuthenticateRequest,
+    decodeRequest: decodeAuthenticateRequest,
+    encodeResponse: encodeAuthenticateResponse,
+    decodeResponse: decodeAuthenticateResponse,
+  },
+  UserAdd: {
+    path: "/etcdserverpb.Auth/UserAdd",
+    type: "unary",
+    requestName: "etcdserverpb.AuthUserAddRequest",
+    responseName: "etcdserverpb.AuthUserAddResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeAuthUserAddRequest,
+    decodeRequest: decodeAuthUserAddRequest,
+    encodeResponse: encodeAuthUserAddResponse,
+    decodeResponse: decodeAuthUserAddResponse,
+  },
+  UserGet: {
+    path: "/etcdserverpb.Auth/UserGet",
+    type: "unary",
+    requestName: "etcdserverpb.AuthUserGetRequest",
+    responseName: "etcdserverpb.AuthUserGetResponse",
+    isRepeatable: true,
+    changesData: false,
+    encodeRequest: encodeAuthUserGetRequest,
+    decodeRequest: decodeAuthUserGetRequest,
+    encodeResponse: encodeAuthUserGetResponse,
+    decodeResponse: decodeAuthUserGetResponse,
+  },
+  UserList: {
+    path: "/etcdserverpb.Auth/UserList",
+    type: "unary",
+    requestName: "etcdserverpb.AuthUserListRequest",
+    responseName: "etcdserverpb.AuthUserListResponse",
+    isRepeatable: true,
+    changesData: false,
+    encodeRequest: encodeAuthUserListRequest,
+    decodeRequest: decodeAuthUserListRequest,
+    encodeResponse: encodeAuthUserListResponse,
+    decodeResponse: decodeAuthUserListResponse,
+  },
+  UserDelete: {
+    path: "/etcdserverpb.Auth/UserDelete",
+    type: "unary",
+    requestName: "etcdserverpb.AuthUserDeleteRequest",
+    responseName: "etcdserverpb.AuthUserDeleteResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeAuthUserDeleteRequest,
+    decodeRequest: decodeAuthUserDeleteRequest,
+    encodeResponse: encodeAuthUserDeleteResponse,
+    decodeResponse: decodeAuthUserDeleteResponse,
+  },
+  UserChangePassword: {
+    path: "/etcdserverpb.Auth/UserChangePassword",
+    type: "unary",
+    requestName: "etcdserverpb.AuthUserChangePasswordRequest",
+    responseName: "etcdserverpb.AuthUserChangePasswordResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeAuthUserChangePasswordRequest,
+    decodeRequest: decodeAuthUserChangePasswordRequest,
+    encodeResponse: encodeAuthUserChangePasswordResponse,
+    decodeResponse: decodeAuthUserChangePasswordResponse,
+  },
+  UserGrantRole: {
+    path: "/etcdserverpb.Auth/UserGrantRole",
+    type: "unary",
+    requestName: "etcdserverpb.AuthUserGrantRoleRequest",
+    responseName: "etcdserverpb.AuthUserGrantRoleResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeAuthUserGrantRoleRequest,
+    decodeRequest: decodeAuthUserGrantRoleRequest,
+    encodeResponse: encodeAuthUserGrantRoleResponse,
+    decodeResponse: decodeAuthUserGrantRoleResponse,
+  },
+  UserRevokeRole: {
+    path: "/etcdserverpb.Auth/UserRevokeRole",
+    type: "unary",
+    requestName: "etcdserverpb.AuthUserRevokeRoleRequest",
+    responseName: "etcdserverpb.AuthUserRevokeRoleResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeAuthUserRevokeRoleRequest,
+    decodeRequest: decodeAuthUserRevokeRoleRequest,
+    encodeResponse: encodeAuthUserRevokeRoleResponse,
+    decodeResponse: decodeAuthUserRevokeRoleResponse,
+  },
+  RoleAdd: {
+    path: "/etcdserverpb.Auth/RoleAdd",
+    type: "unary",
+    requestName: "etcdserverpb.AuthRoleAddRequest",
+    responseName: "etcdserverpb.AuthRoleAddResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeAuthRoleAddRequest,
+    decodeRequest: decodeAuthRoleAddRequest,
+    encodeResponse: encodeAuthRoleAddResponse,
+    decodeResponse: decodeAuthRoleAddResponse,
+  },
+  RoleGet: {
+    path: "/etcdserverpb.Auth/RoleGet",
+    type: "unary",
+    requestName: "etcdserverpb.AuthRoleGetRequest",
+    responseName: "etcdserverpb.AuthRoleGetResponse",
+    isRepeatable: true,
+    changesData: false,
+    encodeRequest: encodeAuthRoleGetRequest,
+    decodeRequest: decodeAuthRoleGetRequest,
+    encodeResponse: encodeAuthRoleGetResponse,
+    decodeResponse: decodeAuthRoleGetResponse,
+  },
+  RoleList: {
+    path: "/etcdserverpb.Auth/RoleList",
+    type: "unary",
+    requestName: "etcdserverpb.AuthRoleListRequest",
+    responseName: "etcdserverpb.AuthRoleListResponse",
+    isRepeatable: true,
+    changesData: false,
+    encodeRequest: encodeAuthRoleListRequest,
+    decodeRequest: decodeAuthRoleListRequest,
+    encodeResponse: encodeAuthRoleListResponse,
+    decodeResponse: decodeAuthRoleListResponse,
+  },
+  RoleDelete: {
+    path: "/etcdserverpb.Auth/RoleDelete",
+    type: "unary",
+    requestName: "etcdserverpb.AuthRoleDeleteRequest",
+    responseName: "etcdserverpb.AuthRoleDeleteResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeAuthRoleDeleteRequest,
+    decodeRequest: decodeAuthRoleDeleteRequest,
+    encodeResponse: encodeAuthRoleDeleteResponse,
+    decodeResponse: decodeAuthRoleDeleteResponse,
+  },
+  RoleGrantPermission: {
+    path: "/etcdserverpb.Auth/RoleGrantPermission",
+    type: "unary",
+    requestName: "etcdserverpb.AuthRoleGrantPermissionRequest",
+    responseName: "etcdserverpb.AuthRoleGrantPermissionResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeAuthRoleGrantPermissionRequest,
+    decodeRequest: decodeAuthRoleGrantPermissionRequest,
+    encodeResponse: encodeAuthRoleGrantPermissionResponse,
+    decodeResponse: decodeAuthRoleGrantPermissionResponse,
+  },
+  RoleRevokePermission: {
+    path: "/etcdserverpb.Auth/RoleRevokePermission",
+    type: "unary",
+    requestName: "etcdserverpb.AuthRoleRevokePermissionRequest",
+    responseName: "etcdserverpb.AuthRoleRevokePermissionResponse",
+    isRepeatable: false,
+    changesData: true,
+    encodeRequest: encodeAuthRoleRevokePermissionRequest,
+    decodeRequest: decodeAuthRoleRevokePermissionRequest,
+    encodeResponse: encodeAuthRoleRevokePermissionResponse,
+    decodeResponse: decodeAuthRoleRevokePermissionResponse,
+  },
+};

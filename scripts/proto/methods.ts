@@ -1,0 +1,51 @@
+/** Generates the method table: one constant per service, and the list of all methods of etcd's API. */
+import type protobuf from "protobufjs";
+import { camel, ETCD_API_FILES, fullName, generatedName, type ProtoFile } from "./files.ts";
+
+/** Generates the type and the value of one property of a service's constant. */
+function methodText(service: protobuf.Service, method: protobuf.Method): { type: string; value: string } {
+  const { resolvedRequestType: request, resolvedResponseType: response } = method;
+  if (request === null || response === null) throw new Error(`${method.fullName} is not resolved`);
+  if (method.requestStream && !method.responseStream)
+    throw new Error(`${method.fullName}: client streams are not supported`);
+  const type = method.requestStream ? "bidi_stream" : method.responseStream ? "server_stream" : "unary";
+  const level: unknown = method.getOption("idempotency_level");
+  const properties = [
+    `path: "/${fullName(service)}/${method.name}"`,
+    `type: "${type}"`,
+    `requestName: "${fullName(request)}"`,
+    `responseName: "${fullName(response)}"`,
+    `isRepeatable: ${level === "NO_SIDE_EFFECTS" || level === "IDEMPOTENT"}`,
+    `changesData: ${level !== "NO_SIDE_EFFECTS"}`,
+    `encodeRequest: encode${request.name}`,
+    `decodeRequest: decode${request.name}`,
+    `encodeResponse: encode${response.name}`,
+    `decodeResponse: decode${response.name}`,
+  ];
+  return {
+    type: `  readonly ${method.name}: RpcMethod<${request.name}, ${response.name}, "${type}">;\n`,
+    value: `  ${method.name}: {\n${properties.map((property) => `    ${property},\n`).join("")}  },\n`,
+  };
+}
+
+/** Generates a service's constant. It goes next to the codecs, so that using one service does not load the others. */
+export function serviceText(service: protobuf.Service): string {
+  const methods = service.methodsArray.map((method) => methodText(service, method));
+  const types = methods.map(({ type }) => type).join("");
+  const values = methods.map(({ value }) => value).join("");
+  return `\nexport const ${service.name}: {\n${types}} = {\n${values}};\n`;
+}
+
+export function methodsText(all: readonly ProtoFile[]): string {
+  const files = all.filter(({ name }) => ETCD_API_FILES.has(name));
+  return [
+    "/** All methods of etcd's v3 API, written by `scripts/generate-proto.ts`: do not edit. Pure. */\n",
+    'import type { RpcMethodInfo } from "../rpc-method.ts";\n',
+    ...files.map(({ name }) => `import * as ${camel(name)} from "./${generatedName(name)}";\n`),
+    "\nexport const METHODS: readonly RpcMethodInfo[] = [\n",
+    ...files.flatMap(({ name, services }) =>
+      services.map((service) => `  ...Object.values(${camel(name)}.${service.name}),\n`),
+    ),
+    "];\n",
+  ].join("");
+}

@@ -1,0 +1,21 @@
+import { expect, test } from "vitest";
+import { METHODS } from "../../../src/wire/proto/gen/methods.ts";
+import type { RpcMethodInfo } from "../../../src/wire/proto/rpc-method.ts";
+
+const names = (matches: (method: RpcMethodInfo) => boolean): string =>
+  METHODS.filter(matches)
+    .map(({ path }) => path.split("/")[2])
+    .join(" ");
+
+test("only reads, keep-alives and sign-ins may be retried", () => {
+  expect(names((method) => method.isRepeatable && !method.changesData)).toBe(
+    "Range Watch LeaseTimeToLive LeaseLeases MemberList Status Hash HashKV Snapshot " +
+      "AuthStatus UserGet UserList RoleGet RoleList Leader Observe",
+  );
+  expect(names((method) => method.isRepeatable && method.changesData)).toBe("LeaseKeepAlive Authenticate");
+});
+
+test("streaming methods have their type", () => {
+  expect(names(({ type }) => type === "server_stream")).toBe("Snapshot Observe");
+  expect(names(({ type }) => type === "bidi_stream")).toBe("Watch LeaseKeepAlive");
+});
