@@ -46,7 +46,7 @@ test("where there is nothing to export nothing is written", async () => {
   const folder = snapFolder();
   await expect(exportForEtcd(folder)).rejects.toThrow("there is no v3 database of a quorate");
   writeFileSync(join(folder, "v3-0000000000000001.sqlite"), "damaged");
-  await expect(exportForEtcd(folder)).rejects.toThrow("it is no SQLite database");
+  await expect(exportForEtcd(folder)).rejects.toThrow("it is not an SQLite database");
   expect(readdirSync(folder)).toEqual(["v3-0000000000000001.sqlite"]);
 });
 

@@ -101,7 +101,7 @@ describe("a member's own database", () => {
   });
 
   test.each<[string, (path: string) => void, string]>([
-    ["text", (path) => writeFileSync(path, "no database ".repeat(2000)), "it is no SQLite database"],
+    ["text", (path) => writeFileSync(path, "no database ".repeat(2000)), "it is not an SQLite database"],
     ["of another program", (path) => writeFileSync(path, ""), "it is not one of quorate's"],
     ["cut off", (path) => truncateSync(path, 8192), "it is damaged"],
   ])("that is %s is refused, with its name and what to do", async (_, damage, message) => {
