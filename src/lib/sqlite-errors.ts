@@ -15,7 +15,11 @@ const FAILURES = [
   ["inUse", ["SQLITE_BUSY", "SQLITE_LOCKED"], "another process is using it"],
   ["notDatabase", ["SQLITE_NOTADB"], "it is not an SQLite database"],
   ["damaged", ["SQLITE_CORRUPT"], "it is damaged"],
-  ["io", ["SQLITE_IOERR", "EIO"], "the disk reports an error; look at the system's log, the disk may be failing"],
+  [
+    "io",
+    ["SQLITE_IOERR", "EIO"],
+    "the disk reports an error; look at the system's log, the disk may be failing",
+  ],
 ] as const;
 
 /** The caller's stable error code for each kind of failure, and the text to append to the shared message. */

@@ -3,7 +3,7 @@
 import type { LessorOptions } from "../../src/node/state/lease/lessor.ts";
 import { V3Machine, type V3Options } from "../../src/node/state/v3-machine.ts";
 import { type Backend, BUCKETS } from "../../src/node/storage/backend/backend.ts";
-import { MemoryBackend } from "../../src/node/storage/backend/memory-backend.ts";
+import { MemoryBackend } from "./memory-backend.ts";
 
 const NO_CHECKPOINTS = { checkpointMs: undefined, isCheckpointKept: false };
 

@@ -18,8 +18,8 @@ import type { Answer, DiskOrder, Effect, Outcome } from "../../../src/node/repli
 import { Replica } from "../../../src/node/replica/replica.ts";
 import type { ReplicaOptions, StoredState } from "../../../src/node/replica/replica-options.ts";
 import type { V3Machine } from "../../../src/node/state/v3-machine.ts";
-import type { MemoryBackend } from "../../../src/node/storage/backend/memory-backend.ts";
 import { EMPTY_REQUEST, type Request } from "../../../src/wire/proto/request.ts";
+import type { MemoryBackend } from "../../support/memory-backend.ts";
 import { copyOf, openV3 } from "../../support/v3-state.ts";
 
 /** Milliseconds of a tick. */

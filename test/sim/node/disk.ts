@@ -12,13 +12,13 @@ import {
   type Snapshot,
 } from "../../../src/node/raft/message.ts";
 import type { StoredState } from "../../../src/node/replica/replica-options.ts";
-import { MemoryBackend } from "../../../src/node/storage/backend/memory-backend.ts";
 import { readContents } from "../../../src/node/storage/wal/contents.ts";
 import { RecordEncoder } from "../../../src/node/storage/wal/encoder.ts";
 import type { SnapshotMark, WalMetadata, WalWrite } from "../../../src/node/storage/wal/ports.ts";
 import { formatSegmentName, type SegmentName } from "../../../src/node/storage/wal/segment-name.ts";
 import { validMarks } from "../../../src/node/storage/wal/wal.ts";
 import { encodeMetadata } from "../../../src/wire/proto/metadata.ts";
+import { MemoryBackend } from "../../support/memory-backend.ts";
 import type { Random } from "../random.ts";
 
 /** What reaches the platter wholly or not at all. */

@@ -1,7 +1,7 @@
 /** What a node's surroundings do for it. */
 
 import type { Message, NodeId } from "../../../src/node/raft/message.ts";
-import type { MemoryBackend } from "../../../src/node/storage/backend/memory-backend.ts";
+import type { MemoryBackend } from "../../support/memory-backend.ts";
 import type { Random } from "../random.ts";
 import type { Trace } from "../trace.ts";
 import type { NodeState } from "./coverage.ts";

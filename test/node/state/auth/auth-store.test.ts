@@ -3,7 +3,6 @@ import { bytesOfLatin1 } from "../../../../src/lib/latin1.ts";
 import { AuthStore } from "../../../../src/node/state/auth/auth-store.ts";
 import { NOBODY } from "../../../../src/node/state/auth/caller.ts";
 import { SimpleTokens } from "../../../../src/node/state/auth/simple-tokens.ts";
-import { MemoryBackend } from "../../../../src/node/storage/backend/memory-backend.ts";
 import { PermissionType } from "../../../../src/wire/proto/gen/auth.ts";
 import {
   newAuthRoleGrantPermissionRequest,
@@ -12,6 +11,7 @@ import {
   newAuthUserChangePasswordRequest,
 } from "../../../../src/wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
+import { MemoryBackend } from "../../../support/memory-backend.ts";
 
 const { read, write, readwrite } = PermissionType;
 const HASH = Buffer.from("$2a$10$hash").toString("base64");

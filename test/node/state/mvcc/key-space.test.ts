@@ -2,10 +2,10 @@
 import { describe, expect, test } from "vitest";
 import { KeySpace } from "../../../../src/node/state/mvcc/key-space.ts";
 import { NEVER_COMPACTED } from "../../../../src/node/state/mvcc/key-store.ts";
-import { MemoryBackend } from "../../../../src/node/storage/backend/memory-backend.ts";
 import { encodeRevisionKey } from "../../../../src/node/storage/backend/revision-key.ts";
 import { decodeKeyValue } from "../../../../src/wire/proto/gen/kv.ts";
 import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
+import { MemoryBackend } from "../../../support/memory-backend.ts";
 import { PlainLeases } from "./support/leases.ts";
 import { deleteOf, putOf, rangeOf } from "./support/requests.ts";
 

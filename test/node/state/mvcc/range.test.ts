@@ -2,10 +2,10 @@
 import { describe, expect, test } from "vitest";
 import { latin1Of } from "../../../../src/lib/latin1.ts";
 import { KeySpace } from "../../../../src/node/state/mvcc/key-space.ts";
-import { MemoryBackend } from "../../../../src/node/storage/backend/memory-backend.ts";
 import { decodeKeyValue } from "../../../../src/wire/proto/gen/kv.ts";
 import type { RangeRequest, RangeResponse } from "../../../../src/wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
+import { MemoryBackend } from "../../../support/memory-backend.ts";
 import { PlainLeases } from "./support/leases.ts";
 import { deleteOf, putOf, rangeOf } from "./support/requests.ts";
 

@@ -2,7 +2,6 @@
 import { describe, expect, test } from "vitest";
 import { latin1Of } from "../../../../src/lib/latin1.ts";
 import { KeySpace } from "../../../../src/node/state/mvcc/key-space.ts";
-import { MemoryBackend } from "../../../../src/node/storage/backend/memory-backend.ts";
 import {
   type Compare,
   CompareResult,
@@ -16,6 +15,7 @@ import {
 } from "../../../../src/wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
 import { decoded } from "../../../../src/wire/proto/wire.ts";
+import { MemoryBackend } from "../../../support/memory-backend.ts";
 import { PlainLeases } from "./support/leases.ts";
 import { compareOf, deleteOp, putOf, putOp, rangeOp, txnOf, txnOp } from "./support/requests.ts";
 

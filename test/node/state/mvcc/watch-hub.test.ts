@@ -4,7 +4,7 @@ import { KeySpace } from "../../../../src/node/state/mvcc/key-space.ts";
 import type { WatchBatch } from "../../../../src/node/state/mvcc/watch-event.ts";
 import type { WatchOptions } from "../../../../src/node/state/mvcc/watch-group.ts";
 import { type Watch, WatchHub } from "../../../../src/node/state/mvcc/watch-hub.ts";
-import { MemoryBackend } from "../../../../src/node/storage/backend/memory-backend.ts";
+import { MemoryBackend } from "../../../support/memory-backend.ts";
 import { PlainLeases } from "./support/leases.ts";
 import { deleteOf, deleteOp, putOf, putOp, txnOf } from "./support/requests.ts";
 import { Watcher } from "./support/watcher.ts";

@@ -10,12 +10,12 @@ import {
   type V3Outcome,
 } from "../../../../src/node/state/v3-machine.ts";
 import { type Backend, BUCKETS } from "../../../../src/node/storage/backend/backend.ts";
-import { MemoryBackend } from "../../../../src/node/storage/backend/memory-backend.ts";
 import {
   type InternalRaftRequest,
   newInternalRaftRequest,
 } from "../../../../src/wire/proto/gen/raft-internal.ts";
 import type { V3Kind, V3Requests, V3Response } from "../../../../src/wire/proto/v3-requests.ts";
+import { MemoryBackend } from "../../../support/memory-backend.ts";
 
 export const OPTIONS: V3Options = {
   leases: { minTtl: 2, retryMs: 7000, checkpointMs: undefined, isCheckpointKept: true },

@@ -7,10 +7,10 @@ import { type Caller, NOBODY } from "../../../../../src/node/state/auth/caller.t
 import { SimpleTokens } from "../../../../../src/node/state/auth/simple-tokens.ts";
 import { WatchHub } from "../../../../../src/node/state/mvcc/watch-hub.ts";
 import { V3Machine } from "../../../../../src/node/state/v3-machine.ts";
-import { MemoryBackend } from "../../../../../src/node/storage/backend/memory-backend.ts";
 import { newInternalRaftRequest } from "../../../../../src/wire/proto/gen/raft-internal.ts";
 import { RPC_ERRORS, type RpcError } from "../../../../../src/wire/proto/rpc-error.ts";
 import type { V3Kind, V3Requests, V3Responses } from "../../../../../src/wire/proto/v3-requests.ts";
+import { MemoryBackend } from "../../../../support/memory-backend.ts";
 
 const MEMBER_ID = 0x8e9e05c52164694dn;
 const BCRYPT_COST = 4;

@@ -4,7 +4,6 @@ import * as fc from "fast-check";
 import { bytesOfLatin1, latin1Of } from "../../../../../src/lib/latin1.ts";
 import { KeySpace } from "../../../../../src/node/state/mvcc/key-space.ts";
 import { checkTxn } from "../../../../../src/node/state/mvcc/txn-check.ts";
-import { MemoryBackend } from "../../../../../src/node/storage/backend/memory-backend.ts";
 import { encodeKeyValue, newKeyValue } from "../../../../../src/wire/proto/gen/kv.ts";
 import {
   type CompactionResponse,
@@ -19,6 +18,7 @@ import {
   type TxnRequest,
 } from "../../../../../src/wire/proto/gen/rpc.ts";
 import { RpcError } from "../../../../../src/wire/proto/rpc-error.ts";
+import { MemoryBackend } from "../../../../support/memory-backend.ts";
 import * as arbitrary from "./arbitrary.ts";
 import { PlainLeases } from "./leases.ts";
 import { Model } from "./model.ts";

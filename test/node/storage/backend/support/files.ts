@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import type { Backend } from "../../../../../src/node/storage/backend/backend.ts";
-import { MemoryBackend } from "../../../../../src/node/storage/backend/memory-backend.ts";
+import { MemoryBackend } from "../../../../support/memory-backend.ts";
 import { write } from "./key-values.ts";
 
 /** A `member/snap` that is gone when the test has finished. */

@@ -1,6 +1,6 @@
 /** A backend that keeps everything in memory: for simulations and tests. Nothing of it can fail. Pure. */
-import { assert } from "../../../lib/assert.ts";
-import type { EnvironmentError } from "../../../lib/errors.ts";
+import { assert } from "../../src/lib/assert.ts";
+import type { EnvironmentError } from "../../src/lib/errors.ts";
 import {
   type Backend,
   type BackendView,
@@ -10,12 +10,16 @@ import {
   type BucketEntry,
   type RevisionId,
   type StoredRevision,
-} from "./backend.ts";
-import { bboltFileOf } from "./bbolt-contents.ts";
-import { CONSISTENT_INDEX, readConsistentIndex, TERM } from "./consistent-index.ts";
-import type { Contents, RevisionSize } from "./contents.ts";
-import { hashKvOf, hashOf } from "./hashes.ts";
-import { compareRevisions, uint64Bytes } from "./revision-key.ts";
+} from "../../src/node/storage/backend/backend.ts";
+import { bboltFileOf } from "../../src/node/storage/backend/bbolt-contents.ts";
+import {
+  CONSISTENT_INDEX,
+  readConsistentIndex,
+  TERM,
+} from "../../src/node/storage/backend/consistent-index.ts";
+import type { Contents, RevisionSize } from "../../src/node/storage/backend/contents.ts";
+import { hashKvOf, hashOf } from "../../src/node/storage/backend/hashes.ts";
+import { compareRevisions, uint64Bytes } from "../../src/node/storage/backend/revision-key.ts";
 
 /** What an item takes in a file, apart from its key and value. */
 const ITEM_BYTES = 16;
