@@ -119,7 +119,7 @@ async function runCluster(
   const cluster = new LocalCluster({ plan, folder, quorate: LAUNCHER, environment, moreFlags, isRemoved });
   const stopping = new AbortController();
   const signalled = stopSignal(() => void cluster.kill()).then(() => stopping.abort());
-  const closeOrders = await serveControlSocket(folder.socket, (order, name) => cluster.obey(order, name));
+  const closeOrders = await serveControlSocket(folder.socket, (order, name) => cluster.perform(order, name));
   try {
     await show(cluster, plan, hintsFor(plan, quorate, data), screen, stopping.signal);
     await signalled;
@@ -151,11 +151,11 @@ async function show(
   let before: readonly ProcessStatus[] = [];
   let isUp = false;
   while (!signal.aborted) {
-    const now = await cluster.look();
+    const now = await cluster.probe();
     for (const news of describeChanges(before, now, founders)) screen.note(news);
     before = now;
     const table = tableOf(now);
-    if (!isUp && (await cluster.goOn())) {
+    if (!isUp && (await cluster.advance())) {
       isUp = true;
       screen.note(`up after ${((performance.now() - began) / 1000).toFixed(1)} s`);
       if (!screen.isLive) for (const line of [...table, ...hints]) screen.note(line);

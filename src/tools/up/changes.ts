@@ -1,4 +1,4 @@
-/** What has happened to a cluster between two looks at it, in sentences. Pure. */
+/** Describes the changes between two probes of a cluster. Pure. */
 import { leaderAmong, type ProcessState, type ProcessStatus } from "./process-state.ts";
 
 /** @param founders Names of the voting members. */
@@ -7,9 +7,9 @@ export function describeChanges(
   now: readonly ProcessStatus[],
   founders: ReadonlySet<string>,
 ): readonly string[] {
-  const earlier = new Map(before.map(({ name, seen }) => [name, seen]));
+  const earlier = new Map(before.map(({ name, state }) => [name, state]));
   return [
-    ...now.flatMap(({ name, seen }) => changeOf(earlier.get(name), seen).map((news) => `${name} ${news}`)),
+    ...now.flatMap(({ name, state }) => changeOf(earlier.get(name), state).map((change) => `${name} ${change}`)),
     ...electionOf(before, now, founders),
   ];
 }
@@ -17,7 +17,7 @@ export function describeChanges(
 function changeOf(before: ProcessState | undefined, { type, ...now }: ProcessState): readonly string[] {
   if (before?.type === type) return [];
   if (type === "ended" && "reason" in now)
-    return [`has ended: ${now.reason}`, ...now.errorLines.map((words) => `said: ${words}`)];
+    return [`has ended: ${now.reason}`, ...now.errorLines.map((line) => `said: ${line}`)];
   if (before === undefined) return [];
   if (type === "paused") return ["is paused"];
   if (type === "silent") return ["does not answer"];
@@ -36,8 +36,8 @@ function electionOf(
     return isNew ? [`${leader.name} leads in term ${leader.term}`] : [];
   }
   const quorum = Math.floor(founders.size / 2) + 1;
-  const alive = (sights: readonly ProcessStatus[]): number =>
-    sights.filter(({ name, seen }) => founders.has(name) && seen.type === "member").length;
+  const alive = (statuses: readonly ProcessStatus[]): number =>
+    statuses.filter(({ name, state }) => founders.has(name) && state.type === "member").length;
   if (old === undefined) return [];
   return alive(now) >= quorum
     ? ["nobody leads; the members elect"]

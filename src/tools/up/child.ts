@@ -1,4 +1,4 @@
-/** One process of the cluster: started, halted, killed and started again, with a log of its own. */
+/** One process of the cluster, with its own log file. It can be paused, killed and restarted. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, openSync, readSync, statSync } from "node:fs";
 import { exitReason } from "./exit-reason.ts";
@@ -12,14 +12,14 @@ export type ChildState =
 export interface ChildOptions {
   readonly name: string;
   readonly command: readonly string[];
-  /** What it prints is appended. */
+  /** The process's output is appended to this file. */
   readonly logFile: string;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Called whenever it has started or ended. */
+  /** Called whenever the process has started or exited. */
   readonly changed: () => void;
 }
 
-/** As much of the end of a log as is looked at. */
+/** Only this much of the log's end is searched for the exit reason. */
 const TAIL_BYTES = 64 * 1024;
 
 export class Child {
@@ -44,7 +44,7 @@ export class Child {
     return this.#process !== undefined;
   }
 
-  /** Of its process group; undefined when it does not run. */
+  /** The ID of the process group, or undefined if the process has exited. */
   get group(): number | undefined {
     return this.#state.type === "ended" ? undefined : this.#process?.pid;
   }
@@ -52,8 +52,8 @@ export class Child {
   start(): void {
     const [program = "", ...args] = this.#options.command;
     const log = openSync(this.logFile, "a", 0o600);
-    const began = statSync(this.logFile).size;
-    // Detached: Ctrl-C is for us, who stop the members in good order; and what it starts ends with it.
+    const logOffset = statSync(this.logFile).size;
+    // In its own process group, the child does not get Ctrl-C, and our signals also reach its children.
     const child = spawn(program, args, {
       stdio: ["ignore", log, log],
       detached: true,
@@ -63,18 +63,18 @@ export class Child {
     this.#process = child;
     this.#state = { type: "running" };
     this.#exited = new Promise((resolve) => {
-      const end = (reason: string, words: readonly string[]): void => {
-        this.#state = { type: "ended", reason, errorLines: words };
+      const end = (reason: string, errorLines: readonly string[]): void => {
+        this.#state = { type: "ended", reason, errorLines };
         this.#options.changed();
         resolve();
       };
       child.once("error", ({ message }) => end(message, []));
       child.once("exit", (code, signal) => {
-        // SIGKILL leaves no time for words.
+        // A process logs nothing about SIGKILL.
         if (signal === "SIGKILL") end("killed by SIGKILL", []);
         else {
           const reason = signal === null ? `exit code ${code}` : `killed by ${signal}`;
-          end(reason, exitReason(tailOf(this.logFile, began)));
+          end(reason, exitReason(tailOf(this.logFile, logOffset)));
         }
       });
     });
@@ -91,11 +91,11 @@ export class Child {
     this.#state = { type: "running" };
   }
 
-  /** Resolves when it has ended. */
+  /** Resolves when the process has exited. */
   async end(signal: "SIGTERM" | "SIGKILL"): Promise<void> {
     if (this.#state.type === "ended") return;
     this.#send(signal);
-    // What is halted hears nothing but SIGKILL.
+    // A stopped process handles no signal but SIGKILL.
     if (this.#state.type === "paused") this.resume();
     await this.#exited;
   }

@@ -1,4 +1,6 @@
-/** Orders from a second terminal, by HTTP over a socket file in the cluster's folder: `POST /kill/infra1`. */
+/**
+ * Controls a running cluster from a second terminal, with HTTP over a Unix socket in its folder: `POST /kill/infra1`.
+ */
 import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import { connect } from "node:net";
@@ -10,11 +12,11 @@ import { listen } from "../../wire/net/listen.ts";
 export const CONTROL_ACTIONS = ["kill", "pause", "resume", "start"] as const;
 export type ControlAction = (typeof CONTROL_ACTIONS)[number];
 
-/** The least that a system has room for, macOS. */
+/** The limit on socket paths on macOS, which has the lowest one. */
 const PATH_BYTES_MAX = 103;
 const TIMEOUT_MS = 10_000;
 
-/** @throws EnvironmentError folder_in_use: somebody takes orders there already; folder. */
+/** @throws EnvironmentError folder_in_use if another process serves the socket; folder if the path is too long. */
 export async function refuseIfRunning(path: string): Promise<void> {
   if (Buffer.byteLength(path) > PATH_BYTES_MAX) {
     throw new EnvironmentError(
@@ -22,7 +24,7 @@ export async function refuseIfRunning(path: string): Promise<void> {
       `${path} is too long for the path of a socket; choose a shorter --data`,
     );
   }
-  if (await isAnswered(path)) {
+  if (await isListening(path)) {
     throw new EnvironmentError(
       "folder_in_use",
       `another \`quorate up\` runs the cluster in ${dirname(path)}; stop that one, or choose another folder (--data)`,
@@ -30,22 +32,22 @@ export async function refuseIfRunning(path: string): Promise<void> {
   }
 }
 
-/** For as long as the cluster runs. @returns what ends it. */
+/** @returns a function that closes the socket. */
 export async function serveControlSocket(
   path: string,
-  obey: (order: ControlAction, name: string) => Promise<string>,
+  perform: (action: ControlAction, name: string) => Promise<string>,
 ): Promise<() => void> {
-  const answer = async (url: string, response: ServerResponse): Promise<void> => {
+  const respond = async (url: string, response: ServerResponse): Promise<void> => {
     const [, given = "", name = ""] = url.split("/");
-    const order = CONTROL_ACTIONS.find((known) => known === given);
+    const action = CONTROL_ACTIONS.find((known) => known === given);
     try {
-      if (order === undefined) throw new RefusedError("no_such_order", `there is no order ${given}`);
-      response.end(await obey(order, name));
+      if (action === undefined) throw new RefusedError("no_such_order", `there is no order ${given}`);
+      response.end(await perform(action, name));
     } catch (error) {
       response.writeHead(409).end(messageOf(error));
     }
   };
-  const server = createServer(({ url = "" }, response) => void answer(url, response));
+  const server = createServer(({ url = "" }, response) => void respond(url, response));
   await listen(server, { address: { path }, namedBy: path });
   return () => {
     server.close();
@@ -53,15 +55,15 @@ export async function serveControlSocket(
   };
 }
 
-/** @returns what was done. @throws RefusedError refused_order; EnvironmentError not_running. */
-export async function sendControlRequest(path: string, order: ControlAction, name: string): Promise<string> {
-  if (!(await isAnswered(path))) {
+/** @returns a description of the result. @throws RefusedError refused_order; EnvironmentError not_running. */
+export async function sendControlRequest(path: string, action: ControlAction, name: string): Promise<string> {
+  if (!(await isListening(path))) {
     throw new EnvironmentError(
       "not_running",
       `no \`quorate up\` runs in ${dirname(path)}; --data names the folder of one elsewhere`,
     );
   }
-  const question = { method: "POST", path: `/${order}/${encodeURI(name)}` } as const;
+  const question = { method: "POST", path: `/${action}/${encodeURI(name)}` } as const;
   const { status, body } = await requestMember(`unix://${path}`, question, {
     tls: undefined,
     timeoutMs: TIMEOUT_MS,
@@ -70,7 +72,7 @@ export async function sendControlRequest(path: string, order: ControlAction, nam
   return body;
 }
 
-async function isAnswered(path: string): Promise<boolean> {
+async function isListening(path: string): Promise<boolean> {
   const socket = connect({ path });
   try {
     await once(socket, "connect");

@@ -1,4 +1,4 @@
-/** The folder of a cluster: what it consists of, with the data and the log of each process beside it. */
+/** The folder that holds a cluster's plan, and the data and log of each process. */
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EnvironmentError, messageOf } from "../../lib/errors.ts";
@@ -6,7 +6,7 @@ import { makeDirectory } from "../../lib/make-directory.ts";
 import type { Plan } from "./plan.ts";
 
 const PLAN = "up.json";
-/** While it is written. */
+/** The temporary file for an atomic write of the plan. */
 const NEW_PLAN = `${PLAN}.new`;
 const SOCKET = "up.sock";
 
@@ -17,7 +17,7 @@ export class ClusterFolder {
     this.path = path;
   }
 
-  /** Where orders are taken while the cluster runs. */
+  /** The path of the control socket. */
   get socket(): string {
     return join(this.path, SOCKET);
   }
@@ -30,12 +30,12 @@ export class ClusterFolder {
     return join(this.path, `${name}.log`);
   }
 
-  /** A proxy says so by what it keeps, ours as well as etcd's. */
+  /** Both quorate and etcd create a `proxy` folder when they run as a proxy. */
   isProxy(name: string): boolean {
     return existsSync(join(this.dataOf(name), "proxy"));
   }
 
-  /** Makes it if need be. @throws EnvironmentError folder: it cannot be made. */
+  /** Creates the folder if necessary. @throws EnvironmentError folder */
   make(): void {
     try {
       makeDirectory(this.path);
@@ -50,7 +50,7 @@ export class ClusterFolder {
     }
   }
 
-  /** @returns undefined for a new one. @throws EnvironmentError folder: it holds something else. */
+  /** @returns undefined for a new cluster. @throws EnvironmentError folder if it contains unrelated files. */
   read(): Plan | undefined {
     const file = join(this.path, PLAN);
     if (existsSync(file)) return JSON.parse(readFileSync(file, "utf8")) as Plan;

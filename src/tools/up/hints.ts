@@ -1,10 +1,10 @@
-/** What to try with a cluster that is up. Pure. */
+/** Suggests commands to try on a running cluster. Pure. */
 import { clientAddress, type Plan } from "./plan.ts";
 
-/** More would not fit on a line of a terminal, and one of them is always up where any should be. */
+/** More endpoints would not fit on a terminal line, and three are enough to reach a live member in most cases. */
 const ENDPOINTS = 3;
 
-/** @param quorate How a person here calls us. @param data ` --data DIR`; empty where it is the default. */
+/** @param quorate The command that runs quorate. @param data ` --data DIR`, or empty for the default folder. */
 export function hintsFor({ members, size }: Plan, quorate: string, data: string): readonly string[] {
   const addresses = members.slice(0, Math.min(size, ENDPOINTS)).map(clientAddress);
   return [

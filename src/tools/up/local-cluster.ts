@@ -1,6 +1,6 @@
 /**
- * Runs the processes of a planned cluster. It comes up in stages, each of which waits for what the one before brought: the
- * discovery service, the founders with a token of it, and then those who find the cluster full.
+ * Runs the processes of a planned cluster. It starts them in stages: the discovery service, the founding members, and
+ * then the extra members, which become proxies.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
@@ -25,7 +25,7 @@ import { probeMember, probeProxy, probeService } from "./probe.ts";
 import { leaderAmong, type ProcessState, type ProcessStatus } from "./process-state.ts";
 import { startKeeper } from "./reaper.ts";
 
-/** Who has not ended this long after it was told to is ended. */
+/** A process that still runs this long after SIGTERM gets SIGKILL. */
 const STOP_GRACE_MS = 10_000;
 const TOKEN_TIMEOUT_MS = 10_000;
 
@@ -35,9 +35,9 @@ export interface LocalClusterOptions {
   /** The program that runs as service and member. */
   readonly quorate: string;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Its folder goes when it ends. */
+  /** Whether the folder is removed on exit (`--rm`). */
   readonly isRemoved: boolean;
-  /** For each member, besides its own. */
+  /** Additional flags for every member. */
   readonly moreFlags: readonly string[];
 }
 
@@ -45,13 +45,13 @@ type Stage = "service" | "founders" | "extras" | "up";
 
 export class LocalCluster {
   readonly #options: LocalClusterOptions;
-  readonly #keeper = startKeeper();
+  readonly #reaper = startKeeper();
   readonly #children = new Map<string, Child>();
   #plan: Plan;
-  /** Of the founders, to begin with: all for a new cluster, a quorum for one that has been. */
+  /** The number of founders that must start: all for a new cluster, a quorum for an existing one. */
   readonly #needed: number;
   #stage: Stage = "service";
-  #sights: readonly ProcessStatus[] = [];
+  #statuses: readonly ProcessStatus[] = [];
 
   constructor(options: LocalClusterOptions) {
     this.#options = options;
@@ -61,49 +61,49 @@ export class LocalCluster {
     this.#start(SERVICE, [quorate, ...serviceArguments(plan, folder.dataOf(SERVICE))]);
   }
 
-  /** Asks every process, and starts those whose time has come. @throws EnvironmentError cannot_form, no_token. */
-  async look(): Promise<readonly ProcessStatus[]> {
+  /** Probes every process that has been started. */
+  async probe(): Promise<readonly ProcessStatus[]> {
     const { members } = this.#plan;
-    const all = [this.#lookAt(SERVICE, serviceUrl(this.#plan), probeService)];
+    const all = [this.#statusOf(SERVICE, serviceUrl(this.#plan), probeService)];
     for (const member of members) {
       const isProxy = this.#options.folder.isProxy(member.name);
-      all.push(this.#lookAt(member.name, clientUrl(member), isProxy ? probeProxy : probeMember));
+      all.push(this.#statusOf(member.name, clientUrl(member), isProxy ? probeProxy : probeMember));
     }
-    this.#sights = (await Promise.all(all)).filter((sight) => sight !== undefined);
-    return this.#sights;
+    this.#statuses = (await Promise.all(all)).filter((status) => status !== undefined);
+    return this.#statuses;
   }
 
   /**
-   * Starts those whose time has come, by what was seen last.
-   * @returns whether all are up. @throws EnvironmentError cannot_form, no_token.
+   * Starts the next stage if the last probe shows that the current one is ready.
+   * @returns whether the cluster is up. @throws EnvironmentError cannot_form, no_token.
    */
-  async goOn(): Promise<boolean> {
-    const sights = this.#sights;
-    const seen = (name: string): ProcessState["type"] | undefined =>
-      sights.find((sight) => sight.name === name)?.seen.type;
+  async advance(): Promise<boolean> {
+    const statuses = this.#statuses;
+    const typeOf = (name: string): ProcessState["type"] | undefined =>
+      statuses.find((status) => status.name === name)?.state.type;
     if (this.#stage === "service") {
-      if (seen(SERVICE) === "ended") throw this.#cannotForm("without the discovery service");
-      if (seen(SERVICE) !== "service") return false;
+      if (typeOf(SERVICE) === "ended") throw this.#cannotForm("without the discovery service");
+      if (typeOf(SERVICE) !== "service") return false;
       await this.#getToken();
       for (const member of foundersOf(this.#plan)) this.#startMember(member);
       this.#stage = "founders";
     } else if (this.#stage === "founders") {
-      const running = foundersOf(this.#plan).filter(({ name }) => seen(name) !== "ended");
+      const running = foundersOf(this.#plan).filter(({ name }) => typeOf(name) !== "ended");
       if (running.length < this.#needed)
         throw this.#cannotForm(`with ${running.length} of ${this.#plan.size} members`);
-      if (leaderAmong(sights) === undefined || running.some(({ name }) => seen(name) !== "member"))
+      if (leaderAmong(statuses) === undefined || running.some(({ name }) => typeOf(name) !== "member"))
         return false;
       for (const member of extrasOf(this.#plan)) this.#startMember(member);
       this.#stage = "extras";
     }
-    if (this.#stage === "extras" && extrasOf(this.#plan).every(({ name }) => isSettled(seen(name))))
+    if (this.#stage === "extras" && extrasOf(this.#plan).every(({ name }) => isSettled(typeOf(name))))
       this.#stage = "up";
     return this.#stage === "up";
   }
 
-  /** @returns what was done. @throws RefusedError. */
-  async obey(order: ControlAction, given: string): Promise<string> {
-    const name = given === "leader" ? leaderAmong(this.#sights)?.name : given;
+  /** @returns a description of the result. @throws RefusedError. */
+  async perform(action: ControlAction, given: string): Promise<string> {
+    const name = given === "leader" ? leaderAmong(this.#statuses)?.name : given;
     if (name === undefined)
       throw new RefusedError("no_leader", "nobody leads now; try again, or give a name");
     const child = this.#children.get(name);
@@ -116,44 +116,44 @@ export class LocalCluster {
     }
     const { type } = child.state;
     const needs = { kill: ["running", "paused"], pause: ["running"], resume: ["paused"], start: ["ended"] }[
-      order
+      action
     ];
     if (!needs.includes(type)) {
       const state = type === "ended" ? "does not run" : type === "paused" ? "is paused" : "runs";
-      throw new RefusedError("wrong_state", `${name} ${state}: nothing to ${order}`);
+      throw new RefusedError("wrong_state", `${name} ${state}: nothing to ${action}`);
     }
-    if (order === "kill") await child.end("SIGKILL");
-    else child[order]();
-    return `${name} ${{ kill: "is killed", pause: "is paused", resume: "goes on", start: "starts" }[order]}`;
+    if (action === "kill") await child.end("SIGKILL");
+    else child[action]();
+    return `${name} ${{ kill: "is killed", pause: "is paused", resume: "goes on", start: "starts" }[action]}`;
   }
 
-  /** Members first: what they do as they leave may need the service. */
+  /** Stops the members first, because they may need the service while they shut down. */
   async stop(): Promise<void> {
     const children = [...this.#children.values()];
     const members = children.filter(({ name }) => name !== SERVICE);
     for (const group of [members, children]) await Promise.all(group.map(stopInTime));
-    this.#keeper.close();
+    this.#reaper.close();
   }
 
-  /** At once, with the loss of nothing that was acknowledged. */
+  /** Kills all processes at once. Acknowledged writes survive this. */
   async kill(): Promise<void> {
     await Promise.all([...this.#children.values()].map((child) => child.end("SIGKILL")));
   }
 
-  async #lookAt(
+  async #statusOf(
     name: string,
     address: string,
-    lookAt: (url: string) => Promise<ProcessState | undefined>,
+    probe: (url: string) => Promise<ProcessState | undefined>,
   ): Promise<ProcessStatus | undefined> {
     const child = this.#children.get(name);
     if (child === undefined) return undefined;
-    const answer = child.state.type === "running" ? await lookAt(address) : undefined;
-    // It may have ended while it was asked.
+    const probed = child.state.type === "running" ? await probe(address) : undefined;
+    // The process may have exited during the probe.
     const { state } = child;
-    if (state.type !== "running") return { name, address, seen: state };
-    const before = this.#sights.find((sight) => sight.name === name)?.seen.type ?? "starting";
+    if (state.type !== "running") return { name, address, state };
+    const before = this.#statuses.find((status) => status.name === name)?.state.type ?? "starting";
     const isNew = before === "starting" || before === "ended";
-    return { name, address, seen: answer ?? { type: isNew ? "starting" : "silent" } };
+    return { name, address, state: probed ?? { type: isNew ? "starting" : "silent" } };
   }
 
   async #getToken(): Promise<void> {
@@ -181,7 +181,7 @@ export class LocalCluster {
     const { folder } = this.#options;
     const environment = { ...this.#options.environment, ...variables };
     const changed = (): void =>
-      this.#keeper.watch([...this.#children.values()].flatMap(({ group }) => group ?? []));
+      this.#reaper.watch([...this.#children.values()].flatMap(({ group }) => group ?? []));
     const child = new Child({ name, command, environment, changed, logFile: folder.logOf(name) });
     this.#children.set(name, child);
     child.start();

@@ -1,4 +1,4 @@
-/** The plan of the cluster in a folder: the one that was founded there, or a new one as it is wished for. */
+/** Loads the plan of the cluster in a folder, or creates one from the options. */
 import { RefusedError } from "../../lib/errors.ts";
 import type { ClusterFolder } from "./folder.ts";
 import { memberNames, type Plan, SERVICE } from "./plan.ts";
@@ -17,17 +17,17 @@ const SERVICE_PORT = 8087;
 const DNS_PORT = 8053;
 
 /**
- * @param given Which wishes were spoken: a cluster that exists has to have them already.
+ * @param given The names of the explicitly set options, which an existing cluster must match.
  * @throws RefusedError other_cluster; EnvironmentError folder, port_taken.
  */
 export async function openPlan(
   folder: ClusterFolder,
-  wishes: PlanOptions,
+  options: PlanOptions,
   given: ReadonlySet<string>,
 ): Promise<Plan> {
   const plan = folder.read();
-  if (plan === undefined) return newPlan(folder, wishes, given.has("port"));
-  const had: PlanOptions = {
+  if (plan === undefined) return newPlan(folder, options, given.has("port"));
+  const existing: PlanOptions = {
     size: plan.size,
     extra: plan.members.length - plan.size,
     dns: plan.bootstrap === "dns",
@@ -35,11 +35,11 @@ export async function openPlan(
     port: plan.members[0]?.clientPort ?? 0,
   };
   for (const name of ["size", "extra", "dns", "etcd", "port"] as const) {
-    if (!given.has(name) || wishes[name] === had[name]) continue;
+    if (!given.has(name) || options[name] === existing[name]) continue;
     throw new RefusedError(
       "other_cluster",
-      `the cluster in ${folder.path} was founded with --${name}=${had[name]}, and keeps that; ` +
-        `for --${name}=${wishes[name]} remove that folder, or choose another (--data)`,
+      `the cluster in ${folder.path} was founded with --${name}=${existing[name]}, and keeps that; ` +
+        `for --${name}=${options[name]} remove that folder, or choose another (--data)`,
     );
   }
   const ports = plan.members.flatMap(({ name, clientPort, peerPort }) => [
@@ -55,16 +55,16 @@ export async function openPlan(
   return plan;
 }
 
-async function newPlan(folder: ClusterFolder, wishes: PlanOptions, isPortGiven: boolean): Promise<Plan> {
-  const { size, extra, dns, etcd, port } = wishes;
+async function newPlan(folder: ClusterFolder, options: PlanOptions, isPortGiven: boolean): Promise<Plan> {
+  const { size, extra, dns, etcd, port } = options;
   const count = size + extra;
   const ports = await findPorts({
     first: port,
     together: 2,
     count,
-    askedBy: isPortGiven ? "--port" : undefined,
+    requiredBy: isPortGiven ? "--port" : undefined,
   });
-  const single = { together: 1, count: 1, askedBy: undefined };
+  const single = { together: 1, count: 1, requiredBy: undefined };
   const [servicePort = 0] = await findPorts({ first: SERVICE_PORT, ...single });
   const [dnsPort = 0] = await findPorts({ first: DNS_PORT, ...single });
   const plan: Plan = {

@@ -1,4 +1,4 @@
-/** What a cluster on one machine consists of, and the command line of each of its processes. Pure. */
+/** The processes of a local cluster and their command lines. Pure. */
 
 export interface PlannedMember {
   readonly name: string;
@@ -7,20 +7,19 @@ export interface PlannedMember {
 }
 
 export interface Plan {
-  /** The first members: these many of `members`. The others find the cluster full, and become proxies. */
+  /** The first `size` members found the cluster. The others become proxies. */
   readonly size: number;
   readonly members: readonly PlannedMember[];
-  /** How they find each other. */
   readonly bootstrap: "token" | "dns";
   /** A real etcd to run as members; empty for `quorate node`. */
   readonly etcd: string;
   readonly servicePort: number;
   readonly dnsPort: number;
-  /** As the service handed it out; empty until then. */
+  /** Empty until the service has issued a token. */
   readonly discoveryUrl: string;
 }
 
-/** The discovery service among the processes. */
+/** The process name of the discovery service. */
 export const SERVICE = "discovery";
 const ZONE = "discovery.internal";
 
@@ -34,7 +33,7 @@ export const serviceUrl = ({ servicePort }: Plan): string => `http://127.0.0.1:$
 export const foundersOf = ({ members, size }: Plan): readonly PlannedMember[] => members.slice(0, size);
 export const extrasOf = ({ members, size }: Plan): readonly PlannedMember[] => members.slice(size);
 
-/** What to ask the service for: a token that, for DNS, knows its members before they run. */
+/** Returns the request path for a new token. DNS bootstrap needs the members to be declared in advance. */
 export function newTokenPath(plan: Plan): string {
   const declared = foundersOf(plan).map(
     (member) => `&member=${encodeURIComponent(`${member.name}=${peerUrl(plan, member)}`)}`,
@@ -42,25 +41,24 @@ export function newTokenPath(plan: Plan): string {
   return `/new?size=${plan.size}${plan.bootstrap === "dns" ? declared.join("") : ""}`;
 }
 
-/** Arguments of `quorate`. @param dataDir Where it keeps its registry. */
 export function serviceArguments(plan: Plan, dataDir: string): readonly string[] {
   return [
     "serve",
     `--listen-http=${serviceUrl(plan)}`,
     `--listen-dns=127.0.0.1:${plan.dnsPort}`,
     `--dns-zone=${ZONE}`,
-    // One cluster asks it: threads of its own would only delay the start.
+    // DNS threads would only delay the start, since a single cluster uses the service.
     "--dns-threads=0",
     `--data=${dataDir}`,
   ];
 }
 
-/** Variables of `quorate node`: no resolver of this machine knows the service. */
+/** Points `quorate node` at the service's DNS port, which the system resolver does not know. */
 export function memberVariables({ bootstrap, dnsPort }: Plan): Readonly<Record<string, string>> {
   return bootstrap === "dns" ? { QUORATE_NAME_SERVER: `127.0.0.1:${dnsPort}` } : {};
 }
 
-/** Flags of `quorate node`, and of etcd. @param more Whatever else each member is to be told. */
+/** Returns flags that work for both `quorate node` and etcd. */
 export function memberFlags(
   plan: Plan,
   member: PlannedMember,
@@ -83,11 +81,11 @@ function discoveryFlags(plan: Plan, member: PlannedMember): readonly string[] {
   if (plan.bootstrap === "token") return [`--discovery=${plan.discoveryUrl}`];
   const token = plan.discoveryUrl.slice(plan.discoveryUrl.lastIndexOf("/") + 1);
   const srv = `--discovery-srv=${token}.${ZONE}`;
-  // Nobody tells those that DNS does not name that the cluster is full.
+  // DNS bootstrap has no fallback to a proxy, so extra members need the flag.
   return extrasOf(plan).includes(member) ? [srv, "--proxy=on"] : [srv];
 }
 
-/** SRV records hold names; this one every machine resolves by itself. */
+/** SRV records need a host name, and every machine resolves `localhost`. */
 function peerUrl({ bootstrap }: Plan, { peerPort }: PlannedMember): string {
   return `http://${bootstrap === "dns" ? "localhost" : "127.0.0.1"}:${peerPort}`;
 }

@@ -1,43 +1,43 @@
-/** Finds ports of 127.0.0.1 for a cluster: etcd's usual ones where nobody has them. */
+/** Finds free ports on 127.0.0.1 for a cluster, preferring etcd's usual ones. */
 import { createServer } from "node:net";
 import { EnvironmentError } from "../../lib/errors.ts";
 
-/** Members and tries lie this far apart: 2379 and 2380, 2389 and 2390 … */
+/** The distance between candidate ports: 2379 and 2380, then 2389 and 2390, and so on. */
 const STEP = 10;
 const LAST_PORT = 65_535;
 
-export interface WantedPorts {
+export interface PortRanges {
   readonly first: number;
-  /** How many next to each other: a member has one for clients and one for peers. */
+  /** The number of consecutive ports in a range. A member needs one for clients and one for peers. */
   readonly together: number;
   readonly count: number;
-  /** What asked for exactly these, for the error; undefined: taken ones are passed over. */
-  readonly askedBy: string | undefined;
+  /** The flag that requires exactly these ports, for the error message. If undefined, ports in use are skipped. */
+  readonly requiredBy: string | undefined;
 }
 
-/** @returns The first port of each place. @throws EnvironmentError port_taken. */
+/** @returns the first port of each range. @throws EnvironmentError port_taken. */
 export async function findPorts({
   first,
   together,
   count,
-  askedBy,
-}: WantedPorts): Promise<readonly number[]> {
+  requiredBy,
+}: PortRanges): Promise<readonly number[]> {
   const found: number[] = [];
   for (let port = first; found.length < count; port += STEP) {
     const taken = await takenAmong(port, together);
     if (taken === undefined) found.push(port);
-    else if (askedBy !== undefined) throw portTaken(taken, askedBy);
+    else if (requiredBy !== undefined) throw portTaken(taken, requiredBy);
   }
   return found;
 }
 
-/** @param askedBy `infra1`: whose port it is. */
-export function portTaken(port: number, askedBy: string): EnvironmentError {
+/** @param requiredBy The process or flag that needs the port, such as `infra1`. */
+export function portTaken(port: number, requiredBy: string): EnvironmentError {
   return new EnvironmentError(
     "port_taken",
     port > LAST_PORT
-      ? `${askedBy} needs port ${port}, and ${LAST_PORT} is the last one; begin with a lower one`
-      : `port ${port}, for ${askedBy}, is taken by another program; \`ss -ltnp 'sport = :${port}'\` says which: stop it, or choose other ports`,
+      ? `${requiredBy} needs port ${port}, and ${LAST_PORT} is the last one; begin with a lower one`
+      : `port ${port}, for ${requiredBy}, is taken by another program; \`ss -ltnp 'sport = :${port}'\` says which: stop it, or choose other ports`,
   );
 }
 

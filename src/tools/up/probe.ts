@@ -1,11 +1,13 @@
-/** Asks a process of the cluster how it is, as any client could. */
+/**
+ * Probes a process of the cluster through its public API. Each probe returns undefined if the process does not respond.
+ */
 import { EnvironmentError } from "../../lib/errors.ts";
 import { type HttpResponse, type MemberRequest, requestMember } from "../../wire/net/http-client.ts";
 import type { ProcessState } from "./process-state.ts";
 
 const TIMEOUT_MS = 1000;
 
-/** `/v3/maintenance/status`; numbers of 64 bits are texts, and what is 0 may be left out. */
+/** The response of `/v3/maintenance/status`. 64-bit numbers are strings, and zero values may be omitted. */
 interface Status {
   readonly header?: { readonly member_id?: string; readonly raft_term?: string };
   readonly leader?: string;
@@ -13,7 +15,6 @@ interface Status {
   readonly raftAppliedIndex?: string;
 }
 
-/** @returns undefined: no answer. */
 export async function probeMember(url: string): Promise<ProcessState | undefined> {
   const path = "/v3/maintenance/status";
   const answer = await answerOf(url, { method: "POST", path, body: new TextEncoder().encode("{}") });
@@ -34,7 +35,7 @@ export async function probeMember(url: string): Promise<ProcessState | undefined
   };
 }
 
-/** A proxy passes on what it is asked, so this is whether a member answers through it. */
+/** A proxy forwards the request, so this tests whether it reaches a member. */
 export async function probeProxy(url: string): Promise<ProcessState | undefined> {
   return (await answerOf(url, { method: "GET", path: "/version" })) && { type: "proxy" };
 }

@@ -1,9 +1,9 @@
-/** What is seen of a cluster's processes from outside. Pure. */
+/** The externally observed state of a cluster's processes. Pure. */
 
 export type ProcessState =
-  /** It runs, and has not answered since it was started. */
+  /** The process runs but has not responded since it started. */
   | { readonly type: "starting" }
-  /** It runs, has answered before, and does not now. */
+  /** The process runs but has stopped responding. */
   | { readonly type: "silent" }
   | { readonly type: "paused" }
   | { readonly type: "ended"; readonly reason: string; readonly errorLines: readonly string[] }
@@ -12,10 +12,10 @@ export type ProcessState =
   | {
       readonly type: "member";
       readonly id: string;
-      /** Whom it follows, maybe itself; `0` for nobody. */
+      /** The ID of this member's leader, or `0` if it has no leader. */
       readonly leader: string;
       readonly term: number;
-      /** The last committed entry that it knows of. */
+      /** The member's commit index. */
       readonly committed: number;
       readonly applied: number;
     };
@@ -23,7 +23,7 @@ export type ProcessState =
 export interface ProcessStatus {
   readonly name: string;
   readonly address: string;
-  readonly seen: ProcessState;
+  readonly state: ProcessState;
 }
 
 export interface Leader {
@@ -31,11 +31,11 @@ export interface Leader {
   readonly term: number;
 }
 
-/** Of several that think so, which may be for a moment, the one of the latest term. */
-export function leaderAmong(sights: readonly ProcessStatus[]): Leader | undefined {
-  return sights
-    .flatMap(({ name, seen }) =>
-      seen.type === "member" && seen.leader === seen.id ? [{ name, term: seen.term }] : [],
+/** If several members briefly claim leadership, the one with the highest term wins. */
+export function leaderAmong(statuses: readonly ProcessStatus[]): Leader | undefined {
+  return statuses
+    .flatMap(({ name, state }) =>
+      state.type === "member" && state.leader === state.id ? [{ name, term: state.term }] : [],
     )
     .toSorted((a, b) => b.term - a.term)[0];
 }

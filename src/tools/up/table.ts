@@ -1,15 +1,15 @@
-/** The cluster as a table, a line for each process. Pure. */
+/** Formats the cluster as a table with one row per process. Pure. */
 import type { ProcessState, ProcessStatus } from "./process-state.ts";
 
 const HEADINGS = ["NAME", "ROLE", "TERM", "INDEX", "LAG", "ADDRESS"] as const;
-/** Numbers stand at the right of their columns. */
+/** These columns are right-aligned. */
 const NUMBERS: ReadonlySet<string> = new Set(["TERM", "INDEX", "LAG"]);
 
-export function tableOf(sights: readonly ProcessStatus[]): readonly string[] {
-  const newest = Math.max(...sights.map(({ seen }) => (seen.type === "member" ? seen.committed : 0)));
+export function tableOf(statuses: readonly ProcessStatus[]): readonly string[] {
+  const newest = Math.max(...statuses.map(({ state }) => (state.type === "member" ? state.committed : 0)));
   const rows = [
     HEADINGS,
-    ...sights.map(({ name, address, seen }) => [name, roleOf(seen), ...numbersOf(seen, newest), address]),
+    ...statuses.map(({ name, address, state }) => [name, roleOf(state), ...numbersOf(state, newest), address]),
   ];
   const widths = HEADINGS.map((_heading, at) => Math.max(...rows.map((row) => row[at]?.length ?? 0)));
   return rows.map((row) =>
@@ -22,13 +22,13 @@ export function tableOf(sights: readonly ProcessStatus[]): readonly string[] {
   );
 }
 
-function roleOf(seen: ProcessState): string {
-  if (seen.type !== "member") return seen.type;
-  if (seen.leader === seen.id) return "leader";
-  return seen.leader === "0" ? "no leader" : "follower";
+function roleOf(state: ProcessState): string {
+  if (state.type !== "member") return state.type;
+  if (state.leader === state.id) return "leader";
+  return state.leader === "0" ? "no leader" : "follower";
 }
 
-function numbersOf(seen: ProcessState, newest: number): readonly string[] {
-  if (seen.type !== "member") return ["-", "-", "-"];
-  return [seen.term, seen.applied, newest - seen.applied].map(String);
+function numbersOf(state: ProcessState, newest: number): readonly string[] {
+  if (state.type !== "member") return ["-", "-", "-"];
+  return [state.term, state.applied, newest - state.applied].map(String);
 }

@@ -1,7 +1,7 @@
 /**
- * A request that is no gRPC, given to what serves HTTP/1.1: health, version, metrics and v2 keys are asked for over HTTP/2
- * by whom ALPN let choose it. node's own HTTP/1.1 client and server talk to each other in between, so that the listener
- * sees a request like any other. Source: etcd `server/embed/serve.go` grpcHandlerFunc; RFC 9113 §8.2.2, §8.3.1.
+ * Passes an HTTP/2 request that is not gRPC to the HTTP/1.1 listener. Clients that negotiated HTTP/2 also use it for
+ * health, version, metrics and v2 keys. Node's HTTP/1.1 client and server sit in between, so the listener sees an
+ * ordinary request. Source: etcd `server/embed/serve.go` grpcHandlerFunc; RFC 9113 §8.2.2, §8.3.1.
  */
 import type { ClientRequest, IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
@@ -17,7 +17,7 @@ import { ErrorCode } from "./http2.ts";
 import { CONNECTION_FIELDS, type RequestHead } from "./request-head.ts";
 import { Stream } from "./stream.ts";
 
-/** Unsent bytes of one answer at which no more of it is asked for. */
+/** A response is paused while this many of its bytes are unsent. */
 const UNSENT_BYTES_MAX = 131_072;
 
 /** Resetting a request that has started wastes about as much work as resetting this many gRPC calls. */
@@ -79,7 +79,7 @@ export class BridgedRequest extends Stream implements QueuedRequest {
   closed(): void {
     this.#bridge.delete(this);
     this.#meter?.close();
-    // The body may go on while the answer is complete; nobody reads it.
+    // The response can be complete before the request body is. The rest of the body is not needed.
     if (this.#request?.writableEnded === false) this.#disconnect();
   }
 
@@ -96,14 +96,14 @@ export class BridgedRequest extends Stream implements QueuedRequest {
         createConnection: () => near,
       });
     } catch {
-      // Characters that HTTP/1.1 cannot carry.
+      // The request has characters that HTTP/1.1 cannot carry.
       this.connection.sender.end(this, [":status", "400"]);
-      this.connection.wake();
+      this.connection.scheduleFlush();
       return;
     }
     this.#request = request;
-    request.on("response", (response) => this.#answer(response));
-    // Whoever answers has broken it off, as one does with a stream of node:http2.
+    request.on("response", (response) => this.#forwardResponse(response));
+    // The listener has destroyed the response. node:http2 also resets the stream in that case.
     request.on("error", () => this.reset(ErrorCode.cancel));
     const { socket, account } = this.connection;
     this.#serverEnd = asSocket(far, socket);
@@ -152,7 +152,7 @@ export class BridgedRequest extends Stream implements QueuedRequest {
     return headers;
   }
 
-  #answer(response: IncomingMessage): void {
+  #forwardResponse(response: IncomingMessage): void {
     this.#response = response;
     const { sender } = this.connection;
     const headers = [":status", String(response.statusCode)];
@@ -162,21 +162,21 @@ export class BridgedRequest extends Stream implements QueuedRequest {
       if (!CONNECTION_FIELDS.has(name)) headers.push(name, rawHeaders[at + 1] ?? "");
     }
     sender.sendHeaders(this, headers);
-    this.connection.wake();
+    this.connection.scheduleFlush();
     response.on("data", (piece: Buffer) => {
       sender.sendData(this, piece);
-      this.connection.wake();
+      this.connection.scheduleFlush();
       if (this.out.queuedBytes >= UNSENT_BYTES_MAX) response.pause();
     });
     response.on("end", () => {
       sender.end(this, "empty");
-      this.connection.wake();
+      this.connection.scheduleFlush();
     });
     response.on("error", () => this.reset(ErrorCode.cancel));
   }
 }
 
-/** The server's end of the bridge, as seen by a listener that asks who is there. */
+/** Gives the server's end of the bridge the addresses and certificate of the real socket. */
 function asSocket(end: Duplex, socket: Socket): Duplex {
   const { remoteAddress, remotePort, localAddress, localPort } = socket;
   Object.assign(end, { remoteAddress, remotePort, localAddress, localPort });

@@ -1,4 +1,4 @@
-/** A call's circumstances: what came with its headers, who asks, until when, and what goes out beside the answer. */
+/** The metadata, client identity, deadline and cancellation state of a call. */
 import type { RpcError } from "../proto/rpc-error.ts";
 import { decodeBinary } from "./binary-metadata.ts";
 import type { Http2Connection } from "./connection.ts";
@@ -8,7 +8,7 @@ import { Stream } from "./stream.ts";
 
 type CancelListener = (reason: RpcError) => void;
 
-const NOBODY: readonly CancelListener[] = [];
+const NO_LISTENERS: readonly CancelListener[] = [];
 
 export abstract class CallContext extends Stream implements Call {
   readonly path: string;
@@ -18,10 +18,9 @@ export abstract class CallContext extends Stream implements Call {
   protected ownHeaders: string[] | undefined;
   protected ownTrailers: string[] | undefined;
   readonly #fields: readonly string[];
-  /** Why nobody waits any more. */
-  #loss: RpcError | undefined;
+  #cancelReason: RpcError | undefined;
   #aborter: AbortController | undefined;
-  #listeners: readonly CancelListener[] = NOBODY;
+  #listeners: readonly CancelListener[] = NO_LISTENERS;
 
   constructor(connection: Http2Connection, id: number, head: RequestHead, grpc: GrpcHead, now: number) {
     super(connection, id, head.contentLength);
@@ -32,17 +31,17 @@ export abstract class CallContext extends Stream implements Call {
   }
 
   get isCanceled(): boolean {
-    return this.#loss !== undefined;
+    return this.#cancelReason !== undefined;
   }
 
   throwIfCanceled(): void {
-    if (this.#loss !== undefined) throw this.#loss;
+    if (this.#cancelReason !== undefined) throw this.#cancelReason;
   }
 
   get signal(): AbortSignal {
     if (this.#aborter === undefined) {
       this.#aborter = new AbortController();
-      if (this.#loss !== undefined) this.#aborter.abort(this.#loss);
+      if (this.#cancelReason !== undefined) this.#aborter.abort(this.#cancelReason);
     }
     return this.#aborter.signal;
   }
@@ -71,8 +70,8 @@ export abstract class CallContext extends Stream implements Call {
   }
 
   onCancel(listener: CancelListener): void {
-    if (this.#loss === undefined) this.#listeners = [...this.#listeners, listener];
-    else listener(this.#loss);
+    if (this.#cancelReason === undefined) this.#listeners = [...this.#listeners, listener];
+    else listener(this.#cancelReason);
   }
 
   setHeader(name: string, value: string): void {
@@ -83,12 +82,12 @@ export abstract class CallContext extends Stream implements Call {
     (this.ownTrailers ??= []).push(name, value);
   }
 
-  /** Tells all who want to know. To be called once. */
+  /** Aborts the signal and calls the cancel listeners. It must be called at most once. */
   protected cancel(reason: RpcError, onError: (error: unknown) => void): void {
-    this.#loss = reason;
+    this.#cancelReason = reason;
     this.#aborter?.abort(reason);
     const listeners = this.#listeners;
-    this.#listeners = NOBODY;
+    this.#listeners = NO_LISTENERS;
     for (const listener of listeners) {
       try {
         listener(reason);

@@ -1,6 +1,6 @@
 /**
- * One gRPC call: a stream of which the body is messages and the end a status. It is also what handlers are given, as
- * `Call` and as `ServerStream`. Source: gRPC `doc/PROTOCOL-HTTP2.md`; grpc-go `server.go`, `rpc_util.go`.
+ * One gRPC call: an HTTP/2 stream that carries messages and ends with a status. Handlers see it as `Call` and
+ * `ServerStream`. Source: gRPC `doc/PROTOCOL-HTTP2.md`; grpc-go `server.go`, `rpc_util.go`.
  */
 
 import { logBug } from "../../lib/log-bug.ts";
@@ -21,19 +21,22 @@ import type { Call, Method, ServerStream } from "./service.ts";
 import { percentEncode } from "./status-message.ts";
 import { statusOfError } from "./status-of-error.ts";
 
-/** Unsent bytes of one stream at which `write` says that it is enough, and below which it may go on. */
+/**
+ * High and low water marks for a stream's unsent bytes: `write` returns false at the first, `onDrain` fires at the
+ * second.
+ */
 const WRITE_BYTES_MAX = 131_072;
 const WRITE_BYTES_LOW = 32_768;
 /** A stream with at most this much unsent may write on an overfull connection, so that leases are still renewed. */
 const WRITE_BYTES_FREE = 256;
-/** Unsent bytes of one stream at which another write resets it. */
+/** A write resets its stream if more than this is still unsent. */
 const STREAM_BYTES_MAX = 64 * 1024 * 1024;
 
-/** What all calls of a server share. */
+/** State shared by all calls of a server. */
 export interface CallHost {
-  /** By path. */
+  /** Keyed by path. */
   readonly methods: ReadonlyMap<string, ServedMethod>;
-  /** Names of services: `etcdserverpb.KV`. */
+  /** Service names, such as `etcdserverpb.KV`. */
   readonly services: ReadonlySet<string>;
   readonly receiveBytesMax: number;
   /** The accepted values of `grpc-encoding`. */
@@ -65,12 +68,12 @@ export class GrpcCall
   #isPaused = false;
   #isDelivering = false;
   #isEndDelivered = false;
-  /** Its handler has not ended. */
-  #isAtWork = false;
-  /** Its status is known, or it has none: nothing that a handler does has an effect. */
+  /** The promise of a unary handler has not settled yet. */
+  #isHandlerRunning = false;
+  /** The call has a status or was reset, so further actions of its handler are ignored. */
   #isHandled = false;
   #hasSentHeaders = false;
-  /** What has to be compressed before more can be sent. */
+  /** Pending compression, which later messages and the status must wait for. */
   #compressing: Promise<void> | undefined;
   #compressingBytes = 0;
   #onMessage: ((message: Uint8Array) => void) | undefined;
@@ -100,7 +103,7 @@ export class GrpcCall
       return;
     }
     const served = this.#host.methods.get(this.path);
-    if (served === undefined) this.#sendStatus(Code.unimplemented, this.#unknown(), "200");
+    if (served === undefined) this.#sendStatus(Code.unimplemented, this.#unknownMethodText(), "200");
     else if (encoding !== "" && !this.#host.encodings.includes(encoding)) {
       const text = `grpc: Decompressor is not installed for grpc-encoding ${JSON.stringify(encoding)}`;
       this.#sendStatus(Code.unimplemented, text, "200");
@@ -144,7 +147,7 @@ export class GrpcCall
       this.#refuse(new RpcError(Code.resourceExhausted, text));
       return false;
     }
-    // In vain for what is in the same frame; the window then is a little wider than it need be.
+    // Bytes in the current frame need no window, so this may grant slightly more than necessary.
     const beyond = length - this.receiveWindow;
     if (beyond > 0 && PREFIX_BYTES + length > INITIAL_WINDOW / 2 && this.#longMessage === undefined)
       this.#longMessage = this.connection.budget.beginLong(length, () => this.widen(beyond));
@@ -177,15 +180,15 @@ export class GrpcCall
     if (this.#isHandled) return;
     const method = this.#served?.method;
     if (method?.type === "unary" || method?.type === "server_stream") {
-      if (this.#messages.length === 0 || this.#reader.partialBytes > 0) this.fail(CUT_SHORT);
+      if (this.#messages.length === 0 || this.#reader.partialBytes > 0) this.fail(UNEXPECTED_EOF);
       else if (this.connection.isOverfull) {
-        // It counts as held until then, which may be more than there is room for.
+        // The message counts against the receive budget while it waits, which may reset the stream.
         this.settle();
         if (!this.isClosed) this.connection.park(this, () => this.receivedAll());
-      } else this.#begin(method, this.#messages.shift() ?? NOTHING);
+      } else this.#invoke(method, this.#messages.shift() ?? NOTHING);
       return;
     }
-    if (this.#reader.partialBytes > 0) this.#refuse(CUT_SHORT);
+    if (this.#reader.partialBytes > 0) this.#refuse(UNEXPECTED_EOF);
     else this.#deliverAll();
   }
 
@@ -197,7 +200,7 @@ export class GrpcCall
 
   expired(): void {
     if (this.#isHandled) return;
-    // What is being compressed need not be waited for.
+    // The status does not wait for pending compression.
     this.#compressing = undefined;
     this.#sendStatus(RPC_ERRORS.deadlineExceeded.code, RPC_ERRORS.deadlineExceeded.message, "200");
     this.#lose(RPC_ERRORS.deadlineExceeded);
@@ -216,7 +219,7 @@ export class GrpcCall
     this.#messages.clear();
     this.flow.release();
     this.#host.deadlines.delete(this);
-    if (this.#isAtWork) this.connection.streams.abandon(1);
+    if (this.#isHandlerRunning) this.connection.streams.abandon(1);
   }
 
   onMessage(listener: (message: Uint8Array) => void): void {
@@ -250,18 +253,18 @@ export class GrpcCall
     const { out, connection } = this;
     if (this.#isHandled) return true;
     if (out.queuedBytes > STREAM_BYTES_MAX || connection.socket.destroyed) {
-      this.#breakOff();
+      this.#resetSlowReader();
       return true;
     }
     this.#served?.metrics?.sent(message.length);
     this.sendHeaders();
     this.#send(message);
-    connection.wake();
+    connection.scheduleFlush();
     const unsentBytes = out.queuedBytes + this.#compressingBytes;
     if (unsentBytes <= WRITE_BYTES_FREE) return true;
-    const isRoom = unsentBytes < WRITE_BYTES_MAX;
-    if (!isRoom) this.flow.wantsDrain = true;
-    return this.flow.checkRoom() && isRoom;
+    const hasRoom = unsentBytes < WRITE_BYTES_MAX;
+    if (!hasRoom) this.flow.wantsDrain = true;
+    return this.flow.checkRoom() && hasRoom;
   }
 
   sendHeaders(): void {
@@ -276,7 +279,7 @@ export class GrpcCall
       const own = this.ownHeaders ?? [];
       sender.sendHeaders(this, [":status", "200", "content-type", contentType, ...encoding, ...own]);
     }
-    this.connection.wake();
+    this.connection.scheduleFlush();
   }
 
   end(): void {
@@ -295,8 +298,8 @@ export class GrpcCall
     return this.#onMessage !== undefined && !this.#isPaused && !this.#isDelivering;
   }
 
-  /** The one message of a call is there. */
-  #begin(method: Exclude<Method, { type: "client_stream" | "bidi_stream" }>, message: Uint8Array): void {
+  /** Calls the handler of a method that takes a single request message. */
+  #invoke(method: Exclude<Method, { type: "client_stream" | "bidi_stream" }>, message: Uint8Array): void {
     if (this.#isHandled) return;
     this.settle();
     if (method.type === "server_stream") {
@@ -311,26 +314,26 @@ export class GrpcCall
       return;
     }
     if (!(answer instanceof Promise)) {
-      this.#answer(answer);
+      this.#respond(answer);
       return;
     }
-    this.#isAtWork = true;
+    this.#isHandlerRunning = true;
     const settle = (settled: Uint8Array): void => {
-      this.#workIsDone();
-      this.#guarded(() => this.#answer(settled));
+      this.#handlerSettled();
+      this.#guarded(() => this.#respond(settled));
     };
     answer.then(settle, (error: unknown) => {
-      this.#workIsDone();
+      this.#handlerSettled();
       this.#refuse(error);
     });
   }
 
-  #workIsDone(): void {
-    this.#isAtWork = false;
+  #handlerSettled(): void {
+    this.#isHandlerRunning = false;
     if (this.isClosed) this.connection.streams.abandon(-1);
   }
 
-  #answer(message: Uint8Array): void {
+  #respond(message: Uint8Array): void {
     if (this.#isHandled) return;
     this.flow.release();
     this.#served?.metrics?.sent(message.length);
@@ -360,7 +363,7 @@ export class GrpcCall
     this.connection.reservedBytes -= message.length;
     const { sender } = this.connection;
     sender.sendMessage(this, 1, packed);
-    this.connection.wake();
+    this.connection.scheduleFlush();
     this.drained();
   }
 
@@ -394,10 +397,10 @@ export class GrpcCall
         sender.end(this, [...head, ...status, ...own]);
       }
     }
-    // What the client still sends of a long message is of no use now.
+    // The rest of a partly received message is no longer needed.
     this.#reader.stop();
     this.#endLong();
-    this.connection.wake();
+    this.connection.scheduleFlush();
   }
 
   #handled(code: Code): void {
@@ -406,7 +409,7 @@ export class GrpcCall
     if (metrics !== undefined) metrics.handled(code, (performance.now() - this.#startedAt) / 1000);
   }
 
-  #unknown(): string {
+  #unknownMethodText(): string {
     const { path } = this;
     const at = path.lastIndexOf("/");
     if (!path.startsWith("/") || at === 0) return `malformed method name: ${JSON.stringify(path)}`;
@@ -424,7 +427,7 @@ export class GrpcCall
     this.#isDelivering = false;
   }
 
-  /** Hands on what waits, as far as it is wanted. */
+  /** Delivers queued messages until the handler pauses, and then the end of the stream. */
   #deliverAll(): void {
     if (this.#isDelivering) return;
     const hadMessages = this.#messages.length > 0;
@@ -449,7 +452,7 @@ export class GrpcCall
     if (message !== undefined) this.connection.budget.endLong(message);
   }
 
-  /** Runs what a handler gave. */
+  /** Runs a handler's callback. An exception fails the call. */
   #guarded(listener: () => void): void {
     try {
       listener();
@@ -466,8 +469,8 @@ export class GrpcCall
     if (this.#served?.method.type !== "unary") this.#cancel(status);
   }
 
-  /** The client reads too slowly for what is written to it. */
-  #breakOff(): void {
+  /** Resets the stream of a client that reads too slowly. */
+  #resetSlowReader(): void {
     this.#handled(Code.resourceExhausted);
     this.reset(ErrorCode.enhanceYourCalm);
     this.#lose(TOO_MUCH_UNSENT);
@@ -484,7 +487,7 @@ export class GrpcCall
 }
 
 const NOTHING: Uint8Array = new Uint8Array(0);
-const CUT_SHORT = new RpcError(Code.internal, "unexpected EOF");
+const UNEXPECTED_EOF = new RpcError(Code.internal, "unexpected EOF");
 const TOO_MUCH_UNSENT = new RpcError(
   Code.resourceExhausted,
   "grpc: too much waits to be sent on this stream: the client reads too slowly",

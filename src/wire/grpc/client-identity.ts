@@ -1,4 +1,4 @@
-/** Who is at the other end of a connection: asked for seldom, and then often. */
+/** The address and certificate name of a connection's client, computed on first use. */
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { joinHostPort } from "../../lib/host-port.ts";
@@ -6,20 +6,20 @@ import { joinHostPort } from "../../lib/host-port.ts";
 export class ClientIdentity {
   readonly #socket: Socket;
   #address: string | undefined;
-  /** `null`: the client has shown no certificate that was verified. */
+  /** `null` if the client has no verified certificate. */
   #commonName: string | null | undefined;
 
   constructor(socket: Socket) {
     this.#socket = socket;
   }
 
-  /** `127.0.0.1:51234`; empty for a socket file, and for one that had gone when this was first asked. */
+  /** For example `127.0.0.1:51234`. Empty for a Unix socket, or if the socket closed before the first use. */
   get address(): string {
     this.#address ??= addressOf(this.#socket);
     return this.#address;
   }
 
-  /** Of the certificate; the first, where it has several. */
+  /** The certificate's common name, or the first one if it has several. */
   get commonName(): string | undefined {
     if (this.#commonName === undefined) this.#commonName = commonNameOf(this.#socket) ?? null;
     return this.#commonName ?? undefined;

@@ -1,10 +1,10 @@
-/** What a client's SETTINGS mean for what is sent to it. Pure. Source: RFC 9113 §6.5. */
+/** Parses and validates a client's SETTINGS frame. Pure. Source: RFC 9113 §6.5. */
 import { ConnectionError, ErrorCode, FRAME_BYTES_MAX, Setting, WINDOW_MAX } from "./http2.ts";
 
 const SETTING_BYTES = 6;
 const LARGEST_FRAME_BYTES_MAX = 0xff_ffff;
 
-/** Of those that concern a server that pushes nothing; undefined: not in this frame. The last of each counts. */
+/** The settings that matter to a server without push. If a frame repeats a setting, the last value wins. */
 export interface ClientSettings {
   readonly headerTableSize: number | undefined;
   readonly initialWindowSize: number | undefined;
@@ -44,7 +44,7 @@ export function readSettings(payload: Uint8Array): ClientSettings {
         settings.maxFrameSize = value;
         break;
       default:
-      // Of no concern here, or of an extension.
+      // Other settings are irrelevant here or belong to extensions.
     }
   }
   return settings;

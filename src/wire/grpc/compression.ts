@@ -1,17 +1,19 @@
-/** Messages compressed by gzip, the one way besides none that gRPC clients agree on. Source: gRPC `doc/compression.md`. */
+/**
+ * Message compression with gzip, the only algorithm that gRPC clients have in common. Source: gRPC
+ * `doc/compression.md`.
+ */
 import { Code, RpcError } from "../proto/rpc-error.ts";
 
-/** Shorter messages hardly get shorter. */
+/** Shorter messages are not worth compressing. */
 export const COMPRESSED_BYTES_MIN = 1024;
 const BEST_SPEED = { level: 1 };
 
-/** Loaded for the first who compresses: few do. */
+/** zlib is loaded on first use, because few clients compress. */
 const zlib = (): typeof import("node:zlib") => process.getBuiltinModule("node:zlib");
 
 /**
- * @param flag Of the message's prefix. @param encoding What the call's headers say of its messages.
- * @returns the message as it was before.
- * @throws RpcError as grpc-go's `checkRecvPayload` and `decompress`.
+ * @param flag The compressed flag of the message's prefix. @param encoding The call's `grpc-encoding`.
+ * @throws RpcError with the text of grpc-go's `checkRecvPayload` and `decompress`.
  */
 export function decompressed(
   flag: number,
@@ -36,7 +38,7 @@ export function decompressed(
   }
 }
 
-/** Off the main thread. */
+/** Compresses off the main thread. */
 export function compress(message: Uint8Array): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
     zlib().gzip(message, BEST_SPEED, (error, result) => {

@@ -1,6 +1,6 @@
 /**
- * One HTTP/2 connection: its socket, its streams, and how it begins and ends. What is written in one turn of the loop
- * leaves in one write. Everything that a client can make it keep has a bound.
+ * One HTTP/2 server connection with its streams and lifecycle. All frames of one event loop turn leave in one write.
+ * Everything that a client can make it buffer has a bound.
  */
 import type { Socket } from "node:net";
 import type { ClientSlots } from "../../lib/per-client-limit.ts";
@@ -18,9 +18,9 @@ import { Sender } from "./sender.ts";
 import type { Stream } from "./stream.ts";
 import { type OpenStreams, StreamTable } from "./stream-table.ts";
 
-/** From the connection to the client's SETTINGS. */
+/** A client must send its SETTINGS within this time after connecting. */
 const SETTINGS_MS = 10_000;
-/** A client that was told that its connection ends has this long to close it. */
+/** After the final GOAWAY, the client has this long to close the connection. */
 const LINGER_MS = 1000;
 
 /** While more response bytes than this wait, the connection produces no further responses. */
@@ -35,23 +35,23 @@ const READ_SLICE_MS = 5;
 const COMPRESSED_PIECE_BYTES = 2048;
 
 const KEEPALIVE_PING: Uint8Array = new Uint8Array(8);
-/** Asks whether the client has read that its connection ends. */
+/** The acknowledgement of this ping proves that the client has read the preceding GOAWAY. */
 const GOAWAY_PING: Uint8Array = Uint8Array.of(0x71, 0x75, 0x6f, 0x72, 0x61, 0x74, 0x65, 0x21);
 const NOTHING: Uint8Array = new Uint8Array(0);
 
-/** What all connections of a server share. */
+/** State shared by all connections of a server. */
 export interface ConnectionHost {
   readonly streamsMax: number;
   readonly headerListBytesMax: number;
   readonly keepalive: KeepaliveTimes;
-  /** Kept by the connections. */
+  /** The connections update this count. */
   readonly open: OpenStreams;
-  /** What of those a client may have; undefined: all. */
+  /** Returns the client's limit on open streams, if it has one. */
   readonly placesOf: ((socket: Socket) => ClientSlots | undefined) | undefined;
-  /** Begins what the headers ask for. @param head undefined: they were too many. */
+  /** Creates the stream for a request. @param head undefined if the headers were too large. */
   accept(connection: Http2Connection, id: number, head: RequestHead | undefined): Stream;
   closed(connection: Http2Connection): void;
-  /** @param error A ConnectionError, where it is the client's fault. */
+  /** @param error A ConnectionError if the client violated the protocol. */
   failed(connection: Http2Connection, error: Error): void;
   /** Called with an unexpected exception, which ends its connection only. */
   onBug(error: unknown): void;
@@ -77,17 +77,17 @@ export class Http2Connection implements FrameContext {
   readonly #startedAt: number;
   /** Work that waits until the connection is no longer overfull. */
   readonly #parked = new Map<Stream, () => void>();
-  #isFlushPlanned = false;
+  #isFlushScheduled = false;
   #isPaused = false;
   #isYielding = false;
   #readMs = 0;
   #headBytes = 0;
-  /** "draining": streams that are open may end, no new ones begin. */
-  #state: "open" | "draining" | "over" = "open";
-  /** The client has been told which streams are served to their end. */
+  /** While draining, open streams may finish but new ones are not served. */
+  #state: "open" | "draining" | "closed" = "open";
+  /** The final GOAWAY, which names the last stream to be served, has been sent. */
   #isLastIdKnown = false;
 
-  /** @param now On the clock of `performance.now()`, as everywhere here. */
+  /** @param now A `performance.now()` value, like all times in this module. */
   constructor(socket: Socket, host: ConnectionHost, now: number) {
     this.socket = socket;
     this.#host = host;
@@ -111,16 +111,16 @@ export class Http2Connection implements FrameContext {
       [Setting.maxHeaderListSize, host.headerListBytesMax],
     ]);
     this.#handler.restoreWindow();
-    // Half a connection is of no use to HTTP/2.
+    // HTTP/2 has no use for a half-open connection.
     socket.allowHalfOpen = false;
     socket.on("data", (chunk) => this.#read(chunk));
     socket.on("drain", () => this.#drained());
     socket.on("error", (error) => host.failed(this, error));
     socket.on("close", () => {
-      this.#over();
+      this.#markClosed();
       host.closed(this);
     });
-    this.wake();
+    this.scheduleFlush();
     socket.resume();
   }
 
@@ -140,15 +140,15 @@ export class Http2Connection implements FrameContext {
     return this.sender.queuedBytes + this.reservedBytes;
   }
 
-  /** Begins the work of a stream when fewer answers wait to be sent, if it is still there. */
+  /** Defers `work` until the connection is no longer overfull. The work is dropped if the stream closes first. */
   park(stream: Stream, work: () => void): void {
     this.#parked.set(stream, work);
   }
 
-  /** Something was written: it leaves at the end of this turn, with all that comes until then. */
-  wake(): void {
-    if (this.#isFlushPlanned) return;
-    this.#isFlushPlanned = true;
+  /** Schedules a flush for the end of this tick. */
+  scheduleFlush(): void {
+    if (this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
     process.nextTick(() => this.#flush());
   }
 
@@ -162,7 +162,7 @@ export class Http2Connection implements FrameContext {
     return stream;
   }
 
-  remove(stream: Stream, mayHear: boolean): void {
+  remove(stream: Stream, mayStillReceive: boolean): void {
     if (stream.isClosed) return;
     stream.isClosed = true;
     this.streams.delete(stream);
@@ -170,7 +170,7 @@ export class Http2Connection implements FrameContext {
     this.#headBytes -= stream.headBytes;
     this.sender.forget(stream);
     if (stream.heldBytes > 0) stream.release(stream.heldBytes);
-    if (mayHear) this.streams.remember(stream.id);
+    if (mayStillReceive) this.streams.remember(stream.id);
     stream.closed();
     this.#finishIfDrained();
   }
@@ -186,46 +186,46 @@ export class Http2Connection implements FrameContext {
     return true;
   }
 
-  /** Tells the client to send no more calls; those in flight go on. */
+  /** Begins a graceful shutdown, in which calls in flight may finish. */
   drain(): void {
     if (this.#state !== "open") return;
     this.#state = "draining";
-    // The client may have sent more than has come: its answer to the ping comes after that (RFC 9113 §6.8).
+    // Requests may still be in transit. They arrive before the ping's acknowledgement (RFC 9113 §6.8).
     this.sender.goAway(STREAM_ID_MAX, ErrorCode.noError, utf8Encode("graceful_stop"));
     this.sender.ping(GOAWAY_PING, false);
-    this.wake();
+    this.scheduleFlush();
   }
 
-  /** To be asked now and then: what is due by time alone. */
+  /** Checks the SETTINGS timeout and keepalive. The server calls this periodically. */
   tick(now: number): void {
-    if (this.#state === "over") return;
+    if (this.#state === "closed") return;
     this.now = now;
     if (!this.#handler.hasSettings && now - this.#startedAt >= SETTINGS_MS) {
       this.#fail(new ConnectionError(ErrorCode.settingsTimeout, "no SETTINGS came"));
       return;
     }
     // Other connections may have freed the budget.
-    if (this.#parked.size > 0) this.wake();
+    if (this.#parked.size > 0) this.scheduleFlush();
     const due = this.keepalive.due(now);
     if (due === "close") this.destroy();
     else if (due === "ping") {
       this.sender.ping(KEEPALIVE_PING, false);
-      this.wake();
+      this.scheduleFlush();
     }
   }
 
   destroy(): void {
     this.socket.destroy();
-    this.#over();
+    this.#markClosed();
   }
 
   #read(chunk: Uint8Array): void {
-    if (this.#state === "over") return;
+    if (this.#state === "closed") return;
     this.now = performance.now();
-    this.keepalive.heard(this.now);
-    // What is answered while this is read leaves at its end.
-    const wasPlanned = this.#isFlushPlanned;
-    this.#isFlushPlanned = true;
+    this.keepalive.received(this.now);
+    // Responses produced during this read are flushed together at its end.
+    const wasScheduled = this.#isFlushScheduled;
+    this.#isFlushScheduled = true;
     let at: number;
     try {
       at = this.#reader.read(chunk);
@@ -237,8 +237,8 @@ export class Http2Connection implements FrameContext {
       else this.#abort(error);
       return;
     }
-    this.#isFlushPlanned = wasPlanned;
-    if (!wasPlanned) this.#flush();
+    this.#isFlushScheduled = wasScheduled;
+    if (!wasScheduled) this.#flush();
     this.#readMs += performance.now() - this.now;
     if (this.#readMs >= READ_SLICE_MS) this.#yield();
     if (at < chunk.length) this.socket.unshift(chunk.subarray(at));
@@ -256,10 +256,10 @@ export class Http2Connection implements FrameContext {
   }
 
   #flush(): void {
-    if (this.#state === "over") return;
+    if (this.#state === "closed") return;
     const { sender, socket, guard } = this;
-    // What is written meanwhile leaves here, too.
-    this.#isFlushPlanned = true;
+    // The loop also flushes anything written while it runs.
+    this.#isFlushScheduled = true;
     try {
       do {
         sender.pump();
@@ -270,19 +270,19 @@ export class Http2Connection implements FrameContext {
       this.#abort(error);
       return;
     }
-    this.#isFlushPlanned = false;
+    this.#isFlushScheduled = false;
     this.#meter?.update();
-    if (socket.writableLength === 0) guard.isRead();
-    // TLS says later what has left, and only a socket that was full says when it is empty.
-    else if (guard.isUnread && socket.writableNeedDrain && !this.#isPaused) {
+    if (socket.writableLength === 0) guard.drained();
+    // TLS reports completed writes late, and only a socket that was full emits `drain`, which ends the pause.
+    else if (guard.isBacklogged && socket.writableNeedDrain && !this.#isPaused) {
       this.#isPaused = true;
       socket.pause();
     }
   }
 
   #drained(): void {
-    this.guard.isRead();
-    if (this.#isPaused && this.#state !== "over") {
+    this.guard.drained();
+    if (this.#isPaused && this.#state !== "closed") {
       this.#isPaused = false;
       if (!this.#isYielding) this.socket.resume();
     }
@@ -299,7 +299,7 @@ export class Http2Connection implements FrameContext {
 
   #finishIfDrained(): void {
     if (this.#state !== "draining" || !this.#isLastIdKnown || this.streams.size > 0) return;
-    // Not now: the answer that was the last is being written.
+    // This is deferred because the last response is still being written.
     process.nextTick(() => this.#end());
   }
 
@@ -310,19 +310,19 @@ export class Http2Connection implements FrameContext {
   }
 
   #fail(error: ConnectionError): void {
-    if (this.#state === "over") return;
+    if (this.#state === "closed") return;
     this.sender.goAway(this.streams.lastId, error.code, utf8Encode(error.message));
     this.#host.failed(this, error);
     this.#end();
     this.#linger();
   }
 
-  /** Says no more, and closes. What still comes is read and dropped: closing on unread bytes would take the rest along. */
+  /** Flushes and closes. Further input is discarded, because closing with unread input would drop our last frames. */
   #end(): void {
-    if (this.#state === "over") return;
+    if (this.#state === "closed") return;
     const { socket } = this;
     this.sender.output.flush(socket);
-    this.#over();
+    this.#markClosed();
     socket.resume();
     socket.end(() => this.#linger());
   }
@@ -334,9 +334,9 @@ export class Http2Connection implements FrameContext {
     socket.once("close", () => clearTimeout(linger));
   }
 
-  #over(): void {
-    if (this.#state === "over") return;
-    this.#state = "over";
+  #markClosed(): void {
+    if (this.#state === "closed") return;
+    this.#state = "closed";
     for (const stream of this.streams.values()) {
       this.remove(stream, false);
       stream.lost();

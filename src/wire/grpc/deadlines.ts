@@ -1,42 +1,42 @@
 /**
- * When calls end that take too long. Most are answered long before, and thousands wait at a time: so they are kept by the
- * tick in which they end, and one timer looks at what is due.
+ * Expires calls at their deadlines. Thousands can be pending and most finish early, so they are grouped by tick and
+ * share one timer.
  */
 export interface Expiring {
-  /** On the clock of `performance.now()`, in milliseconds. */
+  /** A `performance.now()` value, in milliseconds. */
   readonly deadline: number | undefined;
   expired(): void;
 }
 
-/** How exactly deadlines are kept. */
+/** The resolution of deadlines. */
 const TICK_MS = 10;
 
 export class Deadlines {
   readonly #byTick = new Map<number, Set<Expiring>>();
   #timer: NodeJS.Timeout | undefined;
-  /** All ticks up to it have been looked at. */
+  /** The last tick that has been processed. */
   #tick = 0;
 
   add(expiring: Expiring): void {
     const tick = tickOf(expiring);
     if (tick === undefined) return;
-    const same = this.#byTick.get(tick);
-    if (same === undefined) this.#byTick.set(tick, new Set([expiring]));
-    else same.add(expiring);
-    const looked = this.#timer === undefined ? Math.floor(performance.now() / TICK_MS) : this.#tick;
-    // One that comes late may belong to a tick that is over: that is looked at again.
-    this.#tick = Math.min(looked, tick - 1);
-    this.#timer ??= setInterval(() => this.#look(), TICK_MS);
+    const bucket = this.#byTick.get(tick);
+    if (bucket === undefined) this.#byTick.set(tick, new Set([expiring]));
+    else bucket.add(expiring);
+    const processed = this.#timer === undefined ? Math.floor(performance.now() / TICK_MS) : this.#tick;
+    // A deadline may fall into a tick that has been processed already, so rewind to it.
+    this.#tick = Math.min(processed, tick - 1);
+    this.#timer ??= setInterval(() => this.#expireDue(), TICK_MS);
   }
 
   delete(expiring: Expiring): void {
     const tick = tickOf(expiring);
     if (tick === undefined) return;
-    const same = this.#byTick.get(tick);
-    if (same?.delete(expiring) === true && same.size === 0) this.#byTick.delete(tick);
+    const bucket = this.#byTick.get(tick);
+    if (bucket?.delete(expiring) === true && bucket.size === 0) this.#byTick.delete(tick);
   }
 
-  #look(): void {
+  #expireDue(): void {
     const now = Math.floor(performance.now() / TICK_MS);
     while (this.#tick < now) {
       this.#tick++;

@@ -1,10 +1,10 @@
-/** A member's URL, as clients are given it. Pure. Source: etcd `client/v3/internal/endpoint/endpoint.go`. */
+/** Parses a member's endpoint as clients specify it. Pure. Source: etcd `client/v3/internal/endpoint/endpoint.go`. */
 import { decodeZone, withoutZone } from "../../lib/ipv6-zone.ts";
 
 export interface EndpointUrl {
   /** `host:port`, `unix:/path` */
   readonly target: string;
-  /** Without an IPv6 zone. Empty for a socket file. */
+  /** The host without an IPv6 zone. Empty for a Unix socket. */
   readonly host: string;
   readonly isSecure: boolean;
 }
@@ -25,7 +25,7 @@ export function readEndpoint(url: string, isSecure: boolean): EndpointUrl {
   };
 }
 
-/** What sockets are told. */
+/** Converts a target to options for `net.connect`. */
 export function addressOf(target: string): { host: string; port: number } | { path: string } {
   if (target.startsWith("unix:")) return { path: target.slice("unix:".length) };
   const [, host = target, port = "0"] = /^(.*):(\d+)$/.exec(target) ?? [];

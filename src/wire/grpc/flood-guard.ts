@@ -1,19 +1,19 @@
 /**
- * What a client may do that costs it less than us. Pure: the time is an argument. Such floods have names: rapid reset
- * (CVE-2023-44487), MadeYouReset (CVE-2025-8671), SETTINGS, PING, empty DATA and priority floods (CVE-2019-9511 to 9518).
+ * Limits frames that cost the server more than the client: rapid reset (CVE-2023-44487), MadeYouReset (CVE-2025-8671),
+ * and SETTINGS, PING, empty DATA and priority floods (CVE-2019-9511 to 9518). Pure: the time is an argument.
  */
 
 import { ConnectionError, ErrorCode } from "./http2.ts";
 import { TokenBucket } from "./token-bucket.ts";
 
-/** Streams that a client ends before they are answered, or makes us end: at once, and a second. */
+/** The limit on streams that a client resets or makes the server reset. */
 const RESETS = { burst: 10_000, perSecond: 1000 } as const;
-/** Frames that ask for nothing, likewise. */
+/** The limit on frames that do not advance any request. */
 const IDLE_FRAMES = { burst: 10_000, perSecond: 1000 } as const;
-/** Acknowledgements and resets in a socket that is not read, from which on nothing more is read from it. */
+/** The connection stops reading while more than this many bytes of acknowledgements and resets are unsent. */
 const CONTROL_BYTES_MAX = 65_536;
 
-/** Each throws ConnectionError when it is too much. */
+/** `reset` and `idleFrame` throw ConnectionError when their limit is exceeded. */
 export class FloodGuard {
   readonly #resets: TokenBucket;
   readonly #idleFrames: TokenBucket;
@@ -24,32 +24,32 @@ export class FloodGuard {
     this.#idleFrames = new TokenBucket(IDLE_FRAMES.burst, IDLE_FRAMES.perSecond, now);
   }
 
-  /** A stream was reset, by the client or for what it did. */
+  /** Counts a reset that the client sent or caused. */
   reset(now: number, cost = 1): void {
-    if (!this.#resets.take(now, cost)) throw calm("too many streams were reset");
+    if (!this.#resets.take(now, cost)) throw enhanceYourCalm("too many streams were reset");
   }
 
-  /** @param cost In frames of the cheapest kind. */
+  /** @param cost The cost relative to the cheapest frame. */
   idleFrame(now: number, cost = 1): void {
-    if (!this.#idleFrames.take(now, cost)) throw calm("too many frames that ask for nothing");
+    if (!this.#idleFrames.take(now, cost)) throw enhanceYourCalm("too many frames that ask for nothing");
   }
 
-  /** Control frames were written that the client has made us write. */
-  answered(bytes: number): void {
+  /** Counts control frames written in reply to the client. */
+  wroteControl(bytes: number): void {
     this.#controlBytes += bytes;
   }
 
-  /** All that was written has left. */
-  isRead(): void {
+  /** Notes that all output has been sent. */
+  drained(): void {
     this.#controlBytes = 0;
   }
 
-  /** The client does not read what it makes us say. */
-  get isUnread(): boolean {
+  /** Whether the client has left too many control frames unread. */
+  get isBacklogged(): boolean {
     return this.#controlBytes > CONTROL_BYTES_MAX;
   }
 }
 
-function calm(message: string): ConnectionError {
+function enhanceYourCalm(message: string): ConnectionError {
   return new ConnectionError(ErrorCode.enhanceYourCalm, message);
 }

@@ -1,6 +1,6 @@
 /**
- * What the frames of a client mean. Breaking the protocol ends the stream, or throws and so ends the connection, as
- * RFC 9113 says for each.
+ * Interprets a client's frames. A protocol violation either resets the stream or throws and thereby closes the
+ * connection, as RFC 9113 specifies.
  */
 import { readSettings } from "./client-settings.ts";
 import type { FloodGuard } from "./flood-guard.ts";
@@ -14,37 +14,37 @@ import type { Sender } from "./sender.ts";
 import type { Stream } from "./stream.ts";
 import type { StreamTable } from "./stream-table.ts";
 
-/** What a client may send on a connection before it hears of us again. */
+/** The connection's receive window, in bytes. */
 const CONNECTION_WINDOW = 4 * 1024 * 1024;
-/** SETTINGS may make all streams be looked at. */
+/** SETTINGS costs more than other idle frames, because it can cause a scan of all streams. */
 const SETTINGS_COST = 10;
 const STREAMS_PER_COST = 100;
 const RST_STREAM_BYTES: number = FRAME_HEAD_BYTES + 4;
 
-/** The connection, as far as its frames concern it. */
+/** The parts of a connection that frame handling needs. */
 export interface FrameContext {
   readonly sender: Sender;
   readonly streams: StreamTable;
   readonly guard: FloodGuard;
   readonly keepalive: Keepalive;
   readonly headerListBytesMax: number;
-  /** When the bytes came that are being read. */
+  /** The arrival time of the bytes being read. */
   readonly now: number;
-  /** Begins what the headers ask for. @param head undefined: they were too many. */
+  /** Creates the stream for a request. @param head undefined if the headers were too large. */
   accept(id: number, head: RequestHead | undefined): Stream;
-  /** It has ended; what waits of it is dropped. @param mayHear The client may go on sending. */
-  remove(stream: Stream, mayHear: boolean): void;
-  /** A ping of ours was answered. @returns false: it was none of ours. */
+  /** Closes a stream and drops its unsent output. @param mayStillReceive The client may send more frames on it. */
+  remove(stream: Stream, mayStillReceive: boolean): void;
+  /** Handles a ping acknowledgement. @returns false if the server did not send that ping. */
   pingAnswered(data: Uint8Array): boolean;
 }
 
 export class FrameHandler implements FrameSink {
-  /** The client has said what it allows: its connection has begun. */
+  /** The client's first SETTINGS frame has arrived. */
   hasSettings = false;
   readonly #context: FrameContext;
   readonly #heads: HeadCache;
   readonly #block = new HeaderBlock();
-  /** Of the DATA frame that is being read; undefined: its bytes are for nobody. */
+  /** The stream of the current DATA frame, or undefined if its bytes are discarded. */
   #dataStream: Stream | undefined;
   #isDataEmpty = false;
   #receiveWindow = INITIAL_WINDOW;
@@ -54,7 +54,7 @@ export class FrameHandler implements FrameSink {
     this.#heads = new HeadCache(context.headerListBytesMax);
   }
 
-  /** All that came at once has been read. */
+  /** Called after each chunk from the socket has been processed. */
   settle(): void {
     this.#dataStream?.settle();
     if (this.#receiveWindow < CONNECTION_WINDOW / 2) this.restoreWindow();
@@ -67,7 +67,7 @@ export class FrameHandler implements FrameSink {
 
   dataBegins(streamId: number, length: number): void {
     this.#expectFrame(FrameType.data, 0);
-    if (streamId === 0) throw failure("DATA on stream 0");
+    if (streamId === 0) throw protocolError("DATA on stream 0");
     this.#receiveWindow -= length;
     if (this.#receiveWindow < 0) {
       throw new ConnectionError(
@@ -97,7 +97,7 @@ export class FrameHandler implements FrameSink {
   dataEnds(isLast: boolean): void {
     const stream = this.#dataStream;
     this.#dataStream = undefined;
-    // Many clients end each of their calls with an empty frame: that one asks for something.
+    // Many clients end every call with an empty frame, which does not count as idle.
     if (this.#isDataEmpty && !(isLast && stream !== undefined)) this.#idleFrame();
     if (stream === undefined || stream.isClosed) return;
     if (isLast) this.#endBody(stream);
@@ -111,11 +111,11 @@ export class FrameHandler implements FrameSink {
     this.#expectFrame(type, flags);
     switch (type) {
       case FrameType.headers:
-        if (streamId === 0) throw failure("HEADERS on stream 0");
-        this.#read(this.#block.begin(flags, streamId, payload));
+        if (streamId === 0) throw protocolError("HEADERS on stream 0");
+        this.#headers(this.#block.begin(flags, streamId, payload));
         return;
       case FrameType.continuation:
-        this.#read(this.#block.continue(flags, streamId, payload));
+        this.#headers(this.#block.continue(flags, streamId, payload));
         return;
       case FrameType.rstStream:
         this.#rstStream(streamId, payload);
@@ -130,15 +130,15 @@ export class FrameHandler implements FrameSink {
         this.#windowUpdate(streamId, payload);
         return;
       case FrameType.pushPromise:
-        throw failure("a client has nothing to promise");
+        throw protocolError("a client has nothing to promise");
       case FrameType.priority:
-        if (streamId === 0) throw failure("PRIORITY on stream 0");
+        if (streamId === 0) throw protocolError("PRIORITY on stream 0");
         expectBytes(payload, 5, "PRIORITY");
         this.#idleFrame();
         return;
       case FrameType.goAway:
-        // The client opens no more streams, and closes when it has its answers.
-        if (streamId !== 0) throw failure("GOAWAY on a stream");
+        // The client opens no more streams, and closes the connection when it has its responses.
+        if (streamId !== 0) throw protocolError("GOAWAY on a stream");
         this.#idleFrame();
         return;
       default:
@@ -146,22 +146,22 @@ export class FrameHandler implements FrameSink {
     }
   }
 
-  /** SETTINGS come first; between the frames of a header block comes nothing (RFC 9113 §3.4, §6.10). */
+  /** SETTINGS must come first, and no frame may interrupt a header block (RFC 9113 §3.4, §6.10). */
   #expectFrame(type: number, flags: number): void {
     if (!this.hasSettings && (type !== FrameType.settings || (flags & Flag.ack) !== 0)) {
-      throw failure("the first frame is no SETTINGS");
+      throw protocolError("the first frame is no SETTINGS");
     }
     if (this.#block.isOpen && type !== FrameType.continuation) {
-      throw failure("a frame came in the middle of a header block");
+      throw protocolError("a frame came in the middle of a header block");
     }
   }
 
-  /** @param block undefined: it is not complete. */
-  #read(block: Uint8Array | undefined): void {
+  /** @param block undefined if more CONTINUATION frames follow. */
+  #headers(block: Uint8Array | undefined): void {
     if (block === undefined) return;
     const { streamId, endsStream } = this.#block;
     const { streams } = this.#context;
-    // Every block, wanted or not: the next one builds on it.
+    // Even an unwanted block must be decoded, because it can change the HPACK table.
     const head = this.#heads.read(block);
     if (streamId > streams.lastId) {
       streams.lastId = streamId;
@@ -171,7 +171,7 @@ export class FrameHandler implements FrameSink {
     const stream = streams.get(streamId);
     if (stream === undefined) this.#notOpen(streamId, "HEADERS");
     else if (stream.isRemoteEnded) this.#resetFor(stream, ErrorCode.streamClosed);
-    // Trailers end the body, and that is all that they may do.
+    // Trailers must end the stream. Their content is ignored.
     else if (endsStream) this.#endBody(stream);
     else this.#resetFor(stream, ErrorCode.protocolError);
   }
@@ -201,11 +201,11 @@ export class FrameHandler implements FrameSink {
 
   #rstStream(streamId: number, payload: Uint8Array): void {
     expectBytes(payload, 4, "RST_STREAM");
-    if (streamId === 0) throw failure("RST_STREAM on stream 0");
+    if (streamId === 0) throw protocolError("RST_STREAM on stream 0");
     const { streams, guard, now } = this.#context;
     const stream = streams.get(streamId);
     if (stream === undefined) {
-      if (streamId > streams.lastId) throw failure("RST_STREAM of a stream that was never opened");
+      if (streamId > streams.lastId) throw protocolError("RST_STREAM of a stream that was never opened");
       this.#idleFrame();
       return;
     }
@@ -215,7 +215,7 @@ export class FrameHandler implements FrameSink {
   }
 
   #settings(flags: number, streamId: number, payload: Uint8Array): void {
-    if (streamId !== 0) throw failure("SETTINGS on a stream");
+    if (streamId !== 0) throw protocolError("SETTINGS on a stream");
     if ((flags & Flag.ack) !== 0) {
       expectBytes(payload, 0, "an acknowledgement of SETTINGS");
       this.#idleFrame();
@@ -229,24 +229,24 @@ export class FrameHandler implements FrameSink {
     if (maxFrameSize !== undefined) sender.setFrameBytesMax(maxFrameSize);
     if (initialWindowSize !== undefined) sender.setInitialWindow(initialWindowSize, streams.values());
     sender.acknowledgeSettings();
-    guard.answered(FRAME_HEAD_BYTES);
+    guard.wroteControl(FRAME_HEAD_BYTES);
   }
 
   #ping(flags: number, streamId: number, payload: Uint8Array): void {
-    if (streamId !== 0) throw failure("PING on a stream");
+    if (streamId !== 0) throw protocolError("PING on a stream");
     expectBytes(payload, 8, "PING");
     const { sender, guard, keepalive, streams, now } = this.#context;
     if ((flags & Flag.ack) !== 0) {
       if (!this.#context.pingAnswered(payload)) this.#idleFrame();
       return;
     }
-    const isForgiven = sender.hasAnswered;
-    sender.hasAnswered = false;
-    if (!keepalive.clientPinged(now, streams.size > 0, isForgiven)) {
+    const hasSentSincePing = sender.hasSentSincePing;
+    sender.hasSentSincePing = false;
+    if (!keepalive.clientPinged(now, streams.size > 0, hasSentSincePing)) {
       throw new ConnectionError(ErrorCode.enhanceYourCalm, "too_many_pings");
     }
     sender.ping(payload, true);
-    guard.answered(FRAME_HEAD_BYTES + payload.length);
+    guard.wroteControl(FRAME_HEAD_BYTES + payload.length);
   }
 
   #windowUpdate(streamId: number, payload: Uint8Array): void {
@@ -255,7 +255,7 @@ export class FrameHandler implements FrameSink {
     const [b0 = 0, b1 = 0, b2 = 0, b3 = 0] = payload;
     const bytes = ((b0 & 0x7f) << 24) | (b1 << 16) | (b2 << 8) | b3;
     if (streamId === 0) {
-      if (bytes === 0) throw failure("a WINDOW_UPDATE of 0");
+      if (bytes === 0) throw protocolError("a WINDOW_UPDATE of 0");
       if (!sender.widen(bytes)) {
         throw new ConnectionError(ErrorCode.flowControlError, "the connection's window is too large");
       }
@@ -263,41 +263,41 @@ export class FrameHandler implements FrameSink {
     }
     const stream = streams.get(streamId);
     if (stream === undefined) {
-      if (streamId > streams.lastId) throw failure("WINDOW_UPDATE of a stream that was never opened");
-      // It is mostly one that was just answered.
+      if (streamId > streams.lastId) throw protocolError("WINDOW_UPDATE of a stream that was never opened");
+      // This is usually a stream that has just finished.
       return;
     }
     if (bytes === 0) this.#resetFor(stream, ErrorCode.protocolError);
     else if (!sender.widenStream(stream, bytes)) this.#resetFor(stream, ErrorCode.flowControlError);
   }
 
-  /** A frame came of a stream that is not open. */
-  #notOpen(streamId: number, what: "DATA" | "HEADERS"): void {
+  /** Handles a frame for a stream that is not open. */
+  #notOpen(streamId: number, frameName: "DATA" | "HEADERS"): void {
     const { streams } = this.#context;
     if (streamId > streams.lastId || streamId % 2 === 0) {
-      throw failure(`${what} of a stream that was never opened`);
+      throw protocolError(`${frameName} of a stream that was never opened`);
     }
     if (streams.isLingering(streamId)) return;
-    if (what === "HEADERS") {
+    if (frameName === "HEADERS") {
       throw new ConnectionError(ErrorCode.streamClosed, "HEADERS of a stream that has ended");
     }
     this.#refuse(streamId, ErrorCode.streamClosed);
   }
 
-  /** The client has made a mistake on a stream. */
+  /** Resets a stream on which the client violated the protocol. */
   #resetFor(stream: Stream, code: ErrorCode): void {
     const { guard, now } = this.#context;
     guard.reset(now, stream.resetCost);
-    guard.answered(RST_STREAM_BYTES);
+    guard.wroteControl(RST_STREAM_BYTES);
     stream.reset(code);
     stream.lost();
   }
 
-  /** Resets what is no stream here. */
+  /** Resets a stream that is not in the table. */
   #refuse(streamId: number, code: ErrorCode): void {
     const { guard, sender, streams, now } = this.#context;
     guard.reset(now);
-    guard.answered(RST_STREAM_BYTES);
+    guard.wroteControl(RST_STREAM_BYTES);
     sender.resetStream(streamId, code);
     streams.remember(streamId);
   }
@@ -308,12 +308,12 @@ export class FrameHandler implements FrameSink {
   }
 }
 
-function expectBytes(payload: Uint8Array, bytes: number, what: string): void {
+function expectBytes(payload: Uint8Array, bytes: number, frameName: string): void {
   if (payload.length !== bytes) {
-    throw new ConnectionError(ErrorCode.frameSizeError, `${what} of ${payload.length} bytes`);
+    throw new ConnectionError(ErrorCode.frameSizeError, `${frameName} of ${payload.length} bytes`);
   }
 }
 
-function failure(message: string): ConnectionError {
+function protocolError(message: string): ConnectionError {
   return new ConnectionError(ErrorCode.protocolError, message);
 }

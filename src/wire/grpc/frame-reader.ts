@@ -1,6 +1,6 @@
 /**
- * Bytes of a connection to frames. The payload of DATA is given on as it comes, in pieces; of all other frames, which are
- * short, whole. Pure. Source: RFC 9113 §3.4, §4.1, §6.1.
+ * Splits a connection's bytes into frames. DATA payloads are passed on in pieces as they arrive, and other frames are
+ * passed on whole. Pure. Source: RFC 9113 §3.4, §4.1, §6.1.
  */
 import {
   ConnectionError,
@@ -12,14 +12,14 @@ import {
   PREFACE,
 } from "./http2.ts";
 
-/** What throws here ends the reading. Bytes are views of what came, or of a buffer that is used once. */
+/** An exception from a sink ends the reading. Bytes are views of the input or of a buffer that is never reused. */
 export interface FrameSink {
-  /** @param length Of the payload with its padding: what flow control counts. */
+  /** @param length The payload length including padding, as flow control counts it. */
   dataBegins(streamId: number, length: number): void;
-  /** @param from,to Where in `bytes` it is: never empty. */
+  /** The range from `from` to `to` is never empty. */
   dataPiece(bytes: Uint8Array, from: number, to: number): void;
   dataEnds(isLast: boolean): void;
-  /** Any other frame. */
+  /** Called for every frame other than DATA. */
   frame(type: number, flags: number, streamId: number, payload: Uint8Array): void;
 }
 
@@ -31,19 +31,19 @@ export class FrameReader {
   readonly #sink: FrameSink;
   readonly #frameBytesMax: number;
   #state: State = "preface";
-  /** A head that came in parts. */
+  /** Collects a frame header that spans chunks. */
   readonly #head = new Uint8Array(FRAME_HEAD_BYTES);
   #headBytes = 0;
   #type = 0;
   #flags = 0;
   #streamId = 0;
-  /** Bytes that are still to come: of the preface, the payload, the data. */
+  /** The remaining bytes of the preface, payload, data or padding. */
   #left: number = PREFACE.length;
   #padding = 0;
-  /** A payload that came in parts. */
+  /** Collects a payload that spans chunks. */
   #payload: Uint8Array = NONE;
 
-  /** @param frameBytesMax Of a payload: what SETTINGS_MAX_FRAME_SIZE has allowed. */
+  /** @param frameBytesMax The largest allowed payload (SETTINGS_MAX_FRAME_SIZE). */
   constructor(sink: FrameSink, frameBytesMax: number = FRAME_BYTES_MAX) {
     this.#sink = sink;
     this.#frameBytesMax = frameBytesMax;
@@ -51,7 +51,7 @@ export class FrameReader {
 
   /**
    * @returns the number of bytes consumed, which is all of them unless `pieceBytesMax` is set.
-   * @throws ConnectionError where the bytes are no frames, or what the sink throws: there is no going on then.
+   * @throws ConnectionError for invalid framing, or the sink's exception. The reader is unusable afterwards.
    */
   read(chunk: Uint8Array): number {
     const end = chunk.length;

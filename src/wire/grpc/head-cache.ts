@@ -1,16 +1,16 @@
 /**
- * Header blocks to heads. A client's calls look alike, so its blocks are the same bytes over and over: while nothing has
- * changed what they mean, they are not decoded again. Pure.
+ * Decodes header blocks into request heads, with a cache. A client sends the same blocks repeatedly, and their meaning
+ * stays the same until the HPACK table changes. Pure.
  */
 import { HpackDecoder } from "./hpack-decoder.ts";
 import { type RequestHead, readHead } from "./request-head.ts";
 
 /** A power of two. */
 const SLOTS = 64;
-/** Longer blocks hardly come twice. */
+/** Longer blocks rarely repeat and are not cached. */
 const BLOCK_BYTES_MAX = 128;
 
-interface Known {
+interface CacheEntry {
   readonly block: Uint8Array;
   readonly generation: number;
   readonly head: RequestHead;
@@ -18,20 +18,19 @@ interface Known {
 
 export class HeadCache {
   readonly #decoder: HpackDecoder;
-  readonly #slots: (Known | undefined)[] = [];
+  readonly #slots: (CacheEntry | undefined)[] = [];
 
-  /** @param listBytesMax As for `HpackDecoder`. */
   constructor(listBytesMax: number) {
     this.#decoder = new HpackDecoder(listBytesMax);
   }
 
-  /** Every block of a connection has to be given, in order. @throws ConnectionError as `HpackDecoder.decode`. */
+  /** Must be called for every block of a connection, in order. @throws ConnectionError for invalid HPACK. */
   read(block: Uint8Array): RequestHead | "malformed" | "tooLarge" {
     const isShort = block.length <= BLOCK_BYTES_MAX;
     const slot = isShort ? slotOf(block) : 0;
     if (isShort) {
-      const known = this.#slots[slot];
-      if (known?.generation === this.#decoder.generation && isSame(known.block, block)) return known.head;
+      const cached = this.#slots[slot];
+      if (cached?.generation === this.#decoder.generation && isSame(cached.block, block)) return cached.head;
     }
     const { generation } = this.#decoder;
     const headers = this.#decoder.decode(block);

@@ -1,27 +1,27 @@
-/** One header block out of a HEADERS frame and those that continue it. Pure. Source: RFC 9113 §4.3, §6.2, §6.10. */
+/**
+ * Assembles a header block from a HEADERS frame and its CONTINUATION frames. Pure. Source: RFC 9113 §4.3, §6.2, §6.10.
+ */
 import { ConnectionError, ErrorCode, Flag } from "./http2.ts";
 
-/** Compressed headers of one request. */
+/** A block with more compressed bytes or more frames than these closes the connection. */
 const BLOCK_BYTES_MAX = 131_072;
-/** Frames of one block: a client has no reason to send small ones. */
 const FRAMES_MAX = 64;
-/** Of the fields that give a stream its priority, which are read past (RFC 9113 §5.3.2). */
+/** The size of the priority fields, which are skipped (RFC 9113 §5.3.2). */
 const PRIORITY_BYTES = 5;
 
 export class HeaderBlock {
-  /** Of the block that was begun last. */
+  /** The stream of the latest block. */
   streamId = 0;
-  /** It ends the body, too. */
   endsStream = false;
   #fragments: Uint8Array[] = [];
   #bytes = 0;
 
-  /** Frames of other kinds, and of other streams, may not come now. */
+  /** While a block is open, only its CONTINUATION frames may arrive. */
   get isOpen(): boolean {
     return this.#fragments.length > 0;
   }
 
-  /** A HEADERS frame. @returns the block, if that is all of it. @throws ConnectionError */
+  /** Reads a HEADERS frame. @returns the block if it is complete. @throws ConnectionError */
   begin(flags: number, streamId: number, payload: Uint8Array): Uint8Array | undefined {
     if (streamId % 2 === 0)
       throw new ConnectionError(ErrorCode.protocolError, `HEADERS on stream ${streamId}`);
@@ -37,13 +37,13 @@ export class HeaderBlock {
     this.endsStream = (flags & Flag.endStream) !== 0;
     const fragment = from === 0 && to === payload.length ? payload : payload.subarray(from, to);
     if ((flags & Flag.endHeaders) !== 0) return fragment;
-    // Copied: a view would keep all that came with it.
+    // A view would pin the whole socket buffer, so the fragment is copied.
     this.#fragments = [new Uint8Array(fragment)];
     this.#bytes = fragment.length;
     return undefined;
   }
 
-  /** A CONTINUATION frame. @returns and throws as `begin`. */
+  /** Reads a CONTINUATION frame. @returns the block if it is complete. @throws ConnectionError */
   continue(flags: number, streamId: number, payload: Uint8Array): Uint8Array | undefined {
     if (!this.isOpen || streamId !== this.streamId) {
       throw new ConnectionError(ErrorCode.protocolError, "CONTINUATION of no header block");

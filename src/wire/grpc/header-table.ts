@@ -1,6 +1,6 @@
-/** The tables that header compression refers to: the fixed one, and the one that a connection builds. Pure. Source: RFC 7541 §2.3, §4, Appendix A. */
+/** HPACK's static and dynamic tables. Pure. Source: RFC 7541 §2.3, §4, Appendix A. */
 
-/** Of some, a value after a space. */
+/** The static table. An entry is a name, optionally followed by a space and a value. */
 const ENTRIES = `
 :authority|:method GET|:method POST|:path /|:path /index.html|:scheme http|:scheme https|:status 200|:status 204
 :status 206|:status 304|:status 400|:status 404|:status 500|accept-charset|accept-encoding gzip, deflate
@@ -9,7 +9,7 @@ content-disposition|content-encoding|content-language|content-length|content-loc
 cookie|date|etag|expect|expires|from|host|if-match|if-modified-since|if-none-match|if-range|if-unmodified-since
 last-modified|link|location|max-forwards|proxy-authenticate|proxy-authorization|range|referer|refresh|retry-after
 server|set-cookie|strict-transport-security|transfer-encoding|user-agent|vary|via|www-authenticate`;
-/** Name and value in turn; entry 1 is the first. */
+/** Alternating names and values. HPACK indexes start at 1. */
 const STATIC: readonly string[] = ENTRIES.trim()
   .split(/[|\n]/)
   .flatMap((entry) => {
@@ -17,10 +17,10 @@ const STATIC: readonly string[] = ENTRIES.trim()
     return [name, value.join(" ")];
   });
 const STATIC_ENTRIES: number = STATIC.length / 2;
-/** What an entry costs besides its name and value. */
+/** The size of an entry in addition to its name and value. */
 const OVERHEAD_BYTES = 32;
 
-/** By name, and by name and value: the entry of the fixed table that comes first. */
+/** The lowest static index of each name, and of each pair of name and value. */
 const staticNames = new Map<string, number>();
 const staticPairs = new Map<string, number>();
 for (let entry = STATIC_ENTRIES; entry >= 1; entry--) {
@@ -33,16 +33,16 @@ function pairKey(name: string, value: string): string {
   return `${name}\n${value}`;
 }
 
-/** Bytes of a header, as both the table and SETTINGS_MAX_HEADER_LIST_SIZE count them. */
+/** The size of a header, as both the table and SETTINGS_MAX_HEADER_LIST_SIZE count it. */
 export function headerSize(name: string, value: string): number {
   return name.length + value.length + OVERHEAD_BYTES;
 }
 
-/** One end's view: the encoder's and the decoder's move alike. */
+/** The encoder and the remote decoder each keep a table, and change them in step. */
 export class HeaderTable {
-  /** Moves on with each change of what an index means, or will. */
+  /** Increases whenever the meaning of an index may have changed. */
   generation = 0;
-  /** From the oldest to the newest. At most one for each 32 bytes of the limit: looking through them is cheap. */
+  /** Entries from oldest to newest. Each takes at least 32 bytes of the limit, so a linear search is cheap. */
   readonly #names: string[] = [];
   readonly #values: string[] = [];
   #bytes = 0;
@@ -52,19 +52,18 @@ export class HeaderTable {
     this.#bytesMax = bytesMax;
   }
 
-  /** @returns undefined where there is no such entry. */
   nameAt(index: number): string | undefined {
     if (index <= STATIC_ENTRIES) return STATIC[index * 2 - 2];
     return this.#names[this.#names.length - (index - STATIC_ENTRIES)];
   }
 
-  /** Of an entry that has a name. */
+  /** Returns the value of an entry, which must exist. */
   valueAt(index: number): string {
     if (index <= STATIC_ENTRIES) return STATIC[index * 2 - 1] ?? "";
     return this.#values[this.#values.length - (index - STATIC_ENTRIES)] ?? "";
   }
 
-  /** @returns 0 where there is none. */
+  /** @returns 0 if no entry matches. */
   indexOf(name: string, value: string): number {
     for (let at = this.#names.length - 1; at >= 0; at--) {
       if (this.#values[at] === value && this.#names[at] === name) {
@@ -74,12 +73,12 @@ export class HeaderTable {
     return staticPairs.get(pairKey(name, value)) ?? 0;
   }
 
-  /** Of any entry with this name in the fixed table; 0 where there is none. */
+  /** Searches only the static table. @returns 0 if no entry has this name. */
   indexOfName(name: string): number {
     return staticNames.get(name) ?? 0;
   }
 
-  /** Makes room first; what is larger than the whole table empties it, and is not kept. */
+  /** Evicts old entries to make room. An entry larger than the table empties it and is not stored. */
   add(name: string, value: string): void {
     const bytes = headerSize(name, value);
     this.#evict(this.#bytesMax - bytes);

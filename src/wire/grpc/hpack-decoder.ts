@@ -1,14 +1,14 @@
-/** Header blocks to headers. Pure. Source: RFC 7541 §3, §5, §6. */
+/** Decodes HPACK header blocks. Pure. Source: RFC 7541 §3, §5, §6. */
 import { latin1Of } from "../../lib/latin1.ts";
 import { HeaderTable, headerSize } from "./header-table.ts";
 import { ConnectionError, ErrorCode, HEADER_TABLE_BYTES } from "./http2.ts";
 import { huffmanDecode } from "./huffman.ts";
 
-/** Longer numbers are refused: nothing that is counted here comes near. */
+/** Larger integers are rejected. No valid index or length comes close. */
 const NUMBER_MAX = 0x0fff_ffff;
 
 export class HpackDecoder {
-  /** Moves on when the same block would mean something else than before. */
+  /** Increases whenever the same block may decode differently than before. */
   get generation(): number {
     return this.#table.generation;
   }
@@ -18,15 +18,15 @@ export class HpackDecoder {
   #at = 0;
   #end = 0;
 
-  /** @param listBytesMax Of all headers of a block; as SETTINGS_MAX_HEADER_LIST_SIZE counts them. */
+  /** @param listBytesMax The limit on a block's decoded size (SETTINGS_MAX_HEADER_LIST_SIZE). */
   constructor(listBytesMax: number) {
     this.#listBytesMax = listBytesMax;
   }
 
   /**
-   * Every block has to be given, in order, wanted or not: the next one builds on it.
-   * @returns names and values in turn; undefined where they are more than `listBytesMax`, of which nothing is kept.
-   * @throws ConnectionError: what comes after cannot be understood any more.
+   * Must be called for every block, in order, because each can change the table.
+   * @returns alternating names and values, or undefined if they exceed `listBytesMax`.
+   * @throws ConnectionError, after which later blocks cannot be decoded.
    */
   decode(block: Uint8Array): string[] | undefined {
     this.#bytes = block;
@@ -50,11 +50,11 @@ export class HpackDecoder {
         name = this.#nameAt(index);
         value = this.#table.valueAt(index);
       } else {
-        const isKept = first >= 0x40;
-        const index = this.#number(isKept ? 0x3f : 0x0f);
+        const isIndexed = first >= 0x40;
+        const index = this.#number(isIndexed ? 0x3f : 0x0f);
         name = index === 0 ? this.#string() : this.#nameAt(index);
         value = this.#string();
-        if (isKept) this.#table.add(name, value);
+        if (isIndexed) this.#table.add(name, value);
       }
       listBytes += headerSize(name, value);
       if (listBytes <= this.#listBytesMax) headers.push(name, value);
@@ -76,7 +76,7 @@ export class HpackDecoder {
     return name;
   }
 
-  /** @param mask The bits of the first byte that belong to it. */
+  /** @param mask The bits of the first byte that hold the integer's prefix. */
   #number(mask: number): number {
     const first = (this.#bytes[this.#at++] ?? 0) & mask;
     if (first < mask) return first;
@@ -85,7 +85,7 @@ export class HpackDecoder {
       if (this.#at >= this.#end) throw failure("a header block ends within a number");
       const byte = this.#bytes[this.#at++] ?? 0;
       value += (byte & 0x7f) * factor;
-      // The factor, too: zeros could go on for ever.
+      // Checking the factor stops an endless run of zero digits.
       if (value > NUMBER_MAX || factor > NUMBER_MAX) throw failure("a number in a header block is too large");
       if (byte < 0x80) return value;
     }

@@ -1,30 +1,30 @@
-/** Headers to header blocks. Pure. Source: RFC 7541 §4.2, §5, §6. */
+/** Encodes HPACK header blocks. Pure. Source: RFC 7541 §4.2, §5, §6. */
 import { HeaderTable } from "./header-table.ts";
 import { HEADER_TABLE_BYTES } from "./http2.ts";
 import { huffmanEncode, huffmanLength } from "./huffman.ts";
 
-/** Headers whose values come again and again; no others take room in the table. */
-const KEPT: ReadonlySet<string> = new Set([
+/** Only these headers enter the dynamic table, because their values repeat. */
+const INDEXED: ReadonlySet<string> = new Set([
   "content-type",
   "grpc-status",
   "grpc-encoding",
   "grpc-accept-encoding",
 ]);
-/** What a number of a block takes at most, with the string's length before it. */
+/** The largest size of an encoded integer. */
 const NUMBER_BYTES_MAX = 5;
 
 export class HpackEncoder {
   readonly #table = new HeaderTable(HEADER_TABLE_BYTES);
   #tableBytesMax = HEADER_TABLE_BYTES;
-  /** The least that was in force since the last block; undefined: nothing has changed. */
+  /** The smallest table size since the last block, or undefined if no size update is due. */
   #announce: number | undefined;
-  /** Blocks of the lists that were encoded before, as long as they need no change. */
+  /** The cache of `encodeConstant`, which is valid until the table changes. */
   readonly #blocks = new Map<readonly string[], Uint8Array>();
   #blocksGeneration = 0;
   #out = new Uint8Array(256);
   #at = 0;
 
-  /** The decoder at the other end keeps no more (SETTINGS_HEADER_TABLE_SIZE). */
+  /** Applies the peer's SETTINGS_HEADER_TABLE_SIZE. */
   limitTable(bytesMax: number): void {
     const limit = Math.min(bytesMax, HEADER_TABLE_BYTES);
     if (limit === this.#tableBytesMax) return;
@@ -35,9 +35,9 @@ export class HpackEncoder {
   }
 
   /**
-   * Blocks have to leave in the order in which they are encoded.
-   * @param headers Names, in lower case, and values in turn; characters up to U+00FF.
-   * @returns the block; not to be kept beyond the next call.
+   * Blocks must be sent in the order in which they are encoded.
+   * @param headers Alternating lower-case names and values, with characters up to U+00FF.
+   * @returns a view that the next call overwrites.
    */
   encode(headers: readonly string[]): Uint8Array {
     this.#at = 0;
@@ -50,17 +50,14 @@ export class HpackEncoder {
     return this.#out.subarray(0, this.#at);
   }
 
-  /**
-   * As `encode`, of a list that is sent over and over: where its block needs no change of the table, it is made once.
-   * @param headers One of few lists, which are never changed.
-   */
+  /** Like `encode`, but caches a block that leaves the table unchanged. `headers` must be one of a few constants. */
   encodeConstant(headers: readonly string[]): Uint8Array {
     if (this.#blocksGeneration !== this.#table.generation) {
       this.#blocks.clear();
       this.#blocksGeneration = this.#table.generation;
     }
-    const known = this.#blocks.get(headers);
-    if (known !== undefined) return known;
+    const cached = this.#blocks.get(headers);
+    if (cached !== undefined) return cached;
     const isAnnouncing = this.#announce !== undefined;
     const block = this.encode(headers);
     if (!isAnnouncing && this.#blocksGeneration === this.#table.generation) {
@@ -76,7 +73,7 @@ export class HpackEncoder {
       return;
     }
     const nameIndex = this.#table.indexOfName(name);
-    if (KEPT.has(name)) {
+    if (INDEXED.has(name)) {
       this.#number(0x40, 0x3f, nameIndex);
       this.#table.add(name, value);
     } else this.#number(0x00, 0x0f, nameIndex);
@@ -93,7 +90,7 @@ export class HpackEncoder {
     else for (let at = 0; at < text.length; at++) this.#out[this.#at++] = text.charCodeAt(at);
   }
 
-  /** @param bits What the first byte says besides. @param mask The bits of it that are the number's. */
+  /** @param bits The flag bits of the first byte. @param mask The bits that hold the integer's prefix. */
   #number(bits: number, mask: number, value: number): void {
     this.#reserve(NUMBER_BYTES_MAX);
     if (value < mask) {

@@ -1,4 +1,4 @@
-/** HTTP/2's numbers, and what ends a connection. Pure. Source: RFC 9113 §4, §6, §7. */
+/** HTTP/2 constants and the connection error. Pure. Source: RFC 9113 §4, §6, §7. */
 
 export const FrameType = {
   data: 0,
@@ -49,23 +49,23 @@ export const ErrorCode = {
 export type ErrorCode = (typeof ErrorCode)[keyof typeof ErrorCode];
 
 export const FRAME_HEAD_BYTES = 9;
-/** Bytes of a frame's payload, until a peer allows more. */
+/** The largest frame payload until the peer allows more. */
 export const FRAME_BYTES_MAX = 16_384;
-/** What either end may send at first, on a connection and on each stream. */
+/** The initial flow-control window of a connection and of each stream, in bytes. */
 export const INITIAL_WINDOW = 65_535;
 export const WINDOW_MAX = 0x7fff_ffff;
 export const STREAM_ID_MAX = 0x7fff_ffff;
-/** Bytes of the compression table, until a peer says otherwise. */
+/** The default size of the HPACK dynamic table. */
 export const HEADER_TABLE_BYTES = 4_096;
 
-/** With what a client begins, before its first frame (RFC 9113 §3.4). */
+/** The bytes that a client sends before its first frame (RFC 9113 §3.4). */
 export const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 /** The client broke the protocol in a way that ends its connection (RFC 9113 §5.4.1). */
 export class ConnectionError extends Error {
   readonly code: ErrorCode;
 
-  /** @param message For the GOAWAY frame: read by whoever looks for the fault in the client. */
+  /** @param message The debug data of the GOAWAY frame. */
   constructor(code: ErrorCode, message: string) {
     super(message);
     this.name = "ConnectionError";

@@ -1,12 +1,12 @@
 /**
  * The Huffman code of header strings. Pure. Source: RFC 7541 §5.2 and Appendix B.
  *
- * The code is canonical: among codes of one length they count up in the order of their symbols, so that the lengths say
- * all. The decoder takes four bits a step: no code is shorter than five, so that a step ends at most one symbol.
+ * The code is canonical, so the code lengths define it completely. The decoder reads four bits per step. No code is
+ * shorter than five bits, so a step completes at most one symbol.
  */
 import { latin1Of } from "../../lib/latin1.ts";
 
-/** Bits of each byte's code: `a` is 5. */
+/** The code length of each byte, as a letter: `a` is 5 bits, `b` is 6, and so on. */
 const LENGTHS =
   "isxxxxxxxtzxxzxxxxxxxxzxxxxxxxxxbffhibdgffdgdbbbaaabbbbbbbcdkbhf" +
   "ibccccccccccccccccccccccdcdioijbkabababbbaccbbbabcbaabccccckgjix" +
@@ -14,9 +14,9 @@ const LENGTHS =
   "vvporsruvvvwwvtuoqvwwvwtqqvvxwwwptpqrqqsrruuttvsvwvvwwwwwxwwwwwv";
 const SHORTEST_BITS = 5;
 const LONGEST_BITS = 30;
-/** The end of a string; never written, and its bits fill the last byte. */
+/** The end-of-string symbol. It is never written in full, but its leading bits pad the last byte. */
 const EOS = 256;
-/** More than one byte of filling is an error. */
+/** Longer padding is an error. */
 const PADDING_BITS_MAX = 7;
 
 const codes = new Uint32Array(EOS + 1);
@@ -34,20 +34,20 @@ for (let bits = SHORTEST_BITS; bits <= LONGEST_BITS; bits++) {
 }
 
 /**
- * The decoder's steps, at `state * 16 + four bits`: the state that follows, and what came to its end. A state is an inner
- * node of the code's tree; 0 is its root.
+ * The decoder's transitions, indexed by `state * 16 + nibble`. Each holds the next state and any completed symbol. A
+ * state is an inner node of the code tree, and 0 is the root.
  */
 const steps = new Uint32Array(EOS * 16);
 const STATE_MASK = 0xff;
 const EMITS = 1 << 16;
 const FAILS = 1 << 17;
 const SYMBOL_SHIFT = 8;
-/** By state: whether a string may end in it. */
+/** Whether a string may end in each state. */
 const mayEnd = new Uint8Array(EOS);
 buildSteps();
 
 function buildSteps(): void {
-  // By node and bit: the node that follows (>= 0), or the complement of the symbol that ends there.
+  // `tree[node][bit]` is the next node (>= 0), or the complement of the symbol that ends there.
   const tree: [number, number][] = [[0, 0]];
   for (let symbol = 0; symbol <= EOS; symbol++) {
     const code = codes[symbol] ?? 0;
@@ -63,7 +63,7 @@ function buildSteps(): void {
     }
   }
   for (const [state] of tree.entries()) {
-    for (let four = 0; four < 16; four++) steps[state * 16 + four] = stepFrom(tree, state, four);
+    for (let bits = 0; bits < 16; bits++) steps[state * 16 + bits] = stepFrom(tree, state, bits);
   }
   let filled = 0;
   for (let bits = 0; bits <= PADDING_BITS_MAX; bits++) {
@@ -72,11 +72,11 @@ function buildSteps(): void {
   }
 }
 
-function stepFrom(tree: readonly [number, number][], state: number, four: number): number {
+function stepFrom(tree: readonly [number, number][], state: number, nibble: number): number {
   let node = state;
   let emitted = 0;
   for (let bit = 3; bit >= 0; bit--) {
-    const to = tree[node]?.[(four >>> bit) & 1] ?? 0;
+    const to = tree[node]?.[(nibble >>> bit) & 1] ?? 0;
     if (to >= 0) node = to;
     else {
       if (~to === EOS) return FAILS;
@@ -87,11 +87,11 @@ function stepFrom(tree: readonly [number, number][], state: number, four: number
   return node | emitted;
 }
 
-/** Bits of the shortest code: what decoding can grow a string to. */
+/** The largest factor by which decoding can expand a string. */
 const GROWTH = 8 / SHORTEST_BITS;
 const scratch = new Uint8Array(4096);
 
-/** @returns one character for each byte; undefined where the bits are no such string. */
+/** @returns one character per decoded byte, or undefined if the input is invalid. */
 export function huffmanDecode(bytes: Uint8Array, from: number, to: number): string | undefined {
   const most = Math.ceil((to - from) * GROWTH);
   const out = most <= scratch.length ? scratch : new Uint8Array(most);
@@ -109,17 +109,17 @@ export function huffmanDecode(bytes: Uint8Array, from: number, to: number): stri
   return mayEnd[state] === 1 ? latin1Of(out.subarray(0, length)) : undefined;
 }
 
-/** Bytes of `text` when encoded. @param text Of characters up to U+00FF. */
+/** Returns the encoded size in bytes. `text` may have characters up to U+00FF. */
 export function huffmanLength(text: string): number {
   let bits = 0;
   for (let at = 0; at < text.length; at++) bits += lengths[text.charCodeAt(at) & 0xff] ?? 0;
   return Math.ceil(bits / 8);
 }
 
-/** Writes `text` at `at`. @returns where it ends. */
+/** Writes `text` at `at`. @returns the end offset. */
 export function huffmanEncode(text: string, out: Uint8Array, at: number): number {
   let to = at;
-  // Never more than 7 + 30 bits are pending, so arithmetic instead of shifts, which are 32 bits wide.
+  // Up to 7 + 30 bits can be pending, which is too wide for 32-bit shifts.
   let pending = 0;
   let bits = 0;
   for (let index = 0; index < text.length; index++) {

@@ -1,22 +1,22 @@
 /**
- * Pings: ours, that find out whether a silent client is still there, and the client's, which may not come too often. Pure:
- * the time is an argument, in milliseconds. Source: grpc-go `internal/transport/http2_server.go` keepalive, handlePing;
- * etcd `server/embed/etcd.go` (`PermitWithoutStream` is false).
+ * Decides when to ping a silent client, and limits the client's own pings. Pure: the time is an argument, in
+ * milliseconds. Source: grpc-go `internal/transport/http2_server.go` keepalive, handlePing; etcd `server/embed/etcd.go`
+ * (`PermitWithoutStream` is false).
  */
 
-/** `--grpc-keepalive-*`; 0: grpc-go's default. */
+/** The `--grpc-keepalive-*` flags. 0 selects grpc-go's default. */
 export interface KeepaliveTimes {
-  /** A client that pings more often than this is sent away. */
+  /** A client that keeps pinging more often than this is disconnected. */
   readonly minTimeMs: number;
-  /** A connection on which nothing came for this is pinged. */
+  /** A client that has been silent this long is pinged. */
   readonly intervalMs: number;
-  /** If nothing comes within this after a ping, the connection is closed. */
+  /** The connection is closed if the client stays silent this long after a ping. */
   readonly timeoutMs: number;
 }
 
-/** What grpc-go takes where nothing is said. */
+/** grpc-go's defaults. */
 const DEFAULTS: KeepaliveTimes = { minTimeMs: 300_000, intervalMs: 7_200_000, timeoutMs: 20_000 };
-/** Pings without a call in flight may come this often. */
+/** The minimum time between pings while no call is in flight. */
 const IDLE_PING_MS = 7_200_000;
 const STRIKES_MAX = 2;
 
@@ -30,7 +30,7 @@ export class Keepalive {
   constructor(times: KeepaliveTimes, now: number) {
     this.#times = {
       minTimeMs: times.minTimeMs || DEFAULTS.minTimeMs,
-      // etcd sets both or none.
+      // etcd sets both or neither.
       ...(times.intervalMs > 0 && times.timeoutMs > 0
         ? { intervalMs: times.intervalMs, timeoutMs: times.timeoutMs }
         : { intervalMs: DEFAULTS.intervalMs, timeoutMs: DEFAULTS.timeoutMs }),
@@ -38,13 +38,13 @@ export class Keepalive {
     this.#readAt = now;
   }
 
-  /** Something came from the client. */
-  heard(now: number): void {
+  /** Notes any input from the client. */
+  received(now: number): void {
     this.#readAt = now;
     this.#pingedAt = undefined;
   }
 
-  /** To be asked now and then. */
+  /** Returns the action that is due. It must be called periodically. */
   due(now: number): "nothing" | "ping" | "close" {
     const { intervalMs, timeoutMs } = this.#times;
     if (this.#pingedAt !== undefined) {
@@ -56,15 +56,14 @@ export class Keepalive {
   }
 
   /**
-   * The client has pinged.
-   * @param isForgiven Headers or data were sent since its last ping: it may look whether there will be more, and clients
-   * measure the connection by such pings.
-   * @returns false: once too often.
+   * @param hasSentSincePing Whether the server has sent headers or data since the client's last ping. Such a ping is
+   *   always allowed, because clients use it to estimate bandwidth.
+   * @returns false if the client has pinged too often.
    */
-  clientPinged(now: number, hasCalls: boolean, isForgiven: boolean): boolean {
+  clientPinged(now: number, hasCalls: boolean, hasSentSincePing: boolean): boolean {
     const before = this.#clientPingAt;
     this.#clientPingAt = now;
-    if (isForgiven) this.#strikes = 0;
+    if (hasSentSincePing) this.#strikes = 0;
     else if (now - before < (hasCalls ? this.#times.minTimeMs : IDLE_PING_MS)) this.#strikes++;
     return this.#strikes <= STRIKES_MAX;
   }

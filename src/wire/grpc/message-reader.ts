@@ -1,25 +1,25 @@
-/** A stream's bytes to messages. Pure. Source: gRPC `doc/PROTOCOL-HTTP2.md`, Length-Prefixed-Message. */
+/** Splits a stream's bytes into messages. Pure. Source: gRPC `doc/PROTOCOL-HTTP2.md`, Length-Prefixed-Message. */
 
 export interface MessageSink {
-  /** A message of this length begins. @returns false to read no further, ever. */
+  /** Announces a message of this length. @returns false to stop the reader permanently. */
   begins(length: number): boolean;
-  /** @param flag 0: as it is; 1: compressed. @param bytes A view of what came, or a buffer of their own. @returns as `begins`. */
+  /** @param flag 1 if compressed, otherwise 0. @param bytes May be a view of the input. @returns false to stop. */
   message(flag: number, bytes: Uint8Array): boolean;
 }
 
-/** Flag and length. */
+/** The size of the compressed flag and the length. */
 export const PREFIX_BYTES = 5;
-/** What is kept for a message at first, whatever length it announces. */
+/** The initial buffer size for a partial message. The announced length is not trusted. */
 const FIRST_BYTES = 4096;
 
 export class MessageReader {
   readonly #sink: MessageSink;
   readonly #prefix = new Uint8Array(PREFIX_BYTES);
   #prefixBytes = 0;
-  /** Of a message that came in parts; grows as its bytes come. */
+  /** Collects a message that spans chunks, and grows as its bytes arrive. */
   #payload: Uint8Array = NONE;
   #payloadBytes = 0;
-  /** Of the message that is being read; -1: its prefix is. */
+  /** The length of the current message, or -1 while its prefix is being read. */
   #length = -1;
   #isStopped = false;
 
@@ -27,12 +27,11 @@ export class MessageReader {
     this.#sink = sink;
   }
 
-  /** Bytes of a message that has not come to its end, with its prefix. */
+  /** The bytes received of an incomplete message, including its prefix. */
   get partialBytes(): number {
     return this.#length === -1 ? this.#prefixBytes : PREFIX_BYTES + this.#payloadBytes;
   }
 
-  /** @param from,to Where in `bytes` it is. */
   read(bytes: Uint8Array, from: number, to: number): void {
     let at = from;
     while (!this.#isStopped) {
@@ -43,13 +42,13 @@ export class MessageReader {
       }
       const left = this.#length - this.#payloadBytes;
       if (to - at < left) {
-        this.#keep(bytes.subarray(at, to));
+        this.#append(bytes.subarray(at, to));
         return;
       }
       const end = at + left;
       let whole = bytes.subarray(at, end);
       if (this.#payloadBytes > 0) {
-        this.#keep(whole);
+        this.#append(whole);
         whole = this.#payload.subarray(0, this.#length);
       }
       at = end;
@@ -60,7 +59,7 @@ export class MessageReader {
     }
   }
 
-  /** Drops what was kept, and reads no further. */
+  /** Drops any partial message and ignores further input. */
   stop(): void {
     this.#isStopped = true;
     this.#payload = NONE;
@@ -81,11 +80,11 @@ export class MessageReader {
     return to;
   }
 
-  #keep(bytes: Uint8Array): void {
+  #append(bytes: Uint8Array): void {
     const needed = this.#payloadBytes + bytes.length;
     if (needed > this.#payload.length) {
-      const roomy = Math.max(needed, this.#payload.length * 2, FIRST_BYTES);
-      const larger = new Uint8Array(Math.min(roomy, this.#length));
+      const capacity = Math.max(needed, this.#payload.length * 2, FIRST_BYTES);
+      const larger = new Uint8Array(Math.min(capacity, this.#length));
       larger.set(this.#payload.subarray(0, this.#payloadBytes));
       this.#payload = larger;
     }

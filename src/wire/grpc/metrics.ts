@@ -1,12 +1,12 @@
-/** What is counted of one method's calls. */
+/** The metrics of one gRPC method. */
 import type { Code } from "../proto/rpc-error.ts";
 
 export interface MethodMetrics {
   started(): void;
-  /** A message has come. @param bytes Uncompressed. */
+  /** Counts a received message by its uncompressed size. */
   received(bytes: number): void;
-  /** A message was given to be sent. @param bytes Uncompressed. */
+  /** Counts a message queued for sending by its uncompressed size. */
   sent(bytes: number): void;
-  /** Once for each that started. @param seconds From the headers to the status. */
+  /** Called once for each started call. @param seconds The time from the request headers to the status. */
   handled(code: Code, seconds: number): void;
 }

@@ -1,32 +1,30 @@
 /**
- * What the bodies of requests may take while they come. A stream's window is small, so most of it is bounded by that; a
- * message that is longer gets a wider one, when there is room for it, and its bytes are sure to be taken then: so that
- * messages that wait for each other can never all be stuck. Pure.
+ * Bounds the memory of one connection's incoming request bodies. The small stream window bounds most messages. A longer
+ * message gets a wider window only after its full size is reserved, so partial messages cannot deadlock. Pure.
  */
 
-/** Received and not consumed, of one connection. A stream that brings more is refused. */
+/** The limit on received but unconsumed bytes. A stream that exceeds it is refused. */
 const HELD_BYTES_MAX = 64 * 1024 * 1024;
-/** Long messages under way on one connection; more wait until there is room. */
+/** The limit on bytes reserved for long messages. Further messages wait. */
 const LONG_MESSAGE_BYTES_MAX = 32 * 1024 * 1024;
 
-/** One that has room set aside, or waits for it. */
+/** A long message that has a reservation or waits for one. */
 export interface LongMessage {
   readonly bytes: number;
   readonly grant: () => void;
 }
 
-/** Of one connection. */
 export class ReceiveBudget {
   #held = 0;
   #long = 0;
-  /** The first has its turn next. */
+  /** Waiting messages in order of arrival. */
   readonly #waiting = new Set<LongMessage>();
 
   get heldBytes(): number {
     return this.#held;
   }
 
-  /** @returns false: it is too much; it counts until `release` all the same. */
+  /** @returns false if the limit is exceeded. The bytes count until `release` in either case. */
   hold(bytes: number): boolean {
     this.#held += bytes;
     return this.#held <= HELD_BYTES_MAX;
@@ -36,10 +34,7 @@ export class ReceiveBudget {
     this.#held -= bytes;
   }
 
-  /**
-   * Asks for room for a message that is longer than a stream's window: it has its turn now or later.
-   * @param grant From then on its bytes are set aside. @returns What `endLong` has to be told.
-   */
+  /** Requests a reservation, and calls `grant` once it is made. @returns the handle for `endLong`. */
   beginLong(bytes: number, grant: () => void): LongMessage {
     const message = { bytes, grant };
     this.#waiting.add(message);
@@ -47,7 +42,7 @@ export class ReceiveBudget {
     return message;
   }
 
-  /** It has come, or nobody wants it any more. */
+  /** Ends the reservation of a message that is complete or cancelled. */
   endLong(message: LongMessage): void {
     if (this.#waiting.delete(message)) return;
     this.#long -= message.bytes;
@@ -56,7 +51,7 @@ export class ReceiveBudget {
 
   #grant(): void {
     for (const message of this.#waiting) {
-      // One alone is never refused.
+      // A single message may exceed the limit.
       if (this.#long > 0 && this.#long + message.bytes > LONG_MESSAGE_BYTES_MAX) return;
       this.#waiting.delete(message);
       this.#long += message.bytes;

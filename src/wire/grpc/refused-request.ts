@@ -1,11 +1,11 @@
-/** A request that is answered with a status and nothing else, whatever its body is. */
+/** A request that gets a response without a body. The request body is ignored. */
 import type { Http2Connection } from "./connection.ts";
 import { Stream } from "./stream.ts";
 
 export class RefusedRequest extends Stream {
   readonly #headers: readonly string[];
 
-  /** @param headers Names and values in turn, `:status` first. */
+  /** @param headers Alternating names and values, `:status` first. */
   constructor(connection: Http2Connection, id: number, headers: readonly string[]) {
     super(connection, id, undefined);
     this.#headers = headers;
@@ -13,7 +13,7 @@ export class RefusedRequest extends Stream {
 
   begun(): void {
     this.connection.sender.end(this, this.#headers);
-    this.connection.wake();
+    this.connection.scheduleFlush();
   }
 
   received(): void {}

@@ -1,6 +1,6 @@
 /**
- * A request's headers, checked and taken apart. Pure: the same header block gives the same head, so heads are kept and
- * shared. Source: RFC 9113 §8.2, §8.3; grpc-go `internal/transport/http2_server.go` operateHeaders, `http_util.go`.
+ * Validates and parses a request's headers. Pure, so heads can be cached and shared between requests.
+ * Source: RFC 9113 §8.2, §8.3; grpc-go `internal/transport/http2_server.go` operateHeaders, `http_util.go`.
  */
 import { Code } from "../proto/rpc-error.ts";
 import { decodeBinary } from "./binary-metadata.ts";
@@ -10,23 +10,23 @@ export interface RequestHead {
   readonly method: string;
   readonly path: string;
   readonly authority: string;
-  /** All but the pseudo-headers: names and values in turn, in the client's order. */
+  /** Alternating names and values in the client's order, without pseudo-headers. */
   readonly fields: readonly string[];
   readonly contentLength: number | undefined;
   /** The size of all headers (RFC 9113 §6.5.2). */
   readonly bytes: number;
-  /** undefined: no gRPC. */
+  /** Undefined if the request is not gRPC. */
   readonly grpc: GrpcHead | undefined;
 }
 
 export interface GrpcHead {
-  /** With which the answer goes out. */
+  /** The content type of the response. */
   readonly contentType: string;
   readonly timeoutMs: number | undefined;
-  /** `grpc-encoding`: how messages are compressed; empty or `identity`: not at all. */
+  /** The value of `grpc-encoding`. Empty or `identity` means uncompressed. */
   readonly encoding: string;
   readonly acceptsGzip: boolean;
-  /** The call cannot be: answered with this at once. */
+  /** If set, the call is invalid and fails at once with this status. */
   readonly refusal: HeadRefusal | undefined;
 }
 
@@ -37,12 +37,12 @@ export interface HeadRefusal {
 }
 
 const GRPC = "application/grpc";
-/** RFC 9110 §5.6.2 without capitals. */
+/** A token without upper-case letters (RFC 9110 §5.6.2). */
 const NAME = /^[!#$%&'*+\-.^_`|~0-9a-z]+$/;
 /** RFC 9113 §8.2.1. */
-// oxlint-disable-next-line no-control-regex -- these are what must not be there
+// oxlint-disable-next-line no-control-regex -- the pattern finds forbidden control characters
 const BAD_VALUE = /[\0\r\n]|^[ \t]|[ \t]$/;
-/** Of HTTP/1.1's connections: RFC 9113 §8.2.2. */
+/** HTTP/1.1's connection-specific headers, which HTTP/2 forbids (RFC 9113 §8.2.2). */
 export const CONNECTION_FIELDS: ReadonlySet<string> = new Set([
   "connection",
   "keep-alive",
@@ -52,7 +52,7 @@ export const CONNECTION_FIELDS: ReadonlySet<string> = new Set([
 ]);
 const PSEUDO_FIELDS: ReadonlySet<string> = new Set([":method", ":scheme", ":authority", ":path"]);
 
-/** @param headers Names and values in turn. @returns undefined for a malformed request (RFC 9113 §8.1.1). */
+/** @param headers Alternating names and values. @returns undefined for a malformed request (RFC 9113 §8.1.1). */
 export function readHead(headers: readonly string[]): RequestHead | undefined {
   const pseudo = new Map<string, string>();
   let at = 0;
@@ -63,7 +63,7 @@ export function readHead(headers: readonly string[]): RequestHead | undefined {
     pseudo.set(name, value);
   }
   const fields = headers.slice(at);
-  if (!fieldsAreSound(fields)) return undefined;
+  if (!areFieldsValid(fields)) return undefined;
   const method = pseudo.get(":method") ?? "";
   const path = pseudo.get(":path") ?? "";
   const authority = pseudo.get(":authority") ?? valuesOf(fields, "host")[0] ?? "";
@@ -85,12 +85,12 @@ export function readHead(headers: readonly string[]): RequestHead | undefined {
   };
 }
 
-/** @param headers Names and values in turn. @returns their lengths plus 32 bytes a pair (RFC 9113 §6.5.2). */
+/** @param headers Alternating names and values. @returns their lengths plus 32 bytes a pair (RFC 9113 §6.5.2). */
 export function headerListBytes(headers: readonly string[]): number {
   return headers.reduce((bytes, text) => bytes + text.length + 16, 0);
 }
 
-/** @returns the values of a header, in their order. @param name In lower case. */
+/** Returns all values of a header in order. `name` must be in lower case. */
 export function valuesOf(fields: readonly string[], name: string): string[] {
   const values: string[] = [];
   for (let at = 0; at < fields.length; at += 2) {
@@ -99,7 +99,7 @@ export function valuesOf(fields: readonly string[], name: string): string[] {
   return values;
 }
 
-function fieldsAreSound(fields: readonly string[]): boolean {
+function areFieldsValid(fields: readonly string[]): boolean {
   for (let at = 0; at < fields.length; at += 2) {
     const name = fields[at] ?? "";
     const value = fields[at + 1] ?? "";
@@ -125,7 +125,7 @@ function readGrpc(method: string, fields: readonly string[]): GrpcHead | undefin
   };
 }
 
-/** @returns undefined for what is no gRPC. */
+/** @returns undefined if the content type is not gRPC. */
 function subtypeOf(contentType: string): string | undefined {
   if (contentType === GRPC) return "";
   if (!contentType.startsWith(GRPC)) return undefined;

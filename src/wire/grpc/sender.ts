@@ -1,7 +1,6 @@
 /**
- * What leaves a connection and in which order: control frames and headers at once, data as far as the client's windows
- * and its socket let it, one frame of each stream in turn. What has to wait stays in the queue of its stream.
- * Source: RFC 9113 §5.2, §6.9.
+ * Schedules a connection's outgoing frames. Control frames are written at once. Data is queued per stream and sent
+ * round-robin, as the flow-control windows and the socket allow. Source: RFC 9113 §5.2, §6.9.
  */
 import type { Writable } from "node:stream";
 import { HpackEncoder } from "./hpack-encoder.ts";
@@ -9,11 +8,11 @@ import { ErrorCode, Flag, FRAME_BYTES_MAX, FrameType, INITIAL_WINDOW, WINDOW_MAX
 import { PREFIX_BYTES } from "./message-reader.ts";
 import { WriteBuffer } from "./write-buffer.ts";
 
-/** Bytes in the socket from which on data waits in the queues: what a slow client has costs no more than this. */
+/** While the socket buffers this many bytes, further data stays in the stream queues. */
 const SOCKET_BYTES_MAX = 524_288;
 /** Larger frames would only make the streams wait longer for each other. */
 const DATA_FRAME_BYTES_MAX = 65_536;
-/** What an answer costs to keep besides its bytes, about. */
+/** The approximate memory overhead of a queued item. */
 const OVERHEAD_BYTES = 256;
 /** A larger message counts as this size, so that a single huge response always fits into the slow-client budget. */
 const PIECE_COST_MAX = 512 * 1024 * 1024;
@@ -22,39 +21,38 @@ const PIECE_COST_MAX = 512 * 1024 * 1024;
 export interface OutStream {
   readonly id: number;
   readonly out: OutState;
-  /** Its queue has become shorter. */
+  /** Called when the stream's queue has become shorter. */
   drained(): void;
-  /** END_STREAM has been written. */
+  /** Called when END_STREAM has been written. */
   sentAll(): void;
 }
 
 export class OutState {
-  /** Of the client's initial window: what was sent and not given back. */
+  /** The used part of the stream's window: bytes sent minus window updates. */
   used = 0;
-  /** Header list that has to go before the queue. */
+  /** Headers to send before the queue. */
   headers: readonly string[] | undefined;
   readonly queue: Uint8Array[] = [];
-  /** Bytes of the first of the queue that have left. */
+  /** The offset of the first unsent byte in `queue[0]`. */
   from = 0;
   queuedBytes = 0;
   /** The memory that the queue uses. */
   costBytes = 0;
-  /** After the queue: trailers, or none and an empty frame. */
+  /** The trailers or the empty DATA frame to send after the queue. */
   end: readonly string[] | "empty" | undefined;
-  /** Nothing may be written any more. */
+  /** Further writes are ignored. */
   isOver = false;
 }
 
 export class Sender {
   readonly output: WriteBuffer = new WriteBuffer();
   readonly encoder: HpackEncoder = new HpackEncoder();
-  /** Headers or data have left since this was made false. */
-  hasAnswered = false;
-  /** SETTINGS of the client. */
+  /** Whether headers or data have been sent since the client's last ping. */
+  hasSentSincePing = false;
   #initialWindow = INITIAL_WINDOW;
   #frameBytesMax = FRAME_BYTES_MAX;
   #window = INITIAL_WINDOW;
-  /** Streams that have something to send, as far as they know; the first has its turn next. */
+  /** Streams with pending output, in round-robin order. */
   readonly #waiting = new Set<OutStream>();
   readonly #socket: Writable;
   #queuedBytes = 0;
@@ -64,7 +62,7 @@ export class Sender {
     this.#socket = socket;
   }
 
-  /** Of all streams that wait, with what each costs besides. */
+  /** The queued bytes of all streams, including overhead. */
   get queuedBytes(): number {
     return this.#queuedBytes;
   }
@@ -74,12 +72,12 @@ export class Sender {
     return this.#largest?.costBytes ?? 0;
   }
 
-  /** The socket has more than it should: data has to wait for its `drain`. */
+  /** Whether data must wait for the socket's `drain` event. */
   get isCongested(): boolean {
     return this.#socket.writableLength + this.output.pendingBytes >= SOCKET_BYTES_MAX;
   }
 
-  /** @param headers Names and values in turn; a frozen list is one that is sent over and over, and encoded once. */
+  /** @param headers Alternating names and values. A frozen list counts as a constant, and its encoding is cached. */
   sendHeaders(stream: OutStream, headers: readonly string[]): void {
     if (stream.out.isOver) return;
     if (this.isCongested) {
@@ -88,7 +86,7 @@ export class Sender {
     } else this.#writeHeaders(stream.id, headers, 0);
   }
 
-  /** @param flag Of gRPC's prefix: 1 for a compressed message. @param message Not to be changed until it has left. */
+  /** @param flag 1 if the message is compressed. @param message Must not change until it has been sent. */
   sendMessage(stream: OutStream, flag: number, message: Uint8Array): void {
     const { out, id } = stream;
     if (out.isOver) return;
@@ -97,7 +95,7 @@ export class Sender {
     const fits =
       bytes <= this.#frameBytesMax && bytes <= this.#window && bytes <= this.#initialWindow - out.used;
     if (fits && out.queuedBytes === 0 && out.headers === undefined && !this.isCongested) {
-      this.hasAnswered = true;
+      this.hasSentSincePing = true;
       this.#window -= bytes;
       out.used += bytes;
       this.output.frame(FrameType.data, 0, id, bytes);
@@ -110,12 +108,12 @@ export class Sender {
     }
   }
 
-  /** @param bytes Not to be changed until they have left. */
+  /** @param bytes Must not change until they have been sent. */
   sendData(stream: OutStream, bytes: Uint8Array): void {
     if (!stream.out.isOver) this.#queue(stream, bytes);
   }
 
-  /** Ends the stream after all that waits. */
+  /** Ends the stream after its queued output. */
   end(stream: OutStream, trailers: readonly string[] | "empty"): void {
     const { out } = stream;
     if (out.isOver) return;
@@ -129,7 +127,7 @@ export class Sender {
     this.#wait(stream, OVERHEAD_BYTES);
   }
 
-  /** Drops what waits of a stream: it ends in another way. */
+  /** Drops the queued output of a stream that has closed. */
   forget(stream: OutStream): void {
     const { out } = stream;
     out.isOver = true;
@@ -149,7 +147,7 @@ export class Sender {
       if (this.isCongested) return;
       const { out } = stream;
       const queued = out.queuedBytes;
-      // Who has a window of its own for what waits here has to wait all the same: it is one connection.
+      // The connection's window is exhausted, so the stream's own window does not help.
       if (queued > 0 && this.#window <= 0) return;
       this.#waiting.delete(stream);
       if (out.headers !== undefined) {
@@ -159,7 +157,7 @@ export class Sender {
       }
       if (queued > 0) {
         const sent = this.#sendSome(stream);
-        // Without a window of its own it comes back when it is given one.
+        // A stream whose own window is exhausted is added again by its next window update.
         if (out.queuedBytes > 0 && (sent > 0 || this.#window <= 0)) this.#waiting.add(stream);
         if (sent > 0) stream.drained();
       }
@@ -173,7 +171,7 @@ export class Sender {
     }
   }
 
-  /** Streams wait, and some of them could be sent something. */
+  /** Whether `pump` may be able to send more. */
   get canPump(): boolean {
     return this.#waiting.size > 0 && this.#window > 0 && !this.isCongested;
   }
@@ -196,8 +194,8 @@ export class Sender {
   }
 
   /** @param data Eight bytes. */
-  ping(data: Uint8Array, isAnswer: boolean): void {
-    this.output.frame(FrameType.ping, isAnswer ? Flag.ack : 0, 0, data.length);
+  ping(data: Uint8Array, isAck: boolean): void {
+    this.output.frame(FrameType.ping, isAck ? Flag.ack : 0, 0, data.length);
     this.output.bytes(data);
   }
 
@@ -213,7 +211,7 @@ export class Sender {
     this.output.bytes(text);
   }
 
-  /** @param streams All that there are: what is new for them is what was there before, and more or less. */
+  /** @param streams All open streams, because the setting changes the window of each. */
   setInitialWindow(bytes: number, streams: Iterable<OutStream>): void {
     this.#initialWindow = bytes;
     for (const stream of streams) if (stream.out.queuedBytes > 0) this.#waiting.add(stream);
@@ -223,13 +221,13 @@ export class Sender {
     this.#frameBytesMax = Math.min(bytes, DATA_FRAME_BYTES_MAX);
   }
 
-  /** @returns false: the window would be larger than it may be. */
+  /** Applies a WINDOW_UPDATE to the connection. @returns false if the window overflows. */
   widen(bytes: number): boolean {
     this.#window += bytes;
     return this.#window <= WINDOW_MAX;
   }
 
-  /** @returns as `widen`. */
+  /** Applies a WINDOW_UPDATE to a stream. @returns false if the window overflows. */
   widenStream(stream: OutStream, bytes: number): boolean {
     const { out } = stream;
     out.used -= bytes;
@@ -259,7 +257,7 @@ export class Sender {
     this.#waiting.add(stream);
   }
 
-  /** One frame's worth. @returns bytes. */
+  /** Sends at most one DATA frame. @returns the size of its payload. */
   #sendSome({ id, out }: OutStream): number {
     const bytes = Math.min(
       out.queuedBytes,
@@ -268,7 +266,7 @@ export class Sender {
       this.#frameBytesMax,
     );
     if (bytes <= 0) return 0;
-    this.hasAnswered = true;
+    this.hasSentSincePing = true;
     this.output.frame(FrameType.data, 0, id, bytes);
     let left = bytes;
     let done = 0;
@@ -298,7 +296,7 @@ export class Sender {
   }
 
   #writeHeaders(streamId: number, headers: readonly string[], flags: number): void {
-    this.hasAnswered = true;
+    this.hasSentSincePing = true;
     const block = Object.isFrozen(headers)
       ? this.encoder.encodeConstant(headers)
       : this.encoder.encode(headers);

@@ -1,7 +1,4 @@
-/**
- * gRPC on connections that somebody else has accepted. What a client may make it keep is bounded here and in
- * `connection.ts`; all else is the services'.
- */
+/** Serves gRPC on sockets that a listener has accepted. This file and `connection.ts` set the transport's limits. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { assert } from "../../lib/assert.ts";
@@ -24,7 +21,7 @@ import type { Stream } from "./stream.ts";
 
 /** Bounds on what a client can make the server keep. */
 export interface GrpcLimits {
-  /** Bytes of one received message; `--max-request-bytes` + 512 KiB. */
+  /** The largest received message: `--max-request-bytes` + 512 KiB. */
   readonly receiveBytesMax: number;
   /** Calls that one connection may have open: `--max-concurrent-streams`. Never more than 65,536. */
   readonly concurrentStreamsMax: number;
@@ -36,20 +33,20 @@ export interface GrpcServerOptions {
   readonly methods: Methods;
   readonly limits: GrpcLimits;
   readonly keepalive: KeepaliveTimes;
-  /** Streams that the client at the other end of a connection may have open, on all of its; undefined: all there are. */
+  /** Returns the limit on the streams that a client may have open across its connections, if it has one. */
   readonly placesOf?: (socket: Socket) => ClientSlots | undefined;
-  /** HTTP/2 requests that are not gRPC; undefined: they get 415. */
+  /** Handles HTTP/2 requests that are not gRPC. Without it they get 415. */
   readonly fallback: ((incoming: IncomingMessage, outgoing: ServerResponse) => void) | undefined;
-  /** Asked once for each method. */
+  /** Called once for each method. */
   readonly metrics?: (path: string, type: MethodType) => MethodMetrics;
   readonly logger: Logger;
 }
 
-/** Open on one connection, whatever was asked for: each costs memory before it has said anything. */
+/** Caps the open streams of one connection regardless of flags, because even an idle stream costs memory. */
 const STREAMS_MAX = 65_536;
 /** Open streams of all connections; more are refused. An idle watch stream costs about 2 KB. */
 const ALL_STREAMS_MAX = 400_000;
-/** Of a request's headers, as SETTINGS_MAX_HEADER_LIST_SIZE counts them: tokens may be long. */
+/** SETTINGS_MAX_HEADER_LIST_SIZE. It is generous because auth tokens can be long. */
 const HEADER_LIST_BYTES_MAX = 65_536;
 /** Connections check their timers `TICKS` times in the shortest keepalive period, within these bounds. */
 const TICK_MS_MAX = 1000;
@@ -142,7 +139,7 @@ const HEADERS_TOO_LARGE: readonly string[] = Object.freeze([":status", "431"]);
 const BUSY: readonly string[] = Object.freeze([":status", "503"]);
 const NO_TUNNEL: readonly string[] = Object.freeze([":status", "405"]);
 
-/** As grpc-go answers it. */
+/** Returns grpc-go's response to a request that is not gRPC. */
 function notGrpc({ fields }: RequestHead): string[] {
   const contentType = JSON.stringify(valuesOf(fields, "content-type")[0] ?? "");
   const message = `invalid gRPC request content-type ${contentType}`;

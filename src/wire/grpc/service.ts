@@ -1,6 +1,6 @@
 /**
- * What a gRPC service is to the transport: a table from path to method. Handlers see messages; frames, headers,
- * compression and flow control stay below. Source: github.com/grpc/grpc `doc/PROTOCOL-HTTP2.md`.
+ * A gRPC service is a table from path to method. Handlers see messages, while the transport handles frames, headers,
+ * compression and flow control. Source: github.com/grpc/grpc `doc/PROTOCOL-HTTP2.md`.
  *
  * ```ts
  * const methods: Methods = new Map([
@@ -12,27 +12,27 @@
 import { RefusedError } from "../../lib/errors.ts";
 import { Code, RpcError } from "../proto/rpc-error.ts";
 
-/** What a handler may know and do besides its messages. */
+/** The context of a call, as its handler sees it. */
 export interface Call {
   /** `/package.Service/Method`. */
   readonly path: string;
-  /** On the clock of `performance.now()`, in milliseconds; undefined: the client waits as long as it takes. */
+  /** A `performance.now()` value in milliseconds, or undefined if the client set no deadline. */
   readonly deadline: number | undefined;
-  /** True from when nobody waits for the answer any more: reset, deadline, lost connection; not once it is answered. */
+  /** True after a reset, an expired deadline or a lost connection. A completed call is never cancelled. */
   readonly isCanceled: boolean;
-  /** Aborts when the call is cancelled, with the RpcError as its reason. Made when first asked for: `onCancel` is cheaper. */
+  /** Aborts on cancellation, with the RpcError as its reason. It is created on first use; `onCancel` is cheaper. */
   readonly signal: AbortSignal;
-  /** Of the client: `127.0.0.1:51234`; empty for a socket file. */
+  /** The client's address, such as `127.0.0.1:51234`. Empty for a Unix socket. */
   readonly remoteAddress: string;
-  /** Of the client's certificate, where TLS has verified one; undefined otherwise. */
+  /** The common name of the client's certificate, if TLS has verified one. */
   readonly commonName: string | undefined;
-  /** @param name In lower case. @returns the first value that the client sent under this name. */
+  /** Returns the first value that the client sent under a lower-case name. */
   metadata(name: string): string | undefined;
   /** All values under a name, in the client's order. */
   metadataAll(name: string): readonly string[];
   /** The first value of a name that ends in `-bin`; undefined when there is none, or it is no base64. */
   metadataBytes(name: string): Uint8Array | undefined;
-  /** Calls back once, with `canceled` or `deadlineExceeded`; at once where it has happened already. */
+  /** Calls the listener once with the reason, immediately if the call is already cancelled. */
   onCancel(listener: (reason: RpcError) => void): void;
   /** Metadata ahead of the answer; no effect once that has begun. Of a name ending in `-bin`, the value is base64. */
   setHeader(name: string, value: string): void;
@@ -51,39 +51,39 @@ export interface ResponseFlow {
 }
 
 /**
- * The server's end of a stream. What a listener throws ends it: an RpcError with that status, anything else with
- * Internal. The call is then cancelled. All calls after the end of the stream are without effect.
+ * The server's end of a stream. An exception from a listener ends the stream and cancels the call. An RpcError becomes
+ * the status, and any other error becomes Internal. After the end, all methods do nothing.
  */
 export interface ServerStream<Request, Response> {
   readonly call: Call;
-  /** Messages wait for this (within the client's window), so it may be called late. */
+  /** Messages are queued within the stream's window until a listener is set. */
   onMessage(listener: (message: Request) => void): void;
-  /** The client has sent its last message, and all have been given to `onMessage`; it still listens. */
+  /** Fires when the client has half-closed the stream and all its messages have been delivered. */
   onEnd(listener: () => void): void;
-  /** No more messages until `resume`; those under way wait within the client's window. */
+  /** Stops delivery until `resume`. Messages are queued within the stream's window. */
   pause(): void;
   resume(): void;
   /**
-   * @returns false when enough waits already because the client reads slowly: the next write should wait for `onDrain`.
-   * Who writes on and on all the same has the stream broken off with `resourceExhausted`.
+   * @returns false if the next write should wait for `onDrain`. If the handler keeps writing regardless, the stream is
+   *   eventually reset with `resourceExhausted`.
    */
   write(message: Response): boolean;
-  /** As `write`, of a message that is encoded already: one event for a thousand watchers is encoded once. */
+  /** Like `write` for an encoded message, so that an event for a thousand watchers is encoded once. */
   writeEncoded(message: Uint8Array): boolean;
-  /** Calls back each time that writing may go on after a false. */
+  /** Fires each time writing may continue after `write` returned false. */
   onDrain(listener: () => void): void;
   /** Sends the headers now; otherwise they leave with the first message. */
   sendHeaders(): void;
-  /** After all that was written: status OK. */
+  /** Sends the status OK after all written messages. */
   end(): void;
-  /** After all that was written: this status. */
+  /** Sends an error status after all written messages. */
   fail(error: RpcError): void;
 }
 
-/** As grpc-go's Prometheus metrics name them. */
+/** The names that grpc-go's Prometheus metrics use. */
 export type MethodType = "unary" | "client_stream" | "server_stream" | "bidi_stream";
 
-/** @returns the answer itself where it is known at once: that is cheaper than a promise. */
+/** A method may return its response synchronously, which is cheaper than a promise. */
 export type UnaryMethod = {
   readonly type: "unary";
   readonly answer: (message: Uint8Array, call: Call) => Uint8Array | Promise<Uint8Array>;
@@ -98,16 +98,15 @@ export type DuplexMethod = {
 };
 export type Method = UnaryMethod | ServerStreamMethod | DuplexMethod;
 
-/** By path: `/etcdserverpb.KV/Range`. */
+/** Methods keyed by path, such as `/etcdserverpb.KV/Range`. */
 export type Methods = ReadonlyMap<string, Method>;
 
-/** Given a view of what came from the socket: what is kept for long should be copied. */
+/** `bytes` is a view of a socket buffer, so long-lived data should be copied. */
 export type Decode<T> = (bytes: Uint8Array) => T;
 export type Encode<T> = (message: T) => Uint8Array;
 
 /**
- * One message, one answer.
- * @param handler Throws RpcError, or rejects with one, to refuse. Anything else is logged and becomes Internal.
+ * @param handler Fails the call by throwing or rejecting with an RpcError. Other errors are logged and become Internal.
  */
 export function unary<Request, Response>(
   decode: Decode<Request>,
@@ -123,7 +122,7 @@ export function unary<Request, Response>(
   };
 }
 
-/** One message, many answers. The stream is never paused, and its `onMessage` is never called. */
+/** A method with one request and many responses. The stream's `onMessage` listener is never called. */
 export function serverStream<Request, Response>(
   decode: Decode<Request>,
   encode: Encode<Response>,
@@ -145,7 +144,6 @@ export function clientStream<Request, Response>(
   return { type: "client_stream", open: (stream) => handler(new TypedStream(stream, decode, encode)) };
 }
 
-/** Many messages, many answers. */
 export function bidiStream<Request, Response>(
   decode: Decode<Request>,
   encode: Encode<Response>,
@@ -154,7 +152,7 @@ export function bidiStream<Request, Response>(
   return { type: "bidi_stream", open: (stream) => handler(new TypedStream(stream, decode, encode)) };
 }
 
-/** A stream of bytes as one of messages. */
+/** Decodes and encodes the messages of a byte stream. */
 class TypedStream<Request, Response> implements ServerStream<Request, Response> {
   readonly call: Call;
   readonly #bytes: ServerStream<Uint8Array, Uint8Array>;
@@ -213,7 +211,7 @@ class TypedStream<Request, Response> implements ServerStream<Request, Response> 
   }
 }
 
-/** @throws RpcError as grpc-go's `recv`, where the bytes are no such message. */
+/** @throws RpcError with the text of grpc-go's `recv` if the message is malformed. */
 function decoded<T>(decode: Decode<T>, message: Uint8Array): T {
   try {
     return decode(message);

@@ -1,4 +1,4 @@
-/** A status's text as a header carries it: UTF-8, percent-encoded. Pure. Source: gRPC `doc/PROTOCOL-HTTP2.md`, `grpc-message`. */
+/** Percent-encodes a status text for the `grpc-message` header. Pure. Source: gRPC `doc/PROTOCOL-HTTP2.md`. */
 import { utf8Encode } from "../../lib/utf8.ts";
 
 const PLAIN = /^[ -$&-~]*$/;

@@ -1,9 +1,9 @@
-/** The streams of one connection, those that were, and those whose handlers still work. */
+/** Tracks the open, recently closed and abandoned streams of one connection, and enforces the stream limits. */
 import type { ClientSlots } from "../../lib/per-client-limit.ts";
 import { STREAM_ID_MAX } from "./http2.ts";
 import type { Stream } from "./stream.ts";
 
-/** Streams that were ended here while the client may still have been sending: what comes of them is no fault of its. */
+/** This many streams closed by the server are remembered, so that their late frames are not treated as errors. */
 const RECENT_MAX = 1024;
 /** Connections with this many streams may fill only `GREEDY_SHARE` of the server's limit. The rest is for the others. */
 const FAIR_STREAMS = 16;
@@ -16,19 +16,19 @@ export interface OpenStreams {
 }
 
 export class StreamTable {
-  /** The highest that the client has opened. */
+  /** The highest stream ID that the client has used. */
   lastId = 0;
-  /** Streams above it are not served, as GOAWAY has said. */
+  /** The last stream ID announced in GOAWAY. Higher streams are ignored. */
   lastServedId: number = STREAM_ID_MAX;
   readonly #all: OpenStreams;
   readonly #places: ClientSlots | undefined;
   readonly #streamsMax: number;
   readonly #streams = new Map<number, Stream>();
   readonly #recent = new Set<number>();
-  /** Calls that nobody waits for, but whose handlers have not ended: a reset frees no place for another one. */
+  /** Cancelled calls whose handlers still run. They count against the limit, so that resets cannot bypass it. */
   #abandoned = 0;
 
-  /** @param places What the client may have open, on all its connections; undefined: as many as there are. */
+  /** @param places The client's limit on open streams across its connections, if it has one. */
   constructor(streamsMax: number, all: OpenStreams, places: ClientSlots | undefined) {
     this.#streamsMax = streamsMax;
     this.#all = all;
@@ -67,12 +67,12 @@ export class StreamTable {
     this.#places?.release();
   }
 
-  /** @param calls 1 for each that is abandoned, -1 when its handler ends. */
+  /** @param calls 1 when a call is abandoned, -1 when its handler ends. */
   abandon(calls: number): void {
     this.#abandoned += calls;
   }
 
-  /** The client may not know yet that the stream has ended. */
+  /** Remembers a closed stream on which the client may still be sending. */
   remember(id: number): void {
     this.#recent.add(id);
     if (this.#recent.size <= RECENT_MAX) return;
@@ -82,7 +82,7 @@ export class StreamTable {
     }
   }
 
-  /** Frames of it are read past. */
+  /** Whether frames for this stream are silently ignored. */
   isLingering(id: number): boolean {
     return id > this.lastServedId || this.#recent.has(id);
   }

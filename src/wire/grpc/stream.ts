@@ -1,4 +1,4 @@
-/** One stream of a connection, as the connection sees it: windows, what is held, which half is closed. */
+/** The base class of HTTP/2 streams: flow-control windows, buffered bytes and state. */
 import type { Http2Connection } from "./connection.ts";
 import { ErrorCode, INITIAL_WINDOW } from "./http2.ts";
 import { OutState, type OutStream } from "./sender.ts";
@@ -7,15 +7,15 @@ export abstract class Stream implements OutStream {
   readonly id: number;
   readonly connection: Http2Connection;
   readonly out: OutState = new OutState();
-  /** END_STREAM has come. */
+  /** END_STREAM has been received. */
   isRemoteEnded = false;
-  /** No frame of it is expected, and none is sent any more. */
+  /** No more frames are expected or sent. */
   isClosed = false;
-  /** What the client may still send on it. */
+  /** The bytes that the client may still send. */
   receiveWindow: number = INITIAL_WINDOW;
-  /** Received and not consumed: counts against the connection. */
+  /** Received but unconsumed bytes, which count against the connection's budget. */
   heldBytes = 0;
-  /** Of the body, as far as it has come, to compare with content-length. */
+  /** The body bytes received so far, for comparison with `content-length`. */
   bodyBytes = 0;
   /** The size of unusually large headers, which count as the connection's debt while the stream is open. */
   headBytes = 0;
@@ -32,35 +32,35 @@ export abstract class Stream implements OutStream {
     return 1;
   }
 
-  /** It is one of the connection's now, and may be answered. */
+  /** Called when the stream has been registered and may respond. */
   abstract begun(): void;
-  /** Part of the body: a view, of bytes that nobody changes. */
+  /** Called with a part of the body. The bytes never change afterwards. */
   abstract received(bytes: Uint8Array, from: number, to: number): void;
-  /** The body is complete. Called once, and before anything is answered to an empty one. */
+  /** Called once when the body is complete, even if it is empty. */
   abstract receivedAll(): void;
-  /** All that came at once has been given; more of the body will follow. */
+  /** Called after a batch of `received` calls when more of the body will follow. */
   abstract settle(): void;
-  /** Nobody waits for an answer any more. Not called once END_STREAM was sent. */
+  /** Called when the client no longer waits for a response. Not called once END_STREAM has been sent. */
   abstract lost(): void;
   abstract drained(): void;
-  /** It is none of the connection's any more, for whatever reason. */
+  /** Called when the stream has been removed from its connection, for any reason. */
   abstract closed(): void;
 
   sentAll(): void {
-    // A client that has not said all need not go on (RFC 9113 §8.1).
+    // This tells the client to stop sending the request (RFC 9113 §8.1).
     if (!this.isRemoteEnded) this.connection.sender.resetStream(this.id, ErrorCode.noError);
     this.connection.remove(this, !this.isRemoteEnded);
   }
 
-  /** Ends it both ways; nobody is told here. */
+  /** Sends RST_STREAM and closes the stream, without calling `lost`. */
   reset(code: ErrorCode): void {
     if (this.isClosed) return;
     this.connection.sender.resetStream(this.id, code);
     this.connection.remove(this, true);
-    this.connection.wake();
+    this.connection.scheduleFlush();
   }
 
-  /** Counts what is kept of the body. @returns false where it is too much: the stream has been reset. */
+  /** Counts buffered body bytes. @returns false if they exceed the budget, in which case the stream has been reset. */
   hold(bytes: number): boolean {
     this.heldBytes += bytes;
     if (this.connection.budget.hold(bytes)) return true;
@@ -69,13 +69,12 @@ export abstract class Stream implements OutStream {
     return false;
   }
 
-  /** What was held is needed no longer. */
   release(bytes: number): void {
     this.heldBytes -= bytes;
     this.connection.budget.release(bytes);
   }
 
-  /** Gives the client back what it has used of the window, less what is held. */
+  /** Refills the receive window, less the buffered bytes, once half of it can be returned. */
   restoreWindow(): void {
     if (this.isClosed || this.isRemoteEnded) return;
     const missing = INITIAL_WINDOW - this.receiveWindow - this.heldBytes;
@@ -86,6 +85,6 @@ export abstract class Stream implements OutStream {
   widen(bytes: number): void {
     this.receiveWindow += bytes;
     this.connection.sender.windowUpdate(this.id, bytes);
-    this.connection.wake();
+    this.connection.scheduleFlush();
   }
 }

@@ -1,4 +1,7 @@
-/** How long a client waits: `grpc-timeout`. Pure. Source: gRPC `doc/PROTOCOL-HTTP2.md`; grpc-go `internal/transport/http_util.go` decodeTimeout. */
+/**
+ * Parses `grpc-timeout`. Pure. Source: gRPC `doc/PROTOCOL-HTTP2.md`; grpc-go `internal/transport/http_util.go`
+ * decodeTimeout.
+ */
 
 const UNIT_MS: Readonly<Record<string, number>> = {
   H: 3_600_000,
@@ -8,11 +11,11 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   u: 1e-3,
   n: 1e-6,
 };
-/** Digits and unit. */
+/** The length includes the digits and the unit. */
 const LENGTH_MIN = 2;
 const LENGTH_MAX = 9;
 
-/** @returns milliseconds, or what is wrong, in grpc-go's words. */
+/** @returns milliseconds, or grpc-go's error text. */
 export function parseTimeout(text: string): number | string {
   const quoted = JSON.stringify(text);
   if (text.length < LENGTH_MIN) return `transport: timeout string is too short: ${quoted}`;

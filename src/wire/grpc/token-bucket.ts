@@ -1,22 +1,22 @@
-/** How often a client may do what costs us more than it. Pure: the time is an argument. */
+/** A token-bucket rate limiter. Pure: the time is an argument. */
 export class TokenBucket {
   readonly #burst: number;
   readonly #perMs: number;
-  #left: number;
-  #at: number;
+  #tokens: number;
+  #updatedAt: number;
 
-  /** @param burst At once. @param perSecond From then on. @param now Milliseconds. */
+  /** @param burst The capacity. @param perSecond The refill rate. @param now The time in milliseconds. */
   constructor(burst: number, perSecond: number, now: number) {
     this.#burst = burst;
     this.#perMs = perSecond / 1000;
-    this.#left = burst;
-    this.#at = now;
+    this.#tokens = burst;
+    this.#updatedAt = now;
   }
 
-  /** @returns false when it is used up. */
+  /** @returns false if there were too few tokens. The cost is deducted in either case. */
   take(now: number, cost = 1): boolean {
-    this.#left = Math.min(this.#burst, this.#left + (now - this.#at) * this.#perMs) - cost;
-    this.#at = now;
-    return this.#left >= 0;
+    this.#tokens = Math.min(this.#burst, this.#tokens + (now - this.#updatedAt) * this.#perMs) - cost;
+    this.#updatedAt = now;
+    return this.#tokens >= 0;
   }
 }

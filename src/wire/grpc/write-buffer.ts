@@ -1,29 +1,27 @@
 /**
- * What is to be written to a connection: frames are put together side by side in one buffer, large payloads stay where
- * they are, and all of it leaves in one write.
+ * Collects a connection's output for a single write. Frames are packed into a slab, and large payloads are not copied.
  */
 import type { Writable } from "node:stream";
 import { FRAME_HEAD_BYTES } from "./http2.ts";
 
 const SLAB_BYTES = 16_384;
-/** Kept for the connections that write next; the answers of one turn need few. */
+/** The size of the pool of free slabs, which all connections share. */
 const SLABS_MAX = 256;
-/** From here on, a part of a write of its own costs less than a copy. */
+/** From this size on, a separate part in the write is cheaper than a copy. */
 const SHARED_BYTES_MIN = 4096;
 
 const slabs: Buffer[] = [];
 const NO_SLAB: Buffer = Buffer.alloc(0);
 
 export class WriteBuffer {
-  /** Written here and not flushed yet. */
   pendingBytes = 0;
   #slab: Buffer = NO_SLAB;
-  /** In the slab: where what is not in `#parts` begins and ends. */
+  /** The range of the slab that is not yet in `#parts`. */
   #from = 0;
   #at = 0;
   readonly #parts: Uint8Array[] = [];
 
-  /** The head of a frame; its payload has to follow. */
+  /** Writes a frame header. The payload must follow. */
   frame(type: number, flags: number, streamId: number, length: number): void {
     this.#reserve(FRAME_HEAD_BYTES);
     const slab = this.#slab;
@@ -55,7 +53,7 @@ export class WriteBuffer {
     this.uint16(value);
   }
 
-  /** @param bytes Must not change until they have left, if they are many. */
+  /** @param bytes From `SHARED_BYTES_MIN` on they are not copied, and must not change until they have been sent. */
   bytes(bytes: Uint8Array): void {
     const { length } = bytes;
     if (length >= SHARED_BYTES_MIN) {
@@ -67,7 +65,7 @@ export class WriteBuffer {
     this.#reserve(length);
     const slab = this.#slab;
     let at = this.#at;
-    // A loop is faster than a call of `set` for what mostly comes here.
+    // A loop is faster than `set` for the typical short input.
     if (length < 64) for (let index = 0; index < length; index++) slab[at++] = bytes[index] ?? 0;
     else {
       slab.set(bytes, at);
@@ -76,7 +74,6 @@ export class WriteBuffer {
     this.#at = at;
   }
 
-  /** Writes all, in one go. */
   flush(socket: Writable): void {
     this.#closePart();
     const parts = this.#parts;
@@ -86,7 +83,7 @@ export class WriteBuffer {
     if (parts.length > 1) socket.uncork();
     parts.length = 0;
     this.pendingBytes = 0;
-    // What the system has taken at once needs its buffer no longer; otherwise the socket has it.
+    // The slab can be reused only if the kernel took everything at once. Otherwise the socket still refers to it.
     const isFree = socket.writableLength === 0 && this.#slab !== NO_SLAB;
     if (isFree && slabs.length < SLABS_MAX) slabs.push(this.#slab);
     this.#slab = NO_SLAB;
@@ -100,7 +97,7 @@ export class WriteBuffer {
     this.#from = this.#at;
   }
 
-  /** Makes room for `bytes`, of at most `SHARED_BYTES_MIN`, in one piece, and counts them. */
+  /** Reserves and counts contiguous space of at most `SHARED_BYTES_MIN`. */
   #reserve(bytes: number): void {
     this.pendingBytes += bytes;
     if (this.#at + bytes <= this.#slab.length) return;

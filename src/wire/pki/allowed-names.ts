@@ -1,7 +1,6 @@
 /**
- * `--peer-cert-allowed-cn` and its family: which of the certificates that the authority signed count at all. They hold
- * for those who connect and for those who are connected to. Source: etcd `client/pkg/transport/listener.go`
- * `baseConfig`.
+ * Restricts trusted certificates by name, for `--peer-cert-allowed-cn` and related flags. The restriction applies to
+ * both clients and servers. Source: etcd `client/pkg/transport/listener.go` `baseConfig`.
  */
 import type { X509Certificate } from "node:crypto";
 import { UsageError } from "../../lib/errors.ts";
@@ -13,8 +12,8 @@ export interface AllowedNames {
 }
 
 /**
- * @returns a function that throws, in etcd's words, for a certificate that is not allowed; undefined when all are.
- * @throws UsageError when both lists are given.
+ * @returns a function that throws etcd's error for a disallowed certificate, or undefined if all are allowed.
+ * @throws UsageError if both lists are given.
  */
 export function nameCheck({
   commonNames,
@@ -35,7 +34,7 @@ export function nameCheck({
   };
 }
 
-/** Empty: it has none. Of several the last one, as in Go. */
+/** Returns the last common name, as Go does, or an empty string. */
 export function commonNameOf(certificate: X509Certificate): string {
   const { CN } = certificate.toLegacyObject().subject as { readonly CN?: string | readonly string[] };
   return (typeof CN === "string" ? CN : CN?.at(-1)) ?? "";

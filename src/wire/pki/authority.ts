@@ -1,7 +1,7 @@
 /**
- * A folder with an authority and what it has signed: `ca.pem` and its key `ca.key`, `crl.der` with the certificates that
- * count no more, and a pair `NAME.pem` and `NAME.key` for each who has one. An authority from elsewhere is put there as
- * `ca.pem` and `ca.key`; one that another has signed is followed by that one in `ca.pem`.
+ * A certificate authority (CA) in a folder: `ca.pem`, `ca.key`, the revocation list `crl.der`, and `NAME.pem` and
+ * `NAME.key` for each issued certificate. An existing CA can be copied there. An intermediate CA is followed by its
+ * issuers in `ca.pem`.
  */
 import { generateKeyPairSync, type KeyObject, type X509Certificate } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
@@ -23,22 +23,23 @@ import type { Issuer } from "./signing.ts";
 export interface Authority extends Issuer {
   readonly caFile: string;
   readonly crlFile: string;
-  /** What stands below a certificate that it signs, so that those who trust only the root find the way; PEM. */
+  /**
+   * Intermediate certificates in PEM. They are appended to issued certificates, for clients that trust only the root.
+   */
   readonly chain: string;
 }
 
-/** Clocks differ: a certificate counts from this long before it was made. */
+/** Certificates are backdated to allow for clock skew. */
 const BACKDATED_MS = 5 * 60_000;
 
-/** What a PEM file may hold besides certificates: some servers want the key in the same one. */
-const NO_CERTIFICATE = /-----BEGIN (?![A-Z0-9 ]*CERTIFICATE-----)[^-]+-----.+?-----END [^-]+-----\n?/gs;
+/** Matches PEM blocks other than certificates. Some servers want the key in the same file. */
+const OTHER_PEM_BLOCKS = /-----BEGIN (?![A-Z0-9 ]*CERTIFICATE-----)[^-]+-----.+?-----END [^-]+-----\n?/gs;
 
 export const filesOf = (folder: string, name: string): KeyPairFiles => ({
   certFile: join(folder, `${name}.pem`),
   keyFile: join(folder, `${name}.key`),
 });
 
-/** What is there of an authority in a folder. */
 export const authorityFiles = (
   folder: string,
 ): { readonly caFile: string; readonly keyFile: string; readonly crlFile: string } => ({
@@ -50,22 +51,22 @@ export const authorityFiles = (
 
 /** @throws RefusedError file_exists; EnvironmentError */
 export function createAuthority(folder: string, commonName: string, lifeMs: number, now: Date): Authority {
-  const wanted: Omit<CertificateRequest, "key"> = { commonName, hosts: [], usages: "authority" };
+  const request: Omit<CertificateRequest, "key"> = { commonName, hosts: [], usages: "authority" };
   const { caFile: certFile, keyFile, crlFile } = authorityFiles(folder);
-  // Else an authority would be made, and then its list refused.
+  // Check all files first, so that a refusal does not leave half a CA behind.
   refuseExisting(certFile, "that authority signs on without init; for a new one take another folder (--dir)");
   for (const file of [keyFile, ...revocationFiles({ crlFile })])
     refuseExisting(file, "move it away if its authority is gone, or take another folder (--dir)");
   writePair({ certFile, keyFile }, (key) =>
-    issueCertificate({ ...wanted, key }, datesFrom(now, lifeMs), "self"),
+    issueCertificate({ ...request, key }, datesFrom(now, lifeMs), "self"),
   );
   const authority = openAuthority(folder);
-  // From the first day, so that it can be named by flags before anybody is on it.
+  // An empty revocation list lets flags name the file from the start.
   revoke(authority, [], now);
   return authority;
 }
 
-/** @throws RefusedError no_authority; EnvironmentError naming the file that does not fit. */
+/** @throws RefusedError no_authority; EnvironmentError naming the unusable file. */
 export function openAuthority(folder: string): Authority {
   const { caFile, keyFile, crlFile } = authorityFiles(folder);
   if (!existsSync(caFile)) {
@@ -74,8 +75,8 @@ export function openAuthority(folder: string): Authority {
       `there is no authority in ${folder} (${caFile}): \`quorate pki init\` makes one, --dir names another folder`,
     );
   }
-  const above = readCertificates(caFile);
-  const [certificate] = above;
+  const certificates = readCertificates(caFile);
+  const [certificate] = certificates;
   const key = privateKeyIn(keyFile, readCertificateFile(keyFile));
   if (certificate?.checkPrivateKey(key) !== true) {
     throw new EnvironmentError(
@@ -89,27 +90,27 @@ export function openAuthority(folder: string): Authority {
       `${caFile} may not sign others: it is the certificate of ${oneLine(certificate.subject)}, not of an authority`,
     );
   }
-  const chain = above.filter((each) => !isSelfSigned(each)).map(String);
+  const chain = certificates.filter((each) => !isSelfSigned(each)).map(String);
   return { certificate, key, caFile, crlFile, chain: chain.join("") };
 }
 
-/** A new pair of key and certificate. @throws RefusedError file_exists, authority_expired; EnvironmentError */
+/** Writes a new key and certificate. @throws RefusedError file_exists, authority_expired; EnvironmentError */
 export function issuePair(
   authority: Authority,
   files: KeyPairFiles,
-  wanted: Omit<CertificateRequest, "key">,
+  request: Omit<CertificateRequest, "key">,
   lifeMs: number,
   now: Date,
 ): void {
   const dates = datesWithin(authority, now, lifeMs);
-  writePair(files, (key) => issueCertificate({ ...wanted, key }, dates, authority) + authority.chain);
+  writePair(files, (key) => issueCertificate({ ...request, key }, dates, authority) + authority.chain);
   addDerList(authority, now);
 }
 
 /**
- * The certificate of a file, anew for as long as it was made for. The key stays, so one file changes, at once, and no
- * connection meets half a pair.
- * @throws RefusedError not_ours, authority_expired; EnvironmentError
+ * Renews a certificate for its original lifetime. The key stays the same, so only one file changes, atomically, and no
+ * connection sees a mismatched pair.
+ * @throws RefusedError not_ours, revoked, authority_expired; EnvironmentError
  */
 export function renewCertificate(authority: Authority, certFile: string, now: Date): X509Certificate {
   const [certificate, ...others] = readCertificates(certFile);
@@ -122,24 +123,24 @@ export function renewCertificate(authority: Authority, certFile: string, now: Da
   if (isRevoked(authority, certificate)) {
     throw new RefusedError(
       "revoked",
-      `${certFile} was revoked (${authority.crlFile}), and with its key nobody shall come in again: move it away, and make another one`,
+      `${certFile} was revoked (${authority.crlFile}), so its key must not be used again: move it away, and make another one`,
     );
   }
   const lifeMs = certificate.validToDate.getTime() - certificate.validFromDate.getTime() - BACKDATED_MS;
   const isAuthority = certificate.raw.equals(authority.certificate.raw);
   const dates = isAuthority ? datesFrom(now, lifeMs) : datesWithin(authority, now, lifeMs);
-  const below = isAuthority ? others.map(String).join("") : authority.chain;
-  const kept = readCertificateFile(certFile).toString("latin1").match(NO_CERTIFICATE) ?? [];
-  replaceFile(certFile, reissueCertificate(certificate, dates, authority) + below + kept.join(""));
+  const chain = isAuthority ? others.map(String).join("") : authority.chain;
+  const kept = readCertificateFile(certFile).toString("latin1").match(OTHER_PEM_BLOCKS) ?? [];
+  replaceFile(certFile, reissueCertificate(certificate, dates, authority) + chain + kept.join(""));
   const [renewed = certificate] = readCertificates(certFile);
-  // The list ends with its authority.
+  // The revocation list expires with its CA, so it must be reissued.
   if (isAuthority) revoke({ ...authority, certificate: renewed }, [], now);
   return renewed;
 }
 
 /**
- * Puts certificates on the list that `--client-crl-file` names.
- * @throws RefusedError not_ours, for whom the list would change nothing; EnvironmentError
+ * Adds certificates to the revocation list for `--client-crl-file`.
+ * @throws RefusedError not_ours if the list would have no effect on a certificate; EnvironmentError
  */
 export function revoke(authority: Authority, certificates: readonly X509Certificate[], now: Date): void {
   const { crlFile: path, caFile } = authority;
@@ -171,12 +172,12 @@ export function addDerList(authority: Authority, now: Date): void {
   if (!existsSync(authority.crlFile) && revocationFiles(authority).length > 0) revoke(authority, [], now);
 }
 
-/** Whether it is on the list. @throws EnvironmentError */
+/** @throws EnvironmentError */
 export function isRevoked(authority: Pick<Authority, "crlFile">, { serialNumber }: X509Certificate): boolean {
   return readLists(authority).some((list) => revokedSerials(list).has(BigInt(`0x${serialNumber}`)));
 }
 
-/** The files of a folder that hold certificates, by name, the authority first. @throws RefusedError no_authority; EnvironmentError */
+/** Lists a folder's certificate files by name, the CA first. @throws RefusedError no_authority; EnvironmentError */
 export function certificateFiles(folder: string): readonly string[] {
   if (!existsSync(folder)) {
     throw new RefusedError(
@@ -204,7 +205,7 @@ export const isSelfSigned = (certificate: X509Certificate): boolean => isSignedB
 function writePair({ certFile, keyFile }: KeyPairFiles, certificateFor: (key: KeyObject) => string): void {
   const { privateKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
   const certificate = certificateFor(privateKey);
-  // Else the key would be written, and then the certificate refused.
+  // This throws file_exists before the key has been written.
   if (existsSync(certFile)) writeNewFile(certFile, certificate, CERTIFICATE_MODE);
   writeNewFile(keyFile, String(privateKey.export({ type: "pkcs8", format: "pem" })), KEY_MODE);
   writeNewFile(certFile, certificate, CERTIFICATE_MODE);
@@ -217,7 +218,7 @@ function datesFrom(now: Date, lifeMs: number): ValidityPeriod {
   };
 }
 
-/** What outlives its authority only looks valid. */
+/** Caps the validity at the CA's, because a certificate is useless once its CA has expired. */
 function datesWithin(
   { certificate: { validToDate }, caFile }: Authority,
   now: Date,

@@ -1,4 +1,4 @@
-/** Writes certificates, which Node can only read: RFC 5280 §4, with the names and usages that etcd asks for. */
+/** Creates certificates with the names and usages that etcd requires (RFC 5280 §4). Node can only read them. */
 import { createPublicKey, type KeyObject, type X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { AsnConvert } from "@peculiar/asn1-schema";
@@ -51,33 +51,33 @@ export interface ValidityPeriod {
 export interface CertificateRequest {
   readonly commonName?: string;
   readonly organization?: string;
-  /** Names and addresses that it is for. */
+  /** The subject alternative names: host names and IP addresses. */
   readonly hosts: readonly string[];
-  /** `authority`: it signs others. */
+  /** `authority` means signing other certificates. */
   readonly usages: "authority" | readonly ("server" | "client")[];
   readonly key: KeyObject;
 }
 
 const PURPOSES = { server: id_kp_serverAuth, client: id_kp_clientAuth } as const;
 
-/** @param issuer `self`: it is signed by its own key. @returns PEM. */
+/** @param issuer `self` creates a self-signed certificate. @returns PEM. */
 export function issueCertificate(
-  wanted: CertificateRequest,
+  request: CertificateRequest,
   dates: ValidityPeriod,
   issuer: Issuer | "self",
 ): string {
-  const { usages, key } = wanted;
+  const { usages, key } = request;
   const isAuthority = usages === "authority";
   const spki = createPublicKey(key).export({ type: "spki", format: "der" });
   const subjectPublicKeyInfo = AsnConvert.parse(plainBytes(spki), SubjectPublicKeyInfo);
   const usage = isAuthority
     ? KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign | KeyUsageFlags.digitalSignature
     : KeyUsageFlags.digitalSignature;
-  const names = wanted.hosts.map(
+  const names = request.hosts.map(
     (host) => new GeneralName(isIP(host) === 0 ? { dNSName: host } : { iPAddress: host }),
   );
   const content = new TBSCertificate({
-    subject: nameOf(wanted),
+    subject: nameOf(request),
     subjectPublicKeyInfo,
     extensions: new Extensions([
       extension(id_ce_keyUsage, true, new KeyUsage(usage)),
@@ -94,7 +94,7 @@ export function issueCertificate(
   return signed(content, newSerial(), dates, issuer === "self" ? key : issuer);
 }
 
-/** The same certificate, for the same key, with other dates and the next serial number. @returns PEM. */
+/** Reissues a certificate for the same key, with new dates and the next serial number. @returns PEM. */
 export function reissueCertificate(
   certificate: X509Certificate,
   dates: ValidityPeriod,
@@ -104,7 +104,7 @@ export function reissueCertificate(
   return signed(parseCertificate(certificate).tbsCertificate, serial, dates, issuer);
 }
 
-/** @param issuer A key alone signs its own certificate. */
+/** @param issuer A bare key creates a self-signed certificate. */
 function signed(
   content: TBSCertificate,
   serial: Buffer,

@@ -1,13 +1,13 @@
 /**
- * `--cipher-suites` names suites as Go does, and OpenSSL has names of its own. As in Go the list is about TLS 1.2: the
- * three suites of TLS 1.3 are on whatever it says. Source: Go `crypto/tls/cipher_suites.go`, RFC 5246, RFC 8446 §B.4.
+ * Translates the Go names in `--cipher-suites` to OpenSSL's. Like Go, it applies the list only to TLS 1.2 and always
+ * enables the three TLS 1.3 suites. Source: Go `crypto/tls/cipher_suites.go`, RFC 5246, RFC 8446 §B.4.
  */
 import { getCiphers } from "node:tls";
 import { UsageError } from "../../lib/errors.ts";
 
 const TLS13 = ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"] as const;
 
-/** All that Go knows, the insecure ones too, with etcd's two older spellings at the end. */
+/** All of Go's suites, including the insecure ones, followed by etcd's two older spellings. */
 const OPENSSL_NAMES: Readonly<Record<string, string>> = {
   TLS_RSA_WITH_AES_128_CBC_SHA: "AES128-SHA",
   TLS_RSA_WITH_AES_256_CBC_SHA: "AES256-SHA",
@@ -36,12 +36,13 @@ const OPENSSL_NAMES: Readonly<Record<string, string>> = {
 };
 
 /**
- * @param names Go's, in the order of preference. @returns what node:tls takes as `ciphers`; undefined for its defaults.
- * @throws UsageError for a name that Go does not know (etcd's words), or a suite that this TLS library does not have.
+ * @param names Go's names, in order of preference. @returns the `ciphers` option of node:tls, undefined for its
+ *   default.
+ * @throws UsageError for a name that Go does not know (etcd's text), or a suite that this TLS library lacks.
  */
 export function opensslCiphers(names: readonly string[]): string | undefined {
   if (names.length === 0) return undefined;
-  const here = new Set(getCiphers());
+  const supported = new Set(getCiphers());
   const chosen = names.filter((name) => !TLS13.some((suite) => suite === name));
   const ciphers = chosen.map((name) => {
     const openssl = OPENSSL_NAMES[name];
@@ -50,7 +51,7 @@ export function opensslCiphers(names: readonly string[]): string | undefined {
         `unexpected TLS cipher suite "${name}": --cipher-suites takes Go's names, as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256`,
       );
     }
-    if (!here.has(openssl.toLowerCase())) {
+    if (!supported.has(openssl.toLowerCase())) {
       throw new UsageError(
         `the TLS cipher suite "${name}" is too weak for this machine's TLS library, which does not have it; take it out of --cipher-suites`,
       );

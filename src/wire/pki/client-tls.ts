@@ -1,4 +1,4 @@
-/** TLS as a client: whom to trust, and what to show. Source: etcd `client/pkg/transport/listener.go` `ClientConfig`. */
+/** Client-side TLS options. Source: etcd `client/pkg/transport/listener.go` `ClientConfig`. */
 import { X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
 import { toError } from "../../lib/errors.ts";
@@ -11,17 +11,17 @@ import { caOf, contextOptions, DEFAULT_PROTOCOL, type TlsProtocol, tryContext } 
 import type { ClientTls } from "./tls.ts";
 
 export interface ClientTlsOptions {
-  /** Shown to servers that ask for a certificate. */
+  /** The client certificate, for servers that request one. */
   readonly files: KeyPairFiles | undefined;
-  /** Authorities of servers; without it, those that the machine trusts. */
+  /** The CAs that verify servers. The default is the system's trust store. */
   readonly trustedCaFile: string | undefined;
-  /** Whatever a server shows is good enough: `--auto-tls`. */
+  /** Accepts any server certificate, as `--auto-tls` requires. */
   readonly skipVerification: boolean;
   readonly allowed: AllowedNames;
   readonly protocol?: TlsProtocol;
 }
 
-/** @throws EnvironmentError naming the file that cannot be read, or what does not fit. */
+/** @throws EnvironmentError naming the unreadable or unusable file. */
 export function openClientTls(options: ClientTlsOptions, logger: Logger): ClientTls {
   const { files, trustedCaFile, skipVerification, protocol = DEFAULT_PROTOCOL } = options;
   const paths = [
@@ -33,19 +33,19 @@ export function openClientTls(options: ClientTlsOptions, logger: Logger): Client
     (contents) => {
       const ca = trustedCaFile === undefined ? undefined : contents[0];
       const [cert = Buffer.alloc(0), key = Buffer.alloc(0)] = contents.slice(ca === undefined ? 0 : 1);
-      const made = {
+      const settings = {
         ...(files === undefined ? {} : checkKeyPair(files, { cert, key }, logger)),
         ...(ca === undefined ? {} : { ca: caOf(trustedCaFile, ca) }),
-        // An authority that another has signed is trusted for itself, as in Go.
+        // An intermediate CA is trusted without its root, as in Go.
         allowPartialTrustChain: true,
         ...contextOptions(protocol),
       };
-      tryContext(made, paths);
-      // Made when first needed: what the machine trusts is a long list.
+      tryContext(settings, paths);
+      // The context is created on first use, because the system's trust store is slow to load.
       let context: ReturnType<typeof createSecureContext> | undefined;
       return () =>
         (context ??= createSecureContext(
-          ca !== undefined || skipVerification ? made : { ...made, ca: caOf(undefined, undefined) },
+          ca !== undefined || skipVerification ? settings : { ...settings, ca: caOf(undefined, undefined) },
         ));
     },
     logger,
@@ -54,7 +54,7 @@ export function openClientTls(options: ClientTlsOptions, logger: Logger): Client
   const checkServerIdentity = (host: string, { raw }: { readonly raw: Buffer }): Error | undefined => {
     const certificate = new X509Certificate(raw);
     try {
-      if (!matchesHost(certificate, host)) throw new Error(misnamed(certificate, host));
+      if (!matchesHost(certificate, host)) throw new Error(hostMismatchText(certificate, host));
       checkName?.(certificate);
       return undefined;
     } catch (error) {
@@ -70,7 +70,7 @@ export function openClientTls(options: ClientTlsOptions, logger: Logger): Client
   };
 }
 
-function misnamed(certificate: X509Certificate, host: string): string {
+function hostMismatchText(certificate: X509Certificate, host: string): string {
   const { dns, ip } = alternativeNames(certificate);
   const names = [...dns, ...ip];
   return names.length === 0

@@ -1,4 +1,4 @@
-/** What the certificates of a file say, and what is wrong with them and with what lies beside them. */
+/** Describes the certificates in a file, and checks them against the key, CA and revocation list in the same folder. */
 import type { X509Certificate } from "node:crypto";
 import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { basename, dirname } from "node:path";
@@ -17,7 +17,7 @@ export interface CertificateReport {
   readonly file: string;
   readonly subject: string;
   readonly issuer: string;
-  /** In hex. */
+  /** The serial number in hexadecimal. */
   readonly serial: string;
   readonly usages: "authority" | readonly ("server" | "client")[];
   readonly names: readonly string[];
@@ -26,7 +26,7 @@ export interface CertificateReport {
   readonly faults: readonly CertificateFault[];
 }
 
-/** @throws EnvironmentError where it holds none. */
+/** @throws EnvironmentError if the file contains no certificate. */
 export function inspectFile(file: string, now: Date): readonly CertificateReport[] {
   const certificates = readCertificates(file);
   return certificates.map((certificate, at) => {
@@ -43,14 +43,14 @@ export function inspectFile(file: string, now: Date): readonly CertificateReport
       notAfter: certificate.validToDate,
       faults: [
         ...certificateFaults(certificate, expected),
-        // Those below the first have signed it, and their keys are elsewhere.
+        // The other certificates are the chain, whose keys are elsewhere.
         ...(at === 0 ? [...faultsOfKey(file, certificate), ...faultsOfFolder(file, certificates)] : []),
       ],
     };
   });
 }
 
-/** What `quorate pki` calls so has to be good for that; of others nothing is known. */
+/** Infers the required usages from the file names that `quorate pki` uses. */
 function usagesByName(file: string): readonly ("server" | "client")[] {
   if (/-(?:server|peer)\.pem$/.test(file)) return ["server", "client"];
   return file.endsWith("-client.pem") ? ["client"] : [];
@@ -67,7 +67,7 @@ function* faultsOfKey(file: string, certificate: X509Certificate): Generator<Cer
       fix: `chmod 600 ${keyFile}`,
     };
   }
-  // Another user's, very likely: that is as it should be.
+  // An unreadable key probably belongs to another user, which is fine.
   if (!isReadable(keyFile)) return;
   if (!certificate.checkPrivateKey(privateKeyIn(keyFile, readCertificateFile(keyFile)))) {
     yield {
@@ -90,12 +90,12 @@ function isReadable(path: string): boolean {
 /** Checks a certificate against the `ca.pem` and `crl.der` in its folder. */
 function* faultsOfFolder(
   file: string,
-  [certificate, ...above]: readonly X509Certificate[],
+  [certificate, ...chain]: readonly X509Certificate[],
 ): Generator<CertificateFault> {
   const { caFile, crlFile } = authorityFiles(dirname(file));
   if (certificate === undefined) return;
   if (file === caFile) {
-    const missing = missingIssuer([certificate, ...above]);
+    const missing = missingIssuer([certificate, ...chain]);
     if (missing === undefined) return;
     yield {
       code: "root_missing",
@@ -107,17 +107,17 @@ function* faultsOfFolder(
   if (isRevoked({ crlFile }, certificate)) {
     yield {
       code: "revoked",
-      what: `is on the list of those that count no more, ${revocationFiles({ crlFile }).join(" and ")}`,
+      what: `is on the revocation list, ${revocationFiles({ crlFile }).join(" and ")}`,
       fix: "make another one, and remove this",
     };
   }
   if (!existsSync(caFile) || isSelfSigned(certificate)) return;
-  const signers = [...readCertificates(caFile), ...above];
+  const signers = [...readCertificates(caFile), ...chain];
   if (!signers.some((signer) => isSignedBy(certificate, signer))) {
     yield {
       code: "other_authority",
       what: `was signed by ${oneLine(certificate.issuer)}, which ${basename(caFile)} beside it does not have`,
-      fix: `make it anew with this authority, or append the certificate of that one to ${caFile}`,
+      fix: `issue it again with this authority, or append the certificate of that one to ${caFile}`,
     };
   }
 }

@@ -1,4 +1,4 @@
-/** Certificates and keys on disk: never in the place of another by mistake, never half there, never for all to read. */
+/** Writes certificates and keys durably, with safe permissions and without accidental overwrites. */
 import { chmodSync, chownSync, existsSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { codeOf, EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
@@ -9,35 +9,35 @@ export const FOLDER_MODE = 0o700;
 export const KEY_MODE = 0o600;
 export const CERTIFICATE_MODE = 0o644;
 
-/** Makes the folder, too. @throws RefusedError file_exists; EnvironmentError certificate_unwritable */
+/** Also creates the folder. @throws RefusedError file_exists; EnvironmentError certificate_unwritable */
 export function writeNewFile(path: string, content: string | Uint8Array, mode: number): void {
   try {
     makeDirectory(dirname(path), FOLDER_MODE);
     writeFileSync(path, content, { mode, flag: "wx", flush: true });
     syncPath(dirname(path));
   } catch (error) {
-    // Of a folder that is a file the same is said.
+    // EEXIST can also mean that the folder is a file.
     if (codeOf(error) === "EEXIST") refuseExisting(path, "take another --name, or move it away", error);
     throw unwritable(path, error);
   }
 }
 
-/** @param advice What to do instead. @throws RefusedError file_exists */
+/** @throws RefusedError file_exists */
 export function refuseExisting(path: string, advice: string, cause?: unknown): void {
   if (!existsSync(path)) return;
   throw new RefusedError("file_exists", `${path} is there already and stays as it is; ${advice}`, { cause });
 }
 
-/** Whoever reads it sees the old content or the new one. Owner and mode stay. @throws EnvironmentError */
+/** Replaces a file atomically, and keeps its owner and mode. @throws EnvironmentError */
 export function replaceFile(path: string, content: string | Uint8Array): void {
   const temporary = `${path}.new`;
   try {
     const { uid, gid, mode } = statSync(path);
     rmSync(temporary, { force: true });
     writeFileSync(temporary, content, { mode, flag: "wx", flush: true });
-    const made = statSync(temporary);
-    if (made.uid !== uid || made.gid !== gid) chownSync(temporary, uid, gid);
-    // The umask has taken some of it away, and members of another user could not read it any more.
+    const created = statSync(temporary);
+    if (created.uid !== uid || created.gid !== gid) chownSync(temporary, uid, gid);
+    // The umask may have cleared bits that members running as another user need.
     chmodSync(temporary, mode);
     renameSync(temporary, path);
     syncPath(dirname(path));

@@ -1,4 +1,4 @@
-/** A certificate and its key, as PEM files hold them: checked against each other before anything is served with them. */
+/** Parses PEM certificates and keys, and checks that they match. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { messageOf } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
@@ -14,7 +14,7 @@ export interface KeyPairFiles {
   readonly keyFile: string;
 }
 
-/** @throws EnvironmentError naming the file that holds something else, or does not fit the other. */
+/** @throws EnvironmentError naming the file that is invalid or does not match the other. */
 export function checkKeyPair({ certFile, keyFile }: KeyPairFiles, pair: KeyPair, logger: Logger): KeyPair {
   const served = certificateIn(certFile, pair.cert);
   if (!served.checkPrivateKey(privateKeyIn(keyFile, pair.key))) {
@@ -24,7 +24,7 @@ export function checkKeyPair({ certFile, keyFile }: KeyPairFiles, pair: KeyPair,
   return pair;
 }
 
-/** The first certificate of a PEM file. @throws EnvironmentError where it holds none. */
+/** Parses the first certificate of a PEM file. @throws EnvironmentError if it has no certificate. */
 export function certificateIn(path: string, pem: Buffer): X509Certificate {
   try {
     return new X509Certificate(pem);
@@ -33,7 +33,7 @@ export function certificateIn(path: string, pem: Buffer): X509Certificate {
   }
 }
 
-/** All of them, in the order of the file. @throws EnvironmentError where it holds none. */
+/** Parses all certificates of a PEM file, in order. @throws EnvironmentError if it has no certificate. */
 export function certificatesIn(path: string, pem: Buffer): readonly X509Certificate[] {
   const blocks = pem
     .toString("latin1")
@@ -41,13 +41,13 @@ export function certificatesIn(path: string, pem: Buffer): readonly X509Certific
   return (blocks ?? [""]).map((block) => certificateIn(path, Buffer.from(block)));
 }
 
-/** A subject or an issuer, `O=Example\nCN=infra1` as Node has it, for a sentence. */
+/** Joins the lines of a subject or issuer, which Node formats as `O=Example\nCN=infra1`. */
 export const oneLine = (name: string): string => name.replaceAll("\n", ", ");
 
 export const isSignedBy = (certificate: X509Certificate, authority: X509Certificate): boolean =>
   certificate.checkIssued(authority) && certificate.verify(authority.publicKey);
 
-/** The authority above those of a file that the file does not have; undefined where it goes up to the root. */
+/** Returns the name of an issuer that the chain lacks, or undefined if the chain reaches its root. */
 export function missingIssuer(certificates: readonly X509Certificate[]): string | undefined {
   const top = certificates.find(
     (each) => each.ca && !certificates.some((authority) => isSignedBy(each, authority)),
@@ -55,7 +55,7 @@ export function missingIssuer(certificates: readonly X509Certificate[]): string 
   return top && oneLine(top.issuer);
 }
 
-/** @throws EnvironmentError where the file holds none, or one that a passphrase protects. */
+/** @throws EnvironmentError if the file has no key, or the key needs a passphrase. */
 export function privateKeyIn(path: string, pem: Buffer): ReturnType<typeof createPrivateKey> {
   try {
     return createPrivateKey(pem);
@@ -68,7 +68,7 @@ export function privateKeyIn(path: string, pem: Buffer): ReturnType<typeof creat
   }
 }
 
-/** Served all the same: a client that does not check, or a clock that is wrong, is better off than with nothing. */
+/** Invalid dates only cause a warning, because our clock may be wrong and some clients do not verify. */
 function warnOfDates(
   certFile: string,
   { validFromDate, validToDate }: X509Certificate,
@@ -76,7 +76,7 @@ function warnOfDates(
 ): void {
   const now = Date.now();
   if (now >= validFromDate.getTime() && now <= validToDate.getTime()) return;
-  logger.warn("the certificate is not valid now: etcd retries for ever without saying why", {
+  logger.warn("the certificate is not valid now: etcd retries forever without saying why", {
     "cert-file": certFile,
     "not-before": validFromDate.toISOString(),
     "not-after": validToDate.toISOString(),

@@ -1,21 +1,20 @@
 /**
- * A value made of files, made again when they change. The files are compared by content, and looked at whenever the
- * value is asked for: this sees a rename, a symlink swap (as Kubernetes updates secrets) and a write in place alike,
- * where watching inodes does not, and no connection begins with a certificate that was replaced before it. A look costs
- * some 50 µs, a handshake a millisecond.
+ * A value built from files and rebuilt when they change. Every access compares the files' contents. Unlike watching
+ * inodes, this detects renames, symlink swaps (Kubernetes secrets) and writes in place, and it never lags behind. A
+ * check costs about 50 µs, against a millisecond for a handshake.
  */
 import { readFileSync } from "node:fs";
 import { EnvironmentError, messageOf } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 
 export interface Reloading<T> {
-  /** The same object until the files change. What cannot be used is logged once, and the old value stays. */
+  /** Returns the same object until the files change. Unusable files are logged once, and the old value stays. */
   (): T;
 }
 
 /**
  * @param make Throws an EnvironmentError that names the file.
- * @throws EnvironmentError when the files cannot be read, or used, now.
+ * @throws EnvironmentError if the files are unreadable or unusable at the start.
  */
 export function reloading<T>(
   paths: readonly string[],
@@ -30,7 +29,7 @@ export function reloading<T>(
     try {
       const found = read();
       if (found.every((content, at) => contents[at]?.equals(content) === true)) return value;
-      // Remember only what works: a certificate that arrives before its key is tried again with it.
+      // Only usable contents are remembered, so a certificate that arrives before its key is retried.
       value = make(found);
       contents = found;
       lastProblem = "";
@@ -63,7 +62,7 @@ export function readCertificateFile(path: string): Buffer {
   }
 }
 
-/** A file that holds something else than it should. */
-export function unusable(path: string, what: string, cause?: unknown): EnvironmentError {
-  return new EnvironmentError("certificate_unusable", `${path}: ${what}`, { cause });
+/** Creates the error for a file with invalid content. */
+export function unusable(path: string, problem: string, cause?: unknown): EnvironmentError {
+  return new EnvironmentError("certificate_unusable", `${path}: ${problem}`, { cause });
 }

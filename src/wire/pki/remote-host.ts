@@ -1,7 +1,7 @@
 /**
- * Whether a client comes from where its certificate says: its address is among the certificate's, or one of the
- * certificate's names is its address's, asked of DNS in both directions. A certificate without alternative names may
- * come from anywhere. Source: etcd `client/pkg/transport/listener_tls.go` `checkCertSAN`.
+ * Checks that a client connects from a host in its certificate: by IP address, or by reverse or forward DNS lookup. A
+ * certificate without alternative names is accepted from any host.
+ * Source: etcd `client/pkg/transport/listener_tls.go` `checkCertSAN`.
  */
 import type { X509Certificate } from "node:crypto";
 import { lookup, reverse } from "node:dns/promises";
@@ -9,11 +9,10 @@ import { messageOf } from "../../lib/errors.ts";
 import { withoutZone } from "../../lib/ipv6-zone.ts";
 import { alternativeNames, matchesHost } from "./host-name.ts";
 
-/** What is asked of DNS; tests answer themselves. */
+/** DNS lookups, which tests replace. */
 export interface HostResolver {
   /** HostResolver of an address. */
   reverse(address: string): Promise<readonly string[]>;
-  /** Addresses of a name. */
   addresses(name: string): Promise<readonly string[]>;
 }
 
@@ -22,14 +21,14 @@ const DNS: HostResolver = {
   addresses: async (name) => (await lookup(name, { all: true })).map(({ address }) => address),
 };
 
-/** An IPv4 client of an IPv6 socket. */
+/** The prefix of an IPv4 client's address on an IPv6 socket. */
 const MAPPED = /^::ffff:(?=\d+\.)/i;
 
-/** Rejects with the reason, in etcd's words. @param address The client's, as its socket says. */
+/** Rejects with etcd's error text. @param address The remote address of the client's socket. */
 export async function checkRemoteHost(
   certificate: X509Certificate,
   address: string,
-  names: HostResolver = DNS,
+  resolver: HostResolver = DNS,
 ): Promise<void> {
   const { dns, ip } = alternativeNames(certificate);
   const host = withoutZone(address).replace(MAPPED, "");
@@ -38,31 +37,33 @@ export async function checkRemoteHost(
     if (dns.length === 0) throw new Error(`x509: certificate is valid for ${ip.join(", ")}, not ${host}`);
   }
   if (dns.length === 0) return;
-  const problem = await findAmong(dns, host, names);
+  const problem = await dnsMismatch(dns, host, resolver);
   if (problem === undefined) return;
   const list = dns.map((name) => JSON.stringify(name)).join(" ");
   throw new Error(`tls: "${host}" does not match any of DNSNames [${list}]${problem}`);
 }
 
-/** @returns undefined when one of the names is the address's, else what DNS had against it, in brackets, or nothing. */
-async function findAmong(
+/**
+ * @returns undefined if a name matches the address. Otherwise the last DNS error in parentheses, or an empty string.
+ */
+async function dnsMismatch(
   dns: readonly string[],
   host: string,
-  names: HostResolver,
+  resolver: HostResolver,
 ): Promise<string | undefined> {
   const suffixes = dns.filter((name) => name.startsWith("*.")).map((name) => name.slice(1));
-  const whole = dns.filter((name) => !name.startsWith("*."));
+  const exact = dns.filter((name) => !name.startsWith("*."));
   let problem = "";
   try {
-    const found = (await names.reverse(host)).map((name) => name.replace(/\.$/, ""));
-    if (found.some((name) => whole.includes(name) || suffixes.some((suffix) => name.endsWith(suffix))))
+    const found = (await resolver.reverse(host)).map((name) => name.replace(/\.$/, ""));
+    if (found.some((name) => exact.includes(name) || suffixes.some((suffix) => name.endsWith(suffix))))
       return undefined;
   } catch (error) {
     problem = ` (${messageOf(error)})`;
   }
-  for (const name of whole) {
+  for (const name of exact) {
     try {
-      if ((await names.addresses(name)).includes(host)) return undefined;
+      if ((await resolver.addresses(name)).includes(host)) return undefined;
     } catch (error) {
       problem = ` (${messageOf(error)})`;
     }

@@ -24,20 +24,19 @@ import {
   signAsn,
 } from "./signing.ts";
 
-/** ASN.1 values in a list: some five for each certificate. The file is the operator's own. */
+/** The limit on ASN.1 values, about five per certificate. It is generous because the operator supplies the file. */
 const NODES_MAX = 10_000_000;
 const LIST_BYTES_MAX = 256 * 1024 * 1024;
 
 const PEM = /-----BEGIN [^-]+-----([^-]+)-----END/;
 
-/** A file as it was read. */
 export interface CrlFile {
   readonly path: string;
   /** PEM or DER. */
   readonly content: Buffer;
 }
 
-/** Serial numbers. @throws EnvironmentError when it is no list. */
+/** @throws EnvironmentError if the file is not a revocation list. */
 export function revokedSerials(list: CrlFile): ReadonlySet<bigint> {
   return serialsOf(revokedIn(list));
 }
@@ -51,13 +50,14 @@ const serialsOf = (revoked: readonly RevokedCertificate[]): ReadonlySet<bigint> 
   new Set(revoked.map(serialOfEntry));
 
 /**
- * A list for as long as its issuer lives: etcd looks at no date of it, and OpenSSL refuses everybody after the last.
- * @param more With each come those that it was renewed from. @param before The lists that this one replaces.
- * @throws EnvironmentError if one of them is invalid.
+ * Creates a list that is valid as long as its issuer. etcd ignores the dates, but OpenSSL rejects all clients after
+ * expiry.
+ * @param certificates Each is revoked with the certificates that it renewed. @param before The lists to merge in.
+ * @throws EnvironmentError if one of those lists is invalid.
  */
 export function revocationList(
   issuer: Issuer,
-  more: readonly X509Certificate[],
+  certificates: readonly X509Certificate[],
   now: Date,
   before: readonly CrlFile[],
 ): { readonly der: Uint8Array; readonly pem: string } {
@@ -65,7 +65,7 @@ export function revocationList(
     ...new Map(before.flatMap(revokedIn).map((entry) => [serialOfEntry(entry), entry])).values(),
   ];
   const listed = serialsOf(known);
-  const added = [...new Set(more.flatMap(({ serialNumber }) => serialsUpTo(serialNumber)))]
+  const added = [...new Set(certificates.flatMap(({ serialNumber }) => serialsUpTo(serialNumber)))]
     .filter((serial) => !listed.has(serialOf(serial)))
     .map((serial) => {
       const userCertificate = plainBytes(Buffer.from(serial, "hex"));
@@ -80,7 +80,7 @@ export function revocationList(
     issuer: identity.name,
     thisUpdate: new Time(now),
     nextUpdate: new Time(issuer.certificate.validToDate),
-    // An empty sequence is malformed there.
+    // The field must be absent rather than empty.
     ...(revoked.length === 0 ? {} : { revokedCertificates: revoked }),
     crlExtensions: [
       authorityKeyExtension(identity),
@@ -100,7 +100,7 @@ function revokedIn({ path, content }: CrlFile): readonly RevokedCertificate[] {
     const { tbsCertList } = AsnConvert.parse(plainBytes(der), CertificateList, { berOptions });
     return tbsCertList.revokedCertificates ?? [];
   } catch (error) {
-    const what = `it holds no list of revoked certificates that can be read (PEM or DER): ${messageOf(error)}`;
-    throw unusable(path, what, error);
+    const problem = `it holds no list of revoked certificates that can be read (PEM or DER): ${messageOf(error)}`;
+    throw unusable(path, problem, error);
   }
 }

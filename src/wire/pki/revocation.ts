@@ -1,22 +1,21 @@
 /**
- * A list of revoked certificates, as `--client-crl-file` names it. As in etcd only serial numbers count: neither who
- * signed the list nor its dates. OpenSSL's own check (`crl` of node:tls) would refuse everybody once a list is past its
- * date, or where it has none for an intermediate authority. Source: etcd `client/pkg/transport/listener_tls.go`
- * `checkCRL`.
+ * Checks clients against `--client-crl-file`. Like etcd, it compares only serial numbers and ignores the list's signer
+ * and dates. OpenSSL's own check (`crl` in node:tls) would reject every client once a list has expired, or if an
+ * intermediate CA has no list. Source: etcd `client/pkg/transport/listener_tls.go` `checkCRL`.
  */
 import type { X509Certificate } from "node:crypto";
 import type { Logger } from "../../lib/logger.ts";
 import { type Reloading, reloading } from "./reloading.ts";
 
-/** No chain is longer; one that goes round would be. */
+/** This bound stops the walk through a circular chain. */
 const CHAIN_MAX = 16;
 
-/** Serial numbers. @throws EnvironmentError when the file holds no list (PEM or DER). */
+/** Loads the revoked serial numbers. @throws EnvironmentError if the file is not a revocation list in PEM or DER. */
 export async function openRevocations(
   crlFile: string,
   logger: Logger,
 ): Promise<Reloading<ReadonlySet<bigint>>> {
-  // Only needed here, and slow to load.
+  // The ASN.1 library is slow to load.
   const { revokedSerials } = await import("./revocation-list.ts");
   return reloading(
     [crlFile],
@@ -25,7 +24,7 @@ export async function openRevocations(
   );
 }
 
-/** @throws Error in etcd's words, when the certificate or one of those above it is on the list. */
+/** @throws Error with etcd's text if the certificate or one of its issuers is revoked. */
 export function refuseRevoked(revoked: ReadonlySet<bigint>, leaf: X509Certificate): void {
   let certificate: X509Certificate | undefined = leaf;
   for (let depth = 0; certificate !== undefined && depth < CHAIN_MAX; depth++) {

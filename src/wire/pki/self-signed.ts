@@ -1,7 +1,6 @@
 /**
- * `--auto-tls`: a certificate that nobody has to make and nobody can check, kept in the data directory and used again
- * at the next start. It hides what is said, and proves nothing about who says it.
- * Source: etcd `client/pkg/transport/listener.go` `SelfCert`.
+ * The self-signed certificate for `--auto-tls`, which is stored in the data directory and reused. It provides
+ * encryption but no authentication. Source: etcd `client/pkg/transport/listener.go` `SelfCert`.
  */
 import { generateKeyPairSync } from "node:crypto";
 import { existsSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -13,13 +12,12 @@ import { syncPath } from "../../lib/sync-directory.ts";
 import { FOLDER_MODE, KEY_MODE } from "./key-files.ts";
 import type { KeyPairFiles } from "./key-pair.ts";
 
-/** Of 365 days. */
 const YEAR_MS = 365 * 24 * 3_600_000;
 
 /**
- * The pair `cert.pem` and `key.pem` of a folder, made if it is not there.
- * @param hosts Names and addresses that it is for; empty ones are passed over.
- * @throws EnvironmentError when the folder cannot be written to.
+ * Returns the paths of `cert.pem` and `key.pem` in a folder, and creates both if necessary.
+ * @param hosts The certificate's names and addresses. Empty strings are skipped.
+ * @throws EnvironmentError if the folder is not writable.
  */
 export async function selfSigned(
   folder: string,
@@ -33,9 +31,9 @@ export async function selfSigned(
   const notBefore = new Date();
   const notAfter = new Date(notBefore.getTime() + validityYears * YEAR_MS);
   logger.warn("automatically generate certificates", { "certificate-validity-bound-not-after": notAfter });
-  // etcd takes P-521, of which browsers know nothing: they could not open the node's pages.
+  // etcd uses P-521, but browsers do not support it and could not open the node's pages.
   const { privateKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
-  // Only needed here, and slow to load.
+  // The ASN.1 library is slow to load.
   const { issueCertificate } = await import("./certificate.ts");
   const certificate = issueCertificate(
     {
@@ -50,7 +48,7 @@ export async function selfSigned(
   try {
     makeDirectory(folder, FOLDER_MODE);
     rmSync(files.certFile, { force: true });
-    // The key first: a pair of which only the certificate was written would look whole with an older key.
+    // The key comes first, so that a crash cannot leave a new certificate next to an old key.
     writeFileSync(files.keyFile, privateKey.export({ type: "sec1", format: "pem" }), {
       mode: KEY_MODE,
       flush: true,

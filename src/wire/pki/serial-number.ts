@@ -1,23 +1,22 @@
 /**
- * Serial numbers of certificates: a random part, and behind it how often that certificate has been renewed. So who revokes the
- * newest knows the numbers of all before it, which would count until their own dates.
+ * A certificate's serial number is a random part followed by a renewal counter. Revoking the newest certificate can
+ * therefore also revoke its predecessors, which would otherwise stay valid until they expire.
  */
 import { randomBytes } from "node:crypto";
 
 const [RANDOM_BYTES, RENEWALS_BYTES] = [12, 4];
 const HEX_DIGITS = 2 * (RANDOM_BYTES + RENEWALS_BYTES);
-/** More than that are no renewals, but a number that somebody else has given. */
+/** A higher counter means that another tool chose the serial number. */
 const RENEWALS_MAX = 10_000;
 
-/** Of a certificate that has none before it. */
 export function newSerial(): Buffer {
   const serial = Buffer.concat([randomBytes(RANDOM_BYTES), Buffer.alloc(RENEWALS_BYTES)]);
-  // A positive number, in its shortest form.
+  // DER requires a positive number in its shortest form.
   serial[0] = ((serial[0] ?? 0) & 0x7f) | 0x40;
   return serial;
 }
 
-/** @param before In hexadecimal, as node gives it. */
+/** @param before The previous serial number in hexadecimal. */
 export function nextSerial(before: string): Buffer {
   const renewals = renewalsOf(before);
   if (renewals === undefined) return newSerial();
@@ -26,7 +25,7 @@ export function nextSerial(before: string): Buffer {
   return serial;
 }
 
-/** This one, and those of the certificates that it has taken the place of; in hexadecimal. */
+/** Returns the serial numbers of a certificate and all its predecessors, in hexadecimal. */
 export function serialsUpTo(newest: string): readonly string[] {
   const renewals = renewalsOf(newest) ?? 0;
   const random = newest.slice(0, 2 * RANDOM_BYTES);

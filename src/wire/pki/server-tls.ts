@@ -1,4 +1,4 @@
-/** TLS as a server: which certificate is shown, and who may connect. Source: etcd `client/pkg/transport/listener.go`. */
+/** Server-side TLS options and client certificate checks. Source: etcd `client/pkg/transport/listener.go`. */
 import type { X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContextOptions } from "node:tls";
 import { messageOf } from "../../lib/errors.ts";
@@ -28,18 +28,18 @@ export const DEFAULT_PROTOCOL: TlsProtocol = {
 
 export interface ServerTlsOptions {
   readonly files: KeyPairFiles;
-  /** Authorities of client certificates. Given, every client has to show one, as in etcd. */
+  /** The CAs that verify clients. If set, every client needs a certificate, as in etcd. */
   readonly trustedCaFile: string | undefined;
-  /** Clients have to show a certificate; without a file above, of an authority that the machine trusts. */
+  /** Requires client certificates. Without `trustedCaFile`, the system's trust store verifies them. */
   readonly clientCertAuth?: boolean;
   readonly crlFile?: string | undefined;
   readonly allowed?: AllowedNames;
-  /** A client has to come from an address that its certificate is for. */
+  /** Requires a client to connect from a host that its certificate names. */
   readonly checkRemoteHost?: boolean;
   readonly protocol?: TlsProtocol;
 }
 
-/** @throws EnvironmentError naming the file that cannot be read, or what does not fit. */
+/** @throws EnvironmentError naming the unreadable or unusable file. */
 export async function openServerTls(options: ServerTlsOptions, logger: Logger): Promise<ServerTls> {
   const { files, trustedCaFile, protocol = DEFAULT_PROTOCOL } = options;
   const clientCertAuth = options.clientCertAuth === true || trustedCaFile !== undefined;
@@ -47,21 +47,21 @@ export async function openServerTls(options: ServerTlsOptions, logger: Logger): 
   const material = reloading(
     paths,
     ([cert = Buffer.alloc(0), key = Buffer.alloc(0), ca]): SecureContextOptions => {
-      const made = {
+      const settings = {
         ...checkKeyPair(files, { cert, key }, logger),
         ...(clientCertAuth ? { ca: caOf(trustedCaFile, ca) } : {}),
         ...contextOptions(protocol),
       };
-      tryContext(made, paths);
+      tryContext(settings, paths);
       if (trustedCaFile !== undefined && ca !== undefined) warnOfMissingRoot(trustedCaFile, ca, logger);
-      return made;
+      return settings;
     },
     logger,
   );
   return { clientCertAuth, material, admit: await admission(options, clientCertAuth, logger) };
 }
 
-/** Go trusts an authority for itself; Node's server wants all those above it, too. */
+/** Go trusts an intermediate CA by itself, but Node's server needs the chain up to the root. */
 function warnOfMissingRoot(path: string, pem: Buffer, logger: Logger): void {
   const missing = missingIssuer(certificatesIn(path, pem));
   if (missing === undefined) return;
@@ -110,7 +110,7 @@ async function admission(
     certificate: X509Certificate,
     address: string | undefined,
   ): Promise<void> => {
-    // A socket file has no addresses.
+    // A Unix socket has no remote address.
     if (byAddress && address !== undefined) await checkRemoteHost(certificate, address);
     if (revoked !== undefined) refuseRevoked(revoked(), certificate);
   };

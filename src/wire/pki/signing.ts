@@ -1,4 +1,4 @@
-/** How an authority signs what it says: certificates, and lists of those that count no more (RFC 5280). */
+/** Signing helpers for certificates and revocation lists (RFC 5280). */
 import { createHash, type KeyObject, sign, type X509Certificate } from "node:crypto";
 import { AsnConvert, OctetString } from "@peculiar/asn1-schema";
 import {
@@ -20,7 +20,7 @@ export interface Issuer {
   readonly certificate: X509Certificate;
 }
 
-/** An issuer as what it has signed refers to it. */
+/** The name and key identifier by which a signed object refers to its issuer. */
 export interface IssuerIdentity {
   readonly name: Name;
   readonly keyId: ArrayBuffer;
@@ -36,11 +36,11 @@ export function identityOf(issuer: X509Certificate): IssuerIdentity {
   return { name: subject, keyId };
 }
 
-/** RFC 5280 §4.2.1.2, the first way. */
+/** Method 1 of RFC 5280 §4.2.1.2. */
 export const keyIdOf = ({ subjectPublicKey }: SubjectPublicKeyInfo): ArrayBuffer =>
   plainBytes(createHash("sha1").update(new Uint8Array(subjectPublicKey)).digest());
 
-/** Says by which key something was signed: an authority may have had several under one name. */
+/** Identifies the signing key, because a CA may have had several keys under one name. */
 export function authorityKeyExtension({ keyId }: IssuerIdentity): Extension {
   const keyIdentifier = new KeyIdentifier(keyId);
   return extension(id_ce_authorityKeyIdentifier, false, new AuthorityKeyIdentifier({ keyIdentifier }));
@@ -55,7 +55,7 @@ interface Algorithm {
   readonly hash: string | null;
 }
 
-/** The hash as long as the curve: RFC 5758 §3.2, RFC 8017 §A.2.4, RFC 8410 §3. */
+/** The hash size matches the curve. Source: RFC 5758 §3.2, RFC 8017 §A.2.4, RFC 8410 §3. */
 const ALGORITHMS: Readonly<Record<string, Algorithm>> = {
   prime256v1: { oid: "1.2.840.10045.4.3.2", hash: "sha256" },
   secp384r1: { oid: "1.2.840.10045.4.3.3", hash: "sha384" },
@@ -74,7 +74,7 @@ function algorithmOf({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject): Al
   );
 }
 
-/** How signatures of this key are named in what is signed. @throws RefusedError key_kind */
+/** @throws RefusedError key_kind */
 export function algorithmIdentifier(key: KeyObject): AlgorithmIdentifier {
   const { oid: algorithm } = algorithmOf(key);
   return new AlgorithmIdentifier(
@@ -94,5 +94,5 @@ export function pemOf(label: string, value: unknown): string {
 export const parseCertificate = ({ raw }: X509Certificate): Certificate =>
   AsnConvert.parse(plainBytes(raw), Certificate);
 
-/** A buffer of its own, as ASN.1 wants it. */
+/** Copies bytes into their own ArrayBuffer, as the ASN.1 library requires. */
 export const plainBytes = (bytes: Uint8Array): ArrayBuffer => new Uint8Array(bytes).buffer;

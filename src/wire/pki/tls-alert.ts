@@ -1,7 +1,7 @@
 /**
- * The alert that tells a client why it is refused, as the first thing a server says by the keys of TLS 1.3. Node ends the
- * connection of a client whose certificate does not count without a word, and the client knows of no more than an `EOF`;
- * from etcd it hears `bad certificate`, which people know. Source: RFC 8446 §5.2, §6, §7.1, §7.3.
+ * Builds the TLS 1.3 alert that tells a client why its certificate was rejected. Node closes such a connection
+ * silently, so the client would see only `EOF` where etcd sends `bad certificate`. Source: RFC 8446 §5.2, §6, §7.1,
+ * §7.3.
  */
 import { type CipherGCMTypes, createCipheriv, createHmac } from "node:crypto";
 
@@ -11,7 +11,7 @@ interface Suite {
   readonly keyBytes: number;
 }
 
-/** All that OpenSSL speaks unless told otherwise. */
+/** OpenSSL's default TLS 1.3 suites. */
 const SUITES: Readonly<Record<string, Suite>> = {
   TLS_AES_128_GCM_SHA256: { hash: "sha256", cipher: "aes-128-gcm", keyBytes: 16 },
   TLS_AES_256_GCM_SHA384: { hash: "sha384", cipher: "aes-256-gcm", keyBytes: 32 },
@@ -23,11 +23,11 @@ const TAG_BYTES = 16;
 const FATAL = 2;
 const RECORD_TYPE = { alert: 21, applicationData: 23 } as const;
 
-/** Numbers of alerts, as in RFC 8446 §6. */
+/** Alert numbers from RFC 8446 §6. */
 export const ALERT = { badCertificate: 42, certificateExpired: 45, unknownCa: 48 } as const;
 export type Alert = (typeof ALERT)[keyof typeof ALERT];
 
-/** Those that Go sends for a certificate, by what it says of it. Source: Go `crypto/tls` `processCertsFromClient`. */
+/** Returns the alert that Go sends for a verification error. Source: Go `crypto/tls` `processCertsFromClient`. */
 export function alertFor(refusal: string): Alert {
   if (refusal === "x509: certificate signed by unknown authority") return ALERT.unknownCa;
   if (refusal === "x509: certificate has expired or is not yet valid") return ALERT.certificateExpired;
@@ -36,29 +36,30 @@ export function alertFor(refusal: string): Alert {
 
 const SECRET = /^SERVER_TRAFFIC_SECRET_0 \S+ ([0-9a-f]+)/;
 
-/** @param line Of Node's `keylog`. @returns the secret of what the server says first; undefined for a line about another. */
+/** Extracts the server's first traffic secret from a line of Node's `keylog` event. Other lines give undefined. */
 export function firstSecretIn(line: Buffer): Buffer | undefined {
   const [, hex] = SECRET.exec(line.toString("latin1")) ?? [];
   return hex === undefined ? undefined : Buffer.from(hex, "hex");
 }
 
 /**
- * The record to write below TLS. It counts only while nothing was said by these keys, not even a session ticket.
- * @param suiteName RFC's name. @returns undefined for a suite that is not known here.
+ * Builds the record to write to the raw socket. It must be the first record under this secret, before any session
+ * ticket.
+ * @param suiteName The standard name of the cipher suite. @returns undefined for an unknown suite.
  */
 export function firstAlert(suiteName: string, secret: Buffer, alert: Alert): Buffer | undefined {
   const suite = SUITES[suiteName];
   if (suite === undefined) return undefined;
   const content = Buffer.of(FATAL, alert, RECORD_TYPE.alert);
   const header = Buffer.of(RECORD_TYPE.applicationData, 3, 3, 0, content.length + TAG_BYTES);
-  // The nonce of the first record is the plain IV: its number is 0.
+  // The first record has sequence number 0, so its nonce is the plain IV.
   const [key, iv] = [expand(suite, secret, "key", suite.keyBytes), expand(suite, secret, "iv", NONCE_BYTES)];
   const cipher = createCipheriv(suite.cipher as CipherGCMTypes, key, iv, { authTagLength: TAG_BYTES });
   cipher.setAAD(header, { plaintextLength: content.length });
   return Buffer.concat([header, cipher.update(content), cipher.final(), cipher.getAuthTag()]);
 }
 
-/** HKDF-Expand-Label without a context. No more is asked for than one block of the hash. */
+/** HKDF-Expand-Label with an empty context. `bytes` must not exceed the size of the hash. */
 function expand({ hash }: Suite, secret: Buffer, label: string, bytes: number): Buffer {
   const name = `tls13 ${label}`;
   const info = Buffer.concat([Buffer.of(0, bytes, name.length), Buffer.from(name), Buffer.of(0, 1)]);

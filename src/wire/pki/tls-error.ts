@@ -1,6 +1,6 @@
 /**
- * What TLS says when it fails, in Go's words, which log pipelines and people know: OpenSSL gives an alert's number, and
- * names of its own. Source: Go `crypto/tls/alert.go`, RFC 8446 §6.
+ * Translates OpenSSL's errors to Go's wording, which operators and log pipelines know from etcd.
+ * Source: Go `crypto/tls/alert.go`, RFC 8446 §6.
  */
 const ALERTS: Readonly<Record<number, string>> = {
   10: "unexpected message",
@@ -28,8 +28,8 @@ const ALERTS: Readonly<Record<number, string>> = {
   120: "no application protocol",
 };
 
-/** Errors of this side, by node's codes. */
-const OWN: Readonly<Record<string, string>> = {
+/** Locally detected errors, keyed by Node's error code. */
+const LOCAL_ERRORS: Readonly<Record<string, string>> = {
   ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE: "tls: client didn't provide a certificate",
   ERR_SSL_HTTP_REQUEST: "tls: first record does not look like a TLS handshake",
   ERR_SSL_WRONG_VERSION_NUMBER: "tls: first record does not look like a TLS handshake",
@@ -51,16 +51,16 @@ const OWN: Readonly<Record<string, string>> = {
 
 const ALERT_NUMBER = /SSL alert number (\d+)/;
 
-/** What the other side says by an alert, in Go's words. @returns undefined where the message tells of none. */
+/** Returns Go's text for the remote alert in an OpenSSL message, or undefined if the message names no alert. */
 export function remoteAlertIn(message: string): string | undefined {
   const [, number] = ALERT_NUMBER.exec(message) ?? [];
   return number && `remote error: tls: ${ALERTS[Number(number)] ?? `alert(${number})`}`;
 }
 
-/** A failed handshake, or an error on a TLS connection, in Go's words; others as they are. */
+/** Returns Go's text for a TLS error, and the original message for any other error. */
 export function tlsErrorText(error: Error | NodeJS.ErrnoException): string {
   const alert = remoteAlertIn(error.message);
   if (alert !== undefined) return alert;
   const code = "code" in error ? error.code : undefined;
-  return (code === undefined ? undefined : OWN[code]) ?? error.message;
+  return (code === undefined ? undefined : LOCAL_ERRORS[code]) ?? error.message;
 }

@@ -1,35 +1,33 @@
 /**
- * What this room gives to the rooms above: TLS as a server and as a client. Both look at the certificate files whenever
- * a connection begins, so that renewed ones count for new connections, without a restart (etcd
- * `client/pkg/transport/listener.go`).
+ * The server and client TLS interfaces. Both check the certificate files for every new connection, so renewed
+ * certificates take effect without a restart (etcd `client/pkg/transport/listener.go`).
  */
 import type { ConnectionOptions, SecureContextOptions, TLSSocket } from "node:tls";
 
 export interface ServerTls {
-  /** Whether clients must show a certificate of a trusted authority. */
+  /** Whether clients must present a certificate from a trusted CA. */
   readonly clientCertAuth: boolean;
-  /** What a connection that begins now is served with: the same object until the files change. */
+  /** Returns the options for a new connection: the same object until the files change. */
   material(): SecureContextOptions;
   /**
-   * What a client must fulfil besides having shown a certificate that its authority signed: revocation, allowed names,
-   * its address. Asked once, when the handshake has ended and before anything is served.
-   * @returns undefined when there is nothing to ask. Rejects with the reason, in etcd's words.
-   * @throws Error with the reason, where etcd refuses in the midst of the handshake, and so with an alert.
+   * Checks a verified client for revocation, allowed names and its address. Call it once, right after the handshake.
+   * @returns undefined if no checks are configured. The promise rejects with etcd's error text.
+   * @throws Error in the cases that etcd rejects during the handshake, and therefore with an alert.
    */
   admit(socket: TLSSocket): Promise<void> | undefined;
 }
 
 export interface ClientTls {
-  /** To be spread into what `tls.connect` or `https.request` is told, anew for each connection. */
+  /** Returns options for `tls.connect` or `https.request`. Call it for each connection. */
   readonly options: () => Pick<
     ConnectionOptions,
     "secureContext" | "rejectUnauthorized" | "checkServerIdentity"
   >;
 }
 
-/** One side of a node, towards its clients or its peers: `--cert-file` and its family, or `--peer-cert-file` and its. */
+/** A node's TLS setup for either clients (`--cert-file` and related flags) or peers (`--peer-cert-file`). */
 export interface TlsSide {
-  /** undefined: no certificate was given, so nothing can be listened to on https. */
+  /** Undefined without a certificate, in which case the node cannot listen on https. */
   readonly server: ServerTls | undefined;
   readonly client: ClientTls;
 }

@@ -10,15 +10,15 @@ function member(id: string, leader: string, term: number, applied = 9): ProcessS
   return { type: "member", id, leader, term, committed: 9, applied };
 }
 
-function sights(...seen: readonly ProcessState[]): readonly ProcessStatus[] {
-  return seen.map((each, at) => ({ name: "abc"[at] ?? "", address: `http://127.0.0.1:${at}`, seen: each }));
+function statuses(...state: readonly ProcessState[]): readonly ProcessStatus[] {
+  return state.map((each, at) => ({ name: "abc"[at] ?? "", address: `http://127.0.0.1:${at}`, state: each }));
 }
 
-const healthy = sights(member("1", "1", 2), member("2", "1", 2), member("3", "1", 2));
+const healthy = statuses(member("1", "1", 2), member("2", "1", 2), member("3", "1", 2));
 
 test("an election is told from the loss of the leader to the next one", () => {
-  const without = sights(killed, member("2", "0", 2), member("3", "0", 2));
-  const next = sights(killed, member("2", "2", 3), member("3", "2", 3));
+  const without = statuses(killed, member("2", "0", 2), member("3", "0", 2));
+  const next = statuses(killed, member("2", "2", 3), member("3", "2", 3));
   expect(describeChanges([], healthy, FOUNDERS)).toEqual(["a leads in term 2"]);
   expect(describeChanges(healthy, healthy, FOUNDERS)).toEqual([]);
   expect(describeChanges(healthy, without, FOUNDERS)).toEqual([
@@ -29,12 +29,12 @@ test("an election is told from the loss of the leader to the next one", () => {
 });
 
 test("of two that think they lead, the later term counts", () => {
-  const split = sights(member("1", "1", 2), member("2", "2", 3), member("3", "2", 3));
+  const split = statuses(member("1", "1", 2), member("2", "2", 3), member("3", "2", 3));
   expect(describeChanges(healthy, split, FOUNDERS)).toEqual(["b leads in term 3"]);
 });
 
 test("without a quorum it says how many are needed", () => {
-  expect(describeChanges(healthy, sights(killed, killed, member("3", "0", 2)), FOUNDERS).at(-1)).toBe(
+  expect(describeChanges(healthy, statuses(killed, killed, member("3", "0", 2)), FOUNDERS).at(-1)).toBe(
     "nobody leads: 1 of 3 members answer, and a quorum is 2",
   );
 });
@@ -52,7 +52,7 @@ test("one member's ways: halted, silent, dead with its last words, and back", ()
   ];
   const told = ways.flatMap((now, at) => {
     const before = ways[at - 1];
-    const at2 = (seen: ProcessState): readonly ProcessStatus[] => sights(member("1", "1", 2), seen);
+    const at2 = (state: ProcessState): readonly ProcessStatus[] => statuses(member("1", "1", 2), state);
     return before === undefined ? [] : describeChanges(at2(before), at2(now), FOUNDERS);
   });
   expect(told).toEqual([
@@ -67,12 +67,12 @@ test("one member's ways: halted, silent, dead with its last words, and back", ()
 
 test("one that has ended before anybody looked", () => {
   const failed: ProcessState = { type: "ended", reason: "spawn /nope ENOENT", errorLines: [] };
-  expect(describeChanges([], sights(failed), FOUNDERS)).toEqual(["a has ended: spawn /nope ENOENT"]);
+  expect(describeChanges([], statuses(failed), FOUNDERS)).toEqual(["a has ended: spawn /nope ENOENT"]);
 });
 
 test("the table has a line for each, and says how far behind one is", () => {
-  const seen = [member("10", "10", 12), member("2", "10", 12, 7), killed];
-  expect(tableOf(sights(...seen))).toEqual([
+  const state = [member("10", "10", 12), member("2", "10", 12, 7), killed];
+  expect(tableOf(statuses(...state))).toEqual([
     "NAME  ROLE      TERM  INDEX  LAG  ADDRESS",
     "a     leader      12      9    0  http://127.0.0.1:0",
     "b     follower    12      7    2  http://127.0.0.1:1",

@@ -7,7 +7,7 @@ import { ClusterFolder } from "../../../src/tools/up/folder.ts";
 import { openPlan, type PlanOptions } from "../../../src/tools/up/open-plan.ts";
 import { freePort } from "../../support/ports.ts";
 
-const WISHES: PlanOptions = { size: 2, extra: 0, dns: false, etcd: "", port: 2379 };
+const OPTIONS: PlanOptions = { size: 2, extra: 0, dns: false, etcd: "", port: 2379 };
 
 function newFolder(): ClusterFolder {
   const path = mkdtempSync(join(tmpdir(), "quorate-plan-"));
@@ -26,26 +26,26 @@ async function occupy(port: number): Promise<void> {
 test("a taken port is passed over, unless it was asked for", async () => {
   const port = await freePort();
   await occupy(port + 1);
-  const { members } = await openPlan(newFolder(), { ...WISHES, size: 1, port }, new Set());
+  const { members } = await openPlan(newFolder(), { ...OPTIONS, size: 1, port }, new Set());
   expect(members[0]?.clientPort).toBeGreaterThan(port);
-  await expect(openPlan(newFolder(), { ...WISHES, port }, new Set(["port"]))).rejects.toThrow(
+  await expect(openPlan(newFolder(), { ...OPTIONS, port }, new Set(["port"]))).rejects.toThrow(
     `port ${port + 1}, for --port, is taken by another program; \`ss -ltnp 'sport = :${port + 1}'\` says which`,
   );
-  await expect(openPlan(newFolder(), { ...WISHES, port: 65_529 }, new Set(["port"]))).rejects.toThrow(
+  await expect(openPlan(newFolder(), { ...OPTIONS, port: 65_529 }, new Set(["port"]))).rejects.toThrow(
     "--port needs port 65539, and 65535 is the last one",
   );
 });
 
 test("a folder goes on with its cluster, and with no other", async () => {
   const folder = newFolder();
-  const plan = await openPlan(folder, { ...WISHES, port: await freePort() }, new Set());
-  expect(await openPlan(folder, { ...WISHES, size: 3 }, new Set())).toEqual(plan);
-  await expect(openPlan(folder, { ...WISHES, size: 3 }, new Set(["size"]))).rejects.toThrow(
+  const plan = await openPlan(folder, { ...OPTIONS, port: await freePort() }, new Set());
+  expect(await openPlan(folder, { ...OPTIONS, size: 3 }, new Set())).toEqual(plan);
+  await expect(openPlan(folder, { ...OPTIONS, size: 3 }, new Set(["size"]))).rejects.toThrow(
     `the cluster in ${folder.path} was founded with --size=2, and keeps that; for --size=3 remove that folder, or choose another (--data)`,
   );
   const [first] = plan.members;
   await occupy(first?.peerPort ?? 0);
-  await expect(openPlan(folder, WISHES, new Set())).rejects.toThrow(
+  await expect(openPlan(folder, OPTIONS, new Set())).rejects.toThrow(
     `port ${first?.peerPort}, for infra1, is taken`,
   );
 });
@@ -53,11 +53,11 @@ test("a folder goes on with its cluster, and with no other", async () => {
 test("a folder of something else is left alone", async () => {
   const folder = newFolder();
   writeFileSync(join(folder.path, "thesis.txt"), "");
-  await expect(openPlan(folder, WISHES, new Set())).rejects.toThrow("holds something else than a cluster");
+  await expect(openPlan(folder, OPTIONS, new Set())).rejects.toThrow("holds something else than a cluster");
 });
 
 test("a folder is taken whose first plan was only half written", async () => {
   const folder = newFolder();
   writeFileSync(join(folder.path, "up.json.new"), "{");
-  expect((await openPlan(folder, { ...WISHES, port: await freePort() }, new Set())).size).toBe(2);
+  expect((await openPlan(folder, { ...OPTIONS, port: await freePort() }, new Set())).size).toBe(2);
 });

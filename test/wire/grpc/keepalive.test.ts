@@ -8,7 +8,7 @@ test("a silent client is pinged, and given up when it does not answer", () => {
   expect(keepalive.due(59_999)).toBe("nothing");
   expect(keepalive.due(60_000)).toBe("ping");
   expect(keepalive.due(79_999)).toBe("nothing");
-  keepalive.heard(79_999);
+  keepalive.received(79_999);
   expect(keepalive.due(80_000)).toBe("nothing");
   expect(keepalive.due(139_999)).toBe("ping");
   expect(keepalive.due(159_999)).toBe("close");
