@@ -2,7 +2,7 @@
 import { boolean, describeFlags, duration, text } from "../lib/flags/flags.ts";
 import { parseFlags } from "../lib/flags/parse.ts";
 import { diagnose } from "../tools/doctor/diagnose.ts";
-import { countOf, describeReport, isWell } from "../tools/doctor/report.ts";
+import { countOf, describeReport, isHealthy } from "../tools/doctor/report.ts";
 import { readSubject } from "../tools/doctor/subject.ts";
 import { clientTls, tellWarnings } from "./client-flags.ts";
 import type { Command } from "./run.ts";
@@ -56,7 +56,7 @@ export const doctor: Command = {
     const sections = await diagnose(readSubject(rest, command, process.env), { tls, timeoutMs });
     process.stdout.write(
       json
-        ? `${JSON.stringify({ well: isWell(sections), sections }, undefined, 2)}\n`
+        ? `${JSON.stringify({ well: isHealthy(sections), sections }, undefined, 2)}\n`
         : describeReport(sections),
     );
     return countOf(sections, "error") === 0 ? 0 : 1;

@@ -1,4 +1,4 @@
-/** The certificates that a node is told to show, as files. */
+/** Reads the certificate files that a member is configured to present. */
 import { X509Certificate } from "node:crypto";
 import type { TlsFlags } from "../../node/config/node-config.ts";
 import { readCertificates } from "../../wire/pki/authority.ts";
@@ -7,7 +7,7 @@ export interface OwnCertificate {
   readonly side: "client" | "peer";
   readonly file: string;
   readonly certificate: X509Certificate;
-  /** What stands below it in the file, and whom the node trusts; undefined where that is the machine's own list. */
+  /** The file's chain and the trusted CAs. Undefined if the member uses the system's trust store. */
   readonly authorities: readonly X509Certificate[] | undefined;
 }
 
@@ -16,8 +16,8 @@ export function askCertificate(
   side: "client" | "peer",
   { certFile: file, trustedCaFile }: TlsFlags,
 ): readonly OwnCertificate[] {
-  const [certificate, ...below] = file === "" ? [] : readCertificates(file);
+  const [certificate, ...chain] = file === "" ? [] : readCertificates(file);
   if (certificate === undefined) return [];
-  const authorities = trustedCaFile === "" ? undefined : [...below, ...readCertificates(trustedCaFile)];
+  const authorities = trustedCaFile === "" ? undefined : [...chain, ...readCertificates(trustedCaFile)];
   return [{ side, file, certificate, authorities }];
 }

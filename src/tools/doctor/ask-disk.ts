@@ -1,4 +1,4 @@
-/** A data directory: whose it is, who may use it, and how long its disk takes to make a write durable. */
+/** Examines a data directory: its member, its permissions and its disk's fsync latency. */
 
 import {
   closeSync,
@@ -22,37 +22,37 @@ import { listSegments, readRecords, selectSegments } from "../../node/storage/wa
 import { RecordType } from "../../node/storage/wal/record.ts";
 import { REPLACE } from "../../node/storage/wal/wal-error.ts";
 import { decodeMetadata, type Metadata } from "../../wire/proto/metadata.ts";
-import type { Advertised } from "./hosts.ts";
+import type { AdvertisedMember } from "./hosts.ts";
 
 export interface DiskFacts {
   readonly dataDir: string;
   readonly kind: "absent" | "empty" | "other" | "member" | "proxy" | "both";
-  /** Why it cannot be used by whoever asks, and the system's code for it, like `EACCES`; undefined where it can. */
+  /** The error that keeps the current user from using the directory, with a system code such as `EACCES`. */
   readonly problem: { readonly code: string; readonly message: string } | undefined;
-  /** Who may do what: `0o700`; undefined where it is not there. */
+  /** The permission bits, such as `0o700`. Undefined if the directory does not exist. */
   readonly mode: number | undefined;
-  /** Of each write that was made durable, ascending; none where nothing could be written. */
+  /** The measured fsync times in ascending order. Empty if nothing could be written. */
   readonly syncMs: readonly number[];
-  /** Whose log it is; undefined without one. */
+  /** The member and cluster IDs in the log. Undefined without a log. */
   readonly identity: Metadata | undefined;
-  /** Why a member cannot read its log; undefined where it can. */
+  /** The reason why the log is unreadable, if it is. */
   readonly damage: string | undefined;
   /** Undefined unless the log goes back to the cluster's creation. `added` includes members that were removed since. */
-  readonly members?: { readonly current: readonly Advertised[]; readonly added: number };
+  readonly members?: { readonly current: readonly AdvertisedMember[]; readonly added: number };
 }
 
 type LogFacts = Pick<DiskFacts, "identity" | "damage" | "members">;
 
 /** A data directory without a member may already contain these. */
 const BEFORE_FIRST_START = ["fixtures", "discovery-registration", "lost+found"];
-/** About what one entry of the log takes. */
+/** The approximate size of one log entry. */
 const WRITE_BYTES = 4096;
 const WRITES = 60;
-/** A disk so slow that this is over before has shown it. */
+/** On a slow disk the measurement stops after this time. */
 const MEASURE_MS = 3000;
 
-export function askDisk(place: Pick<NodeConfig, "dataDir" | "walDir">): DiskFacts {
-  const { dataDir, walDir } = place;
+export function askDisk(directories: Pick<NodeConfig, "dataDir" | "walDir">): DiskFacts {
+  const { dataDir, walDir } = directories;
   const facts: DiskFacts = {
     dataDir,
     kind: "absent",
@@ -63,8 +63,8 @@ export function askDisk(place: Pick<NodeConfig, "dataDir" | "walDir">): DiskFact
     damage: undefined,
   };
   try {
-    const syncMs = measure(walDir === "" ? dataDir : walDir);
-    if (!existsSync(dataDir)) return { ...facts, syncMs, ...lookAtLog(dataPaths(place).wal) };
+    const syncMs = measureFsync(walDir === "" ? dataDir : walDir);
+    if (!existsSync(dataDir)) return { ...facts, syncMs, ...inspectLog(dataPaths(directories).wal) };
     const names = readdirSync(dataDir);
     const [member, proxy] = [names.includes("member"), names.includes("proxy")];
     return {
@@ -81,7 +81,7 @@ export function askDisk(place: Pick<NodeConfig, "dataDir" | "walDir">): DiskFact
                 ? "empty"
                 : "other",
       mode: statSync(dataDir).mode & 0o777,
-      ...lookAtLog(dataPaths(place).wal),
+      ...inspectLog(dataPaths(directories).wal),
     };
   } catch (failure) {
     const code = codeOf(failure);
@@ -89,10 +89,10 @@ export function askDisk(place: Pick<NodeConfig, "dataDir" | "walDir">): DiskFact
   }
 }
 
-/** All of it, as a member reads it when it starts. */
-function lookAtLog(directory: string): LogFacts {
+/** Reads the whole log, as a starting member does. */
+function inspectLog(directory: string): LogFacts {
   const first = readLog(directory);
-  // A member that runs writes meanwhile, and half of a record may have been seen.
+  // A running member may have been in the middle of writing a record, so read again.
   return first.damage === undefined ? first : readLog(directory);
 }
 
@@ -126,7 +126,7 @@ function readLog(directory: string): LogFacts {
 }
 
 function membersAfter(changes: Iterable<ConfChange>): NonNullable<DiskFacts["members"]> {
-  const members = new Map<bigint, Advertised>();
+  const members = new Map<bigint, AdvertisedMember>();
   const added = new Set<bigint>();
   for (const change of changes) {
     if (change.version !== 1) continue;
@@ -142,26 +142,26 @@ function membersAfter(changes: Iterable<ConfChange>): NonNullable<DiskFacts["mem
 
 /** Returns the path itself, or the closest directory above it that exists. */
 export function nearestExisting(path: string): string {
-  let place = resolve(path);
-  while (!existsSync(place)) place = dirname(place);
-  return place;
+  let existing = resolve(path);
+  while (!existsSync(existing)) existing = dirname(existing);
+  return existing;
 }
 
-/** Where there is no such folder yet, on the disk that it would be on. */
-function measure(folder: string): readonly number[] {
+/** If the folder does not exist yet, this measures the disk that would hold it. */
+function measureFsync(folder: string): readonly number[] {
   const path = join(nearestExisting(folder), `quorate-doctor-${process.pid}`);
   const file = openSync(path, "wx", 0o600);
   try {
     const bytes = new Uint8Array(WRITE_BYTES);
-    const taken: number[] = [];
+    const timesMs: number[] = [];
     const startedAt = performance.now();
-    while (taken.length < WRITES && performance.now() - startedAt < MEASURE_MS) {
+    while (timesMs.length < WRITES && performance.now() - startedAt < MEASURE_MS) {
       writeSync(file, bytes);
       const before = performance.now();
       fdatasyncSync(file);
-      taken.push(performance.now() - before);
+      timesMs.push(performance.now() - before);
     }
-    return taken.toSorted((a, b) => a - b);
+    return timesMs.toSorted((a, b) => a - b);
   } finally {
     closeSync(file);
     rmSync(path);

@@ -1,4 +1,4 @@
-/** What DNS says of a domain's members: the resolver of this machine, and the domain's own name servers. */
+/** Looks up a domain's members, both with this machine's resolver and at the domain's name servers. */
 
 import { Resolver } from "node:dns/promises";
 import { codeOf } from "../../lib/errors.ts";
@@ -9,11 +9,11 @@ import { DNS_TRIES } from "./dns-query.ts";
 import type { Environment } from "./files/launch.ts";
 import { type DnsFacts, type SrvAnswer, type SrvAnswers, srvName } from "./judge-dns.ts";
 
-type Question = Pick<DnsFacts, "domain" | "suffix">;
+type SrvQuery = Pick<DnsFacts, "domain" | "suffix">;
 
-/** @param ownHosts Of the URLs that the member advertises. */
+/** @param ownHosts The hosts of the URLs that the member advertises. */
 export async function askDns(
-  question: Question,
+  question: SrvQuery,
   ownHosts: readonly string[],
   timeoutMs: number,
   environment: Environment,
@@ -46,15 +46,15 @@ export async function askDns(
   return { ...question, answers, zone, addresses: new Map(addresses) };
 }
 
-async function askSrv(resolver: Resolver, question: Question): Promise<SrvAnswers> {
+async function askSrv(resolver: Resolver, question: SrvQuery): Promise<SrvAnswers> {
   const [https, http] = await Promise.all([
-    askName(resolver, srvName("https", question)),
-    askName(resolver, srvName("http", question)),
+    querySrv(resolver, srvName("https", question)),
+    querySrv(resolver, srvName("http", question)),
   ]);
   return { https, http };
 }
 
-async function askName(resolver: Resolver, name: string): Promise<SrvAnswer> {
+async function querySrv(resolver: Resolver, name: string): Promise<SrvAnswer> {
   try {
     const records = await resolver.resolveSrv(name);
     return {

@@ -1,4 +1,4 @@
-/** What a running cluster says of itself, to its clients. */
+/** Collects the status, members and metrics of a running cluster through its client URLs. */
 
 import { setTimeout as pause } from "node:timers/promises";
 import { EnvironmentError } from "../../lib/errors.ts";
@@ -14,33 +14,32 @@ import type { ClockReading } from "./judge-clocks.ts";
 export interface EndpointFacts {
   readonly url: string;
   readonly connection: ProbeResult;
-  /** undefined: it did not say. */
   readonly status: rpc.StatusResponse | undefined;
-  /** Why there is no status. */
+  /** The error text if there is no status. */
   readonly reason: string;
-  /** A moment later; undefined where nothing had to be compared. */
+  /** The applied index from a second request, which is made only if the member seemed to lag. */
   readonly laterIndex: number | undefined;
-  /** By their names in `/metrics`; none where that is not served here. */
+  /** The values from `/metrics` by name. Empty if the endpoint does not serve them. */
   readonly metrics: ReadonlyMap<string, number>;
-  /** undefined: it says no time. */
-  readonly clock: Omit<ClockReading, "who"> | undefined;
+  /** Undefined if the endpoint sent no `Date` header. */
+  readonly clock: Omit<ClockReading, "label"> | undefined;
 }
 
 export interface HealthFacts {
   readonly endpoints: readonly EndpointFacts[];
-  /** Empty where nobody answers. */
+  /** Empty if no endpoint listed the members. */
   readonly members: readonly rpc.Member[];
   /** The peer URLs that refuse connections, although their member answers clients on the same host. */
   readonly closedPeerUrls?: readonly string[];
 }
 
-/** A member that is not this far behind has only been asked earlier. */
+/** A member that seems to lag gets this long to catch up. */
 const LATER_MS = 1000;
 /** A firewall often hides peer ports from clients, so silence after this time is not reported. */
 const PEER_PORT_MS = 500;
 const ANSWER_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Asks the endpoints, and then those members that none of them is. */
+/** Queries the given endpoints, and then the members that they do not cover. */
 export async function askHealth(
   urls: readonly string[],
   tls: ClientTls,
@@ -70,7 +69,7 @@ export async function askHealth(
   return {
     members,
     closedPeerUrls: peerUrls.filter((_url, at) => connections[at]?.type === "refused"),
-    endpoints: await lookAgain(endpoints, tls, timeoutMs),
+    endpoints: await recheckLagging(endpoints, tls, timeoutMs),
   };
 }
 
@@ -94,7 +93,7 @@ async function statusOf(url: string, tls: ClientTls, timeoutMs: number): Promise
   );
 }
 
-/** As the first that answers has them on its disk: without a leader there is no other way. */
+/** Returns the local member list of the first endpoint that responds. A linearizable read would need a leader. */
 async function listMembers(
   endpoints: readonly EndpointFacts[],
   tls: ClientTls,
@@ -157,15 +156,15 @@ async function metricsOf(url: string, tls: ClientTls, timeoutMs: number): Promis
   }
 }
 
-/** @param date Of an answer, without the part of a second. @param from, to Between these it was made, by the clock here. */
+/** @param date A `Date` header, which has whole seconds. @param from,to The local times of request and response. */
 function readClock(date: string, from: number, to: number): EndpointFacts["clock"] {
   const second = Date.parse(date);
   if (Number.isNaN(second)) return undefined;
   return { aheadMs: second + 500 - (from + to) / 2, uncertainMs: 500 + (to - from) / 2 };
 }
 
-/** Asks those again that seemed to be behind: in a busy cluster everybody is, by the time that it took to ask. */
-async function lookAgain(
+/** Queries lagging members again. In a busy cluster, a member can seem to lag only because it was queried earlier. */
+async function recheckLagging(
   endpoints: readonly EndpointFacts[],
   tls: ClientTls,
   timeoutMs: number,

@@ -1,4 +1,4 @@
-/** What the members say to each other's questions, over their peer URLs: who they are, and what time it is. */
+/** Queries members at their peer URLs for their cluster, version and clock. */
 import { EnvironmentError } from "../../lib/errors.ts";
 import { getMembers, getVersion, type RemoteCluster } from "../../node/peer/cluster-http.ts";
 import { type MemberRequestOptions, requestMember } from "../../wire/net/http-client.ts";
@@ -8,32 +8,32 @@ import type { ClientTls } from "../../wire/pki/tls.ts";
 import { tlsErrorText } from "../../wire/pki/tls-error.ts";
 
 export interface PeerAddress {
-  /** Empty where only the URL is known. */
+  /** Empty if only the URL is known. */
   readonly name: string;
   readonly url: string;
 }
 
 export interface PeerFacts extends PeerAddress {
   readonly connection: ProbeResult;
-  /** undefined: it listens, and says nothing sensible. */
+  /** Undefined if the peer gave no valid response, or was not queried. */
   readonly answer: PeerAnswer | undefined;
-  /** Why there is none. */
+  /** The error text if the query failed. */
   readonly reason: string;
 }
 
 export interface PeerAnswer extends RemoteCluster {
   /** `3.5.16` */
   readonly version: string;
-  /** The shortest of some. */
+  /** The shortest of `PROBES` round trips. */
   readonly roundTripMs: number;
-  /** How far its clock is ahead of this machine's, at that round trip. */
+  /** The peer's clock minus this machine's, measured in that round trip. */
   readonly aheadMs: number;
 }
 
-/** A busy machine answers some of them late. */
+/** Several probes are needed because a busy machine answers some of them late. */
 const PROBES = 5;
 
-/** @param isWaiting It answers nobody yet: more than a connection is not asked for. */
+/** @param isWaiting The peer is still bootstrapping and cannot respond, so only the connection is tested. */
 export async function askPeer(
   peer: PeerAddress,
   tls: ClientTls,
@@ -43,7 +43,7 @@ export async function askPeer(
   const connection = await probeConnection(peer.url, tls, timeoutMs, !isWaiting);
   if (connection.type !== "connected" || isWaiting)
     return { ...peer, connection, answer: undefined, reason: "" };
-  // One connection for all: what is measured is the way there and back.
+  // One connection is reused, so that round trips do not include its setup.
   const pool = new ConnectionPool();
   const options: MemberRequestOptions = { tls: () => tls.options(), timeoutMs, pool };
   try {
@@ -57,7 +57,7 @@ export async function askPeer(
     return { ...peer, connection, answer: { ...cluster, version, ...best }, reason: "" };
   } catch (failure) {
     if (!(failure instanceof EnvironmentError)) throw failure;
-    // What went wrong on the wire says more than what was asked.
+    // The underlying network error is more useful than the request that failed.
     const reason = failure.cause instanceof Error ? tlsErrorText(failure.cause) : failure.message;
     return { ...peer, connection, answer: undefined, reason };
   } finally {
@@ -83,7 +83,7 @@ function timeIn(url: string, body: string): number {
     const time = typeof Now === "string" ? Date.parse(Now) : Number.NaN;
     if (!Number.isNaN(time)) return time;
   } catch {
-    // Told below.
+    // Invalid JSON gets the error below.
   }
   throw new EnvironmentError(
     "peer_answer",

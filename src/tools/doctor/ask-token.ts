@@ -1,4 +1,4 @@
-/** What a discovery service says of a token: read, never registered with. */
+/** Reads a token from a discovery service without registering. */
 
 import { tokenOfV3Name } from "../../discovery/v3-name.ts";
 import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
@@ -16,7 +16,7 @@ import { UNKNOWN_AUTHORITY } from "./judge-certificate.ts";
 import type { ServiceFacts } from "./judge-service.ts";
 import type { Obstacle, TokenFacts } from "./judge-token.ts";
 import { expectedFailure } from "./node-messages.ts";
-import { openFiles } from "./open-files.ts";
+import { openTlsFiles } from "./open-tls-files.ts";
 
 /** etcd `etcdserver/api/v2error/error.go`. */
 const KEY_NOT_FOUND = 100;
@@ -38,16 +38,16 @@ export async function askToken(
   }
   if (/^\/new\/?$/.test(base.pathname))
     return { type: "invalid", reason: `${tokenUrl} creates tokens, and is not a token itself` };
-  const ask = async (below: string): Promise<Answer> => {
+  const get = async (subpath: string): Promise<Answer> => {
     const url = new ZonedUrl(base.href, base);
-    url.pathname = `${url.pathname.replace(/\/+$/, "")}${below}`;
+    url.pathname = `${url.pathname.replace(/\/+$/, "")}${subpath}`;
     const { status, headers, body } = await client.request(url, { method: "GET", timeoutMs });
     return readAnswer(status, headers["x-etcd-index"], body, 0);
   };
   try {
-    const size = await ask("/_config/size");
+    const size = await get("/_config/size");
     if (size.type !== "node") return failureOf(size);
-    const list = await ask("");
+    const list = await get("");
     if (list.type !== "node") return failureOf(list);
     const values = list.children
       .toSorted((a, b) => a.createdIndex - b.createdIndex)
@@ -71,7 +71,7 @@ function failureOf(answer: Exclude<Answer, { readonly type: "node" }>): TokenFac
     case "quiet":
       return { type: "foreign", reason: "an empty answer" };
     case "foreign":
-      // discovery.etcd.io's own way to say so.
+      // This is how discovery.etcd.io reports an unknown token.
       return /unable to GET token/i.test(answer.reason)
         ? { type: "unknown" }
         : { type: "foreign", reason: answer.reason };
@@ -84,7 +84,7 @@ function failureOf(answer: Exclude<Answer, { readonly type: "node" }>): TokenFac
   }
 }
 
-/** The same of a `--discovery-token`, by the member's own way to the service. */
+/** Reads a `--discovery-token` with the node's own v3 discovery client. */
 export async function askTokenV3(config: DiscoveryV3Config, timeoutMs: number): Promise<TokenFacts> {
   try {
     const rpc = await openDiscoveryRpc({ ...config, dialTimeoutMs: timeoutMs, requestTimeoutMs: timeoutMs });
@@ -146,13 +146,13 @@ function failureOfRpc({ code, message: reason }: RpcFailure): TokenFacts {
   }
 }
 
-/** What keeps a service that is there from answering. */
+/** Looks for a TLS problem that explains why a listening service does not respond. */
 async function obstacleAt(url: URL, tls: TlsFiles, timeoutMs: number): Promise<Obstacle | undefined> {
   const { protocol, hostname, port } = url;
-  const place = `${protocol}//${hostname}:${port || (protocol === "https:" ? 443 : 80)}`;
+  const origin = `${protocol}//${hostname}:${port || (protocol === "https:" ? 443 : 80)}`;
   const found = await probeConnection(
-    url instanceof ZonedUrl ? url.addZone(place) : place,
-    openFiles(tls),
+    url instanceof ZonedUrl ? url.addZone(origin) : origin,
+    openTlsFiles(tls),
     timeoutMs,
   );
   if (found.type === "tls" || found.type === "noTls" || found.type === "wantsCertificate") return found.type;

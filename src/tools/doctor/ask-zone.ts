@@ -19,10 +19,10 @@ interface Delegation {
   readonly servers: ReadonlyMap<string, readonly string[]>;
 }
 
-type Asked = NameServer & { readonly referral?: Delegation };
+type QueriedServer = NameServer & { readonly referral?: Delegation };
 
 const { TYPE, RCODE } = Packet;
-/** Further addresses are not asked. The root zone has 13 servers with two addresses each. */
+/** Further addresses are not queried. The root zone has 13 servers with two addresses each. */
 const SERVER_ADDRESSES_MAX = 26;
 /** The addresses of further targets are not compared. */
 const TARGETS_MAX = 16;
@@ -66,7 +66,7 @@ async function enclosingZones(domain: string, resolver: Resolver): Promise<reado
   return zones.filter(({ servers }) => servers.size > 0);
 }
 
-async function askServers(zone: Delegation, question: ZoneQuestion): Promise<readonly Asked[]> {
+async function askServers(zone: Delegation, question: ZoneQuestion): Promise<readonly QueriedServer[]> {
   const servers = await Promise.all(
     [...zone.servers]
       .slice(0, SERVER_ADDRESSES_MAX)
@@ -88,17 +88,17 @@ async function askServer(
   server: Pick<NameServer, "name" | "address">,
   zone: string,
   { names, timeoutMs }: ZoneQuestion,
-): Promise<Asked> {
-  const failed = (problem: NameServer["problem"]): Asked => ({
+): Promise<QueriedServer> {
+  const failed = (problem: NameServer["problem"]): QueriedServer => ({
     ...server,
     problem,
     urls: [],
     addresses: new Map(),
   });
   if (server.address === "") return failed("has no address");
-  const ask = (name: string, type: "SRV" | "A" | "AAAA"): Promise<Packet | undefined> =>
+  const query = (name: string, type: "SRV" | "A" | "AAAA"): Promise<Packet | undefined> =>
     queryServer(server.address, canonical(name), type, timeoutMs);
-  const [https, http] = await Promise.all([ask(names.https, "SRV"), ask(names.http, "SRV")]);
+  const [https, http] = await Promise.all([query(names.https, "SRV"), query(names.http, "SRV")]);
   if (https === undefined || http === undefined) return failed("does not answer");
   if (!hasAuthority(https) || !hasAuthority(http)) {
     const referral = referralIn(http, zone, names.http);
@@ -120,7 +120,7 @@ async function askServer(
     .slice(0, TARGETS_MAX);
   const addresses = await Promise.all(
     hosts.map(async (host) => {
-      const answers = await Promise.all([ask(host, "A"), ask(host, "AAAA")]);
+      const answers = await Promise.all([query(host, "A"), query(host, "AAAA")]);
       const found = answers.every(hasAuthority)
         ? addressesIn(answers.flatMap((each) => each?.answers ?? []))
         : [];
@@ -147,11 +147,11 @@ const addressesIn = (records: readonly Resource[]): readonly string[] =>
 function referralIn(
   { authorities, additionals }: Packet,
   zone: string,
-  asked: string,
+  queriedName: string,
 ): Delegation | undefined {
   const records = authorities.filter(({ type }) => type === TYPE.NS);
   const name = canonical(records[0]?.name ?? "");
-  if (name.length <= zone.length || !isWithin(asked, name)) return undefined;
+  if (name.length <= zone.length || !isWithin(queriedName, name)) return undefined;
   const hosts = records.map(({ ns = "" }) => canonical(ns));
   return {
     name,

@@ -17,18 +17,18 @@ import { hostOf } from "./hosts.ts";
 import { judgeDns } from "./judge-dns.ts";
 import { judgeHealth } from "./judge-health.ts";
 import { judgePeers } from "./judge-peers.ts";
-import { judgeToken, type Self, type TokenFacts, type TokenUse } from "./judge-token.ts";
+import { type ExaminedMember, judgeToken, type TokenFacts, type TokenUse } from "./judge-token.ts";
 import { listedMembers, tryJoin } from "./try-bootstrap.ts";
 
 export interface DiagnoseOptions {
-  /** For whatever is asked with TLS, where no node's own files say it. */
+  /** The TLS files to use when no member's settings provide any. */
   readonly tls: TlsFiles;
   /** The time limit for each request. */
   readonly timeoutMs: number;
 }
 
 /** The codes under which a finding about a member's peer URL recurs for its client URL. */
-const SAID_OF_CLIENTS: Readonly<Record<string, string>> = {
+const CLIENT_URL_CODES: Readonly<Record<string, string>> = {
   peer_refused: "member_down",
   peer_silent: "member_down",
   peer_mute: "endpoint_mute",
@@ -36,19 +36,19 @@ const SAID_OF_CLIENTS: Readonly<Record<string, string>> = {
   version_skew: "version_skew",
 };
 
-export interface Found {
+export interface Founders {
   readonly section: Section | undefined;
   readonly peers: readonly PeerAddress[];
-  /** Some are not known yet. */
+  /** True while some founding members have not registered. */
   readonly isIncomplete: boolean;
 }
 
-export function lookAtToken(
+export function diagnoseToken(
   what: string,
   facts: TokenFacts,
-  self: Self | undefined,
+  self: ExaminedMember | undefined,
   use: TokenUse,
-): Found & { readonly section: Section } {
+): Founders & { readonly section: Section } {
   const section = judgeToken(what, facts, self, use);
   if (facts.type !== "found") return { section, peers: [], isIncomplete: true };
   const members = facts.values.slice(0, Number(facts.size));
@@ -59,19 +59,19 @@ export function lookAtToken(
   };
 }
 
-export async function lookAtDns(
+export async function diagnoseDns(
   question: { readonly domain: string; readonly suffix: string },
-  self: Self | undefined,
+  self: ExaminedMember | undefined,
   environment: Environment,
   { timeoutMs }: DiagnoseOptions,
-): Promise<Found & { readonly section: Section }> {
+): Promise<Founders & { readonly section: Section }> {
   const facts = await askDns(question, (self?.urls ?? []).map(hostOf), timeoutMs, environment);
   const peers = (["https", "http"] as const).flatMap((scheme) => {
     const answer = facts.answers[scheme];
     return answer.type !== "records"
       ? []
       : answer.records
-          // Told by the section of DNS.
+          // The DNS section reports targets without an address.
           .filter(({ target }) => facts.addresses.get(target)?.length !== 0)
           .map(({ target, port }) => ({ name: "", url: `${scheme}://${target}:${port}` }));
   });
@@ -79,7 +79,7 @@ export async function lookAtDns(
 }
 
 interface Context {
-  /** Towards peers. */
+  /** The TLS settings for peer URLs. */
   readonly tls: ClientTls;
   readonly clientTls?: ClientTls;
   readonly config?: NodeConfig;
@@ -90,9 +90,9 @@ interface Context {
   readonly isStopped?: boolean;
 }
 
-/** The peers, and the health of the cluster that they are. */
-export async function lookAtPeers(
-  { peers: known, isIncomplete }: Found,
+/** Examines the peers, and then the health of their cluster. */
+export async function diagnosePeers(
+  { peers: known, isIncomplete }: Founders,
   context: Context,
   { timeoutMs }: DiagnoseOptions,
 ): Promise<readonly Section[]> {
@@ -106,7 +106,7 @@ export async function lookAtPeers(
         .map(async (peer) => askPeer(peer, tls, timeoutMs, isIncomplete)),
     );
   let peers = await askAll(known);
-  // A cluster that runs knows better than the list that it was founded by.
+  // A running cluster's member list is more current than the list that founded it.
   const running = peers.find(({ answer }) => answer !== undefined)?.answer;
   // This flag is for the case that the other members are lost.
   if (config?.forceNewCluster === true && disk?.identity !== undefined && isStopped && running === undefined)
@@ -167,13 +167,13 @@ export async function lookAtPeers(
     now: new Date(),
     isAutoTls: config?.clientTls.autoTls === true,
   });
-  // Said once, by what its peers see of it.
-  const said = new Set(section.findings.map(({ code }) => SAID_OF_CLIENTS[code] ?? ""));
+  // Problems that the peers section has reported are not repeated.
+  const reported = new Set(section.findings.map(({ code }) => CLIENT_URL_CODES[code] ?? ""));
   return [
     section,
     {
       ...health,
-      findings: health.findings.filter(({ code }) => !said.has(code) && code !== "peer_port_closed"),
+      findings: health.findings.filter(({ code }) => !reported.has(code) && code !== "peer_port_closed"),
     },
   ];
 }

@@ -6,10 +6,10 @@ import { askToken, askTokenV3 } from "./ask-token.ts";
 import {
   addressesOf,
   type DiagnoseOptions,
-  type Found,
-  lookAtDns,
-  lookAtPeers,
-  lookAtToken,
+  diagnoseDns,
+  diagnosePeers,
+  diagnoseToken,
+  type Founders,
 } from "./diagnose-cluster.ts";
 import { type Launch, SAMPLE_ADDRESS, type Site } from "./files/launch.ts";
 import { type Section, unchecked, warning } from "./finding.ts";
@@ -17,8 +17,8 @@ import { isLoopback } from "./hosts.ts";
 import { judgeDisk } from "./judge-disk.ts";
 import { judgeFlags } from "./judge-flags.ts";
 import { judgeAgreement, judgeNetwork, judgeOldData, judgeProxy } from "./judge-founders.ts";
-import type { Self } from "./judge-token.ts";
-import type { Node } from "./read-node.ts";
+import type { ExaminedMember } from "./judge-token.ts";
+import type { NodeSettings } from "./read-node.ts";
 import { tryAccount } from "./try-account.ts";
 import { tryAdvertised } from "./try-advertised.ts";
 import { listedMembers, tryFirstStart } from "./try-bootstrap.ts";
@@ -31,7 +31,7 @@ const RUN_THERE =
 
 /** @param earlier The members that the same report has already examined. */
 export async function diagnoseNode(
-  { launch, config: given, findings }: Node,
+  { launch, config: given, findings }: NodeSettings,
   earlier: readonly NodeConfig[],
   options: DiagnoseOptions,
 ): Promise<readonly Section[]> {
@@ -50,13 +50,13 @@ export async function diagnoseNode(
 
   const files = await tryFiles(given, site);
   const flags = judgeFlags({ config, hasLog, isProxy, certificates: files.certificates, now: new Date() });
-  const listen = await lookAtListeners(config, site, { disk, isProxy, isRegistered }, options);
-  // A proxy needs no place among the members, and a template's name and address are not known.
+  const listen = await diagnoseListeners(config, site, { disk, isProxy, isRegistered }, options);
+  // A proxy is not a member, and a template's name and address are not known.
   const self =
     isProxy || site.isTemplate === true
       ? undefined
       : { name: config.name, urls: config.advertisePeerUrls, mayReturn: hasLog || isRegistered || isUnknown };
-  const found = await lookAtFounders(config, launch, self, hasLog ? disk : undefined, options);
+  const found = await diagnoseFounders(config, launch, self, hasLog ? disk : undefined, options);
   const settings = [
     ...findings,
     ...(hasLog ? [] : await tryFirstStart(config, site, isProxy)),
@@ -77,20 +77,20 @@ export async function diagnoseNode(
   const context = { tls, clientTls, config, disk, isNew, isStopped: listen.isStopped };
   return [
     { ...flags, seen: origin === "" ? flags.seen : `${flags.seen} (${origin})`, findings: settings },
-    lookAtDisk(config, launch, disk, found, listen.isStopped),
+    diagnoseDisk(config, launch, disk, found, listen.isStopped),
     listen.section,
     ...(found.section === undefined ? [] : [found.section]),
     ...(site.network === "local"
-      ? await lookAtPeers(hasLog ? withStoredPeers(found, config, disk) : found, context, options)
+      ? await diagnosePeers(hasLog ? withStoredPeers(found, config, disk) : found, context, options)
       : []),
   ];
 }
 
-function lookAtDisk(
+function diagnoseDisk(
   config: NodeConfig,
   { program, site }: Launch,
   disk: DiskFacts | undefined,
-  found: Found,
+  found: Founders,
   isStopped: boolean,
 ): Section {
   if (disk === undefined)
@@ -125,7 +125,7 @@ function lookAtDisk(
   };
 }
 
-async function lookAtListeners(
+async function diagnoseListeners(
   config: NodeConfig,
   site: Site,
   state: MemberState,
@@ -133,12 +133,12 @@ async function lookAtListeners(
 ): Promise<{ readonly section: Section; readonly isStopped: boolean }> {
   const advertised = state.isProxy ? [] : await tryAdvertised(config, site, timeoutMs);
   if (site.network !== "local") {
-    const place = site.network === "container" ? "in a container's network" : "on another machine";
+    const location = site.network === "container" ? "in a container's network" : "on another machine";
     const sample =
       site.isTemplate === true ? `; ${SAMPLE_ADDRESS} stands for values that are filled in at the start` : "";
     const skipped = unchecked(
       "network_not_visible",
-      `the member runs ${place}, so doctor could not bind its ports, resolve its names or reach its peers`,
+      `the member runs ${location}, so doctor could not bind its ports, resolve its names or reach its peers`,
       RUN_THERE,
     );
     return {
@@ -158,24 +158,24 @@ async function lookAtListeners(
 }
 
 /** @param data The member's data directory, if it has a log. */
-async function lookAtFounders(
+async function diagnoseFounders(
   config: NodeConfig,
   { site, environment }: Launch,
-  self: Self | undefined,
+  self: ExaminedMember | undefined,
   data: DiskFacts | undefined,
   options: DiagnoseOptions,
-): Promise<Found> {
+): Promise<Founders> {
   const { discovery, discoveryProxy, discoveryV3, discoverySrv: domain, discoverySrvName: suffix } = config;
   const { tls, timeoutMs } = options;
-  let found: Found = {
+  let found: Founders = {
     section: undefined,
     peers: addressesOf(listedMembers(config.initialCluster)),
     isIncomplete: false,
   };
   if (domain !== "" && site.network === "local")
-    found = await lookAtDns({ domain, suffix }, self, environment, options);
+    found = await diagnoseDns({ domain, suffix }, self, environment, options);
   else if (discovery !== "" || discoveryV3 !== undefined) {
-    const what =
+    const token =
       discoveryV3 === undefined ? discovery : `${discoveryV3.token} at ${discoveryV3.endpoints.join(", ")}`;
     const host = URL.parse(discoveryV3?.endpoints[0] ?? discovery)?.hostname ?? "";
     const isInside =
@@ -192,10 +192,10 @@ async function lookAtFounders(
         : "the discovery service cannot be reached from this machine";
       return {
         ...found,
-        section: { name: "token", seen: what, findings: [unchecked("token_not_visible", why, RUN_THERE)] },
+        section: { name: "token", seen: token, findings: [unchecked("token_not_visible", why, RUN_THERE)] },
       };
     }
-    found = lookAtToken(what, facts, self, {
+    found = diagnoseToken(token, facts, self, {
       usedDataDirs: data === undefined ? [] : [data.dataDir],
       isForNewMachines: site.network === "remote" && self === undefined && config.proxy === "off",
     });
@@ -220,7 +220,7 @@ async function lookAtFounders(
 }
 
 /** A member with a log contacts the members in that log. A running member can also name them itself. */
-function withStoredPeers(found: Found, config: NodeConfig, disk: DiskFacts | undefined): Found {
+function withStoredPeers(found: Founders, config: NodeConfig, disk: DiskFacts | undefined): Founders {
   if (found.isIncomplete) return found;
   const stored = disk?.members?.current ?? [];
   // The configured members are asked only if the log has no others: they may be the cluster that was meant.

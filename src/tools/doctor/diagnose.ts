@@ -2,12 +2,18 @@
 import { askDisk } from "./ask-disk.ts";
 import { askHealth } from "./ask-health.ts";
 import { askToken } from "./ask-token.ts";
-import { type DiagnoseOptions, type Found, lookAtDns, lookAtPeers, lookAtToken } from "./diagnose-cluster.ts";
+import {
+  type DiagnoseOptions,
+  diagnoseDns,
+  diagnosePeers,
+  diagnoseToken,
+  type Founders,
+} from "./diagnose-cluster.ts";
 import { diagnoseNode } from "./diagnose-node.ts";
 import { likeliestFirst, type Section } from "./finding.ts";
 import { judgeDisk, judgeNamedDirectory } from "./judge-disk.ts";
 import { judgeHealth } from "./judge-health.ts";
-import { openFiles } from "./open-files.ts";
+import { openTlsFiles } from "./open-tls-files.ts";
 import { listProcesses } from "./processes.ts";
 import type { Subject } from "./subject.ts";
 import { tryDatabase } from "./try-database.ts";
@@ -17,10 +23,10 @@ const ELECTION_MS = 1000;
 
 /** @throws EnvironmentError for doctor's own TLS files. */
 export async function diagnose(subject: Subject, options: DiagnoseOptions): Promise<readonly Section[]> {
-  const tls = openFiles(options.tls);
+  const tls = openTlsFiles(options.tls);
   const sections: Section[] = [];
-  const follow = async (found: Found & { readonly section: Section }): Promise<void> => {
-    sections.push(found.section, ...(await lookAtPeers(found, { tls }, options)));
+  const follow = async (found: Founders & { readonly section: Section }): Promise<void> => {
+    sections.push(found.section, ...(await diagnosePeers(found, { tls }, options)));
   };
   for (const [at, node] of subject.nodes.entries()) {
     const earlier = subject.nodes.slice(0, at).flatMap(({ config }) => config ?? []);
@@ -28,15 +34,15 @@ export async function diagnose(subject: Subject, options: DiagnoseOptions): Prom
   }
   const usedDataDirs: string[] = [];
   for (const dataDir of subject.dataDirs) {
-    const place = { dataDir, walDir: "" };
-    const disk = askDisk(place);
+    const directories = { dataDir, walDir: "" };
+    const disk = askDisk(directories);
     const section = judgeDisk(disk, ELECTION_MS);
     const isStopped = disk.kind === "member" && !listProcesses(dataDir).some(({ holdsData }) => holdsData);
     sections.push({
       ...section,
       findings: [
         ...judgeNamedDirectory(disk),
-        ...(isStopped ? tryDatabase(place, disk, undefined) : []),
+        ...(isStopped ? tryDatabase(directories, disk, undefined) : []),
         ...section.findings,
       ],
     });
@@ -44,10 +50,10 @@ export async function diagnose(subject: Subject, options: DiagnoseOptions): Prom
   }
   for (const url of subject.tokenUrls)
     await follow(
-      lookAtToken(url, await askToken(url, options.tls, options.timeoutMs), undefined, { usedDataDirs }),
+      diagnoseToken(url, await askToken(url, options.tls, options.timeoutMs), undefined, { usedDataDirs }),
     );
   for (const domain of subject.domains)
-    await follow(await lookAtDns({ domain, suffix: "" }, undefined, process.env, options));
+    await follow(await diagnoseDns({ domain, suffix: "" }, undefined, process.env, options));
   if (subject.endpoints.length > 0) {
     const health = await askHealth(subject.endpoints, tls, options.timeoutMs);
     sections.push(judgeHealth({ ...health, now: new Date(), isAutoTls: false }));

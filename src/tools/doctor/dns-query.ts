@@ -15,7 +15,7 @@ export async function queryServer(
   type: RecordType,
   timeoutMs: number,
 ): Promise<Packet | undefined> {
-  const ask = UDPClient({
+  const query = UDPClient({
     dns: address,
     port: PORT,
     socketType: isIPv6(address) ? "udp6" : "udp4",
@@ -23,7 +23,7 @@ export async function queryServer(
     retryOverTCP: false,
   });
   for (let tries = 0; tries < DNS_TRIES; tries++) {
-    const answer = await ask(name, type, Packet.CLASS.IN, { recursive: false }).catch(() => undefined);
+    const answer = await query(name, type, Packet.CLASS.IN, { recursive: false }).catch(() => undefined);
     if (answer !== undefined)
       return answer.header.tc === 0 ? answer : queryOverTcp(address, name, type, timeoutMs);
   }

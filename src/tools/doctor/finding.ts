@@ -1,21 +1,20 @@
-/** What `quorate doctor` has to say. Pure. */
+/** The findings and sections of a `quorate doctor` report. Pure. */
 import { plural } from "../../lib/plural.ts";
 
 export interface Finding {
-  /** Stable, for scripts: `token_incomplete`. */
+  /** A stable identifier for scripts, such as `token_incomplete`. */
   readonly code: string;
   /** `warning`: it works, but is unwise. `unchecked`: a check could not be made. */
   readonly severity: "error" | "warning" | "unchecked";
-  /** A sentence without its period. */
+  /** The problem, as a sentence without its period. */
   readonly what: string;
-  /** What to do; a sentence without its period. */
+  /** The remedy, as a sentence without its period. */
   readonly fix: string;
 }
 
-/** One thing that was looked at. */
 export interface Section {
   readonly name: "flags" | "listen" | "token" | "dns" | "peers" | "health" | "disk";
-  /** What was seen, for the person to compare with what should be. */
+  /** A summary of the observed state, which the user can compare with the intended one. */
   readonly seen: string;
   readonly findings: readonly Finding[];
 }
@@ -70,7 +69,7 @@ export function answering(count: number, total: number, noun: string): string {
   return `${count} of ${total} ${noun}s answer`;
 }
 
-/** @returns nothing for a good size. */
+/** Warns about an even cluster size. */
 export function judgeSize(size: number): readonly Finding[] {
   if (size < 2 || size % 2 === 1) return [];
   const failures = size / 2 - 1;

@@ -1,24 +1,24 @@
-/** Which advertised addresses can be reached by others. Pure. */
+/** Checks whether other machines can reach advertised addresses. Pure. */
 import { parseUrl } from "../../lib/flags/go-url.ts";
 import { error, type Finding } from "./finding.ts";
 
-export interface Advertised {
+export interface AdvertisedMember {
   readonly name: string;
   readonly urls: readonly string[];
 }
 
-type Reach = "everybody" | "itself" | "nobody";
+type Reach = "network" | "local" | "none";
 
 export const isWildcard = (host: string): boolean => host === "0.0.0.0" || host === "::";
 
 export const isLoopback = (host: string): boolean =>
   host === "localhost" || host === "::1" || host.startsWith("127.");
 
-/** @returns `itself` for loopback, `nobody` for what is only to listen on. */
+/** Loopback addresses are `local`. Wildcard addresses and invalid URLs are `none`. */
 export function reachOf(url: string): Reach {
   const host = hostOf(url);
-  if (isWildcard(host) || host === "") return "nobody";
-  return isLoopback(host) ? "itself" : "everybody";
+  if (isWildcard(host) || host === "") return "none";
+  return isLoopback(host) ? "local" : "network";
 }
 
 export function hostOf(url: string): string {
@@ -30,21 +30,21 @@ export function hostOf(url: string): string {
 }
 
 /**
- * Who is told to others by an address that they cannot use. On one machine all are on loopback, which is as it should be.
- * @param isWaiting Others are missing: then etcd's own default is the likely reason.
+ * Reports members whose peer URL the others cannot use. A cluster that is entirely on loopback is fine.
+ * @param isWaiting True if members are missing. etcd's default peer URL is then the likely reason.
  */
 export function judgeReach(
-  members: readonly Advertised[],
+  members: readonly AdvertisedMember[],
   size: number,
   isWaiting: boolean,
 ): readonly Finding[] {
   if (size < 2) return [];
   const all = members.flatMap(({ name, urls }) => urls.map((url) => ({ name, url, reach: reachOf(url) })));
-  const elsewhere = all.some(({ reach }) => reach === "everybody");
+  const elsewhere = all.some(({ reach }) => reach === "network");
   return all
     .filter(({ url, reach }) => {
       const isDefault = /^https?:\/\/(?:localhost|127\.0\.0\.1):2380$/.test(url);
-      return reach === "nobody" || (reach === "itself" && (elsewhere || (isWaiting && isDefault)));
+      return reach === "none" || (reach === "local" && (elsewhere || (isWaiting && isDefault)));
     })
     .map(({ name, url }) =>
       error(

@@ -1,16 +1,16 @@
-/** Whose clock is wrong. Pure. */
+/** Reports clock skew. Pure. */
 import { error, type Finding } from "./finding.ts";
 
 export interface ClockReading {
   /** `infra1 (http://10.0.1.11:2380)` */
-  readonly who: string;
-  /** How far its clock is ahead of this machine's. */
+  readonly label: string;
+  /** The member's clock minus this machine's. */
   readonly aheadMs: number;
-  /** It may be this much more or less: nobody knows when on its way an answer was made. */
+  /** The margin of error, since the clock was read at an unknown moment of the round trip. */
   readonly uncertainMs: number;
 }
 
-/** etcd warns from here on. */
+/** etcd warns about a larger skew. */
 const SKEW_MAX_MS = 1000;
 const FIX =
   "let all machines set their clocks by NTP (`timedatectl set-ntp true`, or chrony): leases and certificates go by them";
@@ -29,7 +29,7 @@ export function judgeClocks(readings: readonly ClockReading[]): readonly Finding
     ];
   }
   return wrong.map((reading) =>
-    error("clock_skew", `the clock of ${reading.who} is ${distance(reading, 1)} this machine's`, FIX),
+    error("clock_skew", `the clock of ${reading.label} is ${distance(reading, 1)} this machine's`, FIX),
   );
 }
 

@@ -1,18 +1,18 @@
-/** Whether a member can live on a data directory. */
+/** Checks whether a data directory is usable and its disk is fast enough. */
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { DiskFacts } from "./ask-disk.ts";
 import { error, type Finding, type Section, warning } from "./finding.ts";
 
-/** Of all writes, those that count: the others are the machine's other business. */
-const COUNTED_PART = 0.9;
-/** As for the way between members: a leader that waits for its disk sends no heartbeats in time. */
+/** The quantile of fsync times that is judged. Slower ones are attributed to other load on the machine. */
+const SYNC_QUANTILE = 0.9;
+/** The same ratio as for round trips, because a leader that waits for its disk sends its heartbeats late. */
 const SYNCS_PER_ELECTION = 10;
 const STEP_MS = 100;
 
 /** @param electionMs `--election-timeout` */
 export function judgeDisk(facts: DiskFacts, electionMs: number): Section {
   const { dataDir, kind, syncMs, mode, problem, damage } = facts;
-  const typicalMs = syncMs[Math.floor((syncMs.length - 1) * COUNTED_PART)];
+  const typicalMs = syncMs[Math.floor((syncMs.length - 1) * SYNC_QUANTILE)];
   const findings: Finding[] = [];
   if (problem !== undefined) findings.push(judgeProblem(dataDir, problem));
   if (damage !== undefined) {
@@ -30,7 +30,7 @@ export function judgeDisk(facts: DiskFacts, electionMs: number): Section {
       error(
         "data_dir_both",
         `${dataDir} has been a member's and a proxy's, and neither starts on it`,
-        `move ${dataDir}/proxy away if it shall be a member, or ${dataDir}/member if a proxy`,
+        `move ${dataDir}/proxy away if it should be a member, or ${dataDir}/member if a proxy`,
       ),
     );
   }
@@ -58,7 +58,7 @@ export function judgeDisk(facts: DiskFacts, electionMs: number): Section {
     typicalMs === undefined
       ? ""
       : `; a write is durable in ${typicalMs.toFixed(1)} ms, which supports an election timeout of ${neededMs} ms and more`;
-  return { name: "disk", seen: `${dataDir} (${SEEN[kind]})${speed}`, findings };
+  return { name: "disk", seen: `${dataDir} (${KIND_LABELS[kind]})${speed}`, findings };
 }
 
 /** A directory that the user names is expected to be a data directory. */
@@ -92,7 +92,7 @@ function judgeProblem(dataDir: string, { code, message }: NonNullable<DiskFacts[
   );
 }
 
-const SEEN: Readonly<Record<DiskFacts["kind"], string>> = {
+const KIND_LABELS: Readonly<Record<DiskFacts["kind"], string>> = {
   absent: "not there yet",
   empty: "empty",
   other: "no data of a member",

@@ -1,9 +1,9 @@
-/** Why DNS does not make a cluster (`--discovery-srv`). Pure. */
+/** Finds the reasons why `--discovery-srv` cannot form a cluster. Pure. */
 
 import { parseUrl } from "../../lib/flags/go-url.ts";
 import { plural } from "../../lib/plural.ts";
 import { error, type Finding, judgeSize, type Section } from "./finding.ts";
-import type { Advertised } from "./hosts.ts";
+import type { AdvertisedMember } from "./hosts.ts";
 import { describeZone, judgeZone, type Zone } from "./judge-zone.ts";
 
 export interface SrvRecord {
@@ -13,22 +13,21 @@ export interface SrvRecord {
 
 export type SrvAnswer =
   | { readonly type: "records"; readonly records: readonly SrvRecord[] }
-  /** The name is not there, or has no SRV records. */
+  /** The name does not exist, or has no SRV records. */
   | { readonly type: "none" }
   | { readonly type: "failed"; readonly reason: string };
 
-/** Of the names for members with https, and for those with http. */
 export type SrvAnswers = Readonly<Record<"https" | "http", SrvAnswer>>;
 
 export interface DnsFacts {
   readonly domain: string;
-  /** `--discovery-srv-name`; empty for none. */
+  /** The value of `--discovery-srv-name`, which may be empty. */
   readonly suffix: string;
-  /** What the resolver of this machine says, which members go by. */
+  /** The answers of this machine's resolver, which a member would use. */
   readonly answers: SrvAnswers;
   /** Undefined if no name servers are known. */
   readonly zone: Zone | undefined;
-  /** Of the records' targets and of the member's own URLs; empty for a host that has none. */
+  /** The addresses of the SRV targets and the member's own hosts. A host that does not resolve has an empty list. */
   readonly addresses: ReadonlyMap<string, readonly string[]>;
 }
 
@@ -50,8 +49,8 @@ const urlsOf = (answers: SrvAnswers): readonly string[] =>
     recordsOf(answers[scheme]).map(({ target, port }) => `${scheme}://${target.toLowerCase()}:${port}`),
   ).toSorted();
 
-/** @param self The member that is asked about, where one is. */
-export function judgeDns(facts: DnsFacts, self: Advertised | undefined): Section {
+/** @param self The examined member, if any. */
+export function judgeDns(facts: DnsFacts, self: AdvertisedMember | undefined): Section {
   const { answers, domain, addresses, zone } = facts;
   const scheme = SCHEMES.find((each) => recordsOf(answers[each]).length > 0);
   const urls = urlsOf(answers);
@@ -59,7 +58,7 @@ export function judgeDns(facts: DnsFacts, self: Advertised | undefined): Section
     url.startsWith("https:"),
   );
   const failure = Object.values(answers).find((answer) => answer.type === "failed")?.reason;
-  const ofZone = [
+  const zoneFindings = [
     ...judgeZone(zone, {
       domain,
       srvName: srvName(isSecure ? "https" : "http", facts),
@@ -70,11 +69,11 @@ export function judgeDns(facts: DnsFacts, self: Advertised | undefined): Section
   ];
   const source = zone === undefined ? "" : `; ${describeZone(zone)}`;
   if (scheme === undefined) {
-    const isExplained = ofZone.some(({ severity }) => severity === "error");
+    const isExplained = zoneFindings.some(({ severity }) => severity === "error");
     return {
       name: "dns",
       seen: domain + source,
-      findings: [...ofZone, ...(isExplained ? [] : judgeAbsence(facts))],
+      findings: [...zoneFindings, ...(isExplained ? [] : judgeAbsence(facts))],
     };
   }
   const records = recordsOf(answers[scheme]);
@@ -84,7 +83,7 @@ export function judgeDns(facts: DnsFacts, self: Advertised | undefined): Section
     name: "dns",
     seen: `${srvName(scheme, facts)} has ${plural(records.length, "member")}: ${urls.join(", ")}${forOlder}${source}`,
     findings: [
-      ...ofZone,
+      ...zoneFindings,
       ...mixture,
       ...judgeTargets(records, facts),
       ...(self === undefined || mixture.length > 0 ? [] : judgeSelf(self, scheme, records, facts)),
@@ -93,7 +92,7 @@ export function judgeDns(facts: DnsFacts, self: Advertised | undefined): Section
   };
 }
 
-/** There are no records at all, as this machine sees it. */
+/** Explains why the resolver returned no records. */
 function judgeAbsence(facts: DnsFacts): readonly Finding[] {
   const names = SCHEMES.map((scheme) => srvName(scheme, facts));
   const failure = SCHEMES.map((scheme) => facts.answers[scheme]).find(({ type }) => type === "failed");
@@ -140,7 +139,7 @@ function judgeTargets(records: readonly SrvRecord[], { addresses }: DnsFacts): r
 }
 
 function judgeSelf(
-  { name, urls }: Advertised,
+  { name, urls }: AdvertisedMember,
   scheme: "https" | "http",
   records: readonly SrvRecord[],
   facts: DnsFacts,
@@ -157,15 +156,15 @@ function judgeSelf(
       ),
     ];
   }
-  const placeOf = ({ host, port }: { readonly host: string; readonly port: number }): readonly string[] =>
+  const endpointsOf = ({ host, port }: { readonly host: string; readonly port: number }): readonly string[] =>
     (facts.addresses.get(host) ?? [host]).map((address) => `${address} port ${port}`);
-  const places = records.flatMap(({ target, port }) => placeOf({ host: target, port }));
-  const matching = own.filter((url) => placeOf(url).some((each) => places.includes(each)));
+  const endpoints = records.flatMap(({ target, port }) => endpointsOf({ host: target, port }));
+  const matching = own.filter((url) => endpointsOf(url).some((each) => endpoints.includes(each)));
   if (matching.length === 0) {
     return [
       error(
         "srv_without_self",
-        `none of the SRV records is ${name}, so it exits with "cannot find local etcd member": ${given} is ${own.flatMap(placeOf).join(", ")}, and the records are ${places.join(", ")}`,
+        `none of the SRV records is ${name}, so it exits with "cannot find local etcd member": ${given} is ${own.flatMap(endpointsOf).join(", ")}, and the records are ${endpoints.join(", ")}`,
         "advertise what the record says, port included, or correct the record; where this machine's own name has a loopback address, look into /etc/hosts",
       ),
     ];

@@ -1,4 +1,4 @@
-/** Why a member does not answer its clients. */
+/** Explains why a member does not respond at its client URL. */
 
 import { plural } from "../../lib/plural.ts";
 import { isPeerPortResponse } from "../../wire/net/probe-connection.ts";
@@ -9,15 +9,15 @@ import { error, type Finding } from "./finding.ts";
 import { hostOf } from "./hosts.ts";
 import { judgeCertificate } from "./judge-certificate.ts";
 
-export interface EndpointQuestion {
+export interface EndpointInput {
   readonly endpoint: EndpointFacts;
-  /** Whose it is; undefined where nobody says. */
+  /** The member behind the endpoint, if known. */
   readonly member: Member | undefined;
-  /** Members that vote; 0 where that is not known. */
+  /** The number of voting members, or 0 if unknown. */
   readonly voters: number;
   /** Without a quorum, members can be neither removed nor added. */
   readonly hasQuorum: boolean;
-  /** Certificates are made by the members themselves, and nobody looks at them (`--auto-tls`). */
+  /** With `--auto-tls`, certificates are self-signed and are not checked. */
   readonly isAutoTls: boolean;
   readonly now: Date;
 }
@@ -27,18 +27,18 @@ export const FORCE_NEW_CLUSTER =
 
 const TLS_FLAGS = "--cacert, --cert and --key, as `quorate pki client` has printed them";
 
-export function judgeEndpoint(question: EndpointQuestion): readonly Finding[] {
-  const { endpoint, member, isAutoTls, now } = question;
+export function judgeEndpoint(input: EndpointInput): readonly Finding[] {
+  const { endpoint, member, isAutoTls, now } = input;
   const { url, connection, status, reason } = endpoint;
-  const who = member === undefined || member.name === "" ? url : `${member.name} (${url})`;
+  const label = member === undefined || member.name === "" ? url : `${member.name} (${url})`;
   switch (connection.type) {
     case "refused":
-      return [down(question, member === undefined ? `nobody listens at ${url}` : `${who} does not run`)];
+      return [down(input, member === undefined ? `nobody listens at ${url}` : `${label} does not run`)];
     case "silent":
       return [
         error(
           "member_down",
-          `${who} cannot be reached: no answer${lossOf(question)}`,
+          `${label} cannot be reached: no answer${toleranceText(input)}`,
           "see that the machine is up, and that no firewall stands before the port",
         ),
       ];
@@ -46,7 +46,7 @@ export function judgeEndpoint(question: EndpointQuestion): readonly Finding[] {
       return [
         error(
           "endpoint_mute",
-          `${who} takes connections and says nothing: it hangs${member === undefined ? ", or waits for the first members of its cluster" : ""}`,
+          `${label} takes connections and says nothing: it hangs${member === undefined ? ", or waits for the first members of its cluster" : ""}`,
           member === undefined
             ? "its log says which; ask with its own command line, too: `quorate doctor -- etcd --name …`"
             : "look at its machine: a full or broken disk, no processor time, a process that was stopped (`kill -CONT PID`); then start it again",
@@ -56,7 +56,7 @@ export function judgeEndpoint(question: EndpointQuestion): readonly Finding[] {
       return [
         error(
           "endpoint_nameless",
-          `the name in ${who} has no address`,
+          `the name in ${label} has no address`,
           "correct --advertise-client-urls of that member, or the URL",
         ),
       ];
@@ -64,7 +64,7 @@ export function judgeEndpoint(question: EndpointQuestion): readonly Finding[] {
       return [
         error(
           "endpoint_scheme",
-          `${who} speaks http, not TLS`,
+          `${label} speaks http, not TLS`,
           `ask ${url.replace("https:", "http:")}; or give the member a certificate (--cert-file, --key-file)`,
         ),
       ];
@@ -72,7 +72,7 @@ export function judgeEndpoint(question: EndpointQuestion): readonly Finding[] {
       return [
         error(
           "endpoint_scheme",
-          `${who} speaks TLS, not http`,
+          `${label} speaks TLS, not http`,
           `ask ${url.replace("http:", "https:")} with ${TLS_FLAGS}${member === undefined ? "" : "; and correct --advertise-client-urls of that member"}`,
         ),
       ];
@@ -80,7 +80,7 @@ export function judgeEndpoint(question: EndpointQuestion): readonly Finding[] {
       return [
         error(
           "endpoint_certificate",
-          `${who} answers only those who show a certificate that its authority has signed`,
+          `${label} answers only those who show a certificate that its authority has signed`,
           `give ${TLS_FLAGS}`,
         ),
       ];
@@ -88,7 +88,7 @@ export function judgeEndpoint(question: EndpointQuestion): readonly Finding[] {
       return [
         error(
           "endpoint_failed",
-          `${who} cannot be asked: ${connection.reason}`,
+          `${label} cannot be asked: ${connection.reason}`,
           "see what its log says of this connection",
         ),
       ];
@@ -101,7 +101,7 @@ export function judgeEndpoint(question: EndpointQuestion): readonly Finding[] {
   const certificate =
     shown === undefined || isAutoTls
       ? []
-      : judgeCertificate({ shown, who, host: hostOf(url), usages: ["server"], trustFlag: "--cacert", now });
+      : judgeCertificate({ shown, label, host: hostOf(url), usages: ["server"], trustFlag: "--cacert", now });
   if (status !== undefined || certificate.length > 0) return certificate;
   if (isPeerPortResponse(connection.answer))
     return [
@@ -120,25 +120,25 @@ export function judgeEndpoint(question: EndpointQuestion): readonly Finding[] {
         )
       : error(
           "endpoint_unwilling",
-          `${who} takes connections and does not answer: ${reason}`,
+          `${label} takes connections and does not answer: ${reason}`,
           "see what its log says",
         ),
   ];
 }
 
-function down(question: EndpointQuestion, what: string): Finding {
-  const { member } = question;
+function down(input: EndpointInput, what: string): Finding {
+  const { member } = input;
   return error(
     "member_down",
-    `${what}: connection refused${lossOf(question)}`,
+    `${what}: connection refused${toleranceText(input)}`,
     member === undefined
       ? "start the member; if it ends again, ask with its own command line: `quorate doctor -- etcd --name …`"
-      : !question.hasQuorum
+      : !input.hasQuorum
         ? `start it; ${FORCE_NEW_CLUSTER}`
         : `start it; if its data are lost, replace it: \`etcdctl member remove ${formatId(member.id)}\`, then \`member add\``,
   );
 }
 
-function lossOf({ voters }: EndpointQuestion): string {
+function toleranceText({ voters }: EndpointInput): string {
   return voters < 2 ? "" : `; ${plural(voters, "member")} bear the loss of ${Math.floor((voters - 1) / 2)}`;
 }

@@ -1,4 +1,4 @@
-/** Whether a node can be a member as it is told. */
+/** Checks a member's flags and certificates. */
 
 import { plural } from "../../lib/plural.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
@@ -9,20 +9,19 @@ import { error, type Finding, judgeSize, type Section, warning } from "./finding
 import { hostOf, judgeReach } from "./hosts.ts";
 import { listedMembers } from "./try-bootstrap.ts";
 
-export interface FlagsQuestion {
+export interface FlagsInput {
   readonly config: NodeConfig;
-  /** It has been a member: then it goes by its log, and `--initial-cluster` counts no more. */
+  /** A member with a log ignores `--initial-cluster`. */
   readonly hasLog: boolean;
-  /** It passes on to the members, and is none. */
   readonly isProxy: boolean;
   readonly certificates: readonly OwnCertificate[];
   readonly now: Date;
 }
 
-export function judgeFlags({ config, hasLog, isProxy, certificates, now }: FlagsQuestion): Section {
+export function judgeFlags({ config, hasLog, isProxy, certificates, now }: FlagsInput): Section {
   const members = hasLog ? [] : listedMembers(config.initialCluster);
   const isJoining = config.initialClusterState === "existing";
-  const firstStart = `${isJoining ? "joins" : "forms"} a cluster ${wayOf(config, members.length)}`;
+  const firstStart = `${isJoining ? "joins" : "forms"} a cluster ${bootstrapText(config, members.length)}`;
   return {
     name: "flags",
     seen: `${config.name} ${isProxy ? "is a proxy" : hasLog ? "continues from its data directory" : firstStart}`,
@@ -35,7 +34,7 @@ export function judgeFlags({ config, hasLog, isProxy, certificates, now }: Flags
   };
 }
 
-function wayOf(config: NodeConfig, size: number): string {
+function bootstrapText(config: NodeConfig, size: number): string {
   if (config.discovery !== "") return "with a token";
   if (config.discoverySrv !== "") return `with DNS (${config.discoverySrv})`;
   if (config.discoveryV3 !== undefined) return "with a token of the v3 protocol";
@@ -65,11 +64,11 @@ function judgeOwnCertificate(
   const flag = side === "peer" ? "--peer-cert-file" : "--cert-file";
   const urls = side === "peer" ? config.advertisePeerUrls : config.advertiseClientUrls;
   const hosts = urls.filter((url) => url.startsWith("https:")).map(hostOf);
-  const asksClients =
+  const needsClientUsage =
     (side === "peer" || config.clientTls.clientCertAuth) && config[`${side}Tls`].clientCertFile === "";
   const faults = certificateFaults(certificate, {
     now,
-    usages: asksClients ? ["server", "client"] : ["server"],
+    usages: needsClientUsage ? ["server", "client"] : ["server"],
     hosts,
   }).map(({ code, what, fix }) => error(`certificate_${code}`, `${file} (${flag}) ${what}`, fix));
   if (authorities === undefined || authorities.some((authority) => isSignedBy(certificate, authority)))

@@ -33,7 +33,7 @@ export function* judgeNetwork(config: NodeConfig, { network, hosts }: Site): Gen
   if (network === "local" || (listed.length < 2 && !usesDiscovery(config))) return;
   const urls = [...config.advertisePeerUrls, ...listed.flatMap((each) => each.urls)];
   // `judgeReach` reports a list that mixes such URLs with usable ones.
-  if (urls.every((url) => reachOf(url) !== "everybody"))
+  if (urls.every((url) => reachOf(url) !== "network"))
     yield error(
       "address_unreachable",
       `${config.name} advertises ${config.advertisePeerUrls.join(", ")}, which other containers and machines cannot reach`,

@@ -1,4 +1,4 @@
-/** Why a cluster that runs is unwell. */
+/** Finds the problems of a running cluster. */
 
 import { plural } from "../../lib/plural.ts";
 import type { Member, StatusResponse } from "../../wire/proto/gen/rpc.ts";
@@ -9,30 +9,30 @@ import { judgeClocks } from "./judge-clocks.ts";
 import { FORCE_NEW_CLUSTER, judgeEndpoint } from "./judge-endpoint.ts";
 import { judgeVersions } from "./judge-peers.ts";
 
-export interface HealthQuestion extends HealthFacts {
+export interface HealthInput extends HealthFacts {
   readonly now: Date;
   readonly isAutoTls: boolean;
   /** The peer URLs of an examined member that is about to start for the first time. */
   readonly newcomerUrls?: readonly string[];
 }
 
-/** Beyond this part of the quota writes will soon be refused. */
+/** A database above this fraction of its quota is reported, because writes will soon be refused. */
 const QUOTA_PART_MAX = 0.8;
-/** After the first election. etcd's own alert is for four in a quarter of an hour. */
+/** The first election is not counted. etcd's own alert fires at four changes in 15 minutes. */
 const LEADER_CHANGES_MIN = 4;
 const LEADER_CHANGES_PER_HOUR_MAX = 4;
 const HOUR_S = 3600;
 
 type Answered = EndpointFacts & { readonly status: StatusResponse };
 
-export function judgeHealth(question: HealthQuestion): Section {
-  const { endpoints, members, now, isAutoTls, newcomerUrls = [] } = question;
+export function judgeHealth(input: HealthInput): Section {
+  const { endpoints, members, now, isAutoTls, newcomerUrls = [] } = input;
   const answered = endpoints.filter((endpoint): endpoint is Answered => endpoint.status !== undefined);
   const voters = members.filter(({ isLearner }) => !isLearner);
   const memberOf = memberIn(members);
   const nameOf = (endpoint: EndpointFacts): string => memberOf(endpoint)?.name || endpoint.url;
   const leaderId = answered.map(({ status }) => status.leader).find((id) => id !== 0n);
-  // An etcd whose clients log in may not tell who its members are.
+  // With authentication enabled, etcd may refuse to list its members.
   const leader = members.find(({ id }) => id === leaderId)?.name || formatId(leaderId ?? 0n);
   // A leader stays in office for one election timeout after it has lost its quorum.
   const absent = voters.filter(
@@ -68,14 +68,16 @@ export function judgeHealth(question: HealthQuestion): Section {
         .map((member) => unstarted(member, hasQuorum)),
       ...judgeLeader(answered, voters.length, nameOf),
       ...judgeClusters(answered),
-      ...judgeUnseen(question, answered),
+      ...judgeUnseen(input, answered),
       ...answered.flatMap((endpoint) => judgeProgress(endpoint, answered, nameOf(endpoint))),
       ...judgeAlarms(answered, members),
       ...judgeQuota(answered, nameOf),
       ...judgeLeaderChanges(answered, now),
       ...judgeVersions(answered.map((each) => ({ name: nameOf(each), url: each.url, answer: each.status }))),
       ...judgeClocks(
-        answered.flatMap((each) => (each.clock === undefined ? [] : [{ ...each.clock, who: nameOf(each) }])),
+        answered.flatMap((each) =>
+          each.clock === undefined ? [] : [{ ...each.clock, label: nameOf(each) }],
+        ),
       ),
       ...judgeSize(hasQuorum ? voters.length : 0),
     ],
@@ -163,7 +165,7 @@ function judgeClusters(answered: readonly Answered[]): readonly Finding[] {
   ];
 }
 
-/** Behind is who has not applied by now what others had a moment ago. */
+/** A member lags if it has still not applied the entries that the others had at the first request. */
 function judgeProgress(
   { status, laterIndex }: Answered,
   answered: readonly Answered[],
@@ -185,7 +187,7 @@ function judgeProgress(
   ];
 }
 
-/** `memberID:8630161756594109333 alarm:NOSPACE `; `alarm:CORRUPT ` where nobody knows whose data are wrong. */
+/** Parses status errors such as `memberID:8630161756594109333 alarm:NOSPACE `. A CORRUPT alarm may lack the member. */
 function judgeAlarms(answered: readonly Answered[], members: readonly Member[]): readonly Finding[] {
   const texts = answered.flatMap(({ status }) => status.errors);
   const alarms = new Set(texts.flatMap((text) => /(?:memberID:\d+ )?alarm:[A-Z]+/.exec(text) ?? []));
@@ -198,7 +200,7 @@ function judgeAlarms(answered: readonly Answered[], members: readonly Member[]):
       ? error(
           "alarm_nospace",
           `the keyspace of ${name} is full (alarm NOSPACE), so the cluster takes no writes`,
-          `${makeRoom(answered)}, then \`etcdctl alarm disarm\`; where that frees too little, start all members with a larger --quota-backend-bytes first`,
+          `${freeSpaceAdvice(answered)}, then \`etcdctl alarm disarm\`; where that frees too little, start all members with a larger --quota-backend-bytes first`,
         )
       : error(
           "alarm_corrupt",
@@ -208,8 +210,8 @@ function judgeAlarms(answered: readonly Answered[], members: readonly Member[]):
   });
 }
 
-/** History takes room until it is dropped, and the files shrink only when they are written anew. */
-function makeRoom(answered: readonly Answered[]): string {
+/** Compaction frees old revisions, but the files shrink only with defragmentation. */
+function freeSpaceAdvice(answered: readonly Answered[]): string {
   const revision = Math.max(...answered.map(({ status }) => status.header?.revision ?? 0));
   return `drop old revisions, \`etcdctl compact ${revision}\`, and free their room, \`etcdctl defrag --cluster\``;
 }
@@ -226,7 +228,7 @@ function judgeQuota(
       error(
         "quota_near",
         `the database of ${nameOf(endpoint)} takes ${Math.round((dbSize / quota) * 100)} % of its quota (${dbSize} of ${quota} bytes); at 100 % the cluster takes no writes`,
-        `${makeRoom(answered)}; or raise --quota-backend-bytes on all members`,
+        `${freeSpaceAdvice(answered)}; or raise --quota-backend-bytes on all members`,
       ),
     ];
   });

@@ -1,4 +1,4 @@
-/** Why members do not work together. */
+/** Finds the problems between members: connectivity, cluster IDs, versions, clocks and latency. */
 
 import { plural } from "../../lib/plural.ts";
 import { parseVersion } from "../../node/membership/version.ts";
@@ -10,28 +10,28 @@ import { hostOf } from "./hosts.ts";
 import { judgeCertificate } from "./judge-certificate.ts";
 import { judgeClocks } from "./judge-clocks.ts";
 
-export interface PeersQuestion {
+export interface PeersInput {
   readonly peers: readonly PeerFacts[];
-  /** Whom the data directory of the member that is asked about belongs to; undefined without one. */
+  /** The IDs in the examined member's log, if it has one. */
   readonly identity: Metadata | undefined;
-  /** Members are still missing: those that are there wait for them, and answer nobody. */
+  /** True while founding members are missing. The others wait and do not respond until then. */
   readonly isIncomplete: boolean;
-  /** Of a cluster found by DNS, without an authority of its own: what certificates have to be for, in etcd. */
+  /** With DNS bootstrap and no trusted CA file, etcd requires certificates to be valid for this domain. */
   readonly srvDomain: string | undefined;
-  /** Certificates are made by the members themselves, and nobody looks at them (`--peer-auto-tls`). */
+  /** With `--peer-auto-tls`, certificates are self-signed and are not checked. */
   readonly isAutoTls: boolean;
-  /** `--election-timeout`, where it is known. */
+  /** The value of `--election-timeout`, if known. */
   readonly electionMs: number | undefined;
   readonly now: Date;
 }
 
-/** etcd's tuning guide: an election timeout of ten round trips. */
+/** etcd's tuning guide recommends an election timeout of ten round trips. */
 const ROUND_TRIPS_PER_ELECTION = 10;
 
 type Answered = PeerFacts & { readonly answer: PeerAnswer };
 
-export function judgePeers(question: PeersQuestion): Section {
-  const { peers, isIncomplete } = question;
+export function judgePeers(input: PeersInput): Section {
+  const { peers, isIncomplete } = input;
   const answered = peers.filter((peer): peer is Answered => peer.answer !== undefined);
   const waiting = isIncomplete ? peers.filter(isWaiting) : [];
   return {
@@ -42,16 +42,16 @@ export function judgePeers(question: PeersQuestion): Section {
         : `${answering(answered.length, peers.length, "peer URL")}${waiting.length > 0 ? `, ${plural(waiting.length, "waits", "wait")} for the others` : ""}` +
           (answered.length === 0 ? "" : `; ${versionsOf(answered)}`),
     findings: [
-      ...peers.flatMap((peer) => judgePeer(peer, question)),
-      ...judgeClusters(answered, question),
+      ...peers.flatMap((peer) => judgePeer(peer, input)),
+      ...judgeClusters(answered, input),
       ...judgeVersions(answered),
       ...judgeClocks(
         answered.map((peer) => {
           const { aheadMs, roundTripMs } = peer.answer;
-          return { who: nameOf(peer), aheadMs, uncertainMs: roundTripMs / 2 };
+          return { label: nameOf(peer), aheadMs, uncertainMs: roundTripMs / 2 };
         }),
       ),
-      ...judgeRoundTrip(answered, question.electionMs),
+      ...judgeRoundTrip(answered, input.electionMs),
     ],
   };
 }
@@ -65,15 +65,15 @@ const nameOf = ({ name, url }: PeerFacts): string => (/^\d*$/.test(name) ? url :
 const versionsOf = (answered: readonly Answered[]): string =>
   `etcd ${[...new Set(answered.map(({ answer }) => answer.version))].toSorted().join(", ")}`;
 
-function judgePeer(peer: PeerFacts, question: PeersQuestion): readonly Finding[] {
+function judgePeer(peer: PeerFacts, input: PeersInput): readonly Finding[] {
   const { connection, answer, reason, url } = peer;
-  const who = nameOf(peer);
+  const label = nameOf(peer);
   switch (connection.type) {
     case "refused":
       return [
         error(
           "peer_refused",
-          `nobody listens at ${who}: connection refused`,
+          `nobody listens at ${label}: connection refused`,
           "start that member; if it runs, compare the URL with its --listen-peer-urls (`ss -ltn` on its machine)",
         ),
       ];
@@ -81,7 +81,7 @@ function judgePeer(peer: PeerFacts, question: PeersQuestion): readonly Finding[]
       return [
         error(
           "peer_silent",
-          `${who} cannot be reached: no answer`,
+          `${label} cannot be reached: no answer`,
           `if \`ping ${hostOf(url)}\` works, open the port in the firewall; otherwise check the address and the machine`,
         ),
       ];
@@ -89,7 +89,7 @@ function judgePeer(peer: PeerFacts, question: PeersQuestion): readonly Finding[]
       return [
         error(
           "peer_nameless",
-          `the name in ${who} has no address`,
+          `the name in ${label} has no address`,
           `correct the URL, or publish an address for the name; check with \`getent hosts ${hostOf(url)}\``,
         ),
       ];
@@ -97,7 +97,7 @@ function judgePeer(peer: PeerFacts, question: PeersQuestion): readonly Finding[]
       return [
         error(
           "peer_scheme",
-          `${who} is said to be https, and speaks http`,
+          `${label} is said to be https, and speaks http`,
           "give that member an https --listen-peer-urls and --peer-cert-file, or have all use http",
         ),
       ];
@@ -105,7 +105,7 @@ function judgePeer(peer: PeerFacts, question: PeersQuestion): readonly Finding[]
       return [
         error(
           "peer_scheme",
-          `${who} is said to be http, and speaks TLS`,
+          `${label} is said to be http, and speaks TLS`,
           "have all members use https peer URLs, in --initial-cluster too, each with a certificate (--peer-cert-file, --peer-key-file)",
         ),
       ];
@@ -113,7 +113,7 @@ function judgePeer(peer: PeerFacts, question: PeersQuestion): readonly Finding[]
       return [
         error(
           "peer_certificate",
-          `${who} answers only those who show a certificate that its authority has signed`,
+          `${label} answers only those who show a certificate that its authority has signed`,
           "give this side one (--peer-cert-file, --peer-key-file) of the authority that the others have; `quorate pki peer` makes it",
         ),
       ];
@@ -121,7 +121,7 @@ function judgePeer(peer: PeerFacts, question: PeersQuestion): readonly Finding[]
       return [
         error(
           "peer_mute",
-          `${who} takes connections and says nothing: it waits for other members, or it hangs`,
+          `${label} takes connections and says nothing: it waits for other members, or it hangs`,
           "its log says which; start the members that it waits for, or look at its disk and start it again",
         ),
       ];
@@ -129,7 +129,7 @@ function judgePeer(peer: PeerFacts, question: PeersQuestion): readonly Finding[]
       return [
         error(
           "peer_failed",
-          `${who} cannot be reached: ${connection.reason}`,
+          `${label} cannot be reached: ${connection.reason}`,
           "see what its log says of this connection",
         ),
       ];
@@ -140,21 +140,21 @@ function judgePeer(peer: PeerFacts, question: PeersQuestion): readonly Finding[]
   }
   const { shown } = connection;
   const certificate =
-    shown === undefined || question.isAutoTls
+    shown === undefined || input.isAutoTls
       ? []
       : judgeCertificate({
           shown,
-          who,
-          host: question.srvDomain ?? hostOf(url),
+          label,
+          host: input.srvDomain ?? hostOf(url),
           usages: ["server", "client"],
           trustFlag: "--peer-trusted-ca-file",
-          now: question.now,
+          now: input.now,
         });
-  if (certificate.length > 0 || answer !== undefined || question.isIncomplete) return certificate;
+  if (certificate.length > 0 || answer !== undefined || input.isIncomplete) return certificate;
   return [
     error(
       "peer_unwilling",
-      `${who} takes connections and does not answer as a member: ${reason}`,
+      `${label} takes connections and does not answer as a member: ${reason}`,
       shown === undefined
         ? "see whether that port is an etcd's, with http, and whether it still waits for other members"
         : "see that this side shows a certificate that it accepts (--peer-cert-file), and what its log says",
@@ -162,7 +162,7 @@ function judgePeer(peer: PeerFacts, question: PeersQuestion): readonly Finding[]
   ];
 }
 
-function judgeClusters(answered: readonly Answered[], { identity }: PeersQuestion): readonly Finding[] {
+function judgeClusters(answered: readonly Answered[], { identity }: PeersInput): readonly Finding[] {
   const [first] = answered;
   if (first === undefined) return [];
   const other = answered.find(({ answer }) => answer.clusterId !== first.answer.clusterId);
@@ -191,12 +191,12 @@ function judgeClusters(answered: readonly Answered[], { identity }: PeersQuestio
     error(
       "member_removed",
       `the data directory is that of member ${formatId(identity.nodeId)}, which the cluster has removed; its id never comes back`,
-      "move it away, and let this machine join anew by `etcdctl member add`",
+      "move it away, and let this machine join again with `etcdctl member add`",
     ),
   ];
 }
 
-/** etcd works with the minor version before its own, while a cluster is upgraded. */
+/** etcd supports a difference of one minor version, for upgrades. */
 export function judgeVersions(
   members: readonly {
     readonly name: string;
@@ -211,7 +211,7 @@ export function judgeVersions(
         ? []
         : [
             {
-              who: name === "" ? url : name,
+              label: name === "" ? url : name,
               text: answer.version,
               minor: version.major * 1000 + version.minor,
             },
@@ -223,8 +223,8 @@ export function judgeVersions(
   return [
     error(
       "version_skew",
-      `${oldest.who} runs etcd ${oldest.text} and ${newest.who} ${newest.text}: more than one minor version apart`,
-      `upgrade the older ones one minor version at a time, beginning with ${oldest.who}`,
+      `${oldest.label} runs etcd ${oldest.text} and ${newest.label} ${newest.text}: more than one minor version apart`,
+      `upgrade the older ones one minor version at a time, beginning with ${oldest.label}`,
     ),
   ];
 }

@@ -1,35 +1,34 @@
-/** Why a discovery token does not make a cluster. Pure. */
+/** Finds the reasons why a discovery token cannot form a cluster. Pure. */
 
 import { RefusedError } from "../../lib/errors.ts";
 import { plural } from "../../lib/plural.ts";
 import { readMemberValue } from "../../node/bootstrap/initial-cluster.ts";
 import { error, type Finding, judgeSize, moveAway, type Section } from "./finding.ts";
-import { type Advertised, judgeReach } from "./hosts.ts";
+import { type AdvertisedMember, judgeReach } from "./hosts.ts";
 import { judgeService, type ServiceFacts } from "./judge-service.ts";
 
 export type TokenFacts =
   | { readonly type: "unreachable"; readonly reason: string; readonly obstacle: Obstacle | undefined }
   /** The settings do not name a token. */
   | { readonly type: "invalid"; readonly reason: string }
-  /** It is a service, and knows no such token. */
+  /** The service does not know the token. */
   | { readonly type: "unknown" }
-  /** Something else answers there. */
+  /** The server is not a discovery service. */
   | { readonly type: "foreign"; readonly reason: string }
-  /** It does not let this member in. */
+  /** The service denies access to this member. */
   | { readonly type: "refused"; readonly reason: string }
   | {
       readonly type: "found";
-      /** As it was written. */
+      /** The stored text, which may not be a number. */
       readonly size: string;
       /** `NAME=URL[,NAME=URL…]`, in the order of registration. */
       readonly values: readonly string[];
       readonly service?: ServiceFacts | undefined;
     };
 
-/** What stands in the way where something listens: it speaks TLS or does not, wants a certificate, or shows a strange one. */
+/** The reason why a listening service cannot be used: a scheme mismatch, a certificate problem or an HTTP proxy. */
 export type Obstacle = "tls" | "noTls" | "wantsCertificate" | "authority" | "proxy";
 
-/** What it is, and what to do. */
 const OBSTACLES: Readonly<Record<Obstacle, readonly [what: string, fix: string]>> = {
   proxy: [
     "the discovery service answers directly, but not through the proxy in https_proxy",
@@ -47,9 +46,8 @@ const OBSTACLES: Readonly<Record<Obstacle, readonly [what: string, fix: string]>
   ],
 };
 
-/** The node that is asked about, where one is. */
-export interface Self extends Advertised {
-  /** The place that it has is its own: its log is there, or it was stopped before it had one. */
+export interface ExaminedMember extends AdvertisedMember {
+  /** True if an existing registration is the member's own: it has a log, or was stopped before it wrote one. */
   readonly mayReturn: boolean;
 }
 
@@ -66,7 +64,7 @@ const NEW_TOKEN = "get a new token (`quorate new`) and start all members with it
 export function judgeToken(
   url: string,
   facts: TokenFacts,
-  self: Self | undefined,
+  self: ExaminedMember | undefined,
   use: TokenUse = {},
 ): Section {
   const section = (seen: string, ...findings: readonly Finding[]): Section => ({
@@ -124,7 +122,7 @@ export function judgeToken(
 
 function judgeFound(
   { size: written, values, service }: Extract<TokenFacts, { readonly type: "found" }>,
-  self: Self | undefined,
+  self: ExaminedMember | undefined,
   use: TokenUse,
   section: (seen: string, ...findings: readonly Finding[]) => Section,
 ): Section {
@@ -140,7 +138,7 @@ function judgeFound(
     );
   }
   const malformed: Finding[] = [];
-  const members = values.slice(0, size).flatMap((value): Advertised[] => {
+  const members = values.slice(0, size).flatMap((value): AdvertisedMember[] => {
     try {
       const pairs = readMemberValue(value);
       return [{ name: pairs[0]?.name ?? "", urls: pairs.map(({ url }) => url) }];
@@ -174,7 +172,7 @@ function judgeFound(
   );
 }
 
-function judgeSpelling({ name }: Self, others: readonly string[]): readonly Finding[] {
+function judgeSpelling({ name }: ExaminedMember, others: readonly string[]): readonly Finding[] {
   if (others.length === 0) return [];
   return [
     error(
@@ -213,7 +211,7 @@ function incomplete(
   names: readonly string[],
   size: number,
   missing: number,
-  self: Self | undefined,
+  self: ExaminedMember | undefined,
 ): Finding {
   const known = names.length === 0 ? "nobody has registered yet" : `only ${names.join(", ")} registered`;
   const isSelfMissing = self !== undefined && !names.includes(self.name);
@@ -224,8 +222,8 @@ function incomplete(
   );
 }
 
-/** One name, or one URL, of two members stops all of them. */
-function judgeDuplicates(members: readonly Advertised[]): readonly Finding[] {
+/** A duplicate name or URL keeps all members from starting. */
+function judgeDuplicates(members: readonly AdvertisedMember[]): readonly Finding[] {
   const findings: Finding[] = [];
   const names = members.map(({ name }) => name);
   for (const name of new Set(names.filter((each, at) => names.indexOf(each) !== at))) {
@@ -253,14 +251,15 @@ function judgeDuplicates(members: readonly Advertised[]): readonly Finding[] {
 }
 
 function judgeSelf(
-  members: readonly Advertised[],
+  members: readonly AdvertisedMember[],
   missing: number,
-  self: Self | undefined,
+  self: ExaminedMember | undefined,
 ): readonly Finding[] {
   if (self === undefined || self.mayReturn) return [];
-  const isSame = ({ urls }: Advertised): boolean => urls.toSorted().join() === self.urls.toSorted().join();
-  const place = members.find(isSame);
-  if (place !== undefined && missing === 0) {
+  const isSame = ({ urls }: AdvertisedMember): boolean =>
+    urls.toSorted().join() === self.urls.toSorted().join();
+  const registration = members.find(isSame);
+  if (registration !== undefined && missing === 0) {
     return [
       error(
         "member_lost_data",
@@ -271,7 +270,7 @@ function judgeSelf(
     ];
   }
   const namesake = members.find((each) => each.name === self.name && !isSame(each));
-  if (place === undefined && namesake !== undefined) {
+  if (registration === undefined && namesake !== undefined) {
     return [
       error(
         "name_taken",
@@ -280,7 +279,7 @@ function judgeSelf(
       ),
     ];
   }
-  if (place !== undefined || missing > 0) return [];
+  if (registration !== undefined || missing > 0) return [];
   return [
     error(
       "token_full",

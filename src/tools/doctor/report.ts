@@ -8,7 +8,7 @@ const LABELS = { error: "WRONG", warning: "UNWISE", unchecked: "NOT CHECKED" } a
 export const countOf = (sections: readonly Section[], severity: Finding["severity"]): number =>
   sections.flatMap(({ findings }) => findings).filter((finding) => finding.severity === severity).length;
 
-export const isWell = (sections: readonly Section[]): boolean =>
+export const isHealthy = (sections: readonly Section[]): boolean =>
   countOf(sections, "error") + countOf(sections, "unchecked") === 0;
 
 export function describeReport(sections: readonly Section[]): string {
@@ -24,7 +24,7 @@ export function describeReport(sections: readonly Section[]): string {
 }
 
 function verdict(sections: readonly Section[]): string {
-  if (isWell(sections))
+  if (isHealthy(sections))
     return countOf(sections, "warning") === 0 ? "all is well" : "all is well, with some advice";
   const wrong = countOf(sections, "error");
   if (wrong > 0) return `${plural(wrong, "thing is", "things are")} wrong`;

@@ -1,4 +1,6 @@
-/** What a person has of a cluster, told by its form: a token's URL, a domain, endpoints, a folder, a node's settings. */
+/**
+ * Classifies doctor's arguments by their form: token URLs, domains, endpoints, data directories and member settings.
+ */
 import { existsSync, statSync } from "node:fs";
 import { isIP } from "node:net";
 import { UsageError } from "../../lib/errors.ts";
@@ -6,7 +8,7 @@ import { type Environment, HERE, invocationOf, type Launch } from "./files/launc
 import { readLaunches } from "./files/read-launches.ts";
 import { error } from "./finding.ts";
 import { expectedFailure } from "./node-messages.ts";
-import { type Node, readNode, WRAPPER_VARIABLES } from "./read-node.ts";
+import { type NodeSettings, readNode, WRAPPER_VARIABLES } from "./read-node.ts";
 
 export interface Subject {
   readonly tokenUrls: readonly string[];
@@ -14,18 +16,18 @@ export interface Subject {
   /** Client URLs. */
   readonly endpoints: readonly string[];
   readonly dataDirs: readonly string[];
-  readonly nodes: readonly Node[];
+  readonly nodes: readonly NodeSettings[];
 }
 
 const DEFAULT_ENDPOINT = "http://127.0.0.1:2379";
 
 /**
- * @param things Arguments that are no flags.
- * @param command A node's command line, the program first or not; undefined without one.
- * @throws UsageError for what is none of them.
+ * @param args The positional arguments.
+ * @param command A member's command line, with or without the program.
+ * @throws UsageError for an argument of no known form.
  */
 export function readSubject(
-  things: readonly string[],
+  args: readonly string[],
   command: readonly string[] | undefined,
   environment: Environment,
 ): Subject {
@@ -34,17 +36,17 @@ export function readSubject(
     domains: [] as string[],
     endpoints: [] as string[],
     dataDirs: [] as string[],
-    nodes: [] as Node[],
+    nodes: [] as NodeSettings[],
   };
-  for (const thing of things) {
-    if (existsSync(thing) || /^[^:]*\.service$/.test(thing)) {
-      if (existsSync(thing) && statSync(thing).isDirectory()) subject.dataDirs.push(thing);
-      else subject.nodes.push(...readFile(thing, environment));
+  for (const arg of args) {
+    if (existsSync(arg) || /^[^:]*\.service$/.test(arg)) {
+      if (existsSync(arg) && statSync(arg).isDirectory()) subject.dataDirs.push(arg);
+      else subject.nodes.push(...readFile(arg, environment));
       continue;
     }
-    if (/^[^:]*(?:\/|\.(?:ya?ml|json|conf|env)$)/.test(thing))
-      throw new UsageError(`${thing} does not exist, or this user may not see it`);
-    for (const part of thing.split(",").map((each) => each.trim())) {
+    if (/^[^:]*(?:\/|\.(?:ya?ml|json|conf|env)$)/.test(arg))
+      throw new UsageError(`${arg} does not exist, or this user may not see it`);
+    for (const part of arg.split(",").map((each) => each.trim())) {
       if (/^https?:\/\/[^/]+\/./.test(part)) subject.tokenUrls.push(part);
       else if (/^https?:\/\/[^/]+\/?$/.test(part)) subject.endpoints.push(part.replace(/\/$/, ""));
       else if (/^(?:\[[\da-f:.]+\]|[\w.-]+):\d+$/i.test(part)) subject.endpoints.push(`http://${part}`);
@@ -61,9 +63,9 @@ export function readSubject(
   const hasVariables = Object.keys(environment).some(
     (name) => name.startsWith("ETCD_") && !WRAPPER_VARIABLES.test(name),
   );
-  if (command !== undefined || (things.length === 0 && hasVariables)) {
+  if (command !== undefined || (args.length === 0 && hasVariables)) {
     subject.nodes.push(readNode(launchOfCommand(command ?? [], environment)));
-  } else if (things.length === 0) {
+  } else if (args.length === 0) {
     subject.endpoints.push(DEFAULT_ENDPOINT);
   }
   return subject;
@@ -88,7 +90,7 @@ function launchOfCommand(command: readonly string[], environment: Environment): 
   };
 }
 
-function readFile(path: string, environment: Environment): readonly Node[] {
+function readFile(path: string, environment: Environment): readonly NodeSettings[] {
   try {
     return readLaunches(path, environment).map(readNode);
   } catch (failure) {

@@ -8,7 +8,7 @@ import { systemResolver } from "../../wire/net/resolver.ts";
 import type { Site } from "./files/launch.ts";
 import { error, type Finding, unchecked, warning } from "./finding.ts";
 import { isLoopback, isWildcard } from "./hosts.ts";
-import { NO_FILES, openFiles } from "./open-files.ts";
+import { NO_FILES, openTlsFiles } from "./open-tls-files.ts";
 import { listedMembers } from "./try-bootstrap.ts";
 
 interface Side {
@@ -93,7 +93,7 @@ async function tryUrl(
   const mayForward =
     own.length === 0 || isMasked
       ? isOpen
-      : (await probeConnection(url.text, openFiles(NO_FILES), timeoutMs, false)).type !== "refused";
+      : (await probeConnection(url.text, openTlsFiles(NO_FILES), timeoutMs, false)).type !== "refused";
   if (!mayForward) return mismatch;
   return unchecked(
     "advertised_indirect",

@@ -12,7 +12,7 @@ import type { PatientResolver } from "../../wire/net/retrying-resolver.ts";
 import { clusterId, formatId, memberId } from "../../wire/proto/member-id.ts";
 import { SAMPLE_ADDRESS, type Site } from "./files/launch.ts";
 import { error, type Finding } from "./finding.ts";
-import { type Advertised, hostOf } from "./hosts.ts";
+import { type AdvertisedMember, hostOf } from "./hosts.ts";
 import { expectedFailure } from "./node-messages.ts";
 
 const AS_PRINTED = "start the member with the settings that `etcdctl member add` printed";
@@ -32,7 +32,7 @@ const FINDINGS: Readonly<Record<string, readonly [code: string, fix: string]>> =
 };
 
 /** Returns no members for an invalid list, which `tryFirstStart` reports. */
-export function listedMembers(text: string): readonly Advertised[] {
+export function listedMembers(text: string): readonly AdvertisedMember[] {
   try {
     return Array.from(parseUrlsMap(text), ([name, urls]) => ({ name, urls }));
   } catch {

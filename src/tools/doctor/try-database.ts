@@ -21,12 +21,12 @@ const REPLACE =
   "replace the member (`etcdctl member remove`, an empty data directory, `etcdctl member add`), or restore a backup";
 
 export function* tryDatabase(
-  place: Pick<NodeConfig, "dataDir" | "walDir">,
+  directories: Pick<NodeConfig, "dataDir" | "walDir">,
   { identity, damage }: DiskFacts,
   program: Launch["program"],
 ): Generator<Finding> {
-  const { snapshots, wal } = dataPaths(place);
-  if (identity !== undefined && damage === undefined) yield* tryLog(dataPaths(place), program);
+  const { snapshots, wal } = dataPaths(directories);
+  if (identity !== undefined && damage === undefined) yield* tryLog(dataPaths(directories), program);
   const path = join(snapshots, "db");
   const has = (ending: string): boolean => filesEnding(ending, snapshots).length > 0;
   try {

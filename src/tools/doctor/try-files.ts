@@ -10,7 +10,7 @@ import { askCertificate, type OwnCertificate } from "./ask-certificates.ts";
 import type { Site } from "./files/launch.ts";
 import { error, type Finding, unchecked } from "./finding.ts";
 import { expectedFailure, nodeWarning, warningsTo } from "./node-messages.ts";
-import { NO_FILES, openFiles } from "./open-files.ts";
+import { NO_FILES, openTlsFiles } from "./open-tls-files.ts";
 
 export const TLS_FILES = [
   "certFile",
@@ -60,7 +60,7 @@ export async function tryFiles(given: NodeConfig, site: Site): Promise<OpenedFil
       logger,
     );
     // Opening this side would write a certificate.
-    if (flags.autoTls && isEmpty(flags)) return openFiles(NO_FILES, true);
+    if (flags.autoTls && isEmpty(flags)) return openTlsFiles(NO_FILES, true);
     const hidden = TLS_FILES.map((key) => flags[key]).filter(
       (path) => path !== "" && site.localPath(path) === undefined,
     );
@@ -72,7 +72,7 @@ export async function tryFiles(given: NodeConfig, site: Site): Promise<OpenedFil
           "see that they are mounted, and check each certificate with `quorate pki inspect FILE`",
         ),
       );
-      return openFiles(NO_FILES);
+      return openTlsFiles(NO_FILES);
     }
     try {
       const { client } = await openTlsSide(side, config, logger);
@@ -86,7 +86,7 @@ export async function tryFiles(given: NodeConfig, site: Site): Promise<OpenedFil
           "name a certificate and its own key, both in PEM format; `quorate pki` creates them",
         ),
       );
-      return openFiles(NO_FILES);
+      return openTlsFiles(NO_FILES);
     }
   };
   const tls = {

@@ -9,7 +9,9 @@ export function describeChanges(
 ): readonly string[] {
   const earlier = new Map(before.map(({ name, state }) => [name, state]));
   return [
-    ...now.flatMap(({ name, state }) => changeOf(earlier.get(name), state).map((change) => `${name} ${change}`)),
+    ...now.flatMap(({ name, state }) =>
+      changeOf(earlier.get(name), state).map((change) => `${name} ${change}`),
+    ),
     ...electionOf(before, now, founders),
   ];
 }

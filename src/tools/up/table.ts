@@ -9,7 +9,12 @@ export function tableOf(statuses: readonly ProcessStatus[]): readonly string[] {
   const newest = Math.max(...statuses.map(({ state }) => (state.type === "member" ? state.committed : 0)));
   const rows = [
     HEADINGS,
-    ...statuses.map(({ name, address, state }) => [name, roleOf(state), ...numbersOf(state, newest), address]),
+    ...statuses.map(({ name, address, state }) => [
+      name,
+      roleOf(state),
+      ...numbersOf(state, newest),
+      address,
+    ]),
   ];
   const widths = HEADINGS.map((_heading, at) => Math.max(...rows.map((row) => row[at]?.length ?? 0)));
   return rows.map((row) =>

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { judgeClocks } from "../../../src/tools/doctor/judge-clocks.ts";
 
 const said = (uncertainMs: number, ...aheadMs: readonly number[]): string[] =>
-  judgeClocks(aheadMs.map((ahead, at) => ({ who: `m${at}`, aheadMs: ahead, uncertainMs }))).map(
+  judgeClocks(aheadMs.map((ahead, at) => ({ label: `m${at}`, aheadMs: ahead, uncertainMs }))).map(
     ({ what }) => what,
   );
 

@@ -123,7 +123,7 @@ export function containerCommand(
     : args;
 }
 
-/** Returns the defaults that an image sets. Bitnami's image listens on all addresses unless it is told otherwise. */
+/** Returns the defaults that an image sets. Bitnami's image listens on all addresses by default. */
 export function imageDefaults(image: string, command: readonly string[]): Environment {
   return /bitnami\w*\/etcd/.test(image) && command.length === 1
     ? {
@@ -134,7 +134,7 @@ export function imageDefaults(image: string, command: readonly string[]): Enviro
     : {};
 }
 
-/** Drops the variables that are no settings and only serve to build `text`, such as `ETCD_OPTS`. */
+/** Drops the variables that are not settings and only serve to build `text`, such as `ETCD_OPTS`. */
 export function withoutHelpers(environment: Environment, text: string): Environment {
   const used = new Set(Array.from(text.matchAll(/\$[{(]?(\w+)/g), ([, name]) => name));
   for (const flag of Object.keys(NODE_FLAGS)) used.delete(variableName(flag, ETCD_PREFIX));

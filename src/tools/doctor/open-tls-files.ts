@@ -1,4 +1,4 @@
-/** How the doctor itself connects, by the files that the person has named. */
+/** Creates doctor's own TLS client settings from the files that the user named. */
 
 import { silentLogger } from "../../lib/logger.ts";
 import type { TlsFiles } from "../../wire/net/http-client.ts";
@@ -7,7 +7,7 @@ import type { ClientTls } from "../../wire/pki/tls.ts";
 
 export const NO_FILES: TlsFiles = { caFile: "", certFile: "", keyFile: "" };
 
-export function openFiles({ caFile, certFile, keyFile }: TlsFiles, skipVerification = false): ClientTls {
+export function openTlsFiles({ caFile, certFile, keyFile }: TlsFiles, skipVerification = false): ClientTls {
   return openClientTls(
     {
       files: certFile === "" ? undefined : { certFile, keyFile },
