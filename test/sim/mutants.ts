@@ -242,15 +242,15 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   {
     name: "a lease is renewed whose age is written down",
     file: "node/state/lease/lessor.ts",
-    text: "if (lease.remainingTtl > 0 || lease.underway !== undefined) {",
+    text: "if (lease.remainingTtl > 0 || lease.inFlight !== undefined) {",
     replacement: "if (lease.remainingTtl < 0) {",
     seedsMax: 300,
   },
   {
     name: "a lease that has expired is offered once",
     file: "node/state/lease/lessor.ts",
-    text: "this.queue.set(lease, now + this.options.retryMs);",
-    replacement: "this.queue.remove(lease);",
+    text: "this.#queue.set(lease, now + this.#options.retryMs);",
+    replacement: "this.#queue.remove(lease);",
     seedsMax: 300,
   },
   {
@@ -263,7 +263,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   {
     name: "what a user may do is remembered for ever",
     file: "node/state/auth/auth-store.ts",
-    text: "    this.permitted.clear();\n",
+    text: "    this.#permitted.clear();\n",
     replacement: "",
     seedsMax: 100,
   },

@@ -1,4 +1,4 @@
-/** A backend that keeps everything in memory: for simulations and tests. Nothing of it can fail. Pure. */
+/** An in-memory backend for simulations and tests. It never fails. */
 import { assert } from "../../src/lib/assert.ts";
 import type { EnvironmentError } from "../../src/lib/errors.ts";
 import {
@@ -21,13 +21,13 @@ import type { Contents, RevisionSize } from "../../src/node/storage/backend/cont
 import { hashKvOf, hashOf } from "../../src/node/storage/backend/hashes.ts";
 import { compareRevisions, uint64Bytes } from "../../src/node/storage/backend/revision-key.ts";
 
-/** What an item takes in a file, apart from its key and value. */
+/** The assumed overhead of an item in a file, besides its key and value. */
 const ITEM_BYTES = 16;
 const REVISION_KEY_BYTES = 17;
 
 export class MemoryBackend implements Backend {
   readonly failed: Promise<EnvironmentError> = new Promise(() => {});
-  /** In order. */
+  /** Sorted by revision. */
   #revisions: StoredRevision[] = [];
   readonly #buckets = new Map<Bucket, Map<string, Uint8Array>>();
   #size = 0;
@@ -63,18 +63,18 @@ export class MemoryBackend implements Backend {
       () => `revision ${main}/${sub} is put after ${last?.main}/${last?.sub}`,
     );
     this.#revisions.push({ main, sub, isTombstone, value });
-    this.#took(REVISION_KEY_BYTES + value.length);
+    this.#allocated(REVISION_KEY_BYTES + value.length);
   }
 
   getRevision(main: number, sub: number): Uint8Array | undefined {
-    const found = this.#revisions[this.#place(main, sub)];
+    const found = this.#revisions[this.#search(main, sub)];
     return found?.main === main && found.sub === sub ? found.value : undefined;
   }
 
   deleteRevisions(revisions: Iterable<RevisionId>): void {
     const gone = new Set<StoredRevision>();
     for (const { main, sub } of revisions) {
-      const found = this.#revisions[this.#place(main, sub)];
+      const found = this.#revisions[this.#search(main, sub)];
       if (found?.main !== main || found.sub !== sub || gone.has(found)) continue;
       gone.add(found);
       this.#freed(REVISION_KEY_BYTES + found.value.length);
@@ -85,7 +85,7 @@ export class MemoryBackend implements Backend {
   *revisions(fromMain: number, toMain: number = Number.POSITIVE_INFINITY): Generator<StoredRevision> {
     let next: RevisionId = { main: fromMain, sub: 0 };
     for (;;) {
-      const found = this.#revisions[this.#place(next.main, next.sub)];
+      const found = this.#revisions[this.#search(next.main, next.sub)];
       if (found === undefined || found.main >= toMain) return;
       yield found;
       next = { main: found.main, sub: found.sub + 1 };
@@ -106,7 +106,7 @@ export class MemoryBackend implements Backend {
     const before = items.get(key);
     if (before !== undefined) this.#freed(key.length + before.length);
     items.set(key, value);
-    this.#took(key.length + value.length);
+    this.#allocated(key.length + value.length);
     if (bucket === "meta") this.#consistent = readConsistentIndex(this);
   }
 
@@ -156,8 +156,8 @@ export class MemoryBackend implements Backend {
     return Promise.resolve();
   }
 
-  /** Of the first revision that is not before this one. */
-  #place(main: number, sub: number): number {
+  /** Returns the index of the first revision at or after the given one. */
+  #search(main: number, sub: number): number {
     let [low, high] = [0, this.#revisions.length];
     while (low < high) {
       const middle = (low + high) >>> 1;
@@ -168,7 +168,7 @@ export class MemoryBackend implements Backend {
     return low;
   }
 
-  #took(bytes: number): void {
+  #allocated(bytes: number): void {
     this.#changes += 1;
     this.#sizeInUse += bytes + ITEM_BYTES;
     this.#size = Math.max(this.#size, this.#sizeInUse);
@@ -211,7 +211,7 @@ class MemoryView implements BackendView, Contents {
 
   bboltFile(): Promise<BboltStream> {
     const { size, chunks } = bboltFileOf(this);
-    return Promise.resolve({ size, chunks: inTurns(chunks()) });
+    return Promise.resolve({ size, chunks: toAsync(chunks()) });
   }
 
   hash(): Promise<number> {
@@ -227,7 +227,7 @@ class MemoryView implements BackendView, Contents {
   }
 }
 
-// oxlint-disable-next-line require-await -- what takes it may have to wait between pieces
-async function* inTurns(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+// oxlint-disable-next-line require-await -- the interface requires an async iterable
+async function* toAsync(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   yield* chunks;
 }

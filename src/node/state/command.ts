@@ -1,10 +1,8 @@
-/**
- * Of which kind a request out of the log is. Pure. Source: etcd `server/etcdserver/apply.go` (applierV3backend.Apply).
- */
+/** Classifies the v3 requests in the log. Pure. Source: etcd `server/etcdserver/apply.go` (applierV3backend.Apply). */
 import type { InternalRaftRequest } from "../../wire/proto/gen/raft-internal.ts";
 import type { V3Kind, V3Requests } from "../../wire/proto/v3-requests.ts";
 
-/** In the order in which etcd asks: if a request has several, the first one counts. */
+/** The order is etcd's. If a request sets several fields, the first one wins. */
 const KINDS = [
   "clusterVersionSet",
   "clusterMemberAttrSet",
@@ -44,7 +42,7 @@ export type V3Command = {
 
 type MembershipKind = "clusterVersionSet" | "clusterMemberAttrSet" | "downgradeInfoSet";
 export type MembershipCommand = Extract<V3Command, { kind: MembershipKind }>;
-/** What the state machines of the v3 API do. */
+/** A command for the v3 state machines. */
 export type StoreCommand = Exclude<V3Command, { kind: MembershipKind }>;
 
 /** etcd's names of the kinds in `/metrics`; it has none for `authStatus`. */
@@ -55,7 +53,7 @@ const OPERATIONS = new Map<V3Kind | undefined, string>(
   ]),
 );
 
-/** What a request does, as etcd calls it: `Put`, or `unknown`. */
+/** Returns etcd's name for the operation, such as `Put`, or `unknown`. */
 export function operationIn(request: InternalRaftRequest): string {
   return OPERATIONS.get(kindIn(request)) ?? "unknown";
 }
@@ -64,9 +62,9 @@ function kindIn(request: InternalRaftRequest): V3Kind | undefined {
   return KINDS.find((one) => request[one] !== undefined);
 }
 
-/** Undefined: it is of a kind that no version up to 3.5 knows. */
+/** Returns undefined for a kind that etcd 3.5 and older do not know. */
 export function commandIn(request: InternalRaftRequest): V3Command | undefined {
   const kind = kindIn(request);
-  // The pair is one of the union, which the compiler cannot know of two values that are looked up apart.
+  // The compiler cannot see that `kind` and `request[kind]` belong to the same member of the union.
   return kind && ({ kind, request: request[kind] } as V3Command);
 }

@@ -1,8 +1,8 @@
 /**
- * What a caller needs for a request. There are two answers. `checkApplied` is that of all members when they apply an
- * entry: etcd's up to 3.5.27, gaps included, for who refuses what the others do has other data from then on.
- * `checkProposal` is the one before a request gets into the log, and has no gaps. Pure. Source: etcd
- * `server/etcdserver/apply_auth.go`, `server/etcdserver/v3_server.go`.
+ * The permissions that each request needs. `checkApplied` runs on every member when it applies an entry. It matches
+ * etcd up to 3.5.27, gaps included, because a member that rejected an entry alone would diverge. `checkProposal` runs
+ * before a request enters the log and has no gaps. Pure.
+ * Source: etcd `server/etcdserver/apply_auth.go`, `server/etcdserver/v3_server.go`.
  *
  * Both throw RpcError userEmpty, userNotFound, authOldRevision, permissionDenied.
  */
@@ -20,29 +20,26 @@ import type { Caller } from "./auth/caller.ts";
 import type { V3Command } from "./command.ts";
 import type { Lessor } from "./lease/lessor.ts";
 
-/** What it takes to tell. */
+/** The state that the checks read. */
 export interface Permissions {
   readonly auth: AuthStore;
   readonly lessor: Lessor;
 }
 
-/**
- * As every member does when it applies the entry. The ranges of a transaction's outermost level are not looked at: where
- * nobody waits for the answer etcd leaves them out, see `checkReads`.
- */
+/** Skips a transaction's top-level ranges, which etcd drops on all but the serving member. See `checkReads`. */
 export function checkApplied(
-  by: Permissions,
+  state: Permissions,
   caller: Caller,
   command: V3Command,
   hasOldMembers = false,
 ): void {
-  if (command.kind === "txn") checkAppliedTxn(by, caller, command.request);
-  // An etcd 3.4 refuses root, too, if anything about users has changed since it was asked.
-  else if (command.kind === "leaseRevoke" && hasOldMembers) checkEachKey(by, caller, command.request.id);
-  else checkSimple(by, caller, command);
+  if (command.kind === "txn") checkAppliedTxn(state, caller, command.request);
+  // etcd 3.4 rejects even root if the auth revision has changed since the request was made.
+  else if (command.kind === "leaseRevoke" && hasOldMembers) checkEachKey(state, caller, command.request.id);
+  else checkSimple(state, caller, command);
 }
 
-/** What a transaction needs on top of `checkApplied` to be answered: to read what it asks for. */
+/** Checks a transaction's top-level ranges. Only the serving member does this, in addition to `checkApplied`. */
 export function checkReads({ auth }: Permissions, caller: Caller, request: TxnRequest): void {
   for (const { requestRange: range } of opsOf(request)) {
     if (range !== undefined) auth.checkRead(caller, range.key, range.rangeEnd);
@@ -50,15 +47,15 @@ export function checkReads({ auth }: Permissions, caller: Caller, request: TxnRe
 }
 
 /**
- * Before anything is proposed. This member may not have applied yet what lets the caller in, or keeps them out: where
- * this refuses, or where `isBeyondApplied`, let it catch up (a linearizable read) and ask again.
+ * This member's auth state may be stale. If the check fails, or if `isBeyondApplied` is true, catch up with a
+ * linearizable read and check again.
  */
-export function checkProposal(by: Permissions, caller: Caller, command: V3Command): void {
-  const { auth } = by;
+export function checkProposal(state: Permissions, caller: Caller, command: V3Command): void {
+  const { auth } = state;
   if (!auth.isEnabled) return;
   switch (command.kind) {
     case "txn":
-      checkWholeTxn(by, caller, command.request);
+      checkWholeTxn(state, caller, command.request);
       return;
     case "alarm":
       if (command.request.action !== AlarmAction.get) auth.checkAdmin(caller);
@@ -69,14 +66,14 @@ export function checkProposal(by: Permissions, caller: Caller, command: V3Comman
     case "leaseGrant":
     case "leaseRevoke":
       auth.checkUser(caller);
-      checkSimple(by, caller, command);
+      checkSimple(state, caller, command);
       return;
     default:
-      checkSimple(by, caller, command);
+      checkSimple(state, caller, command);
   }
 }
 
-/** Whether `checkProposal` asks for more than `checkApplied` will: then it must not ask a state that is old. */
+/** Whether `checkProposal` is stricter than `checkApplied` for this command, and so needs current state. */
 export function isBeyondApplied(command: V3Command): boolean {
   if (command.kind === "alarm") return command.request.action !== AlarmAction.get;
   if (command.kind === "compaction") return true;
@@ -88,15 +85,15 @@ export function isBeyondApplied(command: V3Command): boolean {
   );
 }
 
-/** To renew a lease, which the log does not see, takes what it takes to end it. */
-export function checkRenewal(by: Permissions, caller: Caller, lease: bigint): void {
-  by.auth.checkUser(caller);
-  checkLeaseKeys(by, caller, lease);
+/** Renewing a lease bypasses the log, and needs the same permissions as revoking it. */
+export function checkRenewal(state: Permissions, caller: Caller, lease: bigint): void {
+  state.auth.checkUser(caller);
+  checkLeaseKeys(state, caller, lease);
 }
 
-/** Whoever may put with a lease, or end it, may write all of its keys: they go with it. */
-function checkLeaseKeys(by: Permissions, caller: Caller, lease: bigint): void {
-  if (!by.auth.isAdmin(caller)) checkEachKey(by, caller, lease);
+/** Using or revoking a lease needs write permission on all its keys, because they are deleted with it. */
+function checkLeaseKeys(state: Permissions, caller: Caller, lease: bigint): void {
+  if (!state.auth.isAdmin(caller)) checkEachKey(state, caller, lease);
 }
 
 function checkEachKey({ auth, lessor }: Permissions, caller: Caller, lease: bigint): void {
@@ -104,24 +101,24 @@ function checkEachKey({ auth, lessor }: Permissions, caller: Caller, lease: bigi
 }
 
 function checkSimple(
-  by: Permissions,
+  state: Permissions,
   caller: Caller,
   { kind, request }: Exclude<V3Command, { kind: "txn" }>,
 ): void {
-  const { auth } = by;
+  const { auth } = state;
   switch (kind) {
     case "range":
       auth.checkRead(caller, request.key, request.rangeEnd);
       return;
     case "put":
-      checkPut(by, caller, request);
+      checkPut(state, caller, request);
       return;
     case "deleteRange":
       auth.checkWrite(caller, request.key, request.rangeEnd);
       if (request.prevKv) auth.checkRead(caller, request.key, request.rangeEnd);
       return;
     case "leaseRevoke":
-      checkLeaseKeys(by, caller, request.id);
+      checkLeaseKeys(state, caller, request.id);
       return;
     case "authUserGet":
       if (request.name !== caller.username) auth.checkAdmin(caller);
@@ -159,13 +156,13 @@ function checkSimple(
   }
 }
 
-function checkPut(by: Permissions, caller: Caller, { key, lease, prevKv }: PutRequest): void {
-  by.auth.checkWrite(caller, key);
-  if (lease !== 0n) checkLeaseKeys(by, caller, lease);
-  if (prevKv) by.auth.checkRead(caller, key);
+function checkPut(state: Permissions, caller: Caller, { key, lease, prevKv }: PutRequest): void {
+  state.auth.checkWrite(caller, key);
+  if (lease !== 0n) checkLeaseKeys(state, caller, lease);
+  if (prevKv) state.auth.checkRead(caller, key);
 }
 
-/** In etcd's order, which decides which refusal is given. */
+/** The order of the checks is etcd's, because it determines the error. */
 function checkDeleteInTxn(
   { auth }: Permissions,
   caller: Caller,
@@ -175,25 +172,25 @@ function checkDeleteInTxn(
   auth.checkWrite(caller, key, rangeEnd);
 }
 
-function checkAppliedTxn(by: Permissions, caller: Caller, request: TxnRequest): void {
-  const { auth } = by;
+function checkAppliedTxn(state: Permissions, caller: Caller, request: TxnRequest): void {
+  const { auth } = state;
   if (!auth.isEnabled) return;
   checkCompares(auth, caller, request);
   for (const { requestPut: put, requestDeleteRange: deletion } of opsOf(request)) {
     if (put !== undefined) auth.checkWrite(caller, put.key);
-    if (deletion !== undefined) checkDeleteInTxn(by, caller, deletion);
+    if (deletion !== undefined) checkDeleteInTxn(state, caller, deletion);
   }
 }
 
-function checkWholeTxn(by: Permissions, caller: Caller, request: TxnRequest): void {
-  checkCompares(by.auth, caller, request);
+function checkWholeTxn(state: Permissions, caller: Caller, request: TxnRequest): void {
+  checkCompares(state.auth, caller, request);
   for (const { requestRange: range, requestPut: put, requestDeleteRange: deletion, requestTxn } of opsOf(
     request,
   )) {
-    if (range !== undefined) by.auth.checkRead(caller, range.key, range.rangeEnd);
-    if (put !== undefined) checkPut(by, caller, put);
-    if (deletion !== undefined) checkDeleteInTxn(by, caller, deletion);
-    if (requestTxn !== undefined) checkWholeTxn(by, caller, requestTxn);
+    if (range !== undefined) state.auth.checkRead(caller, range.key, range.rangeEnd);
+    if (put !== undefined) checkPut(state, caller, put);
+    if (deletion !== undefined) checkDeleteInTxn(state, caller, deletion);
+    if (requestTxn !== undefined) checkWholeTxn(state, caller, requestTxn);
   }
 }
 

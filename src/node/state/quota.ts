@@ -1,15 +1,15 @@
 /**
- * What a write costs of the space that the database may take. An estimate, which all members make alike: of the content,
- * not of the file. Pure. Source: etcd `server/etcdserver/quota.go`.
+ * Estimates how much of the storage quota a write uses. The estimate depends only on the request, so all members agree.
+ * Pure. Source: etcd `server/etcdserver/quota.go`.
  */
 import type { PutRequest, RequestOp, TxnRequest } from "../../wire/proto/gen/rpc.ts";
 import type { V3Kind, V3Requests } from "../../wire/proto/v3-requests.ts";
 
-/** Bytes, of what is kept beside key and value. */
+/** The bytes charged in addition to key and value. */
 const PUT_OVERHEAD = 256;
 const LEASE_COST = 64;
 
-/** Bytes; 0: it makes the database no larger. */
+/** Returns the cost in bytes, or 0 if the request does not grow the database. */
 export function costOf<K extends V3Kind>(kind: K, request: V3Requests[K]): number;
 export function costOf(kind: V3Kind, request: V3Requests[V3Kind]): number {
   switch (kind) {
@@ -26,7 +26,7 @@ export function costOf(kind: V3Kind, request: V3Requests[V3Kind]): number {
 
 const putCost = ({ key, value }: PutRequest): number => PUT_OVERHEAD + key.length + value.length;
 
-/** Of the dearer branch. Transactions inside cost nothing, as in etcd: which write is refused must be the same everywhere. */
+/** Nested transactions cost nothing, as in etcd, because all members must reject the same writes. */
 const txnCost = ({ success, failure }: TxnRequest): number =>
   Math.max(branchCost(success), branchCost(failure));
 

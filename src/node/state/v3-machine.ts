@@ -1,10 +1,10 @@
 /**
- * The replicated state of the v3 API: keyspace, leases, users and alarms over one backend; and what a request out of the
- * log does to them. Every member does the same with each, and the one that was asked answers. Pure.
+ * The replicated state of the v3 API: keyspace, leases, users and alarms on one backend. Every member applies each
+ * request in the same way, and the member that received it responds. Pure.
  *
- * The order of what can refuse is etcd's: alarms, permissions, the state machine itself; the quota is looked at last, when
- * the write is done already. Unlike in etcd no alarm takes the permissions out of it. Source: etcd
- * `server/etcdserver/{server,apply,apply_auth,corrupt}.go`.
+ * Checks run in etcd's order: alarms, permissions, then the state machine. A quota error comes last, after the write.
+ * Unlike in etcd, an active alarm does not disable the permission checks.
+ * Source: etcd `server/etcdserver/{server,apply,apply_auth,corrupt}.go`.
  */
 
 import { unreachable } from "../../lib/assert.ts";
@@ -35,41 +35,40 @@ import { costOf } from "./quota.ts";
 export interface V3Options {
   readonly leases: LessorOptions;
   readonly auth: AuthOptions;
-  /** Bytes that the backend may take; infinite: as many as there are. */
+  /** The limit on the backend's size, or Infinity. */
   readonly quotaBytes: number;
 }
 
-/** The entry of the log that a request came in. */
+/** The log entry that carries a request. */
 export interface AppliedEntry {
   readonly index: number;
   readonly now: Milliseconds;
-  /** Somebody waits here for the answer. */
+  /** A client of this member is waiting for the response. */
   readonly isServing: boolean;
-  /** The cluster may have members of etcd 3.4: what they refuse is refused. */
+  /** The cluster may have etcd 3.4 members, so their stricter checks apply. */
   readonly hasOldMembers?: boolean;
 }
 
 export type V3Outcome =
-  /** The header has nothing but the revision. */
+  /** The response header has only the revision. */
   | { readonly type: "answered"; readonly response: V3Response }
   /**
-   * Nothing has changed, with two exceptions: a write that went beyond the quota (`noSpace` while there is no such alarm
-   * yet: it is to be raised), and a transaction of which only its reads were refused.
+   * The state is unchanged, with two exceptions. One is the write that exceeds the quota (`noSpace` without an active
+   * alarm, which the caller must raise). The other is a transaction whose reads alone failed.
    */
   | { readonly type: "refused"; readonly error: RpcError }
-  /** It is about the members, and for others to do. */
+  /** A membership command, which the caller applies. */
   | { readonly type: "membership"; readonly command: MembershipCommand }
-  /** It would only have been read, and nobody waits for it. */
+  /** A read that no client of this member is waiting for. */
   | { readonly type: "skipped" }
-  /** It is of a kind that no version up to 3.5 has: etcd stops there. */
+  /** A kind that etcd 3.5 and older do not know. They crash on it. */
   | { readonly type: "unknown" };
 
 const SKIPPED: V3Outcome = { type: "skipped" };
 const UNKNOWN: V3Outcome = { type: "unknown" };
 
-/** What changes nothing: without somebody who waits for the answer it is not done at all. */
+/** Read-only requests, which only the serving member executes. */
 const READS: ReadonlySet<V3Kind> = new Set<V3Kind>(["range", "authUserGet", "authRoleGet", "authStatus"]);
-/** What must not be done while the data of a member differ from the others'. */
 const REFUSED_WHEN_CORRUPT: ReadonlySet<V3Kind> = new Set<V3Kind>([
   "range",
   "put",
@@ -86,7 +85,7 @@ export class V3Machine {
   readonly lessor: Lessor;
   readonly auth: AuthStore;
   readonly alarms: Alarms;
-  private readonly quotaBytes: number;
+  readonly #quotaBytes: number;
 
   /** With what the backend has. */
   static open(backend: Backend, options: V3Options): V3Machine {
@@ -96,7 +95,7 @@ export class V3Machine {
     return step.value;
   }
 
-  /** As `open`, but in slices: whoever calls goes on with `next` when there is time. */
+  /** Loads the state from the backend, and yields regularly so that the caller can do other work. */
   static *opening(backend: Backend, options: V3Options): Generator<void, V3Machine, void> {
     const lessor = new Lessor(backend, options.leases);
     return new V3Machine(backend, options, lessor, yield* KeySpace.opening(backend, lessor));
@@ -108,13 +107,13 @@ export class V3Machine {
     this.lessor = lessor;
     this.auth = new AuthStore(backend, options.auth);
     this.alarms = new Alarms(backend);
-    this.quotaBytes = options.quotaBytes;
+    this.#quotaBytes = options.quotaBytes;
   }
 
-  /** Whether a request still fits into what the backend may take: before it is proposed, and when it is applied. */
+  /** Checked both before a request is proposed and when it is applied. */
   isWithinQuota({ kind, request }: V3Command): boolean {
     const cost = costOf(kind, request);
-    return cost === 0 || this.backend.size + cost < this.quotaBytes;
+    return cost === 0 || this.backend.size + cost < this.#quotaBytes;
   }
 
   apply(request: InternalRaftRequest, entry: AppliedEntry): V3Outcome {
@@ -129,7 +128,7 @@ export class V3Machine {
     }
     if (!entry.isServing && READS.has(command.kind)) return SKIPPED;
     try {
-      return this.applyCommand(command, request.header ?? NOBODY, entry);
+      return this.#applyCommand(command, request.header ?? NOBODY, entry);
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
       return { type: "refused", error };
@@ -137,36 +136,36 @@ export class V3Machine {
   }
 
   /** @throws RpcError */
-  private applyCommand(command: StoreCommand, caller: Caller, entry: AppliedEntry): V3Outcome {
-    this.checkAlarms(command);
+  #applyCommand(command: StoreCommand, caller: Caller, entry: AppliedEntry): V3Outcome {
+    this.#checkAlarms(command);
     checkApplied(this, caller, command, entry.hasOldMembers);
-    // As it was before the write: the write itself may be the one that goes beyond.
+    // The check adds the write's cost to the size, so it must run before the write.
     const isWithinQuota = this.isWithinQuota(command);
     const outcome =
       command.kind === "txn"
-        ? this.applyTxn(command.request, caller, entry.isServing)
-        : answered(this.execute(command, entry));
+        ? this.#applyTxn(command.request, caller, entry.isServing)
+        : answered(this.#execute(command, entry));
     return isWithinQuota || outcome.type === "refused"
       ? outcome
       : { type: "refused", error: RPC_ERRORS.noSpace };
   }
 
-  /** Alarms of any member count: all members refuse the same. @throws RpcError corrupt, noSpace */
-  private checkAlarms({ kind, request }: StoreCommand): void {
+  /** Considers every member's alarms, so that all members decide alike. @throws RpcError corrupt, noSpace */
+  #checkAlarms({ kind, request }: StoreCommand): void {
     if (this.alarms.isActive(AlarmType.corrupt) && REFUSED_WHEN_CORRUPT.has(kind)) throw RPC_ERRORS.corrupt;
     if (this.alarms.isActive(AlarmType.nospace) && costOf(kind, request) > 0) throw RPC_ERRORS.noSpace;
   }
 
-  /** Whether the caller may read what is asked for decides nothing but the answer: the other members do not look. */
-  private applyTxn(request: TxnRequest, caller: Caller, isServing: boolean): V3Outcome {
+  /** Read permissions affect only the response, because the other members do not check them. */
+  #applyTxn(request: TxnRequest, caller: Caller, isServing: boolean): V3Outcome {
     const refusal = isServing ? refusalOf(() => checkReads(this, caller, request)) : undefined;
     const done = this.kv.txn(request, isServing && refusal === undefined);
     if (refusal !== undefined) return { type: "refused", error: refusal };
     return "error" in done ? { type: "refused", error: done.error } : answered(done.response);
   }
 
-  /** @throws RpcError Nothing has changed. */
-  private execute(command: Exclude<StoreCommand, { kind: "txn" }>, { index, now }: AppliedEntry): V3Response {
+  /** @throws RpcError, leaving the state unchanged. */
+  #execute(command: Exclude<StoreCommand, { kind: "txn" }>, { index, now }: AppliedEntry): V3Response {
     const { auth, kv, lessor } = this;
     switch (command.kind) {
       case "range":
@@ -180,20 +179,20 @@ export class V3Machine {
       case "leaseGrant": {
         const { id, ttl } = command.request;
         const granted = lessor.grant(id, ttl, now);
-        return { header: this.header(), id, ttl: granted, error: "" };
+        return { header: this.#header(), id, ttl: granted, error: "" };
       }
       case "leaseRevoke":
-        this.revokeLease(command.request.id);
+        this.#revokeLease(command.request.id);
         break;
       case "leaseCheckpoint":
         for (const { id, remainingTtl } of command.request.checkpoints)
           lessor.checkpoint(id, remainingTtl, now);
         break;
       case "alarm":
-        return this.changeAlarm(command.request);
+        return this.#changeAlarm(command.request);
       case "authenticate": {
         const { name, simpleToken } = command.request;
-        return { token: auth.authenticate(name, simpleToken, index, now), header: this.header() };
+        return { token: auth.authenticate(name, simpleToken, index, now), header: this.#header() };
       }
       case "authEnable":
         auth.enable();
@@ -202,7 +201,7 @@ export class V3Machine {
         auth.disable();
         break;
       case "authStatus":
-        return { header: this.header(), enabled: auth.isEnabled, authRevision: auth.revision };
+        return { header: this.#header(), enabled: auth.isEnabled, authRevision: auth.revision };
       case "authUserAdd":
         auth.addUser(command.request);
         break;
@@ -219,9 +218,9 @@ export class V3Machine {
         auth.revokeRole(command.request.name, command.request.role);
         break;
       case "authUserGet":
-        return { header: this.header(), roles: auth.rolesOf(command.request.name) };
+        return { header: this.#header(), roles: auth.rolesOf(command.request.name) };
       case "authUserList":
-        return { header: this.header(), users: auth.userNames };
+        return { header: this.#header(), users: auth.userNames };
       case "authRoleAdd":
         auth.addRole(command.request.name);
         break;
@@ -229,7 +228,7 @@ export class V3Machine {
         auth.deleteRole(command.request.role);
         break;
       case "authRoleGet":
-        return { header: this.header(), perm: auth.permissionsOf(command.request.role) };
+        return { header: this.#header(), perm: auth.permissionsOf(command.request.role) };
       case "authRoleGrantPermission":
         auth.grantPermission(command.request);
         break;
@@ -237,25 +236,25 @@ export class V3Machine {
         auth.revokePermission(command.request);
         break;
       case "authRoleList":
-        return { header: this.header(), roles: auth.roleNames };
+        return { header: this.#header(), roles: auth.roleNames };
       default:
         unreachable(command);
     }
-    return { header: this.header() };
+    return { header: this.#header() };
   }
 
-  /** With its keys, in one revision; without any there is none. @throws RpcError leaseNotFound */
-  private revokeLease(id: bigint): void {
+  /** Deletes the lease's keys, if it has any, in one revision. @throws RpcError leaseNotFound */
+  #revokeLease(id: bigint): void {
     const keys = this.lessor.keysOf(id);
     if (keys === undefined) throw RPC_ERRORS.leaseNotFound;
     this.kv.deleteKeys(keys);
     this.lessor.revoke(id);
   }
 
-  /** What it does not know it answers with nothing: etcd dies of it, all members alike. */
-  private changeAlarm({ action, memberId, alarm }: AlarmRequest): AlarmResponse {
+  /** An unknown action or type gets an empty response. In etcd it crashes every member. */
+  #changeAlarm({ action, memberId, alarm }: AlarmRequest): AlarmResponse {
     const { alarms } = this;
-    const header = this.header();
+    const header = this.#header();
     if (action === AlarmAction.get) return { header, alarms: alarms.get(alarm) };
     let changed: AlarmMember | undefined;
     if (action === AlarmAction.activate) changed = alarms.activate(memberId, alarm);
@@ -263,7 +262,7 @@ export class V3Machine {
     return { header, alarms: changed === undefined ? [] : [changed] };
   }
 
-  private header(): ResponseHeader {
+  #header(): ResponseHeader {
     return { ...RESPONSE_HEADER, revision: this.kv.revision };
   }
 }

@@ -1,10 +1,9 @@
 /**
- * Users, roles and what they may, as the log left them; kept in buckets `auth`, `authUsers` and `authRoles` as etcd keeps
- * them, to the byte. Pure: whose token it is depends on time, which is an argument, and plain passwords of old members
- * are hashed by a function that is given. Source: etcd `server/auth/store.go`.
+ * Users, roles and permissions, stored in etcd's format in the buckets `auth`, `authUsers` and `authRoles`. Pure: the
+ * time and the password hash function are arguments. Source: etcd `server/auth/store.go`.
  *
- * Every change raises the revision by one; a refused one changes nothing. (Enabling raises nothing: what it changes is
- * who is asked, not who may do what.)
+ * Every change increments the auth revision, except for enabling auth, which changes no permission. A rejected request
+ * changes nothing.
  */
 
 import { decodeBase64 } from "../../../lib/base64.ts";
@@ -42,38 +41,37 @@ const ON = new Uint8Array([1]);
 const OFF = new Uint8Array([0]);
 
 export interface AuthOptions {
-  /** That are assigned here: they outlive this store where another takes its place. Undefined: others are in use. */
+  /** Outlives this store when a snapshot replaces it. Undefined if simple tokens are not in use. */
   readonly tokens: SimpleTokens | undefined;
-  /** For what an etcd 3.4 proposes, each member by itself; salted, so equal on no two of them. Blocks. */
+  /** Hashes a plain password proposed by etcd 3.4. It blocks, and each member uses its own salt. */
   readonly hashPassword: (password: string) => string;
 }
 
-/** What a user may read and write. */
+/** The ranges that a user may read and write. */
 interface Permitted {
   readonly read: KeyRanges;
   readonly write: KeyRanges;
 }
 
 export class AuthStore {
-  private readonly options: AuthOptions;
-  private readonly backend: Backend;
-  private readonly users = new Map<string, User>();
-  private readonly roles = new Map<string, Role>();
-  /** By user, as of the current revision; made when first asked for. */
-  private readonly permitted = new Map<string, Permitted>();
+  readonly #options: AuthOptions;
+  readonly #backend: Backend;
+  readonly #users = new Map<string, User>();
+  readonly #roles = new Map<string, Role>();
+  /** A cache by user name, cleared at every revision. */
+  readonly #permitted = new Map<string, Permitted>();
   #isEnabled = false;
   #revision = 0;
 
-  /** With the users and roles that the backend has. */
   constructor(backend: Backend, options: AuthOptions) {
-    this.options = options;
-    this.backend = backend;
+    this.#options = options;
+    this.#backend = backend;
     const revision = backend.get("auth", REVISION_KEY);
     if (revision !== undefined) this.#revision = uint64Of(revision);
-    else this.raiseRevision();
+    else this.#incrementRevision();
     this.#isEnabled = backend.get("auth", ENABLED_KEY)?.[0] === 1;
-    for (const [key, value] of backend.entries("authUsers")) this.users.set(nameOf(key), decodeUser(value));
-    for (const [key, value] of backend.entries("authRoles")) this.roles.set(nameOf(key), decodeRole(value));
+    for (const [key, value] of backend.entries("authUsers")) this.#users.set(nameOf(key), decodeUser(value));
+    for (const [key, value] of backend.entries("authRoles")) this.#roles.set(nameOf(key), decodeRole(value));
     if (!this.#isEnabled) options.tokens?.forgetAll();
   }
 
@@ -81,208 +79,205 @@ export class AuthStore {
     return this.#isEnabled;
   }
 
-  /** From 1. */
+  /** Starts at 1. */
   get revision(): number {
     return this.#revision;
   }
 
-  // --- what goes through the log ---
+  // --- Changes, applied from the log ---
 
   /** @throws RpcError rootUserNotExist, rootRoleNotExist */
   enable(): void {
     if (this.#isEnabled) return;
-    const root = this.users.get(ROOT);
+    const root = this.#users.get(ROOT);
     if (root === undefined) throw RPC_ERRORS.rootUserNotExist;
     if (!root.roles.includes(ROOT)) throw RPC_ERRORS.rootRoleNotExist;
-    this.backend.put("auth", ENABLED_KEY, ON);
+    this.#backend.put("auth", ENABLED_KEY, ON);
     this.#isEnabled = true;
   }
 
   disable(): void {
     if (!this.#isEnabled) return;
-    this.backend.put("auth", ENABLED_KEY, OFF);
-    this.raiseRevision();
+    this.#backend.put("auth", ENABLED_KEY, OFF);
+    this.#incrementRevision();
     this.#isEnabled = false;
-    this.options.tokens?.forgetAll();
+    this.#options.tokens?.forgetAll();
   }
 
   /**
-   * Somebody whose password was right logs in. A token has a number: an etcd 3.5 takes the index of the entry before, an
-   * etcd 3.4 that of the entry itself, and neither knows the other's. Here both are good, whoever gave them out.
-   * @param index Of the entry.
-   * @returns The token as 3.5 has it; empty where tokens are not this store's.
+   * Assigns a token to a user whose password has been verified. etcd 3.4 ends the token with this entry's index, and
+   * 3.5 with the previous index. Neither accepts the other's token, but we accept both.
+   * @returns the token in 3.5's form, or "" if simple tokens are not in use.
    * @throws RpcError authNotEnabled, authFailed
    */
   authenticate(name: string, tokenPrefix: string, index: number, now: number): string {
     if (!this.#isEnabled) throw RPC_ERRORS.authNotEnabled;
-    const user = this.users.get(name);
+    const user = this.#users.get(name);
     if (user === undefined || hasNoPassword(user)) throw RPC_ERRORS.authFailed;
-    const { tokens } = this.options;
+    const { tokens } = this.#options;
     if (tokens === undefined) return "";
     for (const number of [index - 1, index]) tokens.assign(name, `${tokenPrefix}.${number}`, now);
     return `${tokenPrefix}.${index - 1}`;
   }
 
-  /** @throws RpcError userEmpty, userAlreadyExist, noPasswordUser (a hash that is none) */
+  /** @throws RpcError userEmpty, userAlreadyExist, noPasswordUser (invalid hash) */
   addUser({ name, password, hashedPassword, options }: AuthUserAddRequest): void {
     if (name === "") throw RPC_ERRORS.userEmpty;
-    if (this.users.has(name)) throw RPC_ERRORS.userAlreadyExist;
+    if (this.#users.has(name)) throw RPC_ERRORS.userAlreadyExist;
     const noPassword = options?.noPassword ?? false;
-    const hash = noPassword ? EMPTY_BYTES : this.hashOf(password, hashedPassword);
-    this.putUser(name, { name: rawOfText(name), password: hash, roles: [], options: { noPassword } });
-    this.raiseRevision();
+    const hash = noPassword ? EMPTY_BYTES : this.#hashOf(password, hashedPassword);
+    this.#putUser(name, { name: rawOfText(name), password: hash, roles: [], options: { noPassword } });
+    this.#incrementRevision();
   }
 
   /** @throws RpcError invalidAuthManagement, userNotFound */
   deleteUser(name: string): void {
     if (this.#isEnabled && name === ROOT) throw RPC_ERRORS.invalidAuthManagement;
-    this.mustHaveUser(name);
-    this.users.delete(name);
-    this.backend.delete("authUsers", keyOf(name));
-    this.raiseRevision();
-    this.options.tokens?.forgetUser(name);
+    this.#mustHaveUser(name);
+    this.#users.delete(name);
+    this.#backend.delete("authUsers", keyOf(name));
+    this.#incrementRevision();
+    this.#options.tokens?.forgetUser(name);
   }
 
-  /** A user without a password stays so. @throws RpcError userNotFound, noPasswordUser (a hash that is none) */
+  /** A passwordless user stays passwordless. @throws RpcError userNotFound, noPasswordUser (invalid hash) */
   changePassword({ name, password, hashedPassword }: AuthUserChangePasswordRequest): void {
-    const user = this.mustHaveUser(name);
-    const hash = hasNoPassword(user) ? EMPTY_BYTES : this.hashOf(password, hashedPassword);
-    this.putUser(name, { ...user, password: hash });
-    this.raiseRevision();
-    this.options.tokens?.forgetUser(name);
+    const user = this.#mustHaveUser(name);
+    const hash = hasNoPassword(user) ? EMPTY_BYTES : this.#hashOf(password, hashedPassword);
+    this.#putUser(name, { ...user, password: hash });
+    this.#incrementRevision();
+    this.#options.tokens?.forgetUser(name);
   }
 
-  /** What the user holds already changes nothing. @throws RpcError userNotFound, roleNotFound */
+  /** Does nothing if the user already has the role. @throws RpcError userNotFound, roleNotFound */
   grantRole(name: string, role: string): void {
-    const user = this.mustHaveUser(name);
-    if (role !== ROOT) this.mustHaveRole(role);
+    const user = this.#mustHaveUser(name);
+    if (role !== ROOT) this.#mustHaveRole(role);
     if (user.roles.includes(role)) return;
-    this.putUser(name, { ...user, roles: inOrder([...user.roles, role]) });
-    this.raiseRevision();
+    this.#putUser(name, { ...user, roles: inOrder([...user.roles, role]) });
+    this.#incrementRevision();
   }
 
   /** @throws RpcError invalidAuthManagement, userNotFound, roleNotGranted */
   revokeRole(name: string, role: string): void {
     if (this.#isEnabled && name === ROOT && role === ROOT) throw RPC_ERRORS.invalidAuthManagement;
-    const user = this.mustHaveUser(name);
+    const user = this.#mustHaveUser(name);
     if (!user.roles.includes(role)) throw RPC_ERRORS.roleNotGranted;
-    this.putUser(name, withoutRole(user, role));
-    this.raiseRevision();
+    this.#putUser(name, withoutRole(user, role));
+    this.#incrementRevision();
   }
 
   /** @throws RpcError roleEmpty, roleAlreadyExist */
   addRole(name: string): void {
     if (name === "") throw RPC_ERRORS.roleEmpty;
-    if (this.roles.has(name)) throw RPC_ERRORS.roleAlreadyExist;
-    this.putRole(name, { name: rawOfText(name), keyPermission: [] });
-    this.raiseRevision();
+    if (this.#roles.has(name)) throw RPC_ERRORS.roleAlreadyExist;
+    this.#putRole(name, { name: rawOfText(name), keyPermission: [] });
+    this.#incrementRevision();
   }
 
-  /** Whoever holds it loses it. @throws RpcError invalidAuthManagement, roleNotFound */
+  /** Also revokes the role from all users. @throws RpcError invalidAuthManagement, roleNotFound */
   deleteRole(name: string): void {
     if (this.#isEnabled && name === ROOT) throw RPC_ERRORS.invalidAuthManagement;
-    this.mustHaveRole(name);
-    this.roles.delete(name);
-    this.backend.delete("authRoles", keyOf(name));
-    for (const [holder, user] of this.users) {
-      if (user.roles.includes(name)) this.putUser(holder, withoutRole(user, name));
+    this.#mustHaveRole(name);
+    this.#roles.delete(name);
+    this.#backend.delete("authRoles", keyOf(name));
+    for (const [holder, user] of this.#users) {
+      if (user.roles.includes(name)) this.#putUser(holder, withoutRole(user, name));
     }
-    this.raiseRevision();
+    this.#incrementRevision();
   }
 
-  /** @throws RpcError permissionNotGiven, invalidAuthManagement (no range), roleNotFound */
+  /** @throws RpcError permissionNotGiven, invalidAuthManagement (invalid range), roleNotFound */
   grantPermission({ name, perm }: AuthRoleGrantPermissionRequest): void {
     if (perm === undefined) throw RPC_ERRORS.permissionNotGiven;
     const key = latin1Of(perm.key);
     const rangeEnd = latin1Of(perm.rangeEnd);
     if (!isKeyRange(key, rangeEnd)) throw RPC_ERRORS.invalidAuthManagement;
-    const role = this.mustHaveRole(name);
+    const role = this.#mustHaveRole(name);
     const kept = role.keyPermission;
-    // Only the first with this key is looked at: another with the same end further on stays beside the new one, as in etcd.
+    // Like etcd, compare only the first permission with this key. A later one with the same range stays.
     const at = kept.findIndex((other) => latin1Of(other.key) >= key);
     const first = kept[at];
-    const isThere =
+    const exists =
       first !== undefined && latin1Of(first.key) === key && latin1Of(first.rangeEnd) === rangeEnd;
-    this.putRole(name, {
+    this.#putRole(name, {
       ...role,
-      keyPermission: isThere ? kept.with(at, perm) : goSortedWith(kept, perm, hasLessKey),
+      keyPermission: exists ? kept.with(at, perm) : goSortedWith(kept, perm, hasLessKey),
     });
-    this.raiseRevision();
+    this.#incrementRevision();
   }
 
   /** @throws RpcError roleNotFound, permissionNotGranted */
   revokePermission({ role: name, key, rangeEnd }: AuthRoleRevokePermissionRequest): void {
-    const role = this.mustHaveRole(name);
+    const role = this.#mustHaveRole(name);
     const [from, to] = [latin1Of(key), latin1Of(rangeEnd)];
     const left = role.keyPermission.filter(
       (perm) => latin1Of(perm.key) !== from || latin1Of(perm.rangeEnd) !== to,
     );
     if (left.length === role.keyPermission.length) throw RPC_ERRORS.permissionNotGranted;
-    this.putRole(name, { ...role, keyPermission: left });
-    this.raiseRevision();
+    this.#putRole(name, { ...role, keyPermission: left });
+    this.#incrementRevision();
   }
 
-  // --- what is there ---
+  // --- Queries ---
 
   /** @throws RpcError userNotFound */
   rolesOf(name: string): readonly string[] {
-    return this.mustHaveUser(name).roles;
+    return this.#mustHaveUser(name).roles;
   }
 
   /** @throws RpcError roleNotFound */
   permissionsOf(role: string): readonly Permission[] {
-    return this.mustHaveRole(role).keyPermission;
+    return this.#mustHaveRole(role).keyPermission;
   }
 
-  /** In the order of their bytes. */
+  /** Sorted in byte order. */
   get userNames(): readonly string[] {
-    return inOrder([...this.users.keys()]);
+    return inOrder([...this.#users.keys()]);
   }
 
-  /** In the order of their bytes. */
+  /** Sorted in byte order. */
   get roleNames(): readonly string[] {
-    return inOrder([...this.roles.keys()]);
+    return inOrder([...this.#roles.keys()]);
   }
 
-  /** A user who is not there has none. */
   hasRole(name: string, role: string): boolean {
-    return this.users.get(name)?.roles.includes(role) ?? false;
+    return this.#users.get(name)?.roles.includes(role) ?? false;
   }
 
-  // --- who is it? ---
+  // --- Authentication ---
 
   /**
-   * The hash that a password has to be compared with before `authenticate`, and the revision of that: if there is
-   * another one afterwards, all begins anew.
+   * Returns the hash to verify before `authenticate`. The caller must start over if the revision changes meanwhile.
    * @throws RpcError authNotEnabled, authFailed (no such user), noPasswordUser
    */
   passwordHash(name: string): { readonly hash: string; readonly revision: number } {
     if (!this.#isEnabled) throw RPC_ERRORS.authNotEnabled;
-    const user = this.users.get(name);
+    const user = this.#users.get(name);
     if (user === undefined) throw RPC_ERRORS.authFailed;
     if (hasNoPassword(user)) throw RPC_ERRORS.noPasswordUser;
     return { hash: utf8Decode(user.password), revision: this.#revision };
   }
 
   knowsToken(token: string, now: number): boolean {
-    return this.options.tokens?.userOf(token, now) !== undefined;
+    return this.#options.tokens?.userOf(token, now) !== undefined;
   }
 
-  /** Whose simple token it is: first let this member apply more than `indexOfToken`. @throws RpcError invalidAuthToken */
+  /** Resolves a simple token. First apply the log past `indexOfToken`. @throws RpcError invalidAuthToken */
   callerOfToken(token: string, now: number): Caller {
-    const username = this.options.tokens?.userOf(token, now);
+    const username = this.#options.tokens?.userOf(token, now);
     if (username === undefined) throw RPC_ERRORS.invalidAuthToken;
     return { username, authRevision: this.#revision };
   }
 
-  /** Somebody who is known by a certificate, or this member itself as root. */
+  /** Returns the caller for a client certificate's name, or for this member acting as root. */
   callerNamed(username: string): Caller {
     return { username, authRevision: this.#revision };
   }
 
-  // --- may they? Everybody may everything while auth is not enabled ---
+  // --- Authorization. Every check passes while auth is disabled. ---
 
-  /** Whoever they are, they must be somebody. @throws RpcError userEmpty */
+  /** Requires any authenticated user. @throws RpcError userEmpty */
   checkUser({ authRevision }: Caller): void {
     if (this.#isEnabled && authRevision === 0) throw RPC_ERRORS.userEmpty;
   }
@@ -291,92 +286,87 @@ export class AuthStore {
   checkAdmin({ username }: Caller): void {
     if (!this.#isEnabled) return;
     if (username === "") throw RPC_ERRORS.userEmpty;
-    if (!this.mustHaveUser(username).roles.includes(ROOT)) throw RPC_ERRORS.permissionDenied;
+    if (!this.#mustHaveUser(username).roles.includes(ROOT)) throw RPC_ERRORS.permissionDenied;
   }
 
   isAdmin({ username }: Caller): boolean {
     return !this.#isEnabled || this.hasRole(username, ROOT);
   }
 
-  /** @param rangeEnd Empty: the one key. @throws RpcError userEmpty, authOldRevision, permissionDenied */
+  /** @param rangeEnd Empty for a single key. @throws RpcError userEmpty, authOldRevision, permissionDenied */
   checkRead(caller: Caller, key: Uint8Array, rangeEnd: Uint8Array = EMPTY_BYTES): void {
-    if (this.#isEnabled) this.check(caller, "read", latin1Of(key), latin1Of(rangeEnd));
+    if (this.#isEnabled) this.#check(caller, "read", latin1Of(key), latin1Of(rangeEnd));
   }
 
-  /** @param rangeEnd Empty: the one key. @throws RpcError userEmpty, authOldRevision, permissionDenied */
+  /** @param rangeEnd Empty for a single key. @throws RpcError userEmpty, authOldRevision, permissionDenied */
   checkWrite(caller: Caller, key: Uint8Array, rangeEnd: Uint8Array = EMPTY_BYTES): void {
-    if (this.#isEnabled) this.check(caller, "write", latin1Of(key), latin1Of(rangeEnd));
+    if (this.#isEnabled) this.#check(caller, "write", latin1Of(key), latin1Of(rangeEnd));
   }
 
-  /** The same for one key that is a latin1 string. @throws RpcError userEmpty, authOldRevision, permissionDenied */
+  /** @param key A latin1 string. @throws RpcError userEmpty, authOldRevision, permissionDenied */
   checkKey(caller: Caller, kind: "read" | "write", key: string): void {
-    if (this.#isEnabled) this.check(caller, kind, key, "");
+    if (this.#isEnabled) this.#check(caller, kind, key, "");
   }
 
-  private check(
-    { username, authRevision }: Caller,
-    kind: keyof Permitted,
-    key: string,
-    rangeEnd: string,
-  ): void {
+  #check({ username, authRevision }: Caller, kind: keyof Permitted, key: string, rangeEnd: string): void {
     if (authRevision === 0) throw RPC_ERRORS.userEmpty;
     if (authRevision < this.#revision) throw RPC_ERRORS.authOldRevision;
-    const user = this.users.get(username);
+    const user = this.#users.get(username);
     if (user === undefined) throw RPC_ERRORS.permissionDenied;
     if (user.roles.includes(ROOT)) return;
-    if (!this.permittedTo(username, user)[kind].holds(key, rangeEnd)) throw RPC_ERRORS.permissionDenied;
+    if (!this.#permittedTo(username, user)[kind].covers(key, rangeEnd)) throw RPC_ERRORS.permissionDenied;
   }
 
-  private permittedTo(name: string, user: User): Permitted {
-    const known = this.permitted.get(name);
+  #permittedTo(name: string, user: User): Permitted {
+    const known = this.#permitted.get(name);
     if (known !== undefined) return known;
-    const all = user.roles.flatMap((role) => this.roles.get(role)?.keyPermission ?? []);
+    const all = user.roles.flatMap((role) => this.#roles.get(role)?.keyPermission ?? []);
     const permitted = {
       read: rangesOf(all, PermissionType.read),
       write: rangesOf(all, PermissionType.write),
     };
-    this.permitted.set(name, permitted);
+    this.#permitted.set(name, permitted);
     return permitted;
   }
 
-  /** @throws RpcError noPasswordUser: as etcd says of a hash that is not in base64. */
-  private hashOf(password: string, hashedPassword: string): Uint8Array {
-    if (password !== "" && hashedPassword === "") return utf8Encode(this.options.hashPassword(password));
+  /** @throws RpcError noPasswordUser, which is etcd's error for invalid base64. */
+  #hashOf(password: string, hashedPassword: string): Uint8Array {
+    if (password !== "" && hashedPassword === "") return utf8Encode(this.#options.hashPassword(password));
     const hash = decodeBase64(hashedPassword);
     if (hash === undefined) throw RPC_ERRORS.noPasswordUser;
     return hash;
   }
 
   /** @throws RpcError userNotFound */
-  private mustHaveUser(name: string): User {
-    const user = this.users.get(name);
+  #mustHaveUser(name: string): User {
+    const user = this.#users.get(name);
     if (user === undefined) throw RPC_ERRORS.userNotFound;
     return user;
   }
 
   /** @throws RpcError roleNotFound */
-  private mustHaveRole(name: string): Role {
-    const role = this.roles.get(name);
+  #mustHaveRole(name: string): Role {
+    const role = this.#roles.get(name);
     if (role === undefined) throw RPC_ERRORS.roleNotFound;
     return role;
   }
 
-  private putUser(name: string, user: User): void {
-    this.users.set(name, user);
-    this.backend.put("authUsers", keyOf(name), encodeUser(user));
+  #putUser(name: string, user: User): void {
+    this.#users.set(name, user);
+    this.#backend.put("authUsers", keyOf(name), encodeUser(user));
   }
 
-  private putRole(name: string, role: Role): void {
+  #putRole(name: string, role: Role): void {
     const value = encodeRole(role);
-    // Not as it came: its keys are views of an entry of the log.
-    this.roles.set(name, decodeRole(value));
-    this.backend.put("authRoles", keyOf(name), value);
+    // Keep a copy, because the keys in `role` are views into a log entry.
+    this.#roles.set(name, decodeRole(value));
+    this.#backend.put("authRoles", keyOf(name), value);
   }
 
-  private raiseRevision(): void {
+  #incrementRevision(): void {
     this.#revision += 1;
-    this.permitted.clear();
-    this.backend.put("auth", REVISION_KEY, uint64Bytes(this.#revision));
+    this.#permitted.clear();
+    this.#backend.put("auth", REVISION_KEY, uint64Bytes(this.#revision));
   }
 }
 
@@ -384,7 +374,7 @@ export class AuthStore {
 const keyOf = (name: string): string => latin1Of(rawOfText(name));
 const nameOf = (key: string): string => textOfRaw(bytesOfLatin1(key));
 
-/** By the bytes of their UTF-8, as Go compares strings. */
+/** Sorts by UTF-8 bytes, as Go does. */
 function inOrder(names: readonly string[]): readonly string[] {
   return names.map(keyOf).toSorted().map(nameOf);
 }

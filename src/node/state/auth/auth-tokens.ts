@@ -1,19 +1,16 @@
-/** How callers show who they are, as `--auth-token` and `--auth-token-ttl` say. */
+/** Creates the token provider that `--auth-token` and `--auth-token-ttl` select. */
 import { type JwtTokens, openJwtTokens } from "./jwt-tokens.ts";
 import { SimpleTokens } from "./simple-tokens.ts";
 import { parseTokenFlag } from "./token-flag.ts";
 
 export interface AuthTokens {
-  /** Undefined: such are not in use. Of the whole node: it outlives the state that a snapshot takes the place of. */
+  /** Set if simple tokens are in use. They survive when a snapshot replaces the state. */
   readonly simple: SimpleTokens | undefined;
-  /** Undefined: such are not in use. With neither nobody gets a token: who logs in is refused (authFailed). */
+  /** Set if JWTs are in use. Without either provider, every login fails with authFailed. */
   readonly jwt: JwtTokens | undefined;
 }
 
-/**
- * @param warn Takes what is odd about the flag, in etcd's words.
- * @throws UsageError, EnvironmentError key_file
- */
+/** @param warn Receives etcd's warnings about the flag. @throws UsageError, EnvironmentError key_file */
 export function openAuthTokens(
   flag: string,
   ttlSeconds: number,

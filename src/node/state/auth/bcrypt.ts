@@ -1,6 +1,6 @@
 /**
- * Hashes of passwords, as Go writes them. A password may have any bytes (`lib/raw-text.ts`). One hash takes some 50 ms of
- * nothing else: see who may ask for it.
+ * Password hashes in Go's bcrypt format. A password may contain any bytes (`lib/raw-text.ts`). A hash costs about 50 ms
+ * of CPU time, so callers must limit how often clients can trigger one.
  */
 import { hash as hashAsync, hashSync, verify } from "@node-rs/bcrypt";
 import { rawOfText } from "../../../lib/raw-text.ts";
@@ -11,15 +11,12 @@ export const DEFAULT_COST = 10;
 const COST_MIN = 4;
 const COST_MAX = 31;
 
-/** Whether `--bcrypt-cost` can be used; where not, etcd takes the default one, and says so. */
+/** Whether `--bcrypt-cost` is valid. If not, etcd warns and uses the default. */
 export function isCost(cost: number): boolean {
   return Number.isInteger(cost) && cost >= COST_MIN && cost <= COST_MAX;
 }
 
-/**
- * Blocks: for the applying of what an etcd 3.4 proposed, where etcd blocks, too, and nothing may come in
- * between.
- */
+/** Blocks, as etcd does. It is for applying an etcd 3.4 proposal, which must not interleave with other work. */
 export function hashPassword(password: string, cost: number): string {
   return hashSync(rawOfText(password), { cost, version: "2a" });
 }

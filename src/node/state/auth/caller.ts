@@ -1,13 +1,13 @@
-/** On whose behalf a request is made. Pure. */
+/** The user on whose behalf a request is made. Pure. */
 
 export interface Caller {
   readonly username: string;
-  /** Of the auth store, when the caller was checked: a check against a later one refuses. 0: of nobody. */
+  /** The auth revision at authentication, or 0 if anonymous. Key permission checks fail at a later revision. */
   readonly authRevision: number;
 }
 
-/** Who gave neither a token nor a certificate. */
+/** A caller without a token or a certificate. */
 export const NOBODY: Caller = { username: "", authRevision: 0 };
 
-/** Who the node itself is, in what it proposes on its own account. */
+/** The name of the admin user and role. The node makes its own proposals as this user. */
 export const ROOT = "root";

@@ -1,7 +1,7 @@
 /**
- * Tokens that carry themselves who shows them: JSON web tokens (RFC 7519) with the claims `username`, `revision` (of the
- * auth store when it was made) and `exp`. Any member makes and verifies them, also an etcd with the same keys. Source:
- * etcd `server/auth/jwt.go`, `server/auth/options.go`.
+ * JSON Web Tokens (RFC 7519) with the claims `username`, `revision` (the auth revision at signing) and `exp`. Any
+ * member with the same keys can sign and verify them, including etcd.
+ * Source: etcd `server/auth/jwt.go`, `server/auth/options.go`.
  */
 import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -13,9 +13,9 @@ import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
 import type { Caller } from "./caller.ts";
 import type { JwtOptions } from "./token-flag.ts";
 
-/** Tokens that were right: verifying one takes some 50 µs, and every request carries it again. */
-const REMEMBERED_MAX = 10_000;
-/** jose refuses to use less. */
+/** Verified tokens are cached, because every request carries one and verification takes about 50 µs. */
+const CACHED_TOKENS_MAX = 10_000;
+/** jose rejects shorter keys. */
 const RSA_BITS_MIN = 2048;
 const require = createRequire(import.meta.url);
 const CURVES: Readonly<Record<string, string>> = {
@@ -31,14 +31,14 @@ export interface JwtTokens {
   callerOf(token: string): Caller | Promise<Caller>;
 }
 
-interface Remembered {
+interface VerifiedToken {
   readonly caller: Caller;
   /** Milliseconds since 1970. */
   readonly expiry: number;
 }
 
 interface Keys {
-  /** Undefined: this member only verifies. */
+  /** Undefined if this member only verifies. */
   readonly sign: KeyObject | Uint8Array | undefined;
   readonly verify: KeyObject | Uint8Array;
 }
@@ -48,7 +48,7 @@ export function openJwtTokens({ signMethod, publicKeyFile, privateKeyFile, ttlMs
   // Loaded at the start, and only by nodes that use such tokens.
   const { errors, jwtVerify, SignJWT } = require("jose") as typeof import("jose");
   const keys = keysOf(signMethod, publicKeyFile, privateKeyFile);
-  const right = new LRUCache<string, Remembered>({ max: REMEMBERED_MAX });
+  const right = new LRUCache<string, VerifiedToken>({ max: CACHED_TOKENS_MAX });
 
   const verify = async (token: string): Promise<Caller> => {
     const { payload } = await jwtVerify(token, keys.verify, {
@@ -82,15 +82,15 @@ export function openJwtTokens({ signMethod, publicKeyFile, privateKeyFile, ttlMs
 }
 
 function keysOf(signMethod: string, publicKeyFile: string, privateKeyFile: string): Keys {
-  const given = privateKeyFile === "" ? undefined : read(privateKeyFile);
+  const privateBytes = privateKeyFile === "" ? undefined : read(privateKeyFile);
   if (signMethod.startsWith("HS")) {
-    if (given === undefined || given.length === 0)
+    if (privateBytes === undefined || privateBytes.length === 0)
       throw missing(`${signMethod} needs priv-key=FILE, the secret`);
-    return { sign: given, verify: given };
+    return { sign: privateBytes, verify: privateBytes };
   }
-  const sign = given && parsed(privateKeyFile, signMethod, () => createPrivateKey(given));
-  const published = publicKeyFile === "" ? undefined : read(publicKeyFile);
-  const verify = published && parsed(publicKeyFile, signMethod, () => createPublicKey(published));
+  const sign = privateBytes && parseKey(privateKeyFile, signMethod, () => createPrivateKey(privateBytes));
+  const publicBytes = publicKeyFile === "" ? undefined : read(publicKeyFile);
+  const verify = publicBytes && parseKey(publicKeyFile, signMethod, () => createPublicKey(publicBytes));
   if (sign === undefined) {
     if (verify === undefined)
       throw missing(`${signMethod} needs priv-key=FILE, or pub-key=FILE only to verify`);
@@ -112,8 +112,8 @@ function read(file: string): Buffer {
   }
 }
 
-/** A key of the kind that the method takes: in PEM, PKCS 1, PKCS 8, SEC 1 or X.509, as Go reads them. */
-function parsed(file: string, signMethod: string, parse: () => KeyObject): KeyObject {
+/** Parses a PEM key (PKCS 1, PKCS 8, SEC 1 or X.509, as in Go) and checks that it suits the signing method. */
+function parseKey(file: string, signMethod: string, parse: () => KeyObject): KeyObject {
   let key: KeyObject;
   try {
     key = parse();

@@ -1,12 +1,11 @@
 /**
- * A set of ranges of keys, and what is inside of their union. Pure. Source: etcd `server/auth/range_perm_cache.go`,
- * `pkg/adt/interval_tree.go`.
+ * A set of key ranges that tests whether their union covers another range. Pure.
+ * Source: etcd `server/auth/range_perm_cache.go`, `pkg/adt/interval_tree.go`.
  *
- * Keys are latin1 strings. A range goes from a key to an exclusive end: empty for that one key, `"\0"` for no end.
+ * Keys are latin1 strings. A range end is exclusive; it is empty for a single key and `"\0"` for an unbounded range.
  *
- * It is a red-black tree by the beginnings, grown as in Cormen et al., "Introduction to Algorithms", §13.3 and §14.3, and
- * no other tree would do: for a range that ends before it begins etcd's answer depends on the shape of its tree, and what
- * is in the log must be allowed by all members or by none.
+ * This must be a red-black interval tree as in Cormen et al., "Introduction to Algorithms", §13.3 and §14.3. For a
+ * range that ends before it begins, etcd's result depends on the shape of its tree, and all members must agree.
  */
 
 interface Range {
@@ -15,43 +14,43 @@ interface Range {
   readonly end: string;
 }
 
-/** Left or right: what begins before a node, or does not. */
+/** 0 is left and 1 is right. */
 type Side = 0 | 1;
 type Child = Node | undefined;
 
 interface Node extends Range {
   readonly isRed: boolean;
   readonly children: readonly [left: Child, right: Child];
-  /** The greatest end from here down. */
-  readonly furthest: string;
+  /** The greatest end in this subtree. */
+  readonly maxEnd: string;
 }
 
-/** As an end: behind every key. */
+/** Sorts after every key. */
 const NO_END = "";
 
-/** Whether a range can hold a key at all: role permissions must. */
+/** Whether the range can contain a key, which a permission's range must. */
 export function isKeyRange(key: string, rangeEnd: string): boolean {
   return key !== "" && (rangeEnd === "" || rangeEnd === "\0" || rangeEnd > key);
 }
 
 export class KeyRanges {
-  private readonly root: Child;
+  readonly #root: Child;
 
-  /** @param ranges In the order in which etcd has them. */
+  /** @param ranges In etcd's insertion order. */
   constructor(ranges: Iterable<readonly [key: string, rangeEnd: string]>) {
     let root: Child;
-    for (const [key, rangeEnd] of ranges) root = { ...grown(root, rangeOf(key, rangeEnd)), isRed: false };
-    this.root = root;
+    for (const [key, rangeEnd] of ranges) root = { ...insert(root, rangeOf(key, rangeEnd)), isRed: false };
+    this.#root = root;
   }
 
-  /** Whether all of it is inside. @param rangeEnd Empty: the one key. */
-  holds(key: string, rangeEnd: string): boolean {
-    const asked = rangeOf(key, rangeEnd);
-    let reached = asked.begin;
-    for (const { begin, end } of overlapping(this.root, asked)) {
+  /** Whether the union covers the whole range. */
+  covers(key: string, rangeEnd: string): boolean {
+    const query = rangeOf(key, rangeEnd);
+    let reached = query.begin;
+    for (const { begin, end } of overlapping(this.#root, query)) {
       if (isAfter(begin, reached)) return false;
       if (isAfter(end, reached)) reached = end;
-      if (!isAfter(asked.end, reached)) return true;
+      if (!isAfter(query.end, reached)) return true;
     }
     return false;
   }
@@ -67,46 +66,46 @@ function isAfter(a: string, b: string): boolean {
   return a === NO_END || a > b;
 }
 
-/** Where `range` lies, seen from `other`: 0 where they overlap, and for some that end before they begin. */
+/** Compares two ranges. Returns 0 if they overlap, and for some ranges that end before they begin. */
 function order(range: Range, other: Range): -1 | 0 | 1 {
   if (isAfter(other.begin, range.begin) && !isAfter(range.end, other.begin)) return -1;
   return isAfter(other.end, range.begin) ? 0 : 1;
 }
 
-/** In the order of their beginnings. */
-function overlapping(node: Child, asked: Range, found: Range[] = []): readonly Range[] {
+/** Returns the overlapping ranges, sorted by their beginning. */
+function overlapping(node: Child, query: Range, found: Range[] = []): readonly Range[] {
   if (node === undefined) return found;
-  const where = order(asked, node);
-  const isBeyond = where > 0 && order({ begin: node.begin, end: node.furthest }, asked) !== 0;
+  const where = order(query, node);
+  const isBeyond = where > 0 && order({ begin: node.begin, end: node.maxEnd }, query) !== 0;
   if (isBeyond) return found;
-  overlapping(node.children[0], asked, found);
+  overlapping(node.children[0], query, found);
   if (where === 0) found.push(node);
-  if (where >= 0) overlapping(node.children[1], asked, found);
+  if (where >= 0) overlapping(node.children[1], query, found);
   return found;
 }
 
-/** With one more range; the top may be red. */
-function grown(node: Child, range: Range): Node {
+/** Returns a new subtree, whose root may be red. */
+function insert(node: Child, range: Range): Node {
   if (node === undefined) return nodeOf(range, true, 0, undefined, undefined);
   const side = isAfter(node.begin, range.begin) ? 0 : 1;
-  const child = grown(node.children[side], range);
-  return balanced(nodeOf(node, node.isRed, side, child, node.children[opposite(side)]), side);
+  const child = insert(node.children[side], range);
+  return rebalance(nodeOf(node, node.isRed, side, child, node.children[opposite(side)]), side);
 }
 
-/** Mends what a new node on this side may have left: a red child with a red one below it. */
-function balanced(node: Node, side: Side): Node {
+/** Fixes a red child with a red child of its own, which an insertion on `side` may have caused. */
+function rebalance(node: Node, side: Side): Node {
   const far = opposite(side);
   const child = node.children[side];
   if (child?.isRed !== true || !child.children.some((below) => below?.isRed)) return node;
   const other = node.children[far];
   if (other?.isRed === true)
     return nodeOf(node, true, side, { ...child, isRed: false }, { ...other, isRed: false });
-  if (child.children[far]?.isRed !== true) return lifted(node, side, child);
-  return lifted(node, side, lifted(child, far, child.children[far]));
+  if (child.children[far]?.isRed !== true) return rotate(node, side, child);
+  return rotate(node, side, rotate(child, far, child.children[far]));
 }
 
-/** A rotation: the child from this side in the place of its parent, which goes down on the other one. */
-function lifted(parent: Node, side: Side, child: Node): Node {
+/** Rotates `child`, which is on `side`, above its parent. */
+function rotate(parent: Node, side: Side, child: Node): Node {
   const far = opposite(side);
   const lowered = nodeOf(parent, true, side, child.children[far], parent.children[far]);
   return nodeOf(child, false, side, child.children[side], lowered);
@@ -114,10 +113,10 @@ function lifted(parent: Node, side: Side, child: Node): Node {
 
 const opposite = (side: Side): Side => (side === 0 ? 1 : 0);
 
-/** @param near On `side`. @param far On the other one. */
+/** @param near The child on `side`. @param far The other child. */
 function nodeOf({ begin, end }: Range, isRed: boolean, side: Side, near: Child, far: Child): Node {
-  let furthest = end;
+  let maxEnd = end;
   for (const child of [near, far])
-    if (child !== undefined && isAfter(child.furthest, furthest)) ({ furthest } = child);
-  return { begin, end, isRed, children: side === 0 ? [near, far] : [far, near], furthest };
+    if (child !== undefined && isAfter(child.maxEnd, maxEnd)) ({ maxEnd } = child);
+  return { begin, end, isRed, children: side === 0 ? [near, far] : [far, near], maxEnd };
 }

@@ -1,12 +1,12 @@
 /**
- * Tokens that mean something because every member remembers whose they are: assigned by the log, forgotten when they
- * were not used for a while, when their user changes, and with the process. Pure: time is an argument, of a clock that
- * only goes on. Source: etcd `server/auth/simple_token.go`.
+ * Random tokens that are assigned through the log and that every member keeps in memory. A token ends when it is idle
+ * for too long, when its user changes, or at a restart. Pure: monotonic time is an argument.
+ * Source: etcd `server/auth/simple_token.go`.
  */
 
-/** What `--auth-token-ttl 0` means. */
+/** The TTL for `--auth-token-ttl 0`. */
 const TTL_DEFAULT_MS = 300_000;
-/** Remembered at most; beyond it, those that were not used for longest are forgotten: their users log in again. */
+/** Above this limit the least recently used token is evicted, and its user must log in again. */
 const TOKENS_MAX = 100_000;
 
 interface Token {
@@ -15,57 +15,57 @@ interface Token {
 }
 
 export class SimpleTokens {
-  private readonly ttlMs: number;
-  /** In the order in which they expire: all live for the same time after their last use. */
-  private readonly tokens = new Map<string, Token>();
+  readonly #ttlMs: number;
+  /** Ordered by last use, which is also the order of expiry. */
+  readonly #tokens = new Map<string, Token>();
 
-  /** @param ttlMs Since its last use. */
+  /** @param ttlMs The lifetime of a token after its last use. */
   constructor(ttlMs: number) {
-    this.ttlMs = ttlMs > 0 ? ttlMs : TTL_DEFAULT_MS;
+    this.#ttlMs = ttlMs > 0 ? ttlMs : TTL_DEFAULT_MS;
   }
 
   get size(): number {
-    return this.tokens.size;
+    return this.#tokens.size;
   }
 
   assign(username: string, token: string, now: number): void {
-    this.expire(now);
-    if (this.tokens.size >= TOKENS_MAX) this.tokens.delete(this.tokens.keys().next().value ?? "");
-    this.use(username, token, now);
+    this.#expire(now);
+    if (this.#tokens.size >= TOKENS_MAX) this.#tokens.delete(this.#tokens.keys().next().value ?? "");
+    this.#use(username, token, now);
   }
 
-  /** Undefined: nobody's, or nobody's any more. Its time begins anew. */
+  /** Also renews the token. Returns undefined for an unknown or expired token. */
   userOf(token: string, now: number): string | undefined {
-    const found = this.tokens.get(token);
+    const found = this.#tokens.get(token);
     if (found === undefined || found.expiry <= now) return undefined;
-    this.use(found.username, token, now);
+    this.#use(found.username, token, now);
     return found.username;
   }
 
   forgetUser(username: string): void {
-    for (const [token, owner] of this.tokens) if (owner.username === username) this.tokens.delete(token);
+    for (const [token, owner] of this.#tokens) if (owner.username === username) this.#tokens.delete(token);
   }
 
   forgetAll(): void {
-    this.tokens.clear();
+    this.#tokens.clear();
   }
 
-  private use(username: string, token: string, now: number): void {
-    this.tokens.delete(token);
-    this.tokens.set(token, { username, expiry: now + this.ttlMs });
+  #use(username: string, token: string, now: number): void {
+    this.#tokens.delete(token);
+    this.#tokens.set(token, { username, expiry: now + this.#ttlMs });
   }
 
-  private expire(now: number): void {
-    for (const [token, { expiry }] of this.tokens) {
+  #expire(now: number): void {
+    for (const [token, { expiry }] of this.#tokens) {
       if (expiry > now) return;
-      this.tokens.delete(token);
+      this.#tokens.delete(token);
     }
   }
 }
 
 /**
- * The index in a token's name: etcd 3.4 takes that of the entry that assigns it, 3.5 that of the one before. A member that
- * has applied more knows the token, if anybody does. Undefined: such a token is never assigned.
+ * Returns the log index at the end of a token (see `AuthStore.authenticate`), or undefined for a malformed token. A
+ * member that has applied past this index knows the token if it is valid.
  */
 export function indexOfToken(token: string): number | undefined {
   const match = /^[^.]*\.(\d{1,20})$/.exec(token);

@@ -1,6 +1,6 @@
 /**
- * What `--auth-token` says: which kind of token callers show. Pure. Source: etcd `server/auth/store.go`
- * (decomposeOpts, NewTokenProvider), `server/auth/options.go`.
+ * Parses `--auth-token`. Pure.
+ * Source: etcd `server/auth/store.go` (decomposeOpts, NewTokenProvider), `server/auth/options.go`.
  */
 
 import { messageOf, UsageError } from "../../../lib/errors.ts";
@@ -9,22 +9,22 @@ import { parseGoDuration } from "../../../lib/go-duration.ts";
 const TTL_DEFAULT_MS = 300_000;
 const OPTIONS = ["sign-method", "pub-key", "priv-key", "ttl"];
 
-/** Of those that etcd has keys for: RSA, RSA-PSS, ECDSA and HMAC, each with SHA-256, -384 or -512. */
+/** The methods that etcd supports: RSA, RSA-PSS, ECDSA and HMAC, each with SHA-256, -384 or -512. */
 const METHODS = /^(?:RS|PS|ES|HS)(?:256|384|512)$/;
 
 export interface JwtOptions {
   readonly type: "jwt";
-  /** As JSON web tokens name it: `RS256`. */
+  /** A JWT algorithm name, such as `RS256`. */
   readonly signMethod: string;
-  /** Files; empty: none. */
+  /** A path is empty if the option is absent. */
   readonly publicKeyFile: string;
   readonly privateKeyFile: string;
   readonly ttlMs: number;
-  /** Options that nobody knows: etcd warns of them. */
+  /** The names of unknown options, which cause a warning as in etcd. */
   readonly unknown: readonly string[];
 }
 
-/** `none`: with an empty flag nobody gets a token. */
+/** An empty flag means `none`: no tokens are issued. */
 export type TokenFlag = JwtOptions | { readonly type: "simple" | "none" };
 
 /** @throws UsageError */
@@ -72,7 +72,7 @@ function ttlOf(flag: string, ttl: string): number {
   }
 }
 
-/** The beginning is etcd's. */
+/** The message starts with etcd's text. */
 function invalid(flag: string, why: string): UsageError {
   return new UsageError(`auth: invalid auth options: --auth-token ${flag}: ${why}`);
 }

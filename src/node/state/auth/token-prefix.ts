@@ -1,4 +1,4 @@
-/** What a simple token begins with: what nobody can guess. Source: etcd `server/auth/simple_token.go` (genTokenPrefix). */
+/** The random part of a simple token. Source: etcd `server/auth/simple_token.go` (genTokenPrefix). */
 import { customAlphabet } from "nanoid";
 
 const LETTERS = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";

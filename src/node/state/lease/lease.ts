@@ -1,20 +1,20 @@
-/** One lease as a member knows it. Pure. Source: etcd `server/lease/lessor.go` (Lease). */
+/** A member's state of one lease. Pure. Source: etcd `server/lease/lessor.go` (Lease). */
 import type { Milliseconds, Queued } from "./expiry-queue.ts";
 
 export class Lease implements Queued {
   readonly id: bigint;
-  /** Seconds that it was granted for. */
+  /** The granted TTL in seconds. */
   readonly ttl: number;
-  /** Seconds that it had left at its last checkpoint; 0: there was none since it was renewed. */
+  /** The seconds left at the last checkpoint, or 0 if there was no checkpoint since the last renewal. */
   remainingTtl: number;
-  /** What this member, leading, has on its way through the log: how much is left, or that its holder renews it. */
-  underway: "checkpoint" | "renewal" | undefined = undefined;
-  /** Infinite as long as another member tells when it ends. */
+  /** This leader's pending proposal: a checkpoint, or the checkpoint reset for a renewal. */
+  inFlight: "checkpoint" | "renewal" | undefined = undefined;
+  /** Infinity unless this member is the primary. */
   expiry: Milliseconds = Number.POSITIVE_INFINITY;
-  /** When to look at it: not after `expiry`, or again after it was offered. */
+  /** The time of the next expiry check: no later than `expiry`, or the retry time once it has expired. */
   dueAt: Milliseconds = Number.POSITIVE_INFINITY;
   place = -1;
-  /** That go when it goes; undefined: none so far. Latin1 strings. */
+  /** The attached keys as latin1 strings. The set is allocated on first use. */
   keys: Set<string> | undefined = undefined;
 
   constructor(id: bigint, ttl: number, remainingTtl = 0) {
@@ -23,13 +23,13 @@ export class Lease implements Queued {
     this.remainingTtl = remainingTtl;
   }
 
-  /** Seconds that it lives for when another member begins to tell when it ends. */
+  /** The TTL that a new primary starts with. */
   get secondsLeft(): number {
     return this.remainingTtl > 0 ? this.remainingTtl : this.ttl;
   }
 }
 
-/** The name of a lease in its bucket: eight bytes, big-endian. */
+/** The key in the bucket `lease`: the id as eight big-endian bytes. */
 export function bucketKey(id: bigint): string {
   const high = Number(BigInt.asUintN(32, id >> 32n));
   const low = Number(BigInt.asUintN(32, id));

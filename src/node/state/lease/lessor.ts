@@ -1,10 +1,9 @@
 /**
- * Who holds which keys for how long. Every member keeps the leases; when they end is told by the leader alone, whose
- * lessor is the primary one: it renews by its own clock and offers what has expired, and the log ends it everywhere.
- * Pure: time comes in as an argument.
+ * Manages leases and their keys. Every member stores the leases, but only the leader's lessor, the primary, renews them
+ * and detects expiry. Revocations go through the log. Pure: time is an argument.
  *
- * Invariant: a lease of the primary is in the queue, due not after it expires (so none is missed), and a lease of
- * another member expires never (so none ends by a clock that nobody renewed it by).
+ * Invariant: on the primary, every lease is queued and due no later than its expiry. On other members leases never
+ * expire, because those members do not see renewals.
  *
  * Source: etcd `server/lease/lessor.go`.
  */
@@ -17,60 +16,60 @@ import type { Backend } from "../../storage/backend/backend.ts";
 import { ExpiryQueue, type Milliseconds } from "./expiry-queue.ts";
 import { bucketKey, Lease } from "./lease.ts";
 
-/** Seconds; what asks for more is refused. etcd's MaxLeaseTTL. */
+/** etcd's MaxLeaseTTL, in seconds. A longer TTL is rejected. */
 const TTL_MAX = 9_000_000_000;
-/** Expired leases that are offered at once; what is more waits for the next time. */
+/** The limit for one `takeExpired`. Further leases wait for the next call. */
 const EXPIRED_MAX = 500;
-/** As etcd: checkpoints in one entry of the log. */
+/** The limit on checkpoints in one log entry, as in etcd. */
 const CHECKPOINTS_MAX = 1000;
-/** From so many leases on, those that would end together when a member takes over are spread out ... */
+/** A new primary with at least this many leases spreads out their expiry times. */
 const SPREAD_FROM = 1000;
-/** ... so that no more than this end within a second: fewer than can be offered. */
-const EXPIRIES_A_SECOND = 750;
+/** The highest expiry rate after spreading, which is below the rate of revocation. */
+const EXPIRIES_PER_SECOND = 750;
 const SECOND = 1000;
 
 export interface LessorOptions {
-  /** Seconds: what is granted for less lives for this. */
+  /** A shorter TTL is raised to this many seconds. */
   readonly minTtl: number;
-  /** An expired lease that is still there is offered again after this. */
+  /** An expired lease that has not been revoked is reported again after this time. */
   readonly retryMs: number;
-  /** How long after a grant, and then how often, the time that is left is written to the log; undefined: never. */
+  /** The interval at which remaining TTLs are written to the log. Undefined disables checkpoints. */
   readonly checkpointMs: number | undefined;
-  /** Checkpoints outlive a restart of this member. */
+  /** Whether checkpoints survive a restart of this member. */
   readonly isCheckpointKept: boolean;
 }
 
 export type Renewal =
-  /** @property ttl Seconds that it lives for from now on. */
+  /** `ttl` is the new lifetime in seconds. */
   | { readonly type: "renewed"; readonly ttl: number }
   | { readonly type: "notFound" }
-  /** Another member is to be asked. */
+  /** The caller must forward the renewal to the leader. */
   | { readonly type: "notPrimary" }
-  /** It is about to end; the answer is `notFound` when it has, or `notPrimary` if this member is that no more. */
+  /** Revocation is pending. A retry gives `notFound` afterwards, or `notPrimary` if leadership is lost. */
   | { readonly type: "expired" }
-  /** First a checkpoint of 0 for it has to go through the log: else a new leader would give it less. */
+  /** A checkpoint of 0 must go through the log first, or a new leader would shorten the lease. */
   | { readonly type: "checkpointed" };
 
 export class Lessor {
-  private readonly options: LessorOptions;
-  private readonly backend: Backend;
-  private readonly leases = new Map<bigint, Lease>();
-  private readonly leaseOfKey = new Map<string, Lease>();
-  private readonly queue = new ExpiryQueue<Lease>();
-  /** When each lease is to be written down next: they are put in at the end, so the first is due first. */
-  private readonly checkpoints = new Map<bigint, Milliseconds>();
+  readonly #options: LessorOptions;
+  readonly #backend: Backend;
+  readonly #leases = new Map<bigint, Lease>();
+  readonly #leaseOfKey = new Map<string, Lease>();
+  readonly #queue = new ExpiryQueue<Lease>();
+  /** The next checkpoint time of each lease. Insertion order is also time order. */
+  readonly #checkpoints = new Map<bigint, Milliseconds>();
   #isPrimary = false;
-  /** What leases were granted for, in seconds. Bounds are etcd's. */
+  /** A histogram of granted TTLs in seconds, with etcd's buckets. */
   readonly ttls: PlainHistogram = new PlainHistogram(exponentialBounds(1, 2, 24));
   readonly #counts = { granted: 0, revoked: 0, renewed: 0, expired: 0 };
 
-  /** With the leases that the backend has; their keys are attached by whoever reads the keyspace. */
+  /** Loads the leases. The keyspace attaches their keys when it restores its index. */
   constructor(backend: Backend, options: LessorOptions) {
-    this.options = options;
-    this.backend = backend;
+    this.#options = options;
+    this.#backend = backend;
     for (const [, value] of backend.entries("lease")) {
       const { id, ttl, remainingTtl } = decodeLease(value);
-      this.leases.set(id, new Lease(id, Math.max(ttl, options.minTtl), remainingTtl));
+      this.#leases.set(id, new Lease(id, Math.max(ttl, options.minTtl), remainingTtl));
     }
   }
 
@@ -79,176 +78,175 @@ export class Lessor {
   }
 
   exists(id: bigint): boolean {
-    return this.leases.has(id);
+    return this.#leases.has(id);
   }
 
-  /** What was done since the process began, or a snapshot took the place of what was there; expired: offered to be ended. */
+  /** Counters since start-up or the last installed snapshot. `expired` counts the results of `takeExpired`. */
   get counts(): Readonly<Record<"granted" | "revoked" | "renewed" | "expired", number>> {
     return this.#counts;
   }
 
-  /** @returns Seconds that it was granted for. @throws RpcError leaseNotFound (id 0), leaseTtlTooLarge, leaseExists */
+  /** @returns the granted TTL in seconds. @throws RpcError leaseNotFound (id 0), leaseTtlTooLarge, leaseExists */
   grant(id: bigint, ttl: number, now: Milliseconds): number {
     if (id === 0n) throw RPC_ERRORS.leaseNotFound;
     if (ttl > TTL_MAX) throw RPC_ERRORS.leaseTtlTooLarge;
-    if (this.leases.has(id)) throw RPC_ERRORS.leaseExists;
-    const lease = new Lease(id, Math.max(ttl, this.options.minTtl));
-    this.leases.set(id, lease);
+    if (this.#leases.has(id)) throw RPC_ERRORS.leaseExists;
+    const lease = new Lease(id, Math.max(ttl, this.#options.minTtl));
+    this.#leases.set(id, lease);
     this.#counts.granted += 1;
     this.ttls.add(lease.ttl);
-    this.keep(lease);
+    this.#persist(lease);
     if (this.#isPrimary) {
-      this.start(lease, now + lease.ttl * SECOND);
-      this.planCheckpoint(lease, now);
+      this.#start(lease, now + lease.ttl * SECOND);
+      this.#scheduleCheckpoint(lease, now);
     }
     return lease.ttl;
   }
 
-  /** The keys of a lease in the order of their bytes, in which every member deletes them; undefined: no such lease. */
+  /** Returns the keys in byte order, in which every member deletes them, or undefined for an unknown lease. */
   keysOf(id: bigint): readonly string[] | undefined {
-    const lease = this.leases.get(id);
+    const lease = this.#leases.get(id);
     return lease && [...(lease.keys ?? [])].toSorted();
   }
 
-  /** Ends a lease whose keys are deleted. @throws RpcError leaseNotFound */
+  /** Removes a lease. The caller deletes its keys first. @throws RpcError leaseNotFound */
   revoke(id: bigint): void {
-    const lease = this.leases.get(id);
+    const lease = this.#leases.get(id);
     if (lease === undefined) throw RPC_ERRORS.leaseNotFound;
-    for (const key of lease.keys ?? []) this.leaseOfKey.delete(key);
+    for (const key of lease.keys ?? []) this.#leaseOfKey.delete(key);
     this.#counts.revoked += 1;
-    this.leases.delete(id);
-    this.queue.remove(lease);
-    this.checkpoints.delete(id);
-    this.backend.delete("lease", bucketKey(id));
+    this.#leases.delete(id);
+    this.#queue.remove(lease);
+    this.#checkpoints.delete(id);
+    this.#backend.delete("lease", bucketKey(id));
   }
 
-  /** From now on the key belongs to this lease alone; to one that is not there it does not belong. */
+  /** Moves the key to this lease. An unknown lease leaves the key detached. */
   attach(id: bigint, key: string): void {
     this.detach(key);
-    const lease = this.leases.get(id);
+    const lease = this.#leases.get(id);
     if (lease === undefined) return;
     lease.keys ??= new Set();
     lease.keys.add(key);
-    this.leaseOfKey.set(key, lease);
+    this.#leaseOfKey.set(key, lease);
   }
 
-  /** From now on the key belongs to no lease. */
   detach(key: string): void {
-    const lease = this.leaseOfKey.get(key);
+    const lease = this.#leaseOfKey.get(key);
     if (lease === undefined) return;
     lease.keys?.delete(key);
-    this.leaseOfKey.delete(key);
+    this.#leaseOfKey.delete(key);
   }
 
-  /** What a leader wrote down of the time that is left; one for a lease that is gone does nothing. */
+  /** Applies a leader's checkpoint, unless the lease no longer exists. */
   checkpoint(id: bigint, remainingTtl: number, now: Milliseconds): void {
-    const lease = this.leases.get(id);
+    const lease = this.#leases.get(id);
     if (lease === undefined) return;
     lease.remainingTtl = remainingTtl;
-    if (remainingTtl === 0) lease.underway = undefined;
-    if (this.options.isCheckpointKept) this.keep(lease);
-    if (this.#isPrimary) this.planCheckpoint(lease, now);
+    if (remainingTtl === 0) lease.inFlight = undefined;
+    if (this.#options.isCheckpointKept) this.#persist(lease);
+    if (this.#isPrimary) this.#scheduleCheckpoint(lease, now);
   }
 
   renew(id: bigint, now: Milliseconds): Renewal {
     if (!this.#isPrimary) return { type: "notPrimary" };
-    const lease = this.leases.get(id);
+    const lease = this.#leases.get(id);
     if (lease === undefined) return { type: "notFound" };
     if (lease.expiry <= now) return { type: "expired" };
-    // One that is on its way counts: etcd renews beside it, and the next leader may end the lease early.
-    if (lease.remainingTtl > 0 || lease.underway !== undefined) {
-      lease.underway = "renewal";
+    // A pending checkpoint also needs a reset. etcd ignores it, so its next leader may expire the lease early.
+    if (lease.remainingTtl > 0 || lease.inFlight !== undefined) {
+      lease.inFlight = "renewal";
       return { type: "checkpointed" };
     }
     lease.expiry = now + lease.ttl * SECOND;
-    // Its place may be too early, then it gets another one when its turn comes; it must not be too late.
-    if (lease.dueAt > lease.expiry) this.queue.set(lease, lease.expiry);
+    // An early due time is harmless, because `takeExpired` requeues the lease. A late one is not.
+    if (lease.dueAt > lease.expiry) this.#queue.set(lease, lease.expiry);
     this.#counts.renewed += 1;
     return { type: "renewed", ttl: lease.ttl };
   }
 
-  /** Seconds, whole ones of what is left; undefined: there is no such lease. Means something on the primary only. */
+  /** Returns whole seconds, or undefined for an unknown lease. `ttl` is meaningful only on the primary. */
   timeToLive(
     id: bigint,
     now: Milliseconds,
   ): { readonly ttl: number; readonly grantedTtl: number } | undefined {
-    const lease = this.leases.get(id);
+    const lease = this.#leases.get(id);
     if (lease === undefined) return undefined;
-    // Without the sign that zero may have.
+    // Adding 0 turns -0 into 0.
     const ttl = Math.min(Math.trunc((lease.expiry - now) / SECOND) + 0, Number.MAX_SAFE_INTEGER);
     return { ttl, grantedTtl: lease.ttl };
   }
 
-  /** All, in the order in which they expire. */
+  /** Returns all lease ids in order of expiry. */
   list(): readonly bigint[] {
-    return [...this.leases.values()].toSorted(byExpiry).map(({ id }) => id);
+    return [...this.#leases.values()].toSorted(byExpiry).map(({ id }) => id);
   }
 
   /**
-   * This member leads: it tells from now on when leases end. All get the time they have left anew.
-   * @param extendMs More than that, for the time without a leader: an election timeout.
+   * Makes this lessor the primary, and restarts every lease with its remaining TTL.
+   * @param extendMs A grace period for the time without a leader: one election timeout.
    */
   promote(now: Milliseconds, extendMs: number): void {
     this.#isPrimary = true;
-    this.checkpoints.clear();
-    const ordered = this.bySecondsLeft();
+    this.#checkpoints.clear();
+    const ordered = this.#bySecondsLeft();
     for (const lease of ordered) {
       lease.expiry = now + extendMs + lease.secondsLeft * SECOND;
-      // Of an earlier time as a leader: it has come by now, or never will.
-      lease.underway = undefined;
-      this.planCheckpoint(lease, now);
+      // A proposal from an earlier term has been applied by now, or never will be.
+      lease.inFlight = undefined;
+      this.#scheduleCheckpoint(lease, now);
     }
     if (ordered.length >= SPREAD_FROM) spread(ordered);
     for (const lease of ordered) lease.dueAt = lease.expiry;
-    this.queue.rebuild(ordered);
+    this.#queue.rebuild(ordered);
   }
 
-  /** Another member leads, or none. */
+  /** Call it when this member is no longer the leader. */
   demote(): void {
     if (!this.#isPrimary) return;
     this.#isPrimary = false;
-    this.queue.clear();
-    this.checkpoints.clear();
-    for (const lease of this.leases.values()) lease.expiry = Number.POSITIVE_INFINITY;
+    this.#queue.clear();
+    this.#checkpoints.clear();
+    for (const lease of this.#leases.values()) lease.expiry = Number.POSITIVE_INFINITY;
   }
 
-  /** Leases that are to be revoked through the log, at most `max`; each is offered again if it is still there later. */
+  /** Returns up to `max` leases to revoke through the log. Each is returned again after `retryMs` until revoked. */
   takeExpired(now: Milliseconds, max: number = EXPIRED_MAX): readonly bigint[] {
     const expired: bigint[] = [];
-    for (let lease = this.queue.top; lease !== undefined && lease.dueAt <= now; lease = this.queue.top) {
-      if (lease.expiry > now) this.queue.set(lease, lease.expiry);
+    for (let lease = this.#queue.top; lease !== undefined && lease.dueAt <= now; lease = this.#queue.top) {
+      if (lease.expiry > now) this.#queue.set(lease, lease.expiry);
       else if (expired.length === max) break;
       else {
         expired.push(lease.id);
         this.#counts.expired += 1;
-        this.queue.set(lease, now + this.options.retryMs);
+        this.#queue.set(lease, now + this.#options.retryMs);
       }
     }
     return expired;
   }
 
-  /** What is to be written to the log of the time that leases have left, at most `max`. */
+  /** Returns up to `max` due checkpoints to propose. */
   takeCheckpoints(now: Milliseconds, max: number = CHECKPOINTS_MAX): readonly LeaseCheckpoint[] {
     const due: LeaseCheckpoint[] = [];
-    for (const [id, dueAt] of this.checkpoints) {
+    for (const [id, dueAt] of this.#checkpoints) {
       if (dueAt > now || due.length === max) break;
-      this.checkpoints.delete(id);
-      const lease = this.leases.get(id);
+      this.#checkpoints.delete(id);
+      const lease = this.#leases.get(id);
       if (lease === undefined || lease.expiry <= now) continue;
-      // Also if nothing is written: a proposal may get lost, and one that was renewed just now grows old again.
-      this.planCheckpoint(lease, now);
+      // Always reschedule: the proposal may be lost, and a lease that was just renewed needs a checkpoint later.
+      this.#scheduleCheckpoint(lease, now);
       const remainingTtl = Math.ceil((lease.expiry - now) / SECOND);
-      if (remainingTtl >= lease.ttl || lease.underway === "renewal") continue;
-      lease.underway = "checkpoint";
+      if (remainingTtl >= lease.ttl || lease.inFlight === "renewal") continue;
+      lease.inFlight = "checkpoint";
       due.push({ id, remainingTtl });
     }
     return due;
   }
 
-  /** Leases are granted for few different times: a million of them are in order much sooner than sorted one by one. */
-  private bySecondsLeft(): Lease[] {
+  /** Leases have few distinct TTLs, so grouping a million of them is much faster than sorting them. */
+  #bySecondsLeft(): Lease[] {
     const classes = new Map<number, Lease[]>();
-    for (const lease of this.leases.values()) {
+    for (const lease of this.#leases.values()) {
       const equals = classes.get(lease.secondsLeft);
       if (equals === undefined) classes.set(lease.secondsLeft, [lease]);
       else equals.push(lease);
@@ -256,33 +254,33 @@ export class Lessor {
     return [...classes.keys()].toSorted((a, b) => a - b).flatMap((seconds) => classes.get(seconds) ?? []);
   }
 
-  private keep({ id, ttl, remainingTtl }: Lease): void {
-    this.backend.put("lease", bucketKey(id), encodeLease({ id, ttl, remainingTtl }));
+  #persist({ id, ttl, remainingTtl }: Lease): void {
+    this.#backend.put("lease", bucketKey(id), encodeLease({ id, ttl, remainingTtl }));
   }
 
-  private start(lease: Lease, expiry: Milliseconds): void {
+  #start(lease: Lease, expiry: Milliseconds): void {
     lease.expiry = expiry;
-    this.queue.set(lease, expiry);
+    this.#queue.set(lease, expiry);
   }
 
-  private planCheckpoint(lease: Lease, now: Milliseconds): void {
-    const { checkpointMs } = this.options;
+  #scheduleCheckpoint(lease: Lease, now: Milliseconds): void {
+    const { checkpointMs } = this.#options;
     if (checkpointMs === undefined || lease.secondsLeft * SECOND <= checkpointMs) return;
-    this.checkpoints.delete(lease.id);
-    this.checkpoints.set(lease.id, now + checkpointMs);
+    this.#checkpoints.delete(lease.id);
+    this.#checkpoints.set(lease.id, now + checkpointMs);
   }
 }
 
-/** The ids make it one order on every member. */
+/** Ties are broken by id, so that the order is deterministic. */
 function byExpiry(a: Lease, b: Lease): number {
   if (a.expiry !== b.expiry) return a.expiry < b.expiry ? -1 : 1;
   return a.id < b.id ? -1 : 1;
 }
 
-/** @param ordered By expiry; still so afterwards. */
+/** @param ordered Sorted by expiry. The order is preserved. */
 function spread(ordered: readonly Lease[]): void {
   for (const [at, lease] of ordered.entries()) {
-    const before = ordered[at - EXPIRIES_A_SECOND];
+    const before = ordered[at - EXPIRIES_PER_SECOND];
     if (before !== undefined) lease.expiry = Math.max(lease.expiry, before.expiry + SECOND);
   }
 }

@@ -1,7 +1,6 @@
 /**
- * Removes what was compacted from index and backend, in slices: until then it takes room, but nobody can read it. What is
- * to be removed is known from the index; after a crash, from the backend alone, as far as it had come. Pure.
- *
+ * Removes compacted revisions from the index and the backend in slices. Until then they take space but cannot be read.
+ * After a crash, the work resumes from the state in the backend. Pure.
  * Source: etcd `server/mvcc/kvstore_compaction.go`.
  */
 import type { Backend, RevisionId } from "../../storage/backend/backend.ts";
@@ -12,12 +11,12 @@ import { type KeyStore, NEVER_COMPACTED } from "./key-store.ts";
 const SCHEDULED = "scheduledCompactRev";
 const FINISHED = "finishedCompactRev";
 
-/** Histories that are looked at in one slice. */
+/** The number of key histories visited in one slice. */
 const SLICE_HISTORIES = 2000;
-/** Revisions that are deleted in one, where nobody says otherwise: etcd's default of a batch. */
+/** The default number of revisions deleted in one slice, which is etcd's batch size. */
 export const SLICE_DELETES = 1000;
 
-/** What the backend says of the last compaction; NEVER_COMPACTED where it says nothing. */
+/** Both readers return NEVER_COMPACTED if the backend has no such mark. */
 export const readScheduled = (backend: Backend): number => readMark(backend, SCHEDULED);
 export const readFinished = (backend: Backend): number => readMark(backend, FINISHED);
 
@@ -28,18 +27,17 @@ function readMark(backend: Backend, key: string): number {
 
 export class Compaction {
   readonly #store: KeyStore;
-  /** What is being removed now, and what next: a later one waits. */
+  /** The revision of the running compaction. A later one waits in `#scheduled`. */
   #current: number;
   #scheduled: number;
-  /** Up to here all is done. */
   #finished: number;
   #deletedCount = 0;
-  /** Where to go on in the index; undefined: it has been gone through. */
+  /** The key at which the index scan resumes, or undefined once the scan is complete. */
   #next: string | undefined;
-  /** Gone from the index, still in the backend; the last are deleted first. */
+  /** Revisions that have left the index but are still in the backend. They are deleted last to first. */
   readonly #dropped: DroppedRevisions[] = [];
 
-  /** @param finished What the backend is rid of. */
+  /** @param finished The revision of the last completed compaction. */
   constructor(store: KeyStore, finished: number) {
     this.#store = store;
     this.#current = finished;
@@ -51,23 +49,21 @@ export class Compaction {
     return this.#finished;
   }
 
-  /** Revisions that were removed from the backend since the process began. */
+  /** The number of revisions that this instance has deleted from the backend. */
   get deletedCount(): number {
     return this.#deletedCount;
   }
 
-  /** What is older than `revision` is not read any more. */
   schedule(revision: number): void {
     this.#scheduled = revision;
     this.#store.backend.put("meta", SCHEDULED, encodeRevisionKey(revision, 0, false));
   }
 
   /**
-   * @param isHeld Whether somebody reads at a revision that is older than what is kept.
-   * @param deletesMax Revisions that are deleted at most.
+   * @param isPinned Whether a reader still needs a revision older than the given one.
    * @returns whether there is more to do.
    */
-  slice(isHeld: (revision: number) => boolean, deletesMax: number): boolean {
+  slice(isPinned: (revision: number) => boolean, deletesMax: number): boolean {
     if (this.#dropped.length > 0) {
       this.#deleteSome(deletesMax);
       return true;
@@ -78,7 +74,7 @@ export class Compaction {
       this.#current = this.#scheduled;
       this.#next = "";
     }
-    if (isHeld(this.#current)) return true;
+    if (isPinned(this.#current)) return true;
     const { index } = this.#store;
     this.#next = index.compact(this.#next, SLICE_HISTORIES, (history) =>
       history.compact(this.#current, this.#dropped),

@@ -1,5 +1,5 @@
 /**
- * The conditions of transactions, on what is there now. Pure.
+ * Evaluates transaction conditions against the current state. Pure.
  * Source: etcd `server/etcdserver/apply.go` (applyCompare, compareKV).
  */
 import { KEY_VALUE, type KeyValue } from "../../../wire/proto/gen/kv.ts";
@@ -10,21 +10,21 @@ import type { KeyHistory } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
 import { compareBytes } from "./key-value.ts";
 
-/** Of a range, all keys have to meet it; one without keys is like a key that is not there. */
+/** Every key in the range must meet the condition. An empty range is treated like a missing key. */
 export function holds(store: KeyStore, compare: Compare): boolean {
   const found = store.live(keyRangeOf(compare.key, compare.rangeEnd));
   if (found.length === 0) return holdsWithout(compare);
-  return found.every((history) => holdsFor(compare, known(store, history, compare.target)));
+  return found.every((history) => holdsFor(compare, fieldsFor(store, history, compare.target)));
 }
 
-/** Where there is no such key. */
+/** Evaluates a condition for a missing key. */
 export function holdsWithout(compare: Compare): boolean {
-  // No value is less, more or other than one that is not there.
+  // Every comparison with a missing value is false, even `!=`.
   return compare.target !== CompareTarget.value && holdsFor(compare, KEY_VALUE);
 }
 
-/** As much as the condition asks for: most of it is in the index. */
-function known(store: KeyStore, history: KeyHistory, target: number): KeyValue {
+/** Reads the backend only if the index lacks the target field. */
+function fieldsFor(store: KeyStore, history: KeyHistory, target: number): KeyValue {
   if (target === CompareTarget.value || target === CompareTarget.lease) return store.current(history);
   return {
     ...KEY_VALUE,
@@ -50,7 +50,7 @@ export function holdsFor(compare: Compare, kv: KeyValue): boolean {
   }
 }
 
-/** What is not given, or given for another target, is 0 or no bytes. An unknown target is equal. */
+/** A missing operand is 0 or empty. An unknown target compares as equal. */
 function orderOf(compare: Compare, kv: KeyValue): number {
   switch (compare.target) {
     case CompareTarget.version:

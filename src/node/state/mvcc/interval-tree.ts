@@ -1,36 +1,36 @@
 /**
- * Values by ranges of keys, and the ranges that a key lies in: a search tree by the beginnings of the ranges, balanced by
- * chance (a treap), in which each node knows the furthest end below it. With n ranges, m of them around a key, asking
- * takes some log n + m steps. Pure: the same changes make the same tree.
+ * A map from key ranges to values that finds the ranges containing a key. It is a treap ordered by range start, in
+ * which each node stores the greatest end in its subtree. Finding m of n ranges takes about log n + m steps. Pure: the
+ * priorities come from a fixed seed.
  *
  * Source: Aragon and Seidel, "Randomized search trees" (1989); Cormen et al., "Introduction to Algorithms", §14.3.
  */
 
-/** No end. */
+/** Undefined means unbounded. */
 export type End = string | undefined;
 
 interface Node<T> {
   readonly start: string;
   readonly end: End;
   value: T;
-  /** Of a node, none below it has a higher one. */
+  /** No descendant has a higher priority. */
   readonly priority: number;
   left: Node<T> | undefined;
   right: Node<T> | undefined;
-  /** The greatest end from here down. */
-  furthest: End;
+  /** The greatest end in this subtree. */
+  maxEnd: End;
 }
 
 export class IntervalTree<T> {
   #root: Node<T> | undefined;
   #size = 0;
-  #chance = 0x9e37_79b9;
+  #seed = 0x9e37_79b9;
 
   get size(): number {
     return this.#size;
   }
 
-  /** Of exactly this range. */
+  /** Looks up an exact range. */
   get(start: string, end: End): T | undefined {
     let node = this.#root;
     while (node !== undefined) {
@@ -49,21 +49,21 @@ export class IntervalTree<T> {
     this.#root = this.#delete(this.#root, start, end);
   }
 
-  /** Calls `visit` for each range with start <= key < end, in the order of their beginnings, until it says false. */
-  visitAround(key: string, visit: (value: T) => boolean): void {
-    visitAround(this.#root, key, visit);
+  /** Calls `visit` for each range with start <= key < end, in order of start, until it returns false. */
+  visitContaining(key: string, visit: (value: T) => boolean): void {
+    visitContaining(this.#root, key, visit);
   }
 
-  hasAround(key: string): boolean {
+  contains(key: string): boolean {
     let found = false;
-    this.visitAround(key, () => {
+    this.visitContaining(key, () => {
       found = true;
       return false;
     });
     return found;
   }
 
-  /** Calls `visit` for all, in order. */
+  /** Visits all ranges in order. */
   forEach(visit: (start: string, end: End, value: T) => void): void {
     const below = (node: Node<T> | undefined): void => {
       if (node === undefined) return;
@@ -77,7 +77,7 @@ export class IntervalTree<T> {
   #set(node: Node<T> | undefined, start: string, end: End, value: T): Node<T> {
     if (node === undefined) {
       this.#size += 1;
-      return { start, end, value, priority: this.#next(), left: undefined, right: undefined, furthest: end };
+      return { start, end, value, priority: this.#next(), left: undefined, right: undefined, maxEnd: end };
     }
     const order = compareRanges(start, end, node);
     if (order === 0) {
@@ -89,19 +89,19 @@ export class IntervalTree<T> {
       node.left = left;
       if (left.priority > node.priority) {
         node.left = left.right;
-        left.right = measured(node);
-        return measured(left);
+        left.right = updateMaxEnd(node);
+        return updateMaxEnd(left);
       }
     } else {
       const right = this.#set(node.right, start, end, value);
       node.right = right;
       if (right.priority > node.priority) {
         node.right = right.left;
-        right.left = measured(node);
-        return measured(right);
+        right.left = updateMaxEnd(node);
+        return updateMaxEnd(right);
       }
     }
-    return measured(node);
+    return updateMaxEnd(node);
   }
 
   #delete(node: Node<T> | undefined, start: string, end: End): Node<T> | undefined {
@@ -109,61 +109,58 @@ export class IntervalTree<T> {
     const order = compareRanges(start, end, node);
     if (order === 0) {
       this.#size -= 1;
-      return joined(node.left, node.right);
+      return merge(node.left, node.right);
     }
     if (order < 0) node.left = this.#delete(node.left, start, end);
     else node.right = this.#delete(node.right, start, end);
-    return measured(node);
+    return updateMaxEnd(node);
   }
 
-  /** Marsaglia's xorshift, of 32 bits: any even spread will do. */
+  /** Marsaglia's 32-bit xorshift. Any uniform generator would do. */
   #next(): number {
-    let x = this.#chance;
+    let x = this.#seed;
     x ^= x << 13;
     x ^= x >>> 17;
     x ^= x << 5;
-    this.#chance = x;
+    this.#seed = x;
     return x;
   }
 }
 
-/** Whether `a` is further than `b`. */
-const isFurther = (a: End, b: End): boolean => b !== undefined && (a === undefined || a > b);
+const isAfter = (a: End, b: End): boolean => b !== undefined && (a === undefined || a > b);
 
-/** Order of a range and that of a node: by the beginning, then by the end. */
 function compareRanges(start: string, end: End, node: { readonly start: string; readonly end: End }): number {
   if (start !== node.start) return start < node.start ? -1 : 1;
   if (end === node.end) return 0;
-  return isFurther(end, node.end) ? 1 : -1;
+  return isAfter(end, node.end) ? 1 : -1;
 }
 
-/** The node, when what is below it has changed. */
-function measured<T>(node: Node<T>): Node<T> {
-  let furthest = node.end;
+function updateMaxEnd<T>(node: Node<T>): Node<T> {
+  let maxEnd = node.end;
   const { left, right } = node;
-  if (left !== undefined && isFurther(left.furthest, furthest)) furthest = left.furthest;
-  if (right !== undefined && isFurther(right.furthest, furthest)) furthest = right.furthest;
-  node.furthest = furthest;
+  if (left !== undefined && isAfter(left.maxEnd, maxEnd)) maxEnd = left.maxEnd;
+  if (right !== undefined && isAfter(right.maxEnd, maxEnd)) maxEnd = right.maxEnd;
+  node.maxEnd = maxEnd;
   return node;
 }
 
-/** One tree of two, of which all of the first comes before all of the second. */
-function joined<T>(first: Node<T> | undefined, second: Node<T> | undefined): Node<T> | undefined {
+/** Merges two trees. Every range of `first` must sort before every range of `second`. */
+function merge<T>(first: Node<T> | undefined, second: Node<T> | undefined): Node<T> | undefined {
   if (first === undefined) return second;
   if (second === undefined) return first;
   if (first.priority > second.priority) {
-    first.right = joined(first.right, second);
-    return measured(first);
+    first.right = merge(first.right, second);
+    return updateMaxEnd(first);
   }
-  second.left = joined(first, second.left);
-  return measured(second);
+  second.left = merge(first, second.left);
+  return updateMaxEnd(second);
 }
 
-/** @returns whether to go on. */
-function visitAround<T>(node: Node<T> | undefined, key: string, visit: (value: T) => boolean): boolean {
-  if (node === undefined || !isFurther(node.furthest, key)) return true;
-  if (!visitAround(node.left, key, visit)) return false;
+/** @returns whether to continue. */
+function visitContaining<T>(node: Node<T> | undefined, key: string, visit: (value: T) => boolean): boolean {
+  if (node === undefined || !isAfter(node.maxEnd, key)) return true;
+  if (!visitContaining(node.left, key, visit)) return false;
   if (node.start > key) return true;
-  if (isFurther(node.end, key) && !visit(node.value)) return false;
-  return visitAround(node.right, key, visit);
+  if (isAfter(node.end, key) && !visit(node.value)) return false;
+  return visitContaining(node.right, key, visit);
 }

@@ -1,76 +1,72 @@
 /**
- * The revisions of one key since the last compaction, tombstones among them. etcd keeps them as generations, each of
- * which a tombstone ends; here they are one list, and what is asked of generations is asked of the list. Pure.
- *
+ * The revisions of one key since the last compaction, including tombstones. etcd splits them into generations that each
+ * end with a tombstone, whereas we keep one list. Pure.
  * Source: etcd `server/mvcc/key_index.go@v3.5.16`.
  */
 
 import { assert } from "../../../lib/assert.ts";
 
-/** Neighbours in the order of keys: what an index is made of. */
+/** A run of adjacent keys in the index. */
 export interface Chunk {
   items: KeyHistory[];
-  /** Keys of it that are there now. */
+  /** The number of live keys. */
   live: number;
-  /** Whether a compaction could find anything in it. */
+  /** Whether a compaction could remove anything from this chunk. */
   isCompactable: boolean;
 }
 
-/** Main and place of each, in turn. */
+/** A flat list of pairs: main, packedSub. */
 export type DroppedRevisions = number[];
 
-/** A history that is in no index yet. */
-const NOWHERE: Chunk = { items: [], live: 0, isCompactable: false };
+/** The chunk of a history that is not in an index yet. */
+const NO_CHUNK: Chunk = { items: [], live: 0, isCompactable: false };
 
-/** Numbers of a list that is copied when it grows, so that a key with few revisions has no room that it does not use. */
+/** Shorter lists grow by copying, because `push` reserves spare capacity that most keys never use. */
 const COPIED_MAX = 8;
 
 /**
- * A million of these are held: few fields, and no object for what most of them have one of.
+ * There may be millions of instances, so the newest revision is stored inline.
  *
- * Invariant: revisions increase, and each tombstone follows a revision that is none, but for the first one: a compaction
- * at its very revision leaves it.
+ * Invariant: revisions increase, and each tombstone follows a put. The exception is a leading tombstone, which a
+ * compaction at exactly its revision leaves behind.
  */
 export class KeyHistory {
   readonly key: string;
-  /** Of the newest revision. */
+  /** The main part of the newest revision. */
   main: number;
-  /** Of the newest revision: twice its sub, and 1 more if it is a tombstone. */
-  place: number;
-  /** Revision of the first put since the key was not there; 0 if it is not there. */
+  /** The newest revision's `sub * 2`, plus 1 if it is a tombstone. */
+  packedSub: number;
+  /** The create revision, or 0 if the key is deleted. */
   created: number;
-  /** Puts since the key was not there; 0 if it is not there. */
+  /** The number of puts since the key was created, or 0 if it is deleted. */
   version: number;
-  /** Where the index has it. */
-  chunk: Chunk = NOWHERE;
-  /** Main and place of those before the newest, oldest first. */
+  chunk: Chunk = NO_CHUNK;
+  /** Pairs of main and packedSub for the earlier revisions, oldest first. */
   #older: number[] | undefined;
 
-  /** The first revision that is known of a key. */
-  constructor(key: string, main: number, place: number, created: number, version: number) {
+  constructor(key: string, main: number, packedSub: number, created: number, version: number) {
     this.key = key;
     this.main = main;
-    this.place = place;
+    this.packedSub = packedSub;
     this.created = created;
     this.version = version;
     this.#older = undefined;
   }
 
-  /** Whether the key is there now. */
+  /** Whether the key currently exists. */
   get isLive(): boolean {
-    return (this.place & 1) === 0;
+    return (this.packedSub & 1) === 0;
   }
 
   get sub(): number {
-    return subOf(this.place);
+    return subOf(this.packedSub);
   }
 
-  /** Revisions before the newest. */
   get olderCount(): number {
     return this.#older === undefined ? 0 : this.#older.length / 2;
   }
 
-  /** Whether a compaction, at whatever revision, could remove anything. */
+  /** Whether a compaction at any revision could remove something. */
   get isCompactable(): boolean {
     return this.#older !== undefined || !this.isLive;
   }
@@ -85,25 +81,22 @@ export class KeyHistory {
     this.add(main, sub * 2 + 1, 0, 0);
   }
 
-  add(main: number, place: number, created: number, version: number): void {
+  add(main: number, packedSub: number, created: number, version: number): void {
     assert(
-      main > this.main || (main === this.main && place > this.place),
-      () => `revision ${main} (${place}) of a key comes after ${this.main} (${this.place})`,
+      main > this.main || (main === this.main && packedSub > this.packedSub),
+      () => `revision ${main} (${packedSub}) of a key comes after ${this.main} (${this.packedSub})`,
     );
-    this.#older = appended(this.#older, this.main, this.place);
+    this.#older = appended(this.#older, this.main, this.packedSub);
     this.main = main;
-    this.place = place;
+    this.packedSub = packedSub;
     this.created = created;
     this.version = version;
   }
 
-  /**
-   * Where the newest revision at or before `revision` is: a position for `mainAt` and `subAt`, or -1 if the key was not
-   * there then.
-   */
+  /** Returns the position of the key's value at `revision`, for `mainAt` and `subAt`, or -1 if it had no value. */
   liveAt(revision: number): number {
     const at = this.#newestAt(revision);
-    return at === -1 || (this.#placeAt(at) & 1) === 1 ? -1 : at;
+    return at === -1 || (this.#packedSubAt(at) & 1) === 1 ? -1 : at;
   }
 
   mainAt(position: number): number {
@@ -111,27 +104,26 @@ export class KeyHistory {
   }
 
   subAt(position: number): number {
-    return subOf(this.#placeAt(position));
+    return subOf(this.#packedSubAt(position));
   }
 
   /**
-   * Drops what nobody can read who reads at `revision` or later: those before the newest one at or before `revision`,
-   * and this one, too, if it is a tombstone of an earlier revision.
-   * @param dropped Gets a list of what was dropped, if there was anything: as it was kept here, however long it is, so
-   * that a key with a million revisions is dealt with at once.
-   * @returns whether nothing is left.
+   * Drops the revisions that no read at `revision` or later can see. The newest one up to `revision` stays, unless it
+   * is a tombstone from before `revision`.
+   * @param dropped Receives the dropped list without a copy, so that even a million revisions are dropped quickly.
+   * @returns whether the history is now empty.
    */
   compact(revision: number, dropped: DroppedRevisions[]): boolean {
     const newest = this.#newestAt(revision);
     if (newest === -1) return false;
-    const goes = (this.#placeAt(newest) & 1) === 1 && this.mainAt(newest) < revision;
-    const first = goes ? newest + 1 : newest;
+    const isOldTombstone = (this.#packedSubAt(newest) & 1) === 1 && this.mainAt(newest) < revision;
+    const first = isOldTombstone ? newest + 1 : newest;
     if (first === 0) return false;
     const list = this.#older ?? [];
     this.#older = undefined;
     dropped.push(list);
     if (first * 2 > list.length) {
-      list.push(this.main, this.place);
+      list.push(this.main, this.packedSub);
       return true;
     }
     if (first * 2 < list.length) {
@@ -141,7 +133,7 @@ export class KeyHistory {
     return false;
   }
 
-  /** Position of the newest revision at or before `revision`, a tombstone or not; -1 if there is none. */
+  /** Returns the position of the newest put or tombstone at or before `revision`, or -1. */
   #newestAt(revision: number): number {
     if (this.main <= revision) return this.olderCount;
     const older = this.#older;
@@ -156,17 +148,17 @@ export class KeyHistory {
     return low - 1;
   }
 
-  #placeAt(position: number): number {
-    return position === this.olderCount ? this.place : (this.#older?.[position * 2 + 1] ?? 0);
+  #packedSubAt(position: number): number {
+    return position === this.olderCount ? this.packedSub : (this.#older?.[position * 2 + 1] ?? 0);
   }
 }
 
-/** Of a place. */
-export const subOf = (place: number): number => ((place & 1) === 1 ? (place - 1) / 2 : place / 2);
+export const subOf = (packedSub: number): number =>
+  (packedSub & 1) === 1 ? (packedSub - 1) / 2 : packedSub / 2;
 
-function appended(list: number[] | undefined, main: number, place: number): number[] {
-  if (list === undefined) return [main, place];
-  if (list.length < COPIED_MAX) return [...list, main, place];
-  list.push(main, place);
+function appended(list: number[] | undefined, main: number, packedSub: number): number[] {
+  if (list === undefined) return [main, packedSub];
+  if (list.length < COPIED_MAX) return [...list, main, packedSub];
+  list.push(main, packedSub);
   return list;
 }

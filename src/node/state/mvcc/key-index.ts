@@ -1,14 +1,14 @@
 /**
- * All keys, each with its history: a table to find one, and a sorted list in chunks for ranges. Puts and gets of known
- * keys ask the table alone. The list is flatter than a tree, and what is counted is counted by chunks. Pure.
+ * The index of all key histories: a hash table for lookups and a chunked sorted list for ranges. Puts and gets of
+ * existing keys use only the table. The list is flatter than a tree, and keeps a key count for each chunk. Pure.
  */
 import { must } from "../../../lib/assert.ts";
 import { type Chunk, KeyHistory } from "./key-history.ts";
 import { KeyTable } from "./key-table.ts";
 
-/** Keys of a chunk; a full one is split. */
+/** A chunk with more keys is split. */
 const CHUNK_MAX = 256;
-/** A chunk with fewer is joined with the next one, if that has room for them. */
+/** A chunk with fewer keys is merged with the next one, if that has room. */
 const CHUNK_SMALL = CHUNK_MAX / 4;
 
 /** Invariant: chunks are not empty, their keys increase, `#firsts` has the first key of each, and `#table` has all. */
@@ -17,28 +17,28 @@ export class KeyIndex {
   readonly #chunks: Chunk[] = [];
   readonly #firsts: string[] = [];
   #live = 0;
-  /** No key was ever greater. */
+  /** The greatest key ever inserted. */
   #greatest = "";
-  /** Where the last search ended: the chunk, and the place in it of the key or of the first greater one. */
+  /** The result of `#seek`: the chunk and position of the first key at or after the one sought. */
   #chunk = 0;
   #at = 0;
 
-  /** Keys with any history. */
+  /** The number of keys, including deleted ones that still have a history. */
   get size(): number {
     return this.#table.size;
   }
 
-  /** Keys that are there now. */
+  /** The number of keys that currently exist. */
   get live(): number {
     return this.#live;
   }
 
-  /** Keys often come in order: of one beyond all others the table, in memory far and wide, need not be asked. */
+  /** Keys often arrive in order. Skipping the table for a new greatest key avoids CPU cache misses. */
   get(key: string): KeyHistory | undefined {
     return key > this.#greatest ? undefined : this.#table.get(key);
   }
 
-  /** The first put of a key without a history. */
+  /** Records the first put of a key without a history. */
   add(key: string, main: number, sub: number): void {
     this.#insert(new KeyHistory(key, main, sub * 2, main, 1));
   }
@@ -49,14 +49,14 @@ export class KeyIndex {
     history.chunk.isCompactable = true;
   }
 
-  /** @param history Of a key that is there. */
+  /** The key must be live. */
   tombstone(history: KeyHistory, main: number, sub: number): void {
     history.tombstone(main, sub);
     this.#countLive(history, -1);
     history.chunk.isCompactable = true;
   }
 
-  /** Takes a revision as it was stored, in the order of the revisions; a tombstone may be the first one of its key. */
+  /** Adds a stored revision. Call it in revision order. A key's first revision may be a tombstone. */
   restore(
     key: string,
     main: number,
@@ -65,28 +65,27 @@ export class KeyIndex {
     created: number,
     version: number,
   ): void {
-    const place = sub * 2 + (isTombstone ? 1 : 0);
+    const packedSub = sub * 2 + (isTombstone ? 1 : 0);
     const found = this.get(key);
     if (found === undefined) {
-      this.#insert(new KeyHistory(key, main, place, created, version));
+      this.#insert(new KeyHistory(key, main, packedSub, created, version));
       return;
     }
     if (found.isLive === isTombstone) this.#countLive(found, isTombstone ? -1 : 1);
-    found.add(main, place, created, version);
+    found.add(main, packedSub, created, version);
     found.chunk.isCompactable = true;
   }
 
   /**
-   * Calls `visit` for each history from `start` on, in order, until it says false or `end` is reached. It must not change
-   * the index.
-   * @param end Exclusive; undefined: no end.
+   * Calls `visit` for each history in the range, in order, until it returns false. It must not change the index.
+   * @param end Exclusive, or undefined for an unbounded range.
    */
   visit(start: string, end: string | undefined, visit: (history: KeyHistory) => boolean): void {
     this.#seek(start);
     let at = this.#at;
     for (let chunk = this.#chunk; chunk < this.#chunks.length; chunk += 1) {
       const { items } = this.#chunkAt(chunk);
-      // Only in the last chunk keys have to be compared.
+      // Only the last chunk needs key comparisons.
       const next = this.#firsts[chunk + 1];
       const isInside = end === undefined || (next !== undefined && next <= end);
       for (; at < items.length; at += 1) {
@@ -97,26 +96,25 @@ export class KeyIndex {
     }
   }
 
-  /** Keys from `start` on that are there now. @param end Exclusive, more than `start`; undefined: no end. */
+  /** @param end Exclusive and greater than `start`, or undefined for an unbounded range. */
   countLive(start: string, end: string | undefined): number {
     return (end === undefined ? this.#live : this.#liveBefore(end)) - this.#liveBefore(start);
   }
 
   /**
-   * Compacts some histories from `start` on, and forgets those of which nothing is left.
-   * @param most Histories to look at; somewhat more may be.
-   * @param compact Says whether nothing is left of a history.
-   * @returns the key to go on with, or undefined at the end.
+   * Compacts about `limit` histories from `start` on, and removes the empty ones.
+   * @param compact Compacts a history and returns whether it is now empty.
+   * @returns the key to resume at, or undefined at the end.
    */
-  compact(start: string, most: number, compact: (history: KeyHistory) => boolean): string | undefined {
+  compact(start: string, limit: number, compact: (history: KeyHistory) => boolean): string | undefined {
     this.#seek(start);
     let seen = 0;
     let at = this.#chunk;
-    while (at < this.#chunks.length && seen < most) {
+    while (at < this.#chunks.length && seen < limit) {
       const chunk = this.#chunkAt(at);
       seen += chunk.isCompactable ? chunk.items.length : 1;
       if (chunk.isCompactable) this.#compactChunk(chunk, compact);
-      at = this.#tidy(at);
+      at = this.#rebalance(at);
     }
     return this.#firsts[at];
   }
@@ -139,7 +137,7 @@ export class KeyIndex {
     return count;
   }
 
-  /** Notes where the key is or belongs. */
+  /** Sets `#chunk` and `#at`. */
   #seek(key: string): void {
     const firsts = this.#firsts;
     let low = 0;
@@ -180,7 +178,7 @@ export class KeyIndex {
     if (chunk.items.length > CHUNK_MAX) this.#split(chunk);
   }
 
-  /** Keys that come in order leave full chunks behind. */
+  /** An append splits at the end, so that sequential keys leave full chunks. */
   #split({ items }: Chunk): void {
     const isAtEnd = this.#chunk === this.#chunks.length - 1 && this.#at === items.length - 1;
     const cut = isAtEnd ? items.length - 1 : items.length >>> 1;
@@ -188,8 +186,8 @@ export class KeyIndex {
     this.#firsts.splice(this.#chunk + 1, 0, itemAt(items, cut).key);
   }
 
-  /** Sees to the chunk at `at` after keys went away. @returns where to go on. */
-  #tidy(at: number): number {
+  /** Removes or merges the chunk at `at` after it has lost keys. @returns the next chunk to visit. */
+  #rebalance(at: number): number {
     const { items } = this.#chunkAt(at);
     const [first] = items;
     const next = this.#chunks[at + 1]?.items ?? [];
@@ -226,5 +224,5 @@ function newChunk(items: KeyHistory[]): Chunk {
   return chunk;
 }
 
-/** Without a check: it is in the middle of every search. */
+/** Unchecked, because it is in the inner loop of every search. */
 const itemAt = (items: readonly KeyHistory[], at: number): KeyHistory => items[at] as KeyHistory;

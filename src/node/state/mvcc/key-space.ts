@@ -1,7 +1,6 @@
 /**
- * The v3 keyspace: every key with all its revisions since the last compaction, over a Backend. One call is one entry of
- * the log and makes at most one revision. The same calls in the same order leave the same keyspace on every member. Pure.
- *
+ * The v3 keyspace: every key with its revisions since the last compaction. Each call applies one log entry and creates
+ * at most one revision. The same calls produce the same keyspace on every member. Pure.
  * Source: etcd `server/mvcc`, `server/etcdserver/apply.go`.
  */
 
@@ -27,14 +26,14 @@ import { type Change, KeyStore, type OpCounts } from "./key-store.ts";
 import type { KeyLeases } from "./leases.ts";
 import { readRange, readRangeInSlices } from "./range.ts";
 import { restore } from "./restore.ts";
-import { checkTxnNow, doTxn, readTxn, type TxnOutcome } from "./txn.ts";
+import { applyTxn, checkTxnNow, readTxn, type TxnOutcome } from "./txn.ts";
 import { checkIgnored, checkLease, deleteRange, put } from "./write.ts";
 
-/** An answer has a header with nothing but the revision; those of transactions inside of others have an empty one. */
+/** Response headers have only the revision. The headers of nested transactions are empty. */
 export class KeySpace {
   readonly #store: KeyStore;
   readonly #compaction: Compaction;
-  /** Revisions that ranges in slices are reading at: what they need is not removed under them. */
+  /** The revisions that `rangeInSlices` calls are reading. Compaction waits for them. */
   readonly #pinned: number[] = [];
 
   private constructor(store: KeyStore) {
@@ -52,39 +51,39 @@ export class KeySpace {
     }
   }
 
-  /** As `open`, but in slices: whoever calls goes on with `next` when there is time. */
+  /** Builds the index and attaches keys to their leases. Yields regularly so that the caller can do other work. */
   static *opening(backend: Backend, leases: KeyLeases): Generator<void, KeySpace, void> {
     const store = new KeyStore(backend, leases);
     yield* restore(store);
     return new KeySpace(store);
   }
 
-  /** Of the last change; 1 before any. */
+  /** The revision of the last change, initially 1. */
   get revision(): number {
     return this.#store.revision;
   }
 
-  /** Of the last compaction, or NEVER_COMPACTED. What is older cannot be read any more. */
+  /** The oldest readable revision, or NEVER_COMPACTED. */
   get compactRevision(): number {
     return this.#store.compactRevision;
   }
 
-  /** Up to where the backend is rid of what was compacted: `compactRevision`, when nothing is left to do. */
+  /** The last compaction that `compactSlice` has completed. */
   get finishedCompactRevision(): number {
     return this.#compaction.finished;
   }
 
-  /** Revisions that compactions have removed from the backend since the process began, or a snapshot came. */
+  /** The revisions deleted by compactions since start-up or the last installed snapshot. */
   get compactedCount(): number {
     return this.#compaction.deletedCount;
   }
 
-  /** What was done since the process began, or a snapshot took the place of what was there. */
+  /** Counters since start-up or the last installed snapshot. */
   get counts(): Readonly<OpCounts> {
     return this.#store.counts;
   }
 
-  /** Keys that are there now. */
+  /** The number of keys that currently exist. */
   get keyCount(): number {
     return this.#store.index.live;
   }
@@ -100,8 +99,8 @@ export class KeySpace {
   }
 
   /**
-   * The same answer as `range`, of the revision that is current when it is first asked for more; other calls may come
-   * between its slices. To be read to its end, or ended by `return()`: until then a compaction may have to wait for it.
+   * Like `range`, but other calls may run between slices. The first `next()` fixes the revision. Finish the generator
+   * or call `return()`, because it can block a compaction.
    * @throws RpcError invalidSortOption, futureRevision, compacted
    */
   *rangeInSlices(request: RangeRequest): Generator<void, RangeResponse, void> {
@@ -129,7 +128,7 @@ export class KeySpace {
     return response;
   }
 
-  /** Deletes those that are there, in the order of their bytes, in one revision. */
+  /** Deletes the keys that exist, in byte order and in one revision. */
   deleteKeys(keys: Iterable<string>): void {
     for (const key of [...keys].toSorted((a, b) => (a < b ? -1 : 1))) {
       const history = this.#store.index.get(key);
@@ -139,23 +138,23 @@ export class KeySpace {
   }
 
   /**
-   * @param isServing Whether somebody waits here for the answer. On the other members etcd leaves out the ranges of the
-   * outermost level, so they cannot fail there: where one cannot be read here, all the rest is done, and it is refused.
+   * @param isServing Whether a client of this member is waiting. On other members etcd skips the top-level ranges, so
+   *   they cannot fail there. If one fails here, the writes still happen and the outcome is an error.
    * @throws RpcError leaseNotFound, keyNotFound, invalidSortOption, futureRevision, compacted: nothing has changed.
    */
   txn(request: TxnRequest, isServing: boolean): TxnOutcome {
-    const outcome = doTxn(this.#store, request, isServing);
+    const outcome = applyTxn(this.#store, request, isServing);
     this.#store.endEntry();
     return outcome;
   }
 
-  /** Does nothing of it. @throws RpcError as `txn` throws or returns it, were it done now */
+  /** A dry run. @throws RpcError if `txn` would now throw or return one. */
   checkTxnNow(request: TxnRequest): void {
     checkTxnNow(this.#store, request);
   }
 
   /**
-   * A transaction of nothing but ranges (`isReadOnlyTxn`), for which no entry is needed.
+   * Runs a read-only transaction (`isReadOnlyTxn`), which needs no log entry.
    * @throws RpcError invalidSortOption, futureRevision, compacted
    */
   readTxn(request: TxnRequest): TxnResponse {
@@ -171,12 +170,12 @@ export class KeySpace {
     return { header: newResponseHeader({ revision: this.revision }) };
   }
 
-  /** Told of each change of a key, when it is made; one at a time. */
+  /** Sets the only listener, which is called synchronously for each change of a key. */
   set onChange(onChange: ((change: Change) => void) | undefined) {
     this.#store.onChange = onChange;
   }
 
-  /** All changes from a revision on, which is not compacted; read as one goes, and what is changed meanwhile, too. */
+  /** Lazily yields all changes from an uncompacted revision on, including those made during the iteration. */
   *changesSince(revision: number): Generator<Change, void, void> {
     for (const { main, isTombstone, value } of this.#store.backend.revisions(revision)) {
       const { key, createRevision, modRevision } = decodeKeyValue(value);
@@ -190,7 +189,7 @@ export class KeySpace {
     }
   }
 
-  /** What the key was before a revision, as it is stored; undefined if it was not there, or that is compacted. */
+  /** Returns the encoded KeyValue from just before `revision`, or undefined if it is absent or compacted. */
   storedBefore(revision: number, key: string): Uint8Array | undefined {
     const store = this.#store;
     const history = store.index.get(key);
@@ -200,10 +199,7 @@ export class KeySpace {
       : store.stored(history.mainAt(at), history.subAt(at));
   }
 
-  /**
-   * Removes some of what was compacted from index and backend; whether there is more to do.
-   * @param deletesMax Revisions that are deleted at most.
-   */
+  /** Removes up to `deletesMax` compacted revisions. @returns whether there is more to do. */
   compactSlice(deletesMax: number = SLICE_DELETES): boolean {
     return this.#compaction.slice((revision) => this.#pinned.some((pinned) => pinned < revision), deletesMax);
   }

@@ -1,8 +1,6 @@
 /**
- * The keyspace's state: the index, the revisions that are current and compacted, and the entry of the log that is being
- * done. What requests mean is said elsewhere; here is what they read and change. Pure.
- *
- * Source: etcd `server/mvcc/kvstore.go`, `kvstore_txn.go`.
+ * The state that requests read and change: the index, the current and compact revisions, and the changes of the entry
+ * being applied. Pure. Source: etcd `server/mvcc/kvstore.go`, `kvstore_txn.go`.
  */
 
 import { must } from "../../../lib/assert.ts";
@@ -16,30 +14,29 @@ import type { KeyHistory } from "./key-history.ts";
 import { KeyIndex } from "./key-index.ts";
 import type { KeyLeases } from "./leases.ts";
 
-/** Before any compaction. */
 export const NEVER_COMPACTED = -1;
-/** Of a keyspace that nothing was put into. */
+/** The revision of a new keyspace. */
 const FIRST_REVISION = 1;
 
-/** One change of one key, for those who watch it. */
+/** One change of one key, as input for watches. */
 export interface Change {
   readonly key: string;
   readonly main: number;
   readonly isTombstone: boolean;
-  /** A put that made the key. */
+  /** Whether this put created the key. */
   readonly isCreate: boolean;
-  /** As it is stored. */
+  /** The encoded KeyValue. */
   readonly stored: Uint8Array;
 }
 
-/** What was done since the process began, for who watches over it. */
+/** Operation counters for metrics. */
 export interface OpCounts {
   ranges: number;
   puts: number;
   deletes: number;
-  /** Of more than one operation. */
+  /** Transactions with more than one operation. */
   txns: number;
-  /** Of keys and values that were put. */
+  /** The total size of the keys and values put. */
   putBytes: number;
 }
 
@@ -48,14 +45,14 @@ export class KeyStore {
   readonly backend: Backend;
   readonly leases: KeyLeases;
   readonly index: KeyIndex = new KeyIndex();
-  /** Of the last entry that changed something. */
+  /** The revision of the last entry that changed a key. */
   revision: number = FIRST_REVISION;
   compactRevision: number = NEVER_COMPACTED;
   /** The cost of reads since a transaction reset it: bytes of stored values, and a fixed amount for each visited key. */
   readBytes = 0;
-  /** Told of each change when it is made, before the entry ends. */
+  /** Called for each change, before the entry ends. */
   onChange: ((change: Change) => void) | undefined;
-  /** Changes of the entry that is being done. */
+  /** The number of changes in the entry being applied. */
   #changes = 0;
 
   constructor(backend: Backend, leases: KeyLeases) {
@@ -63,32 +60,28 @@ export class KeyStore {
     this.leases = leases;
   }
 
-  /** The revision that a read sees: within an entry that has changed something, already the next one. */
+  /** The revision that a read sees. After an entry's first change, this is already the next revision. */
   get visible(): number {
     return this.#changes === 0 ? this.revision : this.revision + 1;
   }
 
-  /** Ends the entry: its changes have become a revision, if there are any. */
+  /** Advances the revision if the entry changed anything. */
   endEntry(): void {
     if (this.#changes === 0) return;
     this.revision += 1;
     this.#changes = 0;
   }
 
-  /**
-   * The revision to read at.
-   * @param asked 0 or less: the current one.
-   * @throws RpcError futureRevision, compacted
-   */
-  readable(asked: number): number {
+  /** Resolves a requested revision; 0 or less means the current one. @throws RpcError futureRevision, compacted */
+  readable(requested: number): number {
     const { visible } = this;
-    if (asked > visible) throw RPC_ERRORS.futureRevision;
-    const revision = asked <= 0 ? visible : asked;
+    if (requested > visible) throw RPC_ERRORS.futureRevision;
+    const revision = requested <= 0 ? visible : requested;
     if (revision < this.compactRevision) throw RPC_ERRORS.compacted;
     return revision;
   }
 
-  /** Keys of the range that are there at `revision`. */
+  /** Counts the keys of the range that exist at `revision`. */
   count(range: KeyRange, revision: number): number {
     if (range.isSingle) return (this.index.get(range.start)?.liveAt(revision) ?? -1) === -1 ? 0 : 1;
     if (range.end !== undefined && range.end <= range.start) return 0;
@@ -101,7 +94,7 @@ export class KeyStore {
     return count;
   }
 
-  /** Keys of the range that are there now. */
+  /** Returns the keys of the range that currently exist. */
   live(range: KeyRange): readonly KeyHistory[] {
     if (range.isSingle) {
       const history = this.index.get(range.start);
@@ -115,7 +108,7 @@ export class KeyStore {
     return found;
   }
 
-  /** The stored KeyValue of a revision that the index has. */
+  /** Returns the encoded KeyValue of a revision, which must be in the index. */
   stored(main: number, sub: number): Uint8Array {
     const stored = must(
       this.backend.getRevision(main, sub),
@@ -126,12 +119,12 @@ export class KeyStore {
     return stored;
   }
 
-  /** Of a key that is there. */
+  /** The key must exist. */
   current(history: KeyHistory): KeyValue {
     return decodeKeyValue(this.stored(history.main, history.sub));
   }
 
-  /** @param keyBytes The same as `key`. @param lease One that exists, or 0n. */
+  /** @param keyBytes `key` as bytes. @param lease An existing lease, or 0n. */
   put(key: string, keyBytes: Uint8Array, value: Uint8Array, lease: bigint): void {
     const main = this.revision + 1;
     const sub = this.#changes;
@@ -154,7 +147,7 @@ export class KeyStore {
     this.onChange?.({ key, main, isTombstone: false, isCreate: !wasLive, stored });
   }
 
-  /** Of a key that is there. */
+  /** Deletes a key, which must exist. */
   delete(history: KeyHistory): void {
     const { key } = history;
     const main = this.revision + 1;

@@ -1,10 +1,7 @@
-/**
- * Histories by their keys, in some hundred maps: a map that grows moves all that it has, and with a million keys that
- * would hold everything else up for a fifth of a second. Pure.
- */
+/** A sharded hash table. A single Map with a million keys would block for 200 ms when it rehashes. Pure. */
 import { must } from "../../../lib/assert.ts";
 
-/** A power of two. With ten million keys a map has 40,000 of them, and grows in a few milliseconds. */
+/** A power of two. With ten million keys each shard has 40,000 and rehashes in a few milliseconds. */
 const SHARDS = 256;
 
 export class KeyTable<T> {
@@ -19,19 +16,19 @@ export class KeyTable<T> {
     return this.#shardOf(key).get(key);
   }
 
-  /** The key must not be there. */
+  /** The key must not exist. */
   add(key: string, value: T): void {
     this.#shardOf(key).set(key, value);
     this.#size += 1;
   }
 
-  /** The key must be there. */
+  /** The key must exist. */
   delete(key: string): void {
     this.#shardOf(key).delete(key);
     this.#size -= 1;
   }
 
-  /** Keys differ in their last characters most often. NaN, past the end of a short key, counts as nothing. */
+  /** Keys usually differ in their last characters. A very short key gives NaN, which selects shard 0. */
   #shardOf(key: string): Map<string, T> {
     const { length } = key;
     const mixed =

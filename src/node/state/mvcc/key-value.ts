@@ -1,4 +1,4 @@
-/** mvccpb.KeyValue as it is stored, without decoding all of it. Pure. Source: etcd `api/mvccpb/kv.proto`. */
+/** Reads parts of an encoded mvccpb.KeyValue without decoding all of it. Pure. Source: etcd `api/mvccpb/kv.proto`. */
 import { must } from "../../../lib/assert.ts";
 import { latin1Of } from "../../../lib/latin1.ts";
 import { decodeKeyValue, type KeyValue } from "../../../wire/proto/gen/kv.ts";
@@ -12,10 +12,10 @@ const MOD_TAG = 3 << 3;
 const VERSION_TAG = 4 << 3;
 const VARINT_WIRE_TYPE = 0;
 
-/** The stored bytes without the value: what is asked for with `keys_only`. */
+/** Removes the value field, for `keys_only`. */
 export function withoutValue(stored: Uint8Array): Uint8Array {
   let at = 0;
-  // Fields are in order, and each has a tag of one byte (they are ours or etcd's, not a client's).
+  // We or etcd encoded these bytes, so the fields are in order and have one-byte tags.
   while (at < stored.length) {
     const tag = byteAt(stored, at);
     const start = at;
@@ -39,7 +39,7 @@ export function withoutValue(stored: Uint8Array): Uint8Array {
   return stored;
 }
 
-/** What an index is built from. */
+/** The fields needed to build the index. */
 export interface IndexedFields {
   readonly key: string;
   readonly createRevision: number;
@@ -48,7 +48,7 @@ export interface IndexedFields {
 }
 
 /**
- * As decodeKeyValue, but for the value; and in a third of the time, since a million of these are read at a start.
+ * Three times as fast as decodeKeyValue, which matters because start-up reads every revision.
  * @throws RefusedError malformed_message
  */
 export function indexedFields(stored: Uint8Array): IndexedFields {
@@ -63,7 +63,7 @@ export function indexedFields(stored: Uint8Array): IndexedFields {
     let byte: number;
     do {
       at += 1;
-      // What ends too early, or is longer than any number of ours, is read again, and refused, below.
+      // Truncated or oversized input falls through to the full decoder below, which rejects it.
       byte = stored[at] ?? 0;
       number += (byte & 0x7f) * scale;
       scale *= 0x80;
@@ -82,14 +82,14 @@ export function indexedFields(stored: Uint8Array): IndexedFields {
   return { key, createRevision, version, lease: 0n };
 }
 
-/** Of one with a lease, most of all. */
+/** The slow path, mainly for keys with a lease. */
 function fieldsOf({ key, createRevision, version, lease }: KeyValue): IndexedFields {
   return { key: latin1Of(key), createRevision, version, lease };
 }
 
-/** The key, as a view. */
+/** Returns the key as a view into `stored`. */
 export function keyOf(stored: Uint8Array): Uint8Array {
-  // A key is not empty but in what a restore to a higher revision put there.
+  // Only a restore with a revision bump stores an empty key.
   if (stored[0] !== KEY_TAG) return stored.subarray(0, 0);
   const reader = new Reader(stored, "KeyValue");
   reader.next();

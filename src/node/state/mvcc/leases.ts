@@ -1,10 +1,10 @@
-/** What the keyspace has to do with leases: the room that keeps them stands beside this one. Pure. */
+/** The keyspace's interface to the lessor, which it may not import. Pure. */
 
-/** Keys are latin1 strings; 0n is no lease. */
+/** Keys are latin1 strings. */
 export interface KeyLeases {
   exists(lease: bigint): boolean;
-  /** @param lease One that exists. The key leaves the lease that it had. */
+  /** Moves the key to `lease`, which must exist. */
   attach(lease: bigint, key: string): void;
-  /** The key leaves the lease that it has, if any. */
+  /** Removes the key from its lease, if it has one. */
   detach(key: string): void;
 }

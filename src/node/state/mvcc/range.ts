@@ -1,5 +1,5 @@
 /**
- * What a RangeRequest asks for, read from the keyspace. Pure.
+ * Executes a RangeRequest. Pure.
  * Source: etcd `server/etcdserver/apply.go` (Range), `server/mvcc/kvstore_txn.go` (rangeKeys).
  */
 import { decodeKeyValue, type KeyValue } from "../../../wire/proto/gen/kv.ts";
@@ -17,15 +17,15 @@ import type { KeyHistory } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
 import { compareBytes, withoutValue } from "./key-value.ts";
 
-/** Keys that are looked at in one slice. */
+/** The number of index keys visited in one slice. */
 const SLICE_KEYS = 10_000;
-/** Bytes of keys and values that are read in one slice, and how many there may be of them. */
+/** A slice of backend reads ends at either limit. */
 const SLICE_BYTES = 1024 * 1024;
 const SLICE_VALUES = 1000;
 /** The amount that visiting a key adds to `KeyStore.readBytes`. */
 const VISIT_BYTES = 256;
 
-/** @throws RpcError invalidSortOption: of an unknown target; it ends the process of a real etcd. */
+/** @throws RpcError invalidSortOption for an unknown target, which would crash etcd. */
 export function checkSort({ sortTarget }: RangeRequest): void {
   if (sortTarget < SortTarget.key || sortTarget > SortTarget.value) throw RPC_ERRORS.invalidSortOption;
 }
@@ -36,7 +36,7 @@ export function checkRange(store: KeyStore, request: RangeRequest): void {
   store.readable(request.revision);
 }
 
-/** At once. @throws RpcError invalidSortOption, futureRevision, compacted */
+/** @throws RpcError invalidSortOption, futureRevision, compacted */
 export function readRange(store: KeyStore, request: RangeRequest): RangeResponse {
   const range = keyRangeOf(request.key, request.rangeEnd);
   if (range.isSingle) return readKey(store, request, range);
@@ -48,7 +48,7 @@ export function readRange(store: KeyStore, request: RangeRequest): RangeResponse
 }
 
 /**
- * At the revision that is current when this is called. What it reads must not be removed from the index before the end.
+ * The first slice fixes the revision. The caller must keep compaction from removing it until the last slice.
  * @throws RpcError invalidSortOption, futureRevision, compacted
  */
 export function* readRangeInSlices(
@@ -75,13 +75,13 @@ export function* readRangeInSlices(
     bytes = 0;
     values = 0;
   }
-  const chosen = choose(stored, request);
+  const chosen = filterAndSort(stored, request);
   const more = request.limit > 0 && chosen.length > request.limit;
   if (more) chosen.length = request.limit;
-  return { header, kvs: chosen.map((value) => answered(value, request)), more, count: found.count };
+  return { header, kvs: chosen.map((value) => responseKv(value, request)), more, count: found.count };
 }
 
-/** One key is asked for most often. */
+/** The fast path for the most common request, a single key. */
 function readKey(store: KeyStore, request: RangeRequest, range: KeyRange): RangeResponse {
   checkSort(request);
   store.counts.ranges += 1;
@@ -93,18 +93,15 @@ function readKey(store: KeyStore, request: RangeRequest, range: KeyRange): Range
   if (request.countOnly) return { header, kvs: [], more: false, count: 1 };
   const stored = store.stored(history.mainAt(at), history.subAt(at));
   const kvs =
-    isFiltered(request) && !passes(decodeKeyValue(stored), request) ? [] : [answered(stored, request)];
+    isFiltered(request) && !passes(decodeKeyValue(stored), request) ? [] : [responseKv(stored, request)];
   return { header, kvs, more: false, count: 1 };
 }
 
-const answered = (stored: Uint8Array, request: RangeRequest): Encoded => ({
+const responseKv = (stored: Uint8Array, request: RangeRequest): Encoded => ({
   encoded: request.keysOnly ? withoutValue(stored) : stored,
 });
 
-/**
- * Main and sub of the revisions that have to be read, in the order of the keys, and how many keys there are: all of the
- * range, whatever is left out later.
- */
+/** Returns main and sub of each revision to read, in key order, and the key count before limits and filters. */
 function* collect(
   store: KeyStore,
   request: RangeRequest,
@@ -113,17 +110,17 @@ function* collect(
 ): Generator<void, { readonly revisions: readonly number[]; readonly count: number }, void> {
   const wanted = request.countOnly ? 0 : keysToRead(request);
   const revisions: number[] = [];
-  // What is there now is counted without looking at it.
+  // The index can count the current keys without visiting them.
   const known = revision === store.visible ? store.count(range, revision) : undefined;
   let count = 0;
   let start: string | undefined = range.start;
-  let looked = 0;
+  let visited = 0;
   const visit = (history: KeyHistory): boolean => {
-    if (looked === SLICE_KEYS) {
+    if (visited === SLICE_KEYS) {
       start = history.key;
       return false;
     }
-    looked += 1;
+    visited += 1;
     const at = history.liveAt(revision);
     if (at === -1) return true;
     if (count < wanted) revisions.push(history.mainAt(at), history.subAt(at));
@@ -134,15 +131,15 @@ function* collect(
   while (start !== undefined) {
     const from: string = start;
     start = undefined;
-    looked = 0;
+    visited = 0;
     store.index.visit(from, range.end, visit);
-    store.readBytes += looked * VISIT_BYTES;
+    store.readBytes += visited * VISIT_BYTES;
     if (start !== undefined) yield;
   }
   return { revisions, count: known ?? count };
 }
 
-/** One more than the limit says whether there is more; what is sorted or filtered has to be read whole. */
+/** One key beyond the limit determines `more`. Sorting and filtering need the whole range. */
 function keysToRead(request: RangeRequest): number {
   if (request.limit <= 0 || request.sortOrder !== SortOrder.none || isFiltered(request))
     return Number.POSITIVE_INFINITY;
@@ -155,7 +152,7 @@ const isFiltered = (request: RangeRequest): boolean =>
   request.minCreateRevision !== 0 ||
   request.maxCreateRevision !== 0;
 
-/** Whether the revisions of a key are those that are asked for. */
+/** Whether a key passes the request's revision filters. */
 export function passes({ modRevision, createRevision }: KeyValue, request: RangeRequest): boolean {
   return (
     (request.maxModRevision === 0 || modRevision <= request.maxModRevision) &&
@@ -165,10 +162,10 @@ export function passes({ modRevision, createRevision }: KeyValue, request: Range
   );
 }
 
-/** Filtered and sorted; what is equal stays in the order of the keys. */
-function choose(stored: Uint8Array[], request: RangeRequest): Uint8Array[] {
+/** Ties stay in key order. */
+function filterAndSort(stored: Uint8Array[], request: RangeRequest): Uint8Array[] {
   const { sortTarget } = request;
-  // A target other than the key is sorted by, also where no order is given.
+  // A sort target other than the key implies ascending order.
   const sortOrder =
     request.sortOrder === SortOrder.none && sortTarget !== SortTarget.key
       ? SortOrder.ascend
@@ -186,7 +183,7 @@ function choose(stored: Uint8Array[], request: RangeRequest): Uint8Array[] {
   return decoded.map(({ bytes }) => bytes);
 }
 
-/** By SortTarget. */
+/** Comparators, indexed by SortTarget. */
 const ORDERS: readonly ((a: KeyValue, b: KeyValue) => number)[] = [
   (a, b) => compareBytes(a.key, b.key),
   (a, b) => a.version - b.version,

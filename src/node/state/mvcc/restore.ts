@@ -6,10 +6,10 @@ import { readFinished, readScheduled } from "./compaction.ts";
 import type { KeyStore } from "./key-store.ts";
 import { indexedFields } from "./key-value.ts";
 
-/** Revisions that are read in one slice: some milliseconds. */
+/** A slice of this many revisions takes a few milliseconds. */
 const SLICE_REVISIONS = 2000;
 
-/** @param store One that is new. */
+/** Fills a new store from its backend. Source: etcd `server/mvcc/kvstore.go` (restore). */
 export function* restore(store: KeyStore): Generator<void, void, void> {
   const { backend, index, leases } = store;
   const leaseOf = new Map<string, bigint>();

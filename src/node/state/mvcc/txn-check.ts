@@ -1,6 +1,6 @@
 /**
- * What can be said of a transaction before anybody does it: the API refuses what is wrong, so that it never gets into the
- * log. Pure. Source: etcd `server/etcdserver/api/v3rpc/key.go` (checkTxnRequest, checkIntervals), `apply.go`.
+ * Stateless validation of requests, which keeps invalid ones out of the log. Pure.
+ * Source: etcd `server/etcdserver/api/v3rpc/key.go` (checkTxnRequest, checkIntervals), `apply.go`.
  */
 import { latin1Of } from "../../../lib/latin1.ts";
 import type {
@@ -15,24 +15,23 @@ import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
 import { IntervalTree } from "./interval-tree.ts";
 import { checkSort } from "./range.ts";
 
-/** Whether all its operations are ranges: what lies in another transaction counts as a write. */
+/** Whether all operations are ranges. A nested transaction counts as a write. */
 export function isReadOnlyTxn({ success, failure }: TxnRequest): boolean {
   const isRange = (op: RequestOp): boolean => op.requestRange !== undefined;
   return success.every(isRange) && failure.every(isRange);
 }
 
 /**
- * The keys, operations, their flags, and how many there are; then, that no key is put twice, or deleted and put, on one
- * path.
- * @param maxOps Of conditions, and of operations on either branch; a transaction inside has what is left of it.
- * @throws RpcError tooManyOps, emptyKey, valueProvided, leaseProvided, keyNotFound (an operation that is none),
- * invalidSortOption, duplicateKey
+ * Validates each operation, then checks that no path puts a key twice or both deletes and puts it.
+ * @param maxOps The limit on conditions and on each branch's operations. A nested transaction gets the remainder.
+ * @throws RpcError tooManyOps, emptyKey, valueProvided, leaseProvided, keyNotFound (an empty operation),
+ *   invalidSortOption, duplicateKey
  */
 export function checkTxn(request: TxnRequest, maxOps: number): void {
   checkOps(request, maxOps);
   for (const ops of [request.success, request.failure]) {
     writesOf(ops);
-    checkKept(ops, undefined);
+    checkIgnoreFlags(ops, undefined);
   }
 }
 
@@ -74,19 +73,19 @@ function checkOp(op: RequestOp, maxOps: number): void {
   else checkOps(op.requestTxn, maxOps);
 }
 
-/** What a list of operations writes, with all transactions inside. */
+/** The writes of a list of operations, including nested transactions. */
 interface Writes {
   readonly puts: Set<string>;
-  /** Those that have an end. */
+  /** Bounded ranges only. */
   readonly deletes: IntervalTree<true>;
 }
 
 /**
- * As etcd looks at them: deletes of this level, then each transaction inside in turn, then puts of this level. So a put
- * in a transaction is held against the deletes of those before it, but not against the deletes of those after it; and a
- * delete without an end is held against nothing. Clients rely on what is let through, but for what `checkKept` refuses.
+ * Checks in etcd's order: this level's deletes, each nested transaction, then this level's puts. A nested put therefore
+ * conflicts with deletes in earlier transactions but not in later ones, and unbounded deletes never conflict. Clients
+ * rely on these gaps, so only `checkIgnoreFlags` is stricter.
  *
- * The smaller set goes into the greater one, so that transactions deep inside of each other cost no more than flat ones.
+ * Merging the smaller set into the larger keeps deep nesting as cheap as a flat transaction.
  * @throws RpcError duplicateKey
  */
 function writesOf(ops: readonly RequestOp[]): Writes {
@@ -98,29 +97,29 @@ function writesOf(ops: readonly RequestOp[]): Writes {
   }
   for (const { requestTxn: txn } of ops) {
     if (txn === undefined) continue;
-    // One of the two is done: they may put the same key.
-    const branches = either(writesOf(txn.success), writesOf(txn.failure));
+    // Only one branch runs, so both may put the same key.
+    const branches = mergeWrites(writesOf(txn.success), writesOf(txn.failure));
     checkDisjoint(branches, all);
-    all = either(all, branches);
+    all = mergeWrites(all, branches);
   }
   for (const { requestPut: request } of ops) {
     if (request === undefined) continue;
     const key = latin1Of(request.key);
-    if (all.puts.has(key) || all.deletes.hasAround(key)) throw RPC_ERRORS.duplicateKey;
+    if (all.puts.has(key) || all.deletes.contains(key)) throw RPC_ERRORS.duplicateKey;
     all.puts.add(key);
   }
   return all;
 }
 
-/** @throws RpcError duplicateKey if a put of `inner` is of a key that is put or deleted in `outer`. */
+/** @throws RpcError duplicateKey if `inner` puts a key that `outer` puts or deletes. */
 function checkDisjoint(inner: Writes, outer: Writes): void {
   const [few, many] = inner.puts.size < outer.puts.size ? [inner.puts, outer.puts] : [outer.puts, inner.puts];
   for (const key of few) if (many.has(key)) throw RPC_ERRORS.duplicateKey;
   if (outer.deletes.size === 0) return;
-  for (const key of inner.puts) if (outer.deletes.hasAround(key)) throw RPC_ERRORS.duplicateKey;
+  for (const key of inner.puts) if (outer.deletes.contains(key)) throw RPC_ERRORS.duplicateKey;
 }
 
-function either(a: Writes, b: Writes): Writes {
+function mergeWrites(a: Writes, b: Writes): Writes {
   return {
     puts: union(a.puts, b.puts),
     deletes: unionOfRanges(a.deletes, b.deletes),
@@ -140,13 +139,13 @@ function unionOfRanges(a: IntervalTree<true>, b: IntervalTree<true>): IntervalTr
 }
 
 /**
- * A put that keeps a value or a lease which the same transaction has deleted before, by a delete without an end, ends the
- * process of every real etcd, for good: here it is refused, the one case in which more is refused than by etcd.
- * @param deletedFrom The first key that was deleted so far, with all that follow it; undefined: none was.
- * @returns the same, after these operations.
+ * Rejects a put with ignore_value or ignore_lease after an unbounded delete of its key. etcd accepts such a
+ * transaction, and then every member crashes permanently.
+ * @param deletedFrom The lowest start of an unbounded delete so far.
+ * @returns the new `deletedFrom` after these operations.
  * @throws RpcError duplicateKey
  */
-function checkKept(ops: readonly RequestOp[], deletedFrom: string | undefined): string | undefined {
+function checkIgnoreFlags(ops: readonly RequestOp[], deletedFrom: string | undefined): string | undefined {
   let from = deletedFrom;
   for (const { requestPut, requestDeleteRange, requestTxn } of ops) {
     if (
@@ -159,7 +158,7 @@ function checkKept(ops: readonly RequestOp[], deletedFrom: string | undefined): 
       const { start, end } = keyRangeOf(requestDeleteRange.key, requestDeleteRange.rangeEnd);
       if (end === undefined) from = lesser(from, start);
     } else if (requestTxn !== undefined)
-      from = lesser(checkKept(requestTxn.success, from), checkKept(requestTxn.failure, from));
+      from = lesser(checkIgnoreFlags(requestTxn.success, from), checkIgnoreFlags(requestTxn.failure, from));
   }
   return from;
 }

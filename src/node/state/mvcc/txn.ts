@@ -1,7 +1,6 @@
 /**
- * Transactions: first all conditions of the whole tree, on what was there before; then whether the operations on the
- * chosen path can be done; then these, one after the other, as one revision. Pure.
- *
+ * Executes a transaction in three steps. It evaluates all conditions, including nested ones, against the initial state.
+ * It then checks the operations on the chosen path, and finally applies them as one revision. Pure.
  * Source: etcd `server/etcdserver/apply.go` (Txn, compareToPath, checkRequests, applyTxn).
  */
 import {
@@ -34,28 +33,24 @@ interface ReadBudget {
   hasSkipped: boolean;
 }
 
-/** Which way a transaction goes. */
+/** The branch that a transaction takes. */
 interface Path {
   readonly succeeded: boolean;
   readonly ops: readonly RequestOp[];
-  /** Of the transactions among `ops`, in order. */
+  /** The paths of the transactions among `ops`, in order. */
   readonly nested: readonly Path[];
 }
 
 export type TxnOutcome = { readonly response: TxnResponse } | { readonly error: RpcError };
 
-/**
- * @param isServing Whether somebody waits here for the answer. On the other members etcd leaves out the ranges of the
- * outermost level, so they cannot fail there: where one cannot be read here, all the rest is done, and it is refused.
- * @throws RpcError leaseNotFound, keyNotFound, invalidSortOption, futureRevision, compacted: nothing has changed.
- */
-export function doTxn(store: KeyStore, request: TxnRequest, isServing: boolean): TxnOutcome {
+/** Implements `KeySpace.txn`. */
+export function applyTxn(store: KeyStore, request: TxnRequest, isServing: boolean): TxnOutcome {
   const path = pathOf(store, request);
   check(path, (op) => checkPutOp(store, op));
   for (const nested of path.nested) check(nested, (op) => checkRangeOp(store, op));
-  const error = isServing ? refusalOf(store, path.ops) : undefined;
+  const error = isServing ? firstRangeError(store, path.ops) : undefined;
   const isAnswered = isServing && error === undefined;
-  const responses = doCounted(store, path, isAnswered);
+  const responses = applyPath(store, path, isAnswered);
   if (error !== undefined || responses === undefined) return { error: error ?? READS_TOO_MUCH };
   return {
     response: {
@@ -66,28 +61,28 @@ export function doTxn(store: KeyStore, request: TxnRequest, isServing: boolean):
   };
 }
 
-/** Does nothing of it. @throws RpcError as `doTxn` does, or would return it, were it done now. */
+/** Implements `KeySpace.checkTxnNow`. */
 export function checkTxnNow(store: KeyStore, request: TxnRequest): void {
   const path = pathOf(store, request);
   check(path, (op) => checkPutOp(store, op));
   check(path, (op) => checkRangeOp(store, op));
 }
 
-/** A transaction of nothing but ranges. @throws RpcError invalidSortOption, futureRevision, compacted */
+/** Implements `KeySpace.readTxn`. */
 export function readTxn(store: KeyStore, request: TxnRequest): TxnResponse {
   const path = pathOf(store, request);
   check(path, (op) => checkRangeOp(store, op));
-  const responses = doCounted(store, path, true);
+  const responses = applyPath(store, path, true);
   if (responses === undefined) throw READS_TOO_MUCH;
   return { header: newResponseHeader({ revision: store.visible }), succeeded: path.succeeded, responses };
 }
 
 /** @returns undefined if a range was skipped. */
-function doCounted(store: KeyStore, path: Path, isAnswered: boolean): readonly ResponseOp[] | undefined {
+function applyPath(store: KeyStore, path: Path, isAnswered: boolean): readonly ResponseOp[] | undefined {
   const { counts } = store;
   const before = counts.ranges + counts.puts + counts.deletes;
   const budget: ReadBudget = { bytesLeft: READ_BYTES_MAX, hasSkipped: false };
-  const responses = doAll(store, path, isAnswered, budget);
+  const responses = applyOps(store, path, isAnswered, budget);
   if (counts.ranges + counts.puts + counts.deletes > before + 1) counts.txns += 1;
   return budget.hasSkipped ? undefined : responses;
 }
@@ -100,7 +95,7 @@ function pathOf(store: KeyStore, request: TxnRequest): Path {
   return { succeeded, ops, nested };
 }
 
-/** Calls `checkOp` for all operations that are no transactions, in order. */
+/** Calls `checkOp` for each operation on the path in order, descending into nested transactions. */
 function check({ ops, nested }: Path, checkOp: (op: RequestOp) => void): void {
   const paths = nested.values();
   for (const op of ops) {
@@ -116,15 +111,15 @@ function checkPutOp(store: KeyStore, { requestPut }: RequestOp): void {
   checkLease(store, requestPut);
 }
 
-/** Below 0 is not the current revision, as it is for a range of its own, but one of the past. */
+/** Inside a transaction, etcd compares a negative revision with the compact revision. A plain range does not. */
 function checkRangeOp(store: KeyStore, { requestRange }: RequestOp): void {
   if (requestRange === undefined) return;
   if (requestRange.revision < 0 && requestRange.revision < store.compactRevision) throw RPC_ERRORS.compacted;
   checkRange(store, requestRange);
 }
 
-/** Of the first range that cannot be read. */
-function refusalOf(store: KeyStore, ops: readonly RequestOp[]): RpcError | undefined {
+/** Returns the error of the first range that cannot be read. */
+function firstRangeError(store: KeyStore, ops: readonly RequestOp[]): RpcError | undefined {
   try {
     for (const op of ops) checkRangeOp(store, op);
   } catch (error) {
@@ -134,8 +129,8 @@ function refusalOf(store: KeyStore, ops: readonly RequestOp[]): RpcError | undef
   return undefined;
 }
 
-/** @param areRangesRead Those of this level; where not, nobody sees the answer. */
-function doAll(
+/** @param areRangesRead False skips this level's ranges, because no client sees the response. */
+function applyOps(
   store: KeyStore,
   { ops, nested }: Path,
   areRangesRead: boolean,
@@ -150,7 +145,7 @@ function doAll(
       return newResponseOp({ responseDeleteRange: deleteRange(store, op.requestDeleteRange) });
     const path = op.requestTxn === undefined ? undefined : paths.next().value;
     if (path === undefined) return newResponseOp();
-    const responses = doAll(store, path, true, budget);
+    const responses = applyOps(store, path, true, budget);
     return newResponseOp({
       responseTxn: { header: newResponseHeader(), succeeded: path.succeeded, responses },
     });

@@ -1,24 +1,24 @@
-/** What watches are told, encoded once for all who see it. Pure. Source: etcd `api/etcdserverpb/rpc.proto`, `mvccpb/kv.proto`. */
+/** Watch events, encoded once for all watches. Pure. Source: etcd `api/etcdserverpb/rpc.proto`, `mvccpb/kv.proto`. */
 import { must } from "../../../lib/assert.ts";
 import { EventType, newKeyValue, writeEvent } from "../../../wire/proto/gen/kv.ts";
 import { emptyWriter } from "../../../wire/proto/wire.ts";
 import type { Change } from "./key-store.ts";
 import { keyOf } from "./key-value.ts";
 
-/** Of WatchResponse.events. */
+/** The field number of WatchResponse.events. */
 const EVENTS_FIELD = 11;
-/** A batch that has as many bytes takes no further revision. */
+/** A batch of this size takes no further revision. */
 export const BATCH_BYTES: number = 1024 * 1024;
-/** etcd's watchBatchMaxRevs: a batch takes no more revisions. */
+/** The limit on revisions in a batch (etcd's watchBatchMaxRevs). */
 export const BATCH_REVISIONS = 1000;
 
 export interface WatchEvent {
   readonly modRevision: number;
-  /** As a field of WatchResponse: its tag, its length, the mvccpb.Event. */
+  /** The mvccpb.Event, encoded as a field of WatchResponse with tag and length. */
   readonly field: Uint8Array;
 }
 
-/** @param previous What the key was before, as it is stored, where that is asked for and there is anything. */
+/** @param previous The encoded previous KeyValue, if it exists and the watch wants it. */
 export function watchEvent(
   { main, isTombstone, stored }: Change,
   previous: Uint8Array | undefined,
@@ -34,11 +34,11 @@ export function watchEvent(
   return { modRevision: main, field: writer.finish() };
 }
 
-/** What goes into one WatchResponse; shared by all who watch the same. */
+/** The events of one WatchResponse, shared by all watches of a group. */
 export class WatchBatch {
-  /** Of the store when it was sent: the revision of the header. */
+  /** The store's revision at sending, for the response header. */
   readonly revision: number;
-  /** One or more, in order; all events of a revision are in the same batch. */
+  /** At least one event, in order. All events of a revision are in the same batch. */
   readonly events: readonly WatchEvent[];
   #fields: Uint8Array | undefined;
 
@@ -53,12 +53,11 @@ export class WatchBatch {
     return this.#fields;
   }
 
-  /** Of the first event. */
   get firstRevision(): number {
     return must(this.events[0], () => "a batch has no events").modRevision;
   }
 
-  /** Without what is older than `revision`; undefined if nothing is left. */
+  /** Returns the batch without the events before `revision`, or undefined if no event is left. */
   from(revision: number): WatchBatch | undefined {
     if (this.firstRevision >= revision) return this;
     const events = this.events.filter(({ modRevision }) => modRevision >= revision);
@@ -66,7 +65,7 @@ export class WatchBatch {
   }
 }
 
-/** The events in batches of a bounded size, however many there are; a revision is never cut. */
+/** Splits events into batches of bounded size, but never within a revision. */
 export function batchesOf(revision: number, events: readonly WatchEvent[]): readonly WatchBatch[] {
   const batches: WatchBatch[] = [];
   let first = 0;

@@ -1,18 +1,15 @@
-/**
- * All who watch the same thing in the same way: what happens is encoded and looked up for a group, however many they are.
- * Pure.
- */
+/** Watches with the same range and options form a group, so that each event is matched and encoded once. Pure. */
 
 import { type KeyRange, keyRange } from "../../../wire/proto/key-range.ts";
 import { IntervalTree } from "./interval-tree.ts";
 import type { Change } from "./key-store.ts";
 
 export interface WatchOptions {
-  /** A latin1 string, not empty: who watches all gives "\0". */
+  /** A non-empty latin1 string. A watch of all keys starts at "\0". */
   readonly key: string;
-  /** Exclusive; empty: the one key; "\0": without end. Else greater than the key. */
+  /** An exclusive end greater than the key, empty for a single key, or "\0" for an unbounded range. */
   readonly rangeEnd: string;
-  /** 0 or more than the current one: from then on. Else the events since then are told first. */
+  /** 0 means the next revision. A past revision replays the history first. */
   readonly startRevision: number;
   readonly noPut: boolean;
   readonly noDelete: boolean;
@@ -33,34 +30,32 @@ export const kindOf = ({ key, rangeEnd, noPut, noDelete, prevKv }: WatchOptions)
   prevKv,
 });
 
-/** Whether a watch of this kind sees such a change. */
-export const sees = (kind: GroupKind, { isTombstone }: Change): boolean =>
+export const passesFilters = (kind: GroupKind, { isTombstone }: Change): boolean =>
   isTombstone ? !kind.noDelete : !kind.noPut;
 
-/** Groups by what they watch. */
+/** Groups, indexed by their key range. */
 export class GroupIndex<T extends { readonly kind: GroupKind }> {
   readonly #byKey = new Map<string, T[]>();
   readonly #byRange = new IntervalTree<T[]>();
 
-  /** The one of this very kind. */
   get(kind: GroupKind): T | undefined {
     return this.#at(kind.range)?.find((group) => isSame(group.kind, kind));
   }
 
-  /** One of a kind that is not there. */
+  /** The index must not have a group of the same kind. */
   add(group: T): void {
     const { range } = group.kind;
-    const there = this.#at(range);
-    if (there !== undefined) there.push(group);
+    const groups = this.#at(range);
+    if (groups !== undefined) groups.push(group);
     else if (range.isSingle) this.#byKey.set(range.start, [group]);
     else this.#byRange.set(range.start, range.end, [group]);
   }
 
   delete(group: T): void {
     const { range } = group.kind;
-    const there = this.#at(range) ?? [];
-    there.splice(there.indexOf(group), 1);
-    if (there.length > 0) return;
+    const groups = this.#at(range) ?? [];
+    groups.splice(groups.indexOf(group), 1);
+    if (groups.length > 0) return;
     if (range.isSingle) this.#byKey.delete(range.start);
     else this.#byRange.delete(range.start, range.end);
   }
@@ -71,11 +66,11 @@ export class GroupIndex<T extends { readonly kind: GroupKind }> {
     return all;
   }
 
-  /** All groups whose range the key is in. */
-  forEachAround(key: string, visit: (group: T) => void): void {
+  /** Visits every group whose range contains the key. */
+  forEachContaining(key: string, visit: (group: T) => void): void {
     if (this.#byKey.size > 0) for (const group of this.#byKey.get(key) ?? []) visit(group);
     if (this.#byRange.size === 0) return;
-    this.#byRange.visitAround(key, (groups) => {
+    this.#byRange.visitContaining(key, (groups) => {
       for (const group of groups) visit(group);
       return true;
     });

@@ -1,7 +1,7 @@
 /**
- * Who watches what, and tells them in the order of the revisions: each event once, all events of a revision together,
- * and none is lost, however slow the receiver: who cannot take it is told from the history later. So what waits here is
- * bounded by the changes of one turn. Pure: the shell says when.
+ * Delivers events to watches in revision order, exactly once, with all events of a revision together. A slow receiver
+ * catches up from the history later, so the hub buffers only the changes since the last flush. Pure: the caller
+ * schedules `flush` and `catchUp`.
  *
  * Source: etcd `server/mvcc/watchable_store.go`, `watcher_group.go`.
  */
@@ -16,29 +16,29 @@ import {
   type WatchEvent,
   watchEvent,
 } from "./watch-event.ts";
-import { GroupIndex, type GroupKind, kindOf, sees, type WatchOptions } from "./watch-group.ts";
+import { GroupIndex, type GroupKind, kindOf, passesFilters, type WatchOptions } from "./watch-group.ts";
 
 export type { WatchBatch, WatchEvent } from "./watch-event.ts";
 
-/** Of those who are behind, so many are looked at in a slice (etcd's maxWatchersPerSync). */
+/** The number of unsynced watches handled in one slice (etcd's maxWatchersPerSync). */
 const SLICE_WATCHES = 512;
 
-/** Where the answers to some watches go: one stream of a client. It may cancel a watch, or make one, when it is called. */
+/** A client stream that receives events. Its callbacks may create or cancel watches. */
 export interface WatchReceiver {
-  /** Whether it takes a batch now. Where not, it is left alone until WatchHub.resume. */
+  /** Whether it can take a batch now. If not, its watches pause until `WatchHub.resume`. */
   readonly isReady: boolean;
   events(watch: Watch, batch: WatchBatch): void;
-  /** The watch needs what was compacted; it is told nothing more, and `cancel` does nothing any more. */
+  /** The watch has ended because it needs compacted revisions. It does not need to be cancelled. */
   compacted(watch: Watch, compactRevision: number): void;
 }
 
-/** To the hub's callers: only whether it is synced. */
+/** Code outside the hub should read only `isSynced`. */
 export class Watch {
   readonly kind: GroupKind;
   readonly receiver: WatchReceiver;
-  /** It wants nothing older, and, while it is behind, has been told all that is older. */
+  /** The lowest revision still wanted. An unsynced watch resumes here. */
   next: number;
-  /** Those that are told what happens, when it happens; undefined while it is behind, and when it is over. */
+  /** The group that gets live events. Undefined while the watch is unsynced and after it ends. */
   group: Group | undefined = undefined;
 
   constructor(kind: GroupKind, receiver: WatchReceiver, next: number) {
@@ -47,7 +47,7 @@ export class Watch {
     this.next = next;
   }
 
-  /** Whether it has been told everything up to the keyspace's revision. */
+  /** Whether the watch has received all events up to the keyspace's revision. */
   get isSynced(): boolean {
     return this.group?.pending.length === 0;
   }
@@ -56,37 +56,37 @@ export class Watch {
 interface Group {
   readonly kind: GroupKind;
   readonly watches: Set<Watch>;
-  /** What has happened since the last flush. */
+  /** The events since the last flush. */
   pending: WatchEvent[];
 }
 
-/** Those of one kind that are behind and are told the same part of the history. */
-interface Round {
+/** Unsynced watches of one kind that receive the same slice of the history. */
+interface CatchUpGroup {
   readonly kind: GroupKind;
   readonly watches: Watch[];
   readonly events: WatchEvent[];
 }
 
-/** Invariant: a watch that is not over is in its group, in `#behind`, or in `#blocked`; in one of them only. */
+/** Invariant: an active watch is in exactly one of its group, `#unsynced` and `#blocked`. */
 export class WatchHub {
   #keySpace: KeySpace;
   readonly #groups = new GroupIndex<Group>();
-  /** Those with something pending. */
+  /** Groups with pending events. */
   #dirty: Group[] = [];
-  /** Up to here those in groups have been told everything. */
-  #told: number;
-  /** Who is next to be told of the history comes first. */
-  readonly #behind = new Set<Watch>();
-  /** Behind, and their receivers take nothing. */
+  /** Grouped watches have received all events up to this revision. */
+  #flushedRevision: number;
+  /** The queue of watches that must catch up from the history. */
+  readonly #unsynced = new Set<Watch>();
+  /** Unsynced watches whose receiver is not ready. */
   readonly #blocked = new Map<WatchReceiver, Set<Watch>>();
   #blockedCount = 0;
   #groupedCount = 0;
-  /** Told when `catchUp` has something to do that it did not have before. */
+  /** Called when there is new work for `catchUp`. */
   onBehind: (() => void) | undefined;
 
   constructor(keySpace: KeySpace) {
     this.#keySpace = keySpace;
-    this.#told = keySpace.revision;
+    this.#flushedRevision = keySpace.revision;
     keySpace.onChange = (change) => this.#changed(change);
   }
 
@@ -94,95 +94,93 @@ export class WatchHub {
     return this.#groupedCount + this.unsyncedCount;
   }
 
-  /** Those who are behind. */
   get unsyncedCount(): number {
-    return this.#behind.size + this.#blockedCount;
+    return this.#unsynced.size + this.#blockedCount;
   }
 
-  /** Events that are to be told at the next flush, once for each watch. */
+  /** The number of events that the next flush delivers, counted once for each watch. */
   get pendingCount(): number {
     return this.#dirty.reduce((sum, { pending, watches }) => sum + pending.length * watches.size, 0);
   }
 
-  /** Nothing is told before this returns. */
+  /** Never calls the receiver before it returns. */
   watch(options: WatchOptions, receiver: WatchReceiver): Watch {
     const { revision } = this.#keySpace;
     const isBehind = options.startRevision > 0 && options.startRevision <= revision;
     const next = isBehind ? options.startRevision : Math.max(options.startRevision, revision + 1);
     const watch = new Watch(kindOf(options), receiver, next);
-    if (isBehind) this.#putBehind(watch);
+    if (isBehind) this.#addUnsynced(watch);
     else this.#join(watch);
     return watch;
   }
 
-  /** It is told nothing more. */
   cancel(watch: Watch): void {
     if (watch.group !== undefined) this.#leave(watch);
-    else if (!this.#behind.delete(watch)) this.#unblock(watch);
+    else if (!this.#unsynced.delete(watch)) this.#unblock(watch);
   }
 
-  /** Tells what was changed since the last time; call it when the entries of a turn are applied. */
+  /** Delivers the pending events. Call it after applying a batch of entries. */
   flush(): void {
     const dirty = this.#dirty;
     this.#dirty = [];
-    this.#told = this.#keySpace.revision;
+    this.#flushedRevision = this.#keySpace.revision;
     for (const group of dirty) {
       const { pending } = group;
       group.pending = [];
-      for (const batch of batchesOf(this.#told, pending))
-        for (const watch of group.watches) this.#tell(watch, batch);
+      for (const batch of batchesOf(this.#flushedRevision, pending))
+        for (const watch of group.watches) this.#deliver(watch, batch);
     }
   }
 
-  /** Goes on for some of those who are behind; whether there is more to do without a `resume`. */
+  /** Sends one slice of history to unsynced watches. @returns whether there is more to do without a `resume`. */
   catchUp(): boolean {
     const chosen = this.#choose();
     const [first] = chosen;
-    if (first === undefined) return this.#behind.size > 0;
-    const rounds = new GroupIndex<Round>();
-    const all: Round[] = [];
+    if (first === undefined) return this.#unsynced.size > 0;
+    const groups = new GroupIndex<CatchUpGroup>();
+    const all: CatchUpGroup[] = [];
     for (const watch of chosen) {
-      // Who is further behind than the first has its turn later, from where it is.
+      // A watch that is further behind than the first one waits for a later slice.
       if (watch.next < first.next) continue;
-      let round = rounds.get(watch.kind);
-      if (round === undefined) {
-        round = { kind: watch.kind, watches: [], events: [] };
-        rounds.add(round);
-        all.push(round);
+      let group = groups.get(watch.kind);
+      if (group === undefined) {
+        group = { kind: watch.kind, watches: [], events: [] };
+        groups.add(group);
+        all.push(group);
       }
-      round.watches.push(watch);
+      group.watches.push(watch);
     }
-    const read = this.#read(rounds, first.next);
-    for (const { watches, events } of all) this.#tellHistory(watches, events, read);
-    return this.#behind.size > 0;
+    const read = this.#read(groups, first.next);
+    for (const { watches, events } of all) this.#deliverHistory(watches, events, read);
+    return this.#unsynced.size > 0;
   }
 
-  /** The receiver takes batches again. */
+  /** Call it when the receiver is ready again. */
   resume(receiver: WatchReceiver): void {
     const blocked = this.#blocked.get(receiver);
     if (blocked === undefined) return;
     this.#blocked.delete(receiver);
     this.#blockedCount -= blocked.size;
-    for (const watch of blocked) this.#putBehind(watch);
+    for (const watch of blocked) this.#addUnsynced(watch);
   }
 
-  /** A snapshot has taken the place of the keyspace, and is not older. Watches go on from where they were. */
+  /** Switches to a snapshot's keyspace, which must not be older. Watches resume where they were. */
   moveTo(keySpace: KeySpace): void {
     this.flush();
     this.#keySpace.onChange = undefined;
-    const told = this.#told;
+    const flushedRevision = this.#flushedRevision;
     this.#keySpace = keySpace;
-    this.#told = keySpace.revision;
+    this.#flushedRevision = keySpace.revision;
     keySpace.onChange = (change) => this.#changed(change);
     const behind: Watch[] = [];
     for (const { watches } of this.#groups.all())
       for (const watch of watches) {
-        watch.next = Math.max(watch.next, told + 1);
+        watch.next = Math.max(watch.next, flushedRevision + 1);
         if (watch.next <= keySpace.revision) behind.push(watch);
       }
     for (const watch of behind) {
       this.#leave(watch);
-      this.#putBehind(watch);
+      this.#addUnsynced(watch);
     }
   }
 
@@ -190,8 +188,8 @@ export class WatchHub {
     if (this.#groupedCount === 0) return;
     let plain: WatchEvent | undefined;
     let withPrevious: WatchEvent | undefined;
-    this.#groups.forEachAround(change.key, (group) => {
-      if (!sees(group.kind, change)) return;
+    this.#groups.forEachContaining(change.key, (group) => {
+      if (!passesFilters(group.kind, change)) return;
       let event: WatchEvent;
       if (group.kind.prevKv) {
         withPrevious ??= watchEvent(change, this.#previousOf(change));
@@ -209,32 +207,32 @@ export class WatchHub {
     return isCreate ? undefined : this.#keySpace.storedBefore(main, key);
   }
 
-  /** Someone of a group, of what has just happened. */
-  #tell(watch: Watch, batch: WatchBatch): void {
-    // Those that were made after it, or want to begin later, have seen or want nothing of it.
-    const news = batch.from(watch.next);
-    if (news === undefined) return;
+  /** Delivers live events to a grouped watch. */
+  #deliver(watch: Watch, batch: WatchBatch): void {
+    // The watch may have been created after some of these events, or may start at a future revision.
+    const unseen = batch.from(watch.next);
+    if (unseen === undefined) return;
     if (watch.receiver.isReady) {
-      watch.receiver.events(watch, news);
+      watch.receiver.events(watch, unseen);
       return;
     }
-    watch.next = news.firstRevision;
+    watch.next = unseen.firstRevision;
     this.#leave(watch);
     this.#block(watch);
   }
 
-  /** The first of those who are behind that can be told something; the others among them go where they belong. */
+  /** Selects the next unsynced watches to serve. Blocked and compacted ones leave the queue. */
   #choose(): readonly Watch[] {
     const { compactRevision } = this.#keySpace;
     const chosen: Watch[] = [];
     let seen = 0;
-    for (const watch of this.#behind) {
+    for (const watch of this.#unsynced) {
       seen += 1;
       if (!watch.receiver.isReady) {
-        this.#behind.delete(watch);
+        this.#unsynced.delete(watch);
         this.#block(watch);
       } else if (watch.next < compactRevision) {
-        this.#behind.delete(watch);
+        this.#unsynced.delete(watch);
         watch.receiver.compacted(watch, compactRevision);
       } else chosen.push(watch);
       if (seen === SLICE_WATCHES) break;
@@ -242,8 +240,8 @@ export class WatchHub {
     return chosen;
   }
 
-  /** Reads a part of the history into `rounds`. @returns the last revision of it. */
-  #read(rounds: GroupIndex<Round>, from: number): number {
+  /** Reads a slice of the history into `groups`. @returns the last revision read. */
+  #read(groups: GroupIndex<CatchUpGroup>, from: number): number {
     let revisions = 0;
     let bytes = 0;
     let last = from - 1;
@@ -256,8 +254,8 @@ export class WatchHub {
       bytes += change.stored.length;
       let plain: WatchEvent | undefined;
       let withPrevious: WatchEvent | undefined;
-      rounds.forEachAround(change.key, ({ kind, events }) => {
-        if (!sees(kind, change)) return;
+      groups.forEachContaining(change.key, ({ kind, events }) => {
+        if (!passesFilters(kind, change)) return;
         if (kind.prevKv) {
           withPrevious ??= watchEvent(change, this.#previousOf(change));
           events.push(withPrevious);
@@ -270,23 +268,23 @@ export class WatchHub {
     return this.#keySpace.revision;
   }
 
-  /** @param read Up to here `events` are all there are. */
-  #tellHistory(watches: readonly Watch[], events: readonly WatchEvent[], read: number): void {
+  /** @param read The revision up to which `events` is complete. */
+  #deliverHistory(watches: readonly Watch[], events: readonly WatchEvent[], read: number): void {
     const { revision } = this.#keySpace;
     const [batch] = events.length === 0 ? [] : [new WatchBatch(revision, events)];
     for (const watch of watches) {
-      // It may have been cancelled meanwhile, or its part of the history begins later.
-      if (!this.#behind.has(watch) || watch.next > read) continue;
-      this.#behind.delete(watch);
-      const news = batch?.from(watch.next);
-      if (news !== undefined && !watch.receiver.isReady) {
+      // The watch may have been cancelled meanwhile, or may start after this slice.
+      if (!this.#unsynced.has(watch) || watch.next > read) continue;
+      this.#unsynced.delete(watch);
+      const unseen = batch?.from(watch.next);
+      if (unseen !== undefined && !watch.receiver.isReady) {
         this.#block(watch);
         continue;
       }
       watch.next = read + 1;
       if (read >= revision) this.#join(watch);
-      else this.#behind.add(watch);
-      if (news !== undefined) watch.receiver.events(watch, news);
+      else this.#unsynced.add(watch);
+      if (unseen !== undefined) watch.receiver.events(watch, unseen);
     }
   }
 
@@ -309,8 +307,8 @@ export class WatchHub {
     if (group.watches.size === 0) this.#groups.delete(group);
   }
 
-  #putBehind(watch: Watch): void {
-    this.#behind.add(watch);
+  #addUnsynced(watch: Watch): void {
+    this.#unsynced.add(watch);
     this.onBehind?.();
   }
 
@@ -324,7 +322,7 @@ export class WatchHub {
     this.#blockedCount += 1;
   }
 
-  /** Nothing, if it is not blocked. */
+  /** Does nothing if the watch is not blocked. */
   #unblock(watch: Watch): void {
     const blocked = this.#blocked.get(watch.receiver);
     if (blocked?.delete(watch) !== true) return;

@@ -1,5 +1,5 @@
 /**
- * What PutRequest and DeleteRangeRequest ask for, done to the keyspace. Pure.
+ * Applies a PutRequest or a DeleteRangeRequest. Pure.
  * Source: etcd `server/etcdserver/apply.go` (Put, DeleteRange, checkRequestPut).
  */
 
@@ -21,24 +21,23 @@ export function checkLease(store: KeyStore, { lease }: PutRequest): void {
   if (lease !== 0n && !store.leases.exists(lease)) throw RPC_ERRORS.leaseNotFound;
 }
 
-/** What keeps the value or the lease needs something to keep it from. @throws RpcError keyNotFound */
+/** ignore_value and ignore_lease require an existing key. @throws RpcError keyNotFound */
 export function checkIgnored(store: KeyStore, request: PutRequest): void {
   if (!request.ignoreValue && !request.ignoreLease) return;
   if (store.index.get(latin1Of(request.key))?.isLive !== true) throw RPC_ERRORS.keyNotFound;
 }
 
-/** A put that was checked. */
+/** The request must have passed `checkLease` and `checkIgnored`. */
 export function put(store: KeyStore, request: PutRequest): PutResponse {
   const key = latin1Of(request.key);
   let { value, lease } = request;
   let prevKv: PutResponse["prevKv"];
   if (request.prevKv || request.ignoreValue || request.ignoreLease) {
     const before = store.index.get(key);
-    const isThere = before?.isLive === true;
-    if (isThere && request.prevKv) prevKv = { encoded: store.stored(before.main, before.sub) };
-    // Where nothing is there any more, the same transaction has deleted it, and there is nothing to keep; a real etcd
-    // stops for good then.
-    const kept = isThere && (request.ignoreValue || request.ignoreLease) ? store.current(before) : undefined;
+    const exists = before?.isLive === true;
+    if (exists && request.prevKv) prevKv = { encoded: store.stored(before.main, before.sub) };
+    // If the key is missing, the same transaction has deleted it. etcd crashes permanently in this case.
+    const kept = exists && (request.ignoreValue || request.ignoreLease) ? store.current(before) : undefined;
     if (request.ignoreValue) value = kept?.value ?? EMPTY_BYTES;
     if (request.ignoreLease) lease = kept?.lease ?? 0n;
   }

@@ -1,16 +1,13 @@
-/**
- * A request out of the log, done to the store. Every member does the same with it. Pure.
- * Source: etcd `server/etcdserver/apply_v2.go`.
- */
+/** Applies a v2 request from the log to the store. Pure. Source: etcd `server/etcdserver/apply_v2.go`. */
 import type { Request } from "../../../wire/proto/request.ts";
 import type { Event } from "./event.ts";
 import type { Nanoseconds, TtlOptions, V2Store } from "./store.ts";
 import type { V2Error } from "./v2-error.ts";
 
 /**
- * Undefined: the request has no answer (SYNC), or a method that does not belong into the log. The cluster's own keys
- * (members' attributes, the version) are not told apart here: `Cluster.applyRequest` comes first.
- * @param now Of this member: only for the TTLs that are shown.
+ * Returns undefined for SYNC, which has no response, and for GET, which does not belong in the log.
+ * `Cluster.applyRequest` must run first, to handle member attributes and the cluster version.
+ * @param now This member's time, used only for the TTLs in responses.
  */
 export function applyRequest(
   store: V2Store,

@@ -5,10 +5,10 @@
 import { must } from "../../../lib/assert.ts";
 import type { Event } from "./event.ts";
 
-/** Events kept; a watch from before them is refused with code 401. */
+/** A watch that starts before the oldest kept event fails with code 401. */
 export const HISTORY_CAPACITY = 1000;
 
-/** A history as it is saved: `events` has `HISTORY_CAPACITY` places, of which those from `front` on hold `size` events. */
+/** A ring buffer with `HISTORY_CAPACITY` slots, which holds `size` events starting at `front`. */
 export interface SavedHistory {
   readonly events: readonly (Event | undefined)[];
   readonly size: number;
@@ -38,7 +38,7 @@ export class EventHistory {
     } = saved);
   }
 
-  /** Index of the oldest event kept; 0 without any. */
+  /** The index of the oldest event, or 0 if the history is empty. */
   get startIndex(): number {
     return this.#startIndex;
   }
@@ -53,21 +53,21 @@ export class EventHistory {
   }
 
   /**
-   * The first event at or after `since` that a watch of `path` is told of. Hidden ones are, unlike in a live watch.
-   * Undefined: none so far. The caller has to see to `startIndex` first.
+   * Returns the first event at or after `since` that matches a watch of `path`. Hidden keys match, unlike in a live
+   * watch. The caller must check `since` against `startIndex` first.
    */
   find(path: string, recursive: boolean, since: number): Event | undefined {
     if (since > this.#lastIndex) return undefined;
     const below = path.endsWith("/") ? path : `${path}/`;
-    // Every index has its event, one after the other.
+    // Events have consecutive indexes.
     for (let skip = Math.max(0, since - this.#startIndex); skip < this.#size; skip += 1) {
       const event = this.#events[(this.#front + skip) % HISTORY_CAPACITY];
-      if (event !== undefined && !event.refresh && concerns(event, path, below, recursive)) return event;
+      if (event !== undefined && !event.refresh && matches(event, path, below, recursive)) return event;
     }
     return undefined;
   }
 
-  /** As of now: what is added later is not in it. */
+  /** Returns a copy that later events do not affect. */
   save(): SavedHistory {
     return {
       events: this.#events.slice(),
@@ -80,7 +80,7 @@ export class EventHistory {
   }
 }
 
-function concerns(
+function matches(
   { action, node, prevNode }: Event,
   path: string,
   below: string,
@@ -88,7 +88,7 @@ function concerns(
 ): boolean {
   const { key } = node;
   if (key === path || (recursive && key.startsWith(below))) return true;
-  // A directory that went took all below it along. etcd compares characters, so that /foo also tells of /foobar.
+  // Deleting a directory deletes its descendants. etcd compares string prefixes, so /foo also matches /foobar.
   const gone = action === "delete" || action === "expire";
   return gone && prevNode?.dir === true && path.startsWith(prevNode.key);
 }

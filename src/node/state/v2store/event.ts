@@ -1,4 +1,4 @@
-/** What the v2 store says of a change or a read. Source: etcd `server/etcdserver/api/v2store/{event,node_extern}.go`. */
+/** The result of a v2 read or write. Source: etcd `server/etcdserver/api/v2store/{event,node_extern}.go`. */
 
 export type Action =
   | "get"
@@ -10,18 +10,18 @@ export type Action =
   | "compareAndDelete"
   | "expire";
 
-/** A node as it is shown. What is absent here is absent in the JSON; `render.ts` knows the order of the fields. */
+/** A node in a response. `render.ts` omits undefined fields from the JSON. */
 export interface NodeView {
   /** Full path in the store, with its root (`/1/foo`); `/` for the root. */
   readonly key: string;
-  /** Undefined for a directory and for a node that is gone. */
+  /** Undefined for a directory or a deleted node. */
   readonly value: string | undefined;
   readonly dir: boolean;
   /** Nanoseconds since 1970; undefined: permanent. */
   readonly expiration: bigint | undefined;
-  /** Seconds left, rounded up; 0 is not shown. */
+  /** The seconds left, rounded up. The JSON omits 0. */
   readonly ttl: number;
-  /** Undefined: not listed. */
+  /** The children, if the request lists them. */
   readonly nodes: readonly NodeView[] | undefined;
   readonly modifiedIndex: number;
   readonly createdIndex: number;
@@ -31,13 +31,13 @@ export interface Event {
   readonly action: Action;
   readonly node: NodeView;
   readonly prevNode: NodeView | undefined;
-  /** The store's index when it was made: `X-Etcd-Index`. */
+  /** The store's index at the time of the event, for `X-Etcd-Index`. */
   readonly etcdIndex: number;
-  /** Watchers are not told of it. */
+  /** A TTL refresh, which does not notify watchers. */
   readonly refresh: boolean;
 }
 
-/** True where something came into being: HTTP 201 (etcd `Event.IsCreated`). */
+/** Whether the event created a node, which means HTTP 201 (etcd `Event.IsCreated`). */
 export function isCreated({ action, prevNode }: Event): boolean {
   return action === "create" || (action === "set" && prevNode === undefined);
 }

@@ -1,6 +1,6 @@
 /** Paths of the v2 store, cleaned as Go's `path` package cleans them. Pure. */
 
-/** Something that `path.Clean` would change: a repeated or final slash, `.` or `..`. */
+/** Matches anything that `path.Clean` would change: a repeated or final slash, `.` or `..`. */
 const UNCLEAN = /\/(?:\/|\.{1,2}(?:\/|$)|$)/;
 
 /** Go's `path.Clean(path.Join("/", path))`: absolute, without empty parts, `.` and `..`. */
@@ -14,14 +14,14 @@ export function cleanPath(path: string): string {
   return `/${parts.join("/")}`;
 }
 
-/** The last part: empty for `/`. */
+/** Returns the last path component, which is empty for `/`. */
 export function nameOf(path: string): string {
   return path.slice(path.lastIndexOf("/") + 1);
 }
 
 /**
- * The order of Go's strings, which is that of their UTF-8 bytes: not the order of UTF-16 units beyond U+D7FF.
- * @param from Length of what both are known to begin with.
+ * Compares strings by their UTF-8 bytes, as Go does. UTF-16 order differs above U+D7FF.
+ * @param from The length of a known common prefix.
  */
 export function compareAsBytes(a: string, b: string, from = 0): number {
   const shared = Math.min(a.length, b.length);
@@ -33,7 +33,7 @@ export function compareAsBytes(a: string, b: string, from = 0): number {
   return a.length - b.length;
 }
 
-/** Halves of a surrogate pair stand for what is above all single units. */
+/** Surrogates encode the highest code points, so they rank above all other units. */
 function byteRank(unit: number): number {
   if (unit < 0xd800) return unit;
   return unit >= 0xe000 ? unit - 0x800 : unit + 0x2000;

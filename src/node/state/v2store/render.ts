@@ -1,5 +1,5 @@
 /**
- * Events and errors as the JSON that etcd sends and saves: its fields, their order, what is left out. Pure.
+ * Renders events and errors as etcd's JSON, with the same field order and omissions. Pure.
  * Source: etcd `server/etcdserver/api/v2store/{event,node_extern}.go`, `api/v2http/http.go` (trimEventPrefix).
  */
 import { assert } from "../../../lib/assert.ts";
@@ -10,15 +10,15 @@ import { V2_ERRORS, type V2Error } from "./v2-error.ts";
 /** The root of users' keys, which they never see. */
 const USERS_ROOT = "/1";
 
-/** The body of an answer, without a final newline. Keys are users' keys: `/1` is taken away. */
+/** Renders a response body without a final newline, and strips `/1` from the keys. */
 export function renderEvent(event: Event): string {
   return renderEventFrom(event, USERS_ROOT.length);
 }
 
-/** A piece has at least so many characters, but for the last one. */
+/** The minimum length of every piece except the last. */
 export const PIECE_CHARACTERS: number = 2 ** 16;
 
-/** The same in pieces, which are made as they are asked for: a listing may be of millions of nodes. */
+/** Like `renderEvent`, but lazily and in pieces, because a listing may have millions of nodes. */
 export function* renderPieces(event: Event): Generator<string, void, void> {
   const { node, prevNode } = event;
   assert(prevNode === undefined, () => `${event.action} lists ${node.key} and has a previous node`);
@@ -32,7 +32,7 @@ export function* renderPieces(event: Event): Generator<string, void, void> {
   yield `${text}}`;
 }
 
-/** The body of a refusal, without a final newline. */
+/** Renders an error body without a final newline. */
 export function renderError({ name, cause, index }: V2Error): string {
   const { code, message } = V2_ERRORS[name];
   const shown = cause.startsWith(USERS_ROOT) ? cause.slice(USERS_ROOT.length) : cause;
@@ -40,7 +40,7 @@ export function renderError({ name, cause, index }: V2Error): string {
   return `{"errorCode":${code},"message":"${message}"${middle},"index":${index}}`;
 }
 
-/** An event of the saved history: keys as they are in the store. */
+/** Renders an event for a snapshot, with full keys. */
 export function renderSavedEvent(event: Event): string {
   const text = renderEventFrom(event, 0);
   return event.refresh ? `${text.slice(0, -1)},"refresh":true}` : text;
@@ -64,10 +64,7 @@ interface Level {
   next: number;
 }
 
-/**
- * A directory with what is in it, in pieces. With a stack of its own: a path may have more parts than the engine's has
- * frames.
- */
+/** Renders a directory in pieces. It uses an explicit stack, because a deep path could overflow the call stack. */
 function* renderListed(root: NodeView, listed: readonly NodeView[], skip: number): Generator<string> {
   const levels: Level[] = [{ node: root, nodes: listed, next: 0 }];
   let text = `${headOf(root, skip)},"nodes":[`;
@@ -95,7 +92,7 @@ function* renderListed(root: NodeView, listed: readonly NodeView[], skip: number
   yield text;
 }
 
-/** Up to where the nodes are listed. */
+/** Renders the fields before `nodes`. */
 function headOf({ key, value, dir, expiration, ttl }: NodeView, skip: number): string {
   const shown = skip === 0 ? key : key.slice(skip);
   // The root of users' keys, whose key is not shown, is a directory.
@@ -108,7 +105,7 @@ function headOf({ key, value, dir, expiration, ttl }: NodeView, skip: number): s
   return text;
 }
 
-/** After the nodes. Only the roots, which were never written, have no index. */
+/** Renders the fields after `nodes`. Only the roots have no indexes. */
 function tailOf({ modifiedIndex, createdIndex }: NodeView): string {
   let text = "";
   if (modifiedIndex !== 0) text = `,"modifiedIndex":${modifiedIndex}`;

@@ -1,6 +1,6 @@
 /**
- * Reads a saved store: etcd 3.4's and 3.5's, and ours. Pure. Fields may come in any order, unknown ones are passed over,
- * the history and the statistics may be absent (storage tools leave them out).
+ * Parses a v2 store snapshot from etcd 3.4, 3.5 or quorate. Fields may come in any order, and unknown ones are skipped.
+ * The history and the statistics are optional, because storage tools omit them. Pure.
  */
 import { RefusedError } from "../../../lib/errors.ts";
 import { parseGoTime } from "../../../lib/go-json.ts";
@@ -71,7 +71,7 @@ class StoreReader {
     if (version !== STORE_VERSION) throw refused(`its version is ${version}, and ${STORE_VERSION} is known`);
   }
 
-  /** With a stack of its own: a path may have more parts than the engine has frames. */
+  /** Uses an explicit stack, because a deep path could overflow the call stack. */
   #tree(): TreeNode {
     const json = this.#json;
     const open: OpenNode[] = [this.#open("/", "")];
@@ -133,7 +133,7 @@ class StoreReader {
         node.isAmongChildren = true;
         return;
       default:
-        // The path, too: it follows from where the node stands.
+        // This includes Path, which follows from the node's position.
         json.skip();
     }
   }
@@ -171,16 +171,16 @@ class StoreReader {
       else json.skip();
     }
     const { events, size, front, back, capacity } = queue;
-    const isOurs =
+    const isCompatible =
       capacity === HISTORY_CAPACITY && events.length === capacity && (front + size) % capacity === back;
-    if (isOurs && size <= capacity) return { events, size, front, back, startIndex, lastIndex };
-    // Of another size, or shorter than it says: put together anew.
-    const again = new EventHistory();
+    if (isCompatible && size <= capacity) return { events, size, front, back, startIndex, lastIndex };
+    // The queue has another capacity or inconsistent counters, so rebuild it.
+    const rebuilt = new EventHistory();
     for (let skip = 0; skip < Math.min(size, events.length); skip += 1) {
       const event = events[(front + skip) % events.length];
-      if (event !== undefined) again.add(event);
+      if (event !== undefined) rebuilt.add(event);
     }
-    return again.save();
+    return rebuilt.save();
   }
 
   #queue(queue: {
@@ -222,7 +222,7 @@ class StoreReader {
     return { action, node, prevNode, etcdIndex: node.modifiedIndex, refresh };
   }
 
-  /** Events of the history list no nodes below theirs: nothing writes them. */
+  /** Events in the history never list child nodes. */
   #view(): NodeView {
     const json = this.#json;
     let key = "";

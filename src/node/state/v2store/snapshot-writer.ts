@@ -1,9 +1,9 @@
 /**
- * The saved store: etcd's JSON, made piece by piece while the store goes on. Pure.
+ * Writes a v2 store snapshot as etcd's JSON, in chunks, while the store keeps changing. Pure.
  *
- * Nodes never change, so a save needs no copy of the tree: only what stood in a directory when the save began, for
- * directories that are changed before it has come by. The store notes that (`note`); it costs memory for what changes
- * meanwhile, not for what is there. Source: etcd `server/etcdserver/api/v2store/store.go` (Save).
+ * Nodes are immutable, so the tree is not copied. The store calls `preserve` before it changes a directory entry, and
+ * the writer keeps the old entry if it still needs it. Memory use therefore grows only with concurrent changes.
+ * Source: etcd `server/etcdserver/api/v2store/store.go` (Save).
  */
 import { goString, goTime } from "../../../lib/go-json.ts";
 import { utf8Encode } from "../../../lib/utf8.ts";
@@ -13,20 +13,20 @@ import { renderSavedEvent } from "./render.ts";
 import { renderStats, type Stats } from "./statistics.ts";
 import type { Children, TreeNode } from "./tree-node.ts";
 
-/** In UTF-16 units: about the size of the pieces. */
+/** The approximate chunk size in UTF-16 units. */
 const PIECE_LENGTH = 65_536;
 
 /**
- * Up to so many children are written in the order of their names, as etcd does; more in the order in which they came,
- * which says the same to every reader: sorting a million names would block for a second.
+ * Larger directories are written in insertion order, because sorting a million names would block for a second. etcd
+ * always sorts, but no reader depends on the order.
  */
 const SORTED_CHILDREN_MAX = 20_000;
 
-/** `time.Time{}` of Go: never expires. */
+/** Go's zero `time.Time`, which marks a node that never expires. */
 export const PERMANENT = "0001-01-01T00:00:00Z";
 export const STORE_VERSION = 2;
 
-/** What is saved, as of one moment. */
+/** The contents of a snapshot. */
 export interface StoreState {
   readonly root: TreeNode;
   readonly index: number;
@@ -34,26 +34,26 @@ export interface StoreState {
   readonly stats: Stats;
 }
 
-export class Saving implements IterableIterator<Uint8Array> {
+export class SnapshotWriter implements IterableIterator<Uint8Array> {
   readonly #number: number;
   readonly #texts: Iterator<string>;
-  /** Pieces that were made before they were asked for. */
-  readonly #made: Uint8Array[] = [];
+  /** Chunks that `finish` produced ahead of the reader. */
+  readonly #buffered: Uint8Array[] = [];
   #isDone = false;
 
-  /** @param number Of this save: greater than that of all before it. */
+  /** @param number Identifies this snapshot, and must be greater than all earlier numbers. */
   constructor(number: number, state: StoreState) {
     this.#number = number;
     this.#texts = textsOf(state, number);
   }
 
-  /** True while it needs to be told what changes. */
+  /** Once this is true, the store can stop calling `preserve`. */
   get isDone(): boolean {
     return this.#isDone;
   }
 
-  /** To be called before the entry `name` of `children` is changed. */
-  note(children: Children, name: string): void {
+  /** Call it before changing the entry `name` of `children`. */
+  preserve(children: Children, name: string): void {
     if (children.seenBy === this.#number) return;
     if (children.before === undefined || children.beforeOf !== this.#number) {
       children.before = new Map();
@@ -63,26 +63,27 @@ export class Saving implements IterableIterator<Uint8Array> {
   }
 
   next(): IteratorResult<Uint8Array, undefined> {
-    const value = this.#made.shift() ?? this.#make();
+    const value = this.#buffered.shift() ?? this.#nextChunk();
     return value === undefined ? { done: true, value } : { done: false, value };
   }
 
   return(): IteratorResult<Uint8Array, undefined> {
     this.#isDone = true;
-    this.#made.length = 0;
+    this.#buffered.length = 0;
     return { done: true, value: undefined };
   }
 
-  /** Makes the rest at once, and keeps it until it is asked for. */
+  /** Produces and buffers all remaining chunks. */
   finish(): void {
-    for (let piece = this.#make(); piece !== undefined; piece = this.#make()) this.#made.push(piece);
+    for (let piece = this.#nextChunk(); piece !== undefined; piece = this.#nextChunk())
+      this.#buffered.push(piece);
   }
 
   [Symbol.iterator](): this {
     return this;
   }
 
-  #make(): Uint8Array | undefined {
+  #nextChunk(): Uint8Array | undefined {
     if (this.#isDone) return undefined;
     const { done, value } = this.#texts.next();
     if (done === true) {
@@ -130,7 +131,7 @@ function* textsOf({ root, index, history, stats }: StoreState, number: number): 
     `"Stats":${renderStats(stats)},"CurrentVersion":${STORE_VERSION}}`;
 }
 
-/** A whole file, or a directory up to its children. */
+/** Renders a whole file, or a directory up to its children. */
 function headOf({ path, value, children, createdIndex, modifiedIndex, expiration }: TreeNode): string {
   return (
     `{"Path":${goString(path)},"CreatedIndex":${createdIndex},"ModifiedIndex":${modifiedIndex},` +
@@ -139,7 +140,7 @@ function headOf({ path, value, children, createdIndex, modifiedIndex, expiration
   );
 }
 
-/** What was in a directory when save `number` began; from now on that save need not be told of its changes. */
+/** Returns a directory's nodes as of the start of snapshot `number`, and marks the directory as visited. */
 function nodesAsOf(children: Children, number: number): TreeNode[] {
   const { entries } = children;
   const before = children.beforeOf === number ? children.before : undefined;

@@ -1,10 +1,10 @@
 /**
- * What the store counts: numbers that are saved with it (`/v2/stats/store`), and those since the start of the process.
+ * The v2 store's counters. `/v2/stats/store` is part of snapshots, whereas the metrics start at zero in each process.
  * Pure. Source: etcd `server/etcdserver/api/v2store/{stats,metrics}.go`.
  */
 import type { OperationCount, StoreMetrics } from "./store.ts";
 
-/** The saved numbers by their names, in the order in which they are written. */
+/** The fields of `/v2/stats/store`, in etcd's order. */
 export const STAT_NAMES = [
   "getsSuccess",
   "getsFail",
@@ -83,7 +83,7 @@ export class Statistics {
     this.#writes[write].add(ok);
   }
 
-  /** A write below a file: etcd notes it twice, the first time as a set whatever it was. */
+  /** etcd counts a failed write below a file twice, the first time always as a set. */
   belowFile(write: Write): void {
     this.stats.setsFail += 1;
     this.#writes[write].add(false);

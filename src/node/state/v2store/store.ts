@@ -5,20 +5,19 @@ import type { V2Error } from "./v2-error.ts";
 /** Nanoseconds since 1970. */
 export type Nanoseconds = bigint;
 
-/** What a write does with the time to live. */
 export interface TtlOptions {
   /** Undefined: permanent. */
   readonly expiration: Nanoseconds | undefined;
-  /** Renews the time to live only: keeps the value, and no watcher is told. */
+  /** Renews only the TTL. The value stays, and watchers are not notified. */
   readonly refresh: boolean;
 }
 
 /**
- * One watch. Events arrive by `onEvent`, in order; when `onEnd` is called no more will come: the watch was one of a
- * single event, or the store was recovered from a snapshot. A reader that is slow keeps its events itself, up to a bound.
+ * Events arrive through `onEvent` in order, until `onEnd`. A watch ends after its first event unless it is a stream,
+ * and when the store recovers from a snapshot. A slow reader must keep its own bounded buffer.
  */
 export interface Watch {
-  /** The store's index when it began. */
+  /** The store's index when the watch began. */
   readonly startIndex: number;
   cancel(): void;
 }
@@ -27,10 +26,10 @@ export interface WatchRequest {
   readonly path: string;
   readonly recursive: boolean;
   readonly stream: boolean;
-  /** 0: from now on. */
+  /** The first index to report, or 0 for the next change. */
   readonly since: number;
   readonly onEvent: (event: Event) => void;
-  /** `recovered`: the store was replaced by a snapshot's (code 400). */
+  /** `recovered` means that a snapshot has replaced the store (code 400). */
   readonly onEnd: (reason: "done" | "recovered") => void;
 }
 
@@ -47,13 +46,13 @@ export interface StoreMetrics {
   >;
   readonly expires: number;
   readonly watchRequests: number;
-  /** Open now. */
+  /** The number of open watches. */
   readonly watchers: number;
 }
 
-/** Paths carry their root (`/1/foo`); every method cleans them as etcd does. `now` is for the TTLs that are shown. */
+/** Paths include their root (`/1/foo`) and are cleaned as in etcd. `now` is only for the TTLs in responses. */
 export interface V2Store {
-  /** Of the last change. */
+  /** The index of the last change. */
   readonly index: number;
   get(path: string, recursive: boolean, sorted: boolean, now: Nanoseconds): Event | V2Error;
   set(path: string, dir: boolean, value: string, ttl: TtlOptions, now: Nanoseconds): Event | V2Error;
@@ -76,25 +75,22 @@ export interface V2Store {
   ): Event | V2Error;
   delete(path: string, dir: boolean, recursive: boolean, now: Nanoseconds): Event | V2Error;
   compareAndDelete(path: string, prevValue: string, prevIndex: number, now: Nanoseconds): Event | V2Error;
-  /** Removes what is due at `cutoff`, with an `expire` event each. */
+  /** Deletes the nodes that have expired by `cutoff`, each with an `expire` event. */
   deleteExpired(cutoff: Nanoseconds): void;
-  /** True while something has a time to live: the leader then proposes SYNC. */
+  /** The leader proposes SYNC while this is true. */
   readonly hasTtlKeys: boolean;
-  /** An event from history may come before it returns. */
+  /** May deliver events from the history before it returns. */
   watch(request: WatchRequest): Watch | V2Error;
-  /** The whole store as etcd's JSON (facts: storage.md §3), of this moment; what is changed later is not in it. */
+  /** Returns a snapshot of the store as etcd's JSON. */
   save(): Uint8Array;
   /**
-   * The same in pieces of some 64 KiB, still of the moment of the call, made as they are asked for: a big store is saved
-   * without blocking whoever asks with pauses. One at a time: another one makes the rest of this at once.
+   * Like `save`, but lazily and in chunks of about 64 KiB, so that a large store does not block. The snapshot shows the
+   * state at the call. A second call first buffers the rest of an unfinished snapshot.
    */
   saveChunks(): IterableIterator<Uint8Array>;
-  /**
-   * Replaces everything by a saved store; all watches end.
-   * @throws RefusedError v2_snapshot where the bytes are not such JSON.
-   */
+  /** Replaces the store with a snapshot and ends all watches. @throws RefusedError v2_snapshot */
   recover(saved: Uint8Array): void;
-  /** JSON of `/v2/stats/store`. */
+  /** Returns the body of `/v2/stats/store`. */
   stats(): string;
   readonly metrics: StoreMetrics;
 }

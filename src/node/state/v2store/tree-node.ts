@@ -1,34 +1,27 @@
-/** A place in the tree. Pure. */
+/** The nodes of the v2 tree. Pure. */
 
-/**
- * The children of a directory. Not changed but by the store (`tree.ts`), which notes here what a save that has not come
- * by yet must still find (`snapshot-writer.ts`).
- */
+/** The children of a directory, with the old entries that a running snapshot needs (`snapshot-writer.ts`). */
 export class Children {
   readonly entries: Map<string, TreeNode> = new Map();
-  /** What stood under a name when save number `beforeOf` began, for the names that were changed since. */
+  /** The entries at the start of snapshot number `beforeOf`, for the names changed since then. */
   before: Map<string, TreeNode | undefined> | undefined;
   beforeOf = 0;
-  /** The last save that has seen these children. */
+  /** The number of the last snapshot that visited this directory. */
   seenBy = 0;
 }
 
-/**
- * A file or a directory as it was last written. Never changed but for its place in the heap: a write puts another node
- * in its place, so that whoever holds one (a save, an event) needs no copy.
- */
+/** A file or directory. A write replaces the node, so snapshots and events can hold one without copying it. */
 export class TreeNode {
-  /** Full, with its root; `/` for the root itself. */
+  /** The full path including its root, or `/`. */
   readonly path: string;
   /** Empty for a directory. */
   readonly value: string;
-  /** Undefined: a file. */
+  /** Undefined for a file. */
   readonly children: Children | undefined;
   readonly createdIndex: number;
   readonly modifiedIndex: number;
   /** Nanoseconds since 1970; undefined: permanent. */
   readonly expiration: bigint | undefined;
-  /** Place in the heap of what expires; -1: not there. */
   heapAt = -1;
 
   constructor(
@@ -48,7 +41,7 @@ export class TreeNode {
   }
 }
 
-/** Left out of listings above it, and its changes are not told to watchers above it. */
+/** A name that starts with `_` is hidden from the listings and watchers of its ancestors. */
 export function isHiddenName(name: string): boolean {
   return name.charCodeAt(0) === 95;
 }

@@ -1,14 +1,14 @@
 /**
- * The v2 keyspace: a tree of files and directories, its history, its watchers and what expires in it. Pure: time is an
- * argument. Source: etcd `server/etcdserver/api/v2store/{store,node}.go`; where 3.4.23 and 3.5.16 differ (an update of a
- * directory, which 3.5.16 refuses), 3.4.23.
+ * The v2 keyspace: a tree of files and directories with history, watchers and TTLs. Pure: time is an argument.
+ * Source: etcd `server/etcdserver/api/v2store/{store,node}.go`. Like 3.4.23 and unlike 3.5.16, it allows updating a
+ * directory.
  */
 import { must } from "../../../lib/assert.ts";
 import type { Action, Event, NodeView } from "./event.ts";
 import { EventHistory } from "./event-history.ts";
 import { cleanPath, compareAsBytes, nameOf } from "./path.ts";
 import { readStore } from "./snapshot-reader.ts";
-import { Saving } from "./snapshot-writer.ts";
+import { SnapshotWriter } from "./snapshot-writer.ts";
 import { renderStats, Statistics, type Write } from "./statistics.ts";
 import type { Nanoseconds, StoreMetrics, TtlOptions, V2Store, Watch, WatchRequest } from "./store.ts";
 import { Children, isHiddenName, TreeNode } from "./tree-node.ts";
@@ -16,14 +16,14 @@ import { TtlHeap } from "./ttl-heap.ts";
 import { V2Error } from "./v2-error.ts";
 import { WatcherHub } from "./watcher-hub.ts";
 
-/** The cluster's own keys, and its users'. */
+/** `/0` holds the cluster's own keys, and `/1` the users' keys. */
 const ROOTS: readonly string[] = ["/0", "/1"];
 
-/** 2000-01-01: what a new node says to expire before that is a mistake of its client's, and means never. */
+/** 2000-01-01. An earlier expiration on a new node is treated as a client's mistake, and the node is permanent. */
 const EXPIRATION_MIN: Nanoseconds = 946_684_800_000_000_000n;
 
 const SECOND: Nanoseconds = 1_000_000_000n;
-/** Digits of the name that a node gets by its index. */
+/** The width of the names that POST generates from the index. */
 const INDEX_DIGITS = 20;
 
 export class TreeStore implements V2Store {
@@ -33,12 +33,11 @@ export class TreeStore implements V2Store {
   #history = new EventHistory();
   readonly #hub = new WatcherHub();
   readonly #statistics = new Statistics();
-  /** Directories that are only read: the roots, and what they are in. */
   readonly #readOnly: ReadonlySet<string>;
-  #saving: Saving | undefined;
+  #snapshotWriter: SnapshotWriter | undefined;
   #saves = 0;
 
-  /** @param roots Directories at the top that always exist; they cannot be written themselves. */
+  /** @param roots Top-level directories that always exist and cannot be written themselves. */
   constructor(roots: readonly string[] = ROOTS) {
     this.#readOnly = new Set(["/", ...roots]);
     for (const root of roots) {
@@ -69,15 +68,15 @@ export class TreeStore implements V2Store {
   set(path: string, dir: boolean, value: string, ttl: TtlOptions, now: Nanoseconds): Event | V2Error {
     const clean = cleanPath(path);
     const found = this.#find(clean);
-    const isThere = found instanceof TreeNode;
-    if (!isThere && (found.name !== "keyNotFound" || ttl.refresh)) {
+    const exists = found instanceof TreeNode;
+    if (!exists && (found.name !== "keyNotFound" || ttl.refresh)) {
       this.#statistics.write("set", false);
       return found;
     }
-    const kept = ttl.refresh && isThere ? found.value : value;
-    const made = this.#create(clean, dir, kept, true, ttl, "set", now);
-    this.#statistics.write("set", !(made instanceof V2Error));
-    return made instanceof V2Error ? made : this.#tell(made);
+    const kept = ttl.refresh && exists ? found.value : value;
+    const result = this.#create(clean, dir, kept, true, ttl, "set", now);
+    this.#statistics.write("set", !(result instanceof V2Error));
+    return result instanceof V2Error ? result : this.#publish(result);
   }
 
   create(
@@ -90,14 +89,14 @@ export class TreeStore implements V2Store {
   ): Event | V2Error {
     const name = String(this.#index + 1).padStart(INDEX_DIGITS, "0");
     const clean = cleanPath(unique ? `${path}/${name}` : path);
-    const made = this.#create(clean, dir, value, false, { ...ttl, refresh: false }, "create", now);
-    this.#statistics.write("create", !(made instanceof V2Error));
-    return made instanceof V2Error ? made : this.#tell(made);
+    const result = this.#create(clean, dir, value, false, { ...ttl, refresh: false }, "create", now);
+    this.#statistics.write("create", !(result instanceof V2Error));
+    return result instanceof V2Error ? result : this.#publish(result);
   }
 
   update(path: string, value: string, ttl: TtlOptions, now: Nanoseconds): Event | V2Error {
     const clean = cleanPath(path);
-    // etcd counts some refusals as successes, here and below: those of its early returns.
+    // etcd counts the errors of its early returns as successes, here and below.
     if (this.#readOnly.has(clean)) return this.#counted("update", true, this.#rootReadOnly());
     const found = this.#find(clean);
     if (found instanceof V2Error) return this.#counted("update", false, found);
@@ -107,14 +106,14 @@ export class TreeStore implements V2Store {
     }
     const next = this.#index + 1;
     const kept = ttl.refresh ? found.value : value;
-    // The index of a directory stays as it was, though the answer shows the new one.
+    // A directory keeps its modifiedIndex, although the response shows the new one.
     const stored = children === undefined ? next : modifiedIndex;
     const node = new TreeNode(clean, kept, children, createdIndex, stored, ttl.expiration);
     this.#replace(found, node);
     this.#index = next;
     this.#statistics.write("update", true);
     const view = { ...viewOf(node, now, undefined), modifiedIndex: next };
-    return this.#tell(eventOf("update", view, viewOf(found, now, undefined), next, ttl.refresh));
+    return this.#publish(eventOf("update", view, viewOf(found, now, undefined), next, ttl.refresh));
   }
 
   compareAndSwap(
@@ -141,7 +140,7 @@ export class TreeStore implements V2Store {
     this.#index = next;
     this.#statistics.write("compareAndSwap", true);
     const prev = viewOf(found, now, undefined);
-    return this.#tell(eventOf("compareAndSwap", viewOf(node, now, undefined), prev, next, ttl.refresh));
+    return this.#publish(eventOf("compareAndSwap", viewOf(node, now, undefined), prev, next, ttl.refresh));
   }
 
   delete(path: string, dir: boolean, recursive: boolean, now: Nanoseconds): Event | V2Error {
@@ -156,7 +155,7 @@ export class TreeStore implements V2Store {
       }
     }
     this.#statistics.write("delete", true);
-    return this.#tell(this.#remove(found, "delete", now));
+    return this.#publish(this.#remove(found, "delete", now));
   }
 
   compareAndDelete(path: string, prevValue: string, prevIndex: number, now: Nanoseconds): Event | V2Error {
@@ -169,14 +168,14 @@ export class TreeStore implements V2Store {
         : this.#error("notFile", clean);
     if (failure !== undefined) return this.#counted("compareAndDelete", true, failure);
     this.#statistics.write("compareAndDelete", true);
-    return this.#tell(this.#remove(found, "compareAndDelete", now));
+    return this.#publish(this.#remove(found, "compareAndDelete", now));
   }
 
   deleteExpired(cutoff: Nanoseconds): void {
     for (let node = this.#heap.top; node !== undefined; node = this.#heap.top) {
       if ((node.expiration ?? cutoff) > cutoff) return;
       this.#statistics.expired();
-      this.#tell(this.#remove(node, "expire", cutoff));
+      this.#publish(this.#remove(node, "expire", cutoff));
     }
   }
 
@@ -193,7 +192,7 @@ export class TreeStore implements V2Store {
     let event = this.#history.find(path, recursive, since);
     while (event !== undefined) {
       past.push(event);
-      // etcd forgets a stream whose first event was in the history; ours goes on.
+      // etcd drops a stream whose first event came from the history. Ours continues.
       event = stream ? this.#history.find(path, recursive, event.node.modifiedIndex + 1) : undefined;
     }
     return this.#hub.watch(path, since, this.#index, request, past);
@@ -211,27 +210,27 @@ export class TreeStore implements V2Store {
   }
 
   saveChunks(): IterableIterator<Uint8Array> {
-    this.#saving?.finish();
+    this.#snapshotWriter?.finish();
     this.#saves += 1;
-    this.#saving = new Saving(this.#saves, {
+    this.#snapshotWriter = new SnapshotWriter(this.#saves, {
       root: this.#root,
       index: this.#index,
       history: this.#history.save(),
       stats: { ...this.#statistics.stats },
     });
-    return this.#saving;
+    return this.#snapshotWriter;
   }
 
   recover(saved: Uint8Array): void {
     const { root, index, history, stats } = readStore(saved);
-    // What is being saved goes on with the old tree, which changes no more.
-    this.#saving = undefined;
+    // A running snapshot continues with the old tree, which no longer changes.
+    this.#snapshotWriter = undefined;
     this.#root = root;
     this.#index = index;
     this.#history = new EventHistory(history);
     this.#statistics.recover(stats);
     this.#heap = new TtlHeap();
-    for (const node of below(root)) this.#heap.add(node);
+    for (const node of subtree(root)) this.#heap.add(node);
     this.#hub.endAll();
   }
 
@@ -240,7 +239,7 @@ export class TreeStore implements V2Store {
     return renderStats(this.#statistics.stats);
   }
 
-  /** Makes a file or a directory, and the directories on the way to it. */
+  /** Creates a file or directory, and any missing parents. */
   #create(
     clean: string,
     dir: boolean,
@@ -279,7 +278,7 @@ export class TreeStore implements V2Store {
     return eventOf(action, viewOf(node, now, undefined), prev, next, ttl.refresh);
   }
 
-  /** The children of the directory that `clean` is in, which is made where it does not exist. */
+  /** Returns the children of the parent of `clean`, creating directories as needed. */
   #makeParent(clean: string): Children | V2Error {
     let children = childrenOf(this.#root);
     for (let start = 1, end = clean.indexOf("/", 1); end !== -1; end = clean.indexOf("/", start)) {
@@ -310,7 +309,7 @@ export class TreeStore implements V2Store {
     return node;
   }
 
-  /** Takes a node and all below it away, and tells those who watch there. */
+  /** Removes a subtree and queues the event for the watchers inside it. */
   #remove(node: TreeNode, action: Action, now: Nanoseconds): Event {
     const { path, children, createdIndex } = node;
     this.#index += 1;
@@ -329,15 +328,14 @@ export class TreeStore implements V2Store {
     this.#beforeChange(siblings, nameOf(path));
     siblings.entries.delete(nameOf(path));
     if (this.#hub.count > 0 || this.#heap.size > 0) {
-      for (const gone of below(node)) {
+      for (const gone of subtree(node)) {
         this.#heap.remove(gone);
-        this.#hub.tell(event, gone.path, true);
+        this.#hub.notifyPath(event, gone.path, true);
       }
     }
     return event;
   }
 
-  /** Puts a node in the place of another one of the same path. */
   #replace(old: TreeNode, node: TreeNode): void {
     this.#heap.remove(old);
     this.#put(this.#siblingsOf(node.path), node);
@@ -351,11 +349,11 @@ export class TreeStore implements V2Store {
   }
 
   #beforeChange(children: Children, name: string): void {
-    if (this.#saving?.isDone === true) this.#saving = undefined;
-    this.#saving?.note(children, name);
+    if (this.#snapshotWriter?.isDone === true) this.#snapshotWriter = undefined;
+    this.#snapshotWriter?.preserve(children, name);
   }
 
-  /** Of a node that exists. */
+  /** The node at `path` must exist. */
   #siblingsOf(path: string): Children {
     const parent = this.#find(path.slice(0, path.lastIndexOf("/")) || "/");
     return childrenOf(must(parent instanceof TreeNode ? parent : undefined, () => `${path} has no parent`));
@@ -371,8 +369,8 @@ export class TreeStore implements V2Store {
     return this.#error("compareFailed", isSameIndex ? value : `${value} ${index}`);
   }
 
-  /** Into the history, and to those who watch: but a refresh only into the history. */
-  #tell(event: Event): Event {
+  /** Records the event, and notifies watchers unless it is a refresh. */
+  #publish(event: Event): Event {
     this.#history.add(event);
     if (!event.refresh) this.#hub.notify(event);
     this.#hub.flush();
@@ -421,7 +419,7 @@ function viewOf(node: TreeNode, now: Nanoseconds, nodes: readonly NodeView[] | u
   };
 }
 
-/** Rounded up; below 0 for what is past. */
+/** Rounds up. The result is negative for a past expiration. */
 function secondsUntil(expiration: Nanoseconds, now: Nanoseconds): number {
   const left = expiration - now;
   return Number(left / SECOND) + (left % SECOND > 0n ? 1 : 0);
@@ -432,7 +430,7 @@ interface Listing {
   readonly views: NodeView[];
 }
 
-/** With a stack of its own: a path may have more parts than the engine has frames. */
+/** Uses an explicit stack, because a deep path could overflow the call stack. */
 function listOf(children: Children, recursive: boolean, sorted: boolean, now: Nanoseconds): NodeView[] {
   const views: NodeView[] = [];
   const open: Listing[] = [{ children, views }];
@@ -450,8 +448,8 @@ function listOf(children: Children, recursive: boolean, sorted: boolean, now: Na
   return views;
 }
 
-/** A node and all below it, hidden ones too. */
-function* below(top: TreeNode): Generator<TreeNode> {
+/** Yields a node and all its descendants, including hidden ones. */
+function* subtree(top: TreeNode): Generator<TreeNode> {
   const open = [top];
   for (let node = open.pop(); node !== undefined; node = open.pop()) {
     yield node;

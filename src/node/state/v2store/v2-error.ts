@@ -1,4 +1,4 @@
-/** The refusals of the v2 API, by etcd's numbers. Source: etcd `server/etcdserver/api/v2error/error.go`. */
+/** The errors of the v2 API, with etcd's codes. Source: etcd `server/etcdserver/api/v2error/error.go`. */
 
 export const V2_ERRORS = {
   keyNotFound: { code: 100, message: "Key not found", status: 404 },
@@ -27,15 +27,12 @@ export const V2_ERRORS = {
 } as const;
 export type V2ErrorName = keyof typeof V2_ERRORS;
 
-/**
- * A refusal as a value: it is an answer like others, found on the hot path and by every member alike, so it is
- * returned and not thrown.
- */
+/** Returned rather than thrown, because it is an ordinary, deterministic result on the hot path. */
 export class V2Error {
   readonly name: V2ErrorName;
-  /** What it is about: mostly a path as the store knows it, with its root. Empty: not shown. */
+  /** Usually the full path in the store. The JSON omits an empty cause. */
   readonly cause: string;
-  /** The store's index at the time; 0 for a request that never got there. */
+  /** The store's index at the time, or 0 if the request never reached the store. */
   readonly index: number;
 
   constructor(name: V2ErrorName, cause: string, index: number) {

@@ -1,6 +1,6 @@
 /**
- * Who waits for changes of which paths. Pure: what is told is collected while the store changes, and handed over by
- * `flush` when the change is complete. Source: etcd `server/etcdserver/api/v2store/{watcher,watcher_hub}.go`.
+ * The v2 watchers by path. Events are queued during a change, and `flush` delivers them once it is complete. Pure.
+ * Source: etcd `server/etcdserver/api/v2store/{watcher,watcher_hub}.go`.
  */
 import type { Event } from "./event.ts";
 import type { Watch, WatchRequest } from "./store.ts";
@@ -10,8 +10,7 @@ class Watcher implements Watch {
   readonly startIndex: number;
   readonly since: number;
   readonly request: WatchRequest;
-  /** Told to it, to be handed over when the change is complete. */
-  readonly #told: Event[] = [];
+  readonly #pending: Event[] = [];
   readonly #hub: WatcherHub;
   #isEnded = false;
 
@@ -23,8 +22,8 @@ class Watcher implements Watch {
     this.request = request;
   }
 
-  tell(event: Event): void {
-    this.#told.push(event);
+  enqueue(event: Event): void {
+    this.#pending.push(event);
   }
 
   cancel(): void {
@@ -32,9 +31,8 @@ class Watcher implements Watch {
     this.#hub.remove(this);
   }
 
-  /** A watch of one event is done with it. */
-  handOver(): void {
-    for (const event of this.#told.splice(0)) {
+  deliver(): void {
+    for (const event of this.#pending.splice(0)) {
       if (this.#isEnded) return;
       this.request.onEvent(event);
       if (!this.request.stream) this.end("done");
@@ -50,16 +48,16 @@ class Watcher implements Watch {
 
 export class WatcherHub {
   readonly #byPath = new Map<string, Set<Watcher>>();
-  /** Told something, in order; handed over by `flush`. */
-  #told: Watcher[] = [];
+  /** Watchers with queued events, in order. */
+  #pending: Watcher[] = [];
   #count = 0;
 
-  /** Watches that wait for changes to come. */
+  /** The number of open watches. */
   get count(): number {
     return this.#count;
   }
 
-  /** @param past What it is told of the past; a watch of one event is done with that. */
+  /** @param past Events from the history. The first one ends a watch that is not a stream. */
   watch(
     path: string,
     since: number,
@@ -68,25 +66,25 @@ export class WatcherHub {
     past: readonly Event[],
   ): Watch {
     const watcher = new Watcher(this, path, storeIndex, since, request);
-    for (const event of past) watcher.tell(event);
+    for (const event of past) watcher.enqueue(event);
     if (request.stream || past.length === 0) this.#add(watcher);
-    watcher.handOver();
+    watcher.deliver();
     return watcher;
   }
 
-  /** Tells the watches of the event's path and of all above it. */
+  /** Queues the event for the watchers of its path and of all ancestors. */
   notify(event: Event): void {
     if (this.#count === 0) return;
     const { key } = event.node;
-    this.tell(event, "/", false);
+    this.notifyPath(event, "/", false);
     for (let end = key.indexOf("/", 1); end !== -1; end = key.indexOf("/", end + 1)) {
-      this.tell(event, key.slice(0, end), false);
+      this.notifyPath(event, key.slice(0, end), false);
     }
-    if (key !== "/") this.tell(event, key, false);
+    if (key !== "/") this.notifyPath(event, key, false);
   }
 
-  /** Tells the watches of one path. @param isGone The path itself went away: also those that are not recursive. */
-  tell(event: Event, path: string, isGone: boolean): void {
+  /** Queues the event for the watchers of one path. @param isGone Whether the event deletes that path. */
+  notifyPath(event: Event, path: string, isGone: boolean): void {
     const watchers = this.#byPath.get(path);
     if (watchers === undefined) return;
     const isItself = event.node.key === path;
@@ -94,21 +92,21 @@ export class WatcherHub {
     for (const watcher of watchers) {
       if (!(watcher.request.recursive || isItself || isGone) || event.node.modifiedIndex < watcher.since)
         continue;
-      watcher.tell(event);
-      this.#told.push(watcher);
+      watcher.enqueue(event);
+      this.#pending.push(watcher);
     }
   }
 
-  /** Hands over what was told since the last time, to each in order. */
+  /** Delivers the queued events in order. */
   flush(): void {
-    while (this.#told.length > 0) {
-      const told = this.#told;
-      this.#told = [];
-      for (const watcher of told) watcher.handOver();
+    while (this.#pending.length > 0) {
+      const pending = this.#pending;
+      this.#pending = [];
+      for (const watcher of pending) watcher.deliver();
     }
   }
 
-  /** Ends all watches: the store is another one. */
+  /** Ends all watches, because a snapshot has replaced the store. */
   endAll(): void {
     const all = [...this.#byPath.values()].flatMap((watchers) => [...watchers]);
     for (const watcher of all) watcher.end("recovered");
@@ -129,8 +127,8 @@ export class WatcherHub {
   }
 }
 
-/** True where the way from the watched path down to the changed key leads through a hidden name. */
+/** Whether the path from `watched` down to `key` has a hidden name. */
 function isHiddenFrom(watched: string, key: string): boolean {
-  // What is watched may also be below a directory that went: then nothing is left over.
+  // If `watched` is inside a deleted directory, the slice is empty.
   return `/${key.slice(watched.length)}`.includes("/_");
 }

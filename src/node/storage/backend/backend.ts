@@ -1,15 +1,15 @@
 /**
- * What the v3 state machines keep, in etcd's buckets and order: the revisions of the keyspace (bucket `key`), and nine
- * small buckets. Pure.
+ * Storage for the v3 state machines, with etcd's buckets and ordering: the revisions of the keyspace (bucket `key`) and
+ * nine small buckets. Pure.
  *
- * Everything that is put is seen by the next read. `commit` ends a transaction: after a crash either all of it is there,
- * with the consistent index that was set last before it, or nothing of it; the log of raft replays what is missing.
+ * Every write is visible to the next read. `commit` ends a transaction. After a crash a transaction is either complete,
+ * with its last consistent index, or absent. The Raft log replays the missing ones.
  *
  * Source: etcd `server/mvcc/backend`, `server/mvcc/buckets/bucket.go`, `server/etcdserver/cindex/cindex.go`.
  */
 import type { EnvironmentError } from "../../../lib/errors.ts";
 
-/** All but `key`. */
+/** All buckets except `key`. */
 export const BUCKETS = [
   "alarm",
   "auth",
@@ -23,7 +23,7 @@ export const BUCKETS = [
 ] as const;
 export type Bucket = (typeof BUCKETS)[number];
 
-/** Of one change: the store's revision, and the place of the change in its transaction. */
+/** Identifies a change: `main` is the store's revision, and `sub` is the change's position in its transaction. */
 export interface RevisionId {
   readonly main: number;
   readonly sub: number;
@@ -31,7 +31,7 @@ export interface RevisionId {
 
 export interface StoredRevision extends RevisionId {
   readonly isTombstone: boolean;
-  /** An encoded mvccpb.KeyValue; of a tombstone one that has nothing but its key. */
+  /** An encoded mvccpb.KeyValue. A tombstone has only its key. */
   readonly value: Uint8Array;
 }
 
@@ -40,89 +40,86 @@ export type BucketEntry = readonly [key: string, value: Uint8Array];
 
 export interface Backend {
   /**
-   * Keeps a revision, which is greater than all before it.
-   * @param value Is kept as it is: nobody changes it from now on. What it is a view of stays in memory with it.
+   * Stores a revision, which must be greater than all earlier ones.
+   * @param value Not copied, so the caller must not modify it. Its whole underlying buffer stays in memory.
    */
   putRevision(main: number, sub: number, isTombstone: boolean, value: Uint8Array): void;
-  /** The value of a revision, not to be changed; undefined where there is none. */
+  /** The caller must not modify the result. */
   getRevision(main: number, sub: number): Uint8Array | undefined;
   deleteRevisions(revisions: Iterable<RevisionId>): void;
   /**
-   * In order, read in slices as one goes: what is put or deleted meanwhile may be seen or not. Values are views of slices
-   * of a megabyte: who keeps one for long copies it.
-   * @param toMain Exclusive; all by default.
+   * Iterates in order and reads lazily, so concurrent changes may or may not be visible. Values are views into 1 MiB
+   * buffers: copy a value to keep it for long.
+   * @param toMain Exclusive; unbounded by default.
    */
   revisions(fromMain: number, toMain?: number): Iterable<StoredRevision>;
 
-  /** @param key A latin1 string, of 1 character or more. */
+  /** @param key A non-empty latin1 string. */
   get(bucket: Bucket, key: string): Uint8Array | undefined;
-  /** @param value Is kept as it is: nobody changes it from now on. */
+  /** @param value Not copied, so the caller must not modify it. */
   put(bucket: Bucket, key: string, value: Uint8Array): void;
   delete(bucket: Bucket, key: string): void;
-  /** All, in the order of the keys' bytes, as they are now. */
+  /** Returns the current items in byte order of their keys. */
   entries(bucket: Bucket): readonly BucketEntry[];
 
-  /** Of the last entry of raft's log whose effects are here; 0 before any. */
+  /** The index of the last Raft entry applied to this backend, initially 0. */
   readonly consistentIndex: number;
-  /** Of that entry; 0 where it is not known: etcd 3.4 does not keep it. */
+  /** The term of that entry, or 0 if unknown: etcd 3.4 does not store it. */
   readonly consistentTerm: number;
-  /** To be said when all effects of the entry were put: a transaction may end here, and never elsewhere but in `commit`. */
+  /** Call it after all writes of the entry. A transaction can end only here or in `commit`. */
   setConsistentIndex(index: number, term: number): void;
 
   /** Changes since the last commit. */
   readonly changes: number;
-  /** Ends the transaction; there may be nothing in it. Does not wait for the disk, see `makeDurable`. */
+  /** Ends the transaction, which may be empty. Does not wait for the disk; see `makeDurable`. */
   commit(): void;
 
-  /** Bytes that the file takes: what a quota is held against. Does not fall before `defragment`. */
+  /** The file size in bytes, which the quota limits. Only `defragment` reduces it. */
   readonly size: number;
-  /** Bytes of it that hold something. */
+  /** The part of `size` that holds data. */
   readonly sizeInUse: number;
 
   /**
-   * Commits; resolves when all that was put before is on the disk, also after a loss of power.
-   * @returns the consistent index that is durable now.
-   * @throws EnvironmentError backend_write, disk_full: nothing can be written any more.
+   * Commits, and resolves when all earlier writes would survive a power failure.
+   * @returns the consistent index that is now durable.
+   * @throws EnvironmentError backend_write, disk_full: no further write is possible.
    */
   makeDurable(): Promise<number>;
   /**
-   * Commits; the view is of this very moment, whatever is put later. To be closed.
+   * Commits, and returns a view that later writes do not affect. The caller must close it.
    * @throws RefusedError too_many_views
    */
   takeView(): BackendView;
-  /** Views that are open. */
+  /** The number of open views. */
   readonly viewCount: number;
   /**
-   * Writes everything anew, without holes. Reads and puts go on meanwhile; puts wait in memory for the disk.
-   * @throws EnvironmentError backend_write, disk_full: all stays as it was.
+   * Rewrites the file without its free pages. Reads and writes continue; writes are buffered in memory.
+   * @throws EnvironmentError backend_write, disk_full: the file is unchanged.
    */
   defragment(): Promise<void>;
-  /** Resolves with the reason when nothing can be written any more: the node is to stop. Never rejects. */
+  /** Resolves with the reason when no further write is possible and the node must stop. Never rejects. */
   readonly failed: Promise<EnvironmentError>;
-  /** Commits, makes durable and lets go of the file; what fails in it is told by `failed`. Views are closed. Again: the same. */
+  /** Commits, syncs, and closes the file and all views. Reports errors through `failed`. Idempotent. */
   close(): Promise<void>;
 }
 
-/**
- * Everything, as it was at one moment. Read off the main thread, where there is a file. A view that is asked nothing for a
- * minute is closed.
- */
+/** A point-in-time view of the backend, read off the main thread. It closes after one idle minute. */
 export interface BackendView {
   /**
-   * The bbolt file that an etcd would have, with its exact size. `chunks` can be read when the view is closed, too.
+   * Streams the equivalent bbolt file. `chunks` stays readable after the view is closed.
    * @throws EnvironmentError backend_read, disk_full.
    */
   bboltFile(): Promise<BboltStream>;
-  /** Of Maintenance.Hash: all buckets but for `consistent_index` and `term`. CRC-32C. */
+  /** The CRC-32C for Maintenance.Hash. It covers everything except `consistent_index` and `term`. */
   hash(): Promise<number>;
   /**
-   * Of Maintenance.HashKV. CRC-32C.
-   * @param revision The newest that counts; not above the newest there is, not below `compactRevision`.
-   * @param compactRevision Of the last compaction, -1 before any: as the key index had it when the view was taken.
-   * @param isCompaction As it is counted by a compaction to `revision`, and not by who asks.
+   * The CRC-32C for Maintenance.HashKV.
+   * @param revision The last revision to include, between `compactRevision` and the current one.
+   * @param compactRevision The key index's compact revision when the view was taken, or -1.
+   * @param isCompaction Whether to hash the way a compaction to `revision` does, rather than a HashKV request.
    */
   hashKv(revision: number, compactRevision: number, isCompaction?: boolean): Promise<number>;
-  /** Again: nothing. */
+  /** Idempotent. */
   close(): void;
 }
 

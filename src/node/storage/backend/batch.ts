@@ -1,6 +1,6 @@
 /**
- * Changes as bytes, on their way from the thread that makes them to the one that writes them: a list of objects would be
- * copied one by one, a block of bytes goes over as it is. Pure.
+ * Serializes changes for the writer thread. A buffer is transferred without copying, whereas objects would be cloned
+ * one by one. Pure.
  */
 import { assert } from "../../../lib/assert.ts";
 import { BUCKETS, type Bucket } from "./backend.ts";
@@ -11,7 +11,7 @@ const DELETE_REVISION = 3;
 const PUT = 4;
 const DELETE = 5;
 
-/** What kind it is, and two numbers: main and sub, or bucket and length of the key. */
+/** The kind of change and two numbers: main and sub, or bucket and key length. */
 const HEAD_BYTES = 1 + 8 + 8;
 const LENGTH_BYTES = 4;
 
@@ -46,10 +46,10 @@ export class BatchWriter {
     this.#key(key);
   }
 
-  /** What was written, and forgets it: the bytes are the caller's. */
+  /** Hands the written bytes over to the caller and starts a new buffer. */
   take(): Uint8Array<ArrayBuffer> {
     const taken = this.#bytes.subarray(0, this.#length);
-    // Most often the next one is as long: to grow bit by bit would copy all of it some times.
+    // The next batch is usually about as long, and growing step by step would copy it several times.
     this.#bytes = new Uint8Array(Math.max(BYTES_MIN, Math.ceil(taken.length * 1.25)));
     this.#view = new DataView(this.#bytes.buffer);
     this.#length = 0;
@@ -84,12 +84,10 @@ export class BatchWriter {
   }
 }
 
-/** Takes what a batch says, change by change. */
+/** Receives the changes of a batch in order. Keys and values are views into the batch. */
 export interface BatchTarget {
-  /** @param value A view of the batch. */
   putRevision(main: number, sub: number, isTombstone: boolean, value: Uint8Array): void;
   deleteRevision(main: number, sub: number): void;
-  /** @param key @param value Views of the batch. */
   put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void;
   delete(bucket: Bucket, key: Uint8Array): void;
 }

@@ -1,7 +1,4 @@
-/**
- * A backend's contents as etcd's bbolt file, and the way back. Pure.
- * Source: etcd `server/mvcc/buckets/bucket.go`.
- */
+/** Converts a backend's contents to etcd's bbolt format. Pure. Source: etcd `server/mvcc/buckets/bucket.go`. */
 
 import { bytesOfLatin1, latin1Of } from "../../../lib/latin1.ts";
 import { type BboltBucket, type BboltFile, layOutFile } from "../bbolt/writer.ts";
@@ -14,7 +11,7 @@ const KEY_BUCKET = "key";
 /** Any will do: it counts the transactions of a database, and this one has seen none. */
 const TRANSACTION = 1;
 
-/** The file: its size is known at once, for which `contents` are read, and read again for its pages. */
+/** Reads `contents` twice: immediately for the file size, and lazily for the pages. */
 export function bboltFileOf(contents: Contents): BboltFile {
   const small = BUCKETS.map((name): BboltBucket => {
     const items = contents.entries(name).map(([key, value]) => ({ key: bytesOfLatin1(key), value }));

@@ -1,4 +1,4 @@
-/** What `snapshot status` says of a bbolt file. Pure. Source: etcd `etcdutl/snapshot/v3_snapshot.go` (Status). */
+/** The `snapshot status` summary of a bbolt file. Pure. Source: etcd `etcdutl/snapshot/v3_snapshot.go` (Status). */
 import { crc32c } from "@node-rs/crc32";
 import { utf8Encode } from "../../../lib/utf8.ts";
 import type { BboltDatabase } from "../bbolt/database.ts";
@@ -8,13 +8,13 @@ export interface BboltStatus {
   /** CRC-32C over names, keys and values of all buckets. */
   readonly hash: number;
   readonly revision: number;
-  /** In all buckets. */
+  /** The number of keys in all buckets. */
   readonly totalKey: number;
-  /** In bytes, of the database: the file may be longer. */
+  /** The database size in bytes. The file may be longer. */
   readonly totalSize: number;
 }
 
-/** Reads all of it, and so finds what is damaged. @throws RefusedError bbolt_damaged */
+/** Reads the whole database, so it also detects damage. @throws RefusedError bbolt_damaged */
 export function bboltStatus(database: BboltDatabase): BboltStatus {
   let hash = 0;
   let totalKey = 0;

@@ -1,5 +1,5 @@
 /**
- * Which entry of raft's log a backend holds the effects of, as etcd keeps it: two items in the bucket `meta`. Pure.
+ * The last Raft entry applied to a backend. Like etcd, we store it as two items in the bucket `meta`. Pure.
  * Source: etcd `server/etcdserver/cindex/cindex.go`.
  */
 import type { Backend } from "./backend.ts";
@@ -8,7 +8,7 @@ import { uint64Of } from "./revision-key.ts";
 export const CONSISTENT_INDEX = "consistent_index";
 export const TERM = "term";
 
-/** What an item says; 0 where it is missing. */
+/** Decodes either item. A missing item means 0. */
 export const consistentIndexIn = (item: Uint8Array | undefined): number =>
   item?.length === 8 ? uint64Of(item) : 0;
 

@@ -1,12 +1,10 @@
-/**
- * What a backend holds, to be read from its beginning to its end: for hashes and bbolt files. Pure.
- */
+/** Sequential read access to a backend, for hashes and bbolt files. Pure. */
 import type { Backend, StoredRevision } from "./backend.ts";
 
 export interface Contents extends Pick<Backend, "entries"> {
-  /** In order. @param fromMain All by default. */
+  /** Iterates in order, by default from the first revision. */
   revisions(fromMain?: number): Iterable<StoredRevision>;
-  /** The same revisions, with nothing of their values but the length: reading those takes time. */
+  /** Like `revisions`, but faster because it reads only the lengths of the values. */
   revisionSizes(): Iterable<RevisionSize>;
 }
 

@@ -1,4 +1,4 @@
-/** Gives the room of what is deleted back to the disk, in the database of a member that does not run: quorate's or etcd's. */
+/** Defragments the database of a stopped member, in quorate's or etcd's format. */
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { BboltReader } from "../bbolt/reader.ts";
@@ -13,16 +13,16 @@ export interface Defragmented {
   readonly bytes: number;
 }
 
-/** As etcd's are. */
+/** The same mode as etcd's files. */
 const MODE = 0o600;
 
-/** @param folder `member/snap`, which nobody uses. @throws RefusedError bbolt_damaged; EnvironmentError */
+/** @param folder `member/snap`, which must not be in use. @throws RefusedError bbolt_damaged; EnvironmentError */
 export async function defragmentFile(folder: string): Promise<Defragmented> {
   const generation = newestGeneration(folder);
   const path = generation > 0 ? generationPath(folder, generation) : join(folder, "db");
   const bytesBefore = statSync(path).size;
   if (generation > 0) vacuum(path);
-  else await writeAnew(path);
+  else await rewriteBbolt(path);
   return { path, bytesBefore, bytes: statSync(path).size };
 }
 
@@ -35,7 +35,7 @@ function vacuum(path: string): void {
   }
 }
 
-async function writeAnew(path: string): Promise<void> {
+async function rewriteBbolt(path: string): Promise<void> {
   const reader = BboltReader.open(path);
   try {
     const buckets = reader.bucketNames().map((name) => ({ name, items: () => reader.items(name) }));

@@ -1,4 +1,4 @@
-/** The database of a member that does not run, in etcd's format. */
+/** Exports the database of a stopped member in etcd's format. */
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { RefusedError } from "../../../lib/errors.ts";
@@ -11,22 +11,20 @@ import { generationPath, newestGeneration } from "./generations.ts";
 import { withHash } from "./snapshot-file.ts";
 import { FileContents, openFile } from "./sqlite-file.ts";
 
-/** What was exported. */
 export interface Exported {
   readonly path: string;
   readonly revision: number;
-  /** Of the last entry of the log that is in it. */
   readonly consistentIndex: number;
-  /** Of the database. */
+  /** The database size, without a snapshot's hash. */
   readonly bytes: number;
 }
 
-/** As etcd's are. */
+/** The same mode as etcd's files. */
 const MODE = 0o600;
 
 /**
- * Writes `db` into `folder`, where an etcd looks for it; in place of one that is no newer.
- * @param folder `member/snap`, which nobody uses.
+ * Writes `db` into `folder`, where etcd expects it. Replaces an existing `db` unless that is newer.
+ * @param folder `member/snap`, which must not be in use.
  * @throws RefusedError no_database, newer_database; EnvironmentError.
  */
 export function exportForEtcd(folder: string): Promise<Exported> {
@@ -45,7 +43,7 @@ export async function exportSnapshot(folder: string, path: string): Promise<Expo
   return exportTo(folder, path, withHash);
 }
 
-/** Writes the bare database. @throws RefusedError no_database, newer_database; EnvironmentError. */
+/** Writes the database without a hash. @throws RefusedError no_database, newer_database; EnvironmentError. */
 export function exportDatabase(folder: string, path: string): Promise<Exported> {
   return exportTo(folder, path, (chunks) => chunks);
 }
@@ -53,7 +51,7 @@ export function exportDatabase(folder: string, path: string): Promise<Exported> 
 async function exportTo(
   folder: string,
   path: string,
-  dress: (chunks: Iterable<Uint8Array>) => Iterable<Uint8Array>,
+  transform: (chunks: Iterable<Uint8Array>) => Iterable<Uint8Array>,
 ): Promise<Exported> {
   const generation = newestGeneration(folder);
   if (generation === 0) {
@@ -67,7 +65,7 @@ async function exportTo(
     const consistentIndex = consistentIndexIn(contents.get("meta", bytesOfLatin1(CONSISTENT_INDEX)));
     refuseNewer(join(folder, "db"), consistentIndex);
     const { size, chunks } = bboltFileOf(contents);
-    await writeFileDurably(path, MODE, dress(chunks()));
+    await writeFileDurably(path, MODE, transform(chunks()));
     return { path, revision: contents.last()?.main ?? 0, consistentIndex, bytes: size };
   } finally {
     db.close();

@@ -1,9 +1,9 @@
 /**
- * The files of a backend in `member/snap`: `v3-NUMBER.sqlite`, of which the highest number counts. Whatever takes the
- * place of all that is there (a defragmentation, a snapshot of the leader) gets the next number when it is complete and
- * durable: the old file can be read until then, and a crash leaves one or the other.
+ * A backend's files in `member/snap` are named `v3-NUMBER.sqlite`, and the highest number is current. A replacement (a
+ * defragmented copy or the leader's snapshot) gets the next number once it is complete and durable. The old file stays
+ * readable until then, and a crash leaves one of the two.
  *
- * Not `db`: that is etcd's, and another format.
+ * The name `db` is reserved for etcd's bbolt file.
  */
 import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -11,14 +11,14 @@ import { syncPath } from "../../../lib/sync-directory.ts";
 
 const NAME = /^v3-([0-9a-f]{16})\.sqlite$/;
 const LEFTOVER = /^v3-([0-9a-f]{16})\.sqlite(?:-wal|-shm)?$/;
-/** What SQLite keeps beside a file. */
+/** The suffixes of a database file and of SQLite's auxiliary files. */
 const COMPANIONS = ["", "-wal", "-shm"] as const;
 
 export function generationPath(folder: string, generation: number): string {
   return join(folder, `v3-${generation.toString(16).padStart(16, "0")}.sqlite`);
 }
 
-/** 0: there is none. */
+/** Returns 0 if the folder has no database. */
 export function newestGeneration(folder: string): number {
   return Math.max(0, ...readdirSync(folder).map((name) => Number.parseInt(NAME.exec(name)?.[1] ?? "0", 16)));
 }
@@ -37,11 +37,11 @@ export function removeGeneration(folder: string, generation: number): void {
   for (const companion of COMPANIONS) rmSync(`${path}${companion}`, { force: true });
 }
 
-/** Makes `temporary`, which is complete, the file of this generation, for good. */
+/** Durably renames the complete file `temporary` to the given generation. */
 export function promote(temporary: string, folder: string, generation: number): void {
   syncPath(temporary);
   const path = generationPath(folder, generation);
-  // Of a file of this name that is there no more.
+  // An earlier file of the same name may have left these behind.
   for (const companion of ["-wal", "-shm"])
     if (existsSync(`${path}${companion}`)) rmSync(`${path}${companion}`);
   renameSync(temporary, path);

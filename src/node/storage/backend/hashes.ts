@@ -1,5 +1,5 @@
 /**
- * etcd's hashes of what a backend holds: CRC-32C over names, keys and values. Pure.
+ * etcd's hashes of a backend: CRC-32C over bucket names, keys and values. Pure.
  * Source: etcd `server/mvcc/backend/backend.go` (Hash), `server/mvcc/{hash,kvstore,key_index}.go` (HashKV).
  */
 import { crc32c } from "@node-rs/crc32";
@@ -14,10 +14,10 @@ type Revisions = Pick<Contents, "revisions">;
 
 const KEY_BUCKET = "key";
 
-/** Where a member stands in the log says nothing of what it holds (etcd `DefaultIgnores`). */
+/** Members with equal data may be at different log positions (etcd `DefaultIgnores`). */
 const IGNORED_META: ReadonlySet<string> = new Set(["consistent_index", "term"]);
 
-/** Of everything, as Maintenance.Hash has it. */
+/** Implements `BackendView.hash`. */
 export function hashOf(contents: Contents): number {
   const crc = new Crc();
   const names: (Bucket | typeof KEY_BUCKET)[] = [...BUCKETS, KEY_BUCKET];
@@ -45,9 +45,8 @@ function* itemsOf(
 }
 
 /**
- * Of the keyspace at `revision`, as Maintenance.HashKV has it: equal on members that have compacted to the same revision,
- * however far each is with removing what it has compacted.
- * @param isCompaction As it is counted by a compaction to `revision`, and not by who asks.
+ * Implements `BackendView.hashKv`. Members with the same compact revision get the same hash, even if some have not
+ * finished deleting the compacted revisions.
  */
 export function hashKvOf(
   contents: Revisions,
@@ -69,11 +68,11 @@ export function hashKvOf(
 }
 
 /**
- * For each revision up to the compacted one, by its place: 1 if at `revision` it is its key's newest, and no tombstone.
- * The others are kept from before the compaction, and other members may have removed them.
+ * Returns a flag for each revision up to `compactRevision`, by ordinal. The flag is 1 if that is its key's newest
+ * revision at `revision` and not a tombstone. Other members may already have removed the unflagged ones.
  *
- * When no key at all is left at `revision`, etcd counts everything that the compaction has kept. For a
- * compaction, a key that was deleted at that very revision is left: its tombstone is kept.
+ * If no key is left at `revision`, etcd hashes everything that the compaction kept. For a compaction's hash, a key
+ * deleted exactly at `revision` is still left, because its tombstone is kept.
  */
 function keptOf(
   contents: Revisions,
@@ -81,34 +80,34 @@ function keptOf(
   compactRevision: number,
   isCompaction: boolean,
 ): Uint8Array {
-  const places = new Map<string, number>();
+  const ordinals = new Map<string, number>();
   const after = revisionsAfter(contents, compactRevision, revision);
-  const count = newestAt(contents, compactRevision, places);
-  const compacted = placesIn(places, count);
-  if (places.size === 0) return compacted;
+  const count = newestAt(contents, compactRevision, ordinals);
+  const compacted = flagsOf(ordinals, count);
+  if (ordinals.size === 0) return compacted;
   for (const { value } of after()) {
-    places.delete(keyOf(value));
-    if (places.size === 0)
-      return isAnyLeft(after(), isCompaction ? revision : undefined) ? placesIn(places, count) : compacted;
+    ordinals.delete(keyOf(value));
+    if (ordinals.size === 0)
+      return isAnyLeft(after(), isCompaction ? revision : undefined) ? flagsOf(ordinals, count) : compacted;
   }
-  return placesIn(places, count);
+  return flagsOf(ordinals, count);
 }
 
-/** The place of each key's newest revision up to `revision`, but for keys that are deleted. @returns how many there are. */
-function newestAt(contents: Revisions, revision: number, places: Map<string, number>): number {
-  let place = 0;
+/** Collects the ordinal of each live key's newest revision up to `revision`. @returns the revisions scanned. */
+function newestAt(contents: Revisions, revision: number, ordinals: Map<string, number>): number {
+  let ordinal = 0;
   for (const { main, isTombstone, value } of contents.revisions()) {
     if (main > revision) break;
-    if (isTombstone) places.delete(keyOf(value));
-    else places.set(keyOf(value), place);
-    place += 1;
+    if (isTombstone) ordinals.delete(keyOf(value));
+    else ordinals.set(keyOf(value), ordinal);
+    ordinal += 1;
   }
-  return place;
+  return ordinal;
 }
 
-function placesIn(places: ReadonlyMap<string, number>, count: number): Uint8Array {
+function flagsOf(ordinals: ReadonlyMap<string, number>, count: number): Uint8Array {
   const marked = new Uint8Array(count);
-  for (const place of places.values()) marked[place] = 1;
+  for (const ordinal of ordinals.values()) marked[ordinal] = 1;
   return marked;
 }
 
@@ -122,8 +121,8 @@ function revisionsAfter(contents: Revisions, after: number, to: number): () => G
 }
 
 /**
- * Whether a key is left of those that these revisions are about.
- * @param last Keys that were deleted at this revision are left, too.
+ * Whether any key survives these revisions.
+ * @param last A key deleted at this revision also counts as surviving.
  */
 function isAnyLeft(revisions: Iterable<StoredRevision>, last: number | undefined): boolean {
   const left = new Set<string>();
@@ -149,10 +148,10 @@ function keyOf(value: StoredRevision["value"]): string {
   return "";
 }
 
-/** Gathers what is short: a call for each few bytes would take longer than the bytes. */
+/** Buffers short inputs, because a call to crc32c costs more than hashing a few bytes. */
 class Crc {
   static readonly #bytes = 64 * 1024;
-  readonly #gathered = new Uint8Array(Crc.#bytes);
+  readonly #buffer = new Uint8Array(Crc.#bytes);
   #length = 0;
   #crc = 0;
 
@@ -162,7 +161,7 @@ class Crc {
       this.#crc = crc32c(bytes, this.#crc);
       return;
     }
-    this.#gathered.set(bytes, this.#length);
+    this.#buffer.set(bytes, this.#length);
     this.#length += bytes.length;
   }
 
@@ -173,7 +172,7 @@ class Crc {
 
   #flush(): void {
     if (this.#length === 0) return;
-    this.#crc = crc32c(this.#gathered.subarray(0, this.#length), this.#crc);
+    this.#crc = crc32c(this.#buffer.subarray(0, this.#length), this.#crc);
     this.#length = 0;
   }
 }

@@ -1,4 +1,4 @@
-/** Makes a backend's file of a bbolt file: of an etcd's own, of one that a leader sent, of a saved snapshot. */
+/** Converts a bbolt file (etcd's database, a leader's snapshot or a backup) to a backend file. */
 import { rm } from "node:fs/promises";
 import { RefusedError } from "../../../lib/errors.ts";
 import { threadStarter } from "../../../lib/start-thread.ts";
@@ -8,10 +8,9 @@ import { fromFailure } from "./sqlite-failure.ts";
 const startThread = threadStarter(import.meta.url, "import-thread");
 
 /**
- * On a thread of its own; complete and durable when it resolves, and removed where it fails. What is in other buckets than
- * etcd's is left out.
- * @param to Is not there yet.
- * @throws RefusedError bbolt_damaged, revision_key: it is no database of an etcd; EnvironmentError.
+ * Runs on its own thread. The new file is durable on success and removed on failure. Unknown buckets are skipped.
+ * @param to Must not exist.
+ * @throws RefusedError bbolt_damaged, revision_key: not an etcd database; EnvironmentError.
  */
 export async function importBbolt(from: string, to: string): Promise<void> {
   const workerData: ImportData = { from, to };

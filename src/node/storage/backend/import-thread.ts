@@ -1,4 +1,4 @@
-/** The thread that makes a backend's file of a bbolt file: seconds of work for a million keys. */
+/** The thread that converts a bbolt file to a backend file, which takes seconds for a million keys. */
 import { parentPort, workerData } from "node:worker_threads";
 import { must } from "../../../lib/assert.ts";
 import { EnvironmentError, RefusedError } from "../../../lib/errors.ts";
@@ -13,7 +13,7 @@ import { FileWriter } from "./sqlite-writer.ts";
 export interface ImportData {
   /** A bbolt file. */
   readonly from: string;
-  /** Is not there yet. */
+  /** The SQLite file to create. */
   readonly to: string;
 }
 
@@ -21,7 +21,7 @@ export type ImportResult =
   | { readonly type: "done" }
   | { readonly type: "refused" | "failed"; readonly failure: Failure };
 
-/** Bytes that a transaction has: what it changes is kept in memory. */
+/** Bounds each transaction, because SQLite holds its changes in memory. */
 const TRANSACTION_BYTES = 8 * 1024 * 1024;
 
 const port = must(parentPort, () => "this file is a thread, not a program");
@@ -49,7 +49,7 @@ function load(reader: BboltReader): void {
     let last: RevisionId = { main: 0, sub: 0 };
     for (const { key, value } of reader.items("key")) {
       const { main, sub, isTombstone } = decodeRevisionKey(key);
-      // A revision and its tombstone: two keys of one number.
+      // A put and a tombstone with the same revision have different bbolt keys, so the reader accepts them.
       if (compareRevisions(last, { main, sub }) >= 0)
         throw new RefusedError(
           "bbolt_damaged",

@@ -1,6 +1,6 @@
 /**
- * Finds the database of a member that starts, or makes it: its own, one that an etcd has left, one that the leader has
- * sent with a snapshot. Whatever was cut off by a crash is done again, or done to its end.
+ * Finds or creates a member's database at start-up. It may be the member's own, one left by etcd, or one that the
+ * leader sent with a snapshot. Steps that a crash interrupted are repeated or completed.
  */
 import { existsSync, statSync } from "node:fs";
 import { rename, rm, writeFile } from "node:fs/promises";
@@ -21,39 +21,39 @@ import { sqliteFailure } from "./sqlite-failure.ts";
 import { createFile } from "./sqlite-file.ts";
 
 export interface OpenBackendOptions {
-  /** `member/snap`, which is there. What begins with `tmp` in it is left over where nobody uses the folder. */
+  /** `member/snap`, which must exist. */
   readonly folder: string;
   readonly logger: Logger;
   /** `--unsafe-no-fsync` */
   readonly unsafeNoFsync?: boolean;
-  /** A transaction is in the file. @param seconds That it took. */
+  /** Called with the duration of each commit. */
   readonly onCommit?: (seconds: number) => void;
 }
 
 export interface LogState {
-  /** The log begins now: what there is of a database is of another. */
+  /** The log is being created, so an existing database belongs to another log. */
   readonly isNew: boolean;
-  /** Of the newest snapshot that the log vouches for; 0: there is none. */
+  /** The index of the newest snapshot recorded in the log, or 0. */
   readonly snapshotIndex: number;
 }
 
 /** etcd's own database. */
 const ETCD_DATABASE = "db";
-/** What it is called when its data is ours: an etcd that is started by mistake does not go on from old data. */
+/** Its name after the import, so that an etcd started by mistake cannot run on stale data. */
 const IMPORTED = "db.imported-by-quorate";
-/** Beside the folder, from the first start on: a database that is gone is told from one that never was. */
+/** A marker file next to the folder. It distinguishes a lost database from one that never existed. */
 const MARK = "v3-database";
 
 const hex = (index: number): string => index.toString(16).padStart(16, "0");
 /** The database that came with the snapshot of an index (etcd `snap/db.go`). */
 const receivedPath = (folder: string, index: number): string => join(folder, `${hex(index)}.snap.db`);
-/** The same in our format. */
+/** The received database, converted to our format. */
 const preparedPath = (folder: string, index: number): string => join(folder, `${hex(index)}.snap.sqlite`);
 const temporaryPath = (folder: string): string => join(folder, `tmp-${nanoid(8)}.sqlite`);
 
 /**
- * The database of a member that starts. It is not behind the newest snapshot.
- * @throws EnvironmentError backend_behind, backend_gone, backend_damaged …: with what to do.
+ * Returns a database that is at least as new as the newest snapshot.
+ * @throws EnvironmentError backend_behind, backend_gone, backend_damaged …
  */
 export async function openBackend(options: OpenBackendOptions, log: LogState): Promise<SqliteBackend> {
   const { folder } = options;
@@ -76,20 +76,20 @@ async function find(options: OpenBackendOptions, log: LogState): Promise<SqliteB
   try {
     const path = join(folder, ETCD_DATABASE);
     const isEmpty = statSync(path, { throwIfNoEntry: false })?.size === 0;
-    // An etcd that was killed in its first moment leaves an empty one.
+    // An etcd that was killed right after its start leaves an empty file.
     if (isEmpty && own === undefined && snapshotIndex === 0) await rm(path);
-    // An empty one is made by etcd's tools that look for a database here while there is ours.
+    // etcd's tools also create an empty file when they look for a database in our folder.
     const hasData = existsSync(path) && (own === undefined || !isEmpty);
-    const etcds = hasData ? await attempt(path, () => inspectBbolt(path)) : undefined;
-    const index = etcds?.consistentIndex ?? 0;
-    const newest = own !== undefined && own.consistentIndex >= index ? own : etcds;
+    const etcdDatabase = hasData ? await readLocal(path, () => inspectBbolt(path)) : undefined;
+    const index = etcdDatabase?.consistentIndex ?? 0;
+    const newest = own !== undefined && own.consistentIndex >= index ? own : etcdDatabase;
     if (newest !== undefined) checkAgainstLog(folder, newest, log);
 
-    if (existsSync(path)) opened = await takeOver(options, own, index);
-    if (opened === undefined) return await begin(options, snapshotIndex);
+    if (existsSync(path)) opened = await adoptEtcdDatabase(options, own, index);
+    if (opened === undefined) return await createDatabase(options, snapshotIndex);
     if (opened.consistentIndex >= snapshotIndex) return opened;
     if (isReceived(folder, snapshotIndex)) {
-      // The log says that it belongs in its place, and a crash came before it was there.
+      // The log has recorded the snapshot, but a crash interrupted the installation of its database.
       const fresh = await installReceived(opened, options, snapshotIndex);
       await opened.close();
       return fresh;
@@ -136,8 +136,8 @@ function openOwn(options: OpenBackendOptions): Promise<SqliteBackend | undefined
   return SqliteBackend.open({ ...options, generation });
 }
 
-/** There is a `db`: an etcd has left it, or a crash after it was imported, or whoever made it for an etcd. */
-async function takeOver(
+/** Handles a `db` file, left by etcd, by a crash after an import, or by an export. */
+async function adoptEtcdDatabase(
   options: OpenBackendOptions,
   own: SqliteBackend | undefined,
   index: number,
@@ -158,8 +158,8 @@ async function takeOver(
   logger.info("importing the database of an etcd", { path, "consistent-index": index });
   const start = performance.now();
   const imported = temporaryPath(folder);
-  await attempt(path, () => importBbolt(path, imported));
-  const backend = await succeed(options, own, imported);
+  await readLocal(path, () => importBbolt(path, imported));
+  const backend = await openNextGeneration(options, own, imported);
   await own?.close();
   const to = await putAside(folder);
   logger.info("imported the database of an etcd, which is kept under another name", {
@@ -170,12 +170,12 @@ async function takeOver(
   return backend;
 }
 
-/** There is no database at all. */
-async function begin(options: OpenBackendOptions, snapshotIndex: number): Promise<SqliteBackend> {
+/** Handles a folder without a database. */
+async function createDatabase(options: OpenBackendOptions, snapshotIndex: number): Promise<SqliteBackend> {
   const { folder } = options;
   if (isReceived(folder, snapshotIndex)) {
     await prepareReceived(options, snapshotIndex);
-    const backend = await succeed(options, undefined, preparedPath(folder, snapshotIndex));
+    const backend = await openNextGeneration(options, undefined, preparedPath(folder, snapshotIndex));
     await rm(receivedPath(folder, snapshotIndex), { force: true });
     return backend;
   }
@@ -188,12 +188,12 @@ async function begin(options: OpenBackendOptions, snapshotIndex: number): Promis
   }
   const temporary = temporaryPath(folder);
   createFile(temporary);
-  return advance(await succeed(options, undefined, temporary), options, snapshotIndex);
+  return advance(await openNextGeneration(options, undefined, temporary), options, snapshotIndex);
 }
 
 /**
- * A quorate without a v3 database has made the snapshot: nobody had used the v3 API until then, or it would have refused
- * to go on.
+ * Advances an unused database to the snapshot index. This is safe because a member without a v3 database took the
+ * snapshot, and such a member stops at the first v3 request.
  */
 async function advance(
   backend: SqliteBackend,
@@ -212,10 +212,9 @@ async function advance(
 }
 
 /**
- * Makes the database that came with the snapshot of `index` one of ours, beside the one in use: seconds of work, and the
- * proof that it can be used. Again: nothing.
- * @throws RefusedError bbolt_damaged, revision_key, database_behind: whoever has sent it is to be told; EnvironmentError
- * disk_full …
+ * Converts the database received with snapshot `index` to our format, next to the current one. This takes seconds and
+ * proves that the database is usable. Idempotent.
+ * @throws RefusedError bbolt_damaged, revision_key, database_behind: the sender's fault; EnvironmentError disk_full …
  */
 export async function prepareReceived({ folder }: OpenBackendOptions, index: number): Promise<void> {
   const prepared = preparedPath(folder, index);
@@ -234,8 +233,8 @@ export async function prepareReceived({ folder }: OpenBackendOptions, index: num
 }
 
 /**
- * Goes over to the database that came with the snapshot of `index`; the log vouches for it. `backend` can be read until it
- * is closed; nothing that is put there from now on counts.
+ * Switches to the database received with snapshot `index`, which the log must have recorded. `backend` stays readable
+ * until it is closed, but further writes to it are discarded.
  * @throws EnvironmentError
  */
 export async function installReceived(
@@ -245,8 +244,8 @@ export async function installReceived(
 ): Promise<SqliteBackend> {
   const { folder } = options;
   const received = receivedPath(folder, index);
-  await attempt(received, () => prepareReceived(options, index));
-  const fresh = await succeed(options, backend, preparedPath(folder, index));
+  await readLocal(received, () => prepareReceived(options, index));
+  const fresh = await openNextGeneration(options, backend, preparedPath(folder, index));
   await rm(received, { force: true });
   return fresh;
 }
@@ -254,19 +253,19 @@ export async function installReceived(
 const isReceived = (folder: string, index: number): boolean =>
   existsSync(receivedPath(folder, index)) || existsSync(preparedPath(folder, index));
 
-/** Opens the complete file at `path` as what comes after `own`. */
-function succeed(
+/** Opens the complete file at `path` as the generation after `own`. */
+function openNextGeneration(
   options: OpenBackendOptions,
   own: SqliteBackend | undefined,
   path: string,
 ): Promise<SqliteBackend> {
-  if (own !== undefined) return own.succeedBy(path);
+  if (own !== undefined) return own.replaceWith(path);
   promote(path, options.folder, 1);
   return SqliteBackend.open({ ...options, generation: 1 });
 }
 
-/** @throws EnvironmentError in place of what is refused: here nobody has sent it. */
-async function attempt<T>(path: string, work: () => T | Promise<T>): Promise<T> {
+/** Turns a RefusedError into an EnvironmentError, because a local file has no sender to reject. */
+async function readLocal<T>(path: string, work: () => T | Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {
@@ -288,7 +287,7 @@ export function inspectBbolt(path: string): FoundDatabase {
   }
 }
 
-/** Renames etcd's database; what has its name already keeps it. */
+/** Renames etcd's database without overwriting an earlier one. */
 async function putAside(folder: string): Promise<string> {
   let to = join(folder, IMPORTED);
   for (let count = 2; existsSync(to); count += 1) to = join(folder, `${IMPORTED}.${count}`);
@@ -297,7 +296,7 @@ async function putAside(folder: string): Promise<string> {
   return to;
 }
 
-/** Nobody has used the v3 API of this cluster. */
+/** Whether the cluster's v3 API has never been used. */
 function isUntouched(reader: BboltReader): boolean {
   for (const bucket of USED_BUCKETS) for (const _ of reader.items(bucket)) return false;
   if (COMPACTIONS.some((key) => reader.get("meta", bytesOfLatin1(key)) !== undefined)) return false;
@@ -306,7 +305,7 @@ function isUntouched(reader: BboltReader): boolean {
 }
 
 const USED_BUCKETS = ["key", "lease", "alarm", "authUsers", "authRoles"] as const;
-/** What is left where everything was deleted and compacted: revisions do not begin anew. */
+/** These items remain after all keys are deleted and compacted, and revisions must not restart then. */
 const COMPACTIONS = ["scheduledCompactRev", "finishedCompactRev"] as const;
 const FIRST_AUTH_REVISION = 1;
 

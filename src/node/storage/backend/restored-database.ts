@@ -1,6 +1,6 @@
 /**
- * The database of a member that begins from a saved one: who its cluster is, and where it stands in the log, are new; all
- * else is as it was. Pure. Source: etcd `etcdutl/snapshot/v3_snapshot.go` (saveDB, modifyLatestRevision),
+ * The database of a member restored from a snapshot. Only the membership and the log position change. Pure.
+ * Source: etcd `etcdutl/snapshot/v3_snapshot.go` (saveDB, modifyLatestRevision),
  * `server/etcdserver/api/membership/store.go` (TrimMembershipFromBackend).
  */
 
@@ -14,7 +14,7 @@ import { CONSISTENT_INDEX, TERM } from "./consistent-index.ts";
 import { decodeRevisionKey, encodeRevisionKey, uint64Bytes } from "./revision-key.ts";
 
 export interface Restoring {
-  /** Of the last entry that the new log begins with. */
+  /** The index of the last bootstrap entry in the new log. */
   readonly index: number;
   readonly term: number;
   /** Items of the bucket `members`. */
@@ -22,13 +22,13 @@ export interface Restoring {
   /** Item `confState` of `meta`, as JSON. */
   readonly confState: string;
   /**
-   * A revision that is to be the newest, and compacted up to it: so clients that have seen revisions after those of the
-   * saved database are told that they have missed something. Undefined: revisions go on from those there are.
+   * If set, this becomes both the current and the compact revision. Clients that saw revisions newer than the snapshot
+   * then get a compaction error, instead of missing changes silently.
    */
   readonly bumpTo: number | undefined;
 }
 
-/** For `layOutFile`. @throws RefusedError bbolt_damaged */
+/** Returns the input for `layOutFile`. @throws RefusedError bbolt_damaged */
 export function restoredBuckets(from: BboltDatabase, restoring: Restoring): BboltBucket[] {
   const replaced: Readonly<Record<string, readonly BboltItem[]>> = {
     members: restoring.members,
@@ -53,13 +53,13 @@ function metaOf(from: BboltDatabase, { index, term, confState, bumpTo }: Restori
   return [...meta].map(([key, value]) => ({ key: bytesOfLatin1(key), value }));
 }
 
-/** etcd writes a revision without key and value, which the compaction takes away again. */
+/** etcd bumps the revision by writing one without key and value, which the compaction removes. */
 function* bumped(from: BboltDatabase, bumpTo: number | undefined): Generator<BboltItem> {
   yield* from.items("key");
   if (bumpTo !== undefined) yield { key: encodeRevisionKey(bumpTo, 0, false), value: new Uint8Array(0) };
 }
 
-/** The newest revision in a database; 0 where there is none. @throws RefusedError bbolt_damaged, revision_key */
+/** Returns 0 for a database without revisions. @throws RefusedError bbolt_damaged, revision_key */
 export function latestRevision(database: BboltDatabase): number {
   let latest: Uint8Array | undefined;
   for (const { key } of database.items("key")) latest = key;

@@ -7,12 +7,12 @@
  */
 import type { RevisionId, StoredRevision } from "./backend.ts";
 
-/** What a revision takes besides the bytes of its value: its places in the lists, and the engine's parts of an array. */
+/** The overhead of a revision: its array slots and the Uint8Array object. */
 const REVISION_BYTES = 150;
 
 class Half {
   bytes = 0;
-  /** Of each in turn: its main, twice its sub and 1 more for a tombstone, and its value; undefined if it was deleted. */
+  /** Parallel arrays: main, `sub * 2` plus 1 for a tombstone, and the value (undefined once deleted). */
   readonly #mains: number[] = [];
   readonly #marks: number[] = [];
   readonly #values: (Uint8Array | undefined)[] = [];
@@ -29,34 +29,34 @@ class Half {
   }
 
   get(main: number, sub: number): Uint8Array | undefined {
-    const place = this.#place(main, sub);
-    return this.#isAt(place, main, sub) ? this.#values[place] : undefined;
+    const index = this.#search(main, sub);
+    return this.#isAt(index, main, sub) ? this.#values[index] : undefined;
   }
 
   delete(main: number, sub: number): void {
-    const place = this.#place(main, sub);
-    if (this.#isAt(place, main, sub)) this.#values[place] = undefined;
+    const index = this.#search(main, sub);
+    if (this.#isAt(index, main, sub)) this.#values[index] = undefined;
   }
 
-  /** Adds those from `from` on that were not deleted, until there are `most`. */
-  collect({ main, sub }: RevisionId, most: number, into: StoredRevision[]): void {
-    for (let place = this.#place(main, sub); place < this.#mains.length && into.length < most; place += 1) {
-      const value = this.#values[place];
-      if (value !== undefined) into.push({ main: this.#mains[place] ?? 0, ...this.#markAt(place), value });
+  /** Appends the undeleted revisions from the given one on, until `into` has `limit` elements. */
+  collect({ main, sub }: RevisionId, limit: number, into: StoredRevision[]): void {
+    for (let index = this.#search(main, sub); index < this.#mains.length && into.length < limit; index += 1) {
+      const value = this.#values[index];
+      if (value !== undefined) into.push({ main: this.#mains[index] ?? 0, ...this.#markAt(index), value });
     }
   }
 
-  #isAt(place: number, main: number, sub: number): boolean {
-    return this.#mains[place] === main && this.#markAt(place).sub === sub;
+  #isAt(index: number, main: number, sub: number): boolean {
+    return this.#mains[index] === main && this.#markAt(index).sub === sub;
   }
 
-  #markAt(place: number): { readonly sub: number; readonly isTombstone: boolean } {
-    const mark = this.#marks[place] ?? 0;
+  #markAt(index: number): { readonly sub: number; readonly isTombstone: boolean } {
+    const mark = this.#marks[index] ?? 0;
     return { sub: Math.floor(mark / 2), isTombstone: mark % 2 === 1 };
   }
 
-  /** Of the revision, or of the first greater one. */
-  #place(main: number, sub: number): number {
+  /** Returns the index of the first revision at or after the given one. */
+  #search(main: number, sub: number): number {
     const mains = this.#mains;
     let low = 0;
     let high = mains.length;
@@ -70,22 +70,22 @@ class Half {
   }
 }
 
-export class RecentRevisions {
+export class RevisionCache {
   readonly #halfBytes: number;
   #young = new Half();
   #old = new Half();
 
-  /** @param bytesMax Of what the file has, too. */
+  /** @param bytesMax A soft limit: revisions stay until they are in the file. */
   constructor(bytesMax: number) {
     this.#halfBytes = bytesMax / 2;
   }
 
-  /** It comes after all others. */
+  /** The revision must be greater than all earlier ones. */
   add(main: number, sub: number, isTombstone: boolean, value: Uint8Array): void {
     this.#young.add(main, sub, isTombstone, value);
   }
 
-  /** Undefined: it was deleted, or is not one of the latest. */
+  /** Returns undefined for a deleted or evicted revision. */
   get(main: number, sub: number): Uint8Array | undefined {
     return this.#young.get(main, sub) ?? this.#old.get(main, sub);
   }
@@ -95,15 +95,15 @@ export class RecentRevisions {
     this.#old.delete(main, sub);
   }
 
-  /** The first of those from `from` on. */
-  slice(from: RevisionId, most: number): readonly StoredRevision[] {
+  /** Returns up to `limit` revisions, starting at `from`. */
+  slice(from: RevisionId, limit: number): readonly StoredRevision[] {
     const slice: StoredRevision[] = [];
-    this.#old.collect(from, most, slice);
-    this.#young.collect(from, most, slice);
+    this.#old.collect(from, limit, slice);
+    this.#young.collect(from, limit, slice);
     return slice;
   }
 
-  /** The file has all before the main revision `main`: they may be forgotten. */
+  /** Allows the eviction of all revisions before `main`, which are now in the file. */
   written(main: number): void {
     if (this.#young.bytes < this.#halfBytes || this.#old.newestMain >= main) return;
     this.#old = this.#young;

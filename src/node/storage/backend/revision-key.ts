@@ -28,19 +28,18 @@ export function decodeRevisionKey(key: Uint8Array): Omit<StoredRevision, "value"
   return { main, sub, isTombstone };
 }
 
-/** Below 0: `a` comes first. */
 export function compareRevisions(a: RevisionId, b: RevisionId): number {
   return a.main - b.main || a.sub - b.sub;
 }
 
-/** As 8 big-endian bytes. */
+/** Encodes a number as 8 big-endian bytes. */
 export function uint64Bytes(value: number): Uint8Array {
   const bytes = new Uint8Array(8);
   writeNumber(bytes, 0, value);
   return bytes;
 }
 
-/** @param bytes 8 of them, big-endian. @returns a number that need not be safe. */
+/** Decodes 8 big-endian bytes. The result may exceed Number.MAX_SAFE_INTEGER. */
 export function uint64Of(bytes: Uint8Array): number {
   return readNumber(bytes, 0);
 }

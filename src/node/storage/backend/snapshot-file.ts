@@ -1,6 +1,6 @@
 /**
- * Saved snapshots: a bbolt file and 32 bytes after it, the SHA-256 of all before (`etcdctl snapshot save`). A database
- * consists of pages of 512 bytes or a multiple, so the length says whether the hash is there.
+ * The format of `etcdctl snapshot save`: a bbolt file followed by its SHA-256. Page sizes are multiples of 512 bytes,
+ * so the file length shows whether the hash is present.
  */
 import { createHash } from "node:crypto";
 import { createReadStream, statSync } from "node:fs";
@@ -9,7 +9,7 @@ import { RefusedError } from "../../../lib/errors.ts";
 const HASH_BYTES = 32;
 const SECTOR_BYTES = 512;
 
-/** @throws RefusedError snapshot_hash, in etcd's words; the system's error where there is no such file. */
+/** @throws RefusedError snapshot_hash, with etcd's message; a system error if the file is missing. */
 export async function checkSnapshotHash(path: string): Promise<void> {
   const { size } = statSync(path);
   if (size % SECTOR_BYTES !== HASH_BYTES) {
@@ -32,7 +32,7 @@ export async function checkSnapshotHash(path: string): Promise<void> {
   );
 }
 
-/** The same bytes, and their hash after them. */
+/** Yields the chunks, followed by their hash. */
 export function* withHash(chunks: Iterable<Uint8Array>): Generator<Uint8Array> {
   const hash = createHash("sha256");
   for (const chunk of chunks) {

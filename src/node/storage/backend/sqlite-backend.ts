@@ -1,7 +1,6 @@
 /**
- * A backend in an SQLite file. What is put is kept in memory and handed to a thread that writes it; it stays in memory
- * until that thread has committed it, and is looked for there first. Behind it are the values used lately, then the file,
- * which this thread only reads. So nothing here waits for the disk but a read of something old.
+ * A backend in an SQLite file. Writes go to a writer thread and stay in memory until that thread has committed them.
+ * Reads try the recent writes, then the value cache, then the file. Only a read of old data waits for the disk.
  */
 import type { Worker } from "node:worker_threads";
 import type Database from "better-sqlite3";
@@ -13,43 +12,43 @@ import type { Backend, BackendView, Bucket, BucketEntry, RevisionId, StoredRevis
 import { BatchWriter } from "./batch.ts";
 import { CONSISTENT_INDEX, readConsistentIndex, TERM } from "./consistent-index.ts";
 import { generationPath, promote, removeGeneration } from "./generations.ts";
-import { RecentRevisions } from "./revision-cache.ts";
+import { RevisionCache } from "./revision-cache.ts";
 import { uint64Bytes } from "./revision-key.ts";
 import { fromFailure } from "./sqlite-failure.ts";
 import { FileContents, openFile } from "./sqlite-file.ts";
 import { SqliteView } from "./sqlite-view.ts";
-import { HotValues } from "./value-cache.ts";
+import { ValueCache } from "./value-cache.ts";
 import {
-  makeGate,
+  createBarrier,
   makeShared,
   NUMBER,
   type SharedState,
   sharedState,
   WORD,
+  type WriterCommand,
   type WriterData,
   type WriterMessage,
-  type WriterOrder,
 } from "./writer-protocol.ts";
 
 const startThread = threadStarter(import.meta.url, "writer-thread");
 
-/** Of revisions put lately, and of values read lately; with what is on its way to the file, this is what a backend takes. */
-const RECENT_BYTES = 32 * 1024 * 1024;
-const HOT_BYTES = 32 * 1024 * 1024;
-/** Changes are handed to the writer in pieces of so many bytes, so that it works while a transaction goes on. */
-const PIECE_BYTES = 256 * 1024;
-/** A transaction of more ends with the entry that makes it so large. */
+/** The two caches and the unwritten changes make up the backend's memory use. */
+const REVISION_CACHE_BYTES = 32 * 1024 * 1024;
+const VALUE_CACHE_BYTES = 32 * 1024 * 1024;
+/** Changes go to the writer in chunks of this size, so that it can work while the transaction is still open. */
+const CHUNK_BYTES = 256 * 1024;
+/** A transaction commits after the entry that takes it over this size. */
 const TRANSACTION_BYTES_MAX = 16 * 1024 * 1024;
-/** On their way to the file. Whoever brings more waits for the disk: faster than the disk nobody can be for long. */
+/** Backpressure: above this backlog, `commit` blocks until the writer catches up. */
 const UNWRITTEN_BYTES_MAX = 256 * 1024 * 1024;
-/** Between two looks whether the disk can still be written, when it is waited for. */
+/** How often a blocked `commit` checks whether the writer has failed. */
 const DISK_WAIT_MS = 1000;
-/** Revisions that are read in one go where they are in memory. */
+/** The number of revisions read from the cache at a time. */
 const SLICE_PUTS = 1000;
-/** Each has a thread, and holds up the moving of SQLite's log into its file until it has read what it was asked for. */
+/** Each view has a thread, and blocks SQLite's checkpoints while it is open. */
 const VIEWS_MAX = 8;
 
-/** Of a revision: a number, while the sub fits behind the point; a string would have to be made, and hashed, for each. */
+/** A number if the sub fits into its fraction, which avoids building and hashing a string for each revision. */
 type RevisionKey = number | string;
 const SUBS_IN_NUMBER = 2 ** 20;
 const MAINS_IN_NUMBER = 2 ** 32;
@@ -59,32 +58,32 @@ function keyOf(main: number, sub: number): RevisionKey {
   return sub < SUBS_IN_NUMBER && main < MAINS_IN_NUMBER ? main + sub / SUBS_IN_NUMBER : `${main}/${sub}`;
 }
 
-/** An item that the file may not have so yet. */
+/** A change to a small bucket that may not be in the file yet. */
 interface Item {
-  /** Of the transaction that it belongs to. */
+  /** The number of its transaction. */
   readonly batch: number;
-  /** Undefined: deleted. */
+  /** Undefined for a deletion. */
   readonly value: Uint8Array | undefined;
 }
 
-/** What a transaction has changed. */
+/** The changes of one transaction. */
 interface Batch {
   readonly number: number;
-  /** Revisions: the file has them until it is committed. */
+  /** Deleted revisions, which stay in the file until the writer commits. */
   readonly deleted: Set<RevisionKey>;
   readonly items: string[];
   bytes: number;
-  /** Of the newest revision when it ended. */
+  /** The newest main revision at the end of the transaction. */
   lastMain: number;
 }
 
 export interface SqliteBackendOptions {
-  /** `member/snap`. */
+  /** `member/snap`, which must exist. */
   readonly folder: string;
   readonly generation: number;
   /** `--unsafe-no-fsync` */
   readonly unsafeNoFsync?: boolean;
-  /** A transaction is in the file. @param seconds That it took. */
+  /** Called with the duration of each commit. */
   readonly onCommit?: (seconds: number) => void;
 }
 
@@ -102,19 +101,19 @@ export class SqliteBackend implements Backend {
   #generation: number;
   #db: Database.Database;
   #file: FileContents;
-  readonly #hot = new HotValues<RevisionKey>(HOT_BYTES);
-  readonly #recent = new RecentRevisions(RECENT_BYTES);
+  readonly #values = new ValueCache<RevisionKey>(VALUE_CACHE_BYTES);
+  readonly #recent = new RevisionCache(REVISION_CACHE_BYTES);
   readonly #items = new Map<string, Item>();
   #batch: Batch = newBatch(1);
-  /** Those that are not committed, without the one that is being filled. */
+  /** Ended transactions that the writer has not committed yet. */
   #batches: Batch[] = [];
   #unwritten = 0;
-  readonly #piece = new BatchWriter();
+  readonly #chunk = new BatchWriter();
   #changes = 0;
   #isIndexChanged = false;
-  /** Another file is about to take the place of this one. */
-  #isEnding = false;
-  #isSucceeded = false;
+  /** Another file is about to replace this one. */
+  #isReplacing = false;
+  #isReplaced = false;
   #last: RevisionId;
   #consistent: { readonly index: number; readonly term: number };
 
@@ -134,7 +133,7 @@ export class SqliteBackend implements Backend {
     this.#consistent = readConsistentIndex(this);
   }
 
-  /** Opens the file of a generation, which is there. @throws EnvironmentError */
+  /** Opens an existing generation. @throws EnvironmentError */
   static async open(options: SqliteBackendOptions): Promise<SqliteBackend> {
     const shared = makeShared();
     const state = sharedState(shared);
@@ -145,7 +144,7 @@ export class SqliteBackend implements Backend {
       workerData,
       name: "v3-writer",
     });
-    // Nothing throws there but our own bugs, and those stop the process.
+    // The writer throws only on our own bugs, which must stop the process.
     worker.on("error", (error) => {
       throw error;
     });
@@ -155,7 +154,7 @@ export class SqliteBackend implements Backend {
     try {
       if (first.type === "failed") throw fromFailure(first.failure);
       const backend = new SqliteBackend(options, worker, state);
-      worker.on("message", (message: WriterMessage) => backend.#take(message));
+      worker.on("message", (message: WriterMessage) => backend.#onMessage(message));
       return backend;
     } catch (error) {
       await worker.terminate();
@@ -191,7 +190,7 @@ export class SqliteBackend implements Backend {
     );
     this.#last = { main, sub };
     this.#recent.add(main, sub, isTombstone, value);
-    this.#piece.putRevision(main, sub, isTombstone, value);
+    this.#chunk.putRevision(main, sub, isTombstone, value);
     this.#changed();
   }
 
@@ -199,10 +198,10 @@ export class SqliteBackend implements Backend {
     const recent = this.#recent.get(main, sub);
     if (recent !== undefined) return recent;
     const key = keyOf(main, sub);
-    const hot = this.#hot.get(key);
-    if (hot !== undefined) return hot;
+    const cached = this.#values.get(key);
+    if (cached !== undefined) return cached;
     const value = this.#isDeleted(main, sub) ? undefined : this.#file.getRevision(main, sub);
-    if (value !== undefined) this.#hot.set(key, value);
+    if (value !== undefined) this.#values.set(key, value);
     return value;
   }
 
@@ -211,8 +210,8 @@ export class SqliteBackend implements Backend {
       const key = keyOf(main, sub);
       this.#batch.deleted.add(key);
       this.#recent.delete(main, sub);
-      this.#hot.delete(key);
-      this.#piece.deleteRevision(main, sub);
+      this.#values.delete(key);
+      this.#chunk.deleteRevision(main, sub);
       this.#changed();
     }
   }
@@ -220,7 +219,7 @@ export class SqliteBackend implements Backend {
   *revisions(fromMain: number, toMain: number = Number.POSITIVE_INFINITY): Generator<StoredRevision> {
     let from: RevisionId = { main: fromMain, sub: 0 };
     for (;;) {
-      // Whatever is not in the file now is in memory now: what comes first is in the file.
+      // The file has the older revisions, and the cache has all that the file lacks.
       const inFile = this.#file.slice(from);
       const slice = inFile.length > 0 ? inFile : this.#recent.slice(from, SLICE_PUTS);
       const last = slice.at(-1);
@@ -240,12 +239,12 @@ export class SqliteBackend implements Backend {
 
   put(bucket: Bucket, key: string, value: Uint8Array): void {
     assert(key !== "", () => `an item in the bucket ${bucket} has no key`);
-    this.#piece.put(bucket, key, value);
+    this.#chunk.put(bucket, key, value);
     this.#changeItem(`${bucket}\0${key}`, value);
   }
 
   delete(bucket: Bucket, key: string): void {
-    this.#piece.delete(bucket, key);
+    this.#chunk.delete(bucket, key);
     this.#changeItem(`${bucket}\0${key}`, undefined);
   }
 
@@ -266,7 +265,7 @@ export class SqliteBackend implements Backend {
     this.#consistent = { index, term };
     if (!this.#isIndexChanged) this.#changes += 1;
     this.#isIndexChanged = true;
-    if (this.#batch.bytes + this.#piece.length > TRANSACTION_BYTES_MAX) this.commit();
+    if (this.#batch.bytes + this.#chunk.length > TRANSACTION_BYTES_MAX) this.commit();
   }
 
   commit(): void {
@@ -276,13 +275,13 @@ export class SqliteBackend implements Backend {
       this.put("meta", TERM, uint64Bytes(this.#consistent.term));
     }
     this.#changes = 0;
-    this.#sendPiece();
+    this.#sendChunk();
     if (this.#batch.bytes === 0) return;
-    this.#order({ type: "commit", batch: this.#batch.number });
+    this.#send({ type: "commit", batch: this.#batch.number });
     this.#batch.lastMain = this.#last.main;
     this.#batches.push(this.#batch);
     this.#batch = newBatch(this.#batch.number + 1);
-    this.#settle();
+    this.#releaseCommitted();
     this.#waitForDisk();
   }
 
@@ -305,36 +304,35 @@ export class SqliteBackend implements Backend {
         `${VIEWS_MAX} views of the v3 database are open; wait for one to end`,
       );
     this.commit();
-    const gate = makeGate();
-    const view: SqliteView = new SqliteView(this.#folder, gate, () => this.#views.delete(view));
+    const barrier = createBarrier();
+    const view: SqliteView = new SqliteView(this.#folder, barrier, () => this.#views.delete(view));
     this.#views.add(view);
-    this.#order({ type: "view", gate });
+    this.#send({ type: "view", barrier });
     return view;
   }
 
   async defragment(): Promise<void> {
-    // What comes has no holes; and a copy of this file would get the name that is to be its.
-    if (this.#isEnding) return;
+    // The replacement has no free pages, and a copy of this file would take its generation number.
+    if (this.#isReplacing) return;
     this.commit();
     await this.#call((call) => ({ type: "defragment", call }));
   }
 
-  /** Of the file. */
   get path(): string {
     return generationPath(this.#folder, this.#generation);
   }
 
   /**
-   * Makes the complete file at `path` the one that counts, and opens it. This one can be read until it is closed; what is
-   * put here counts no more, and with `close` its file is gone.
+   * Makes the complete file at `path` the next generation and opens it. This backend stays readable until `close`,
+   * which deletes its file. Further writes to it are discarded.
    * @throws EnvironmentError
    */
-  async succeedBy(path: string): Promise<SqliteBackend> {
-    // Whatever is under way has then had its time: a defragmentation takes the next number, too.
-    this.#isEnding = true;
+  async replaceWith(path: string): Promise<SqliteBackend> {
+    // Wait for a running defragmentation, which also takes the next generation number.
+    this.#isReplacing = true;
     await this.makeDurable();
-    this.#settle();
-    this.#isSucceeded = true;
+    this.#releaseCommitted();
+    this.#isReplaced = true;
     const generation = this.#generation + 1;
     promote(path, this.#folder, generation);
     return SqliteBackend.open({ ...this.#options, generation });
@@ -348,11 +346,11 @@ export class SqliteBackend implements Backend {
   async #close(): Promise<void> {
     this.commit();
     for (const view of this.#views) view.close();
-    // Before the writer's: the last connection tidies up.
+    // Close this connection before the writer's, because the last connection cleans up.
     this.#db.close();
-    this.#order({ type: "close" });
+    this.#send({ type: "close" });
     await this.#ended.promise;
-    if (this.#isSucceeded) removeGeneration(this.#folder, this.#generation);
+    if (this.#isReplaced) removeGeneration(this.#folder, this.#generation);
   }
 
   #openFile(): [Database.Database, FileContents] {
@@ -360,9 +358,9 @@ export class SqliteBackend implements Backend {
     return [db, new FileContents(db, this.path)];
   }
 
-  /** Though the file may have it still. */
+  /** Whether a pending transaction deletes the revision, which the file may still contain. */
   #isDeleted(main: number, sub: number): boolean {
-    // At a start, when all are read, nothing is deleted, and no key has to be made to find that out.
+    // The size check avoids building a key for each revision during the scan at start-up.
     const isIn = ({ deleted }: Batch): boolean => deleted.size > 0 && deleted.has(keyOf(main, sub));
     return isIn(this.#batch) || this.#batches.some(isIn);
   }
@@ -375,21 +373,21 @@ export class SqliteBackend implements Backend {
 
   #changed(): void {
     this.#changes += 1;
-    if (this.#piece.length >= PIECE_BYTES) this.#sendPiece();
+    if (this.#chunk.length >= CHUNK_BYTES) this.#sendChunk();
   }
 
-  #sendPiece(): void {
-    const { length } = this.#piece;
+  #sendChunk(): void {
+    const { length } = this.#chunk;
     if (length === 0) return;
     this.#batch.bytes += length;
     this.#unwritten += length;
-    const bytes = this.#piece.take();
-    this.#order({ type: "piece", bytes }, [bytes.buffer]);
+    const bytes = this.#chunk.take();
+    this.#send({ type: "chunk", bytes }, [bytes.buffer]);
   }
 
-  /** Forgets what is in the file by now. */
-  #settle(): void {
-    // In this order: what is committed in the next file is looked for there.
+  /** Releases the transactions that the writer has committed. */
+  #releaseCommitted(): void {
+    // The order matters: a commit to the next generation must not be seen before that generation.
     const committed = Atomics.load(this.#shared.words, WORD.committed);
     const generation = Atomics.load(this.#shared.words, WORD.generation);
     if (generation !== this.#generation) {
@@ -401,10 +399,10 @@ export class SqliteBackend implements Backend {
     }
     const count = this.#batches.findIndex(({ number }) => number > committed);
     const done = this.#batches.splice(0, count === -1 ? this.#batches.length : count);
-    for (const batch of done) this.#forget(batch);
+    for (const batch of done) this.#release(batch);
   }
 
-  #forget({ number, items, bytes, lastMain }: Batch): void {
+  #release({ number, items, bytes, lastMain }: Batch): void {
     this.#recent.written(lastMain);
     for (const key of items) if (this.#items.get(key)?.batch === number) this.#items.delete(key);
     this.#unwritten -= bytes;
@@ -415,21 +413,21 @@ export class SqliteBackend implements Backend {
     while (this.#unwritten > UNWRITTEN_BYTES_MAX && Atomics.load(words, WORD.failed) === 0) {
       const [oldest] = this.#batches;
       Atomics.wait(words, WORD.committed, (oldest?.number ?? 0) - 1, DISK_WAIT_MS);
-      this.#settle();
+      this.#releaseCommitted();
     }
   }
 
-  #call(order: (call: number) => WriterOrder): Promise<void> {
+  #call(order: (call: number) => WriterCommand): Promise<void> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     const waiting = Promise.withResolvers<void>();
     this.#callCount += 1;
     this.#calls.set(this.#callCount, waiting);
-    this.#order(order(this.#callCount));
+    this.#send(order(this.#callCount));
     return waiting.promise;
   }
 
-  #take(message: WriterMessage): void {
-    this.#settle();
+  #onMessage(message: WriterMessage): void {
+    this.#releaseCommitted();
     switch (message.type) {
       case "ready":
         break;
@@ -456,7 +454,7 @@ export class SqliteBackend implements Backend {
     }
   }
 
-  #order(order: WriterOrder, transfer: readonly ArrayBuffer[] = []): void {
+  #send(order: WriterCommand, transfer: readonly ArrayBuffer[] = []): void {
     this.#worker.postMessage(order, transfer);
   }
 }

@@ -1,10 +1,9 @@
 /**
- * The SQLite file of a backend: one table of revisions, one of the items of small buckets.
+ * The SQLite file of a backend: one table for revisions and one for the items of the small buckets.
  *
- * A revision is a row with a number of its own, in the order in which they were put, which is their order; an index leads
- * from main and sub to it. Measured with a million values of 290 bytes: 1.6 µs a put, 5.4 µs a read in no order, 1.5 µs a
- * row of a scan. Without row numbers (main and sub as primary key) values of 64 KiB took 240 µs to read instead of 28.
- * Larger pages made reads slower and nothing faster.
+ * Revisions get row numbers in insertion order, and an index maps main and sub to the row. With a million values of 290
+ * bytes, a put takes 1.6 µs, a random read 5.4 µs and a scan 1.5 µs a row. With main and sub as the primary key,
+ * reading a 64 KiB value took 240 µs instead of 28. Larger pages made reads slower and nothing faster.
  */
 import { closeSync, openSync } from "node:fs";
 import Database from "better-sqlite3";
@@ -16,7 +15,7 @@ import { damaged, sqliteFailure } from "./sqlite-failure.ts";
 
 export const PAGE_BYTES = 4096;
 
-/** "quor", in the head of the file. */
+/** "quor", stored in the file header. */
 const APPLICATION_ID = 0x7175_6f72;
 const FORMAT = 1;
 
@@ -37,22 +36,22 @@ const SCHEMA = `
   ) STRICT, WITHOUT ROWID;
 `;
 
-/** Of the file that a reader may see as memory: reads in no order take 5 µs instead of 7. The system may take it back. */
+/** Memory mapping cuts a random read from 7 µs to 5. The operating system can reclaim this memory. */
 const MAPPED_BYTES = 256 * 1024 * 1024;
-/** Of pages, for each connection: the upper levels of the trees, and what one transaction changes. */
+/** The page cache of each connection. It holds the upper tree levels and one transaction's changes. */
 const CACHE_KIB = 16 * 1024;
-/** What the log of the file is cut back to after an outsized transaction. */
+/** SQLite truncates its log to this size after a large transaction. */
 const LOG_BYTES_KEPT = 64 * 1024 * 1024;
 
-/** Rows that are read in one go. */
+/** Scans read the table in slices of at most this many rows. */
 const SLICE_ROWS_MAX = 1000;
-/** Unless one row has more. */
+/** A slice exceeds this size only if it has a single row. */
 const SLICE_BYTES_MAX = 1024 * 1024;
 
 /**
- * Rows as one: their numbers as text, their values as one block of bytes. So a million revisions take 0.6 s; row by row it
- * was 1.6 s, and 2.5 s with an iterator, most of it in making an array and a buffer for each. A blob taken for text and
- * back keeps all its bytes: the database is in UTF-8, as both are.
+ * Aggregates a slice into one row, with the numbers as text and the values as one blob. A million revisions take 0.6 s
+ * this way, 1.6 s row by row and 2.5 s with an iterator, mostly for allocations. Casting a blob to text and back
+ * preserves its bytes in a UTF-8 database.
  */
 const ROWS = "(SELECT * FROM revision WHERE number >= ? ORDER BY number LIMIT ?)";
 const NUMBERS =
@@ -61,22 +60,22 @@ const VALUES = "CAST(group_concat(value, '') AS BLOB)";
 
 interface Slice {
   readonly revisions: readonly StoredRevision[];
-  /** Number to go on with. */
+  /** The row number at which the next slice starts. */
   readonly next: number;
 }
 
 type NoRows = readonly [last: null];
 type Numbers = readonly [last: number, mains: string, marks: string, lengths: string];
 
-/** Owner only, as etcd's: it holds users, and what others may not read. SQLite's companions of a file have its mode. */
+/** Owner only, as in etcd, because the file holds credentials and private data. SQLite's log inherits the mode. */
 const MODE = 0o600;
 
-/** A file without a byte, for SQLite to fill. @throws the system's error where it is there. */
+/** Creates a zero-length file for SQLite to fill. @throws a system error if the file exists. */
 export function createEmpty(path: string): void {
   closeSync(openSync(path, "wx", MODE));
 }
 
-/** Makes a file with nothing in it, durable when `syncPath` has made it so. @throws EnvironmentError */
+/** Creates an empty database, which is not durable until `syncPath`. @throws EnvironmentError */
 export function createFile(path: string): void {
   attempt(path, () => {
     createEmpty(path);
@@ -111,18 +110,18 @@ export function openFile(path: string, mode: "read" | "write"): Database.Databas
 }
 
 /**
- * For the one connection that writes. A commit is in the log of the file, but not on the disk; moving the log into the
- * file makes it durable first. So a loss of power takes away whole commits, the newest first.
+ * Configures the only writing connection. A commit goes to SQLite's log without a sync, and a checkpoint syncs the log
+ * first. A power failure therefore loses only whole commits, newest first.
  */
 export function configureWriter(db: Database.Database, unsafeNoFsync: boolean): void {
   db.pragma("journal_mode = WAL");
   db.pragma(`synchronous = ${unsafeNoFsync ? "OFF" : "NORMAL"}`);
-  // Whoever writes says when.
+  // The writer thread decides when to checkpoint.
   db.pragma("wal_autocheckpoint = 0");
   db.pragma(`journal_size_limit = ${LOG_BYTES_KEPT}`);
 }
 
-/** For a file that nobody has yet, and that counts only when all of it is written: `syncPath` makes it durable. */
+/** Configures a bulk load into a file that is not in use yet. Call `syncPath` afterwards. */
 export function configureLoader(db: Database.Database): void {
   db.pragma("journal_mode = OFF");
   db.pragma("synchronous = OFF");
@@ -138,7 +137,7 @@ function checkFormat(db: Database.Database, path: string): void {
     );
 }
 
-/** What is committed in a file. */
+/** Reads the committed contents of a file. */
 export class FileContents implements Contents {
   readonly #path: string;
   readonly #beforeSlice: () => void;
@@ -147,14 +146,14 @@ export class FileContents implements Contents {
   readonly #numberFrom: Database.Statement<[number, number], number>;
   readonly #values: Database.Statement<[number, number], Buffer>;
   readonly #sizes: Database.Statement<[number, number], Numbers | NoRows>;
-  /** Looked at last; the next time it may be twice as many. */
+  /** The row limit for the next slice: twice the length of the previous one. */
   #sliceRows = SLICE_ROWS_MAX;
   readonly #item: Database.Statement<[string, Uint8Array], Buffer>;
   readonly #items: Database.Statement<[string], readonly [Buffer, Buffer]>;
-  /** Both of its looks in one transaction: what is deleted meanwhile is seen by neither. */
+  /** Runs both queries of a slice in one transaction, so that a concurrent delete cannot come between them. */
   readonly #slice: (number: number) => Slice;
 
-  /** @param beforeSlice May throw, where what reads on is wanted no more. */
+  /** @param beforeSlice May throw to cancel a scan. */
   constructor(db: Database.Database, path: string, beforeSlice: () => void = () => {}) {
     this.#path = path;
     this.#beforeSlice = beforeSlice;
@@ -184,12 +183,11 @@ export class FileContents implements Contents {
     return attempt(this.#path, () => this.#value.get(main, sub));
   }
 
-  /** The newest; undefined: there is none. */
   last(): RevisionId | undefined {
     return attempt(this.#path, () => this.#last.get());
   }
 
-  /** Those from `from` on, as many as are read in one go; none: there are no more. */
+  /** Returns one slice that starts at `from`. It is empty at the end of the table. */
   slice(from: RevisionId): readonly StoredRevision[] {
     return attempt(this.#path, () => {
       const first = this.#numberFrom.get(from.main, from.sub);
@@ -246,14 +244,14 @@ export class FileContents implements Contents {
     return { revisions, next: rows === sizes.length ? row[0] + 1 : this.#after(revisions) };
   }
 
-  /** Of what follows the last of them. */
+  /** Returns the number of the row after the last of `revisions`. */
   #after(revisions: readonly RevisionId[]): number {
     const { main, sub } = must(revisions.at(-1), () => "a slice has at least one revision");
     return must(this.#numberFrom.get(main, sub + 1), () => `nothing follows revision ${main}/${sub} now`);
   }
 }
 
-/** How many of these are read in one go: at least one. */
+/** Returns how many of the rows fit into one slice, at least one. */
 function rowsWithin(sizes: readonly RevisionSize[]): number {
   let bytes = 0;
   const beyond = sizes.findIndex(({ valueBytes }) => {
@@ -277,7 +275,7 @@ function sizesIn([, mains, marks, lengths]: Numbers): RevisionSize[] {
   });
 }
 
-/** @throws EnvironmentError where it is the machine's doing. */
+/** Turns SQLite and file system errors into EnvironmentErrors. */
 export function attempt<T>(path: string, work: () => T): T {
   try {
     return work();

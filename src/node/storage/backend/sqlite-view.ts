@@ -1,4 +1,4 @@
-/** A view of an SQLite backend, as its user sees it: each has a thread, which reads while the member goes on. */
+/** The main thread's handle to a view of an SQLite backend. Each view reads on its own thread. */
 import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Worker } from "node:worker_threads";
@@ -8,7 +8,7 @@ import { threadStarter } from "../../../lib/start-thread.ts";
 import type { BackendView, BboltStream } from "./backend.ts";
 import { fromFailure, sqliteFailure } from "./sqlite-failure.ts";
 import type { ViewAnswer, ViewData, ViewOrder, ViewQuestion } from "./view-protocol.ts";
-import { GATE, GATE_STATE } from "./writer-protocol.ts";
+import { BARRIER, BARRIER_STATE } from "./writer-protocol.ts";
 
 const startThread = threadStarter(import.meta.url, "view-thread");
 
@@ -21,7 +21,7 @@ interface Waiting {
 
 export class SqliteView implements BackendView {
   readonly #folder: string;
-  readonly #gate: Int32Array;
+  readonly #barrier: Int32Array;
   readonly #worker: Worker;
   readonly #waiting = new Map<number, Waiting>();
   readonly #onClose: () => void;
@@ -29,15 +29,15 @@ export class SqliteView implements BackendView {
   #isClosed = false;
   #failure: EnvironmentError | undefined;
 
-  /** @param gate That the writer of the backend comes to at the right moment. */
-  constructor(folder: string, gate: SharedArrayBuffer, onClose: () => void) {
+  /** @param barrier The writer pauses at it until the view has started its read transaction. */
+  constructor(folder: string, barrier: SharedArrayBuffer, onClose: () => void) {
     this.#folder = folder;
-    this.#gate = new Int32Array(gate);
+    this.#barrier = new Int32Array(barrier);
     this.#onClose = onClose;
-    const workerData: ViewData = { folder, gate };
+    const workerData: ViewData = { folder, barrier };
     this.#worker = startThread({ workerData, name: "v3-view" });
     this.#worker.on("message", (answer: ViewAnswer) => this.#take(answer));
-    // A view only reads, so the node can go on without it. Closing it releases the writer, which may wait at the gate.
+    // A view only reads, so the node can continue without it. Closing it releases the writer from the barrier.
     this.#worker.on("error", (cause) => {
       this.#failure = new EnvironmentError("view_failed", `cannot read the v3 database: ${cause.message}`, {
         cause,
@@ -46,12 +46,9 @@ export class SqliteView implements BackendView {
     });
   }
 
-  /**
-   * The file is made in one go and streamed from the disk: whoever takes hours for it does not hold up the moving of
-   * SQLite's log into its file all the while.
-   */
+  /** Writes a temporary file and streams that, so that a slow receiver does not block SQLite's checkpoints. */
   async bboltFile(): Promise<BboltStream> {
-    // Begins as what is removed at a start does; see `write-file.ts`.
+    // Start-up removes leftover files with this prefix; see `write-file.ts`.
     const path = join(this.#folder, `tmp-${nanoid(8)}.snapshot`);
     try {
       const size = await this.#ask({ type: "bbolt", path });
@@ -75,8 +72,8 @@ export class SqliteView implements BackendView {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    Atomics.store(this.#gate, GATE_STATE, GATE.ended);
-    Atomics.notify(this.#gate, GATE_STATE);
+    Atomics.store(this.#barrier, BARRIER_STATE, BARRIER.ended);
+    Atomics.notify(this.#barrier, BARRIER_STATE);
     this.#order({ type: "close" });
     for (const { reject } of this.#waiting.values()) reject(this.#failure ?? closed());
     this.#waiting.clear();

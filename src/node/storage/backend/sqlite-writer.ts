@@ -1,4 +1,4 @@
-/** Writes changes into a backend's file, inside of a transaction that others begin and end. */
+/** Writes changes to a backend's file. The caller manages the transaction. */
 import type Database from "better-sqlite3";
 import type { Bucket } from "./backend.ts";
 import type { BatchTarget } from "./batch.ts";

@@ -8,7 +8,7 @@
 /** What an entry takes besides its bytes: it, its place in the Map, and the engine's parts of an array of bytes. */
 const ENTRY_BYTES = 200;
 
-export class HotValues<K> {
+export class ValueCache<K> {
   readonly #halfBytes: number;
   #young = new Map<K, Uint8Array>();
   #old = new Map<K, Uint8Array>();

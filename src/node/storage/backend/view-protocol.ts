@@ -3,7 +3,7 @@ import type { Failure } from "./sqlite-failure.ts";
 
 export interface ViewData {
   readonly folder: string;
-  readonly gate: SharedArrayBuffer;
+  readonly barrier: SharedArrayBuffer;
 }
 
 export type ViewQuestion =

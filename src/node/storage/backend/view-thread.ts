@@ -1,4 +1,4 @@
-/** The thread of a view: sees the file as of one commit for as long as it lives, and reads all of it when asked. */
+/** The thread of a view. It holds a read transaction at one commit and scans the database on request. */
 import { closeSync, openSync, rmSync, statfsSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
@@ -11,31 +11,32 @@ import { hashKvOf, hashOf } from "./hashes.ts";
 import { type Failure, toFailure } from "./sqlite-failure.ts";
 import { FileContents, openFile } from "./sqlite-file.ts";
 import type { ViewAnswer, ViewData, ViewOrder, ViewQuestion } from "./view-protocol.ts";
-import { GATE, GATE_GENERATION, GATE_STATE } from "./writer-protocol.ts";
+import { BARRIER, BARRIER_GENERATION, BARRIER_STATE } from "./writer-protocol.ts";
 
-/** A view that nobody asks anything for so long is closed: while it is open, SQLite's log grows. */
+/** An idle view closes after this time, because SQLite's log grows while a view is open. */
 const IDLE_MS = 60_000;
 
-/** Left free when a bbolt file is made: the member goes on writing. */
+/** A bbolt file must leave this much disk space for the member's own writes. */
 const FREE_BYTES_MIN = 64 * 1024 * 1024;
 
 const port = must(parentPort, () => "this file is a thread, not a program");
 const data = workerData as ViewData;
-const gate = new Int32Array(data.gate);
+const barrier = new Int32Array(data.barrier);
 
-/** Undefined where nobody wants it any more. */
+/** Returns undefined if the view was cancelled. */
 function open(): FileView | undefined {
-  // The writer comes to it when it has committed what was put before.
-  Atomics.wait(gate, GATE_STATE, GATE.asked);
-  if (Atomics.load(gate, GATE_STATE) !== GATE.ready) return undefined;
+  // The writer reaches the barrier after it has committed all earlier writes.
+  Atomics.wait(barrier, BARRIER_STATE, BARRIER.requested);
+  if (Atomics.load(barrier, BARRIER_STATE) !== BARRIER.ready) return undefined;
   try {
-    const view = new FileView(generationPath(data.folder, gate[GATE_GENERATION] ?? 0));
-    if (Atomics.compareExchange(gate, GATE_STATE, GATE.ready, GATE.begun) === GATE.ready) return view;
+    const view = new FileView(generationPath(data.folder, barrier[BARRIER_GENERATION] ?? 0));
+    if (Atomics.compareExchange(barrier, BARRIER_STATE, BARRIER.ready, BARRIER.begun) === BARRIER.ready)
+      return view;
     view.close();
     return undefined;
   } finally {
-    Atomics.compareExchange(gate, GATE_STATE, GATE.ready, GATE.ended);
-    Atomics.notify(gate, GATE_STATE);
+    Atomics.compareExchange(barrier, BARRIER_STATE, BARRIER.ready, BARRIER.ended);
+    Atomics.notify(barrier, BARRIER_STATE);
   }
 }
 
@@ -47,8 +48,8 @@ class FileView {
   constructor(path: string) {
     this.path = path;
     this.#db = openFile(path, "read");
-    this.#contents = new FileContents(this.#db, path, refuseUnwanted);
-    // Begins to see with its first read, and sees the same until it ends.
+    this.#contents = new FileContents(this.#db, path, throwIfClosed);
+    // A read transaction takes its snapshot at its first read.
     this.#db.exec("BEGIN");
     this.#contents.get("meta", new Uint8Array(1));
   }
@@ -71,7 +72,7 @@ class FileView {
   }
 }
 
-/** @returns its bytes. Not durable: it is to be read and removed. */
+/** Returns the file size. The file is temporary, so it is not synced. */
 function writeBbolt(contents: FileContents, path: string): number {
   const { size, chunks } = bboltFileOf(contents);
   const { bavail, bsize } = statfsSync(dirname(path));
@@ -94,9 +95,9 @@ function writeBbolt(contents: FileContents, path: string): number {
   }
 }
 
-/** Whoever closed the view waits for nothing, and the disk has other things to do. */
-function refuseUnwanted(): void {
-  if (Atomics.load(gate, GATE_STATE) === GATE.ended) throw CLOSED;
+/** Aborts the scan of a closed view, to save disk bandwidth. */
+function throwIfClosed(): void {
+  if (Atomics.load(barrier, BARRIER_STATE) === BARRIER.ended) throw CLOSED;
 }
 
 const CLOSED = new EnvironmentError(
@@ -104,17 +105,17 @@ const CLOSED = new EnvironmentError(
   "the view of the v3 database is closed, or was never opened",
 );
 
-/** Begins anew with each answer. */
+/** Restarted after each response. */
 let idle: NodeJS.Timeout = setTimeout(expire, IDLE_MS);
 let view: FileView | undefined;
 let failure: Failure | undefined;
 try {
   view = open();
 } catch (error) {
-  failure = toFailure(generationPath(data.folder, gate[GATE_GENERATION] ?? 0), error);
+  failure = toFailure(generationPath(data.folder, barrier[BARRIER_GENERATION] ?? 0), error);
 }
 
-/** What is not read from holds up SQLite's log no longer. */
+/** Ends the read transaction, so that SQLite can truncate its log. */
 function expire(): void {
   view?.close();
   view = undefined;

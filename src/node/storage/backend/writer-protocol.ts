@@ -1,4 +1,4 @@
-/** What the thread that owns a backend's files and the thread that uses it say to each other. */
+/** The messages and shared memory between a backend and its writer thread. */
 import type { Failure } from "./sqlite-failure.ts";
 
 export interface WriterData {
@@ -8,36 +8,36 @@ export interface WriterData {
   readonly unsafeNoFsync: boolean;
 }
 
-/** To the writer, done in order. */
-export type WriterOrder =
+/** The writer executes commands in order. */
+export type WriterCommand =
   /** Part of a transaction. */
-  | { readonly type: "piece"; readonly bytes: Uint8Array }
+  | { readonly type: "chunk"; readonly bytes: Uint8Array }
   | { readonly type: "commit"; readonly batch: number }
   | { readonly type: "sync"; readonly call: number }
   | { readonly type: "defragment"; readonly call: number }
-  /** What is committed now is what a view is to see: wait until it does. */
-  | { readonly type: "view"; readonly gate: SharedArrayBuffer }
+  /** Pauses the writer until a view has started its read transaction at the current commit. */
+  | { readonly type: "view"; readonly barrier: SharedArrayBuffer }
   | { readonly type: "close" };
 
 export type WriterMessage =
   | { readonly type: "ready" }
-  /** @property seconds That the writing of it to the file took. */
+  /** `seconds` is the duration of the commit. */
   | { readonly type: "committed"; readonly seconds: number }
   | { readonly type: "done"; readonly call: number; readonly failure: Failure | undefined }
-  /** Nothing is written any more. */
+  /** The writer has stopped writing. */
   | { readonly type: "failed"; readonly failure: Failure }
   | { readonly type: "closed" };
 
-/** Places in the first part of `shared`, as Int32Array. */
+/** Indexes into `SharedState.words`. */
 export const WORD = {
-  /** Number of the last batch that is committed. */
+  /** The number of the last committed batch. */
   committed: 0,
   generation: 1,
   failed: 2,
 } as const;
 const WORDS = 4;
 
-/** Places in the second part, as Float64Array. */
+/** Indexes into `SharedState.numbers`. */
 export const NUMBER = { size: 0, sizeInUse: 1 } as const;
 const NUMBERS = 2;
 
@@ -60,21 +60,21 @@ export function sharedState(buffer: SharedArrayBuffer): SharedState {
   };
 }
 
-/** A gate: how far a view and the writer are with each other. First place of an Int32Array; the second is a generation. */
-export const GATE = {
-  /** The writer has not come to it. */
-  asked: 0,
-  /** The writer waits; the second place says for which file. */
+/** The states of the barrier at which the writer waits for a new view. */
+export const BARRIER = {
+  /** The writer has not reached the barrier. */
+  requested: 0,
+  /** The writer is waiting, and has stored its generation in the barrier. */
   ready: 1,
-  /** The view sees what it is to see: the writer may go on. */
+  /** The view has its snapshot, so the writer may continue. */
   begun: 2,
-  /** Nobody wants it any more, or it could not be opened. */
+  /** The view was closed or could not be opened. */
   ended: 3,
 } as const;
-export const GATE_STATE = 0;
-export const GATE_GENERATION = 1;
+export const BARRIER_STATE = 0;
+export const BARRIER_GENERATION = 1;
 
-export const makeGate = (): SharedArrayBuffer => new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT);
+export const createBarrier = (): SharedArrayBuffer => new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT);
 
-/** How long the writer waits for a view before it goes on without it. */
-export const GATE_WAIT_MS = 30_000;
+/** The writer abandons a view that takes longer to start. */
+export const BARRIER_WAIT_MS = 30_000;

@@ -1,6 +1,6 @@
 /**
- * The thread that writes a backend's file: batches, commits, moving SQLite's log into the file, syncs, defragmentations.
- * All of it blocks, and nobody waits for it but those who asked for durability.
+ * The thread that writes a backend's file: commits, checkpoints, syncs and defragmentation. These calls block, so they
+ * run off the main thread.
  */
 import { closeSync, fsyncSync, openSync, rmSync } from "node:fs";
 import { flushCompileCache } from "node:module";
@@ -15,48 +15,48 @@ import { type Failure, toFailure } from "./sqlite-failure.ts";
 import { configureWriter, createEmpty, openFile, PAGE_BYTES } from "./sqlite-file.ts";
 import { FileWriter } from "./sqlite-writer.ts";
 import {
-  GATE,
-  GATE_GENERATION,
-  GATE_STATE,
-  GATE_WAIT_MS,
+  BARRIER,
+  BARRIER_GENERATION,
+  BARRIER_STATE,
+  BARRIER_WAIT_MS,
   NUMBER,
   sharedState,
   WORD,
+  type WriterCommand,
   type WriterData,
   type WriterMessage,
-  type WriterOrder,
 } from "./writer-protocol.ts";
 
 /**
- * Bytes of changes after which SQLite's log is moved into the file, so that it begins anew: long enough that pages which
- * change with every commit are moved seldom, short enough that it takes a moment.
+ * The bytes of changes between checkpoints. The value is large enough that hot pages are rarely copied, and small
+ * enough that a checkpoint is short.
  */
-const LOG_BYTES = 16 * 1024 * 1024;
+const CHECKPOINT_BYTES = 16 * 1024 * 1024;
 
 const port = must(parentPort, () => "this file is a thread, not a program");
 const { folder, generation: firstGeneration, shared, unsafeNoFsync } = workerData as WriterData;
 const { words, numbers } = sharedState(shared);
-const say = (message: WriterMessage): void => port.postMessage(message);
+const send = (message: WriterMessage): void => port.postMessage(message);
 
 class Writer {
   generation = firstGeneration;
   #db: Database.Database;
   #target: FileWriter;
-  /** Of SQLite's log. */
+  /** The file descriptor of SQLite's log. */
   #log: number;
   #inTransaction = false;
   #logBytes = 0;
 
   constructor() {
     [this.#db, this.#target, this.#log] = this.#open();
-    this.#tellSizes();
+    this.#publishSizes();
   }
 
   get path(): string {
     return generationPath(folder, this.generation);
   }
 
-  piece(bytes: Uint8Array): void {
+  chunk(bytes: Uint8Array): void {
     this.#begin();
     readBatch(bytes, this.#target);
     this.#logBytes += bytes.length;
@@ -67,22 +67,22 @@ class Writer {
     if (this.#inTransaction) this.#db.exec("COMMIT");
     this.#inTransaction = false;
     const seconds = (performance.now() - start) / 1000;
-    this.#tellSizes();
+    this.#publishSizes();
     Atomics.store(words, WORD.committed, batch);
     Atomics.notify(words, WORD.committed);
-    say({ type: "committed", seconds });
-    if (this.#logBytes < LOG_BYTES) return;
-    // One that a view holds up gets on with it next time.
+    send({ type: "committed", seconds });
+    if (this.#logBytes < CHECKPOINT_BYTES) return;
+    // If a view blocks this checkpoint, the next one catches up.
     this.#logBytes = 0;
     this.#db.pragma("wal_checkpoint(PASSIVE)");
   }
 
-  /** All commits are in the log or, durably, in the file. */
+  /** Syncing the log is enough, because checkpointed commits are already durable. */
   sync(): void {
     if (!unsafeNoFsync) fsyncSync(this.#log);
   }
 
-  /** The path of a copy without holes, which is not durable. */
+  /** Writes a defragmented copy, which is not yet durable, and returns its path. */
   copy(): string {
     const temporary = join(folder, `tmp-v3-${this.generation + 1}.sqlite`);
     rmSync(temporary, { force: true });
@@ -96,23 +96,25 @@ class Writer {
     }
   }
 
-  /** Goes on with `temporary` in place of the file. */
-  replaceBy(temporary: string): void {
+  replaceWith(temporary: string): void {
     this.#close();
     promote(temporary, folder, this.generation + 1);
     this.generation += 1;
     [this.#db, this.#target, this.#log] = this.#open();
-    this.#tellSizes();
+    this.#publishSizes();
     Atomics.store(words, WORD.generation, this.generation);
     removeGeneration(folder, this.generation - 1);
   }
 
-  waitForView(gate: Int32Array): void {
-    gate[GATE_GENERATION] = this.generation;
-    if (Atomics.compareExchange(gate, GATE_STATE, GATE.asked, GATE.ready) !== GATE.asked) return;
-    Atomics.notify(gate, GATE_STATE);
-    if (Atomics.wait(gate, GATE_STATE, GATE.ready, GATE_WAIT_MS) === "timed-out")
-      Atomics.compareExchange(gate, GATE_STATE, GATE.ready, GATE.ended);
+  waitForView(barrier: Int32Array): void {
+    barrier[BARRIER_GENERATION] = this.generation;
+    if (
+      Atomics.compareExchange(barrier, BARRIER_STATE, BARRIER.requested, BARRIER.ready) !== BARRIER.requested
+    )
+      return;
+    Atomics.notify(barrier, BARRIER_STATE);
+    if (Atomics.wait(barrier, BARRIER_STATE, BARRIER.ready, BARRIER_WAIT_MS) === "timed-out")
+      Atomics.compareExchange(barrier, BARRIER_STATE, BARRIER.ready, BARRIER.ended);
   }
 
   close(): void {
@@ -135,15 +137,15 @@ class Writer {
     const db = openFile(this.path, "write");
     configureWriter(db, unsafeNoFsync);
     const writer = new FileWriter(db);
-    // The first transaction makes the log.
+    // The first transaction creates the log.
     db.exec("BEGIN IMMEDIATE; COMMIT");
     const log = openSync(`${this.path}-wal`, "r");
-    // The log's name: SQLite makes it durable with the first sync of its own only.
+    // SQLite would sync the log's directory entry only at its own first sync.
     syncPath(folder);
     return [db, writer, log];
   }
 
-  #tellSizes(): void {
+  #publishSizes(): void {
     const pages = Number(this.#db.pragma("page_count", { simple: true }));
     const free = Number(this.#db.pragma("freelist_count", { simple: true }));
     numbers[NUMBER.size] = pages * PAGE_BYTES;
@@ -158,76 +160,76 @@ function fail(error: unknown): void {
   failure = toFailure(writer?.path ?? generationPath(folder, firstGeneration), error);
   Atomics.store(words, WORD.failed, 1);
   Atomics.notify(words, WORD.committed);
-  say({ type: "failed", failure });
+  send({ type: "failed", failure });
 }
 
-function carryOut(order: WriterOrder, to: Writer): void {
-  switch (order.type) {
-    case "piece":
-      to.piece(order.bytes);
+function execute(command: WriterCommand, to: Writer): void {
+  switch (command.type) {
+    case "chunk":
+      to.chunk(command.bytes);
       break;
     case "commit":
-      to.commit(order.batch);
+      to.commit(command.batch);
       break;
     case "sync":
       to.sync();
-      say({ type: "done", call: order.call, failure: undefined });
+      send({ type: "done", call: command.call, failure: undefined });
       break;
     case "defragment": {
       let copy: string;
       try {
         copy = to.copy();
       } catch (error) {
-        // Nothing has changed.
-        say({ type: "done", call: order.call, failure: toFailure(to.path, error, "request") });
+        // The current file is intact, so only this request fails.
+        send({ type: "done", call: command.call, failure: toFailure(to.path, error, "request") });
         break;
       }
-      to.replaceBy(copy);
-      say({ type: "done", call: order.call, failure: undefined });
+      to.replaceWith(copy);
+      send({ type: "done", call: command.call, failure: undefined });
       break;
     }
     case "view":
-      to.waitForView(new Int32Array(order.gate));
+      to.waitForView(new Int32Array(command.barrier));
       break;
     case "close":
       to.close();
       break;
     default:
-      order satisfies never;
+      command satisfies never;
   }
 }
 
-/** What waits for an answer gets one, also after a failure. */
-function refuse(order: WriterOrder, why: Failure): void {
-  if (order.type === "sync" || order.type === "defragment")
-    say({ type: "done", call: order.call, failure: why });
-  if (order.type === "view") {
-    const gate = new Int32Array(order.gate);
-    Atomics.store(gate, GATE_STATE, GATE.ended);
-    Atomics.notify(gate, GATE_STATE);
+/** Releases the caller of a command after the writer has failed. */
+function refuse(command: WriterCommand, reason: Failure): void {
+  if (command.type === "sync" || command.type === "defragment")
+    send({ type: "done", call: command.call, failure: reason });
+  if (command.type === "view") {
+    const barrier = new Int32Array(command.barrier);
+    Atomics.store(barrier, BARRIER_STATE, BARRIER.ended);
+    Atomics.notify(barrier, BARRIER_STATE);
   }
 }
 
-port.on("message", (order: WriterOrder) => {
-  if (failure !== undefined) refuse(order, failure);
+port.on("message", (command: WriterCommand) => {
+  if (failure !== undefined) refuse(command, failure);
   else if (writer !== undefined) {
     try {
-      carryOut(order, writer);
+      execute(command, writer);
     } catch (error) {
       fail(error);
-      if (failure !== undefined) refuse(order, failure);
+      if (failure !== undefined) refuse(command, failure);
     }
   }
-  if (order.type === "close") {
-    say({ type: "closed" });
+  if (command.type === "close") {
+    send({ type: "closed" });
     port.close();
   }
 });
 
 try {
   writer = new Writer();
-  say({ type: "ready" });
-  // Else only a thread that ends by itself leaves what it has compiled to the next.
+  send({ type: "ready" });
+  // Otherwise the compile cache is written only if the thread exits normally.
   flushCompileCache();
 } catch (error) {
   fail(error);

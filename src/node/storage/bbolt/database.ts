@@ -1,6 +1,6 @@
 /**
- * What is in a bbolt file that nobody writes: buckets of items, as etcd keeps them. What is damaged is refused, with the
- * page; nothing is believed that was not looked at, since files come from other members, too. Pure.
+ * Reads the buckets of a bbolt file that is not being written. Files may come from other members, so every offset and
+ * length is validated, and an error names the damaged page. Pure.
  */
 import { RefusedError } from "../../../lib/errors.ts";
 import { utf8Decode, utf8Encode } from "../../../lib/utf8.ts";
@@ -23,19 +23,19 @@ import type { BboltItem } from "./writer.ts";
 /** A tree of more levels would hold more keys than any disk. */
 const DEPTH_MAX = 32;
 
-/** Where the second meta can be, by the page size of whoever wrote the file. */
+/** The possible page sizes, which are also the possible offsets of the second meta page. */
 const PAGE_SIZES: readonly number[] = Array.from({ length: 15 }, (_, k) => 1024 << k);
 
-/** A part of a page that points to a value, or to a page below. */
+/** An entry of a page: a value in a leaf, or a child pointer in a branch. */
 interface Element {
   readonly flags: number;
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** Of the page below; 0 in a leaf. */
+  /** The child's page id; 0 in a leaf. */
   readonly child: number;
 }
 
-/** A page with those that it overflows into, or the page of a bucket that is kept in its parent. */
+/** A page with its overflow pages, or the page of an inline bucket. */
 interface Page {
   readonly id: number;
   readonly head: PageHead;
@@ -44,10 +44,10 @@ interface Page {
 
 /** The bytes of a file. */
 export interface BboltSource {
-  /** For those who read that it is damaged. */
+  /** The name for error messages. */
   readonly name: string;
   readonly size: number;
-  /** @returns all of them, or fewer where the file became shorter. Nobody changes them. */
+  /** Returns fewer bytes only if the file has shrunk. The result must not be overwritten later. */
   read(at: number, length: number): Uint8Array;
 }
 
@@ -66,24 +66,23 @@ export class BboltDatabase {
     this.#meta = this.#newestMeta();
   }
 
-  /** Of the last change. */
+  /** The id of the last transaction. */
   get txid(): bigint {
     return this.#meta.txid;
   }
 
-  /** Bytes that belong to the database: the file may be longer. */
+  /** The database size in bytes. The file may be longer. */
   get size(): number {
     return this.#meta.highWater * this.#meta.pageSize;
   }
 
-  /** In the order of their names. @throws RefusedError bbolt_damaged */
+  /** Returns the names in byte order. @throws RefusedError bbolt_damaged */
   bucketNames(): string[] {
     return [...this.#walk(this.#page(this.#meta.root))].map(({ key }) => utf8Decode(key));
   }
 
   /**
-   * The items of a bucket in the order of their keys; none where there is no such bucket. What it gives are views, and
-   * good for as long as one keeps them.
+   * Yields a bucket's items in key order, or nothing for a missing bucket. Keys and values are views that stay valid.
    * @throws RefusedError bbolt_damaged
    */
   *items(bucket: string): Generator<BboltItem> {
@@ -95,7 +94,7 @@ export class BboltDatabase {
     }
   }
 
-  /** The value of a key; undefined where there is none. @throws RefusedError bbolt_damaged */
+  /** @throws RefusedError bbolt_damaged */
   get(bucket: string, key: Uint8Array): Uint8Array | undefined {
     const root = this.#bucketRoot(bucket);
     return root === undefined ? undefined : this.#find(root, key)?.value;
@@ -115,7 +114,6 @@ export class BboltDatabase {
     return { id: this.#meta.root, head: readPageHead(bytes), bytes };
   }
 
-  /** From the root down to the one leaf that can hold the key. */
   #find(root: Page, key: Uint8Array): Element | undefined {
     let page = root;
     for (let depth = 0; depth < DEPTH_MAX; depth += 1) {
@@ -129,10 +127,7 @@ export class BboltDatabase {
     throw this.#damaged(page.id, "the tree is too deep");
   }
 
-  /**
-   * The elements of all leaves, in order. Every element must have a key that is greater than all before: so a file in
-   * which pages point to each other in circles comes to an end.
-   */
+  /** Yields the elements of all leaves. Keys must increase strictly, so the walk ends even if pages form a cycle. */
   *#walk(root: Page): Generator<Element> {
     let last: Uint8Array | undefined;
     const path = [{ page: root, elements: this.#elements(root) }];
@@ -195,7 +190,7 @@ export class BboltDatabase {
 
   #newestMeta(): Meta {
     const first = this.#metaAt(0);
-    // The first one says where the second is. What looks like one elsewhere may be a value that a client has put.
+    // Trust the first meta's page size. An apparent meta page elsewhere could be a value that a client stored.
     let second: Meta | undefined;
     for (const at of first === undefined ? PAGE_SIZES : [first.pageSize]) second ??= this.#metaAt(at);
     const newest = (second?.txid ?? -1n) > (first?.txid ?? -1n) ? second : first;

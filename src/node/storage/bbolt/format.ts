@@ -1,21 +1,21 @@
 /**
- * The parts of a bbolt file: pages, their elements, and the two metas at its head. All numbers are little-endian. Pure.
+ * The bbolt file format: pages, elements and the two meta pages. All numbers are little-endian. Pure.
  * Source: bbolt `page.go`, `bucket.go`, `db.go`.
  */
 
 export const PAGE_HEAD_BYTES = 16;
 export const ELEMENT_BYTES = 16;
-/** In front of the page of a bucket that is kept in its parent, or alone: root page and sequence. */
+/** A bucket header has the root page and a sequence number. An inline bucket's page follows it. */
 export const BUCKET_HEAD_BYTES = 16;
 export const META_BYTES = 64;
 
 export const PageFlag = { branch: 1, leaf: 2, meta: 4 } as const;
 export type PageFlag = (typeof PageFlag)[keyof typeof PageFlag];
 
-/** In an element of a leaf: its value is a bucket. */
+/** The flag of a leaf element whose value is a bucket. */
 export const BUCKET_ELEMENT = 1;
 
-/** In a meta: there is no list of free pages; they are found by walking (etcd `NoFreelistSync`). */
+/** Marks a file without a freelist. bbolt then finds free pages by scanning (etcd `NoFreelistSync`). */
 const NO_FREELIST = 0xffff_ffff_ffff_ffffn;
 
 const MAGIC = 0xed0c_daed;
@@ -28,13 +28,12 @@ export interface Meta {
   readonly pageSize: number;
   /** The page of the bucket that holds all buckets. */
   readonly root: number;
-  /** Pages from here on are not part of the file, whatever is in them. */
+  /** The first page id after the database. */
   readonly highWater: number;
-  /** Of two metas the one with the higher number counts. */
+  /** The meta page with the higher txid is current. */
   readonly txid: bigint;
 }
 
-/** A page with a meta on it. */
 export function metaPage(id: number, { pageSize, root, highWater, txid }: Meta): Uint8Array {
   const page = new Uint8Array(pageSize);
   const view = viewOf(page);
@@ -51,7 +50,7 @@ export function metaPage(id: number, { pageSize, root, highWater, txid }: Meta):
   return page;
 }
 
-/** The meta in `page`, which has at least its 80 bytes; undefined if it is none, or was not written wholly. */
+/** Returns undefined for an invalid or torn meta page. @param page At least 80 bytes. */
 export function readMeta(page: Uint8Array): Meta | undefined {
   const view = viewOf(page);
   const at = PAGE_HEAD_BYTES;
@@ -70,7 +69,7 @@ export interface PageHead {
   readonly flag: number;
   /** Elements on the page. */
   readonly count: number;
-  /** More pages that belong to this one, right after it. */
+  /** The number of overflow pages that follow this page. */
   readonly overflow: number;
 }
 

@@ -1,20 +1,20 @@
 /**
- * Where the pages of a tree go, before any is written: a bbolt file begins with where it ends. Leaves come first, one
- * after the other, then the branches above them, level by level; the last page is the root. Pure.
+ * Assigns page ids to a tree before any page is written, because a bbolt file's header contains its size. Leaves come
+ * first, then the branches level by level. The last page is the root. Pure.
  */
 import { assert } from "../../../lib/assert.ts";
 import { compareBytes, ELEMENT_BYTES, KEY_BYTES_MAX, PAGE_HEAD_BYTES, VALUE_BYTES_MAX } from "./format.ts";
 
 export const PAGE_SIZE = 4096;
 
-/** A page is left when it is so full: what etcd leaves free for changes to come. */
+/** Pages are filled to 90 %, as in etcd, which leaves room for later changes. */
 const FILL = Math.floor(PAGE_SIZE * 0.9);
-/** A page holds at least as many elements, if need be on further pages (bbolt `minKeysPerPage`). */
+/** A page overflows rather than hold fewer elements (bbolt `minKeysPerPage`). */
 const ELEMENTS_MIN = 2;
-/** As many as the head of a page can count. */
+/** The element count in a page header has 16 bits. */
 const ELEMENTS_MAX = 0xffff - 1;
 
-/** What one page, with the pages that it overflows into, is made of. */
+/** One page, including its overflow pages. */
 export interface PageLayout {
   readonly id: number;
   readonly count: number;
@@ -24,7 +24,7 @@ export interface PageLayout {
 
 export interface TreeLayout {
   readonly leaves: readonly PageLayout[];
-  /** From the one above the leaves to the one of the root; each page's elements are the next pages of the level below. */
+  /** The levels from above the leaves up to the root. Each page points to consecutive pages of the level below. */
   readonly branches: readonly (readonly PageLayout[])[];
   readonly root: number;
   /** The first page after the tree. */
@@ -36,7 +36,6 @@ export interface ElementSize {
   readonly valueBytes: number;
 }
 
-/** Pages that so many bytes take. */
 export const pagesFor = (bytes: number): number => Math.ceil(bytes / PAGE_SIZE);
 
 /** @param from The first free page. */
@@ -50,7 +49,7 @@ export function layOutTree(elements: Iterable<ElementSize>, from: number): TreeL
       endOf(below, from),
     );
     const last = below.at(-1);
-    // A branch with one child would have nothing to choose between: the one before it takes the child.
+    // A branch needs two children, so a single child goes to the previous branch.
     if (last?.count === 1 && below.length > 1) below = joinLast(below);
     branches.push(below);
   }

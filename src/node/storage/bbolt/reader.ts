@@ -1,4 +1,4 @@
-/** Reads a bbolt file on a disk. */
+/** Reads a bbolt file from disk. */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { BboltDatabase } from "./database.ts";
 
@@ -10,7 +10,7 @@ export class BboltReader extends BboltDatabase {
     this.#fd = fd;
   }
 
-  /** @throws RefusedError bbolt_damaged; the system's error where there is no such file. */
+  /** @throws RefusedError bbolt_damaged; a system error if the file is missing. */
   static open(path: string): BboltReader {
     const fd = openSync(path, "r");
     try {

@@ -1,6 +1,6 @@
 /**
- * Writes a bbolt file in one go, page after page, for snapshots that etcd opens. It is made in two passes over the
- * items: the first finds out where everything goes, the second writes. Pure.
+ * Streams a bbolt file that etcd can open. It takes two passes over the items: the first computes the layout, and the
+ * second writes the pages. Pure.
  */
 import { assert } from "../../../lib/assert.ts";
 import { utf8Encode } from "../../../lib/utf8.ts";
@@ -32,30 +32,30 @@ export interface BboltItem {
 
 export interface BboltBucket {
   readonly name: string;
-  /** In the order of the keys' bytes, each once. Called twice, or for `sizes`, with the same answer each time. */
+  /** Yields unique keys in byte order. It may be called twice and must yield the same items each time. */
   items(): Iterable<BboltItem>;
-  /** The same items without their values, where that is faster. */
+  /** An optional, faster source for the first pass. */
   sizes?(): Iterable<ElementSize>;
 }
 
 export interface BboltFile {
-  /** In bytes. */
+  /** The file size in bytes. */
   readonly size: number;
-  /** All of it, in chunks of whole pages. */
+  /** Yields the file in chunks of whole pages. */
   readonly chunks: () => Generator<Uint8Array>;
 }
 
-/** Pages are gathered until there are so many bytes. */
+/** The minimum size of every chunk except the last. */
 const CHUNK_BYTES = 64 * 1024;
-/** A bucket that needs no more than this stays in the page of its parent (bbolt `maxInlineBucketSize`). */
+/** A bucket up to this size is inlined in its parent's page (bbolt `maxInlineBucketSize`). */
 const INLINE_BYTES_MAX = PAGE_SIZE / 4;
 
 interface PlannedBucket {
   readonly name: Uint8Array;
   readonly bucket: BboltBucket;
-  /** Undefined: it stays in its parent, as `value`. */
+  /** Undefined for an inline bucket. */
   readonly tree: TreeLayout | undefined;
-  /** Of its element in the root bucket. */
+  /** The bucket's value in the root bucket. */
   readonly value: Uint8Array;
 }
 
@@ -64,7 +64,7 @@ export function bboltFile(buckets: readonly BboltBucket[], txid: number): Genera
   return layOutFile(buckets, txid).chunks();
 }
 
-/** Goes over all items once, and again for the chunks. @param txid Of the newer meta page; at least 1. */
+/** Runs the first pass; `chunks` runs the second. @param txid The newer meta page's transaction id, at least 1. */
 export function layOutFile(buckets: readonly BboltBucket[], txid: number): BboltFile {
   const planned: PlannedBucket[] = [];
   let next = 2;
@@ -109,14 +109,13 @@ function* sizesOf(bucket: BboltBucket): Generator<ElementSize> {
   for (const { key, value } of bucket.items()) yield { key, valueBytes: value.length };
 }
 
-/** Root page and sequence; root 0: the page follows. */
 function bucketHead(root: number): Uint8Array {
   const head = new Uint8Array(BUCKET_HEAD_BYTES);
   viewOf(head).setBigUint64(0, BigInt(root), true);
   return head;
 }
 
-/** The pages of a tree in their order. @param elementFlags Of each element in a leaf. */
+/** Yields the pages of a tree in file order. @param elementFlags The flags of every leaf element. */
 function* treePages(
   tree: TreeLayout,
   items: Iterable<BboltItem>,
@@ -189,19 +188,18 @@ function fillBranch(
   }
 }
 
-/** The same bytes in fewer pieces. */
 function* chunksOf(pages: Iterable<Uint8Array>): Generator<Uint8Array> {
-  let gathered: Uint8Array[] = [];
+  let buffered: Uint8Array[] = [];
   let bytes = 0;
   for (const page of pages) {
-    gathered.push(page);
+    buffered.push(page);
     bytes += page.length;
     if (bytes < CHUNK_BYTES) continue;
-    yield joined(gathered, bytes);
-    gathered = [];
+    yield joined(buffered, bytes);
+    buffered = [];
     bytes = 0;
   }
-  if (bytes > 0) yield joined(gathered, bytes);
+  if (bytes > 0) yield joined(buffered, bytes);
 }
 
 function joined(pages: readonly Uint8Array[], bytes: number): Uint8Array {

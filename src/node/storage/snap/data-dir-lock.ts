@@ -1,9 +1,9 @@
 /**
- * One process at a time works on a data directory.
+ * Ensures that only one process uses a data directory.
  *
- * Node has no call that locks a file, but SQLite has one: an open transaction on `member/lock` holds it, and the system
- * lets go of it with the process, however that ends. An etcd does not know this file; it locks its own (flock), which
- * the system lists in /proc/locks.
+ * Node cannot lock files, but SQLite can. An open transaction on `member/lock` holds a lock, which the operating system
+ * releases when the process ends. etcd ignores this file and locks its own with flock, so we look for those in
+ * /proc/locks.
  */
 import { type BigIntStats, readFileSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
@@ -17,12 +17,10 @@ export interface DataDirLock {
 }
 
 /**
- * Takes `<dataDir>/member/lock` for this process, until `release` or the end of the process, and `<walDir>.lock` where
- * the log lies elsewhere: two members may share a disk for their logs, and be given the same folder. `<dataDir>/member`
- * exists; the folder above `walDir` is made if need be.
- * @param walDir Where the log is, if not below `dataDir`.
- * @throws EnvironmentError data_dir_in_use when another quorate, or an etcd, runs on this directory; data_dir_lock when
- * it cannot be locked at all.
+ * Locks `<dataDir>/member/lock`, whose folder must exist. A separate WAL directory gets `<walDir>.lock`, because two
+ * members that share a disk might be given the same one. The parent of `walDir` is created if necessary.
+ * @throws EnvironmentError data_dir_in_use if another quorate or an etcd uses the directory; data_dir_lock if locking
+ *   fails for another reason.
  */
 export function lockDataDir(dataDir: string, walDir?: string): DataDirLock {
   const locks = [lockFile(dataDir, join(dataDir, "member/lock"))];
@@ -78,7 +76,7 @@ function inUse(directory: string, why: string, cause?: unknown): EnvironmentErro
   );
 }
 
-/** Says who holds a lock of etcd's kind on one of these files; undefined: nobody, or there is no way to tell. */
+/** Describes the holder of a flock on any of the files. Returns undefined if no holder is known. */
 function lockedFile(paths: readonly string[]): string | undefined {
   const holders = flocks();
   for (const path of paths) {
@@ -94,7 +92,7 @@ function flocks(): ReadonlyMap<string, string> {
   try {
     text = readFileSync("/proc/locks", "utf8");
   } catch {
-    // A system without it: the lock among ourselves is all there is.
+    // Without /proc/locks we can detect only other quorate processes.
     return new Map();
   }
   const holders = new Map<string, string>();
@@ -106,7 +104,7 @@ function flocks(): ReadonlyMap<string, string> {
   return holders;
 }
 
-/** The device number holds major and minor in pieces (glibc `gnu_dev_major`). */
+/** Splits the device number into major and minor, as glibc's `gnu_dev_major` does. */
 function fileKey(stats: BigIntStats | undefined): string {
   if (stats === undefined) return "";
   const { dev, ino } = stats;

@@ -8,7 +8,7 @@ import { Reader, Writer } from "../../../wire/proto/wire.ts";
 import type { Snapshot } from "../../raft/message.ts";
 import { decodeSnapshot, encodeSnapshot } from "../../raft/raftpb.ts";
 
-/** In two parts, so that a large snapshot is not copied once more. */
+/** Returns two parts, to avoid another copy of a large snapshot. */
 export function encodeSnapFile(snapshot: Snapshot): readonly [head: Uint8Array, data: Uint8Array] {
   const data = encodeSnapshot(snapshot);
   const head = new Writer(12);
@@ -17,10 +17,7 @@ export function encodeSnapFile(snapshot: Snapshot): readonly [head: Uint8Array, 
   return [head.take(), data];
 }
 
-/**
- * What a view of `bytes` holds.
- * @throws RefusedError malformed_message, snap_crc
- */
+/** The result is a view into `bytes`. @throws RefusedError malformed_message, snap_crc */
 export function decodeSnapFile(bytes: Uint8Array): Snapshot {
   const reader = new Reader(bytes, "snapshot file");
   let crc = 0;
@@ -30,7 +27,7 @@ export function decodeSnapFile(bytes: Uint8Array): Snapshot {
     else if (reader.field === 2) data = reader.bytes();
     else reader.skip();
   }
-  // etcd takes both for a file that was never finished.
+  // etcd treats empty data or a zero checksum as an unfinished file.
   if (data === undefined || data.length === 0 || crc === 0) throw reader.refused("it is empty");
   const actual = crc32c(data);
   if (actual !== crc) throw new RefusedError("snap_crc", `the checksum is ${actual} and should be ${crc}`);

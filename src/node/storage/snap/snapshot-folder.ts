@@ -1,6 +1,6 @@
 /**
- * The folder `member/snap`: snapshots of the v2 tree in etcd's files, and databases that came with them. Files are
- * written under another name, made durable and renamed, where etcd writes them in place.
+ * The folder `member/snap`: v2 store snapshots in etcd's format, and the databases received with them. Unlike etcd, we
+ * write each file under a temporary name, sync it and rename it.
  * Source: etcd `server/etcdserver/api/snap/{snapshotter,db}.go`.
  */
 import { readdir, readFile, rename, rm } from "node:fs/promises";
@@ -14,28 +14,27 @@ import { TEMPORARY_PREFIX, writeFileDurably } from "./write-file.ts";
 
 const SNAPSHOT_SUFFIX = ".snap";
 const DATABASE_SUFFIX = ".snap.db";
-/** One that was received, made ready to be installed (`src/node/storage/backend/open-backend.ts`). */
+/** A received database in our format, ready to be installed (`src/node/storage/backend/open-backend.ts`). */
 const PREPARED_SUFFIX = ".snap.sqlite";
-/** What etcd leaves of a defragmentation that was cut off. */
+/** etcd leaves such files after an interrupted defragmentation. */
 const DEFRAG_PREFIX = "db.tmp";
 
 /**
- * Databases that wait to be installed, or never will be: a leader sends one at a time, and another where it believes that
- * one to be lost. The oldest makes way.
+ * The limit on received databases that are not installed yet; the oldest is removed first. A leader sends one at a
+ * time, but resends when it considers one lost.
  */
 const WAITING_MAX = 8;
 
-/** Readable by all, as etcd's are: the folder above is closed to others. */
+/** World-readable, as in etcd. The parent folder keeps other users out. */
 const SNAPSHOT_MODE = 0o644;
 const DATABASE_MODE = 0o600;
 
-/** How long things take, in seconds. */
 export interface SnapshotMetrics {
   snapshotMarshalled(seconds: number): void;
-  /** From its content to a durable file. */
+  /** The time to encode, write and sync the file. */
   snapshotSaved(seconds: number): void;
   databaseSynced(seconds: number): void;
-  /** From the first byte that came to a durable file. */
+  /** The time to receive, write and sync the file. */
   databaseSaved(seconds: number): void;
 }
 
@@ -46,8 +45,8 @@ export class SnapshotFolder {
   readonly #directory: string;
   readonly #logger: Logger;
   readonly #metrics: SnapshotMetrics | undefined;
-  /** Of the newest snapshot that the log names: what is newer may be of no use, and must not crowd it out. */
-  #newestNamed = 0;
+  /** The index of the newest snapshot recorded in the log. Newer files may be unusable and must not displace it. */
+  #newestRecorded = 0;
 
   private constructor(directory: string, logger: Logger, metrics: SnapshotMetrics | undefined) {
     this.#directory = directory;
@@ -56,7 +55,7 @@ export class SnapshotFolder {
   }
 
   /**
-   * Makes the folder if it is not there, and removes what transfers that were cut off have left in it.
+   * Creates the folder if necessary, and removes the leftovers of interrupted transfers.
    * @param directory `member/snap`
    * @throws EnvironmentError snap_open
    */
@@ -73,7 +72,7 @@ export class SnapshotFolder {
   }
 
   /**
-   * Writes `%016x-%016x.snap` (term, index); durable when it resolves. The log's mark comes after it.
+   * Durably writes `%016x-%016x.snap` (term, index). Record it in the log afterwards.
    * @throws EnvironmentError snap_write
    */
   async save(snapshot: Snapshot): Promise<void> {
@@ -86,8 +85,7 @@ export class SnapshotFolder {
   }
 
   /**
-   * The newest snapshot that one of `marks` names and that can be read; one that cannot is renamed to `.broken`.
-   * Undefined: start from the first entry.
+   * Loads the newest readable snapshot that matches one of `marks`, if any. Renames damaged files to `.broken`.
    * @throws EnvironmentError snap_open
    */
   async loadNewest(
@@ -104,14 +102,14 @@ export class SnapshotFolder {
     return undefined;
   }
 
-  /** The log names the snapshot of `index` from now on, and its database is in its place. */
+  /** Call it once the log has recorded snapshot `index` and its database is installed. */
   named(index: number): void {
-    this.#newestNamed = Math.max(this.#newestNamed, index);
+    this.#newestRecorded = Math.max(this.#newestRecorded, index);
   }
 
   /**
-   * Keeps the v3 part of a snapshot that is coming in as `%016x.snap.db`, in place of one that is there.
-   * @throws EnvironmentError snap_write; what `body` throws is thrown on.
+   * Saves the v3 part of an incoming snapshot as `%016x.snap.db`, replacing an existing file.
+   * @throws EnvironmentError snap_write, or any error from `body`.
    */
   async saveDatabase(index: number, body: AsyncIterable<Uint8Array>): Promise<void> {
     const start = performance.now();
@@ -120,26 +118,24 @@ export class SnapshotFolder {
     );
     this.#metrics?.databaseSaved(secondsSince(start));
     for (const suffix of [DATABASE_SUFFIX, PREPARED_SUFFIX]) {
-      const waiting = (await this.#names(suffix)).filter((name) => indexIn(name) > this.#newestNamed);
-      await this.#removeAll(waiting, WAITING_MAX);
+      const waiting = (await this.#names(suffix)).filter((name) => indexIn(name) > this.#newestRecorded);
+      await this.#removeOldest(waiting, WAITING_MAX);
     }
   }
 
   /**
-   * Removes the oldest snapshots and databases beyond `keep` of each; 0 keeps all. Those are not counted, nor removed,
-   * that the log does not name (yet): a crash may have left them, and a start needs one that it names. Says what it
-   * could not remove.
+   * Removes all but the newest `keep` snapshots and databases; 0 keeps all. Ignores files newer than the last recorded
+   * snapshot, because a crash may have left them and start-up needs a recorded one. Logs failed removals.
    */
   async purge(keep: number): Promise<void> {
     if (keep === 0) return;
     for (const suffix of [SNAPSHOT_SUFFIX, DATABASE_SUFFIX, PREPARED_SUFFIX]) {
-      const names = (await this.#names(suffix)).filter((name) => indexIn(name) <= this.#newestNamed);
-      await this.#removeAll(names, keep);
+      const names = (await this.#names(suffix)).filter((name) => indexIn(name) <= this.#newestRecorded);
+      await this.#removeOldest(names, keep);
     }
   }
 
-  /** But for the last `keep` of them. */
-  async #removeAll(names: readonly string[], keep: number): Promise<void> {
+  async #removeOldest(names: readonly string[], keep: number): Promise<void> {
     for (const name of names.slice(0, Math.max(0, names.length - keep))) {
       const path = join(this.#directory, name);
       try {
@@ -155,7 +151,7 @@ export class SnapshotFolder {
     return join(this.#directory, `${hex(index)}${DATABASE_SUFFIX}`);
   }
 
-  /** Oldest first: names are numbers of one length. */
+  /** Oldest first, because the names are fixed-width numbers. */
   async #names(suffix: string): Promise<string[]> {
     try {
       const names = await readdir(this.#directory);
@@ -184,7 +180,7 @@ export class SnapshotFolder {
   }
 }
 
-/** Of `TERM-INDEX.snap`, `INDEX.snap.db` and `INDEX.snap.sqlite`; NaN for other names, which are nobody's business here. */
+/** Parses `TERM-INDEX.snap`, `INDEX.snap.db` or `INDEX.snap.sqlite`. Other names give NaN and are never purged. */
 function indexIn(name: string): number {
   return Number.parseInt(/([0-9a-f]{16})\.snap(?:\.db|\.sqlite)?$/.exec(name)?.[1] ?? "", 16);
 }

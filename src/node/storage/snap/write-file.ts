@@ -1,20 +1,20 @@
-/** Files that are there completely or not at all, also after a loss of power. */
+/** Atomic file writes that survive a power failure. */
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { nanoid } from "nanoid";
 import { EnvironmentError, messageOf } from "../../../lib/errors.ts";
 import { syncDirectory } from "../../../lib/sync-directory.ts";
 
-/** Files that are being written begin so, here and in etcd; what is left of them is removed at the next start. */
+/** The prefix of unfinished files, as in etcd. Start-up removes them. */
 export const TEMPORARY_PREFIX = "tmp";
 
-/** Unfinished work that is written back now and then, so that the sync at the end does not hold up the log's. */
+/** Large files are synced in steps, so that one long final sync does not stall the WAL. */
 const SYNC_EVERY_BYTES = 16 * 1024 * 1024;
 
 /**
- * Writes a file under another name, makes it durable and gives it its name, in place of one that has it.
- * @param onSync Told how long the last sync took.
- * @throws EnvironmentError snap_write; what `chunks` throws is thrown on.
+ * Writes a temporary file, syncs it and renames it to `path`, replacing an existing file.
+ * @param onSync Called with the duration of the final sync.
+ * @throws EnvironmentError snap_write, or any error from `chunks`.
  */
 export async function writeFileDurably(
   path: string,
@@ -35,7 +35,7 @@ export async function writeFileDurably(
     }
     await attempt(path, rename(temporary, path));
   } catch (error) {
-    // The first failure is the one to tell; what is left is removed at the next start.
+    // Report the original error. The next start removes any leftover.
     await rm(temporary, { force: true }).catch(() => undefined);
     throw error;
   }

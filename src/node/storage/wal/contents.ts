@@ -1,4 +1,4 @@
-/** What a log holds after a snapshot. Source: etcd `wal.go` (ReadAll, ValidSnapshotEntries). */
+/** Reads the contents of the log after a snapshot. Source: etcd `wal.go` (ReadAll, ValidSnapshotEntries). */
 import { RefusedError } from "../../../lib/errors.ts";
 import { decodeMetadata, type Metadata } from "../../../wire/proto/metadata.ts";
 import { EMPTY_HARD_STATE, type Entry, type HardState, NO_BYTES } from "../../raft/message.ts";
@@ -8,7 +8,7 @@ import type { SnapshotMark, WalContents } from "./ports.ts";
 import { decodeMark, RecordType } from "./record.ts";
 import { corrupt, mismatch } from "./wal-error.ts";
 
-/** Where a log is read from: the snapshot that was loaded, or index 0 and term 0. */
+/** The position of the loaded snapshot, or index 0 and term 0. */
 export type WalStart = Pick<SnapshotMark, "index" | "term">;
 
 export interface ReadLog {
@@ -16,10 +16,7 @@ export interface ReadLog {
   readonly end: LogEnd;
 }
 
-/**
- * Reads what comes after `start`.
- * @throws EnvironmentError wal_corrupt, wal_mismatch
- */
+/** Reads everything after `start`. @throws EnvironmentError wal_corrupt, wal_mismatch */
 export function readContents(directory: string, start: WalStart): ReadLog {
   const records = readRecords(directory, selectSegments(directory, start.index));
   const slab = new Slab();
@@ -37,7 +34,7 @@ export function readContents(directory: string, start: WalStart): ReadLog {
         break;
       case RecordType.entry: {
         const entry = decoded(record, decodeEntry);
-        // Terms only grow along a log: one of an earlier term is of the log that a snapshot of the leader has replaced.
+        // Terms never decrease along a log, so an entry of an earlier term was superseded by a leader's snapshot.
         if (entry.index > start.index && entry.term >= start.term)
           put(entries, start.index, slab.keep(entry), record);
         break;
@@ -69,8 +66,8 @@ export function readContents(directory: string, start: WalStart): ReadLog {
       `it does not name the snapshot of index ${start.index} and term ${start.term} (wal: snapshot not found)`,
     );
   if (metadata === undefined) throw mismatch(directory, "it does not say whose log it is");
-  const isHere = ({ index, term }: SnapshotMark): boolean => entries[index - start.index - 1]?.term === term;
-  const gap = later.find((mark) => mark.index <= hardState.commit && !isHere(mark));
+  const isInLog = ({ index, term }: SnapshotMark): boolean => entries[index - start.index - 1]?.term === term;
+  const gap = later.find((mark) => mark.index <= hardState.commit && !isInLog(mark));
   if (gap !== undefined)
     throw mismatch(
       directory,
@@ -79,29 +76,29 @@ export function readContents(directory: string, start: WalStart): ReadLog {
   return { contents: { metadata, hardState, entries }, end: step.value };
 }
 
-/** An entry goes to its place after `startIndex`; all that were read before for this place and later go. */
+/** Appends an entry, replacing all entries at its index and after it. */
 function put(entries: Entry[], startIndex: number, entry: Entry, record: PlacedRecord): void {
-  const place = entry.index - startIndex - 1;
-  if (place > entries.length)
+  const position = entry.index - startIndex - 1;
+  if (position > entries.length)
     throw corrupt(
       record.path,
       record.offset,
       `entry ${entry.index} follows entry ${startIndex + entries.length} (wal: slice bounds out of range)`,
     );
-  const termBefore = entries[place - 1]?.term ?? 1;
+  const termBefore = entries[position - 1]?.term ?? 1;
   if (entry.term < termBefore)
     throw corrupt(
       record.path,
       record.offset,
       `entry ${entry.index} of term ${entry.term} follows one of term ${termBefore}`,
     );
-  entries.length = place;
+  entries.length = position;
   entries.push(entry);
 }
 
 /**
- * The type of a record is not in its checksum, and an entry without data looks like a state: what a member stores never
- * goes back, so that most of what is no state gives itself away.
+ * The checksum does not cover a record's type, and an entry without data decodes as a state. Term and commit never
+ * decrease, so this check catches most records with a damaged type.
  */
 function nextState(before: HardState, record: PlacedRecord): HardState {
   const now = decoded(record, decodeHardState);
@@ -120,7 +117,7 @@ function sameMetadata(before: Metadata | undefined, now: Metadata, record: Place
   return now;
 }
 
-/** What a record holds; its checksum is right, so that what cannot be read was written so. */
+/** Decodes a record's data. The checksum was valid, so a failure means that malformed data was written. */
 export function decoded<T>(record: PlacedRecord, decode: (data: Uint8Array) => T): T {
   try {
     return decode(record.data);
@@ -148,8 +145,8 @@ export function readMarks(directory: string): SnapshotMark[] {
 }
 
 /**
- * Keeps the data of entries, which are views of a window that moves on. Many share one buffer: an array of its own for
- * each would take more memory than the data. They are let go in the order in which they came.
+ * Copies entry data out of the reader's window. Entries share buffers, because a buffer for each would cost more memory
+ * than the data. Entries are released in order, so sharing pins little memory.
  */
 class Slab {
   static readonly #bytes = 256 * 1024;

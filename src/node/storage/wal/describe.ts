@@ -1,4 +1,4 @@
-/** Records of a log as lines for people: `quorate ctl wal dump`. Pure. */
+/** Formats WAL records for `quorate ctl wal dump`. Pure. */
 import { RefusedError } from "../../../lib/errors.ts";
 import { utf8Decode } from "../../../lib/utf8.ts";
 import { decodeMetadata } from "../../../wire/proto/metadata.ts";
@@ -10,7 +10,6 @@ import { type Entry, EntryType } from "../../raft/message.ts";
 import { decodeEntry, decodeHardState } from "../../raft/raftpb.ts";
 import { decodeMark, type Record, RecordType } from "./record.ts";
 
-/** What an entry holds: a change of members, nothing, or a request of the one API or the other. */
 export const ENTRY_KINDS = ["conf", "empty", "v2", "v3", "unreadable"] as const;
 export type EntryKind = (typeof ENTRY_KINDS)[number];
 
@@ -22,7 +21,7 @@ export interface DescribedEntry {
 
 const hex = (id: bigint): string => id.toString(16);
 
-/** `metadata`, `snapshot`, `state` and `crc`; an entry is for `describeEntry`. @throws RefusedError */
+/** @throws RefusedError if the record is malformed. */
 export function describeRecord({ type, crc, data }: Record): string {
   switch (type) {
     case RecordType.metadata: {
@@ -47,7 +46,7 @@ export function describeRecord({ type, crc, data }: Record): string {
   }
 }
 
-/** @param valueChars As much of a value as is shown. */
+/** @param valueChars Longer values are truncated. */
 export function describeEntry(entry: Entry, valueChars: number): DescribedEntry {
   const { kind, text } = describeData(entry, valueChars);
   return {
@@ -93,7 +92,7 @@ function describeChange(change: ConfChange): string {
   return `${what === "" ? "leave joint configuration" : what}${how}${context}`;
 }
 
-/** Text of somebody else: nothing in it may move the cursor, or hide. */
+/** Escapes untrusted text, so that it cannot move the cursor or hide characters. */
 function printable(text: string): string {
   return text.replaceAll(
     /[\p{Cc}\p{Cf}]/gu,
@@ -119,7 +118,7 @@ function describeRequest(request: Request, valueChars: number): string {
   return `${text} id=${hex(id)}`;
 }
 
-/** Seconds since 1970, with all nine digits. */
+/** Formats a Unix time in seconds, with nine decimal places. */
 function instant(nanoseconds: bigint): string {
   const sign = nanoseconds < 0n ? "-" : "";
   const digits = (nanoseconds < 0n ? -nanoseconds : nanoseconds).toString().padStart(10, "0");

@@ -1,4 +1,4 @@
-/** Makes the bytes of a log: records, chained by their checksum, in frames. Pure. */
+/** Encodes WAL records into frames, chained by their checksum. Pure. */
 import { crc32c } from "@node-rs/crc32";
 import { Writer } from "../../../wire/proto/wire.ts";
 import type { Entry, HardState } from "../../raft/message.ts";
@@ -7,16 +7,13 @@ import { FRAME_HEAD_BYTES, paddingOf, writeFrameHead } from "./frame.ts";
 import type { SnapshotMark } from "./ports.ts";
 import { encodeMark, RecordType } from "./record.ts";
 
-/** The most that a record has besides its data: type, checksum, and the head of the data. */
+/** The maximum overhead of a record: type, checksum, and the tag and length of the data. */
 const RECORD_HEAD_BYTES = 2 + 6 + 11;
-/** What is kept of a buffer between batches. */
+/** A larger buffer is not reused for the next batch. */
 const KEPT_BYTES = 4 * 1024 * 1024;
 const FIRST_BYTES = 64 * 1024;
 
-/**
- * Gathers records until `take`. There are two buffers, one that is filled and one that was taken: what `take` gave is
- * good until the next `take`.
- */
+/** Buffers records until `take`. Two buffers alternate, so the result of `take` is valid until the next call. */
 export class RecordEncoder {
   /** CRC-32C of the data of all records so far. */
   #crc: number;
@@ -25,19 +22,19 @@ export class RecordEncoder {
   #length = 0;
   readonly #entryWriter = new Writer(1024);
 
-  /** @param crc Where the chain stands: 0 for a new log. */
+  /** @param crc The running checksum, 0 for a new log. */
   constructor(crc: number) {
     this.#crc = crc;
   }
 
-  /** Bytes gathered since the last `take`. */
+  /** The bytes buffered since the last `take`. */
   get length(): number {
     return this.#length;
   }
 
-  /** The head of a segment: the checksum so far, whose log it is, and the state as it was. */
+  /** Writes a segment header: the running checksum, the metadata and the current hard state. */
   head(metadata: Uint8Array, state: HardState | undefined): void {
-    this.#room(FRAME_HEAD_BYTES + RECORD_HEAD_BYTES);
+    this.#reserve(FRAME_HEAD_BYTES + RECORD_HEAD_BYTES);
     const start = this.#length;
     this.#length += FRAME_HEAD_BYTES;
     this.#recordHead(RecordType.crc);
@@ -70,7 +67,7 @@ export class RecordEncoder {
 
   #record(type: RecordType, data: Uint8Array): void {
     this.#crc = crc32c(data, this.#crc);
-    this.#room(FRAME_HEAD_BYTES + RECORD_HEAD_BYTES + data.length + FRAME_HEAD_BYTES);
+    this.#reserve(FRAME_HEAD_BYTES + RECORD_HEAD_BYTES + data.length + FRAME_HEAD_BYTES);
     const start = this.#length;
     this.#length += FRAME_HEAD_BYTES;
     this.#recordHead(type);
@@ -97,7 +94,7 @@ export class RecordEncoder {
     this.#length += padding;
   }
 
-  /** A number below 2^32. */
+  /** The value must be below 2^32. */
   #varint(value: number): void {
     let rest = value;
     while (rest >= 0x80) {
@@ -107,7 +104,7 @@ export class RecordEncoder {
     this.#bytes[this.#length++] = rest;
   }
 
-  #room(more: number): void {
+  #reserve(more: number): void {
     const needed = this.#length + more;
     if (needed <= this.#bytes.length) return;
     const grown = new Uint8Array(Math.max(needed, this.#bytes.length * 2));

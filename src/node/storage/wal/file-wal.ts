@@ -1,7 +1,6 @@
 /**
- * The log that is written: records are made at once, in the order of the calls, and one flush after the other takes
- * all that has gathered: one durable write for all calls that came while the flush before was under way. What need not
- * be durable waits a moment for the next that must be.
+ * Writes the WAL with group commit. Records are encoded immediately, in call order. Each flush makes one durable write
+ * for all calls that arrived during the previous flush. Writes that need no sync wait briefly for one that does.
  * Source: etcd `wal.go` (Save, cut, SaveSnapshot, ReleaseLockTo).
  */
 import { rename, unlink } from "node:fs/promises";
@@ -20,50 +19,50 @@ import { writeFailed } from "./wal-error.ts";
 /** Bytes after which a segment is closed (etcd `wal.SegmentSizeBytes`). */
 export const SEGMENT_BYTES = 64_000_000;
 
-/** Bytes that are gathered at most without anything that must be durable. */
+/** A larger buffer is flushed even if no write needs a sync. */
 const UNSYNCED_BYTES_MAX = 256 * 1024;
 
 /**
- * How long what need not be durable waits for something that must be. A cluster that falls quiet soon has its last commit
- * index on the disk: `etcdctl backup` and `--force-new-cluster` leave out what is behind it.
+ * The longest delay of a write that needs no sync. An idle cluster must get its last commit index to disk, because
+ * `etcdctl backup` and `--force-new-cluster` drop the entries after it.
  */
 const UNSYNCED_MS_MAX = 100;
 
-/** A sync that takes longer is told: with etcd's words and bound. */
+/** A slower sync logs a warning. The limit and the message are etcd's. */
 const SLOW_SYNC_SECONDS = 1;
 
 export interface WalOptions {
-  /** The folder of the segments: `member/wal`, or what `--wal-dir` names. */
+  /** `member/wal`, or the value of `--wal-dir`. */
   readonly directory: string;
   readonly logger: Logger;
-  /** `--unsafe-no-fsync`: nothing waits for the disk, and a crash of the machine loses what was acknowledged. */
+  /** `--unsafe-no-fsync`: a machine crash may lose acknowledged writes. */
   readonly unsafeNoFsync?: boolean;
   /** Bytes after which a segment is closed; etcd's by default. */
   readonly segmentBytes?: number;
-  /** Told how long each durable write took, in seconds. */
+  /** Called with the duration of each durable write. */
   readonly onSync?: (seconds: number) => void;
-  /** Told how many bytes each write has. */
+  /** Called with the size and duration of each flush. */
   readonly onWrite?: (bytes: number, seconds: number) => void;
 }
 
-/** Where a log goes on. */
+/** The state at the end of a log, from which writing continues. */
 export interface WalTail {
-  /** Those that are there, in order; the last one is written. */
+  /** The existing segments in order. The last one is open for writing. */
   readonly segments: readonly SegmentName[];
-  /** How many of `segments` nobody needs any more. */
+  /** The number of leading segments that may be purged. */
   readonly released: number;
   readonly file: SegmentFile;
   readonly encoder: RecordEncoder;
-  /** As it stands at the head of each segment. */
+  /** The encoded metadata for each segment header. */
   readonly metadata: Uint8Array;
   readonly hardState: HardState;
   readonly lastIndex: number;
 }
 
-/** Bytes of one segment, and the segment that they begin, if they do. */
+/** The part of the buffer that goes to one segment. `begins` is set if that segment is new. */
 interface Piece {
   readonly begins: SegmentName | undefined;
-  /** In what the encoder has gathered. */
+  /** An offset into the encoder's buffer. */
   readonly start: number;
 }
 
@@ -81,22 +80,21 @@ export class FileWal implements Wal {
   readonly #onWrite: ((bytes: number, seconds: number) => void) | undefined;
   readonly #encoder: RecordEncoder;
   readonly #metadata: Uint8Array;
-  /** Of the last entry given; its successor names the next segment. */
+  /** The index of the last appended entry. The next segment is named after its successor. */
   #lastIndex: number;
   #hardState: HardState;
-  /** Also those that are still to be made. */
+  /** Includes segments that the next flush will create. */
   readonly #segments: SegmentName[];
   #released: number;
   #file: SegmentFile;
-  /** What the encoder has gathered, by segment. */
   #pieces: Piece[] = [{ begins: undefined, start: 0 }];
-  /** Where the segment that is being filled began, counted in what the encoder has gathered: below 0 for an old one. */
+  /** The start of the current segment relative to the encoder's buffer. It is negative after a flush. */
   #segmentStart: number;
   #waiting: Waiting[] = [];
-  /** Under way while there is something to write. */
+  /** Set while the flush loop runs. */
   #flushing: Promise<void> | undefined;
-  /** Until what need not be durable is written all the same. */
-  #lingering: NodeJS.Timeout | undefined;
+  /** The timer for UNSYNCED_MS_MAX. */
+  #flushTimer: NodeJS.Timeout | undefined;
   #failure: EnvironmentError | undefined;
 
   constructor(options: WalOptions, tail: WalTail) {
@@ -118,9 +116,9 @@ export class FileWal implements Wal {
 
   async append(writes: readonly WalWrite[], mustSync: boolean): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure;
-    for (const write of writes) this.#gather(write);
+    for (const write of writes) this.#encode(write);
     if (mustSync || this.#encoder.length > UNSYNCED_BYTES_MAX) await this.#flushed();
-    else this.#lingering ??= setTimeout(() => this.#endLingering(), UNSYNCED_MS_MAX);
+    else this.#flushTimer ??= setTimeout(() => this.#onFlushTimer(), UNSYNCED_MS_MAX);
   }
 
   async mark(snapshot: SnapshotMark): Promise<void> {
@@ -147,7 +145,7 @@ export class FileWal implements Wal {
       try {
         await unlink(path);
       } catch (error) {
-        // It is in nobody's way: the disk is fuller than it might be.
+        // A leftover segment only wastes disk space.
         this.#logger.warn("failed to remove a WAL segment", { path, error });
         return;
       }
@@ -156,9 +154,9 @@ export class FileWal implements Wal {
   }
 
   async close(): Promise<void> {
-    clearTimeout(this.#lingering);
-    const isWhole = this.#failure === undefined;
-    const last = isWhole ? this.#flushed() : this.#flushing;
+    clearTimeout(this.#flushTimer);
+    const isHealthy = this.#failure === undefined;
+    const last = isHealthy ? this.#flushed() : this.#flushing;
     this.#failure ??= new EnvironmentError("wal_write", `the log in ${this.#directory} is closed`);
     try {
       await last;
@@ -167,7 +165,7 @@ export class FileWal implements Wal {
     }
   }
 
-  #gather({ entries, hardState }: WalWrite): void {
+  #encode({ entries, hardState }: WalWrite): void {
     for (const entry of entries) {
       assert(
         entry.index <= this.#lastIndex + 1,
@@ -183,7 +181,7 @@ export class FileWal implements Wal {
     if (this.#encoder.length - this.#segmentStart >= this.#segmentBytes) this.#cut();
   }
 
-  /** Ends the segment here: what is gathered from now on belongs to the next one. */
+  /** Ends the current segment. Later records go to the next one. */
   #cut(): void {
     const last = this.#segments.at(-1);
     assert(last !== undefined, () => "a log has a segment");
@@ -194,11 +192,11 @@ export class FileWal implements Wal {
     this.#encoder.head(this.#metadata, isEmptyHardState(this.#hardState) ? undefined : this.#hardState);
   }
 
-  #endLingering(): void {
-    this.#lingering = undefined;
+  #onFlushTimer(): void {
+    this.#flushTimer = undefined;
     if (this.#failure !== undefined || this.#encoder.length === 0) return;
     this.#flushed().catch(() => {
-      // Whoever writes next hears of it.
+      // The next write reports the failure.
     });
   }
 
@@ -209,7 +207,7 @@ export class FileWal implements Wal {
     return promise;
   }
 
-  /** Writes until nothing waits; never rejects. */
+  /** Writes until no caller is waiting. Never rejects. */
   async #flush(): Promise<void> {
     while (this.#waiting.length > 0) {
       const waiting = this.#waiting;
@@ -231,7 +229,7 @@ export class FileWal implements Wal {
     this.#flushing = undefined;
   }
 
-  /** After a failed write or sync the state of the disk is unknown: nothing is written any more. */
+  /** Rejects all further writes, because the state of the disk is unknown after a failed write or sync. */
   #fail(failure: EnvironmentError, waiting: readonly Waiting[]): void {
     this.#failure = failure;
     for (const { reject } of [...waiting, ...this.#waiting]) reject(failure);
@@ -247,8 +245,8 @@ export class FileWal implements Wal {
   }
 
   /**
-   * Closes the segment and goes over to the next one, which gets its name when it is durable: a reader finds the old
-   * one complete or the new one there.
+   * Closes the segment and starts the next one. The new file gets its final name only when it is durable, so a reader
+   * never finds it after an incomplete segment.
    */
   async #begin(name: SegmentName, bytes: Uint8Array): Promise<void> {
     await this.#file.truncate();

@@ -1,25 +1,23 @@
 /**
- * Frames: how records lie in a segment. A length of 8 bytes (little-endian; the low 56 bits are the record's bytes, the
- * top byte is 0x80 plus the padding, if there is any), the record, and zeros up to a multiple of 8. Zero in place of a
- * length is space that was not written yet. Pure. Source: etcd `encoder.go`, `decoder.go`.
+ * The framing of records in a segment: an 8-byte length, the record, and zero padding to a multiple of 8. The length is
+ * little-endian. Its low 56 bits are the record size, and its top byte is 0x80 plus the padding, if any. A zero length
+ * marks unwritten space. Pure. Source: etcd `encoder.go`, `decoder.go`.
  */
 import { RecordType } from "./record.ts";
 
 export const FRAME_HEAD_BYTES = 8;
 
-/** What a disk writes wholly or not at all; a power failure may leave out any of them. */
+/** The unit that a disk writes atomically. A power failure may drop any sector of a write. */
 const SECTOR_BYTES = 512;
 
 export interface FrameHead {
-  /** Of the record, without padding. */
+  /** The record size without padding. */
   readonly recordBytes: number;
   readonly padBytes: number;
 }
 
-/** Zeros that follow a record of so many bytes. */
 export const paddingOf = (recordBytes: number): number => (8 - (recordBytes % 8)) % 8;
 
-/** Writes the head of a frame at `at`. */
 export function writeFrameHead(bytes: Uint8Array, at: number, recordBytes: number): void {
   let rest = recordBytes;
   for (let i = 0; i < 7; i += 1) {
@@ -30,9 +28,7 @@ export function writeFrameHead(bytes: Uint8Array, at: number, recordBytes: numbe
   bytes[at + 7] = padding === 0 ? 0 : 0x80 | padding;
 }
 
-/**
- * Reads the head at `at`, which has 8 bytes. `free`: nothing was written here yet. `damaged`: no writer writes this.
- */
+/** Reads the 8-byte header at `at`. Returns `free` for unwritten space and `damaged` for an invalid length. */
 export function readFrameHead(bytes: Uint8Array, at: number): FrameHead | "free" | "damaged" {
   let recordBytes = 0;
   for (let i = 6; i >= 0; i -= 1) recordBytes = recordBytes * 256 + (bytes[at + i] ?? 0);
@@ -45,13 +41,13 @@ export function readFrameHead(bytes: Uint8Array, at: number): FrameHead | "free"
 }
 
 /**
- * True if a frame that cannot be read may be the rest of a write that power failed in: some sector of it is zero, or
- * it goes on beyond the end of the file. Then nothing that it holds, or that comes after, was ever acknowledged.
+ * Whether an unreadable frame may be a torn write: one of its sectors is zero, or it extends past the end of the file.
+ * Neither a torn frame nor anything after it was acknowledged.
  *
- * Stricter than etcd in one case: a length that the record itself contradicts was not torn. It was damaged, and what
- * follows may have been acknowledged.
- * @param body What the file has of the frame after its head.
- * @param bodyAt Where in the file `body` is.
+ * This is stricter than etcd in one case. A length that contradicts the record is damaged rather than torn, and later
+ * records may have been acknowledged.
+ * @param body The bytes of the frame after its header, as far as the file has them.
+ * @param bodyAt The file offset of `body`.
  */
 export function isTorn(head: FrameHead, body: Uint8Array, bodyAt: number): boolean {
   const wanted = head.recordBytes + head.padBytes;
@@ -67,9 +63,9 @@ export function isTorn(head: FrameHead, body: Uint8Array, bodyAt: number): boole
 }
 
 /**
- * How long a record says that it is: up to the end of its data, field 3, or of its checksum where it is of type crc and
- * has none. Undefined where it does not get so far.
- * @param body As far as it is in one sector.
+ * Derives a record's length from its fields. It ends after its data (field 3), or after its checksum if its type is
+ * crc. Returns undefined if `body` does not show the length.
+ * @param body The part of the record in its first sector.
  */
 function claimedRecordBytes(body: Uint8Array): number | undefined {
   // 08 TYPE 10 CRC 1a LENGTH
@@ -84,7 +80,7 @@ function claimedRecordBytes(body: Uint8Array): number | undefined {
   return lengthEnd + length;
 }
 
-/** The place after the varint at `from`. */
+/** Returns the offset after the varint at `from`. */
 function varintEnd(bytes: Uint8Array, from: number): number | undefined {
   for (let at = from; at < Math.min(from + 10, bytes.length); at += 1)
     if ((bytes[at] ?? 0) < 0x80) return at + 1;
@@ -92,9 +88,9 @@ function varintEnd(bytes: Uint8Array, from: number): number | undefined {
 }
 
 /**
- * True if free space at `at` cannot be: what was written before it and after it lies in one sector with it, and
- * sectors are written wholly. A length was overwritten by zeros.
- * @param bytes What the file has from `at` on, to the end of the sector at least.
+ * Whether the zero length at `at` is damage rather than free space. Sectors are written atomically, so free space
+ * cannot have data after it in the same sector.
+ * @param bytes The file from `at` to at least the end of the sector.
  */
 export function isGap(bytes: Uint8Array, at: number): boolean {
   const toSectorEnd = SECTOR_BYTES - (at % SECTOR_BYTES);

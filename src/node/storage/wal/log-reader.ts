@@ -1,6 +1,6 @@
 /**
- * Reads a log, record after record, over all its segments, and checks the chain of checksums. Serves the start of a
- * member and `quorate ctl wal dump` alike. Source: etcd `decoder.go`, `wal.go` (ReadAll).
+ * Reads the records of all segments and verifies the checksum chain, for start-up and `quorate ctl wal dump`.
+ * Source: etcd `decoder.go`, `wal.go` (ReadAll).
  */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -13,17 +13,17 @@ import { corrupt, mismatch } from "./wal-error.ts";
 
 export interface PlacedRecord extends Record {
   readonly path: string;
-  /** Of its frame, in the file. */
+  /** The file offset of the record's frame. */
   readonly offset: number;
 }
 
-/** Where the readable part of a log ends. */
+/** The end of the readable part of a log. */
 export interface LogEnd {
   readonly segment: SegmentName;
   readonly path: string;
-  /** After the last good record of the last segment. */
+  /** The offset after the last valid record of the last segment. */
   readonly offset: number;
-  /** Bytes of the last segment. */
+  /** The size of the last segment in bytes. */
   readonly size: number;
   /** CRC-32C of all data so far. */
   readonly crc: number;
@@ -31,7 +31,7 @@ export interface LogEnd {
   readonly torn: boolean;
 }
 
-/** The segments of a folder, in order; none where there is no such folder. */
+/** Lists the segments in order. A missing folder has no segments. */
 export function listSegments(directory: string): SegmentName[] {
   let names: string[];
   try {
@@ -46,10 +46,7 @@ export function listSegments(directory: string): SegmentName[] {
     .toSorted((a, b) => a.sequence - b.sequence);
 }
 
-/**
- * The segments to read for what comes after `index`.
- * @throws EnvironmentError wal_mismatch when one is missing.
- */
+/** Selects the segments needed to read from `index`. @throws EnvironmentError wal_mismatch if one is missing. */
 export function selectSegments(directory: string, index: number): readonly SegmentName[] {
   const segments = segmentsFrom(listSegments(directory), index);
   if (segments === undefined)
@@ -63,8 +60,7 @@ export function selectSegments(directory: string, index: number): readonly Segme
 }
 
 /**
- * The records of these segments, which follow each other. Their data is good until the next one.
- * @returns where they end.
+ * Yields the records of consecutive segments. A record's data is valid until the next record is read.
  * @throws EnvironmentError wal_corrupt
  */
 export function* readRecords(
@@ -99,7 +95,7 @@ export function* readRecords(
   throw mismatch(directory, "there are no segments");
 }
 
-/** The record of a frame, if its checksum follows `crc`; undefined for one that power failed in. */
+/** Decodes a frame and verifies that its checksum continues `crc`. Returns undefined for a torn frame. */
 function recordIn(reader: SegmentReader, frame: Frame, crc: number): Record | undefined {
   const problem = (what: string, options?: ErrorOptions): undefined => {
     if (!reader.isTorn(frame)) throw corrupt(reader.path, frame.offset, what, options);
@@ -114,7 +110,7 @@ function recordIn(reader: SegmentReader, frame: Frame, crc: number): Record | un
     if (!(error instanceof RefusedError)) throw error;
     return problem(error.message, { cause: error });
   }
-  // What a segment begins with says where the chain stands; a reader that begins there has none yet.
+  // A segment's first record carries the running checksum. A reader that starts there has none to compare.
   const expected = record.type === RecordType.crc ? crc : crc32c(record.data, crc);
   if (record.crc === expected || (record.type === RecordType.crc && crc === 0)) return record;
   return problem(`the checksum is ${hex(record.crc)} and should be ${hex(expected)}`);

@@ -1,14 +1,14 @@
-/** What the log on disk gives at its start, and takes while it runs. The files are etcd's (`server/storage/wal`). */
+/** The interface of the write-ahead log. The file format is etcd's (`server/storage/wal`). */
 import type { ConfState } from "../../raft/conf.ts";
 import type { Entry, HardState } from "../../raft/message.ts";
 
-/** Who the files belong to (etcdserverpb.Metadata), written at the head of each. */
+/** The owner of the log (etcdserverpb.Metadata), written at the start of each segment. */
 export interface WalMetadata {
   readonly nodeId: bigint;
   readonly clusterId: bigint;
 }
 
-/** A snapshot that exists as a file of its own, as the log mentions it. */
+/** The log's reference to a snapshot file. */
 export interface SnapshotMark {
   readonly index: number;
   readonly term: number;
@@ -17,13 +17,13 @@ export interface SnapshotMark {
 
 export interface WalContents {
   readonly metadata: WalMetadata;
-  /** The last one written. */
+  /** The last hard state written. */
   readonly hardState: HardState;
-  /** After the mark that was asked for, without gaps. */
+  /** The entries after the requested snapshot, without gaps. */
   readonly entries: readonly Entry[];
 }
 
-/** What is to be written in one piece: the entries, then the state. */
+/** One write: first the entries, then the hard state. */
 export interface WalWrite {
   readonly hardState: HardState | undefined;
   readonly entries: readonly Entry[];
@@ -31,17 +31,16 @@ export interface WalWrite {
 
 export interface Wal {
   /**
-   * Writes in the order of the calls. Resolves when this write and all before it are durable (`mustSync`), or in line:
-   * then they are written with the next that must be durable, or within a moment. Calls that come while a sync is under
-   * way share the next one.
-   * @throws EnvironmentError wal_write: nothing can be written any more; the node has to stop.
+   * Writes in call order. With `mustSync`, it resolves when this write and all earlier ones are durable. Otherwise it
+   * resolves once the write is buffered for the next flush. Calls during a sync share the next sync.
+   * @throws EnvironmentError wal_write: no further write is possible, and the node must stop.
    */
   append(writes: readonly WalWrite[], mustSync: boolean): Promise<void>;
-  /** Notes a snapshot whose file is durable already. Durable when it resolves. */
+  /** Durably records a snapshot, whose file must already be durable. */
   mark(snapshot: SnapshotMark): Promise<void>;
-  /** Segments that end before `index` are needed no longer: `purge` may remove them. */
+  /** Allows `purge` to remove the segments that end before `index`. */
   release(index: number): void;
-  /** Removes the oldest released segments beyond `keep` in all; 0 keeps all. */
+  /** Removes the oldest released segments until `keep` segments remain; 0 keeps all. */
   purge(keep: number): Promise<void>;
   close(): Promise<void>;
 }

@@ -1,4 +1,4 @@
-/** What the log on disk is made of: records (walpb.Record) and the snapshot marks in them (walpb.Snapshot). Pure. */
+/** Codecs for WAL records (walpb.Record) and snapshot marks (walpb.Snapshot). Pure. */
 import { Reader, Writer } from "../../../wire/proto/wire.ts";
 import { decodeConfState, encodeConfState } from "../../raft/raftpb.ts";
 import type { SnapshotMark } from "./ports.ts";
@@ -34,7 +34,7 @@ export function decodeRecord(bytes: Uint8Array): Record {
   return { type, crc, data };
 }
 
-/** The configuration is written where there is one: etcd 3.5 wants it for every index above 0. */
+/** etcd 3.5 requires `confState` for every index above 0. */
 export function encodeMark({ index, term, confState }: SnapshotMark): Uint8Array {
   const writer = new Writer();
   writer.uint(1, index);

@@ -1,4 +1,4 @@
-/** The segment that is written. All that waits for the disk waits off the main thread. */
+/** The segment that is open for writing. Writes and syncs run off the main thread. */
 import { close, constants, fdatasync, ftruncate, open, writev } from "node:fs";
 import { promisify } from "node:util";
 import { lockSegment, type SegmentLock } from "./segment-lock.ts";
@@ -10,21 +10,20 @@ const truncateFile = promisify(ftruncate);
 const writeBuffers = promisify(writev);
 
 /**
- * Zeros written ahead of the log, now and then. A write into blocks that the file has already needs no change of the
- * file's own records to be durable: at 4 KB a write and fdatasync takes 0.13 ms so, against 0.22 ms into a hole or
- * into space that was only reserved (ext4, virtual disk).
+ * Zeros written ahead of the log. Syncing a write into allocated blocks needs no metadata update. A 4 KB write with
+ * fdatasync then takes 0.13 ms, against 0.22 ms into a hole or reserved space (ext4, virtual disk).
  */
 const AHEAD: Uint8Array = new Uint8Array(64 * 1024);
 
 /**
- * Linux writes and syncs in one call: one way to the pool of threads and back instead of two, 0.14 ms instead of 0.18 ms
- * at 8 KB. Elsewhere (macOS leaves such a write in the disk's own cache) the sync is a call of its own.
+ * On Linux, O_DSYNC saves a round trip to the thread pool: 0.14 ms instead of 0.18 ms for 8 KB. Other systems need a
+ * separate sync, because macOS leaves such a write in the disk's cache.
  */
-const IN_ONE_CALL: number = process.platform === "linux" ? constants.O_DSYNC : 0;
+const SYNC_FLAG: number = process.platform === "linux" ? constants.O_DSYNC : 0;
 
 export class SegmentFile {
   readonly #fd: number;
-  /** Up to here the file is no hole. */
+  /** The file's blocks are allocated up to this offset. */
   #filled: number;
   readonly #reserved: number;
   readonly #isDurable: boolean;
@@ -39,30 +38,26 @@ export class SegmentFile {
     this.#reserved = reserved;
   }
 
-  /**
-   * A new file.
-   * @param reserved Bytes that it appears to have from the beginning, all zero.
-   * @param isDurable False: nothing waits for the disk.
-   */
+  /** Creates a sparse file of `reserved` bytes. @param isDurable False skips all syncs. */
   static async create(path: string, reserved: number, isDurable: boolean): Promise<SegmentFile> {
     const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC;
-    const fd = await openFile(path, isDurable ? flags | IN_ONE_CALL : flags, 0o600);
+    const fd = await openFile(path, isDurable ? flags | SYNC_FLAG : flags, 0o600);
     const file = new SegmentFile(fd, 0, reserved, isDurable);
-    await file.#orClose(truncateFile(fd, reserved).then(() => file.#hold(path)));
+    await file.#orClose(truncateFile(fd, reserved).then(() => file.#acquireLock(path)));
     return file;
   }
 
-  /** An existing file, of which all that comes after `offset` is made zero. */
+  /** Opens an existing file and zeroes everything after `offset`. */
   static async open(
     path: string,
     offset: number,
     reserved: number,
     isDurable: boolean,
   ): Promise<SegmentFile> {
-    const fd = await openFile(path, isDurable ? constants.O_WRONLY | IN_ONE_CALL : constants.O_WRONLY);
+    const fd = await openFile(path, isDurable ? constants.O_WRONLY | SYNC_FLAG : constants.O_WRONLY);
     const file = new SegmentFile(fd, offset, reserved, isDurable);
     const cut = async (): Promise<void> => {
-      file.#hold(path);
+      file.#acquireLock(path);
       await truncateFile(fd, offset);
       await truncateFile(fd, Math.max(offset, reserved));
       await syncFile(fd);
@@ -71,12 +66,12 @@ export class SegmentFile {
     return file;
   }
 
-  /** Where the next write goes. */
+  /** The offset of the next write. */
   get offset(): number {
     return this.#offset;
   }
 
-  /** Durable when it resolves. */
+  /** Resolves when the bytes are durable. */
   async write(bytes: Uint8Array): Promise<void> {
     if (bytes.length === 0) return;
     const end = this.#offset + bytes.length;
@@ -84,15 +79,14 @@ export class SegmentFile {
     if (end > this.#filled && end < this.#reserved) buffers.push(AHEAD.subarray(0, this.#reserved - end));
     await this.#writeAll(buffers);
     this.#offset = end;
-    if (IN_ONE_CALL === 0) await this.sync();
+    if (SYNC_FLAG === 0) await this.sync();
   }
 
-  /** Makes durable what `truncate` has done. */
   async sync(): Promise<void> {
     if (this.#isDurable) await syncFile(this.#fd);
   }
 
-  /** Gives back what was reserved and not used. */
+  /** Frees the unused reserved space. Call `sync` to make that durable. */
   async truncate(): Promise<void> {
     await truncateFile(this.#fd, this.#offset);
   }
@@ -102,11 +96,11 @@ export class SegmentFile {
     this.#lock?.close();
   }
 
-  #hold(path: string): void {
+  #acquireLock(path: string): void {
     this.#lock = lockSegment(path);
   }
 
-  /** The system may write less than it was given: at the end of a full disk, for one. */
+  /** Continues after short writes, which happen on a nearly full disk, for example. */
   async #writeAll(buffers: readonly Uint8Array[]): Promise<void> {
     let rest = [...buffers];
     let at = this.#offset;
@@ -129,7 +123,7 @@ export class SegmentFile {
   }
 }
 
-/** What is left of `buffers` after their first `count` bytes. */
+/** Drops the first `count` bytes of `buffers`. */
 function after(buffers: readonly Uint8Array[], count: number): Uint8Array[] {
   let rest = count;
   const left: Uint8Array[] = [];

@@ -24,7 +24,7 @@ export function lockSegment(path: string): SegmentLock {
       database.close();
       throw new Error(`another process (an etcd?) has locked ${path}; stop it first`, { cause: error });
     }
-    // No database, as it should be. Anything else: a file system without locks, which etcd cannot use either.
+    // SQLITE_NOTADB is expected. Any other error means a file system without locks, which etcd cannot use either.
   }
   return database;
 }

@@ -1,4 +1,4 @@
-/** Names of segments: `%016x-%016x.wal`, its number and the first index that it may hold. Pure. */
+/** Segment names: `%016x-%016x.wal`, with the sequence number and the first index the segment may hold. Pure. */
 
 export interface SegmentName {
   /** Counts the segments of a log from 0, without gaps. */
@@ -15,7 +15,7 @@ export function formatSegmentName({ sequence, index }: SegmentName): string {
 
 const hex = (value: number): string => value.toString(16).padStart(16, "0");
 
-/** Undefined for a file that is no segment: `0.tmp`, `*.broken`. */
+/** Returns undefined for other files, such as `0.tmp` and `*.broken`. */
 export function parseSegmentName(name: string): SegmentName | undefined {
   const found = PATTERN.exec(name);
   if (found === null) return undefined;
@@ -24,10 +24,7 @@ export function parseSegmentName(name: string): SegmentName | undefined {
   return Number.isSafeInteger(sequence) && Number.isSafeInteger(index) ? { sequence, index } : undefined;
 }
 
-/**
- * The segments that a reader needs who starts after `index`: from the last one that may hold the entry at `index`.
- * Undefined when that one is not there.
- */
+/** Returns the segments from the last one that may hold the entry at `index`, or undefined if that is missing. */
 export function segmentsFrom(
   names: readonly SegmentName[],
   index: number,

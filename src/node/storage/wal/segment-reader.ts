@@ -1,4 +1,4 @@
-/** Reads the frames of one segment, a window at a time: a segment may be larger than what one wants in memory. */
+/** Reads the frames of one segment through a sliding window, to bound memory use. */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { FRAME_HEAD_BYTES, type FrameHead, isGap, isTorn, readFrameHead } from "./frame.ts";
 import { corrupt } from "./wal-error.ts";
@@ -6,27 +6,26 @@ import { corrupt } from "./wal-error.ts";
 const WINDOW_BYTES = 1024 * 1024;
 /** As much as a decision about free space looks at. */
 const SECTOR_BYTES = 512;
-/** A longer record was never written: a message between members has at most 512 MiB. */
+/** No valid record is longer, because a peer message has at most 512 MiB. */
 const RECORD_BYTES_MAX = 512 * 1024 * 1024;
 
 export interface Frame {
-  /** Where it begins in the file. */
+  /** The file offset of the header. */
   readonly offset: number;
   readonly head: FrameHead;
-  /** What the file has of the record and its padding, which is less only in a frame that is torn; good until the next. */
+  /** The record and its padding, cut short if the file ends. Valid until the next frame is read. */
   readonly body: Uint8Array;
 }
 
 export class SegmentReader {
   readonly path: string;
-  /** Of the file. */
+  /** The file size in bytes. */
   readonly size: number;
   readonly #fd: number;
   #window: Uint8Array;
-  /** Where in the file the window begins, and how much of it was read. */
+  /** The file offset of the window. */
   #windowAt = 0;
   #windowBytes = 0;
-  /** Where the next frame begins. */
   #at = 0;
 
   constructor(path: string) {
@@ -36,7 +35,7 @@ export class SegmentReader {
     this.#window = new Uint8Array(Math.min(WINDOW_BYTES, this.size));
   }
 
-  /** Where the next frame begins: after the last one, if that was good. */
+  /** The offset after the last accepted frame. */
   get offset(): number {
     return this.#at;
   }
@@ -46,8 +45,7 @@ export class SegmentReader {
   }
 
   /**
-   * The next frame; undefined at the end of what was written. Whether its record is good is for the caller to find
-   * out, who goes on with `accept`.
+   * Returns the frame at `offset`, or undefined at the end. The caller validates the record and then calls `accept`.
    * @throws EnvironmentError wal_corrupt
    */
   next(): Frame | "torn" | undefined {
@@ -67,7 +65,7 @@ export class SegmentReader {
     return { offset: this.#at, head, body };
   }
 
-  /** Goes past a frame. */
+  /** Advances past a frame. */
   accept({ head }: Frame): void {
     this.#at += FRAME_HEAD_BYTES + head.recordBytes + head.padBytes;
   }
@@ -76,7 +74,7 @@ export class SegmentReader {
     return isTorn(head, body, offset + FRAME_HEAD_BYTES);
   }
 
-  /** Up to `length` bytes from `at`: fewer at the end of the file. */
+  /** Reads `length` bytes at `at`, or fewer at the end of the file. */
   #bytes(at: number, length: number): Uint8Array {
     const wanted = Math.min(length, this.size - at);
     if (at < this.#windowAt || at + wanted > this.#windowAt + this.#windowBytes) this.#load(at, wanted);

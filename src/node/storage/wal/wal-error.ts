@@ -1,11 +1,11 @@
-/** What goes wrong with the files of the log, with what to do about it. */
+/** WAL errors, each with advice for the operator. */
 import { codeOf, EnvironmentError, messageOf } from "../../../lib/errors.ts";
 
-/** How a member gets its log back that is in a cluster with others. */
+/** The advice for a member that has lost its log. */
 export const REPLACE =
   "restore the data directory from a backup, or remove this member from the cluster and add it again with an empty data directory";
 
-/** Damage in a place where no loss of power explains it: nothing after it can be trusted. */
+/** Damage that a power failure cannot explain. Nothing after it can be trusted. */
 export function corrupt(
   file: string,
   offset: number,
@@ -19,12 +19,12 @@ export function corrupt(
   );
 }
 
-/** The files do not belong together, or not to the snapshot. */
+/** The segments do not match each other or the snapshot. */
 export function mismatch(directory: string, what: string): EnvironmentError {
   return new EnvironmentError("wal_mismatch", `the log in ${directory} cannot be used: ${what}; ${REPLACE}`);
 }
 
-/** Something could not be read or made, before the log was in use. */
+/** A failure to open or create the log. */
 export function unusable(directory: string, error: unknown): EnvironmentError {
   if (error instanceof EnvironmentError) return error;
   const text = messageOf(error);
@@ -36,7 +36,7 @@ export function unusable(directory: string, error: unknown): EnvironmentError {
   });
 }
 
-/** Nothing can be written any more: after a failed write nobody knows what is on the disk. */
+/** A failed write. It is fatal, because the state of the disk is unknown. */
 export function writeFailed(directory: string, error: unknown): EnvironmentError {
   const text = messageOf(error);
   const advice = isFull(error) ? "the disk is full: free some space there" : "check the disk";

@@ -1,4 +1,4 @@
-/** The log on disk: makes and opens a folder of segments in etcd's format (`server/storage/wal`). */
+/** Creates and opens the write-ahead log, a folder of segments in etcd's format (`server/storage/wal`). */
 import { constants } from "node:fs";
 import { copyFile, open, readdir, rename, rm } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
@@ -25,14 +25,14 @@ export function walExists(directory: string): boolean {
 }
 
 /**
- * Makes the folder of a new member: as `<directory>.tmp` first, and renamed when it is durable.
- * @param founding What the log begins with: either all of it is there after a crash, or no log at all.
+ * Creates the log of a new member as `<directory>.tmp`, and renames it once it is durable.
+ * @param initial The first write. After a crash, the log either has all of it or does not exist.
  * @throws EnvironmentError wal_open
  */
 export async function createWal(
   options: WalOptions,
   metadata: WalMetadata,
-  founding: WalWrite = { entries: [], hardState: undefined },
+  initial: WalWrite = { entries: [], hardState: undefined },
 ): Promise<Wal> {
   const directory = resolve(options.directory);
   const temporary = `${directory}.tmp`;
@@ -60,7 +60,7 @@ export async function createWal(
       lastIndex: 0,
     });
     try {
-      await wal.append([founding], true);
+      await wal.append([initial], true);
       await syncDirectory(temporary);
       await rename(temporary, directory);
       await syncDirectory(dirname(directory));
@@ -75,11 +75,9 @@ export async function createWal(
 }
 
 /**
- * Reads what comes after `start` and makes the log ready to be written on. A torn end is cut off and told in a line
- * of the log.
+ * Reads everything after `start` and opens the log for writing. A torn tail is truncated with a warning.
  * @param check Sees the contents before any file changes, and may throw to refuse them.
- * @throws EnvironmentError where the files are damaged (wal_corrupt), do not fit `start` (wal_mismatch) or cannot be
- * used (wal_open): the message has file, offset and advice.
+ * @throws EnvironmentError wal_corrupt (damaged), wal_mismatch (does not match `start`), wal_open
  */
 export async function openWal(
   options: WalOptions,
@@ -118,8 +116,8 @@ export async function openWal(
 }
 
 /**
- * The snapshot marks that may be started from: not beyond the last commit index stored. Oldest first. Nothing is
- * changed. Source: etcd `wal.ValidSnapshotEntries`.
+ * Returns the snapshot marks up to the last stored commit index, oldest first. A member can start from any of them.
+ * Changes no file. Source: etcd `wal.ValidSnapshotEntries`.
  * @throws EnvironmentError wal_corrupt, wal_mismatch, wal_open
  */
 export function validMarks(directory: string): SnapshotMark[] {
@@ -130,7 +128,7 @@ export function validMarks(directory: string): SnapshotMark[] {
   }
 }
 
-/** Keeps a copy of the torn segment for those who want to look at it; the segment itself is cut when it is opened. */
+/** Saves a copy of the torn segment for inspection. `SegmentFile.open` truncates the original. */
 async function repair({ logger }: WalOptions, { path, offset, size }: LogEnd): Promise<void> {
   const broken = `${path}.broken`;
   const log = logger.named("wal/repair.go");
@@ -151,7 +149,7 @@ async function repair({ logger }: WalOptions, { path, offset, size }: LogEnd): P
   });
 }
 
-/** Removes segments that were being made. */
+/** Removes unfinished segments. */
 async function removeTemporaries(directory: string): Promise<void> {
   for (const name of await readdir(directory))
     if (name.endsWith(".tmp")) await rm(join(directory, name), { force: true });

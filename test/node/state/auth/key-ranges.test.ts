@@ -9,18 +9,18 @@ test("what ranges hold, by example", () => {
     ["c", "d"],
     ["x", "\0"],
   ]);
-  expect(ranges.holds("foo", "")).toBe(true);
-  expect(ranges.holds("foo\0", "")).toBe(false);
-  expect(ranges.holds("fo", "")).toBe(false);
-  expect(ranges.holds("foo", "foo\0")).toBe(true);
+  expect(ranges.covers("foo", "")).toBe(true);
+  expect(ranges.covers("foo\0", "")).toBe(false);
+  expect(ranges.covers("fo", "")).toBe(false);
+  expect(ranges.covers("foo", "foo\0")).toBe(true);
   // Ranges that touch are one.
-  expect(ranges.holds("b", "cc")).toBe(true);
-  expect(ranges.holds("b", "d\0")).toBe(false);
-  expect(ranges.holds("y", "\0")).toBe(true);
-  expect(ranges.holds("w", "\0")).toBe(false);
-  expect(ranges.holds("\0", "\0")).toBe(false);
-  expect(new KeyRanges([["\0", "\0"]]).holds("\0", "\0")).toBe(true);
-  expect(new KeyRanges([]).holds("a", "")).toBe(false);
+  expect(ranges.covers("b", "cc")).toBe(true);
+  expect(ranges.covers("b", "d\0")).toBe(false);
+  expect(ranges.covers("y", "\0")).toBe(true);
+  expect(ranges.covers("w", "\0")).toBe(false);
+  expect(ranges.covers("\0", "\0")).toBe(false);
+  expect(new KeyRanges([["\0", "\0"]]).covers("\0", "\0")).toBe(true);
+  expect(new KeyRanges([]).covers("a", "")).toBe(false);
 });
 
 /** Each was answered by etcd's own tree. */
@@ -40,7 +40,7 @@ test("a range that ends before it begins is inside by the shape of the tree", ()
     ["m", "h"],
     ["k", "b"],
     ["z", "b"],
-  ].map(([key = "", end = ""]) => ranges.holds(key, end));
+  ].map(([key = "", end = ""]) => ranges.covers(key, end));
   expect(held).toEqual([true, true, true, false, false, false]);
 });
 
@@ -73,7 +73,7 @@ test("against a list of all keys: a range is inside if each of its keys is", () 
       const wanted = KEYS.filter((key) => contains(asked, key));
       fc.pre(wanted.length > 0);
       const expected = wanted.every((key) => ranges.some((one) => contains(one, key)));
-      expect(new KeyRanges(ranges).holds(asked[0], asked[1])).toBe(expected);
+      expect(new KeyRanges(ranges).covers(asked[0], asked[1])).toBe(expected);
     }),
     { numRuns: 3000 },
   );

@@ -21,12 +21,12 @@ test("the ranges around a key are those that a list of them has", () => {
       expect(tree.size).toBe(list.size);
       for (const at of keys) {
         const around: string[] = [];
-        tree.visitAround(at, (name) => around.push(name) > 0);
+        tree.visitContaining(at, (name) => around.push(name) > 0);
         const expected = [...list].filter(
           ([, { start, end }]) => start <= at && (end === undefined || at < end),
         );
         expect(around.toSorted()).toEqual(expected.map(([name]) => name).toSorted());
-        expect(tree.hasAround(at)).toBe(expected.length > 0);
+        expect(tree.contains(at)).toBe(expected.length > 0);
       }
       const all: string[] = [];
       tree.forEach((_start, _end, name) => all.push(name));
@@ -39,7 +39,7 @@ test("a visit ends when it is told to", () => {
   const tree = new IntervalTree<number>();
   for (const end of ["b", "c", "d", undefined]) tree.set("a", end, 1);
   let visits = 0;
-  tree.visitAround("a", () => {
+  tree.visitContaining("a", () => {
     visits += 1;
     return visits < 2;
   });
@@ -52,6 +52,6 @@ test("ten thousand ranges in order do not make a list of the tree", () => {
     tree.set(String(at).padStart(5, "0"), `${String(at).padStart(5, "0")}~`, at);
   const found: number[] = [];
   // A list would be as deep as it is long, and recursion along it as deep.
-  tree.visitAround("04711/x", (at) => found.push(at) > 0);
+  tree.visitContaining("04711/x", (at) => found.push(at) > 0);
   expect(found).toEqual([4711]);
 });

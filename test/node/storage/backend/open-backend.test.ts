@@ -227,7 +227,7 @@ describe("the database that came with a snapshot", () => {
     const other = snapFolder();
     await visit(other, NONE, fill(200, 300));
     const before = old.defragment();
-    const succession = old.succeedBy(join(other, FIRST));
+    const succession = old.replaceWith(join(other, FIRST));
     const meanwhile = old.defragment();
     const fresh = await succession;
     onTestFinished(() => fresh.close());

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
-import { RecentRevisions } from "../../../../src/node/storage/backend/revision-cache.ts";
+import { RevisionCache } from "../../../../src/node/storage/backend/revision-cache.ts";
 
 const bytes = (length: number): Uint8Array => new Uint8Array(length);
-const ids = (recent: RecentRevisions, main: number, sub: number, most = 100): string[] =>
+const ids = (recent: RevisionCache, main: number, sub: number, most = 100): string[] =>
   recent
     .slice({ main, sub }, most)
     .map((revision) => `${revision.main}/${revision.sub}${revision.isTombstone ? "t" : ""}`);
 
 test("what is not written stays, however much it is; what is written goes, the oldest first", () => {
-  const recent = new RecentRevisions(10_000);
+  const recent = new RevisionCache(10_000);
   for (let main = 1; main <= 100; main += 1) recent.add(main, 0, false, bytes(1000));
   expect(ids(recent, 0, 0)).toHaveLength(100);
   recent.written(50);
@@ -23,7 +23,7 @@ test("what is not written stays, however much it is; what is written goes, the o
 });
 
 test("they are found by both of their numbers, and come in order, from both halves", () => {
-  const recent = new RecentRevisions(1000);
+  const recent = new RevisionCache(1000);
   const values = [bytes(600), bytes(1), bytes(2), bytes(3)] as const;
   recent.add(5, 0, false, values[0]);
   recent.add(5, 1, true, values[1]);
@@ -45,7 +45,7 @@ test("they are found by both of their numbers, and come in order, from both halv
 });
 
 test("what is deleted is gone", () => {
-  const recent = new RecentRevisions(1000);
+  const recent = new RevisionCache(1000);
   for (let main = 1; main <= 3; main += 1) recent.add(main, 0, false, bytes(main));
   recent.delete(2, 0);
   recent.delete(4, 0);

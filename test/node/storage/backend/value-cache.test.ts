@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { HotValues } from "../../../../src/node/storage/backend/value-cache.ts";
+import { ValueCache } from "../../../../src/node/storage/backend/value-cache.ts";
 
 const value = (length: number): Uint8Array => new Uint8Array(length);
 
 test("what is used stays, what is not used goes", () => {
-  const hot = new HotValues<number>(20_000);
+  const hot = new ValueCache<number>(20_000);
   hot.set(0, value(800));
   for (let key = 1; key < 100; key += 1) {
     hot.set(key, value(800));
@@ -17,13 +17,13 @@ test("what is used stays, what is not used goes", () => {
 });
 
 test("what alone would take half of the room is not kept", () => {
-  const hot = new HotValues<number>(20_000);
+  const hot = new ValueCache<number>(20_000);
   hot.set(1, value(10_000));
   expect(hot.get(1)).toBeUndefined();
 });
 
 test("what is deleted is gone, also from the old half", () => {
-  const hot = new HotValues<number>(2_000);
+  const hot = new ValueCache<number>(2_000);
   hot.set(1, value(500));
   hot.set(2, value(500));
   hot.delete(1);
