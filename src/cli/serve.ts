@@ -5,7 +5,6 @@ import { type DnsServer, startDns } from "../discovery/dns/start.ts";
 import { createAccessLog } from "../discovery/http/access-log.ts";
 import { createApp } from "../discovery/http/app.ts";
 import { createClientAddresses } from "../discovery/http/client-address.ts";
-import { createDnsQuery } from "../discovery/http/doh.ts";
 import { createChangeLimiter, reportCrowds } from "../discovery/http/limits.ts";
 import { createHttpMetrics } from "../discovery/http/metrics.ts";
 import { createOpenPolls } from "../discovery/http/open-polls.ts";
@@ -197,8 +196,6 @@ async function openHttp(
       offer: { maxSize: options.maxSize, allowedDomains: options.dnsAllowedDomains },
       recordsOf: (cluster) => dns?.recordsOf(cluster) ?? [],
     },
-    dnsQuery:
-      dns === undefined ? undefined : createDnsQuery(async (query) => copyOf(await dns.answer(query))),
     accessLog: options.logLevel === "debug" ? createAccessLog(logger.named("http"), clients) : undefined,
   });
   return startHttp({
@@ -215,11 +212,6 @@ async function openHttp(
     index: () => discovery.index,
     logger: logger.named("http"),
   });
-}
-
-/** The DNS server keeps its answers and may share their memory; a response's body is its own. */
-function copyOf(message: Uint8Array | undefined): Uint8Array<ArrayBuffer> | undefined {
-  return message === undefined ? undefined : new Uint8Array(message);
 }
 
 /** An address to try from this machine: `0.0.0.0` and `[::]` are listened on but not connected to. */

@@ -103,13 +103,6 @@ test("a second signal stops at once", async () => {
   expect(stderr()).toContain("stopped at once by a second signal");
 });
 
-test("DNS over HTTPS answers on the same port", async () => {
-  const { url } = await start(folder());
-  // www.example.com A, from RFC 8484 §4.1.1.
-  const response = await fetch(`${url}/dns-query?dns=AAABAAABAAAAAAAAA3d3dwdleGFtcGxlA2NvbQAAAQAB`);
-  expect([response.status, response.headers.get("content-type")]).toEqual([200, "application/dns-message"]);
-});
-
 test("a port in use is one line and exit 1", async () => {
   const taken = createServer().listen(0, "127.0.0.1");
   await once(taken, "listening");

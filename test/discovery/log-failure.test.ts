@@ -61,7 +61,7 @@ test.each([0, 1])(
     });
     discovery.broken = BUG;
     const replies = [
-      await dns.answer(queryFor("z", "SOA")),
+      await tcp.ask(queryFor("z", "SOA")),
       await udp.ask(queryFor(`${TOKEN}.z`, "TXT")),
       await tcp.ask(queryFor("z", "IXFR")),
     ];

@@ -6,7 +6,7 @@
  */
 import ipaddr from "ipaddr.js";
 import { assert, unreachable } from "../../lib/assert.ts";
-import { CLASS, FLAG, HEADER_BYTES, MESSAGE_BYTES_MAX, TYPE } from "./protocol.ts";
+import { CLASS, HEADER_BYTES, MESSAGE_BYTES_MAX, TYPE } from "./protocol.ts";
 import { questionLabels, UNUSABLE_LABEL, uint16 } from "./query.ts";
 import type { RRset } from "./records.ts";
 
@@ -248,34 +248,4 @@ export class MessageWriter {
     grown.set(this.#bytes);
     this.#bytes = grown;
   }
-}
-
-/**
- * Seconds for which an HTTP cache may keep an answer (RFC 8484 §5.1): the smallest TTL of its answer section, or of
- * the SOA that says how long nothing may be remembered; 0 for errors and empty messages.
- * @param message One of our own answers.
- */
-export function cacheableSeconds(message: Uint8Array): number {
-  const flags = uint16(message, 2);
-  if (message.length < HEADER_BYTES || (flags & FLAG.AA) === 0 || (flags & FLAG.TC) !== 0) return 0;
-  const records = uint16(message, 6) || uint16(message, 8);
-  let at = HEADER_BYTES;
-  for (let left = uint16(message, 4); left > 0; left--) at = nameEnd(message, at) + 4;
-  let least = Number.POSITIVE_INFINITY;
-  for (let left = records; left > 0; left--) {
-    at = nameEnd(message, at);
-    least = Math.min(least, uint16(message, at + 4) * 0x1_0000 + uint16(message, at + 6));
-    at += 10 + uint16(message, at + 8);
-  }
-  return Number.isFinite(least) ? least : 0;
-}
-
-/** Where a well-formed name ends in place. */
-function nameEnd(message: Uint8Array, start: number): number {
-  let at = start;
-  for (let length = message[at] ?? 0; length !== 0; length = message[at] ?? 0) {
-    if (length >= 0xc0) return at + 2;
-    at += 1 + length;
-  }
-  return at + 1;
 }

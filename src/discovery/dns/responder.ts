@@ -16,7 +16,7 @@ import type { RRset } from "./records.ts";
 import { type Answer, bareReply, replyBytesMax, replyWith } from "./reply.ts";
 import { negativeSoaOf, serialOf, soaOf, type Zone, zoneOf, zonesOf } from "./zone.ts";
 
-export type Transport = "udp" | "tcp" | "https";
+export type Transport = "udp" | "tcp";
 
 export interface QueryContext {
   readonly transport: Transport;

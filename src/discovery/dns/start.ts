@@ -18,7 +18,6 @@ import type { RRset } from "./records.ts";
 import {
   type ClusterSource,
   type QueryContext,
-  type Reply,
   type Responder,
   type ResponderStats,
   randomSeed,
@@ -73,8 +72,6 @@ export interface DnsOptions {
 export interface DnsStats {
   readonly udpQueries: number;
   readonly tcpQueries: number;
-  /** Over HTTPS. */
-  readonly httpsQueries: number;
   /** UDP queries that got a truncated reply because of the rate limit. */
   readonly rateLimited: number;
   readonly transfers: number;
@@ -86,12 +83,6 @@ export interface DnsServer {
   readonly stats: DnsStats;
   /** The bound addresses, in the order of `listen`. */
   readonly addresses: readonly Endpoint[];
-  /**
-   * Answers one query that came some other way (DNS over HTTPS): no truncation, no rate limit.
-   * @param query A DNS message in wire format.
-   * @returns the answer in wire format; undefined when it deserves none (not a query at all).
-   */
-  answer(query: Uint8Array): Promise<Reply>;
   /** Returns all published records of a cluster. */
   recordsOf(cluster: Cluster): readonly RRset[];
   /** Finishes pending queries and closes all sockets. */
@@ -104,7 +95,6 @@ const CLOSE_GRACE_MS = 2_000;
 const FREE_PORT_TRIES = 20;
 
 const TCP: QueryContext = { transport: "tcp" };
-const HTTPS: QueryContext = { transport: "https" };
 
 /**
  * @throws EnvironmentError if an address is in use or not permitted.
@@ -126,9 +116,9 @@ export async function startDns(options: DnsOptions): Promise<DnsServer> {
   const respond = respondAlways(responder, onError);
   const allowed = createNetworks([...options.allowTransfer, ...secondaries.map(({ host }) => host)]);
   const transfers = createTransfers({ responder, allowed, logger: options.logger.named("dns/transfer") });
-  const streams = { tcp: 0, https: 0 };
+  let tcpQueries = 0;
   const answerTcp: AnswerStream = (query, from) => {
-    streams.tcp++;
+    tcpQueries++;
     try {
       return transfers.answer(query, from) ?? respond(query, TCP);
     } catch (error) {
@@ -196,17 +186,12 @@ export async function startDns(options: DnsOptions): Promise<DnsServer> {
       get stats() {
         return {
           udpQueries: udp.counts.queries,
-          tcpQueries: streams.tcp,
-          httpsQueries: streams.https,
+          tcpQueries,
           rateLimited: udp.counts.rateLimited,
           transfers: transfers.completed,
           tcpConnections: bound.reduce((sum, { tcp }) => sum + tcp.connections, 0),
           cache: sumOf(responder.stats, udp.cache),
         };
-      },
-      answer: (query) => {
-        streams.https++;
-        return Promise.resolve(respond(query, HTTPS));
       },
       recordsOf: (cluster) => responder.recordsOf(cluster),
       close,

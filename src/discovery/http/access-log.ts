@@ -29,12 +29,4 @@ function nameOf(path: string): Readonly<Record<string, string>> {
     : { "token-hash": tokenHash(name.token), node: name.node.type };
 }
 
-const PAGES: ReadonlySet<string> = new Set([
-  "/",
-  "/new",
-  "/health",
-  "/metrics",
-  "/version",
-  "/robots.txt",
-  "/dns-query",
-]);
+const PAGES: ReadonlySet<string> = new Set(["/", "/new", "/health", "/metrics", "/version", "/robots.txt"]);

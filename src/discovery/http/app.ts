@@ -20,12 +20,10 @@ export type App = Hono<{ Bindings: Connection }>;
 
 export interface AppOptions {
   readonly services: HttpServices;
-  /** Answers DNS over HTTPS at `/dns-query`; undefined: no DNS is served. */
-  readonly dnsQuery?: HttpHandler | undefined;
   readonly accessLog?: AccessLog | undefined;
 }
 
-export function createApp({ services, dnsQuery, accessLog }: AppOptions): App {
+export function createApp({ services, accessLog }: AppOptions): App {
   const { discovery, metrics } = services;
   const app: App = new Hono<{ Bindings: Connection }>({ getPath: (request) => pathOf(request.url) });
 
@@ -68,7 +66,6 @@ export function createApp({ services, dnsQuery, accessLog }: AppOptions): App {
   );
   app.all("/assets/*", unobserved(page({ GET: asset })));
   app.all("/docs/*", unobserved(page({ GET: document })));
-  if (dnsQuery !== undefined) app.all("/dns-query", unobserved(page({ GET: dnsQuery, POST: dnsQuery })));
 
   // Every other path is a key, or needs an error that etcd can parse. A `*` route would also match the paths above and
   // send them through hono's slower middleware chain.

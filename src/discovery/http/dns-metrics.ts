@@ -39,7 +39,6 @@ export function registerDnsMetrics(registry: Registry, stats: () => DnsStats): v
   total("quorate_dns_queries_total", "DNS queries that were answered", "transport", (now) => ({
     udp: now.udpQueries,
     tcp: now.tcpQueries,
-    https: now.httpsQueries,
   }));
   total("quorate_dns_answer_cache_total", "DNS answers by where they came from", "result", (now) => ({
     hit: now.cache.hits,

@@ -2,7 +2,7 @@ import dnsPacket from "dns-packet";
 import { Packet } from "dns2";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { cacheableSeconds, MessageWriter } from "../../../src/discovery/dns/message.ts";
+import { MessageWriter } from "../../../src/discovery/dns/message.ts";
 import { FLAG, TYPE } from "../../../src/discovery/dns/protocol.ts";
 import type { RRset } from "../../../src/discovery/dns/records.ts";
 import { query, replyText } from "./zone-text.ts";
@@ -217,30 +217,4 @@ test("a question echoed into a message is in lower case, byte for byte otherwise
   );
   writer.add("answer", { name: "example.com", type: "NS", ttl: 0, data: ["b.example.com"] });
   expect(replyText(writer.finish())).toContain("example.com. 0 IN NS b.example.com.");
-});
-
-describe("how long HTTP may cache an answer", () => {
-  const soa = { mname: "m", rname: "r", serial: 1, refresh: 1, retry: 1, expire: 1, minimum: 9 };
-  const answer = (flags: number, ...sets: readonly RRset[]): Uint8Array => {
-    const writer = new MessageWriter({ ...header, flags }, 512);
-    writer.question("a.example.com", TYPE.A);
-    for (const each of sets) writer.add(each.type === "SOA" ? "authority" : "answer", each);
-    return writer.finish();
-  };
-  const aa = FLAG.QR | FLAG.AA;
-  const a = (ttlSeconds: number): RRset => ({
-    name: "a.example.com",
-    type: "A",
-    ttl: ttlSeconds,
-    data: ["10.0.0.1"],
-  });
-
-  test("is its smallest TTL", () =>
-    expect(cacheableSeconds(answer(aa, a(300), a(70_000), a(299)))).toBe(299));
-  test("is the SOA's TTL for an absence", () =>
-    expect(cacheableSeconds(answer(aa, { name: "example.com", type: "SOA", ttl: 2, data: [soa] }))).toBe(2));
-  test("is nothing for a refusal", () => expect(cacheableSeconds(answer(FLAG.QR))).toBe(0));
-  test("is nothing for a truncated answer", () =>
-    expect(cacheableSeconds(answer(aa | FLAG.TC, a(5)))).toBe(0));
-  test("is nothing without records", () => expect(cacheableSeconds(answer(aa))).toBe(0));
 });
