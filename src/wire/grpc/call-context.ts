@@ -1,6 +1,6 @@
 /** The metadata, client identity, deadline and cancellation state of a call. */
 import type { RpcError } from "../proto/rpc-error.ts";
-import { decodeBinary } from "./binary-metadata.ts";
+
 import type { Http2Connection } from "./connection.ts";
 import { type GrpcHead, type RequestHead, valuesOf } from "./request-head.ts";
 import type { Call } from "./service.ts";
@@ -14,20 +14,17 @@ export abstract class CallContext extends Stream implements Call {
   readonly path: string;
   readonly deadline: number | undefined;
   protected readonly grpc: GrpcHead;
-  /** Names and values in turn. */
-  protected ownHeaders: string[] | undefined;
-  protected ownTrailers: string[] | undefined;
   readonly #fields: readonly string[];
   #cancelReason: RpcError | undefined;
   #aborter: AbortController | undefined;
   #listeners: readonly CancelListener[] = NO_LISTENERS;
 
-  constructor(connection: Http2Connection, id: number, head: RequestHead, grpc: GrpcHead, now: number) {
+  constructor(connection: Http2Connection, id: number, head: RequestHead, grpc: GrpcHead) {
     super(connection, id, head.contentLength);
     this.path = head.path;
     this.grpc = grpc;
     this.#fields = head.fields;
-    if (grpc.timeoutMs !== undefined) this.deadline = now + grpc.timeoutMs;
+    if (grpc.timeoutMs !== undefined) this.deadline = performance.now() + grpc.timeoutMs;
   }
 
   get isCanceled(): boolean {
@@ -64,22 +61,9 @@ export abstract class CallContext extends Stream implements Call {
     return valuesOf(this.#fields, name);
   }
 
-  metadataBytes(name: string): Uint8Array | undefined {
-    const value = this.metadata(name);
-    return value === undefined ? undefined : decodeBinary(value);
-  }
-
   onCancel(listener: CancelListener): void {
     if (this.#cancelReason === undefined) this.#listeners = [...this.#listeners, listener];
     else listener(this.#cancelReason);
-  }
-
-  setHeader(name: string, value: string): void {
-    (this.ownHeaders ??= []).push(name, value);
-  }
-
-  setTrailer(name: string, value: string): void {
-    (this.ownTrailers ??= []).push(name, value);
   }
 
   /** Aborts the signal and calls the cancel listeners. It must be called at most once. */

@@ -80,15 +80,8 @@ export class GrpcCall
   #onEnd: (() => void) | undefined;
   #onDrain: (() => void) | undefined;
 
-  constructor(
-    connection: Http2Connection,
-    id: number,
-    head: RequestHead,
-    grpc: GrpcHead,
-    host: CallHost,
-    now: number,
-  ) {
-    super(connection, id, head, grpc, now);
+  constructor(connection: Http2Connection, id: number, head: RequestHead, grpc: GrpcHead, host: CallHost) {
+    super(connection, id, head, grpc);
     this.#host = host;
   }
 
@@ -103,10 +96,10 @@ export class GrpcCall
       return;
     }
     const served = this.#host.methods.get(this.path);
-    if (served === undefined) this.#sendStatus(Code.unimplemented, this.#unknownMethodText(), "200");
+    if (served === undefined) this.#sendStatus(Code.unimplemented, this.#unknownMethodText());
     else if (encoding !== "" && !this.#host.encodings.includes(encoding)) {
       const text = `grpc: Decompressor is not installed for grpc-encoding ${JSON.stringify(encoding)}`;
-      this.#sendStatus(Code.unimplemented, text, "200");
+      this.#sendStatus(Code.unimplemented, text);
     } else {
       this.#served = served;
       if (served.metrics !== undefined) {
@@ -121,9 +114,7 @@ export class GrpcCall
         this.#host.deadlines.add(this);
       }
       const { method } = served;
-      if (method.type === "bidi_stream" || method.type === "client_stream") {
-        this.#guarded(() => method.open(this));
-      }
+      if (method.type === "bidi_stream") this.#guarded(() => method.open(this));
     }
   }
 
@@ -202,7 +193,7 @@ export class GrpcCall
     if (this.#isHandled) return;
     // The status does not wait for pending compression.
     this.#compressing = undefined;
-    this.#sendStatus(RPC_ERRORS.deadlineExceeded.code, RPC_ERRORS.deadlineExceeded.message, "200");
+    this.fail(RPC_ERRORS.deadlineExceeded);
     this.#lose(RPC_ERRORS.deadlineExceeded);
   }
 
@@ -256,8 +247,6 @@ export class GrpcCall
       this.#resetSlowReader();
       return true;
     }
-    this.#served?.metrics?.sent(message.length);
-    this.sendHeaders();
     this.#send(message);
     connection.scheduleFlush();
     const unsentBytes = out.queuedBytes + this.#compressingBytes;
@@ -272,22 +261,21 @@ export class GrpcCall
     this.#hasSentHeaders = true;
     const { contentType } = this.grpc;
     const { sender } = this.connection;
-    if (this.ownHeaders === undefined && contentType === "application/grpc" && !this.#compresses) {
+    if (contentType === "application/grpc" && !this.#compresses) {
       sender.sendHeaders(this, OPEN);
     } else {
       const encoding = this.#compresses ? ["grpc-encoding", "gzip"] : [];
-      const own = this.ownHeaders ?? [];
-      sender.sendHeaders(this, [":status", "200", "content-type", contentType, ...encoding, ...own]);
+      sender.sendHeaders(this, [":status", "200", "content-type", contentType, ...encoding]);
     }
     this.connection.scheduleFlush();
   }
 
   end(): void {
-    this.#sendStatus(Code.ok, "", "200");
+    this.#sendStatus(Code.ok, "");
   }
 
   fail(error: RpcError): void {
-    this.#sendStatus(error.code, error.message, "200");
+    this.#sendStatus(error.code, error.message);
   }
 
   get #compresses(): boolean {
@@ -299,7 +287,7 @@ export class GrpcCall
   }
 
   /** Calls the handler of a method that takes a single request message. */
-  #invoke(method: Exclude<Method, { type: "client_stream" | "bidi_stream" }>, message: Uint8Array): void {
+  #invoke(method: Exclude<Method, { type: "bidi_stream" }>, message: Uint8Array): void {
     if (this.#isHandled) return;
     this.settle();
     if (method.type === "server_stream") {
@@ -336,13 +324,13 @@ export class GrpcCall
   #respond(message: Uint8Array): void {
     if (this.#isHandled) return;
     this.flow.release();
-    this.#served?.metrics?.sent(message.length);
-    this.sendHeaders();
     this.#send(message);
     this.end();
   }
 
   #send(message: Uint8Array): void {
+    this.#served?.metrics?.sent(message.length);
+    this.sendHeaders();
     const { sender } = this.connection;
     if (!this.#compresses || (message.length < COMPRESSED_BYTES_MIN && this.#compressing === undefined)) {
       sender.sendMessage(this, 0, message);
@@ -367,7 +355,7 @@ export class GrpcCall
     this.drained();
   }
 
-  #sendStatus(code: Code, message: string, httpStatus: string): void {
+  #sendStatus(code: Code, message: string, httpStatus = "200"): void {
     if (this.#isHandled) return;
     this.#handled(code);
     const compressing = this.#compressing;
@@ -377,25 +365,14 @@ export class GrpcCall
 
   #writeStatus(code: Code, message: string, httpStatus: string): void {
     const { sender } = this.connection;
-    if (this.#hasSentHeaders && code === Code.ok && this.ownTrailers === undefined) sender.end(this, OK);
+    if (this.#hasSentHeaders && code === Code.ok) sender.end(this, OK);
     else {
-      const status = [
-        "grpc-status",
-        String(code),
-        ...(message === "" ? [] : ["grpc-message", percentEncode(message)]),
-      ];
-      const own = this.ownTrailers ?? [];
-      if (this.#hasSentHeaders) sender.end(this, [...status, ...own]);
-      else {
-        const head = [
-          ":status",
-          httpStatus,
-          "content-type",
-          this.grpc.contentType,
-          ...(this.ownHeaders ?? []),
-        ];
-        sender.end(this, [...head, ...status, ...own]);
-      }
+      const trailers = this.#hasSentHeaders
+        ? []
+        : [":status", httpStatus, "content-type", this.grpc.contentType];
+      trailers.push("grpc-status", String(code));
+      if (message !== "") trailers.push("grpc-message", percentEncode(message));
+      sender.end(this, trailers);
     }
     // The rest of a partly received message is no longer needed.
     this.#reader.stop();

@@ -5,10 +5,10 @@ const SETTING_BYTES = 6;
 const LARGEST_FRAME_BYTES_MAX = 0xff_ffff;
 
 /** The settings that matter to a server without push. If a frame repeats a setting, the last value wins. */
-export interface ClientSettings {
-  readonly headerTableSize: number | undefined;
-  readonly initialWindowSize: number | undefined;
-  readonly maxFrameSize: number | undefined;
+interface ClientSettings {
+  headerTableSize?: number;
+  initialWindowSize?: number;
+  maxFrameSize?: number;
 }
 
 /** @throws ConnectionError */
@@ -16,11 +16,7 @@ export function readSettings(payload: Uint8Array): ClientSettings {
   if (payload.length % SETTING_BYTES !== 0) {
     throw new ConnectionError(ErrorCode.frameSizeError, `SETTINGS of ${payload.length} bytes`);
   }
-  const settings: { -readonly [Name in keyof ClientSettings]: ClientSettings[Name] } = {
-    headerTableSize: undefined,
-    initialWindowSize: undefined,
-    maxFrameSize: undefined,
-  };
+  const settings: ClientSettings = {};
   const view = new DataView(payload.buffer, payload.byteOffset, payload.length);
   for (let at = 0; at < payload.length; at += SETTING_BYTES) {
     const value = view.getUint32(at + 2);

@@ -15,7 +15,7 @@ import { Keepalive, type KeepaliveTimes } from "./keepalive.ts";
 import { ReceiveBudget } from "./receive-budget.ts";
 import type { RequestHead } from "./request-head.ts";
 import { Sender } from "./sender.ts";
-import type { Stream } from "./stream.ts";
+import type { Stream, StreamHost } from "./stream.ts";
 import { type OpenStreams, StreamTable } from "./stream-table.ts";
 
 /** A client must send its SETTINGS within this time after connecting. */
@@ -57,7 +57,7 @@ export interface ConnectionHost {
   onBug(error: unknown): void;
 }
 
-export class Http2Connection implements FrameContext {
+export class Http2Connection implements FrameContext, StreamHost {
   readonly socket: Socket;
   readonly sender: Sender;
   readonly streams: StreamTable;

@@ -132,8 +132,7 @@ export class Sender {
     const { out } = stream;
     out.isOver = true;
     this.#waiting.delete(stream);
-    this.#count(-overheadOf(out));
-    this.#count(-out.costBytes);
+    this.#queuedBytes -= overheadOf(out) + out.costBytes;
     out.costBytes = 0;
     out.queue.length = 0;
     out.queuedBytes = 0;
@@ -153,7 +152,7 @@ export class Sender {
       if (out.headers !== undefined) {
         this.#writeHeaders(stream.id, out.headers, 0);
         out.headers = undefined;
-        this.#count(-OVERHEAD_BYTES);
+        this.#queuedBytes -= OVERHEAD_BYTES;
       }
       if (queued > 0) {
         const sent = this.#sendSome(stream);
@@ -164,7 +163,7 @@ export class Sender {
       if (out.queuedBytes === 0 && out.end !== undefined) {
         const { end } = out;
         out.end = undefined;
-        this.#count(-OVERHEAD_BYTES);
+        this.#queuedBytes -= OVERHEAD_BYTES;
         this.#writeEnd(stream.id, end);
         stream.sentAll();
       }
@@ -248,12 +247,8 @@ export class Sender {
     if (out.costBytes > this.largestQueueBytes) this.#largest = out;
   }
 
-  #count(bytes: number): void {
-    this.#queuedBytes += bytes;
-  }
-
   #wait(stream: OutStream, bytes: number): void {
-    this.#count(bytes);
+    this.#queuedBytes += bytes;
     this.#waiting.add(stream);
   }
 
@@ -277,7 +272,7 @@ export class Sender {
       out.from += piece.length;
       if (out.from < first.length) break;
       out.from = 0;
-      this.#count(-costOf(first));
+      this.#queuedBytes -= costOf(first);
       out.costBytes -= costOf(first);
       done++;
       if (left === 0) break;

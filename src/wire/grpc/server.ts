@@ -119,7 +119,7 @@ export class GrpcServer {
   #accept(connection: Http2Connection, id: number, head: RequestHead | undefined): Stream {
     if (head === undefined) return new RefusedRequest(connection, id, HEADERS_TOO_LARGE);
     const { grpc } = head;
-    if (grpc !== undefined) return new GrpcCall(connection, id, head, grpc, this.#calls, performance.now());
+    if (grpc !== undefined) return new GrpcCall(connection, id, head, grpc, this.#calls);
     if (this.#bridge === undefined) return new RefusedRequest(connection, id, notGrpc(head));
     if (head.method === "CONNECT") return new RefusedRequest(connection, id, NO_TUNNEL);
     if (!this.#bridge.hasRoomFor(connection)) return new RefusedRequest(connection, id, BUSY);

@@ -30,14 +30,8 @@ export interface Call {
   metadata(name: string): string | undefined;
   /** All values under a name, in the client's order. */
   metadataAll(name: string): readonly string[];
-  /** The first value of a name that ends in `-bin`; undefined when there is none, or it is no base64. */
-  metadataBytes(name: string): Uint8Array | undefined;
   /** Calls the listener once with the reason, immediately if the call is already cancelled. */
   onCancel(listener: (reason: RpcError) => void): void;
-  /** Metadata ahead of the answer; no effect once that has begun. Of a name ending in `-bin`, the value is base64. */
-  setHeader(name: string, value: string): void;
-  /** Metadata after the answer, beside the status. */
-  setTrailer(name: string, value: string): void;
   /** Absent where a call has its connection to itself, as in the JSON gateway. */
   readonly flow?: ResponseFlow;
 }
@@ -81,7 +75,7 @@ export interface ServerStream<Request, Response> {
 }
 
 /** The names that grpc-go's Prometheus metrics use. */
-export type MethodType = "unary" | "client_stream" | "server_stream" | "bidi_stream";
+export type MethodType = "unary" | "server_stream" | "bidi_stream";
 
 /** A method may return its response synchronously, which is cheaper than a promise. */
 export type UnaryMethod = {
@@ -93,7 +87,7 @@ export type ServerStreamMethod = {
   readonly open: (message: Uint8Array, stream: ServerStream<Uint8Array, Uint8Array>) => void;
 };
 export type DuplexMethod = {
-  readonly type: "client_stream" | "bidi_stream";
+  readonly type: "bidi_stream";
   readonly open: (stream: ServerStream<Uint8Array, Uint8Array>) => void;
 };
 export type Method = UnaryMethod | ServerStreamMethod | DuplexMethod;
@@ -133,15 +127,6 @@ export function serverStream<Request, Response>(
     open: (message, stream) =>
       handler(decoded(decode, message), new TypedStream(stream, decodesNothing, encode)),
   };
-}
-
-/** Many messages, one answer: `write` it, and `end`. */
-export function clientStream<Request, Response>(
-  decode: Decode<Request>,
-  encode: Encode<Response>,
-  handler: (stream: ServerStream<Request, Response>) => void,
-): DuplexMethod {
-  return { type: "client_stream", open: (stream) => handler(new TypedStream(stream, decode, encode)) };
 }
 
 export function bidiStream<Request, Response>(

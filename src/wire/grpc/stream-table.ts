@@ -76,10 +76,8 @@ export class StreamTable {
   remember(id: number): void {
     this.#recent.add(id);
     if (this.#recent.size <= RECENT_MAX) return;
-    for (const oldest of this.#recent) {
-      this.#recent.delete(oldest);
-      return;
-    }
+    const [oldest = id] = this.#recent;
+    this.#recent.delete(oldest);
   }
 
   /** Whether frames for this stream are silently ignored. */

@@ -1,11 +1,29 @@
 /** The base class of HTTP/2 streams: flow-control windows, buffered bytes and state. */
-import type { Http2Connection } from "./connection.ts";
+import type { Socket } from "node:net";
+import type { Account } from "../../lib/slow-client-budget.ts";
+import type { ClientIdentity } from "./client-identity.ts";
 import { ErrorCode, INITIAL_WINDOW } from "./http2.ts";
-import { OutState, type OutStream } from "./sender.ts";
+import type { ReceiveBudget } from "./receive-budget.ts";
+import { OutState, type OutStream, type Sender } from "./sender.ts";
+
+/** The parts of `Http2Connection` that its streams use. */
+export interface StreamHost {
+  readonly socket: Socket;
+  readonly sender: Sender;
+  readonly streams: { abandon(calls: number): void };
+  readonly budget: ReceiveBudget;
+  readonly client: ClientIdentity;
+  readonly account: Account | undefined;
+  readonly isOverfull: boolean;
+  reservedBytes: number;
+  park(stream: Stream, work: () => void): void;
+  remove(stream: Stream, mayStillReceive: boolean): void;
+  scheduleFlush(): void;
+}
 
 export abstract class Stream implements OutStream {
   readonly id: number;
-  readonly connection: Http2Connection;
+  readonly connection: StreamHost;
   readonly out: OutState = new OutState();
   /** END_STREAM has been received. */
   isRemoteEnded = false;
@@ -21,7 +39,7 @@ export abstract class Stream implements OutStream {
   headBytes = 0;
   readonly contentLength: number | undefined;
 
-  constructor(connection: Http2Connection, id: number, contentLength: number | undefined) {
+  constructor(connection: StreamHost, id: number, contentLength: number | undefined) {
     this.connection = connection;
     this.id = id;
     this.contentLength = contentLength;

@@ -122,12 +122,11 @@ test("a deadline passes: the client is told, and so is the handler", async () =>
   expect(reasons.map(({ code }) => code)).toEqual([Code.deadlineExceeded]);
 });
 
-test("details of a status go out as they are given", async () => {
+test("a failed call gets one header block, with its message percent-encoded", async () => {
   const detailed: Methods = new Map([
     [
       `${ECHO}/Detailed`,
-      unary(same, same, (_message, circumstances): Uint8Array => {
-        circumstances.setTrailer("grpc-status-details-bin", Buffer.from("why").toString("base64"));
+      unary(same, same, (): Uint8Array => {
         throw new RpcError(Code.aborted, "naïve\n");
       }),
     ],
@@ -139,21 +138,7 @@ test("details of a status go out as they are given", async () => {
     "content-type": "application/grpc",
     "grpc-status": "10",
     "grpc-message": "na%C3%AFve%0A",
-    "grpc-status-details-bin": "d2h5",
   });
-});
-
-test("metadata of bytes", async () => {
-  const methods: Methods = new Map([
-    [
-      `${ECHO}/Bytes`,
-      unary(same, same, (_message, circumstances) => circumstances.metadataBytes("x-bin") ?? NOTHING),
-    ],
-  ]);
-  const client = await connect(methods);
-  client.send(headers(1, grpcHeaders("Bytes", "x-bin", "AAH/")), data(1, one));
-  await client.trailers(1);
-  expect(client.of("data", 1)[0]?.payload.subarray(5)).toEqual(Buffer.from([0, 1, 255]));
 });
 
 test("a stream that is paused hands on nothing, and its end comes last", async () => {

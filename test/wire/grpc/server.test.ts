@@ -29,14 +29,13 @@ test("many calls at once, long and short, are each answered with their own", asy
   expect(answers.map(({ message }) => message.length)).toEqual(lengths);
 });
 
-test("metadata goes both ways", async () => {
+test("metadata reaches the handler", async () => {
   const client = new EchoClient((await serve()).address);
   const metadata = new Metadata();
   metadata.add("x-sent", "one");
   metadata.add("x-sent", "two");
-  const answer = await client.ask("Echo", bytes(1), {}, metadata);
-  expect(answer.metadata.get("x-head")).toEqual(["one"]);
-  expect(answer.trailers.get("x-trail")).toEqual(["one+two"]);
+  const answer = await client.ask("Metadata", bytes(1), {}, metadata);
+  expect(String(answer.message)).toBe("one+one+two");
 });
 
 test("streams of all kinds", async () => {

@@ -4,7 +4,6 @@ import { bytesOfLatin1 } from "../../../../src/lib/latin1.ts";
 import {
   bidiStream,
   type Call,
-  clientStream,
   type Method,
   type Methods,
   serverStream,
@@ -25,16 +24,12 @@ const same = (bytes: Uint8Array): Uint8Array => bytes;
 export function echoMethods(onNever: (call: Call) => void = () => {}): Methods {
   return new Map<string, Method>([
     [`${ECHO}/Empty`, unary(same, same, () => new Uint8Array(0))],
+    [`${ECHO}/Echo`, unary(same, same, (message) => message)],
     [
-      `${ECHO}/Echo`,
-      unary(same, same, (message, call) => {
-        const sent = call.metadata("x-sent");
-        if (sent !== undefined) {
-          call.setHeader("x-head", sent);
-          call.setTrailer("x-trail", call.metadataAll("x-sent").join("+"));
-        }
-        return message;
-      }),
+      `${ECHO}/Metadata`,
+      unary(same, bytesOfLatin1, (_message, call) =>
+        [call.metadata("x-sent"), ...call.metadataAll("x-sent")].join("+"),
+      ),
     ],
     [`${ECHO}/Later`, unary(same, same, (message) => Promise.resolve().then(() => message))],
     [
@@ -77,7 +72,7 @@ export function echoMethods(onNever: (call: Call) => void = () => {}): Methods {
     ],
     [
       `${ECHO}/Count`,
-      clientStream(same, bytesOfLatin1, (stream) => {
+      bidiStream(same, bytesOfLatin1, (stream) => {
         let bytes = 0;
         stream.onMessage((message) => {
           bytes += message.length;

@@ -116,4 +116,4 @@ const calls: CallHost = {
 export const accept: ConnectionHost["accept"] = (connection, id, head) =>
   head?.grpc === undefined
     ? new RefusedRequest(connection, id, [":status", "404"])
-    : new GrpcCall(connection, id, head, head.grpc, calls, performance.now());
+    : new GrpcCall(connection, id, head, head.grpc, calls);

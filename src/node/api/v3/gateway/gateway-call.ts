@@ -1,7 +1,6 @@
 /** A call that came as JSON, or by a page, as handlers see it: the same for one answer and for a stream of them. */
 
 import { timerMs } from "../../../../lib/timer-ms.ts";
-import { decodeBinary } from "../../../../wire/grpc/binary-metadata.ts";
 import type { MethodMetrics } from "../../../../wire/grpc/metrics.ts";
 import type { Call } from "../../../../wire/grpc/service.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../../../wire/proto/rpc-error.ts";
@@ -29,8 +28,6 @@ export class GatewayCall implements Call {
   readonly deadline: number | undefined;
   readonly remoteAddress: string;
   readonly commonName: string | undefined;
-  /** For the HTTP answer: names and values in turns. */
-  readonly headers: string[] = [];
   readonly metrics: MethodMetrics;
   readonly #metadata: Metadata;
   readonly #places: CallPlaces;
@@ -78,22 +75,9 @@ export class GatewayCall implements Call {
     return this.#metadata.get(name) ?? [];
   }
 
-  metadataBytes(name: string): Uint8Array | undefined {
-    const value = this.metadata(name);
-    return value === undefined ? undefined : decodeBinary(value);
-  }
-
   onCancel(listener: (reason: RpcError) => void): void {
     if (this.#loss === undefined) this.#onCancel.push(listener);
     else listener(this.#loss);
-  }
-
-  setHeader(name: string, value: string): void {
-    this.headers.push(`Grpc-Metadata-${name}`, value);
-  }
-
-  setTrailer(): void {
-    // HTTP clients see none, unless they ask for trailers, which those of etcd do not.
   }
 
   /** Has the method run as soon as the gateway has a place for it; never, where the call is over by then. */

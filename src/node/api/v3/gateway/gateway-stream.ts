@@ -121,7 +121,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     }
     call.metrics.sent(message.length);
     this.#hasMessages = true;
-    this.#writeHead(200, [...RESULT_HEADERS, ...call.headers]);
+    this.#writeHead(200, [...RESULT_HEADERS]);
     const { response } = this.#options;
     return this.guard(() => this.#body.write(resultLine(response.decode(message), response))) ?? true;
   }

@@ -68,7 +68,7 @@ type Incoming = IncomingMessage | Http2ServerRequest;
 /** How the one answer to a call is given. */
 interface Reply {
   readonly refuse: (error: RpcError) => void;
-  readonly send: (body: string, headers: Headers) => void;
+  readonly send: (body: string) => void;
   readonly onClose: (listener: () => void) => void;
 }
 
@@ -113,7 +113,7 @@ export function createGateway(options: GatewayOptions): Gateway {
           outgoing.once("close", () => clearTimeout(timer));
         }
       },
-      send: (body, headers) => sendMessage(outgoing, body, [...extra], headers),
+      send: (body) => sendMessage(outgoing, body, extra),
       onClose: (listener) => outgoing.once("close", listener),
     };
     new NodeExchange(incoming, "", "").readBody(
@@ -152,7 +152,7 @@ export function createGateway(options: GatewayOptions): Gateway {
       const json = messageJson(response.decode(bytes), response);
       call.over(Code.ok);
       call.metrics.sent(bytes.length);
-      send(json, call.headers);
+      send(json);
     };
     call.start(() => {
       try {
@@ -312,7 +312,7 @@ function firstValue(
 
 const errorAnswer = (error: RpcError): Answer => jsonAnswer(httpStatusOf(error.code), errorJson(error));
 
-function sendMessage(outgoing: Outgoing, body: string, extra: Headers, headers: Headers): void {
+function sendMessage(outgoing: Outgoing, body: string, extra: Headers): void {
   writeHead(outgoing, 200, [
     ...extra,
     "Content-Length",
@@ -321,7 +321,6 @@ function sendMessage(outgoing: Outgoing, body: string, extra: Headers, headers: 
     "application/json",
     "Grpc-Metadata-Content-Type",
     "application/grpc",
-    ...headers,
   ]);
   outgoing.end(body);
 }

@@ -144,7 +144,7 @@ test("a handler sees the client's headers as metadata", async () => {
   });
   const call = await called;
   expect([call.metadata("authorization"), call.metadata("client-api-version")]).toEqual(["t", "3.5"]);
-  expect(call.metadataBytes("data-bin")).toEqual(new Uint8Array([0x68, 0x69]));
+  expect(atob(call.metadata("data-bin") ?? "")).toBe("hi");
   expect(call.metadata("grpcgateway-accept")).toBe("text/x");
   expect(call.metadata("x-other")).toBeUndefined();
   expect(call.metadataAll("x-forwarded-for")).toEqual([
@@ -152,10 +152,8 @@ test("a handler sees the client's headers as metadata", async () => {
   ]);
   expect(call.metadata("x-forwarded-host")).toBe(`127.0.0.1:${port}`);
   expect(call.commonName).toBeUndefined();
-  call.setHeader("x-told", "so");
   answer(newRangeResponse({ count: 1 }));
-  const { headers } = await asked;
-  expect(headers.get("grpc-metadata-x-told")).toBe("so");
+  await asked;
 });
 
 test.each([

@@ -42,18 +42,10 @@ export class TestCall implements Call {
     return value === undefined ? [] : [value];
   }
 
-  metadataBytes(): undefined {
-    return undefined;
-  }
-
   onCancel(listener: (reason: RpcError) => void): void {
     if (this.#reason === undefined) this.#listeners.push(listener);
     else listener(this.#reason);
   }
-
-  setHeader(): void {}
-
-  setTrailer(): void {}
 
   cancel(reason: RpcError = new RpcError(Code.canceled, "context canceled")): void {
     this.#reason = reason;
