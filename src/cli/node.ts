@@ -18,7 +18,7 @@ import { systemResolver } from "../wire/net/resolver.ts";
 import { ETCD_VERSION } from "../wire/proto/etcd-version.ts";
 import { openDataDir } from "./data-dir.ts";
 import { endBySignal } from "./end-by-signal.ts";
-import { type NodeLog, openNodeLog } from "./node-log.ts";
+import { NodeLog } from "./node-log.ts";
 import { startMember } from "./node-member.ts";
 import type { Command } from "./run.ts";
 import { tellStartFailure } from "./start-failure.ts";
@@ -51,7 +51,7 @@ export const node: Command = {
     if (typeof config === "number") return config;
     let log: NodeLog;
     try {
-      log = openNodeLog(config);
+      log = new NodeLog(config);
     } catch (error) {
       return failedFlags(error, early);
     }
@@ -59,9 +59,7 @@ export const node: Command = {
     tellWarningsOfRuntime(logger);
     logClockJumps(logger);
     logger.info("Running: ", { args: ["quorate", "node", ...argv] });
-    const code = await runNode(config, log);
-    await log.close();
-    return code;
+    return runNode(config, log);
   },
 };
 
@@ -119,7 +117,6 @@ async function runNode(config: NodeConfig, log: NodeLog): Promise<number> {
   if (typeof first === "string") {
     tellSignal(first, logger);
     await serving.stop();
-    await log.close();
     endBySignal(first);
   }
   return exitCode(first, logger);

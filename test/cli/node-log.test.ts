@@ -1,8 +1,8 @@
-import { mkdtempSync, readFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
-import { openNodeLog } from "../../src/cli/node-log.ts";
+import { NodeLog } from "../../src/cli/node-log.ts";
 import { EnvironmentError } from "../../src/lib/errors.ts";
 
 afterEach(() => vi.restoreAllMocks());
@@ -19,30 +19,37 @@ function capture(stream: "stdout" | "stderr"): string[] {
 const messages = (lines: readonly string[]): string[] =>
   lines.map((line) => (JSON.parse(line) as { msg: string }).msg);
 
-test("every output has every line", async () => {
+test("every output has every line", () => {
   const file = join(mkdtempSync(join(tmpdir(), "log-")), "node.log");
   const [stdout, stderr] = [capture("stdout"), capture("stderr")];
-  const log = openNodeLog({
+  const log = new NodeLog({
     logLevel: "info",
     logOutputs: ["stdout", "stderr", file],
-    logRotation: undefined,
   });
   log.logger.info("to all");
   log.logger.debug("to none");
-  await log.close();
   expect([messages(stdout), messages(stderr)]).toEqual([["to all"], ["to all"]]);
   expect(messages(readFileSync(file, "utf8").trim().split("\n"))).toEqual(["to all"]);
 });
 
+test("after logrotate's copytruncate, the next line is at the start of the file", () => {
+  const file = join(mkdtempSync(join(tmpdir(), "log-")), "node.log");
+  const { logger } = new NodeLog({ logLevel: "info", logOutputs: [file] });
+  logger.info("before");
+  truncateSync(file);
+  logger.info("after");
+  expect(messages([readFileSync(file, "utf8")])).toEqual(["after"]);
+});
+
 test("the journal reads standard error", () => {
   const stderr = capture("stderr");
-  openNodeLog({ logLevel: "info", logOutputs: ["systemd/journal"], logRotation: undefined }).logger.warn("x");
+  new NodeLog({ logLevel: "info", logOutputs: ["systemd/journal"] }).logger.warn("x");
   expect(messages(stderr)).toEqual(["x"]);
 });
 
 test("the level changes to one that there is, in any case of letters", () => {
   const stderr = capture("stderr");
-  const log = openNodeLog({ logLevel: "error", logOutputs: ["stderr"], logRotation: undefined });
+  const log = new NodeLog({ logLevel: "error", logOutputs: ["stderr"] });
   log.logger.info("1");
   expect([log.setLevel("DEBUG"), log.setLevel("loud")]).toEqual([true, false]);
   log.logger.debug("2");
@@ -53,16 +60,16 @@ test("the level changes to one that there is, in any case of letters", () => {
 
 test("a file that cannot be opened is named, with the flag", () => {
   expect(() =>
-    openNodeLog({ logLevel: "info", logOutputs: ["/nowhere/x.log"], logRotation: undefined }),
+    new NodeLog({ logLevel: "info", logOutputs: ["/nowhere/x.log"] }),
   ).toThrow(EnvironmentError);
   expect(() =>
-    openNodeLog({ logLevel: "info", logOutputs: ["/nowhere/x.log"], logRotation: undefined }),
+    new NodeLog({ logLevel: "info", logOutputs: ["/nowhere/x.log"] }),
   ).toThrow(/cannot write the log to \/nowhere\/x\.log: .*--log-outputs/);
 });
 
 test("a disk that is full does not stop the process: the line goes to standard error", () => {
   const stderr = capture("stderr");
-  const log = openNodeLog({ logLevel: "info", logOutputs: ["/dev/full"], logRotation: undefined });
+  const log = new NodeLog({ logLevel: "info", logOutputs: ["/dev/full"] });
   log.logger.info("kept");
   expect(stderr.join("")).toContain("ENOSPC");
   expect(stderr.join("")).toContain('"msg":"kept"');

@@ -77,8 +77,6 @@ const LINES: readonly Case[] = [
     "--logger=capnslog",
     "--logger=foo",
     "--log-outputs=stderr,default",
-    "--enable-log-rotation",
-    "--enable-log-rotation --log-outputs=/tmp/a,/tmp/b",
     "--tls-min-version=TLS1.1",
     "--tls-min-version=TLS1.3 --tls-max-version=TLS1.2",
     "--tls-min-version=TLS1.3 --cipher-suites=TLS_RSA_WITH_AES_128_CBC_SHA",
@@ -103,14 +101,6 @@ const LINES: readonly Case[] = [
     "--config-file=/nonexistent",
     "--config-file=/nonexistent --nope",
   ].map((line): Case => ({ argv: line.split(" ") })),
-  {
-    argv: ["--enable-log-rotation", "--log-outputs=/tmp/a", "--log-rotation-config-json={"],
-    both: /improperly formatted log rotation config: /,
-  },
-  {
-    argv: ["--enable-log-rotation", "--log-outputs=/tmp/a", '--log-rotation-config-json={"maxsize":"x"}'],
-    both: /invalid log rotation config: json: cannot unmarshal/,
-  },
 ];
 
 const VARIABLES: readonly Case[] = [

@@ -4,7 +4,6 @@ import { messageOf, RefusedError } from "../../lib/errors.ts";
 import type { ListenUrl } from "../../lib/flags/go-url.ts";
 import { formatGoDuration, parseGoDuration } from "../../lib/go-duration.ts";
 import { checkDiscoveryV3 } from "./discovery-v3.ts";
-import { parseLogRotation } from "./log-rotation.ts";
 import { DEFAULT_LOG_OUTPUT, type NodeSettings } from "./node-flags.ts";
 
 const ELECTION_MAX_MS = 50_000;
@@ -42,14 +41,6 @@ function checkLog(settings: NodeSettings): void {
   if (logger !== "zap") refuse(`unknown logger option ${JSON.stringify(logger)}`);
   if (outputs.length > 1 && outputs.includes(DEFAULT_LOG_OUTPUT))
     refuse(`multi logoutput for "${DEFAULT_LOG_OUTPUT}" is not supported yet`);
-  if (settings.enableLogRotation) {
-    const files = outputs.filter(
-      (output) => ![DEFAULT_LOG_OUTPUT, "stderr", "stdout", JOURNAL].includes(output),
-    );
-    if (files.length > 1 || (outputs.length <= 1 && files.length === 0))
-      refuse("--log-outputs requires a single file path when --log-rotate-config-json is defined");
-    parseLogRotation(settings.logRotationConfigJson);
-  }
   if (outputs.includes(JOURNAL) && outputs.length > 1) {
     refuse(
       `running with systemd/journal but other '--log-outputs' values (${JSON.stringify(outputs)}) are configured with ` +

@@ -69,7 +69,6 @@ export interface NodeConfig {
   readonly cors: readonly string[];
   readonly hostWhitelist: readonly string[];
   readonly metrics: "basic" | "extensive";
-  readonly enablePprof: boolean;
 
   readonly clientTls: TlsFlags;
   readonly peerTls: TlsFlags;
@@ -92,13 +91,4 @@ export interface NodeConfig {
   readonly logLevel: "debug" | "info" | "warn" | "error" | "panic" | "fatal";
   /** `stderr`, `stdout`, `systemd/journal`, or paths; `default` is stderr. */
   readonly logOutputs: readonly string[];
-  readonly logRotation:
-    | {
-        readonly maxSizeMb: number;
-        readonly maxAgeDays: number;
-        readonly maxBackups: number;
-        readonly localTime: boolean;
-        readonly compress: boolean;
-      }
-    | undefined;
 }

@@ -15,6 +15,7 @@ export const DEFAULT_PEER_URL = "http://localhost:2380";
 export const DEFAULT_CLIENT_URL = "http://localhost:2379";
 export const DEFAULT_LOG_OUTPUT = "default";
 
+const NO_ROTATION = "quorate does not rotate its log; use logrotate with copytruncate";
 const NO_TRACING = "there is no tracing";
 const NOT_BBOLT = "what it tunes is bbolt, which is not the node's own backend";
 
@@ -207,12 +208,11 @@ const GROUPS = {
       "default and systemd/journal are standard error, which systemd reads",
     ),
     "log-level": text("least level that is logged: debug, info, warn, error, panic or fatal", "info"),
-    "enable-log-rotation": boolean("rotate the one file in --log-outputs"),
-    "log-rotation-config-json": text(
-      "MB after which the file is rotated, days and number of old files that are kept (0: all), names in local time, gzip",
+    "enable-log-rotation": noEffect(boolean("rotate the one file in --log-outputs"), NO_ROTATION),
+    "log-rotation-config-json": noEffect(text("settings of that rotation",
       '{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}',
       "JSON",
-    ),
+    ), NO_ROTATION),
   },
   "Distributed tracing": {
     "experimental-enable-distributed-tracing": noEffect(boolean("trace with OpenTelemetry"), NO_TRACING),
@@ -414,13 +414,10 @@ export interface NodeSettings {
   readonly bcryptCost: number;
   /** Seconds. */
   readonly authTokenTtl: number;
-  readonly enablePprof: boolean;
   readonly metrics: string;
   readonly logger: string;
   readonly logOutputs: readonly string[];
   readonly logLevel: string;
-  readonly enableLogRotation: boolean;
-  readonly logRotationConfigJson: string;
   readonly experimentalEnableDistributedTracing: boolean;
   readonly experimentalDistributedTracingSamplingRate: number;
   readonly experimentalEnableLeaseCheckpoint: boolean;

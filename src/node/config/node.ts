@@ -12,7 +12,6 @@ import type { Logger } from "../../lib/logger.ts";
 import { findDefaultHost } from "./default-host.ts";
 import { discoveryV3Config } from "./discovery-v3.ts";
 import { ETCD_PREFIX, type LogNote, readEtcdFlags, withEtcdVariables } from "./etcd-dialect.ts";
-import { parseLogRotation } from "./log-rotation.ts";
 import { checkNodeSettings } from "./node-checks.ts";
 import type { NodeConfig, TlsFlags } from "./node-config.ts";
 import { type FileOnly, NO_FILE, readNodeFile } from "./node-file.ts";
@@ -213,7 +212,6 @@ function complete(
     cors: settings.cors,
     hostWhitelist: settings.hostWhitelist,
     metrics: settings.metrics === "extensive" ? "extensive" : "basic",
-    enablePprof: settings.enablePprof,
 
     clientTls: clientTls(settings, fileOnly.clientAllowedCommonNames),
     peerTls: peerTls(settings),
@@ -234,7 +232,6 @@ function complete(
 
     logLevel: logLevel(settings),
     logOutputs: logOutputs(settings),
-    logRotation: settings.enableLogRotation ? parseLogRotation(settings.logRotationConfigJson) : undefined,
   };
 }
 

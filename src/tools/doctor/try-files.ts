@@ -97,10 +97,10 @@ export async function tryFiles(given: NodeConfig, site: Site): Promise<OpenedFil
 }
 
 function* tryOtherFiles(
-  { logOutputs, logRotation, v3 }: NodeConfig,
+  { logOutputs, v3 }: NodeConfig,
   { localPath }: Site,
 ): Generator<Finding> {
-  for (const output of logOutputs.filter((name) => logRotation === undefined && name !== "systemd/journal")) {
+  for (const output of logOutputs.filter((name) => name !== "systemd/journal")) {
     const path = output.includes("/") ? localPath(output) : undefined;
     if (path !== undefined && !existsSync(dirname(path)))
       yield error(

@@ -38,12 +38,6 @@ test.each([
   ["--log-level=loud", 'unrecognized level: "loud"'],
   ["--log-outputs=stderr,default", 'multi logoutput for "default" is not supported yet'],
   ["--log-outputs=stderr,systemd/journal", "running with systemd/journal but other '--log-outputs' values"],
-  ["--enable-log-rotation", "--log-outputs requires a single file path"],
-  ["--enable-log-rotation --log-outputs=/a,/b", "--log-outputs requires a single file path"],
-  [
-    "--enable-log-rotation --log-outputs=/a --log-rotation-config-json={",
-    "improperly formatted log rotation config",
-  ],
   ["--auto-compaction-mode=x", 'unknown auto-compaction-mode "x"'],
   ["--auto-compaction-retention=x", 'error parsing CompactionRetention: time: invalid duration "x"'],
   ["--experimental-enable-lease-checkpoint-persist", "requires experimental-enable-lease-checkpoint"],

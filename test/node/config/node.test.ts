@@ -2,10 +2,10 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { createLogger } from "../../../src/lib/logger.ts";
 import { describeNodeFlags, readNodeConfig } from "../../../src/node/config/node.ts";
 import type { NodeConfig } from "../../../src/node/config/node-config.ts";
 import { NODE_FLAGS } from "../../../src/node/config/node-flags.ts";
+import { createLogger } from "../../../src/lib/logger.ts";
 
 interface Line {
   readonly level: string;
@@ -61,7 +61,6 @@ test("without flags it is etcd's default", () => {
     proxyFailureWaitMs: 5000,
     logLevel: "info",
     logOutputs: ["stderr"],
-    logRotation: undefined,
   });
   expect(found.listenClientUrls).toEqual([
     { scheme: "http", host: "localhost", port: 2379, text: "http://localhost:2379" },
@@ -119,9 +118,6 @@ describe("what follows from other settings", () => {
     expect(config("--debug").logLevel).toBe("debug");
     expect(config("--log-outputs=stdout,/tmp/x,stdout").logOutputs).toEqual(["/tmp/x", "stdout"]);
     expect(config("--log-output=stdout").logOutputs).toEqual(["stdout"]);
-    expect(config("--enable-log-rotation", "--log-outputs=/tmp/x").logRotation).toMatchObject({
-      maxSizeMb: 100,
-    });
   });
 
   test("both sides' TLS", () => {
@@ -221,4 +217,11 @@ test("help has every flag with its variable", () => {
   for (const name of Object.values(NODE_FLAGS).flatMap((table) => Object.keys(table)))
     expect(help).toContain(`  --${name}`);
   expect(help).toContain("ETCD_INITIAL_CLUSTER_STATE");
+});
+
+test.each(["--enable-log-rotation", "--log-rotation-config-json={}"])("%s is accepted with a warning", (flag) => {
+  let log = "";
+  const logger = createLogger("warn", (line) => (log += line));
+  expect(readNodeConfig([flag], {}, logger).type).toBe("run");
+  expect(log).toMatch(/has no effect: .* logrotate/);
 });
