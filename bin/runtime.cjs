@@ -1,4 +1,4 @@
-// Finds a Node that can run quorate and becomes it. Runs on any Node from 18 on.
+// Finds a Node that can run quorate and switches to it. This file runs on Node 18 and later.
 "use strict";
 const { existsSync } = require("node:fs");
 const path = require("node:path");
@@ -20,7 +20,7 @@ function findNode(version = process.versions.node, pinned = PINNED) {
   return major > OLDEST[0] || (major === OLDEST[0] && minor >= OLDEST[1]) ? process.execPath : undefined;
 }
 
-/** Runs `node file args`, in the place of this process; where that cannot be, stays as a parent that passes signals on. */
+/** Replaces this process with `node file args`. Without execve, it stays as a parent that forwards signals. */
 function runUnderRightNode(file, args, node = findNode()) {
   if (node === undefined) {
     console.error(
@@ -29,13 +29,13 @@ function runUnderRightNode(file, args, node = findNode()) {
     );
     process.exit(1);
   }
-  // What is built needs no flag, so this very process will do: another one would take as long again to start.
+  // The build needs no flags, so it runs in this process. A second process would double the start-up time.
   if (node === process.execPath && file.endsWith(".js")) {
     process.argv = [node, file, ...args];
     void import(pathToFileURL(file).href);
     return;
   }
-  // Some of the Nodes between 22.18 and 24 call the erasing of types experimental, on a stream that holds only logs.
+  // Some versions from 22.18 to 24 warn that type stripping is experimental, which would pollute the JSON log.
   const argv = [node, "--disable-warning=ExperimentalWarning", file, ...args];
   if (typeof process.execve === "function" && process.platform !== "win32") {
     process.removeAllListeners("warning");

@@ -1,4 +1,4 @@
-/** `quorate backup`: a copy of the discovery service's registry, also while it runs. */
+/** `quorate backup`: copies the discovery service's registry, even while the service runs. */
 import { join } from "node:path";
 import { REGISTRY_FILE } from "../discovery/serve-flags.ts";
 import { copyRegistry } from "../discovery/stores/registry-copy.ts";

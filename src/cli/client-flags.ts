@@ -1,4 +1,4 @@
-/** Flags of the commands that ask a discovery service over HTTP. */
+/** The TLS flags of the commands that are clients of a discovery service. */
 
 import { UsageError } from "../lib/errors.ts";
 import { type Flag, text } from "../lib/flags/flags.ts";
@@ -14,7 +14,7 @@ export const TLS_FLAGS: Readonly<Record<"ca-file" | "cert-file" | "key-file", Fl
   "key-file": text("its private key (PEM)", "", "FILE"),
 };
 
-/** @param flags How they are called. @throws UsageError when one of certificate and key is missing. */
+/** @throws UsageError, with the given flag names, if only one of certificate and key is set. */
 export function clientTls(
   values: TlsFiles,
   [certFlag, keyFlag]: readonly [string, string] = ["--cert-file", "--key-file"],

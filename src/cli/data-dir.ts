@@ -1,4 +1,7 @@
-/** What a node's data directory says that it was. Source: etcd `server/etcdmain/etcd.go` (identifyDataDirOrDie). */
+/**
+ * Detects whether a data directory is a member's or a proxy's. Source: etcd `server/etcdmain/etcd.go`
+ * (identifyDataDirOrDie).
+ */
 import { readdirSync, statSync } from "node:fs";
 import { EnvironmentError, messageOf } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
@@ -6,11 +9,11 @@ import { makeDirectory } from "../lib/make-directory.ts";
 
 export type DataDirKind = "empty" | "member" | "proxy";
 
-/** Ours and etcd's, besides the two that say what the node is: certificates, and a registration under a token. */
+/** The expected entries. `fixtures` holds self-signed certificates. */
 const KNOWN: ReadonlySet<string> = new Set(["member", "proxy", "fixtures", "discovery-registration"]);
 const PERMISSIONS = 0o700;
 
-/** Makes it if need be. @throws EnvironmentError data_dir: it cannot be used, or says two things. */
+/** Creates the directory if needed. @throws EnvironmentError data_dir if it is unusable or of both kinds. */
 export function openDataDir(dataDir: string, logger: Logger): DataDirKind {
   const names = listOrMake(dataDir, logger);
   for (const filename of names.filter((name) => !KNOWN.has(name)))

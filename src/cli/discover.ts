@@ -1,7 +1,7 @@
 /**
- * `quorate discover`: does what etcd's `--discovery` does, and prints the result as etcd's variables, so that an etcd
- * without that flag (3.7 has none) boots from a token too. The cluster token printed is the discovery URL, as it is
- * with `--discovery`: members started in either way compute the same ids and may be mixed in one cluster.
+ * `quorate discover`: registers like etcd's `--discovery` and prints the result as etcd's variables. This lets etcd
+ * 3.7, which lacks that flag, bootstrap from a token. The cluster token is the discovery URL, as with `--discovery`, so
+ * members started either way compute the same IDs and can form one cluster.
  */
 
 import { parseMemberValue } from "../discovery/member-value.ts";
@@ -37,7 +37,7 @@ const FLAGS = {
   TLS: TLS_FLAGS,
 };
 
-/** Exit codes of its own: scripts start a proxy, or nothing, on FULL. */
+/** A separate exit code lets a script start a proxy instead of a member. */
 const EXIT_FULL = 3;
 const EXIT_SIGNAL: Readonly<Record<string, number>> = { SIGINT: 130, SIGTERM: 143 };
 
@@ -89,7 +89,7 @@ export const discover: Command = {
     const tls = clientTls(values);
     const line = createProgressLine(process.stderr, () => performance.now());
     let registration: keyof typeof AFTER_TIMEOUT = "none";
-    const stop = stopper(values.timeout, () => AFTER_TIMEOUT[registration]);
+    const stop = abortOnSignalOrTimeout(values.timeout, () => AFTER_TIMEOUT[registration]);
     try {
       const { cluster, before } = await joinByToken(
         { ...request, tls },
@@ -99,7 +99,7 @@ export const discover: Command = {
           },
           progress: (progress) => {
             if (progress.names.includes(request.name)) registration = "listed";
-            line.show(sentence(progress));
+            line.show(describeProgress(progress));
           },
           retry: (reason, ms) => line.note(`${reason}; trying again in ${(ms / 1000).toFixed(1)}s`),
         },
@@ -131,11 +131,11 @@ function variablesOf({ name, peerUrls }: JoinRequest, cluster: InitialCluster): 
   };
 }
 
-/** @throws UsageError for what the service, or every etcd that reads it, would refuse. */
+/** @throws UsageError for a registration that the service or etcd would reject. */
 function checkRequest({ tokenUrl, name, peerUrls }: JoinRequest): void {
   if (tokenUrl === "") throw new UsageError("--token-url is missing: the URL that `quorate new` printed");
   if (name === "") throw new UsageError("--name is missing: what the other members will call this one");
-  // etcd takes blanks, but what is printed would not survive a shell; the others end the name in --initial-cluster.
+  // etcd accepts spaces, but a shell would split the output at them. "=" and "," are separators in --initial-cluster.
   if (/[\s\p{C}=,]/u.test(name))
     throw new UsageError(`--name ${JSON.stringify(name)} holds white space, "=" or ",": take another`);
   if (peerUrls.length === 0)
@@ -151,7 +151,7 @@ function checkRequest({ tokenUrl, name, peerUrls }: JoinRequest): void {
   }
 }
 
-/** The same command printed the same before: right after a reboot in mid-start, wrong after a lost disk. */
+/** Registering again is safe after an interrupted start, but not after the loss of the data directory. */
 function noteEarlierRegistration(line: ProgressLine, name: string): void {
   line.note(
     `${JSON.stringify(name)} had registered before; if it has run and its data directory is lost, do not start it ` +
@@ -159,14 +159,14 @@ function noteEarlierRegistration(line: ProgressLine, name: string): void {
   );
 }
 
-function sentence({ size, names }: Progress): string {
+function describeProgress({ size, names }: Progress): string {
   const missing = size - names.length;
-  const who = names.length === 0 ? "" : ` (${names.join(", ")})`;
-  return `${names.length} of ${size} members registered${who}${missing > 0 ? `, waiting for ${missing} more` : ""}`;
+  const listed = names.length === 0 ? "" : ` (${names.join(", ")})`;
+  return `${names.length} of ${size} members registered${listed}${missing > 0 ? `, waiting for ${missing} more` : ""}`;
 }
 
 /** A signal that is aborted by Ctrl-C, by SIGTERM, or when the time is up. */
-function stopper(
+function abortOnSignalOrTimeout(
   timeoutMs: number,
   advice: () => string,
 ): { readonly signal: AbortSignal; readonly done: () => void } {

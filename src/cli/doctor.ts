@@ -1,4 +1,4 @@
-/** `quorate doctor`: says in sentences why a cluster does not form or is unwell, and what to do. */
+/** `quorate doctor`: explains why a cluster does not form or is unhealthy, and how to fix it. */
 import { boolean, describeFlags, duration, text } from "../lib/flags/flags.ts";
 import { parseFlags } from "../lib/flags/parse.ts";
 import { diagnose } from "../tools/doctor/diagnose.ts";

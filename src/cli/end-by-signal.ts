@@ -1,7 +1,6 @@
 /**
- * Ends this process by the signal that it was told to stop with, so that whoever started it sees that it was no exit of
- * its own. The first process of a container cannot: signals that would end it are not delivered.
- * Source: etcd `pkg/osutil/interrupt_unix.go`.
+ * Re-raises the signal, so that the parent sees what ended the process. PID 1 in a container does not receive such
+ * signals, and exits with 0 instead. Source: etcd `pkg/osutil/interrupt_unix.go`.
  */
 export function endBySignal(signal: NodeJS.Signals): never {
   process.removeAllListeners(signal);

@@ -21,15 +21,15 @@ export function formatEnvironment(variables: Readonly<Record<string, string>>, f
 }
 
 /**
- * Names and URLs need no quotes, and get none: `env $(…)` and `docker --env-file` would take quotes for a part of the
- * value. What does need them gets double quotes, which shells and systemd.exec(5) read alike.
+ * Quotes a value only if necessary, because `env $(…)` and `docker --env-file` treat quotes as part of it. Shells and
+ * systemd.exec(5) read double quotes in the same way.
  */
 function quote(value: string): string {
   if (/^[A-Za-z0-9_@%+=:,./[\]-]+$/.test(value)) return value;
   return `"${value.replaceAll(/["\\$`]/g, "\\$&")}"`;
 }
 
-/** `ETCD_INITIAL_CLUSTER` as `--initial-cluster`. */
+/** Maps `ETCD_INITIAL_CLUSTER` to `--initial-cluster`. */
 function flagName(variable: string): string {
   return `--${variable
     .replace(/^ETCD_/, "")

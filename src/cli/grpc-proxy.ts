@@ -6,7 +6,7 @@ import { startGrpcProxy } from "../tools/proxy/grpc-proxy/start.ts";
 import type { Command } from "./run.ts";
 import { startCommand } from "./start-command.ts";
 
-/** What is in flight when it is told to stop has this long to end. */
+/** The time that calls in flight get to finish at shutdown. */
 const CLOSE_MS = 5000;
 
 export const grpcProxy: Command = startCommand({

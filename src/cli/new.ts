@@ -60,14 +60,14 @@ export const newToken: Command = {
   },
 };
 
-/** @throws RefusedError with the service's own sentence, or one that says what answered instead of it. */
-function readUrl(asked: URL, status: number, body: string, retryAfter: string | undefined): string {
+/** @throws RefusedError with the service's message, or with an excerpt if the server is not a discovery service. */
+function readUrl(requested: URL, status: number, body: string, retryAfter: string | undefined): string {
   const answer = body.trim();
   if (status === 200 && /^https?:\/\/\S+$/.test(answer)) return answer;
   if (status === 200 || status === 404 || (status >= 300 && status < 400)) {
     throw new RefusedError(
       "not_a_service",
-      `${asked.origin} is not a discovery service, or not under this path: ${asked.pathname} answered ${status}${excerpt(answer)}`,
+      `${requested.origin} is not a discovery service, or not under this path: ${requested.pathname} answered ${status}${excerpt(answer)}`,
     );
   }
   const later = retryAfter === undefined ? "" : ` (Retry-After: ${retryAfter})`;
@@ -77,7 +77,7 @@ function readUrl(asked: URL, status: number, body: string, retryAfter: string | 
   );
 }
 
-/** Without a final slash; what `/new` is appended to. */
+/** Returns the base URL without a trailing slash. */
 function parseServer(given: string): string {
   const url = ZonedUrl.canParse(given) ? new ZonedUrl(given) : undefined;
   if (url === undefined || !["http:", "https:"].includes(url.protocol))

@@ -1,6 +1,6 @@
 /**
- * A member of a cluster, from its flags to its last answer: doors, bootstrap, node, API, and all of them closed in
- * order. Source: etcd `server/embed/etcd.go` (StartEtcd, Close), `serve.go`.
+ * Starts a member's listeners, bootstrap, node and APIs, and closes them in order.
+ * Source: etcd `server/embed/etcd.go` (StartEtcd, Close), `serve.go`.
  */
 
 import type { Logger } from "../lib/logger.ts";
@@ -38,49 +38,48 @@ import { holdRequests } from "./held-requests.ts";
 import type { NodeLog } from "./node-log.ts";
 import { acceptingDomain } from "./srv-identity.ts";
 
-/** What clients have in flight when the member is told to stop has this long to end. */
+/** The time that client requests in flight get to finish at shutdown. */
 const CLIENTS_DEADLINE_MS = 5000;
-/** Peers come again by themselves. */
+/** This deadline is short because peers retry. */
 const PEERS_DEADLINE_MS = 500;
 
 export interface Member {
-  /** Resolves when the node has stopped by itself, or `stop` did it. */
+  /** Resolves when the node has stopped, for any reason. */
   readonly stopped: Promise<StopReason>;
-  /** Hands leadership over, answers what is in flight, and closes everything. */
+  /** Transfers leadership, finishes the requests in flight, and closes everything. */
   stop(): Promise<void>;
 }
 
-/** Its token has all its members. @see Bootstrap */
-export type NoPlace = Extract<Bootstrap, { readonly type: "proxy" }>;
+/** The result of discovery for a node that registers after the cluster is full. */
+export type ClusterFull = Extract<Bootstrap, { readonly type: "proxy" }>;
 
 /**
- * Resolves when it serves clients; then `ready to serve client requests` is in the log.
- * @param signal Ends the waiting for others.
- * @returns a proxy's part where the cluster has no place for it, with nothing open.
- * @throws RefusedError, EnvironmentError, UsageError; with nothing open.
+ * Resolves when the member serves clients. Nothing stays open if the start fails or the cluster is full.
+ * @param signal Aborts the wait for other members.
+ * @throws RefusedError, EnvironmentError, UsageError
  */
 export async function startMember(
   config: NodeConfig,
   log: NodeLog,
   signal: AbortSignal,
-): Promise<Member | NoPlace> {
-  const starting = new Starting(config, log);
+): Promise<Member | ClusterFull> {
+  const lifecycle = new MemberLifecycle(config, log);
   try {
-    return await starting.run(signal);
+    return await lifecycle.run(signal);
   } catch (error) {
-    await starting.close();
+    await lifecycle.close();
     throw error;
   }
 }
 
-/** What is open so far. */
-class Starting {
+/** Tracks the parts that are open, so that a failed start and a shutdown close them in the same way. */
+class MemberLifecycle {
   readonly #config: NodeConfig;
   readonly #log: NodeLog;
   readonly #logger: Logger;
   readonly #peerDoors: Door[] = [];
   readonly #clientDoors: Door[] = [];
-  /** Requests that came before there was anybody to answer them. */
+  /** Requests that arrived before their handlers were ready. */
   readonly #held = { peers: holdRequests(), clients: holdRequests(), metrics: holdRequests() };
   #api: V2Api | undefined = undefined;
   #calls: HeldConnections | undefined = undefined;
@@ -94,11 +93,11 @@ class Starting {
     this.#logger = log.logger.named("embed/etcd.go");
   }
 
-  async run(signal: AbortSignal): Promise<Member | NoPlace> {
+  async run(signal: AbortSignal): Promise<Member | ClusterFull> {
     const config = this.#config;
     const peerTls = await this.#openTls("peer");
     const clientTls = await this.#openTls("client");
-    // Before anything is registered anywhere: an address that is in use must not cost a token.
+    // Listen before registering, so that a port in use does not spoil a discovery token.
     const { peers, clients, metrics } = this.#held;
     const calls = holdConnections();
     this.#calls = calls;
@@ -123,7 +122,7 @@ class Starting {
       await this.close();
       return found;
     }
-    this.#tellStart(isRestart);
+    this.#logStart(isRestart);
     const registry = new Registry();
     const tokens = this.#openTokens();
     const node = await startNode({
@@ -154,11 +153,11 @@ class Starting {
     const grpc = this.#openGrpc(v3Api, api);
     peers.release(node.handlePeer);
     metrics.release(api.metricsListener);
-    this.#tellServing(node);
-    if ((await whicheverFirst(node, signal)) === "ready") {
+    this.#logServing(node);
+    if ((await readyOrEnded(node, signal)) === "ready") {
       clients.release(api.listener);
       calls.release((socket) => grpc.serve(socket));
-      this.#tellReady();
+      this.#logReady();
     }
     return { stopped: this.#stopped(node), stop: () => this.#stop(node) };
   }
@@ -260,7 +259,7 @@ class Starting {
     return bootstrap(this.#config, { names: systemResolver, ask, logger, signal });
   }
 
-  #tellStart(isRestart: boolean): void {
+  #logStart(isRestart: boolean): void {
     const config = this.#config;
     if (isRestart && (config.discovery !== "" || config.discoveryV3 !== undefined)) {
       this.#logger.warn(
@@ -313,7 +312,7 @@ class Starting {
     };
   }
 
-  #tellServing(node: RunningNode): void {
+  #logServing(node: RunningNode): void {
     this.#logger.info("now serving peer/client/metrics", {
       "local-member-id": formatId(node.port.memberId),
       ...this.#urls(),
@@ -322,13 +321,13 @@ class Starting {
       this.#logger.info("serving peer traffic", { address });
   }
 
-  #tellReady(): void {
+  #logReady(): void {
     const logger = this.#log.logger.named("embed/serve.go");
     logger.info("ready to serve client requests");
     for (const address of this.#clientDoors.flatMap(({ urls }) => urls)) {
-      const isOpen = address.startsWith("http:") || address.startsWith("unix:");
+      const isPlaintext = address.startsWith("http:") || address.startsWith("unix:");
       logger.info(
-        isOpen
+        isPlaintext
           ? "serving client traffic insecurely; this is strongly discouraged!"
           : "serving client traffic securely",
         { address },
@@ -336,7 +335,7 @@ class Starting {
     }
   }
 
-  /** When the node ends by itself, what serves it ends, too. */
+  /** Closes the listeners and APIs when the node stops by itself. */
   async #stopped(node: RunningNode): Promise<StopReason> {
     const reason = await node.stopped;
     await this.close();
@@ -352,7 +351,7 @@ class Starting {
       "advertise-client-urls": advertiseClientUrls,
     };
     this.#logger.info("closing etcd server", fields);
-    // Clients first: what they asked for still needs the node, and the node its peers.
+    // Clients go first, because their requests still need the node, and the node needs its peers.
     await this.#closeClients();
     await node.stop();
     await this.close();
@@ -374,7 +373,7 @@ class Starting {
     await Promise.all([closed, drained]);
   }
 
-  /** Whatever is open, from the outside in. Again: nothing. */
+  /** Closes the clients, the node and the peers, in this order. It is safe to call repeatedly. */
   async close(): Promise<void> {
     await this.#closeClients();
     this.#held.peers.giveUp();
@@ -383,8 +382,8 @@ class Starting {
   }
 }
 
-/** A node may end before it is ready: why, `stopped` says. @throws What `signal` was aborted with. */
-function whicheverFirst(node: RunningNode, signal: AbortSignal): Promise<"ready" | "ended"> {
+/** A node may stop before it is ready. @throws The abort reason of `signal`. */
+function readyOrEnded(node: RunningNode, signal: AbortSignal): Promise<"ready" | "ended"> {
   return new Promise((resolve, reject) => {
     const abort = (): void => reject(signal.reason as Error);
     if (signal.aborted) abort();

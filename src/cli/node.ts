@@ -1,6 +1,6 @@
 /**
- * `quorate node`: a member of an etcd cluster, or a proxy to one. Flags, log, data directory, then one of the two until a
- * signal; exit codes as etcd's. Source: etcd `server/etcdmain/etcd.go`.
+ * `quorate node`: runs a member of an etcd cluster, or a proxy to one, until a signal stops it. The exit codes are
+ * etcd's. Source: etcd `server/etcdmain/etcd.go`.
  */
 
 import { flushCompileCache } from "node:module";
@@ -21,12 +21,12 @@ import { endBySignal } from "./end-by-signal.ts";
 import { NodeLog } from "./node-log.ts";
 import { startMember } from "./node-member.ts";
 import type { Command } from "./run.ts";
-import { tellStartFailure } from "./start-failure.ts";
+import { logStartFailure } from "./start-failure.ts";
 import { stopSignal } from "./stop-signal.ts";
 import { surviveExceptions } from "./survive-exceptions.ts";
 import { systemdNotifier } from "./systemd-notify.ts";
 
-/** What a proxy has in flight when it is told to stop has this long to end. */
+/** The time that a proxy's requests in flight get to finish at shutdown. */
 const PROXY_DEADLINE_MS = 5000;
 const CALLER = "etcdmain/etcd.go";
 
@@ -37,12 +37,12 @@ interface Serving {
 }
 
 export const node: Command = {
-  // All others are etcd's, and it looks after them itself.
+  // The other flags have ETCD_ variables, which `readNodeConfig` checks.
   flags: NAME_SERVER_FLAGS,
   async run(argv, warnings) {
     const early = createLogger("info").named("etcdmain/config.go");
     const [first = "", ...rest] = argv;
-    // Beside etcd's flags, its other commands: whoever replaces etcd by this one finds them in the same place.
+    // etcd has these two subcommands, and `quorate node` is a drop-in replacement for etcd.
     if (first === "gateway") return (await import("./gateway.ts")).gateway.run(rest, warnings);
     if (first === "grpc-proxy") return (await import("./grpc-proxy.ts")).grpcProxy.run(rest, warnings);
     for (const warning of warnings) early.warn(warning);
@@ -56,14 +56,14 @@ export const node: Command = {
       return failedFlags(error, early);
     }
     const logger = log.logger.named(CALLER);
-    tellWarningsOfRuntime(logger);
+    logRuntimeProblems(logger);
     logClockJumps(logger);
     logger.info("Running: ", { args: ["quorate", "node", ...argv] });
     return runNode(config, log);
   },
 };
 
-/** @returns an exit code where there is nothing to run. */
+/** Returns an exit code if there is nothing to run. */
 function readConfig(argv: readonly string[], early: Logger): NodeConfig | number {
   try {
     const command = readNodeConfig(argv, process.env, early);
@@ -77,7 +77,7 @@ function readConfig(argv: readonly string[], early: Logger): NodeConfig | number
   }
 }
 
-/** Bad usage is answered with the usage, all else with a line of the log. */
+/** Prints the usage for a usage error, and logs any other error. Returns the exit code. */
 function failedFlags(error: unknown, early: Logger): number {
   if (error instanceof UsageError) {
     process.stderr.write(`${error.message}\n${USAGE}`);
@@ -105,7 +105,7 @@ async function runNode(config: NodeConfig, log: NodeLog): Promise<number> {
   } catch (error) {
     if (starting.signal.aborted) return ended(await signalled, logger);
     if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
-    tellStartFailure(error, config, logger);
+    logStartFailure(error, config, logger);
     return 1;
   }
   const systemd = systemdNotifier(process.env, logger.named("etcdmain/main.go"));
@@ -115,7 +115,7 @@ async function runNode(config: NodeConfig, log: NodeLog): Promise<number> {
   const first = await Promise.race([signalled, serving.stopped]);
   await systemd.tell("STOPPING=1");
   if (typeof first === "string") {
-    tellSignal(first, logger);
+    logSignal(first, logger);
     await serving.stop();
     endBySignal(first);
   }
@@ -130,11 +130,11 @@ class StoppedError extends Error {
 }
 
 function ended(signal: NodeJS.Signals, logger: Logger): never {
-  tellSignal(signal, logger);
+  logSignal(signal, logger);
   endBySignal(signal);
 }
 
-function tellSignal(signal: NodeJS.Signals, logger: Logger): void {
+function logSignal(signal: NodeJS.Signals, logger: Logger): void {
   const name = signal === "SIGTERM" ? "terminated" : "interrupt";
   logger.named("osutil/interrupt_unix.go").info("received signal; shutting down", { signal: name });
 }
@@ -145,7 +145,7 @@ function exitCode(reason: StopReason, logger: Logger): number {
   return 1;
 }
 
-/** What it was decides, then what the flags say, then whether the cluster has a place. */
+/** Chooses between member and proxy: first by the data directory, then by the flags, then by discovery. */
 async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Promise<Serving> {
   const logger = log.logger.named(CALLER);
   const kind = openDataDir(config.dataDir, logger);
@@ -164,7 +164,7 @@ async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Pro
   return asProxy(config, () => Promise.resolve(member.peerUrls), log);
 }
 
-/** Members are asked through the proxy's own connections. */
+/** A proxy queries members over its own connections, so it needs no peer client here. */
 function proxyTools({ logger }: NodeLog, signal: AbortSignal): BootstrapTools {
   const nobody = (): Promise<never> => Promise.reject(new Error("a proxy asks nobody at its start"));
   return {
@@ -180,7 +180,7 @@ async function asProxy(
   findPeers: () => Promise<readonly string[]>,
   log: NodeLog,
 ): Promise<Serving> {
-  // Of a member's memory it is no part.
+  // Loaded on demand, so that members do not pay for it in memory.
   const { startProxy } = await loadLate(() => import("../tools/proxy/start.ts"));
   const proxy = await startProxy(config, findPeers, log.logger.named(CALLER));
   surviveExceptions(log.logger.named(CALLER));
@@ -188,8 +188,8 @@ async function asProxy(
   return { stopped: new Promise(() => {}), stop: () => proxy.close(PROXY_DEADLINE_MS) };
 }
 
-/** Nothing but lines of JSON on the stream of the log. */
-function tellWarningsOfRuntime(logger: Logger): void {
+/** Routes Node's warnings and uncaught exceptions to the log, so that standard error holds only JSON lines. */
+function logRuntimeProblems(logger: Logger): void {
   process.removeAllListeners("warning");
   process.on("warning", ({ name, message }) =>
     logger.warn("warning of the runtime", { name, error: message }),

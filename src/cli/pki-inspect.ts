@@ -1,4 +1,4 @@
-/** `quorate pki inspect`: what certificates say, and what is wrong with them. */
+/** `quorate pki inspect`: describes certificates and their problems. */
 import { boolean } from "../lib/flags/flags.ts";
 import { certificateFiles } from "../wire/pki/authority.ts";
 import { dayOf, daysUntil } from "../wire/pki/certificate-faults.ts";

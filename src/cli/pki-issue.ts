@@ -23,13 +23,13 @@ export function tellPerson(sentence: string): void {
   process.stderr.write(`quorate: ${sentence}\n`);
 }
 
-interface Kind {
+interface CertificateKind {
   readonly name: "server" | "peer" | "client";
   readonly summary: string;
-  /** Below the usage. */
+  /** The help text below the usage line. */
   readonly explanation: string;
   readonly usages: readonly ("server" | "client")[];
-  /** Besides those that are asked for. */
+  /** The hosts that are always added to `--hosts`. */
   readonly hosts: readonly string[];
   readonly flags: (files: KeyPairFiles, authority: Authority) => readonly string[];
 }
@@ -37,7 +37,7 @@ interface Kind {
 const crlFlag = (name: string, { crlFile }: Authority): readonly string[] =>
   existsSync(crlFile) ? [`${name}=${crlFile}`] : [];
 
-const SERVER: Kind = {
+const SERVER: CertificateKind = {
   name: "server",
   summary: "make a certificate that a member shows to clients",
   explanation: `--hosts has all names and addresses by which clients reach the member: those of --advertise-client-urls, at least.
@@ -56,7 +56,7 @@ if members use etcd's --discovery, which sends no client certificate.
   ],
 };
 
-const PEER: Kind = {
+const PEER: CertificateKind = {
   name: "peer",
   summary: "make a certificate that a member shows to other members",
   explanation: `--hosts has all names and addresses of --initial-advertise-peer-urls, and the address that the member's connections
@@ -73,7 +73,7 @@ come from: etcd compares that with the certificate. A member is both server and 
   ],
 };
 
-const CLIENT: Kind = {
+const CLIENT: CertificateKind = {
   name: "client",
   summary: "make a certificate for a client",
   explanation: `The name is the user that the client is, where the cluster has users (\`etcdctl auth enable\`). It needs no --hosts.
@@ -90,7 +90,14 @@ const CLIENT: Kind = {
 /** RFC 5280 appendix A.1, `ub-common-name`. */
 const NAME_CHARS_MAX = 64;
 
-function issueCommand({ name: kind, summary, explanation, usages, hosts: always, flags }: Kind): Command {
+function issueCommand({
+  name: kind,
+  summary,
+  explanation,
+  usages,
+  hosts: always,
+  flags,
+}: CertificateKind): Command {
   const needsHosts = kind !== "client";
   return toolCommand({
     flags: {

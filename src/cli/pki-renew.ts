@@ -1,4 +1,4 @@
-/** `quorate pki renew`: the same certificates with later dates. */
+/** `quorate pki renew`: reissues certificates with later dates. */
 import { duration } from "../lib/flags/flags.ts";
 import {
   addDerList,
@@ -55,7 +55,7 @@ export const pkiRenew: Command = toolCommand({
     const files = named.length > 0 ? named : certificateFiles(dir).filter(isDue);
     if (files.length === 0) tellPerson(`nothing to renew in ${dir}`);
     for (const file of files) {
-      // Opened for each: the authority itself may have been the one before.
+      // Reopen the authority, because the previous file may have been its own certificate.
       const { validToDate } = renewCertificate(openAuthority(dir), file, now);
       tellPerson(`${file} is valid until ${dayOf(validToDate)}`);
     }

@@ -20,7 +20,7 @@ export const pkiRevoke: Command = toolCommand({
   run({ dir }, _first, files) {
     if (files.length === 0) throw new UsageError("which ones? quorate pki revoke FILE…");
     const authority = openAuthority(dir);
-    // What stands below the first of a file are those who signed it.
+    // Any further certificates in a file are the issuers of the first.
     revoke(
       authority,
       files.flatMap((file) => readCertificates(file).slice(0, 1)),

@@ -1,4 +1,4 @@
-/** `quorate pki`: certificates for a cluster, one file a tool. */
+/** `quorate pki`: selects a subcommand. The two small ones, `init` and `revoke`, are defined here. */
 
 import { UsageError } from "../lib/errors.ts";
 import type { FlagGroups } from "../lib/flags/flags.ts";

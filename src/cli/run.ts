@@ -1,6 +1,5 @@
 /**
- * Every command is a file here: flags in, exit code out. This one finds the command that was asked for and turns
- * what went wrong into one clear line: exit 2 for bad usage, 1 for everything else.
+ * Selects and runs a command. An expected error is printed in one line, with exit code 2 for bad usage and 1 otherwise.
  */
 
 import { EnvironmentError, RefusedError, UsageError } from "../lib/errors.ts";
@@ -19,7 +18,7 @@ export interface Command {
   readonly run: (argv: readonly string[], warnings: readonly string[]) => Promise<number>;
 }
 
-/** Commands are loaded when they are asked for: `quorate new` need not wait for the service's modules. */
+/** Commands are loaded on demand, so `quorate new` does not wait for the service's modules. */
 export type Commands = Readonly<Record<string, CommandEntry>>;
 
 interface CommandEntry {

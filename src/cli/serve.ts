@@ -1,4 +1,4 @@
-/** `quorate serve`: the discovery service. Joins registry, HTTP and DNS, and stops them in order. */
+/** `quorate serve`: starts the discovery service's registry, DNS and HTTP, and stops them in order. */
 import { join } from "node:path";
 import type { Discovery } from "../discovery/discovery-port.ts";
 import { type DnsServer, startDns } from "../discovery/dns/start.ts";
@@ -32,16 +32,16 @@ import type { Command } from "./run.ts";
 import { stopSignal } from "./stop-signal.ts";
 import { systemdNotifier } from "./systemd-notify.ts";
 
-/** What is in flight when the service is told to stop has this long to end. */
+/** The time that requests in flight get to finish at shutdown. */
 const SHUTDOWN_DEADLINE_MS = 10_000;
 
 /** A running service. */
 export interface Serving {
-  /** As bound, as URLs. */
+  /** The bound addresses, as URLs. */
   readonly httpAddresses: readonly string[];
-  /** As bound, `HOST:PORT`. */
+  /** The bound addresses, as `HOST:PORT`. */
   readonly dnsAddresses: readonly string[];
-  /** Answers what is in flight and closes everything. */
+  /** Finishes the requests in flight and closes everything. */
   close(): Promise<void>;
 }
 
@@ -55,7 +55,7 @@ export const serve: Command = {
     }
     const logger = createLogger(options.logLevel).named("cli/serve");
     for (const warning of warnings) logger.warn(warning);
-    // Before anything is open: what is told to stop while it starts stops in good order too.
+    // Handle signals before opening anything, so that a signal during start-up also stops the service gracefully.
     const stopping = stopSignal((second) => {
       logger.warn("stopped at once by a second signal", { signal: second });
       process.exit(1);
@@ -77,7 +77,7 @@ export const serve: Command = {
  * @throws EnvironmentError for a folder, file, port or certificate that cannot be used.
  */
 export async function startServing(options: ServeOptions, logger: Logger): Promise<Serving> {
-  // Closed in reverse order: the last that was opened stops first.
+  // These are closed in reverse order.
   const opened: (() => Promise<void>)[] = [];
   const closeAll = async (): Promise<void> => {
     for (const close of opened.toReversed()) await close();
@@ -214,7 +214,7 @@ async function openHttp(
   });
 }
 
-/** An address to try from this machine: `0.0.0.0` and `[::]` are listened on but not connected to. */
+/** Replaces a wildcard address with one that a local client can connect to. */
 function reachable(url: string): string {
   return url.replace("//0.0.0.0:", "//127.0.0.1:").replace("//[::]:", "//127.0.0.1:");
 }

@@ -1,6 +1,6 @@
 /**
- * Whose certificate counts as a peer's in a cluster that was found by DNS: etcd asks for the name of the domain there,
- * unless it was given an authority, so certificates may have nothing else. Here either counts, the host or the domain.
+ * Accepts a peer certificate for either the host or the `--discovery-srv` domain. Without a trusted CA file etcd
+ * expects the domain, so existing certificates may name nothing else.
  * Source: etcd `server/embed/config.go` (PeerURLsMapAndToken).
  */
 import type { NodeConfig } from "../node/config/node-config.ts";

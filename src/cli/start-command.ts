@@ -1,4 +1,4 @@
-/** Commands of the form `quorate NAME start [FLAGS]`, as etcd has them: they serve until a signal ends them. */
+/** Commands of etcd's form `NAME start [FLAGS]`, which serve until a signal stops them. */
 
 import { UsageError } from "../lib/errors.ts";
 import { describeFlags, type FlagGroups } from "../lib/flags/flags.ts";
@@ -16,10 +16,10 @@ export interface Started {
 
 export interface StartOptions {
   readonly name: string;
-  /** What it does, without a period. */
+  /** A description without a final period. */
   readonly summary: string;
   readonly flags: FlagGroups;
-  /** @returns "help" where that was asked for. */
+  /** Returns "help" if the flags include `--help`. */
   readonly start: (argv: readonly string[], warnings: readonly string[]) => Promise<Started | "help">;
 }
 
@@ -53,8 +53,8 @@ ${describeFlags(flags)}
 }
 
 /**
- * Where `start` is looked for: flags may come before it. One without `=` is taken to have its value behind it, a boolean,
- * too, as etcd does.
+ * Finds the position of `start`, which may follow flags. As in etcd, any flag without `=` is assumed to take the next
+ * argument, even a boolean.
  */
 function firstWord(argv: readonly string[]): number {
   let at = 0;

@@ -1,11 +1,11 @@
-/** What the log says of a node that could not start, as etcd does. Source: etcd `server/etcdmain/etcd.go`. */
+/** Logs a node's failure to start, with etcd's lines. Source: etcd `server/etcdmain/etcd.go`. */
 
 import { RefusedError } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
 import type { NodeConfig } from "../node/config/node-config.ts";
 
 /** The last line is the reason. */
-export function tellStartFailure(error: Error, config: NodeConfig, logger: Logger): void {
+export function logStartFailure(error: Error, config: NodeConfig, logger: Logger): void {
   const token = { "discovery-token": config.discovery };
   const code = error instanceof RefusedError ? error.code : "";
   if (config.discovery !== "" && code === "duplicate_id") {
@@ -17,7 +17,7 @@ export function tellStartFailure(error: Error, config: NodeConfig, logger: Logge
     logger.warn("member with duplicated name has already been registered", { ...token, error });
     logger.warn("cURL the discovery token URL for details");
     logger.warn("do not reuse discovery token; generate a new one to bootstrap a cluster");
-  } else if (config.discovery !== "" && OF_THE_TOKEN.has(code)) {
+  } else if (config.discovery !== "" && TOKEN_ERRORS.has(code)) {
     logger.warn("failed to bootstrap; discovery token was already used", { ...token, error });
     logger.warn("do not reuse discovery token; generate a new one to bootstrap a cluster");
   } else {
@@ -26,7 +26,7 @@ export function tellStartFailure(error: Error, config: NodeConfig, logger: Logge
   logger.fatal("discovery failed", { error });
 }
 
-const OF_THE_TOKEN: ReadonlySet<string> = new Set([
+const TOKEN_ERRORS: ReadonlySet<string> = new Set([
   "bad_endpoint",
   "cluster_full",
   "duplicate_url",

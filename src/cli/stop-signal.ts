@@ -1,18 +1,18 @@
 const SIGNALS = ["SIGTERM", "SIGINT"] as const;
 
-/** Sooner than this, a second signal is the first one again; nobody presses Ctrl-C twice as fast. */
-const ECHO_MS = 500;
+/** A second signal within this time is a duplicate of the first. */
+const DUPLICATE_MS = 500;
 
 /**
- * Waits for SIGTERM or SIGINT, the order to stop in good order.
+ * Waits for SIGTERM or SIGINT.
  *
- * A terminal sends Ctrl-C to every process of its group, and `npm start` passes its own on: the same order arrives
- * twice within milliseconds. Only a later one is a person who does not want to wait.
- * @param insisted Called with a later signal.
- * @param now Milliseconds that only grow.
+ * A terminal sends Ctrl-C to the whole process group, and `npm start` also forwards it, so it arrives twice within
+ * milliseconds. Only a later signal means that the user does not want to wait.
+ * @param onRepeat Called with such a later signal.
+ * @param now Returns monotonic milliseconds.
  */
 export function stopSignal(
-  insisted: (signal: NodeJS.Signals) => void,
+  onRepeat: (signal: NodeJS.Signals) => void,
   now: () => number = () => performance.now(),
 ): Promise<NodeJS.Signals> {
   return new Promise((resolve) => {
@@ -21,8 +21,8 @@ export function stopSignal(
       if (first === undefined) {
         first = now();
         resolve(signal);
-      } else if (now() - first >= ECHO_MS) {
-        insisted(signal);
+      } else if (now() - first >= DUPLICATE_MS) {
+        onRepeat(signal);
       }
     };
     for (const signal of SIGNALS) process.on(signal, onSignal);

@@ -1,4 +1,4 @@
-/** The last line of defence of a proxy, which has no log or store that an exception could corrupt. */
+/** Keeps a proxy running after a bug. A proxy has no log or store that an exception could corrupt. */
 import { logBug } from "../lib/log-bug.ts";
 import type { Logger } from "../lib/logger.ts";
 

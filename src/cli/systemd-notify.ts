@@ -1,14 +1,13 @@
 /**
- * Tells the process that started this one (systemd, `Type=notify`) how it goes: sd_notify(3). Node.js has no datagrams
- * over Unix sockets, so systemd's own program sends them. As its process is another one than the service's, the unit
- * needs `NotifyAccess=all` unless it runs as root.
+ * Reports the service's state to systemd (`Type=notify`, sd_notify(3)). Node.js has no Unix datagram sockets, so we run
+ * `systemd-notify`. That is a separate process, so the unit needs `NotifyAccess=all` unless it runs as root.
  */
 import { execFile } from "node:child_process";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Logger } from "../lib/logger.ts";
 
 const TIMEOUT_MS = 5000;
-/** Of the time in which systemd wants to hear of us: one sign of life may be lost, or late. */
+/** With three pings per watchdog period, one may be lost or late. */
 const PINGS_PER_WATCHDOG = 3;
 
 export interface SystemdNotifier {
@@ -71,10 +70,10 @@ async function keepTelling(
   }
 }
 
-/** How long systemd waits for a sign of life, if it does: sd_watchdog_enabled(3). */
+/** Returns the watchdog period, or undefined if the watchdog is off. Source: sd_watchdog_enabled(3). */
 function watchdogMsOf({ WATCHDOG_USEC: micros, WATCHDOG_PID: pid }: Environment): number | undefined {
   if (micros === undefined || !/^[1-9]\d*$/.test(micros)) return undefined;
-  // The launcher's, where that has started us and waits.
+  // The PID is our parent's if the launcher could not replace itself with this process.
   const isOurs = pid === undefined || [process.pid, process.ppid].includes(Number(pid));
   return isOurs ? Number(micros) / 1000 : undefined;
 }

@@ -1,4 +1,4 @@
-/** `quorate up`: a whole cluster on this machine, shown as it lives, until Ctrl-C; and orders to it from a second terminal. */
+/** `quorate up`: runs and displays a local cluster until Ctrl-C, or controls one from a second terminal. */
 import { existsSync } from "node:fs";
 import { delimiter, join, relative, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -27,8 +27,8 @@ import type { Command } from "./run.ts";
 import { stopSignal } from "./stop-signal.ts";
 
 const DEFAULT_FOLDER = "./quorate-up";
-/** Until it is up, and then. */
-const [LOOK_SOON_MS, LOOK_MS] = [50, 500];
+/** The polling intervals before and after the cluster is up. */
+const [STARTING_POLL_MS, POLL_MS] = [50, 500];
 const LAUNCHER = join(PACKAGE_FOLDER, "bin/quorate");
 
 const FLAGS = {
@@ -100,8 +100,8 @@ export const up: Command = {
   },
 };
 
-interface Ending {
-  /** As the person has to repeat it. */
+interface FolderOptions {
+  /** The `--data` flag to repeat in suggested commands, or "". */
   readonly data: string;
   readonly isRemoved: boolean;
 }
@@ -110,11 +110,11 @@ async function runCluster(
   plan: Plan,
   folder: ClusterFolder,
   moreFlags: readonly string[],
-  { data, isRemoved }: Ending,
+  { data, isRemoved }: FolderOptions,
 ): Promise<number> {
   const screen = createLiveLines(process.stdout);
   const quorate = ownName();
-  tellPlan(plan, folder, screen);
+  printPlan(plan, folder, screen);
   const environment = cleanEnvironment();
   const cluster = new LocalCluster({ plan, folder, quorate: LAUNCHER, environment, moreFlags, isRemoved });
   const stopping = new AbortController();
@@ -138,7 +138,7 @@ async function runCluster(
   return 0;
 }
 
-/** Shows how it is until `signal` comes. */
+/** Displays the cluster's state until `signal` is aborted. */
 async function show(
   cluster: LocalCluster,
   plan: Plan,
@@ -161,11 +161,11 @@ async function show(
       if (!screen.isLive) for (const line of [...table, ...hints]) screen.note(line);
     }
     screen.show([...table, ...(isUp ? hints : [])]);
-    await pause(isUp ? LOOK_MS : LOOK_SOON_MS, undefined, { signal }).catch(() => {});
+    await pause(isUp ? POLL_MS : STARTING_POLL_MS, undefined, { signal }).catch(() => {});
   }
 }
 
-function tellPlan(
+function printPlan(
   { members, size, servicePort, dnsPort }: Plan,
   { path }: ClusterFolder,
   screen: LiveLines,
@@ -177,19 +177,19 @@ function tellPlan(
   );
 }
 
-/** What this shell has for other clusters is not for this one. */
+/** Drops the shell's etcd and quorate variables, which are meant for other clusters. */
 function cleanEnvironment(): Readonly<Record<string, string | undefined>> {
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(?:ETCD|QUORATE)_/.test(name)));
 }
 
-/** Not only for people: the path of a socket has little room. */
+/** Prefers a relative path, which reads better and fits the length limit of a socket's path. */
 function shortPath(path: string): string {
   const fromHere = relative("", path) || ".";
   return fromHere.startsWith("..") ? resolve(path) : fromHere;
 }
 
-/** How a person calls us from here: by name where that is on the PATH, else by the way to the file. */
+/** Returns the command to show in hints: `quorate` if it is on the PATH, otherwise the launcher's path. */
 function ownName(): string {
-  const places = (process.env["PATH"] ?? "").split(delimiter);
-  return places.some((place) => existsSync(join(place, "quorate"))) ? "quorate" : shortPath(LAUNCHER);
+  const folders = (process.env["PATH"] ?? "").split(delimiter);
+  return folders.some((folder) => existsSync(join(folder, "quorate"))) ? "quorate" : shortPath(LAUNCHER);
 }

@@ -1,11 +1,11 @@
 /**
- * Base64 with padding, as Go's `base64.StdEncoding` reads it: line breaks are passed over, anything else that is not in
- * the alphabet is refused. Pure. Source: RFC 4648 §4.
+ * Decodes padded base64 like Go's `base64.StdEncoding`, which skips line breaks and rejects any other character outside
+ * the alphabet. Pure. Source: RFC 4648 §4.
  */
 
 const ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-/** Undefined: it is none. */
+/** Returns undefined for invalid base64. */
 export function decodeBase64(text: string): Uint8Array | undefined {
   const digits = text.replaceAll(/[\r\n]/g, "");
   if (digits.length % 4 !== 0 || !/^[A-Za-z0-9+/]*={0,2}$/.test(digits)) return undefined;

@@ -1,7 +1,6 @@
 /**
- * The three ways things go wrong. Which one it is decides what happens next:
- * `InvariantError` is our own bug (see "Failures" in docs/architecture.md), `RefusedError` is bad or late input (nothing changed, the
- * caller is told why), `EnvironmentError` is the machine (disk, port, certificate: a message and an exit code).
+ * The three kinds of error. `InvariantError` is a bug in quorate, `RefusedError` is invalid or late input, and
+ * `EnvironmentError` is a problem with the machine. See "Failures" in docs/architecture.md.
  */
 abstract class QuorateError extends Error {
   constructor(message: string, options?: ErrorOptions) {
@@ -13,12 +12,9 @@ abstract class QuorateError extends Error {
 /** A violated invariant: a bug in quorate. It fails a request, or stops the process if the log or the store was being changed. */
 export class InvariantError extends QuorateError {}
 
-/**
- * Something a person or a program asked for cannot be done, and nothing was changed.
- * The message says what was wrong, with which value, and what to do instead.
- */
+/** A rejected request, which changed nothing. The message names the problem, the value and the next step. */
 export class RefusedError extends QuorateError {
-  /** Stable, for logs, metrics and tests: `size_out_of_range`, `name_taken` … */
+  /** A stable identifier for logs, metrics and tests, such as `size_out_of_range`. */
   readonly code: string;
 
   constructor(code: string, message: string, options?: ErrorOptions) {
@@ -27,14 +23,14 @@ export class RefusedError extends QuorateError {
   }
 }
 
-/** A command line or environment variable that cannot be used: printed in one line, exit code 2. */
+/** An invalid command line or environment variable. It is printed in one line, and the exit code is 2. */
 export class UsageError extends RefusedError {
   constructor(message: string, options?: ErrorOptions) {
     super("usage", message, options);
   }
 }
 
-/** The machine refuses: disk full, port in use, unreadable file. Printed in one line, exit code 1. */
+/** A full disk, a port in use, an unreadable file or the like. It is printed in one line, and the exit code is 1. */
 export class EnvironmentError extends QuorateError {
   readonly code: string;
 
@@ -44,7 +40,7 @@ export class EnvironmentError extends QuorateError {
   }
 }
 
-/** What was caught, for a sentence of ours: it may be anything. */
+/** Returns the message of a caught value, which need not be an Error. */
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

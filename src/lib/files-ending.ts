@@ -1,8 +1,8 @@
-/** Files by the end of their names. With `fs.glob` each member would load a language of patterns for it. */
+/** Lists files by suffix. `fs.glob` would make every member load a pattern library. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 
-/** @returns their paths; none where the folder cannot be read: whoever opens something there is told why. */
+/** Returns their paths, or an empty list for an unreadable folder. Opening a file there later reports the cause. */
 export function filesEnding(end: string, folder: string): string[] {
   let names: string[];
   try {

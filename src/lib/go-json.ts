@@ -1,13 +1,13 @@
 /** Strings and times as Go's `encoding/json` writes them. Pure. */
 import { utf8Decode, utf8Encode } from "./utf8.ts";
 
-/** What cannot stand in a JSON string of Go's: it also escapes HTML, and U+2028 and U+2029. */
+/** The characters that need escaping. Go also escapes `<`, `>`, `&`, U+2028 and U+2029. */
 // oxlint-disable-next-line no-control-regex -- these are the characters that have to be escaped
 const SPECIAL = /[\u0000-\u001f"\\<>&\u2028\u2029\ud800-\udfff\ufffd]/;
 // oxlint-disable-next-line no-control-regex -- as above
 const ESCAPED = /[\u0000-\u001f"\\<>&\u2028\u2029\ufffd]/g;
 
-/** Those that have a short form. Go before 1.22, which etcd is built with, has none for \b and \f. */
+/** The short escapes. etcd is built with a Go before 1.22, which has none for \b and \f. */
 const SHORT: Readonly<Record<string, string>> = {
   '"': '\\"',
   "\\": "\\\\",
@@ -17,8 +17,8 @@ const SHORT: Readonly<Record<string, string>> = {
 };
 
 /**
- * A JSON string, with its quotes. A half of a surrogate pair that stands alone becomes `\ufffd`. So does U+FFFD: it
- * mostly stands for a byte that was not UTF-8, which Go keeps, and writes like this.
+ * Returns a quoted JSON string. A lone surrogate is written as `\ufffd`. So is U+FFFD, because it usually replaces an
+ * invalid UTF-8 byte, which Go keeps and writes this way.
  */
 export function goString(text: string): string {
   if (!SPECIAL.test(text)) return `"${text}"`;
@@ -60,7 +60,7 @@ function escapeLong(text: string): string {
 
 const SECOND = 1_000_000_000n;
 
-/** RFC 3339 in UTC, with nanoseconds without their final zeros (Go's `time.RFC3339Nano`). @param at Since 1970. */
+/** Formats nanoseconds since 1970 in UTC, without trailing zeros (Go's `time.RFC3339Nano`). */
 export function goTime(at: bigint): string {
   let seconds = at / SECOND;
   let nanoseconds = at % SECOND;
@@ -75,12 +75,12 @@ export function goTime(at: bigint): string {
 
 const RFC3339 = /^(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d):(\d\d)(?:[.,](\d+))?(?:Z|([+-])(\d\d):(\d\d))$/;
 
-/** Nanoseconds since 1970; undefined where the text is no RFC 3339 time. */
+/** Returns nanoseconds since 1970, or undefined if the text is not an RFC 3339 time. */
 export function parseGoTime(text: string): bigint | undefined {
   const match = RFC3339.exec(text);
   if (match === null) return undefined;
   const [, year, month, day, hour, minute, second, fraction = "", sign, offsetHours, offsetMinutes] = match;
-  // A year below 100 means another one to Date.UTC, so the date is put together by parts.
+  // Date.UTC would add 1900 to a year below 100.
   const date = new Date(0);
   date.setUTCFullYear(Number(year), Number(month) - 1, Number(day));
   date.setUTCHours(Number(hour), Number(minute), Number(second));

@@ -1,4 +1,4 @@
-/** Text in quotation marks as Go's `%q` has it (`strconv.Quote`), and back. Pure. */
+/** Quotes and unquotes text like Go's `%q` (`strconv.Quote`). Pure. */
 import { rawOfText, textOfRaw } from "./raw-text.ts";
 
 const SHORT: Readonly<Record<string, string>> = {
@@ -13,10 +13,10 @@ const SHORT: Readonly<Record<string, string>> = {
   "\v": "\\v",
 };
 const PLAIN = /^[ !#-[\]-~]*$/;
-/** Letters, marks, numbers, punctuation, symbols, and of blanks the ASCII one (Go `strconv.IsPrint`). */
-const PRINTS = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u;
+/** Letters, marks, numbers, punctuation, symbols and the ASCII space (Go `strconv.IsPrint`). */
+const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u;
 
-/** @param text A byte that is not UTF-8 is U+DC80 to U+DCFF in it (`raw-text.ts`). */
+/** @param text Holds invalid UTF-8 bytes as U+DC80 to U+DCFF (see `raw-text.ts`). */
 export function quoted(text: string): string {
   if (PLAIN.test(text)) return `"${text}"`;
   let out = "";
@@ -25,7 +25,7 @@ export function quoted(text: string): string {
     const short = SHORT[character];
     if (short !== undefined) out += short;
     else if (code >= 0xdc80 && code <= 0xdcff) out += `\\x${hex(code - 0xdc00, 2)}`;
-    else if (PRINTS.test(character)) out += character;
+    else if (PRINTABLE.test(character)) out += character;
     else if (code < 0x20 || code === 0x7f) out += `\\x${hex(code, 2)}`;
     else out += code > 0xffff ? `\\U${hex(code, 8)}` : `\\u${hex(code, 4)}`;
   }
@@ -39,7 +39,7 @@ const ESCAPES = /\\(?:x([\da-fA-F]{2})|([0-3][0-7]{2})|u([\da-fA-F]{4})|U([\da-f
 const QUOTED =
   /^"(?:[^"\\\n]|\\(?:x[\da-fA-F]{2}|[0-3][0-7]{2}|u[\da-fA-F]{4}|U[\da-fA-F]{8}|[abfnrtv"\\]))*"$/;
 
-/** What `quoted` has made, or a person has typed, also between backquotes. @returns undefined for anything else. */
+/** Parses a Go string literal in double quotes or backquotes. Returns undefined if it is invalid. */
 export function unquoted(text: string): string | undefined {
   if (/^`[^`]*`$/.test(text)) return text.slice(1, -1);
   if (!QUOTED.test(text)) return undefined;
@@ -52,6 +52,6 @@ export function unquoted(text: string): string | undefined {
       byte === undefined ? Number.parseInt(octal as string, 8) : Number.parseInt(byte as string, 16);
     return String.fromCharCode(code < 0x80 ? code : 0xdc00 + code);
   });
-  // Bytes that were escaped one by one may be a character together.
+  // Separately escaped bytes may combine into one character.
   return textOfRaw(rawOfText(escaped));
 }

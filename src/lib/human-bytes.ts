@@ -1,8 +1,8 @@
-/** Sizes as go-humanize has them. Pure. */
+/** Formats sizes like go-humanize. Pure. */
 
 const UNITS = ["B", "kB", "MB", "GB", "TB", "PB"] as const;
 
-/** `20 kB`, `1.2 MB` */
+/** Returns text such as `20 kB` or `1.2 MB`. */
 export function humanBytes(bytes: number): string {
   if (bytes < 10) return `${bytes} B`;
   const power = Math.min(UNITS.length - 1, Math.floor(Math.log10(bytes) / 3));
@@ -10,7 +10,7 @@ export function humanBytes(bytes: number): string {
   return `${value < 10 ? value.toFixed(1) : roundHalfToEven(value)} ${UNITS[power]}`;
 }
 
-/** As Go prints a number without decimals. */
+/** Rounds like Go's `%.0f`. */
 function roundHalfToEven(value: number): number {
   const below = Math.floor(value);
   return value - below === 0.5 ? below + (below % 2) : Math.round(value);

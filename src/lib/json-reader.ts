@@ -1,6 +1,6 @@
 /**
- * Reads JSON from bytes, one piece after the other, in the order in which it stands there: for documents that are too
- * big for one string, too deep for recursion, or hold integers beyond 2^53. Pure.
+ * A pull parser for JSON bytes. It handles documents that are too big for one string, too deep for recursion, or hold
+ * integers beyond 2^53. Pure.
  */
 import { RefusedError } from "./errors.ts";
 import { utf8Decode } from "./utf8.ts";
@@ -21,29 +21,29 @@ const COMMA = 0x2c;
 const COLON = 0x3a;
 const BACKSLASH = 0x5c;
 
-/** Strings up to so many bytes are looked for among those read before: mostly they are the keys of many like objects. */
-const KNOWN_BYTES_MAX = 24;
-const KNOWN_SLOTS = 256;
+/** Strings up to this length are cached, because most are keys that repeat in every object. */
+const CACHED_BYTES_MAX = 24;
+const CACHE_SLOTS = 256;
 
-/** Digits of a whole number that a number holds for certain. */
+/** Every integer with at most this many digits is a safe integer. */
 const SAFE_DIGITS = 15;
 
 export type JsonKind = "object" | "array" | "string" | "number" | "boolean" | "null";
 
-/** Every method throws RefusedError `json` where something else stands. */
+/** Every method throws RefusedError `json` on unexpected input. */
 export class JsonReader {
   readonly #bytes: Uint8Array;
   #at = 0;
-  /** The last string read, in a slot by its length and its ends. */
-  readonly #known: string[] = [];
-  /** Just inside an object or an array: no comma is due. */
+  /** Recent short strings. The slot is a hash of the length and the first and last bytes. */
+  readonly #cache: string[] = [];
+  /** True at the start of an object or array, where no comma is expected. */
   #isFirst = false;
 
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes;
   }
 
-  /** What the next value is. */
+  /** The kind of the next value. */
   get kind(): JsonKind {
     switch (this.#peek()) {
       case 0x7b:
@@ -62,38 +62,38 @@ export class JsonReader {
     }
   }
 
-  /** Into an object; `key` leads on. */
+  /** Enters an object. Call `key` to iterate over it. */
   enterObject(): void {
-    this.#take(0x7b, "an object");
+    this.#expect(0x7b, "an object");
     this.#isFirst = true;
   }
 
-  /** The next key of the object; undefined when it has ended. */
+  /** Returns the next key, or undefined at the end of the object. */
   key(): string | undefined {
     if (!this.#next(0x7d)) return undefined;
     const key = this.string();
-    this.#take(COLON, "a colon");
+    this.#expect(COLON, "a colon");
     return key;
   }
 
-  /** Into an array; `element` leads on. */
+  /** Enters an array. Call `element` to iterate over it. */
   enterArray(): void {
-    this.#take(0x5b, "an array");
+    this.#expect(0x5b, "an array");
     this.#isFirst = true;
   }
 
-  /** True where the array goes on. */
+  /** Returns true if another element follows. */
   element(): boolean {
     return this.#next(0x5d);
   }
 
   string(): string {
-    this.#take(QUOTE, "a string");
+    this.#expect(QUOTE, "a string");
     let text = "";
     let start = this.#at;
     for (;;) {
       const byte = this.#bytes[this.#at];
-      if (byte === undefined || byte < 0x20) throw this.#refused("the end of the string");
+      if (byte === undefined || byte < 0x20) throw this.#unexpected("the end of the string");
       if (byte === QUOTE) break;
       this.#at += 1;
       if (byte === BACKSLASH) {
@@ -109,13 +109,13 @@ export class JsonReader {
   /** A whole number of up to 100 digits: the time to parse a bigint grows faster than its length. */
   integer(): bigint {
     const text = this.#word();
-    if (!/^-?\d{1,100}$/.test(text)) throw this.#refused("a whole number");
+    if (!/^-?\d{1,100}$/.test(text)) throw this.#unexpected("a whole number");
     return BigInt(text);
   }
 
-  /** A whole number that a number can hold. */
+  /** Reads an integer whose magnitude is below 2^53. */
   safeInteger(): number {
-    this.#space();
+    this.#skipSpace();
     let value = 0;
     let at = this.#at;
     for (let byte = this.#bytes[at]; byte !== undefined && isDigit(byte); byte = this.#bytes[at]) {
@@ -134,24 +134,24 @@ export class JsonReader {
 
   #bigSafeInteger(): number {
     const value = Number(this.integer());
-    if (!Number.isSafeInteger(value)) throw this.#refused("a number below 2^53");
+    if (!Number.isSafeInteger(value)) throw this.#unexpected("a number below 2^53");
     return value;
   }
 
   boolean(): boolean {
     const text = this.#word();
-    if (text !== "true" && text !== "false") throw this.#refused("true or false");
+    if (text !== "true" && text !== "false") throw this.#unexpected("true or false");
     return text === "true";
   }
 
-  /** Passes over a null; false where something else stands. */
+  /** Skips a null. Returns false, and consumes nothing, for any other value. */
   skipNull(): boolean {
     if (this.kind !== "null") return false;
-    if (this.#word() !== "null") throw this.#refused("null");
+    if (this.#word() !== "null") throw this.#unexpected("null");
     return true;
   }
 
-  /** Passes over a value, whatever it is. */
+  /** Skips a value of any kind. */
   skip(): void {
     let depth = 0;
     do {
@@ -173,31 +173,31 @@ export class JsonReader {
     this.#isFirst = false;
   }
 
-  /** There has to be nothing more. */
+  /** Checks that only white space remains. */
   end(): void {
-    this.#space();
-    if (this.#at < this.#bytes.length) throw this.#refused("the end");
+    this.#skipSpace();
+    if (this.#at < this.#bytes.length) throw this.#unexpected("the end");
   }
 
   #skipString(): void {
     for (this.#at += 1; this.#bytes[this.#at] !== QUOTE; this.#at += 1) {
       if (this.#bytes[this.#at] === BACKSLASH) this.#at += 1;
-      if (this.#at >= this.#bytes.length) throw this.#refused("the end of the string");
+      if (this.#at >= this.#bytes.length) throw this.#unexpected("the end of the string");
     }
     this.#at += 1;
   }
 
-  /** Decodes what stands there, or finds it among what was read before. */
+  /** Decodes a range of bytes, using the cache for short strings. */
   #text(start: number, end: number): string {
     const bytes = this.#bytes;
     const length = end - start;
     if (length === 0) return "";
-    if (length > KNOWN_BYTES_MAX) return utf8Decode(bytes, start, end);
-    const slot = (length * 31 + (bytes[start] ?? 0) * 7 + (bytes[end - 1] ?? 0)) % KNOWN_SLOTS;
-    const known = this.#known[slot];
-    if (known !== undefined && known.length === length && isAt(bytes, start, known)) return known;
+    if (length > CACHED_BYTES_MAX) return utf8Decode(bytes, start, end);
+    const slot = (length * 31 + (bytes[start] ?? 0) * 7 + (bytes[end - 1] ?? 0)) % CACHE_SLOTS;
+    const cached = this.#cache[slot];
+    if (cached !== undefined && cached.length === length && isAt(bytes, start, cached)) return cached;
     const text = utf8Decode(bytes, start, end);
-    this.#known[slot] = text;
+    this.#cache[slot] = text;
     return text;
   }
 
@@ -207,14 +207,14 @@ export class JsonReader {
     const simple = ESCAPES[letter];
     if (simple !== undefined) return simple;
     const digits = utf8Decode(this.#bytes, this.#at, Math.min(this.#at + 4, this.#bytes.length));
-    if (letter !== "u" || !/^[0-9a-fA-F]{4}$/.test(digits)) throw this.#refused("an escape");
+    if (letter !== "u" || !/^[0-9a-fA-F]{4}$/.test(digits)) throw this.#unexpected("an escape");
     this.#at += 4;
     return String.fromCharCode(Number.parseInt(digits, 16));
   }
 
-  /** A number, true, false or null. */
+  /** Reads a number, true, false or null. */
   #word(): string {
-    this.#space();
+    this.#skipSpace();
     const start = this.#at;
     for (
       let byte = this.#bytes[this.#at];
@@ -223,12 +223,12 @@ export class JsonReader {
     ) {
       this.#at += 1;
     }
-    if (this.#at === start) throw this.#refused("a value");
+    if (this.#at === start) throw this.#unexpected("a value");
     this.#isFirst = false;
     return utf8Decode(this.#bytes, start, this.#at);
   }
 
-  /** True where one more follows, after its comma; false after the end. */
+  /** Consumes a comma or the closing bracket. Returns true if another item follows. */
   #next(end: number): boolean {
     const byte = this.#peek();
     const wasFirst = this.#isFirst;
@@ -237,22 +237,22 @@ export class JsonReader {
       this.#at += 1;
       return false;
     }
-    if (!wasFirst) this.#take(COMMA, "a comma");
+    if (!wasFirst) this.#expect(COMMA, "a comma");
     return true;
   }
 
-  #take(byte: number, what: string): void {
-    if (this.#peek() !== byte) throw this.#refused(what);
+  #expect(byte: number, what: string): void {
+    if (this.#peek() !== byte) throw this.#unexpected(what);
     this.#at += 1;
     this.#isFirst = false;
   }
 
   #peek(): number {
-    this.#space();
+    this.#skipSpace();
     return this.#bytes[this.#at] ?? 0;
   }
 
-  #space(): void {
+  #skipSpace(): void {
     for (
       let byte = this.#bytes[this.#at];
       byte === 0x20 || byte === 0x0a || byte === 0x0d || byte === 0x09;
@@ -262,7 +262,7 @@ export class JsonReader {
     }
   }
 
-  #refused(what: string): RefusedError {
+  #unexpected(what: string): RefusedError {
     return new RefusedError(
       "json",
       `not JSON as expected: ${what} was due at byte ${this.#at} of ${this.#bytes.length}`,
@@ -270,7 +270,7 @@ export class JsonReader {
   }
 }
 
-/** True where the bytes from `start` on are those of `text`, which has none beyond ASCII. */
+/** Checks that `text` is ASCII and matches the bytes at `start`. */
 function isAt(bytes: Uint8Array, start: number, text: string): boolean {
   for (let at = 0; at < text.length; at += 1) {
     const unit = text.charCodeAt(at);

@@ -1,20 +1,20 @@
 /**
- * Bytes as a string of one character each (U+0000 to U+00FF), and back: two such strings compare as their bytes do,
- * and an engine hashes and keeps them better than arrays. Pure.
+ * Converts between bytes and strings with one character per byte (U+0000 to U+00FF). Such strings compare like their
+ * bytes, and V8 hashes and stores them more cheaply than arrays. Pure.
  */
 
-/** The most characters that one call of String.fromCharCode is given. */
+/** The maximum number of arguments for one call of String.fromCharCode. */
 const CHUNK = 4096;
 
-/** Longer texts are made by a call with all of their characters; shorter ones by calls with some. */
+/** Up to this length, calls with a fixed number of arguments are used instead of `apply`. */
 const SHORT = 64;
 
-/** `String.fromCharCode`, for characters that an index leads to: all of them are there. */
+/** `String.fromCharCode`, typed to accept indexed reads. All indexes here are in range. */
 const characters = String.fromCharCode as (...codes: readonly (number | undefined)[]) => string;
 
 /**
- * `bytes` as characters, one each. Sixteen at a time: of texts that are put together, from thirteen characters on, the
- * engine keeps the parts, and copies them when it hashes the text, as each key is.
+ * Converts sixteen bytes at a time. V8 keeps a concatenation of 13 or more characters as a rope, and must copy it when
+ * the string is hashed, as every key is.
  */
 export function latin1Of(bytes: Uint8Array, from = 0, to: number = bytes.length): string {
   let text = "";
@@ -53,7 +53,7 @@ function sixteen(b: Uint8Array, at: number): string {
   );
 }
 
-/** The bytes of a text of such characters; of any other character, its lowest eight bits. */
+/** A character above U+00FF yields its lowest eight bits. */
 export function bytesOfLatin1(text: string): Uint8Array {
   const { length } = text;
   const bytes = new Uint8Array(length);

@@ -1,6 +1,6 @@
 /**
- * The one logger: JSON lines on standard error with etcd's field names (`level`, `ts`, `caller`, `msg`), so that
- * log pipelines and probes written for etcd read quorate's too. Source: etcd `server/embed/config_logging.go`.
+ * Logs JSON lines with etcd's field names (`level`, `ts`, `caller`, `msg`), so that pipelines and probes written for
+ * etcd keep working. Source: etcd `server/embed/config_logging.go`.
  */
 
 import { clockMicroseconds, formatTimestamp } from "./timestamp.ts";
@@ -9,7 +9,7 @@ import { truncate } from "./truncate.ts";
 export const LOG_LEVELS = ["debug", "info", "warn", "error"] as const;
 export type LogLevel = (typeof LOG_LEVELS)[number];
 
-/** The least level that is written. From `panic` on, nothing but the line that says why the process ends. */
+/** The possible minimum levels. With `panic` or `fatal`, only the reason for an exit is logged. */
 export const LOG_THRESHOLDS = ["debug", "info", "warn", "error", "panic", "fatal"] as const;
 export type LogThreshold = (typeof LOG_THRESHOLDS)[number];
 
@@ -23,9 +23,9 @@ export interface Logger {
   info(msg: string, fields?: LogFields): void;
   warn(msg: string, fields?: LogFields): void;
   error(msg: string, fields?: LogFields): void;
-  /** Why the process ends now. Only writes: ending is for whoever started it all (`src/cli`). */
+  /** Logs why the process is about to exit. Exiting is left to `src/cli`. */
   fatal(msg: string, fields?: LogFields): void;
-  /** The same log under another `caller`: the `folder/file` that speaks, as etcd's lines name theirs. */
+  /** Returns the same log with another `caller` field, which is `folder/file` as in etcd. */
   named(caller: string): Logger;
 }
 
@@ -34,7 +34,7 @@ function line(level: LogThreshold, caller: string, msg: string, fields: LogField
   return `${JSON.stringify({ level, ts, caller, msg, ...fields }, jsonSafe)}\n`;
 }
 
-/** Errors become their message and bigints their digits: JSON.stringify alone would lose the one and throw on the other. */
+/** Converts errors and bigints to text. JSON.stringify would drop an error's message and throw on a bigint. */
 function jsonSafe(_key: string, value: unknown): unknown {
   if (typeof value === "bigint") return value.toString();
   const shown = value instanceof Error ? value.message : value;
@@ -42,8 +42,8 @@ function jsonSafe(_key: string, value: unknown): unknown {
 }
 
 /**
- * @param minimum A function where it can change while the process runs.
- * @param write Takes whole lines, each with its newline.
+ * @param minimum Pass a function if the level can change at run time.
+ * @param write Receives whole lines, including the newline.
  */
 export function createLogger(
   minimum: LogThreshold | (() => LogThreshold) = "info",
@@ -69,5 +69,5 @@ export function createLogger(
   return named("quorate");
 }
 
-/** A log that keeps nothing, for tests. */
+/** A logger that discards everything. */
 export const silentLogger: Logger = createLogger("fatal", () => {});

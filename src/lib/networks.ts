@@ -1,4 +1,4 @@
-/** Which addresses a list of networks holds: who may transfer a zone, which proxies are trusted. */
+/** Matches addresses against a list of networks, such as trusted proxies or hosts that may transfer a zone. */
 import { BlockList, isIP } from "node:net";
 import { UsageError } from "./errors.ts";
 
@@ -9,7 +9,7 @@ export interface Networks {
 
 const familyOf = (address: string): "ipv4" | "ipv6" => (isIP(address) === 6 ? "ipv6" : "ipv4");
 
-/** `::ffff:10.0.0.1` as `10.0.0.1`, `fe80::1%eth0` as `fe80::1`: one spelling for one peer. */
+/** Normalises `::ffff:10.0.0.1` to `10.0.0.1`, and `fe80::1%eth0` to `fe80::1`. */
 export function plainAddress(address: string): string {
   const unzoned = address.split("%", 1)[0] ?? "";
   return /^::ffff:\d+\.\d+\.\d+\.\d+$/i.test(unzoned) ? unzoned.slice("::ffff:".length) : unzoned;

@@ -1,5 +1,5 @@
 /**
- * `node:http`, fetched without an import of its names: that makes Node look at all of them, among them `WebSocket`, for
- * which it loads its whole web client: 16 MB and 30 ms for every process.
+ * `node:http`, loaded without `import`. An import evaluates every export, and `WebSocket` loads Node's whole web
+ * client, which costs each process 16 MB and 30 ms.
  */
 export const http: typeof import("node:http") = process.getBuiltinModule("node:http");

@@ -1,6 +1,6 @@
 /**
- * The folder that holds package.json, and beside it what is read at run time. It is looked for: the sources lie deeper in
- * it than what `npm run build` makes of them.
+ * The folder that holds package.json and the files read at run time. It must be searched for, because sources and built
+ * files are at different depths.
  */
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";

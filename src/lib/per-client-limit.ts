@@ -1,20 +1,17 @@
-/**
- * How much each client has of what there is only so much of: one of them, or a whole data centre behind one address, then
- * leaves room for the others. Pure.
- */
+/** Limits each client's share of a resource, so that one address cannot exhaust it. Pure. */
 import ipaddr from "ipaddr.js";
 
-/** Of one client. */
+/** One client's share. */
 export interface ClientSlots {
   readonly isFull: boolean;
-  /** @returns false when the client has all that it may have. What was taken has to be left once. */
+  /** Returns false if the client is at its limit. Each slot taken must be released exactly once. */
   take(): boolean;
   release(): void;
 }
 
 export class PerClientLimit {
   readonly #max: number;
-  /** Of those that have any. */
+  /** The slots in use, by client. Clients without any are removed. */
   readonly #taken = new Map<string, number>();
 
   /** @param max ClientSlots of one client; 0: as many as it likes. */
@@ -46,7 +43,7 @@ export class PerClientLimit {
   }
 }
 
-/** An IPv6 client owns a whole /64 and can change its address within it at will: the /64 is the client. */
+/** Identifies an IPv6 client by its /64, because it can choose any address in that network. */
 export function clientKey(address: string): string {
   if (!address.includes(":") || !ipaddr.IPv6.isValid(address)) return address;
   const parsed = ipaddr.process(address);

@@ -1,9 +1,9 @@
-/** A histogram on plain numbers, cheap enough for the hot path; whoever prints it looks at it. Pure. */
+/** A histogram without labels that is cheap enough for hot paths. Metrics read it when they are scraped. Pure. */
 
 export class PlainHistogram {
-  /** Upper bounds, in order; what is above the last is counted in `count` alone. */
+  /** Ascending upper bounds. A value above the last one affects only `sum` and `count`. */
   readonly bounds: readonly number[];
-  /** How many fell below or on each bound, and above the bound before it. */
+  /** The number of values in each bucket, including its upper bound. The counts are not cumulative. */
   readonly counts: Float64Array;
   sum = 0;
   count = 0;
@@ -27,7 +27,7 @@ export class PlainHistogram {
   }
 }
 
-/** `first`, `first` × `factor`, …: so many bounds. */
+/** Returns `length` bounds: `first`, `first` × `factor`, and so on. */
 export function exponentialBounds(first: number, factor: number, length: number): number[] {
   return Array.from({ length }, (_, at) => first * factor ** at);
 }

@@ -1,17 +1,17 @@
 /**
- * Text of protocol buffers, which in Go may hold any bytes and keeps them: a byte that is not UTF-8 becomes the lone half
- * of a surrogate pair, U+DC80 to U+DCFF, and that byte again on the way back (PEP 383). Pure.
+ * Converts Go strings, which may hold any bytes, without loss. An invalid UTF-8 byte is decoded as a lone surrogate,
+ * U+DC80 to U+DCFF, and encoded back to the same byte (PEP 383). Pure.
  */
 import { utf8Decode, utf8Encode } from "./utf8.ts";
 
 const REPLACEMENT = "\ufffd";
-/** What stands for a byte that is not UTF-8, from U+DC80 on. */
+/** An invalid byte is escaped as this code unit plus its value. */
 const ESCAPE = 0xdc00;
 const ESCAPED = /(?<![\ud800-\udbff])[\udc80-\udcff]/;
 /** Text is built in chunks of this many code units: appending them one by one costs an allocation each. */
 const CHUNK_UNITS = 4096;
 
-/** `bytes[start, end)` as text: no two texts are the same whose bytes are not. */
+/** Decodes `bytes[start, end)`. Different bytes always yield different strings. */
 export function textOfRaw(bytes: Uint8Array, start = 0, end: number = bytes.length): string {
   const text = utf8Decode(bytes, start, end);
   if (!text.includes(REPLACEMENT)) return text;
@@ -46,7 +46,7 @@ function decodeReplacing(
   return text;
 }
 
-/** The bytes that `textOfRaw` has read. A half of a surrogate pair that stands for no byte becomes U+FFFD. */
+/** The inverse of `textOfRaw`. A lone surrogate that is not an escape becomes U+FFFD. */
 export function rawOfText(text: string): Uint8Array {
   const bytes = utf8Encode(text);
   if (text.search(ESCAPED) === -1) return bytes;
@@ -63,17 +63,17 @@ export function rawOfText(text: string): Uint8Array {
   return bytes.slice(0, length);
 }
 
-/** Of the character that begins with this byte, if one does. */
+/** Returns the length of the UTF-8 sequence that starts with this byte, assuming that it is valid. */
 function lengthOf(first: number): number {
   if (first < 0xc0) return 1;
   if (first < 0xe0) return 2;
   return first < 0xf0 ? 3 : 4;
 }
 
-/** The least that needs so many bytes: what is less may not be written with them (RFC 3629 §3). */
-const LEAST = [0, 0, 0x80, 0x800, 0x10000];
+/** The smallest code point for each sequence length. Overlong encodings are invalid (RFC 3629 §3). */
+const CODE_POINT_MIN = [0, 0, 0x80, 0x800, 0x10000];
 
-/** By hand: one may be given a million bytes of which none is right. @returns undefined: it is no UTF-8. */
+/** Returns undefined for invalid UTF-8. It avoids TextDecoder, because a client may send a million invalid bytes. */
 function characterAt(bytes: Uint8Array, at: number, length: number): number | undefined {
   const first = bytes[at] ?? 0;
   if (length === 1) return first < 0x80 ? first : undefined;
@@ -84,6 +84,6 @@ function characterAt(bytes: Uint8Array, at: number, length: number): number | un
     if ((byte & 0xc0) !== 0x80) return undefined;
     code = code * 64 + (byte & 0x3f);
   }
-  const isHalf = code >= 0xd800 && code <= 0xdfff;
-  return code < (LEAST[length] ?? 0) || code > 0x10ffff || isHalf ? undefined : code;
+  const isSurrogate = code >= 0xd800 && code <= 0xdfff;
+  return code < (CODE_POINT_MIN[length] ?? 0) || code > 0x10ffff || isSurrogate ? undefined : code;
 }

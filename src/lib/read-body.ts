@@ -1,10 +1,10 @@
 import type { IncomingMessage } from "node:http";
 
-/** A whole answer. @throws Error where it breaks off, or is longer than `bytesMax`. */
-export async function readBody(answer: IncomingMessage, bytesMax: number): Promise<Buffer> {
+/** Reads a whole body. @throws Error if it is cut off or longer than `bytesMax`. */
+export async function readBody(message: IncomingMessage, bytesMax: number): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let bytes = 0;
-  for await (const chunk of answer as AsyncIterable<Buffer>) {
+  for await (const chunk of message as AsyncIterable<Buffer>) {
     bytes += chunk.length;
     if (bytes > bytesMax) throw new Error(`the answer is longer than ${bytesMax} bytes`);
     chunks.push(chunk);

@@ -1,9 +1,12 @@
-/** For what outsiders can make happen as often as they like: a line a second at most, with the number of times. */
+/** Limits log lines that clients can trigger at will to one a second. */
 import type { LogFields } from "./logger.ts";
 
 const INTERVAL_MS = 1_000;
 
-/** @returns the same function, which writes one of the lines of a second, with `times` for all of them. @param clock Milliseconds. */
+/**
+ * Each line written gets a `times` field: the number of calls since the previous line.
+ * @param clock Returns monotonic milliseconds.
+ */
 export function throttledLog(
   write: (msg: string, fields: LogFields) => void,
   clock: () => number = () => performance.now(),

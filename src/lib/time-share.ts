@@ -1,49 +1,49 @@
 /**
- * Long work for clients shares the event loop with all else that this process does, heartbeats above all: in one turn of
- * the loop it gets a slice of time, and what is left waits for the next.
+ * Keeps long work for clients from blocking heartbeats and other tasks. The work gets one time slice per turn of the
+ * event loop, and the rest waits for the next turn.
  */
 
-/** Of each turn: a heartbeat may be so late by it. */
+/** The time for such work in each turn. It may delay a heartbeat by this much. */
 const SLICE_MS = 10;
-/** What is shorter is not counted: most reads are, and a turn has only so many of them. */
+/** Shorter work is not counted. Most reads are shorter, and their number per turn is bounded. */
 const SHORT_MS = 1;
 
 export class TimeShare {
   readonly #waiting: (() => void)[] = [];
   #usedMs = 0;
-  #isPlanned = false;
+  #isScheduled = false;
 
-  /** Whether this turn has time left, and nobody waits for it. */
+  /** Whether this turn has time left and no work is queued. */
   get hasTime(): boolean {
     return this.#usedMs < SLICE_MS && this.#waiting.length === 0;
   }
 
-  /** So much was just used. */
+  /** Records time that the caller has just used. */
   spent(ms: number): void {
     if (ms < SHORT_MS) return;
     this.#usedMs += ms;
-    this.#plan();
+    this.#schedule();
   }
 
-  /** What is left of this turn is for others: what was just done can leave before more is. */
+  /** Uses up this turn's slice, so that finished output can be sent before more is produced. */
   endTurn(): void {
     this.spent(SLICE_MS);
   }
 
-  /** Does it when there is time, after what waits already. */
+  /** Queues work for a later turn, in order. */
   whenTime(work: () => void): void {
     this.#waiting.push(work);
-    this.#plan();
+    this.#schedule();
   }
 
-  #plan(): void {
-    if (this.#isPlanned) return;
-    this.#isPlanned = true;
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
     setImmediate(() => this.#turn());
   }
 
   #turn(): void {
-    this.#isPlanned = false;
+    this.#isScheduled = false;
     this.#usedMs = 0;
     while (this.#usedMs < SLICE_MS) {
       const work = this.#waiting.shift();
@@ -52,6 +52,6 @@ export class TimeShare {
       work();
       this.#usedMs += performance.now() - startedAt;
     }
-    this.#plan();
+    this.#schedule();
   }
 }

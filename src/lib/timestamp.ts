@@ -1,13 +1,13 @@
 /** Times as etcd's log writes them. */
 
-/** A clock that was set shows itself by more than this; less is only that `Date.now()` counts whole milliseconds. */
+/** A larger difference means that the clock was set. A smaller one comes from the resolution of `Date.now()`. */
 const DRIFT_MAX_US = 2000;
 
 let offsetUs = 0;
 
 /**
- * Microseconds since 1970 by the system's clock. `Date.now()` is too coarse to tell lines apart, and
- * `performance.now()` does not follow a clock that is set: this takes the digits of the one and the time of the other.
+ * Returns the system time in microseconds since 1970. It combines two clocks, because `Date.now()` is too coarse to
+ * order lines and `performance.now()` ignores changes to the system clock.
  */
 export function clockMicroseconds(): number {
   const wall = Date.now() * 1000;
@@ -20,17 +20,17 @@ export function clockMicroseconds(): number {
 /**
  * Go's layout `2006-01-02T15:04:05.000000Z0700` in local time, `Z` for UTC.
  * Source: etcd `client/pkg/logutil/zap.go` (DefaultZapLoggerConfig).
- * @param offsetMinutes East of UTC; the machine's zone unless given.
+ * @param offsetMinutes The offset east of UTC. The default is the machine's time zone.
  */
 export function formatTimestamp(microseconds: number, offsetMinutes?: number): string {
   const at = new Date(Math.floor(microseconds / 1000));
   const offset = offsetMinutes ?? -at.getTimezoneOffset();
   const local = new Date(at.getTime() + offset * 60_000).toISOString().slice(0, 19);
   const digits = String(microseconds % 1_000_000).padStart(6, "0");
-  const zone = `${offset < 0 ? "-" : "+"}${two(Math.floor(Math.abs(offset) / 60))}${two(Math.abs(offset) % 60)}`;
+  const zone = `${offset < 0 ? "-" : "+"}${twoDigits(Math.floor(Math.abs(offset) / 60))}${twoDigits(Math.abs(offset) % 60)}`;
   return `${local}.${digits}${offset === 0 ? "Z" : zone}`;
 }
 
-function two(number: number): string {
+function twoDigits(number: number): string {
   return String(number).padStart(2, "0");
 }

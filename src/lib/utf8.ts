@@ -1,8 +1,8 @@
 /**
- * Strings as bytes and back, for the pure cores. Pure.
+ * UTF-8 encoding and decoding. Pure.
  *
- * TextEncoder and TextDecoder do nothing but think; they are declared here because the pure cores compile without the
- * types of any platform.
+ * TextEncoder and TextDecoder have no side effects. They are declared here because pure files compile without platform
+ * types.
  */
 interface Encoder {
   encode(text: string): Uint8Array;
@@ -14,18 +14,18 @@ declare const TextEncoder: new () => Encoder;
 declare const TextDecoder: new (label: string, options: { readonly ignoreBOM: boolean }) => Decoder;
 
 const encoder = new TextEncoder();
-// A byte order mark is a character like any other to etcd.
+// etcd treats a byte order mark as an ordinary character.
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** Below this many bytes, putting characters together one by one is faster than a call into the engine. */
+/** Up to this length, appending characters one by one is faster than calling the decoder. */
 const SHORT_BYTES = 48;
 
-/** A half of a surrogate pair that stands alone becomes U+FFFD. */
+/** A lone surrogate becomes U+FFFD. */
 export function utf8Encode(text: string): Uint8Array {
   return encoder.encode(text);
 }
 
-/** `bytes[start, end)` as text; what is not UTF-8 becomes U+FFFD. */
+/** Decodes `bytes[start, end)`. Invalid UTF-8 becomes U+FFFD. */
 export function utf8Decode(bytes: Uint8Array, start = 0, end: number = bytes.length): string {
   if (end - start <= SHORT_BYTES) {
     let text = "";

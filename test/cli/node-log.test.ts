@@ -59,12 +59,10 @@ test("the level changes to one that there is, in any case of letters", () => {
 });
 
 test("a file that cannot be opened is named, with the flag", () => {
-  expect(() =>
-    new NodeLog({ logLevel: "info", logOutputs: ["/nowhere/x.log"] }),
-  ).toThrow(EnvironmentError);
-  expect(() =>
-    new NodeLog({ logLevel: "info", logOutputs: ["/nowhere/x.log"] }),
-  ).toThrow(/cannot write the log to \/nowhere\/x\.log: .*--log-outputs/);
+  expect(() => new NodeLog({ logLevel: "info", logOutputs: ["/nowhere/x.log"] })).toThrow(EnvironmentError);
+  expect(() => new NodeLog({ logLevel: "info", logOutputs: ["/nowhere/x.log"] })).toThrow(
+    /cannot write the log to \/nowhere\/x\.log: .*--log-outputs/,
+  );
 });
 
 test("a disk that is full does not stop the process: the line goes to standard error", () => {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { tellStartFailure } from "../../src/cli/start-failure.ts";
+import { logStartFailure } from "../../src/cli/start-failure.ts";
 import { EnvironmentError, RefusedError } from "../../src/lib/errors.ts";
 import { createLogger } from "../../src/lib/logger.ts";
 import { readNodeConfig } from "../../src/node/config/node.ts";
@@ -12,7 +12,7 @@ function tell(error: Error, ...argv: string[]): readonly string[] {
     const { level, msg } = JSON.parse(line) as { level: string; msg: string };
     lines.push(`${level}: ${msg}`);
   });
-  tellStartFailure(error, command.config, logger);
+  logStartFailure(error, command.config, logger);
   return lines;
 }
 

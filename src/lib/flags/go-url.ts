@@ -1,6 +1,6 @@
 /**
- * URLs as etcd reads them: by Go's `net/url`, which keeps a host as it was written, and by its own rules. The text of a
- * URL is hashed into ids, so it must come out as etcd's does. Pure. Source: etcd `client/pkg/types/{urls,urlsmap}.go`.
+ * Parses URLs like etcd and Go's `net/url`, which keeps a host as it was written. IDs are hashed from a URL's text, so
+ * that text must match etcd's exactly. Pure. Source: etcd `client/pkg/types/{urls,urlsmap}.go`.
  */
 
 import { decodeZone } from "../ipv6-zone.ts";
@@ -9,24 +9,21 @@ import { rawOfText } from "../raw-text.ts";
 /** A URL to listen on or to advertise, as etcd reads it. */
 export interface ListenUrl {
   readonly scheme: "http" | "https" | "unix" | "unixs";
-  /** Address or `localhost` or name, IPv6 without brackets; for unix schemes the path of the socket file. */
+  /** A name or an address, without brackets. For unix schemes it is the socket's path. */
   readonly host: string;
   /** 0 for unix schemes, and for "any free port". */
   readonly port: number;
-  /** As it was given, normalised as Go's net/url prints it. */
+  /** The URL as Go's net/url prints it. */
   readonly text: string;
 }
 
-/**
- * Comma-separated URLs, sorted by their text, each once.
- * @throws Error in etcd's words.
- */
+/** Parses comma-separated URLs, sorts them and removes duplicates. @throws Error with etcd's message. */
 export function parseUrls(list: string): readonly ListenUrl[] {
   const urls = new Map(list.split(",").map((text) => [parseUrl(text.trim()).text, parseUrl(text.trim())]));
   return [...urls.values()].toSorted((a, b) => (a.text < b.text ? -1 : a.text > b.text ? 1 : 0));
 }
 
-/** @throws Error in etcd's words. */
+/** @throws Error with etcd's message. */
 export function parseUrl(given: string): ListenUrl {
   const { scheme, host, path, text } = split(given);
   if (scheme === "unix" || scheme === "unixs") return { scheme, host: `${host}${path}`, port: 0, text };
@@ -38,16 +35,16 @@ export function parseUrl(given: string): ListenUrl {
   return { scheme, ...address, text };
 }
 
-interface Pieces {
+interface UrlParts {
   readonly scheme: string;
   readonly host: string;
   readonly path: string;
-  /** The whole, with the scheme in lower case and what is not ASCII in host and path as `%XX`. */
+  /** The whole URL, with the scheme in lower case and non-ASCII bytes of host and path as `%XX`. */
   readonly text: string;
 }
 
-/** What `url.Parse` tells apart, as far as it matters here. */
-function split(given: string): Pieces {
+/** Implements the part of Go's `url.Parse` that etcd's checks depend on. */
+function split(given: string): UrlParts {
   const fail = (why: string): never => {
     throw new Error(`parse ${JSON.stringify(given)}: ${why}`);
   };
@@ -84,7 +81,7 @@ function escaped(text: string): string {
   );
 }
 
-/** `net.SplitHostPort`: undefined where it fails. Without digits the port is 0, any free one. */
+/** Works like Go's `net.SplitHostPort`, and returns undefined on failure. An empty port becomes 0. */
 function splitHostPort(host: string): { readonly host: string; readonly port: number } | undefined {
   const match = /^(?:\[([^\]]*)\]|([^[\]:]*)):(\d*)$/.exec(host);
   const port = Number(match?.[3] ?? 0);
@@ -93,8 +90,8 @@ function splitHostPort(host: string): { readonly host: string; readonly port: nu
 }
 
 /**
- * `NAME=URL,NAME=URL…` (`--initial-cluster`): names to their URLs, sorted by text. A name that is repeated has several.
- * @throws Error in etcd's words.
+ * Parses `NAME=URL,NAME=URL…` (`--initial-cluster`) into the sorted URLs of each name. Names may repeat.
+ * @throws Error with etcd's message.
  */
 export function parseUrlsMap(text: string): ReadonlyMap<string, readonly string[]> {
   const given = new Map<string, string[]>();
@@ -108,7 +105,7 @@ export function parseUrlsMap(text: string): ReadonlyMap<string, readonly string[
   );
 }
 
-/** The reverse, as etcd prints it: sorted pairs. */
+/** The inverse of `parseUrlsMap`. The pairs are sorted, as in etcd. */
 export function formatUrlsMap(map: ReadonlyMap<string, readonly string[]>): string {
   return [...map]
     .flatMap(([name, urls]) => urls.map((url) => `${name}=${url}`))

@@ -1,20 +1,19 @@
 /**
- * Variables that look like ours and are none. A misspelt flag is refused; a misspelt variable would change nothing
- * without a word. Only warned of, since commands of other versions, started in the same environment, may have more.
+ * Finds misspelt environment variables, which would otherwise be ignored silently. They cause only a warning, because
+ * another version of quorate may use them.
  */
 
 import { suggestion } from "../suggestion.ts";
 import { type FlagGroups, variableName } from "./flags.ts";
 
 /**
- * What Docker and Kubernetes set in every container beside a service whose name begins with "quorate":
- * `QUORATE_SERVICE_HOST`, `QUORATE_DNS_SERVICE_PORT_UDP`, `QUORATE_PORT_8087_TCP_ADDR`.
- * Source: kubernetes pkg/kubelet/envvars/envvars.go.
+ * Matches the variables that Docker and Kubernetes set for a service, such as `QUORATE_SERVICE_HOST` and
+ * `QUORATE_PORT_8087_TCP_ADDR` for one named "quorate". Source: kubernetes pkg/kubelet/envvars/envvars.go.
  */
-export const OF_A_SERVICE: RegExp =
+export const SERVICE_LINK_VARIABLE: RegExp =
   /_SERVICE_(?:HOST|PORT(?:_[A-Z0-9_]+)?)$|_PORT(?:_\d+_(?:TCP|UDP|SCTP)(?:_[A-Z]+)?)?$/;
 
-/** @param tables The flags of commands, each of which may have variables in the same environment. */
+/** @param tables The flags of all commands that may share the environment. */
 export function unknownVariables(
   environment: Readonly<Record<string, string | undefined>>,
   tables: readonly FlagGroups[],
@@ -24,10 +23,9 @@ export function unknownVariables(
   return Object.entries(environment)
     .filter(([name, value]) => name.startsWith(prefix) && value !== undefined && value !== "")
     .map(([name]) => name)
-    .filter((name) => !known.has(name) && !OF_A_SERVICE.test(name));
+    .filter((name) => !known.has(name) && !SERVICE_LINK_VARIABLE.test(name));
 }
 
-/** The sentence about one that is unknown. */
 export function unknownVariableWarning(
   name: string,
   tables: readonly FlagGroups[],

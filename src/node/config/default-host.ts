@@ -1,13 +1,13 @@
 /**
- * The address by which other machines most likely reach this one: what stands for `localhost` in advertised URLs while
- * the node listens on all addresses. Source: etcd `pkg/netutil/routes_linux.go`.
+ * Finds the address at which other machines most likely reach this one. It replaces `localhost` in the default
+ * advertised URLs of a node that listens on all addresses. Source: etcd `pkg/netutil/routes_linux.go`.
  */
 import { readFileSync } from "node:fs";
 import { type NetworkInterfaceInfo, networkInterfaces } from "node:os";
 
 type Interfaces = NodeJS.Dict<NetworkInterfaceInfo[]>;
 
-/** @returns undefined where there is no default route, or it cannot be seen (not Linux). */
+/** Returns undefined if there is no default route, or on systems other than Linux. */
 export function findDefaultHost(): string | undefined {
   return defaultHost(
     readOrEmpty("/proc/net/route"),
@@ -17,9 +17,9 @@ export function findDefaultHost(): string | undefined {
 }
 
 /**
- * The first address of the interface that the default route leaves by; IPv4 before IPv6.
- * @param routes4 As `/proc/net/route`: interface, destination and gateway in hex, …
- * @param routes6 As `/proc/net/ipv6_route`: destination, prefix length, …, interface.
+ * Returns the first address of the default route's interface, preferring IPv4.
+ * @param routes4 The content of `/proc/net/route`: interface, destination and gateway in hex, …
+ * @param routes6 The content of `/proc/net/ipv6_route`: destination, prefix length, …, interface.
  */
 export function defaultHost(routes4: string, routes6: string, interfaces: Interfaces): string | undefined {
   const rows = (text: string): string[][] => text.split("\n").map((row) => row.trim().split(/\s+/));
@@ -41,7 +41,7 @@ function readOrEmpty(file: string): string {
   try {
     return readFileSync(file, "utf8");
   } catch {
-    // Not Linux, or /proc is hidden: then there is no address to find, and localhost stays.
+    // Without /proc, the node keeps advertising localhost.
     return "";
   }
 }

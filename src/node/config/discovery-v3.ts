@@ -1,33 +1,33 @@
-/** What a node is told about finding its first peers by `--discovery-token`: part of `NodeConfig`. Pure. */
+/** The part of `NodeConfig` for bootstrapping with `--discovery-token`. Pure. */
 import { RefusedError } from "../../lib/errors.ts";
 import type { NodeSettings } from "./node-flags.ts";
 
 /** Source: etcd `server/embed/config.go@release-3.6`, `client/v3/config.go` (ConfigSpec). */
 export interface DiscoveryV3Config {
-  /** Any text: hashed into every id as it is. */
+  /** Arbitrary text, which is hashed unchanged into every ID. */
   readonly token: string;
   /** `http://HOST:PORT`, `https://HOST:PORT` or `HOST:PORT`; at least one. */
   readonly endpoints: readonly string[];
   readonly dialTimeoutMs: number;
-  /** Of each Range and Put; a watch takes as long as it takes. */
+  /** The timeout of each Range and Put. Watches have no timeout. */
   readonly requestTimeoutMs: number;
   readonly keepaliveTimeMs: number;
   readonly keepaliveTimeoutMs: number;
-  /** Endpoints without a scheme are spoken to with TLS; https ones always are. */
+  /** Whether endpoints without a scheme use TLS. */
   readonly useTls: boolean;
   readonly insecureSkipTlsVerify: boolean;
-  /** Paths of PEM files; empty for none. */
+  /** Paths of PEM files, or empty if not set. */
   readonly certFile: string;
   readonly keyFile: string;
   readonly caFile: string;
-  /** Name that the service's certificate has to have, if not its endpoint's; empty for that. */
+  /** The name expected in the service's certificate. If empty, the endpoint's host is expected. */
   readonly serverName: string;
-  /** Both empty, or both not: one alone is not used, as in etcd. */
+  /** Either both are set or both are empty. As in etcd, one alone is ignored. */
   readonly user: string;
   readonly password: string;
 }
 
-/** @returns undefined where no token was given. */
+/** Returns undefined if no token is set. */
 export function discoveryV3Config(settings: NodeSettings, serverName: string): DiscoveryV3Config | undefined {
   const { discoveryToken: token, discoveryEndpoints: endpoints } = settings;
   if (token === "") return undefined;

@@ -1,6 +1,6 @@
 /**
- * `QUORATE_NAME_SERVER`: whom a node asks for SRV records in place of its machine's DNS servers, so that a cluster can boot by
- * a zone that no resolver knows yet. Names of hosts are still looked up as everything on the machine does.
+ * `QUORATE_NAME_SERVER` sets the DNS servers for a node's SRV queries, so that a cluster can bootstrap from a zone that
+ * is not delegated yet. Host names still go to the system's resolver.
  */
 import { Resolver, setServers } from "node:dns/promises";
 import { type Flag, list } from "../../lib/flags/flags.ts";
@@ -15,7 +15,7 @@ export const NAME_SERVER_FLAGS: { readonly DNS: { readonly "name-server": Flag<r
   },
 };
 
-/** @throws UsageError for what is no address. */
+/** @throws UsageError for an invalid address. */
 export function useNameServers(environment: Readonly<Record<string, string | undefined>>): void {
   const nameServer = nameServersIn(environment);
   if (nameServer.length > 0) setServers(nameServer);

@@ -1,4 +1,4 @@
-/** What a node's settings must fulfil together, checked in etcd's order and refused in its words. */
+/** Validates a node's settings against each other, in etcd's order and with etcd's messages. */
 import { isIP } from "node:net";
 import { messageOf, RefusedError } from "../../lib/errors.ts";
 import type { ListenUrl } from "../../lib/flags/go-url.ts";
@@ -11,7 +11,7 @@ const TLS_VERSIONS = ["TLS1.2", "TLS1.3"];
 const LOG_LEVELS = ["debug", "info", "warn", "error", "dpanic", "panic", "fatal", ""];
 const JOURNAL = "systemd/journal";
 
-/** @throws RefusedError, all of them with exit code 1. Source: etcd `server/embed/config.go` (Validate). */
+/** @throws RefusedError flags. Source: etcd `server/embed/config.go` (Validate). */
 export function checkNodeSettings(settings: NodeSettings): void {
   checkLog(settings);
   checkListen(settings.listenPeerUrls);
@@ -53,7 +53,7 @@ function checkLog(settings: NodeSettings): void {
     );
 }
 
-/** A name could resolve to anything, today this and tomorrow that. */
+/** Rejects host names, because the address of a name can change. */
 function checkListen(urls: readonly ListenUrl[]): void {
   for (const { scheme, host, text } of urls) {
     if (scheme === "unix" || scheme === "unixs" || host === "localhost") continue;
@@ -74,7 +74,7 @@ function checkBootstrap(settings: NodeSettings): void {
   const isByEndpoints = discoveryEndpoints.length > 0;
   const ways = [discovery, initialCluster, discoverySrv].filter((text) => text !== "").length;
   if (ways + (isByEndpoints ? 1 : 0) > 1) {
-    // etcd 3.5 does not know the third, and 3.6 names it always.
+    // etcd 3.5 lacks this flag, and 3.6 always mentions it.
     const third = isByEndpoints ? ', "discovery-endpoints"' : "";
     refuse(
       `multiple discovery or bootstrap flags are set. Choose one of "initial-cluster", "discovery"${third} or "discovery-srv"`,
@@ -120,13 +120,13 @@ function checkExperimental(settings: NodeSettings): void {
 }
 
 function checkTls(settings: NodeSettings): void {
-  const { tlsMinVersion: least, tlsMaxVersion: most } = settings;
-  for (const version of [least, most]) {
+  const { tlsMinVersion: min, tlsMaxVersion: max } = settings;
+  for (const version of [min, max]) {
     if (version !== "" && !TLS_VERSIONS.includes(version))
       refuse(`unexpected TLS version ${JSON.stringify(version)} (must be one of: TLS1.2, TLS1.3)`);
   }
-  if (most !== "" && least > most) refuse(`min version (${least}) is greater than max version (${most})`);
-  if (least === "TLS1.3" && settings.cipherSuites.length > 0)
+  if (max !== "" && min > max) refuse(`min version (${min}) is greater than max version (${max})`);
+  if (min === "TLS1.3" && settings.cipherSuites.length > 0)
     refuse("cipher suites cannot be configured when only TLS1.3 is enabled");
   if (settings.experimentalEnableDistributedTracing) {
     const rate = settings.experimentalDistributedTracingSamplingRate;
@@ -140,7 +140,7 @@ function checkTls(settings: NodeSettings): void {
   checkHttps(settings);
 }
 
-/** With https to serve there must be a certificate to show. */
+/** Every TLS listener needs a certificate. */
 function checkHttps(settings: NodeSettings): void {
   const https = ({ scheme }: ListenUrl): boolean => scheme === "https" || scheme === "unixs";
   const clientCert = settings.autoTls || (settings.certFile !== "" && settings.keyFile !== "");

@@ -1,16 +1,13 @@
-/**
- * What a node is told by its flags, its environment or its file: checked, and with all defaults in place. One object,
- * built once (`node.ts`), and never changed.
- */
+/** A node's validated configuration, with all defaults applied. `readNodeConfig` builds it once. */
 import type { ListenUrl } from "../../lib/flags/go-url.ts";
 import type { DiscoveryV3Config } from "./discovery-v3.ts";
 import type { V3Config } from "./v3-config.ts";
 
-/** One side's TLS: `--cert-file` and its family, or `--peer-cert-file` and its. Paths; empty for none. */
+/** The TLS flags for either clients or peers. A path is empty if it is not set. */
 export interface TlsFlags {
   readonly certFile: string;
   readonly keyFile: string;
-  /** Used in place of the pair above where this side is a client. */
+  /** Replaces the pair above for outgoing connections. */
   readonly clientCertFile: string;
   readonly clientKeyFile: string;
   readonly clientCertAuth: boolean;
@@ -26,7 +23,7 @@ export interface TlsFlags {
 export interface NodeConfig {
   readonly name: string;
   readonly dataDir: string;
-  /** Empty: `<dataDir>/member/wal`. */
+  /** If empty, the WAL is in `<dataDir>/member/wal`. */
   readonly walDir: string;
   readonly snapshotCount: number;
   readonly snapshotCatchUpEntries: number;
@@ -63,7 +60,7 @@ export interface NodeConfig {
   readonly v3: V3Config;
 
   readonly enableV2: boolean;
-  /** Keys can be changed on the node's pages. */
+  /** Whether the node's web pages may change keys. */
   readonly uiWrite: boolean;
   readonly v2Deprecation: "not-yet" | "write-only" | "write-only-drop-data" | "gone";
   readonly cors: readonly string[];
@@ -73,7 +70,7 @@ export interface NodeConfig {
   readonly clientTls: TlsFlags;
   readonly peerTls: TlsFlags;
   readonly selfSignedCertValidityYears: number;
-  /** Go's names; empty: the runtime's defaults. */
+  /** Go's names for the suites. An empty list selects the runtime's defaults. */
   readonly cipherSuites: readonly string[];
   readonly tlsMinVersion: "TLSv1.2" | "TLSv1.3";
   readonly tlsMaxVersion: "TLSv1.2" | "TLSv1.3" | undefined;
@@ -89,6 +86,6 @@ export interface NodeConfig {
   readonly proxyReadTimeoutMs: number;
 
   readonly logLevel: "debug" | "info" | "warn" | "error" | "panic" | "fatal";
-  /** `stderr`, `stdout`, `systemd/journal`, or paths; `default` is stderr. */
+  /** `stderr`, `stdout`, `systemd/journal` or paths. */
   readonly logOutputs: readonly string[];
 }

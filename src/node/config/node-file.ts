@@ -1,7 +1,7 @@
 /**
- * The configuration file of a node: YAML (which JSON is, too) in etcd's shapes. Its keys are the flags' names with a few
- * exceptions, durations are whole nanoseconds, TLS is nested.
- * Source: etcd `server/embed/config.go` (configYAML, configJSON), facts by trying `etcd --config-file`.
+ * Reads etcd's configuration file, in YAML or JSON. Most keys are flag names, durations are nanoseconds, and TLS
+ * settings are nested. Source: etcd `server/embed/config.go` (configYAML, configJSON), and experiments with `etcd
+ * --config-file`.
  */
 
 import { must, unreachable } from "../../lib/assert.ts";

@@ -1,6 +1,6 @@
 /**
- * Every flag of `quorate node`: those of etcd 3.5.16, those that only 3.4.23 has, and those that both ignore. How they
- * are read is etcd's to the letter; what becomes of each is its `standing`, and docs/flags.md lists it. Pure.
+ * Every flag of `quorate node`: those of etcd 3.5.16 and 3.4.23, and the v3 discovery flags of 3.6. A test compares
+ * this table with docs/flags.md. Pure.
  * Source: etcd `server/etcdmain/{config,help}.go`, `server/embed/config.go`.
  */
 
@@ -209,10 +209,14 @@ const GROUPS = {
     ),
     "log-level": text("least level that is logged: debug, info, warn, error, panic or fatal", "info"),
     "enable-log-rotation": noEffect(boolean("rotate the one file in --log-outputs"), NO_ROTATION),
-    "log-rotation-config-json": noEffect(text("settings of that rotation",
-      '{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}',
-      "JSON",
-    ), NO_ROTATION),
+    "log-rotation-config-json": noEffect(
+      text(
+        "settings of that rotation",
+        '{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}',
+        "JSON",
+      ),
+      NO_ROTATION,
+    ),
   },
   "Distributed tracing": {
     "experimental-enable-distributed-tracing": noEffect(boolean("trace with OpenTelemetry"), NO_TRACING),
@@ -326,7 +330,7 @@ export const NODE_FLAG_GROUPS: FlagGroups = GROUPS;
 const FLAGS = flagsOf(GROUPS);
 export const NODE_FLAGS: Readonly<Record<string, NodeFlag<unknown>>> = FLAGS;
 
-/** The values that something is made of; the others are only checked. Durations are milliseconds unless said otherwise. */
+/** The values of the flags that the node uses. Durations are in milliseconds unless noted. */
 export interface NodeSettings {
   readonly name: string;
   readonly dataDir: string;
@@ -450,7 +454,7 @@ export interface NodeSettings {
   readonly logOutput: string;
 }
 
-/** @param found Flags that were given, by name; the others have their defaults. */
+/** Applies the defaults of the flags that are not in `given`. */
 export function nodeSettings(given: GivenFlags): NodeSettings {
   return valuesOf(FLAGS, given);
 }

@@ -1,6 +1,6 @@
 /**
- * What `quorate node` is told: command line, variables and file, read, completed and checked as etcd does, into one
- * `NodeConfig`. Source: etcd `server/etcdmain/config.go`, `server/embed/config.go` (Validate).
+ * Builds a `NodeConfig` from the command line, the environment or a file, with etcd's defaults and checks.
+ * Source: etcd `server/etcdmain/config.go`, `server/embed/config.go` (Validate).
  */
 import { readFileSync } from "node:fs";
 import { codeOf, RefusedError } from "../../lib/errors.ts";
@@ -32,8 +32,8 @@ export type NodeCommand =
   | { readonly type: "version" }
   | { readonly type: "run"; readonly config: NodeConfig };
 
-/** A shorter deadline on peers' connections would end them between two heartbeats. */
-const RAFT_TIMEOUT_LEAST_MS = 5000;
+/** A shorter timeout would close peer connections between two heartbeats. */
+const RAFT_TIMEOUT_MIN_MS = 5000;
 
 /** The flags by group, for `--help`. */
 export function describeNodeFlags(): string {
@@ -41,9 +41,9 @@ export function describeNodeFlags(): string {
 }
 
 /**
- * @param early Takes lines while the log of one's own is not known yet.
- * @param defaultHost What stands for `localhost` where the node listens everywhere.
- * @throws UsageError (exit 2) for what is no flag or no value; RefusedError (exit 1) for all else, in etcd's words.
+ * @param early The logger to use until the configured log is open.
+ * @param defaultHost Finds the address to advertise if the node listens on all addresses.
+ * @throws UsageError (exit code 2) for an invalid flag or value; RefusedError (exit code 1) for anything else.
  */
 export function readNodeConfig(
   argv: readonly string[],
@@ -54,10 +54,10 @@ export function readNodeConfig(
 ): NodeCommand {
   const commandLine = readEtcdFlags(NODE_FLAGS, argv);
   if (commandLine === "help") return { type: "help" };
-  const asked = nodeSettings(commandLine);
-  if (asked.version) return { type: "version" };
-  const file = asked.configFile === "" ? (environment["ETCD_CONFIG_FILE"] ?? "") : asked.configFile;
-  const tell = ({ level, msg, fields }: LogNote): void => early[level](msg, fields);
+  const flags = nodeSettings(commandLine);
+  if (flags.version) return { type: "version" };
+  const file = flags.configFile === "" ? (environment["ETCD_CONFIG_FILE"] ?? "") : flags.configFile;
+  const log = ({ level, msg, fields }: LogNote): void => early[level](msg, fields);
 
   if (file !== "") {
     const { given, fileOnly, notes } = readNodeFile(readFile(file));
@@ -66,12 +66,12 @@ export function readNodeConfig(
         "if provided",
       { path: file },
     );
-    for (const note of notes) tell(note);
+    for (const note of notes) log(note);
     const settings = checked(clearedForDiscovery(nodeSettings(given), false), given, early);
     return { type: "run", config: complete(settings, fileOnly, early, defaultHost) };
   }
   const { given, notes } = withEtcdVariables(NODE_FLAGS, commandLine, environment);
-  for (const note of notes) tell(note);
+  for (const note of notes) log(note);
   const cleared = clearedForDiscovery(nodeSettings(given), given.has("initial-cluster"));
   const settings = checked(withLongTimeouts(cleared, early), given, early);
   checkAdvertised(settings, given);
@@ -99,7 +99,7 @@ function checked(settings: NodeSettings, given: GivenFlags, early: Logger): Node
   return settings;
 }
 
-/** Discovery says who the first members are: the default of `--initial-cluster` would contradict it. */
+/** Discovery supplies the initial members, so the default of `--initial-cluster` would conflict with it. */
 function clearedForDiscovery(settings: NodeSettings, initialClusterGiven: boolean): NodeSettings {
   const { discovery, discoverySrv, discoverySrvName } = settings;
   const discovers =
@@ -123,18 +123,18 @@ function checkAdvertised(settings: NodeSettings, given: GivenFlags): void {
 }
 
 function withLongTimeouts(settings: NodeSettings, early: Logger): NodeSettings {
-  const least = (name: "raft-read-timeout" | "raft-write-timeout", ms: number): number => {
-    if (ms < RAFT_TIMEOUT_LEAST_MS) early.info(`${name} increased to minimum value: 5s`);
-    return Math.max(ms, RAFT_TIMEOUT_LEAST_MS);
+  const atLeastMinimum = (name: "raft-read-timeout" | "raft-write-timeout", ms: number): number => {
+    if (ms < RAFT_TIMEOUT_MIN_MS) early.info(`${name} increased to minimum value: 5s`);
+    return Math.max(ms, RAFT_TIMEOUT_MIN_MS);
   };
   return {
     ...settings,
-    raftReadTimeout: least("raft-read-timeout", settings.raftReadTimeout),
-    raftWriteTimeout: least("raft-write-timeout", settings.raftWriteTimeout),
+    raftReadTimeout: atLeastMinimum("raft-read-timeout", settings.raftReadTimeout),
+    raftWriteTimeout: atLeastMinimum("raft-write-timeout", settings.raftWriteTimeout),
   };
 }
 
-/** Nothing that was asked for is left out in silence. */
+/** Warns about or rejects each flag that will not take effect, so that none is ignored silently. */
 function reportUnsupported(given: GivenFlags, early: Logger): void {
   for (const [name, flag] of Object.entries(NODE_FLAGS)) {
     const value = given.get(name);
@@ -235,7 +235,7 @@ function complete(
   };
 }
 
-/** While it listens everywhere, a node is told to others by the machine's address, where nobody said otherwise. */
+/** A node that listens on all addresses advertises the machine's address by default. */
 function advertisedUrls(
   settings: NodeSettings,
   early: Logger,
@@ -265,7 +265,7 @@ function advertisedUrls(
   };
 }
 
-/** A node that was given only a name is the one member of its cluster, by that name. */
+/** With `--name` but no `--initial-cluster`, the node forms a single-member cluster under that name. */
 function initialCluster(settings: NodeSettings, peerUrls: readonly string[]): string {
   const { name } = settings;
   if (name === DEFAULT_NAME || settings.initialCluster !== `${DEFAULT_NAME}=${DEFAULT_PEER_URL}`)
@@ -311,7 +311,7 @@ function tlsVersion(given: string): "TLSv1.2" | "TLSv1.3" | undefined {
 
 const LEVELS: readonly NodeConfig["logLevel"][] = ["debug", "info", "warn", "error", "panic", "fatal"];
 
-/** zap takes its levels in upper case, too, `dpanic` beside `panic`, and nothing for `info`. */
+/** zap also accepts upper case, `dpanic`, and an empty string for `info`. */
 function logLevel({ logLevel: given, debug }: NodeSettings): NodeConfig["logLevel"] {
   if (debug) return "debug";
   const level = given.toLowerCase().replace("dpanic", "panic");

@@ -1,4 +1,4 @@
-/** What a node is told about the v3 API and its keyspace: part of `NodeConfig`. Pure. */
+/** The part of `NodeConfig` for the v3 API and its keyspace. Pure. */
 
 import { parseGoDuration } from "../../lib/go-duration.ts";
 import { timerMs } from "../../lib/timer-ms.ts";
@@ -11,15 +11,15 @@ const COMPACTION_BATCH_DEFAULT = 1_000;
 const COMPACTION_SLEEP_DEFAULT_MS = 10;
 const HOUR_MS = 3_600_000;
 
-/** What history goes by itself: what is older than a time, or all but so many revisions. */
+/** How much history automatic compaction keeps: a period or a number of revisions. */
 export type AutoCompaction =
   | { readonly mode: "periodic"; readonly periodMs: number }
   | { readonly mode: "revision"; readonly revisions: number };
 
 export interface V3Config {
-  /** Size of the database at which writes are refused; infinite for none. */
+  /** The database size at which writes are rejected, or infinity for no quota. */
   readonly quotaBytes: number;
-  /** Longest time until the backend commits, and changes after which it does. */
+  /** The backend commits after this time, or after `batchLimit` changes. */
   readonly batchIntervalMs: number;
   readonly batchLimit: number;
   readonly maxTxnOps: number;
@@ -27,10 +27,10 @@ export interface V3Config {
   readonly compactionBatchLimit: number;
   readonly compactionSleepMs: number;
   readonly enableGrpcGateway: boolean;
-  /** Infinite for none. */
+  /** Infinity means no limit. */
   readonly maxConcurrentStreams: number;
   readonly grpcKeepaliveMinTimeMs: number;
-  /** 0: none. */
+  /** 0 disables pings. */
   readonly grpcKeepaliveIntervalMs: number;
   readonly grpcKeepaliveTimeoutMs: number;
   /** `simple`, or `jwt,` and its options. */
@@ -38,16 +38,16 @@ export interface V3Config {
   readonly authTokenTtlSeconds: number;
   readonly bcryptCost: number;
   readonly initialCorruptCheck: boolean;
-  /** Between two comparisons with the other members; 0: none. */
+  /** The interval for comparing hashes with the other members. 0 disables the check. */
   readonly corruptCheckMs: number;
-  /** Between two comparisons of what compactions have hashed; 0: none. */
+  /** The interval for comparing compaction hashes. 0 disables the check. */
   readonly compactHashCheckMs: number;
   readonly leaseCheckpoint: boolean;
   readonly leaseCheckpointPersist: boolean;
   readonly watchProgressMs: number;
   readonly downgradeCheckMs: number;
   readonly warningApplyMs: number;
-  /** 0: never. */
+  /** 0 disables defragmentation at start-up. */
   readonly bootstrapDefragThresholdMb: number;
   readonly stopGrpcOnDefrag: boolean;
 }
@@ -91,7 +91,7 @@ function autoCompaction(settings: NodeSettings): AutoCompaction | undefined {
   const { autoCompactionMode: mode, autoCompactionRetention: retention } = settings;
   const count = /^\+?\d+$/.test(retention) ? Number(retention) : undefined;
   if (mode === "revision") {
-    // Of a time, too, the number of its nanoseconds counts.
+    // In this mode etcd takes a duration's nanoseconds as the number of revisions.
     const revisions = count ?? parseGoDuration(retention === "" ? "0" : retention) * 1e6;
     return revisions > 0 ? { mode, revisions } : undefined;
   }

@@ -2,7 +2,7 @@
 
 import { RefusedError, UsageError } from "../../lib/errors.ts";
 import { variableName } from "../../lib/flags/flags.ts";
-import { OF_A_SERVICE } from "../../lib/flags/unknown-variables.ts";
+import { SERVICE_LINK_VARIABLE } from "../../lib/flags/unknown-variables.ts";
 import type { LogFields } from "../../lib/logger.ts";
 import { findDefaultHost } from "../../node/config/default-host.ts";
 import { ETCD_PREFIX } from "../../node/config/etcd-dialect.ts";
@@ -105,7 +105,7 @@ function judgeWarning(launch: Launch, message: string, fields: LogFields): reado
     const flag =
       variable === undefined ? name : name.slice("ETCD_".length).toLowerCase().replaceAll("_", "-");
     if (isNewerFlag(launch, flag)) return [newerSetting(name)];
-    const report = WRAPPER_VARIABLES.test(name) || OF_A_SERVICE.test(name) ? warning : error;
+    const report = WRAPPER_VARIABLES.test(name) || SERVICE_LINK_VARIABLE.test(name) ? warning : error;
     return [
       report(
         "setting_unknown",

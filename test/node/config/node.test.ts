@@ -2,10 +2,10 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { createLogger } from "../../../src/lib/logger.ts";
 import { describeNodeFlags, readNodeConfig } from "../../../src/node/config/node.ts";
 import type { NodeConfig } from "../../../src/node/config/node-config.ts";
 import { NODE_FLAGS } from "../../../src/node/config/node-flags.ts";
-import { createLogger } from "../../../src/lib/logger.ts";
 
 interface Line {
   readonly level: string;
@@ -219,9 +219,12 @@ test("help has every flag with its variable", () => {
   expect(help).toContain("ETCD_INITIAL_CLUSTER_STATE");
 });
 
-test.each(["--enable-log-rotation", "--log-rotation-config-json={}"])("%s is accepted with a warning", (flag) => {
-  let log = "";
-  const logger = createLogger("warn", (line) => (log += line));
-  expect(readNodeConfig([flag], {}, logger).type).toBe("run");
-  expect(log).toMatch(/has no effect: .* logrotate/);
-});
+test.each(["--enable-log-rotation", "--log-rotation-config-json={}"])(
+  "%s is accepted with a warning",
+  (flag) => {
+    let log = "";
+    const logger = createLogger("warn", (line) => (log += line));
+    expect(readNodeConfig([flag], {}, logger).type).toBe("run");
+    expect(log).toMatch(/has no effect: .* logrotate/);
+  },
+);
