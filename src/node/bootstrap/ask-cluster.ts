@@ -1,13 +1,13 @@
-/** What a node asks of members over their peer URLs before it is one (`src/node/peer/cluster-http.ts` does it). */
+/** The requests that a starting node sends to peer URLs. `src/node/peer/cluster-http.ts` implements them. */
 import type { Member } from "../membership/member.ts";
 
 export interface AskCluster {
-  /** `GET /members`. Rejects when there is no good answer in time. */
+  /** `GET /members`. Rejects without a valid response in time. */
   members(
     peerUrl: string,
     timeoutMs: number,
   ): Promise<{ readonly clusterId: bigint; readonly members: readonly Member[] }>;
-  /** `GET /version`: `3.5.16`, and `3.5.0` or `not_decided`. */
+  /** `GET /version`. `server` is like `3.5.16`, and `cluster` is like `3.5.0` or `not_decided`. */
   version(peerUrl: string, timeoutMs: number): Promise<{ readonly server: string; readonly cluster: string }>;
   /** `GET /downgrade/enabled`. */
   downgradeEnabled(peerUrl: string, timeoutMs: number): Promise<boolean>;

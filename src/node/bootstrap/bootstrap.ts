@@ -1,7 +1,7 @@
 /**
- * What a node that starts for the first time becomes, however it found the others. Chooses between the ways: members by
- * a token, by DNS, or as given, who found a cluster; or one that joins a running cluster; or a proxy.
- * Source: etcd `server/etcdserver/server.go` (NewServer), `server/etcdmain/etcd.go`.
+ * Decides how a node without data starts. It founds a cluster from a static list, DNS or a discovery token, joins a
+ * running cluster, or becomes a proxy. Source: etcd `server/etcdserver/server.go` (NewServer),
+ * `server/etcdmain/etcd.go`.
  */
 
 import { RefusedError } from "../../lib/errors.ts";
@@ -28,24 +28,24 @@ export type Bootstrap =
       readonly clusterId: bigint;
       /** A founding member writes the founding entries; one that joins a running cluster starts with an empty log. */
       readonly isNew: boolean;
-      /** All members, this one too. Their ids are those of the running cluster where this one joins it. */
+      /** All members, including this one. When joining, the IDs come from the running cluster. */
       readonly members: readonly Member[];
     }
-  /** The cluster of the discovery token has all its members: serve as a proxy to them (`--discovery-fallback`). */
+  /** The token's cluster is full, so the node becomes a proxy (`--discovery-fallback`). */
   | { readonly type: "proxy"; readonly peerUrls: readonly string[] };
 
 export interface BootstrapTools {
   readonly names: NameResolver;
   readonly ask: AskCluster;
   readonly logger: Logger;
-  /** Ends the waiting, for as long as it may be. */
+  /** Cancels the bootstrap, which otherwise has no time limit. */
   readonly signal: AbortSignal;
 }
 
-/** Founding members are asked whether they run already, for so long. Source: etcd `config.go` (BootstrapTimeout). */
+/** The limit for asking a peer whether the cluster already runs. Source: etcd `config.go` (BootstrapTimeout). */
 const FOUNDED_TIMEOUT_MS = 1000;
 
-/** @throws RefusedError, in etcd's words and with what to do; whatever `signal` was aborted with. */
+/** @throws RefusedError with etcd's text and a remedy, or the abort reason of `signal`. */
 export async function bootstrap(config: NodeConfig, tools: BootstrapTools): Promise<Bootstrap> {
   const addresses = createPatientResolver(tools.names, tools.logger, tools.signal);
   checkJoinsWithoutToken(config);
@@ -81,18 +81,17 @@ export function checkJoinsWithoutToken(config: NodeConfig): void {
   }
 }
 
-/** What is hashed into every id where discovery finds the members: the whole URL, or the token; empty without discovery. */
+/** The text that is hashed into every ID: the v3 token or the whole discovery URL. Empty without discovery. */
 function discoveryToken({ discovery, discoveryV3 }: NodeConfig): string {
   return discoveryV3?.token ?? discovery;
 }
 
-/** Of this node, under the token that it is told of. */
 export function registrationOf(config: NodeConfig): RegistrationMark {
   const token = discoveryToken(config);
   return registrationMark(config.dataDir, token, memberId(config.advertisePeerUrls, token));
 }
 
-/** Where a proxy finds members for the first time: peer URLs. @throws As `bootstrap`. */
+/** Finds the peer URLs for a proxy's first start. It throws the same errors as `bootstrap`. */
 export async function proxyPeerUrls(config: NodeConfig, tools: BootstrapTools): Promise<readonly string[]> {
   const addresses = createPatientResolver(tools.names, tools.logger, tools.signal);
   const cluster =
@@ -159,7 +158,7 @@ async function byTokenV3(
 function founded(cluster: InitialCluster, name: string): Bootstrap {
   const { id, members } = foundCluster(cluster.members, cluster.token);
   const self = members.find((member) => member.name === name);
-  // Cannot be: it was looked for among the names. Says so where it would matter most.
+  // This should be unreachable. `ownUrls` throws the error for a missing name.
   if (self === undefined) ownUrls(cluster, name);
   return {
     type: "member",
@@ -170,7 +169,7 @@ function founded(cluster: InitialCluster, name: string): Bootstrap {
   };
 }
 
-/** A member that has started once, and comes without its data, would break what the cluster has agreed on. */
+/** A member that restarts without its data has forgotten its votes and entries, which breaks Raft's guarantees. */
 async function checkNotFounded(
   cluster: InitialCluster,
   name: string,

@@ -1,6 +1,6 @@
 /**
- * Where a cluster's clients reach it, by DNS: `_etcd-client-ssl._tcp.DOMAIN` names members with TLS, `_etcd-client._tcp.DOMAIN`
- * those without. Source: etcd `client/pkg/srv/srv.go` (GetClient).
+ * Finds a cluster's client URLs in DNS: `_etcd-client-ssl._tcp.DOMAIN` with TLS, `_etcd-client._tcp.DOMAIN` without.
+ * Source: etcd `client/pkg/srv/srv.go` (GetClient).
  */
 import { resolveSrv } from "node:dns/promises";
 import { EnvironmentError } from "../../lib/errors.ts";
@@ -29,7 +29,7 @@ const SERVICES = [
 ] as const;
 
 /**
- * @param suffix Of the service's name; empty for none.
+ * @param suffix Appended to the service name; empty for none.
  * @throws EnvironmentError srv_lookup: the domain has no such records.
  */
 export async function clientServices(

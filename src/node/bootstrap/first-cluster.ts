@@ -1,6 +1,6 @@
 /**
- * What must be so of the members that a node is told of, before it founds a cluster with them or joins it.
- * Source: etcd `server/config/config.go` (VerifyBootstrap, VerifyJoinExisting).
+ * Validates the initial member list before a node founds or joins a cluster. Source: etcd `server/config/config.go`
+ * (VerifyBootstrap, VerifyJoinExisting).
  */
 
 import { messageOf, RefusedError } from "../../lib/errors.ts";
@@ -9,7 +9,7 @@ import type { PatientResolver } from "../../wire/net/retrying-resolver.ts";
 import type { InitialCluster } from "./initial-cluster.ts";
 import { differenceOfUrls } from "./same-urls.ts";
 
-/** `--initial-cluster`. @throws RefusedError initial_cluster, in etcd's words. */
+/** Parses `--initial-cluster`. @throws RefusedError initial_cluster */
 export function staticCluster(text: string, token: string): InitialCluster {
   try {
     const members = parseUrlsMap(text);
@@ -24,7 +24,7 @@ export function staticCluster(text: string, token: string): InitialCluster {
   }
 }
 
-/** @throws RefusedError local_name. @returns its peer URLs. */
+/** The peer URLs of the named member. @throws RefusedError local_name */
 export function ownUrls({ members }: InitialCluster, name: string): readonly string[] {
   const urls = members.get(name);
   if (urls !== undefined) return urls;
@@ -53,7 +53,7 @@ export function checkUnique({ members, text }: InitialCluster): void {
   }
 }
 
-/** The others look for this member where the cluster says it is, so this is where it must say it is. @throws RefusedError advertise_mismatch. */
+/** The advertised peer URLs must match this member's entry in the list. @throws RefusedError advertise_mismatch */
 export async function checkAdvertised(
   cluster: InitialCluster,
   name: string,

@@ -1,8 +1,8 @@
-/** What a cluster starts from, however its members found each other. Pure. */
+/** The initial member list, which every bootstrap method produces. Pure. */
 import { RefusedError } from "../../lib/errors.ts";
 
 export interface InitialCluster {
-  /** `--initial-cluster`: the registered values, joined with commas in the order that decided who is a member. */
+  /** `--initial-cluster`: the members' values, joined with commas in registration order. */
   readonly text: string;
   /** `--initial-cluster-token`: hashed into every id. For a discovery token it is the whole URL as it was given. */
   readonly token: string;
@@ -40,7 +40,7 @@ export function readMemberValue(value: string): { readonly name: string; readonl
 
 /**
  * Joins the values of the members (without proxies), in registration order.
- * @throws RefusedError duplicate_name, duplicate_url, value_malformed: what would stop every etcd that reads it.
+ * @throws RefusedError duplicate_name, duplicate_url, value_malformed. etcd also exits on these.
  */
 export function initialCluster(values: readonly string[], token: string): InitialCluster {
   const members = new Map<string, readonly string[]>();

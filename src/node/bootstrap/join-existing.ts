@@ -1,6 +1,6 @@
 /**
- * Joins a cluster that runs (`--initial-cluster-state existing`): it has been told of this member, and says who its
- * members are. Source: etcd `server/etcdserver/cluster_util.go`, `membership/cluster.go` (ValidateClusterAndAssignIDs).
+ * Joins a running cluster to which this member has been added (`--initial-cluster-state existing`). Source: etcd
+ * `server/etcdserver/cluster_util.go`, `membership/cluster.go` (ValidateClusterAndAssignIDs).
  */
 import { RefusedError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
@@ -13,13 +13,12 @@ import { checkUnique, ownUrls } from "./first-cluster.ts";
 import type { InitialCluster } from "./initial-cluster.ts";
 import { differenceOfUrls, sameTexts } from "./same-urls.ts";
 
-/** Of each question. Source: etcd `cluster_util.go` (GetClusterFromRemotePeers). */
-const ASK_TIMEOUT_MS = 10_000;
+/** Source: etcd `cluster_util.go` (GetClusterFromRemotePeers). */
+const REQUEST_TIMEOUT_MS = 10_000;
 
 export interface ExistingCluster {
   readonly clusterId: bigint;
   readonly memberId: bigint;
-  /** As the cluster has them. */
   readonly members: readonly Member[];
 }
 
@@ -38,7 +37,7 @@ export async function joinExisting(
   const own = ownUrls(cluster, name);
   checkUnique(cluster);
   const others = [...cluster.members].filter(([each]) => each !== name);
-  const remote = await askAny(others.flatMap(([, urls]) => urls).toSorted(), tools);
+  const remote = await fetchMembers(others.flatMap(([, urls]) => urls).toSorted(), tools);
   const matched = await matchMembers(remote.members, cluster, tools.resolver);
   const self = remote.members.find((member) => matched.get(member) === name);
   if (self === undefined) throw differ(remote.members, `${own.join(",")} is no member's`);
@@ -51,11 +50,10 @@ export async function joinExisting(
 
 type Remote = Awaited<ReturnType<AskCluster["members"]>>;
 
-/** The first good answer counts. */
-async function askAny(urls: readonly string[], { ask, logger }: ExistingTools): Promise<Remote> {
+async function fetchMembers(urls: readonly string[], { ask, logger }: ExistingTools): Promise<Remote> {
   for (const url of urls) {
     try {
-      return await ask.members(url, ASK_TIMEOUT_MS);
+      return await ask.members(url, REQUEST_TIMEOUT_MS);
     } catch (error) {
       logger.warn("failed to get cluster response", { address: `${url}/members`, error });
     }
@@ -68,7 +66,7 @@ async function askAny(urls: readonly string[], { ask, logger }: ExistingTools): 
   );
 }
 
-/** Each remote member with the name it has here. */
+/** Maps each member of the running cluster to its name in `--initial-cluster`. */
 export async function matchMembers(
   remote: readonly Member[],
   { members }: InitialCluster,
@@ -82,7 +80,7 @@ export async function matchMembers(
   }
   const found = new Map<Member, string>();
   for (const member of remote) {
-    // By text first: names are resolved, and waited for, only where nothing else helps.
+    // Compare the text first, because resolving a name can take many retries.
     const same = [...members].find(([, urls]) => sameTexts(urls, member.peerUrls))?.[0];
     found.set(member, same ?? (await matchByAddress(member, remote, members, resolver)));
   }
@@ -112,7 +110,7 @@ function differ(remote: readonly Member[], why: string): RefusedError {
   return new RefusedError("members_differ", `error validating peerURLs {${shown}}: ${why}`);
 }
 
-/** At least one member must answer, and none with a version of the cluster that this one cannot work in. */
+/** At least one member must report a cluster version, and this node must support every reported one. */
 async function checkVersions(others: readonly Member[], { ask, logger }: ExistingTools): Promise<void> {
   const least = versionOf(MIN_CLUSTER_VERSION);
   const most = versionOf(ETCD_VERSION);
@@ -122,7 +120,7 @@ async function checkVersions(others: readonly Member[], { ask, logger }: Existin
     const version = versionOf(cluster);
     if (version === undefined) continue;
     const isTooHigh =
-      version > (most ?? 0) && !(version === (most ?? 0) + 1 && (await downgrades(member, ask)));
+      version > (most ?? 0) && !(version === (most ?? 0) + 1 && (await isDowngrading(member, ask)));
     if (version < (least ?? 0) || isTooHigh) {
       throw new RefusedError(
         "incompatible",
@@ -143,7 +141,7 @@ async function checkVersions(others: readonly Member[], { ask, logger }: Existin
 async function versionOfMember(member: Member, ask: AskCluster, logger: Logger): Promise<string> {
   for (const url of member.peerUrls) {
     try {
-      return (await ask.version(url, ASK_TIMEOUT_MS)).cluster;
+      return (await ask.version(url, REQUEST_TIMEOUT_MS)).cluster;
     } catch (error) {
       logger.warn("failed to get version", {
         "remote-member-id": formatId(member.id),
@@ -156,22 +154,21 @@ async function versionOfMember(member: Member, ask: AskCluster, logger: Logger):
 }
 
 /**
- * While a downgrade is under way, the version of the cluster may be one ahead of its members'. Asked only where that
- * matters: etcd answers after a read with the consent of the quorum, which a cluster that waits for this very member may
- * not have.
+ * During a downgrade, the cluster version may be one minor version ahead of this node. We ask only in that case: etcd
+ * answers with a linearizable read, and the cluster may lack a quorum until this member joins.
  */
-async function downgrades(member: Member, ask: AskCluster): Promise<boolean> {
+async function isDowngrading(member: Member, ask: AskCluster): Promise<boolean> {
   for (const url of member.peerUrls) {
     try {
-      return await ask.downgradeEnabled(url, ASK_TIMEOUT_MS);
+      return await ask.downgradeEnabled(url, REQUEST_TIMEOUT_MS);
     } catch {
-      // Too old to know, or gone meanwhile: then there is none.
+      // The member is too old for this request, or unreachable.
     }
   }
   return false;
 }
 
-/** `3.5.16` as 3005; undefined for what is no version (`not_decided`). */
+/** Converts `3.5.16` to 3005. @returns undefined for other text, such as `not_decided`. */
 function versionOf(text: string): number | undefined {
   const match = /^(\d{1,3})\.(\d{1,3})\.\d+/.exec(text);
   return match === null ? undefined : Number(match[1]) * 1000 + Number(match[2]);

@@ -1,7 +1,7 @@
 /**
- * Tells a member that was stopped while it waited for the others apart from one that lost its data. Both find their own
- * id under the token; only the first may go on, and it has this file, written before it registered and removed when its log
- * is made: until then it has promised nothing to anybody. etcd has none, and refuses both.
+ * Distinguishes a node that was stopped while waiting for its peers from a member that lost its data. Both find their
+ * ID registered, but only the first may continue, because it has never voted. This file is written before registering
+ * and removed when the WAL is created. etcd has no such file, and refuses both.
  */
 import { closeSync, fsyncSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -12,7 +12,7 @@ import { formatId } from "../../wire/proto/member-id.ts";
 const FILE = "discovery-registration";
 
 export interface RegistrationMark {
-  /** True when this data directory's node has registered with this token, under this id, and never was a member since. */
+  /** True if this node registered with the same token and ID, and has not become a member yet. */
   isThere(): boolean;
   /** Durable when it returns. @throws EnvironmentError data_dir. */
   put(): void;
@@ -43,7 +43,7 @@ export function registrationMark(dataDir: string, tokenUrl: string, memberId: bi
   };
 }
 
-/** Where there is a log, that says who the member is; where the token has no place for it, it is none. */
+/** Called once the WAL exists, or when the node becomes a proxy. */
 export function removeRegistrationMark(dataDir: string): void {
   rmSync(join(dataDir, FILE), { force: true });
 }

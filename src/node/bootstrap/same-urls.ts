@@ -1,6 +1,6 @@
 /**
- * Whether two lists of peer URLs name the same places: by their text, or by the addresses that their hosts resolve to.
- * Source: etcd `pkg/netutil/netutil.go` (URLStringsEqual).
+ * Compares two lists of peer URLs by their text, and then by their resolved addresses. Source: etcd
+ * `pkg/netutil/netutil.go` (URLStringsEqual).
  */
 
 import { messageOf } from "../../lib/errors.ts";
@@ -9,8 +9,8 @@ import { joinHostPort } from "../../lib/host-port.ts";
 import type { PatientResolver } from "../../wire/net/retrying-resolver.ts";
 
 /**
- * @returns undefined when they are the same, or why they are not, in etcd's words; also when a name has no address.
- * @throws Whatever the resolver's waiting was ended with.
+ * @returns undefined if the lists match, or etcd's text for the difference or the failed lookup.
+ * @throws AbortError if the resolver is canceled.
  */
 export async function differenceOfUrls(
   some: readonly string[],
@@ -32,7 +32,7 @@ export async function differenceOfUrls(
   }
 }
 
-/** In any order. */
+/** Ignores the order. */
 export function sameTexts(some: readonly string[], others: readonly string[]): boolean {
   return some.length === others.length && firstDifference(some, others) === undefined;
 }
@@ -45,7 +45,7 @@ function firstDifference(some: readonly string[], others: readonly string[]): st
   return undefined;
 }
 
-/** `http://NAME:PORT` as `http://ADDRESS:PORT`. */
+/** Converts `http://NAME:PORT` to `http://ADDRESS:PORT`. */
 async function resolveUrl(text: string, resolver: PatientResolver): Promise<string> {
   const { scheme, host, port } = parseUrl(text);
   if (scheme === "unix" || scheme === "unixs" || host === "localhost") return text;

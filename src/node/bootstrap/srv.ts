@@ -1,9 +1,10 @@
 /**
- * Finds a cluster's first members by DNS (`--discovery-srv`): `_etcd-server-ssl._tcp.DOMAIN` names those with TLS,
- * `_etcd-server._tcp.DOMAIN` those without. Source: etcd `client/pkg/srv/srv.go`, `server/embed/config.go`
- * (GetDNSClusterNames). Two things differ, and both would found wrong clusters in etcd: targets of the two names are
- * counted together, so that no two members get one name, and a target without an address is waited for and then
- * refused, where etcd leaves it out.
+ * Finds the initial members in DNS (`--discovery-srv`): `_etcd-server-ssl._tcp.DOMAIN` with TLS,
+ * `_etcd-server._tcp.DOMAIN` without. Source: etcd `client/pkg/srv/srv.go`, `server/embed/config.go`
+ * (GetDNSClusterNames).
+ *
+ * Two differences from etcd prevent wrong clusters. The targets of both names are numbered together, so member names
+ * are unique. A target without an address is retried and then fails the bootstrap, whereas etcd omits it.
  */
 
 import { messageOf, RefusedError } from "../../lib/errors.ts";
@@ -21,7 +22,7 @@ export interface SrvRequest {
   readonly name: string;
   readonly advertisePeerUrls: readonly string[];
   readonly token: string;
-  /** A member must be among those it finds; a proxy need not. */
+  /** A member must find itself in the records; a proxy need not. */
   readonly role: "member" | "proxy";
 }
 
@@ -41,9 +42,9 @@ const SERVICES = [
   ["http", "etcd-server"],
 ] as const;
 
-/** @throws RefusedError srv_lookup, srv_mixed, srv_without_self, in etcd's words where it has any. */
+/** @throws RefusedError srv_lookup, srv_mixed, srv_without_self */
 export async function srvCluster(request: SrvRequest, tools: SrvTools): Promise<InitialCluster> {
-  const own = await placesOf(request.advertisePeerUrls, tools.addresses);
+  const own = await urlsByAddress(request.advertisePeerUrls, tools.addresses);
   const names = numbers(request.name);
   const entries: Entry[] = [];
   const failures: string[] = [];
@@ -97,7 +98,7 @@ function clusterOf(
 
 interface Found {
   readonly entries: readonly Entry[];
-  /** Why there are none, or not all. */
+  /** The reason why entries are missing. */
   readonly failure: string | undefined;
 }
 
@@ -124,9 +125,9 @@ async function entriesOf(
   let mismatch: string | undefined;
   for (const { target, port } of records) {
     const host = target.replace(/\.$/, "");
-    let places: readonly string[];
+    let resolved: readonly string[];
     try {
-      places = await addresses.addresses(host);
+      resolved = await addresses.addresses(host);
     } catch (error) {
       if (error instanceof Error && error.name === "AbortError") throw error;
       throw new RefusedError(
@@ -137,8 +138,8 @@ async function entriesOf(
       );
     }
     const url = `${scheme}://${joinHostPort(host, port)}`;
-    const ownUrl = places
-      .map((address) => own.get(place(address, port)))
+    const ownUrl = resolved
+      .map((address) => own.get(addressKey(address, port)))
       .find((found) => found !== undefined);
     if (ownUrl === undefined) entries.push({ name: names.next().value, url });
     else if (parseUrl(ownUrl).scheme === scheme) entries.push({ name: request.name, url });
@@ -151,26 +152,26 @@ async function entriesOf(
     : { entries, failure: failed(mismatch).failure };
 }
 
-/** In an order that all members see alike. */
+/** Removes duplicates and sorts, so that all members see the same order. */
 function unique(records: readonly ServiceRecord[]): readonly ServiceRecord[] {
-  const byPlace = new Map(records.map((record) => [`${record.target}:${record.port}`, record]));
-  return [...byPlace]
+  const byTarget = new Map(records.map((record) => [`${record.target}:${record.port}`, record]));
+  return [...byTarget]
     .toSorted(([a, { priority: first }], [b, { priority: second }]) => first - second || (a < b ? -1 : 1))
     .map(([, record]) => record);
 }
 
-/** The addresses of one's own URLs, each with its URL. */
-async function placesOf(
+/** Maps each resolved address of this node to its advertised URL. */
+async function urlsByAddress(
   urls: readonly string[],
   resolver: PatientResolver,
 ): Promise<ReadonlyMap<string, string>> {
-  const places = new Map<string, string>();
+  const resolved = new Map<string, string>();
   for (const text of urls) {
     const { host, port, scheme } = parseUrl(text);
     if (scheme === "unix" || scheme === "unixs") continue;
-    for (const address of await ownAddresses(host, resolver)) places.set(place(address, port), text);
+    for (const address of await ownAddresses(host, resolver)) resolved.set(addressKey(address, port), text);
   }
-  return places;
+  return resolved;
 }
 
 async function ownAddresses(host: string, resolver: PatientResolver): Promise<readonly string[]> {
@@ -187,11 +188,11 @@ async function ownAddresses(host: string, resolver: PatientResolver): Promise<re
   }
 }
 
-function place(address: string, port: number): string {
+function addressKey(address: string, port: number): string {
   return `${address}|${port}`;
 }
 
-/** Names for those whose own is not known: only ids count, and they are made of URLs. */
+/** Placeholder names for the other members. IDs depend on URLs, not on names. */
 function* numbers(except: string): Generator<string, never> {
   for (let number = 0; ; number++) if (String(number) !== except) yield String(number);
 }

@@ -1,6 +1,6 @@
 /**
- * Reads what a discovery service answered, in the shapes of etcd's v2 API. Pure.
- * Source: etcd `client/v2/keys.go` (unmarshalHTTPResponse), `etcdserver/api/v2error/error.go`.
+ * Parses the responses of a discovery service, which have the format of etcd's v2 API. Pure. Source: etcd
+ * `client/v2/keys.go` (unmarshalHTTPResponse), `etcdserver/api/v2error/error.go`.
  */
 
 /** A registered member as the service lists it. */
@@ -19,21 +19,21 @@ export type Answer =
       readonly node: TokenNode;
       /** The directory's members; empty for a single key. Hidden keys (`_config`) are left out, as etcd does. */
       readonly children: readonly TokenNode[];
-      /** `X-Etcd-Index`: every event up to it is in this answer. */
+      /** `X-Etcd-Index`: the response reflects every event up to this index. */
       readonly index: number | undefined;
     }
   /** A long poll that ended without an event. `afterMs`: how long it lasted. */
   | { readonly type: "quiet"; readonly afterMs: number }
-  /** An error in etcd's words. */
+  /** An etcd v2 error. */
   | {
       readonly type: "refused";
       readonly errorCode: number;
       readonly sentence: string;
       readonly cause: string;
     }
-  /** Worth another try: overloaded, restarting, unreachable. Whether a change was made is not known. */
+  /** A temporary failure that is worth a retry. A write may or may not have been applied. */
   | { readonly type: "unavailable"; readonly reason: string }
-  /** Something that is no discovery service answered. */
+  /** The server is not a discovery service. */
   | { readonly type: "foreign"; readonly reason: string };
 
 /** @param etcdIndex The `X-Etcd-Index` header. */
@@ -109,7 +109,7 @@ function parseObject(body: string): Record<string, unknown> | undefined {
 
 const EXCERPT_LENGTH = 120;
 
-/** The beginning of a body on one line, to show a person what answered. */
+/** The start of a body on one line, for error messages. */
 export function excerpt(body: string): string {
   const line = body.replaceAll(/\s+/g, " ").trim();
   if (line === "") return "";

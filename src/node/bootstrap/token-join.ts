@@ -1,8 +1,8 @@
 /**
- * The client of the discovery token protocol: decides what to ask next, pure. The order of questions is etcd's
- * (`server/etcdserver/api/v2discovery/discovery.go`): size, members, register, watch oneself, size and members again,
- * watch the others. Where etcd exits for good on a lost answer or a slow service, this asks again: what a
- * registration did is read back from the list, so asking twice is safe.
+ * The state machine of the v2 discovery client. Pure. The order of requests is etcd's
+ * (`server/etcdserver/api/v2discovery/discovery.go`): size, members, register, watch self, size and members again,
+ * watch peers. etcd exits after a lost response, but we retry. That is safe because the member list shows whether the
+ * registration succeeded.
  */
 import { unreachable } from "../../lib/assert.ts";
 import { RefusedError } from "../../lib/errors.ts";
@@ -27,9 +27,9 @@ export type Ask =
 
 export type Step =
   | { readonly type: "ask"; readonly ask: Ask }
-  /** Wait, then call `resumed`. `reason` is undefined where there is nothing to tell a person. */
+  /** Wait, then call `resumed`. `reason` is undefined if the pause is not worth reporting. */
   | { readonly type: "pause"; readonly ms: number; readonly reason: string | undefined }
-  /** `before`: this member had registered before this process, and maybe ran already. */
+  /** `before` is true if an earlier process registered this member, which may already have run. */
   | { readonly type: "joined"; readonly cluster: InitialCluster; readonly before: boolean }
   | { readonly type: "failed"; readonly error: RefusedError };
 
@@ -37,20 +37,20 @@ export interface JoinRequest {
   /** Exactly as given: it is hashed into every id. */
   readonly tokenUrl: string;
   readonly name: string;
-  /** At least one, but of an observer. */
+  /** Empty only for an observer. */
   readonly peerUrls: readonly string[];
-  /** An observer takes no place: it waits for the members, for which it will be a proxy. */
+  /** An observer is a proxy: it waits for the members without registering. */
   readonly role?: "observer";
   /**
-   * `refused`: whoever is registered as this member already is another one, or this one before it lost its data. To
-   * come back as if nothing was lost would break what the cluster has agreed on.
+   * `refused` fails if this member is already registered. That registration belongs to another node, or to this node
+   * before it lost its data, and reusing it would break Raft's guarantees.
    */
   readonly earlierRegistration?: "refused";
 }
 
-/** All places of the token are taken, by others. */
+/** Other members have filled the cluster. */
 export class ClusterFullError extends RefusedError {
-  /** What the members registered, in order: `NAME=URL[,NAME=URL…]`. */
+  /** The members' values in registration order: `NAME=URL[,NAME=URL…]`. */
   readonly values: readonly string[];
 
   constructor(size: number, values: readonly string[]) {
@@ -70,10 +70,10 @@ export interface Progress {
   readonly names: readonly string[];
 }
 
-/** Pauses double from the first to the last; a successful answer starts them over. */
+/** The backoff doubles up to the limit, and a successful response resets it. */
 const PAUSE_FIRST_MS = 1000;
 const PAUSE_LAST_MS = 30_000;
-/** A poll that ends sooner without an event is not repeated at once: some services answer so for ever. */
+/** A poll that ends sooner without an event is followed by a pause, because some services never hold polls open. */
 const QUIET_SHORTEST_MS = 1000;
 
 /** etcd `etcdserver/api/v2error/error.go`. */
@@ -86,13 +86,13 @@ export class TokenJoin {
   readonly #request: JoinRequest;
   readonly #id: string;
   readonly #value: string;
-  #asked: Ask = { type: "size" };
+  #pending: Ask = { type: "size" };
   #size: number | undefined;
   #nodes: readonly TokenNode[] = [];
   #listed = false;
-  /** The event of our own registration in this process. */
+  /** The index of the registration that this process made. */
   #registeredIndex: number | undefined;
-  /** An attempt to register had no answer: it may have been stored. */
+  /** A registration got no response, so it may have been stored. */
   #mayHaveRegistered = false;
   /** The list showed our registration before this process made one. */
   #before = false;
@@ -114,15 +114,15 @@ export class TokenJoin {
   }
 
   start(): Step {
-    return this.#ask({ type: "size" });
+    return this.#send({ type: "size" });
   }
 
-  /** The pause that was asked for is over. */
+  /** Call this after a pause. */
   resumed(): Step {
-    return this.#ask(this.#asked);
+    return this.#send(this.#pending);
   }
 
-  /** @param random In 0..1: spreads the tries of nodes that lost the service at the same moment. */
+  /** @param random Jitter in [0, 1), which spreads the retries of nodes that lost the service together. */
   answered(answer: Answer, random: number): Step {
     try {
       switch (answer.type) {
@@ -136,7 +136,7 @@ export class TokenJoin {
           return this.#quiet(answer.afterMs, random);
         case "node":
           this.#pauses = 0;
-          return this.#told(answer);
+          return this.#succeeded(answer);
         default:
           return unreachable(answer);
       }
@@ -146,23 +146,23 @@ export class TokenJoin {
     }
   }
 
-  #ask(ask: Ask): Step {
-    this.#asked = ask;
+  #send(ask: Ask): Step {
+    this.#pending = ask;
     return { type: "ask", ask };
   }
 
-  /** Everything starts over from the size, as in etcd: the list then says what the lost answers did. */
+  /** Restarts from the size, as etcd does. The member list then shows the effect of any lost request. */
   #tryAgain(reason: string, random: number): Step {
-    if (this.#asked.type === "register") this.#mayHaveRegistered = true;
-    this.#asked = { type: "size" };
+    if (this.#pending.type === "register") this.#mayHaveRegistered = true;
+    this.#pending = { type: "size" };
     const ms = Math.min(PAUSE_LAST_MS, PAUSE_FIRST_MS * 2 ** this.#pauses++);
     return { type: "pause", ms: Math.round(ms * (0.5 + random / 2)), reason };
   }
 
   #quiet(afterMs: number, random: number): Step {
-    if (this.#asked.type !== "watchSelf" && this.#asked.type !== "watchPeers")
+    if (this.#pending.type !== "watchSelf" && this.#pending.type !== "watchPeers")
       return this.#tryAgain("it sent an empty answer", random);
-    if (afterMs >= QUIET_SHORTEST_MS) return this.#ask(this.#asked);
+    if (afterMs >= QUIET_SHORTEST_MS) return this.#send(this.#pending);
     return { type: "pause", ms: QUIET_SHORTEST_MS, reason: undefined };
   }
 
@@ -175,33 +175,33 @@ export class TokenJoin {
           "members of the cluster",
       );
     }
-    // The service could not store it now: its disk is full, its cluster has no leader.
+    // The service cannot store anything right now, for example because its disk is full or it has no leader.
     if (errorCode === RAFT_INTERNAL) return this.#tryAgain(sentence, random);
-    if (errorCode === EVENT_INDEX_CLEARED) return this.#ask({ type: "size" });
-    if (errorCode !== NODE_EXISTS || this.#asked.type !== "register")
+    if (errorCode === EVENT_INDEX_CLEARED) return this.#send({ type: "size" });
+    if (errorCode !== NODE_EXISTS || this.#pending.type !== "register")
       throw new RefusedError("refused_by_service", sentence);
-    // Ours, by an earlier try whose answer was lost: the list has its place.
-    if (this.#mayHaveRegistered) return this.#ask({ type: "size" });
+    // An earlier attempt probably succeeded although its response was lost. The list will show it.
+    if (this.#mayHaveRegistered) return this.#send({ type: "size" });
     throw duplicateId(this.#id, answer.cause === "" ? sentence : answer.cause);
   }
 
-  #told(answer: Answer & { readonly type: "node" }): Step {
-    const asked = this.#asked;
-    switch (asked.type) {
+  #succeeded(answer: Answer & { readonly type: "node" }): Step {
+    const pending = this.#pending;
+    switch (pending.type) {
       case "size":
         this.#size = readSize(answer.node.value);
-        return this.#ask({ type: "list" });
+        return this.#send({ type: "list" });
       case "list":
         return this.#list(answer);
       case "register":
         this.#registeredIndex = answer.node.createdIndex;
-        return this.#ask({ type: "watchSelf", id: asked.id, waitIndex: this.#registeredIndex });
+        return this.#send({ type: "watchSelf", id: pending.id, waitIndex: this.#registeredIndex });
       case "watchSelf":
-        return this.#ask({ type: "size" });
+        return this.#send({ type: "size" });
       case "watchPeers":
         return this.#event(answer);
       default:
-        return unreachable(asked);
+        return unreachable(pending);
     }
   }
 
@@ -225,11 +225,11 @@ export class TokenJoin {
     }
     if (voters.length >= size) return this.#joined();
     const listedIndex = answer.index ?? Math.max(0, ...this.#nodes.map((node) => node.modifiedIndex));
-    if (observes) return this.#ask({ type: "watchPeers", waitIndex: listedIndex + 1 });
-    // Listed is registered: some services take a second PUT for one more member.
+    if (observes) return this.#send({ type: "watchPeers", waitIndex: listedIndex + 1 });
+    // Never register twice: some services count a second PUT as another member.
     if (own === undefined && this.#registeredIndex === undefined) {
       this.#checkFree();
-      return this.#ask({ type: "register", id: this.#id, value: this.#value });
+      return this.#send({ type: "register", id: this.#id, value: this.#value });
     }
     if (own === undefined && listedIndex >= (this.#registeredIndex ?? 0)) {
       throw new RefusedError(
@@ -237,16 +237,16 @@ export class TokenJoin {
         `the registration of ${JSON.stringify(this.#request.name)} was deleted from the token; start again to register anew`,
       );
     }
-    return this.#ask({ type: "watchPeers", waitIndex: listedIndex + 1 });
+    return this.#send({ type: "watchPeers", waitIndex: listedIndex + 1 });
   }
 
   #event({ action, node }: Answer & { readonly type: "node" }): Step {
     const known = this.#nodes.some((other) => other.id === node.id);
-    // A change of what was counted already: read it anew. etcd would count it as one more member.
-    if (known || !["set", "create", "update"].includes(action)) return this.#ask({ type: "size" });
+    // A known member changed, so reload the list. etcd would count the event as another member.
+    if (known || !["set", "create", "update"].includes(action)) return this.#send({ type: "size" });
     if (node.id !== "" && !node.id.startsWith("_")) this.#nodes = [...this.#nodes, node];
     if (this.#voters().length >= (this.#size ?? 0)) return this.#joined();
-    return this.#ask({ type: "watchPeers", waitIndex: node.modifiedIndex + 1 });
+    return this.#send({ type: "watchPeers", waitIndex: node.modifiedIndex + 1 });
   }
 
   #joined(): Step {
@@ -273,7 +273,7 @@ export class TokenJoin {
   }
 }
 
-/** @throws RefusedError size_bad: etcd exits on the same, and crashes on 0. */
+/** @throws RefusedError size_bad. etcd also exits on an invalid size, and crashes on 0. */
 function readSize(text: string): number {
   const size = /^\d{1,15}$/.test(text) ? Number(text) : 0;
   if (size > 0) return size;

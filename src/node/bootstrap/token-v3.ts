@@ -1,8 +1,7 @@
 /**
- * Finds a cluster's first members by `--discovery-token`: registers, and waits for the others. The order of calls is
- * etcd's, and what fails is tried again for ever, in its back-off. Where etcd would go on with what it believes (a watch
- * that was cancelled, a member that was deleted), the list is read anew.
- * Source: etcd `server/etcdserver/api/v3discovery/discovery.go@release-3.6`.
+ * The v3 discovery client (`--discovery-token`): registers and waits for the other members. The order of calls and the
+ * unlimited retries are etcd's. Unlike etcd, it reloads the list after a canceled watch or a deleted member. Source:
+ * etcd `server/etcdserver/api/v3discovery/discovery.go@release-3.6`.
  */
 import { join } from "node:path/posix";
 import { RefusedError } from "../../lib/errors.ts";
@@ -30,24 +29,24 @@ export interface TokenV3Request {
 export interface TokenV3Tools {
   readonly rpc: DiscoveryRpc;
   readonly mark: RegistrationMark;
-  /** Rejects with the reason of `signal` when that is aborted. */
+  /** Rejects with the abort reason of `signal`. */
   readonly sleep: (ms: number) => Promise<void>;
   readonly signal: AbortSignal;
   readonly progress: (progress: Progress) => void;
   readonly retry: (during: "cluster status check" | "register member", reason: string, ms: number) => void;
 }
 
-/** 2 s, 4 s … 256 s, and so on; a call that succeeds begins anew. */
+/** The backoff doubles from 2 s to 256 s, and a successful call resets it. */
 const BACKOFF_EXPONENT_MAX = 8;
 const SIZE_MAX = 2 ** 31 - 1;
-/** Codes with which a discovery service refuses for good: a registration by its rules, or a token that is not there. */
+/** A discovery service uses these codes for a rejected registration or an unknown token, so a retry cannot help. */
 const FINAL: readonly number[] = [
   Code.invalidArgument,
   Code.alreadyExists,
   Code.failedPrecondition,
   Code.notFound,
 ];
-/** Before the text of an etcd's own errors: rights that are missing may be granted yet. */
+/** The prefix of etcd's own errors. These are retried, because a missing permission may still be granted. */
 const ETCD_TEXT = /^(?:etcdserver|auth): /;
 
 /**
@@ -61,11 +60,11 @@ export function joinByTokenV3(request: TokenV3Request, tools: TokenV3Tools): Pro
 interface List {
   readonly size: number;
   readonly revision: number;
-  /** By creation. */
+  /** Sorted by create revision. */
   readonly members: readonly RegistryPair[];
 }
 
-/** What is registered with a token. @returns undefined: nobody has prepared it. @throws RpcFailure */
+/** Reads a token's size and members. @returns undefined if the size key is missing. */
 export async function readRegistry(
   rpc: Pick<DiscoveryRpc, "range">,
   token: string,
@@ -122,7 +121,7 @@ class TokenV3Join {
     }
   }
 
-  /** The size and the members, however long it takes. */
+  /** Reads the size and the members, and retries without limit. */
   async #check(): Promise<List> {
     for (;;) {
       try {
@@ -159,7 +158,7 @@ class TokenV3Join {
     );
   }
 
-  /** @returns false where that was done before this process, and must not be done again. */
+  /** @returns false if an earlier process of this node has already registered. */
   async #register({ size, members }: List): Promise<boolean> {
     const { rpc, mark } = this.#tools;
     this.#hasRegistered = true;
@@ -167,7 +166,7 @@ class TokenV3Join {
     if (own === undefined) this.#checkFree(members.slice(0, size));
     else if (own.value !== this.#ownValue) throw this.#duplicate(`${own.value} holds it`);
     else if (mark.isThere()) return false;
-    // In a complete cluster it has voted, and forgotten what.
+    // The cluster is complete, so this member may have voted before it lost its data.
     else if (members.length >= size) throw this.#duplicate(`${own.value} registered before`);
     mark.put();
     for (;;) {
@@ -181,7 +180,7 @@ class TokenV3Join {
     }
   }
 
-  /** @returns the members, when all are there; undefined: read the list anew. */
+  /** @returns the members once the cluster is complete, or undefined if the list must be reloaded. */
   async #wait({ size, revision, members }: List): Promise<readonly RegistryPair[] | undefined> {
     const { rpc, signal, progress } = this.#tools;
     const known = new Map(members.map((pair) => [pair.key, pair]));
@@ -239,7 +238,7 @@ function nameOf({ value }: RegistryPair): string {
   return value.slice(0, value.indexOf("="));
 }
 
-/** As Go reads it: `+2` is two. @throws RefusedError size_bad. */
+/** Accepts a sign, as Go does. @throws RefusedError size_bad */
 function readSize(text: string): number {
   const size = /^[+-]?\d+$/.test(text) ? Number(text) : 0;
   if (size > 0 && size <= SIZE_MAX) return size;

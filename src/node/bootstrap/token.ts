@@ -1,4 +1,4 @@
-/** Finds a cluster's first members through a discovery token: asks what token-join.ts decides, and waits. */
+/** The v2 discovery client: performs the requests and pauses that `TokenJoin` decides on. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { unreachable } from "../../lib/assert.ts";
 import { RefusedError } from "../../lib/errors.ts";
@@ -9,9 +9,9 @@ import { type Answer, readAnswer } from "./token-answer.ts";
 import { type Ask, type JoinRequest, type Progress, TokenJoin } from "./token-join.ts";
 
 export interface JoinWatcher {
-  /** Called at first and whenever the number of members known, or the size, changed. */
+  /** Called for the first member list, and whenever the members or the size change. */
   readonly progress: (progress: Progress) => void;
-  /** The service could not be asked; the next try comes in `ms`. */
+  /** A request failed and will be retried after `ms`. */
   readonly retry: (reason: string, ms: number) => void;
   /** Called before each attempt to register. */
   readonly registering?: () => void;
@@ -25,12 +25,12 @@ export interface Joined {
 
 /** etcd's own limit for everything but a long poll. */
 const REQUEST_TIMEOUT_MS = 5000;
-/** A poll is asked anew after this long: whatever sits in between may have forgotten the connection. */
+/** A long poll is restarted after this time, because a NAT or proxy may have dropped the connection silently. */
 const POLL_TIMEOUT_MS = 120_000;
 
 /**
- * Registers and waits until the cluster is complete, for as long as it takes.
- * @throws RefusedError cluster_full, duplicate_id, duplicate_name, token_unknown … ; whatever `signal` was aborted with.
+ * Registers and waits, without a time limit, until the cluster is complete.
+ * @throws RefusedError such as cluster_full, duplicate_id or token_unknown, or the abort reason of `signal`.
  */
 export async function joinByToken(
   request: JoinRequest & { readonly tls: TlsFiles; readonly proxyUrl?: URL },
@@ -50,7 +50,7 @@ export async function joinByToken(
     switch (step.type) {
       case "ask":
         if (step.ask.type === "register") watcher.registering?.();
-        step = join.answered(await ask(client, base, step.ask, signal), Math.random());
+        step = join.answered(await send(client, base, step.ask, signal), Math.random());
         break;
       case "pause":
         if (step.reason !== undefined) watcher.retry(step.reason, step.ms);
@@ -70,18 +70,18 @@ export async function joinByToken(
   }
 }
 
-async function ask(client: HttpClient, base: URL, question: Ask, signal: AbortSignal): Promise<Answer> {
-  const url = urlOf(base, question);
-  const watching = question.type === "watchSelf" || question.type === "watchPeers";
+async function send(client: HttpClient, base: URL, request: Ask, signal: AbortSignal): Promise<Answer> {
+  const url = urlOf(base, request);
+  const watching = request.type === "watchSelf" || request.type === "watchPeers";
   const started = performance.now();
   const lasted = (): number => performance.now() - started;
   try {
     const { status, headers, body } = await client.request(url, {
-      method: question.type === "register" ? "PUT" : "GET",
-      ...(question.type === "register"
+      method: request.type === "register" ? "PUT" : "GET",
+      ...(request.type === "register"
         ? {
             headers: { "Content-Type": "application/x-www-form-urlencoded" },
-            body: new URLSearchParams({ value: question.value }).toString(),
+            body: new URLSearchParams({ value: request.value }).toString(),
           }
         : {}),
       timeoutMs: watching ? POLL_TIMEOUT_MS : REQUEST_TIMEOUT_MS,
@@ -95,7 +95,7 @@ async function ask(client: HttpClient, base: URL, question: Ask, signal: AbortSi
   }
 }
 
-/** The token's URL as it goes on the wire. etcd drops user and fragment too, and keeps a query. */
+/** Normalizes a discovery URL as etcd does: drops credentials and fragment, and keeps the query. */
 export function parseTokenUrl(text: string): URL {
   const refuse = (what: string): never => {
     throw new RefusedError(
@@ -114,40 +114,40 @@ export function parseTokenUrl(text: string): URL {
   return url;
 }
 
-/** Parameters are those that etcd's client sends, for servers that read them. */
-function urlOf(base: URL, question: Ask): URL {
+/** Sends the same parameters as etcd's client. */
+function urlOf(base: URL, request: Ask): URL {
   const url = new ZonedUrl(base.href, base);
-  const below = (path: string): void => {
+  const appendPath = (path: string): void => {
     url.pathname = `${url.pathname.replace(/\/+$/, "")}/${path}`;
   };
   const set = (parameters: Readonly<Record<string, string | number>>): void => {
     for (const [name, value] of Object.entries(parameters)) url.searchParams.set(name, String(value));
   };
-  switch (question.type) {
+  switch (request.type) {
     case "size":
-      below("_config/size");
+      appendPath("_config/size");
       set({ quorum: "false", recursive: "false", sorted: "false" });
       return url;
     case "list":
       set({ quorum: "false", recursive: "false", sorted: "false" });
       return url;
     case "register":
-      below(question.id);
+      appendPath(request.id);
       set({ prevExist: "false" });
       return url;
     case "watchSelf":
-      below(question.id);
-      set({ recursive: "false", wait: "true", waitIndex: question.waitIndex });
+      appendPath(request.id);
+      set({ recursive: "false", wait: "true", waitIndex: request.waitIndex });
       return url;
     case "watchPeers":
-      set({ recursive: "true", wait: "true", waitIndex: question.waitIndex });
+      set({ recursive: "true", wait: "true", waitIndex: request.waitIndex });
       return url;
     default:
-      return unreachable(question);
+      return unreachable(request);
   }
 }
 
-/** Without a scheme it is http, as in etcd. @throws RefusedError discovery_proxy. */
+/** The default scheme is http, as in etcd. @throws RefusedError discovery_proxy */
 export function parseProxy(text: string): URL {
   const url = text.includes("://") ? text : `http://${text}`;
   if (/^https?:\/\/./i.test(url) && URL.canParse(url)) return new URL(url);

@@ -1,13 +1,13 @@
-/** Bytes that have come in and are not yet taken, in the pieces in which they came. Pure. */
+/** A queue of received bytes that keeps them in their original chunks. Pure. */
 import { assert, must } from "../../lib/assert.ts";
 
 const NOTHING = new Uint8Array(0);
 
 export class ByteQueue {
   #chunks: Uint8Array[] = [];
-  /** Chunks before this one are taken. */
+  /** The index of the first chunk with unread bytes. */
   #head = 0;
-  /** Bytes of the head that are taken. */
+  /** The read position in that chunk. */
   #offset = 0;
   #length = 0;
 
@@ -27,7 +27,7 @@ export class ByteQueue {
     return byte;
   }
 
-  /** A big-endian number of 8 bytes. Above 2^53 it is not exact, and larger than any length or index can be. */
+  /** Big-endian. Values above 2^53 are inexact, but they exceed every valid length and index. */
   takeUint64(): number {
     assert(this.#length >= 8, () => `8 bytes were asked for, and ${this.#length} are there`);
     let value = 0;
@@ -35,7 +35,7 @@ export class ByteQueue {
     return value;
   }
 
-  /** The next bytes: a view of what came in where they came in one piece, and else a copy. */
+  /** Returns a view if the bytes lie in one chunk, and a copy otherwise. */
   take(count: number): Uint8Array {
     assert(count <= this.#length, () => `${count} bytes were asked for, and ${this.#length} are there`);
     if (count === 0) return NOTHING;
@@ -56,7 +56,6 @@ export class ByteQueue {
     return copy;
   }
 
-  /** All that is there, in its pieces. */
   takeAll(): Uint8Array[] {
     const rest = this.#chunks.slice(this.#head);
     if (this.#offset > 0) rest[0] = this.#first().subarray(this.#offset);
@@ -71,7 +70,7 @@ export class ByteQueue {
     return this.#chunks[this.#head] ?? NOTHING;
   }
 
-  /** @param count Not beyond the end of the head. */
+  /** @param count Must not reach past the current chunk. */
   #skip(count: number): void {
     this.#offset += count;
     this.#length -= count;

@@ -1,7 +1,7 @@
-/** Which messages of a batch leave, and by which way (etcd `rafthttp/peer.go`, `etcdserver/raft.go`). Pure. */
+/** Selects the messages to send and their channel (etcd `rafthttp/peer.go`, `etcdserver/raft.go`). Pure. */
 import { isLocalType, type Message, MessageType, NONE, type NodeId } from "../raft/message.ts";
 
-/** `msgapp` and `message` are streams, `pipeline` is single requests. */
+/** `msgapp` and `message` are streams. `pipeline` sends one request per message. */
 export type Channel = "msgapp" | "message" | "pipeline";
 
 /** @param isAttached Whether the peer holds a stream of that kind open. */
@@ -11,8 +11,8 @@ export function channelFor(m: Message, isAttached: Readonly<Record<"msgapp" | "m
 }
 
 /**
- * The messages of one batch that leave. Of several acknowledgements to one member only the last does: it says what
- * all say. Snapshots stay: they have a way of their own.
+ * Filters a batch. Only the last append response to each member is sent, because it supersedes the earlier ones.
+ * Snapshots are sent separately.
  */
 export function leaving(messages: readonly Message[], local: NodeId): readonly Message[] {
   const lastAcks = new Map<NodeId, Message>();

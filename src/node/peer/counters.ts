@@ -1,15 +1,15 @@
-/** What is counted for each peer, for Prometheus (etcd `rafthttp/metrics.go`: `etcd_network_*`). Pure. */
+/** Per-peer counters for Prometheus (etcd `rafthttp/metrics.go`: `etcd_network_*`). Pure. */
 import { Histogram } from "./histogram.ts";
 
-/** The first bound in seconds, and how many there are: each doubles the one before. */
+/** The first bound in seconds, and the number of buckets. Each bound doubles the previous one. */
 const ROUND_TRIP_BUCKETS = [0.0001, 16] as const;
 const SNAPSHOT_BUCKETS = [0.1, 10] as const;
 
-/** One peer's. The names are those of etcd's metrics, without `peer_` and `_total`. */
+/** The fields are named after etcd's metrics, without `peer_` and `_total`. */
 export class PeerCounters {
   /** True while a connection works: `active_peers`. */
   active = false;
-  /** Times that it stopped working: `disconnected_peers_total`. */
+  /** `disconnected_peers_total` */
   disconnected = 0;
   sentBytes = 0;
   receivedBytes = 0;

@@ -1,6 +1,6 @@
 /**
- * For what may change its state as often as a peer likes: the first line is written at once, and of those that follow
- * within a second only the last, when it is over. So the log ends with how things are.
+ * Logs a state that a peer can change at any rate. The first line is written at once, and then only the latest line of
+ * each second. The log therefore always ends with the current state.
  */
 import type { LogFields, Logger } from "../../lib/logger.ts";
 

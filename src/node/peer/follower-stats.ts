@@ -1,6 +1,6 @@
-/** How long it takes to hand appends to one follower (etcd `api/v2stats/leader.go`). Pure. */
+/** The latency of sending appends to one follower (etcd `api/v2stats/leader.go`). Pure. */
 
-/** What `/v2/stats/leader` says of one follower; latencies are milliseconds. */
+/** One follower in `/v2/stats/leader`. Latencies are in milliseconds. */
 export interface FollowerReading {
   readonly latency: {
     readonly current: number;
@@ -12,7 +12,7 @@ export interface FollowerReading {
   readonly counts: { readonly fail: number; readonly success: number };
 }
 
-/** etcd's "none yet": 1<<63. */
+/** etcd's value before the first sample. */
 const NO_MINIMUM = 2 ** 63;
 
 export class FollowerStats {
@@ -44,7 +44,7 @@ export class FollowerStats {
       latency: {
         current: this.#current,
         average: this.#average,
-        // Rounding can leave it a little below zero, which has no root.
+        // Rounding can make the variance slightly negative.
         standardDeviation: Math.sqrt(Math.max(0, variance)),
         minimum: this.#minimum,
         maximum: this.#maximum,

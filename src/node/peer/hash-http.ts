@@ -1,5 +1,5 @@
 /**
- * Members compare their keyspaces by a hash: `GET /members/hashkv`, both sides. Source: etcd
+ * The client and handler of `GET /members/hashkv`, with which members compare their keyspaces. Source: etcd
  * `server/etcdserver/corrupt.go` (hashKVHandler, HashByRev).
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -13,18 +13,15 @@ import { BodyError, type ByteBudget, readRequest } from "./request-body.ts";
 
 export const HASH_KV_PATH = "/members/hashkv";
 
-/** A question is one number. */
-const QUESTION_BYTES_MAX = 4_096;
+/** A request contains only a revision. */
+const REQUEST_BYTES_MAX = 4_096;
 
 const REFUSALS = {
   compacted: "mvcc: required revision has been compacted",
   futureRevision: "mvcc: required revision is a future revision",
 } as const;
 
-/**
- * What a member says its hash is at a revision.
- * @throws EnvironmentError peer_unreachable, peer_answer: nobody knows.
- */
+/** Fetches a member's hash at a revision. @throws EnvironmentError peer_unreachable, peer_answer */
 export async function getHashKv(
   peerUrl: string,
   revision: number,
@@ -33,22 +30,21 @@ export async function getHashKv(
 ): Promise<KeyspaceHash> {
   const headers = { "Content-Type": "application/json", "X-Etcd-Cluster-ID": clusterId.toString(16) };
   const body = utf8Encode(JSON.stringify({ revision }));
-  const answer = await requestMember(peerUrl, { method: "GET", path: HASH_KV_PATH, headers, body }, options);
-  if (answer.status === 400) {
+  const result = await requestMember(peerUrl, { method: "GET", path: HASH_KV_PATH, headers, body }, options);
+  if (result.status === 400) {
     for (const type of ["compacted", "futureRevision"] as const)
-      if (answer.body.includes(REFUSALS[type])) return { type };
+      if (result.body.includes(REFUSALS[type])) return { type };
   }
-  const hash = answer.status === 200 ? hashIn(answer.body) : undefined;
+  const hash = result.status === 200 ? parseHash(result.body) : undefined;
   if (hash !== undefined) return hash;
-  const said = JSON.stringify(answer.body.slice(0, 200));
+  const excerpt = JSON.stringify(result.body.slice(0, 200));
   throw new EnvironmentError(
     "peer_answer",
-    `${peerUrl}${HASH_KV_PATH} says no hash: status ${answer.status}, ${said}`,
+    `${peerUrl}${HASH_KV_PATH} says no hash: status ${result.status}, ${excerpt}`,
   );
 }
 
-/** Undefined for what is none. */
-function hashIn(text: string): KeyspaceHash | undefined {
+function parseHash(text: string): KeyspaceHash | undefined {
   let value: unknown;
   try {
     value = JSON.parse(text);
@@ -56,7 +52,7 @@ function hashIn(text: string): KeyspaceHash | undefined {
     return undefined;
   }
   if (!isObject(value)) return undefined;
-  // Go leaves out what is 0.
+  // Go omits zero values.
   const { header, hash = 0, compact_revision: compactRevision = 0 } = value;
   const { revision = 0 } = isObject(header) ? header : {};
   if (typeof hash !== "number" || typeof compactRevision !== "number" || typeof revision !== "number")
@@ -64,7 +60,6 @@ function hashIn(text: string): KeyspaceHash | undefined {
   return { type: "hash", revision, hash, compactRevision };
 }
 
-/** Never rejects. */
 export async function answerHashKv(
   hashKv: (revision: number) => Promise<KeyspaceHash>,
   clusterId: bigint,
@@ -74,29 +69,28 @@ export async function answerHashKv(
 ): Promise<void> {
   const headers = { "X-Etcd-Cluster-Id": clusterId.toString(16) };
   if (!allowMethod(request, response, "GET")) return;
-  const meant = headerOf(request, "x-etcd-cluster-id");
-  if (meant !== undefined && meant !== clusterId.toString(16)) {
+  const requestedId = headerOf(request, "x-etcd-cluster-id");
+  if (requestedId !== undefined && requestedId !== clusterId.toString(16)) {
     sendError(response, 412, "cluster ID mismatch", { headers });
     return;
   }
   try {
-    const body = await readRequest(request, { bytesMax: QUESTION_BYTES_MAX, ...limits });
-    const revision = revisionIn(utf8Decode(body));
+    const body = await readRequest(request, { bytesMax: REQUEST_BYTES_MAX, ...limits });
+    const revision = parseRevision(utf8Decode(body));
     if (revision === undefined) {
       sendError(response, 400, "error unmarshalling request", { headers });
       return;
     }
-    const answer = await hashKv(revision);
-    if (answer.type === "hash") sendJson(response, render(answer), headers);
-    else sendError(response, 400, REFUSALS[answer.type], { headers });
+    const result = await hashKv(revision);
+    if (result.type === "hash") sendJson(response, render(result), headers);
+    else sendError(response, 400, REFUSALS[result.type], { headers });
   } catch (error) {
     const text = error instanceof BodyError ? "error reading body" : reasonOf(error);
     sendError(response, error instanceof BodyError ? 400 : 500, text, { headers, close: true });
   }
 }
 
-/** Undefined for what is no question. */
-function revisionIn(text: string): number | undefined {
+function parseRevision(text: string): number | undefined {
   try {
     const value: unknown = JSON.parse(text);
     if (!isObject(value)) return undefined;

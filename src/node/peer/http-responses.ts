@@ -1,7 +1,7 @@
-/** Answers in the form in which Go's HTTP server gives them. */
+/** HTTP responses in the format of Go's server. */
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from "node:http";
 
-/** A text and its newline (`http.Error`). @param close Ends the connection after it. */
+/** The equivalent of Go's `http.Error`. `close` closes the connection afterwards. */
 export function sendError(
   response: ServerResponse,
   status: number,
@@ -12,7 +12,7 @@ export function sendError(
     response.destroy();
     return;
   }
-  // Without this, what is left of the request's body would be read to its end.
+  // Otherwise Node would read the rest of the request body.
   if (close || !response.req.complete) response.shouldKeepAlive = false;
   const body = `${text}\n`;
   response.writeHead(status, {
@@ -42,19 +42,19 @@ export function sendJson(
   response.end(body);
 }
 
-/** Refuses all methods but one. @returns true where it is that one. */
+/** Responds with 405 and returns false for any other method. */
 export function allowMethod(request: IncomingMessage, response: ServerResponse, method: string): boolean {
   if (request.method === method) return true;
   sendError(response, 405, "Method Not Allowed", { headers: { Allow: method } });
   return false;
 }
 
-/** The path of a request, as it was sent, without its query. */
+/** The raw path without the query. */
 export function pathOf(request: IncomingMessage): string {
   return (request.url ?? "").split("?", 1)[0] ?? "";
 }
 
-/** A header's value; undefined where it is absent. Names are in lower case. */
+/** @param name In lower case. @returns undefined if the header is absent or empty. */
 export function headerOf(request: IncomingMessage, name: string): string | undefined {
   const value = request.headers[name];
   return typeof value === "string" && value !== "" ? value : undefined;

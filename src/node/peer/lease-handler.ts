@@ -1,6 +1,5 @@
 /**
- * What other members ask this one, as the leader, of leases: `/leases`, `/leases/internal`. Source: etcd
- * `server/lease/leasehttp/http.go` (ServeHTTP).
+ * The leader's handler for lease requests from followers. Source: etcd `server/lease/leasehttp/http.go` (ServeHTTP).
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { RefusedError } from "../../lib/errors.ts";
@@ -17,10 +16,10 @@ import { LEASE_REFUSALS, LEASES_PATH, PROTOBUF } from "./lease-http.ts";
 import type { LeaseKeeper, LeaseRefusal } from "./ports.ts";
 import { BodyError, type ByteBudget, readRequest } from "./request-body.ts";
 
-/** A question is a number or two. */
-const QUESTION_BYTES_MAX = 4_096;
+/** A request contains only a lease ID and a flag. */
+const REQUEST_BYTES_MAX = 4_096;
 
-/** Never rejects. @param path One of the two. */
+/** @param path `/leases` or `/leases/internal`. */
 export async function answerOnLeases(
   leases: LeaseKeeper,
   path: string,
@@ -30,10 +29,10 @@ export async function answerOnLeases(
 ): Promise<void> {
   if (!allowMethod(request, response, "POST")) return;
   try {
-    const body = await readRequest(request, { bytesMax: QUESTION_BYTES_MAX, ...limits });
-    const answer = await (path === LEASES_PATH ? renewed(leases, body) : found(leases, body));
-    if (answer instanceof Uint8Array) send(response, answer);
-    else sendError(response, ...LEASE_REFUSALS[answer]);
+    const body = await readRequest(request, { bytesMax: REQUEST_BYTES_MAX, ...limits });
+    const result = await (path === LEASES_PATH ? renew(leases, body) : timeToLive(leases, body));
+    if (result instanceof Uint8Array) send(response, result);
+    else sendError(response, ...LEASE_REFUSALS[result]);
   } catch (error) {
     if (error instanceof BodyError) sendError(response, 400, "error reading body", { close: true });
     else if (error instanceof RefusedError) sendError(response, 400, "error unmarshalling request");
@@ -41,14 +40,14 @@ export async function answerOnLeases(
   }
 }
 
-async function renewed(leases: LeaseKeeper, body: Uint8Array): Promise<Uint8Array | LeaseRefusal> {
+async function renew(leases: LeaseKeeper, body: Uint8Array): Promise<Uint8Array | LeaseRefusal> {
   const { id } = decodeLeaseKeepAliveRequest(body);
   const renewal = await leases.renew(id);
   if (renewal.type !== "renewed") return renewal.type;
   return encodeLeaseKeepAliveResponse(newLeaseKeepAliveResponse({ id, ttl: renewal.ttl }));
 }
 
-async function found(leases: LeaseKeeper, body: Uint8Array): Promise<Uint8Array | LeaseRefusal> {
+async function timeToLive(leases: LeaseKeeper, body: Uint8Array): Promise<Uint8Array | LeaseRefusal> {
   const { leaseTimeToLiveRequest: { id, keys } = { id: 0n, keys: false } } = decodeLeaseInternalRequest(body);
   const state = await leases.timeToLive(id, keys);
   if (state.type !== "found") return state.type;

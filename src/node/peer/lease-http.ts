@@ -1,6 +1,6 @@
 /**
- * What a member asks the leader of a lease, which alone knows when it ends. Source: etcd
- * `server/lease/leasehttp/http.go` (RenewHTTP, TimeToLiveHTTP).
+ * Forwards lease requests to the leader, which alone tracks expiry times. Source: etcd `server/lease/leasehttp/http.go`
+ * (RenewHTTP, TimeToLiveHTTP).
  */
 import { RefusedError } from "../../lib/errors.ts";
 import { type MemberRequestOptions, requestMember } from "../../wire/net/http-client.ts";
@@ -12,17 +12,17 @@ export const LEASES_PATH = "/leases";
 export const LEASES_INTERNAL_PATH = "/leases/internal";
 export const PROTOBUF = "application/protobuf";
 
-/** The keys of one lease: what one message of the v3 API may hold, in any number of keys. */
-const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
+/** A response can list all keys of a lease. */
+const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
 
-/** How a member refuses, by status; another one says as little as no answer. */
+/** Any other error status is treated like a missing response. */
 export const LEASE_REFUSALS: Readonly<Record<LeaseRefusal, readonly [status: number, text: string]>> = {
   notFound: [404, "lease not found"],
   notPrimary: [400, "not a primary lessor"],
   behind: [408, "waiting for node to catch up its applied index has timed out"],
 };
 
-/** `failed`: nothing is known; another member may be asked, or the same one later. */
+/** The outcome is unknown, and the request may be retried. */
 type Failed = { readonly type: "failed" };
 
 /** `POST /leases`. Never rejects. */
@@ -31,11 +31,11 @@ export async function renewLease(
   id: bigint,
   options: MemberRequestOptions,
 ): Promise<LeaseRenewal | Failed> {
-  const answer = await askLeader(peerUrl, LEASES_PATH, encodeLeaseKeepAliveRequest({ id }), options);
-  if (!(answer instanceof Uint8Array)) return answer;
+  const response = await postToLeader(peerUrl, LEASES_PATH, encodeLeaseKeepAliveRequest({ id }), options);
+  if (!(response instanceof Uint8Array)) return response;
   return read(() => {
-    const { id: of, ttl } = decodeLeaseKeepAliveResponse(answer);
-    return of === id ? { type: "renewed", ttl } : { type: "failed" };
+    const { id: renewedId, ttl } = decodeLeaseKeepAliveResponse(response);
+    return renewedId === id ? { type: "renewed", ttl } : { type: "failed" };
   });
 }
 
@@ -47,16 +47,16 @@ export async function leaseState(
   options: MemberRequestOptions,
 ): Promise<LeaseState | Failed> {
   const request = encodeLeaseInternalRequest({ leaseTimeToLiveRequest: { id, keys: withKeys } });
-  const answer = await askLeader(peerUrl, LEASES_INTERNAL_PATH, request, options);
-  if (!(answer instanceof Uint8Array)) return answer;
+  const response = await postToLeader(peerUrl, LEASES_INTERNAL_PATH, request, options);
+  if (!(response instanceof Uint8Array)) return response;
   return read(() => {
-    const { leaseTimeToLiveResponse: times } = decodeLeaseInternalResponse(answer);
+    const { leaseTimeToLiveResponse: times } = decodeLeaseInternalResponse(response);
     if (times?.id !== id) return { type: "failed" };
     return { type: "found", ttl: times.ttl, grantedTtl: times.grantedTtl, keys: times.keys };
   });
 }
 
-async function askLeader(
+async function postToLeader(
   peerUrl: string,
   path: string,
   body: Uint8Array,
@@ -66,7 +66,7 @@ async function askLeader(
     const headers = { "Content-Type": PROTOBUF };
     const { status, bytes } = await requestMember(
       peerUrl,
-      { method: "POST", path, headers, body, responseBytesMax: ANSWER_BYTES_MAX },
+      { method: "POST", path, headers, body, responseBytesMax: RESPONSE_BYTES_MAX },
       options,
     );
     if (status === 200) return bytes;

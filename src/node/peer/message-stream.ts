@@ -1,6 +1,6 @@
 /**
- * The `message` stream: frames of a length (8 bytes, big-endian) and a message. The head of a snapshot's transfer has
- * the same form. Source: etcd `rafthttp/message.go`. Pure.
+ * The `message` stream: each frame is a length (8 bytes, big-endian) and a message. A snapshot transfer starts with the
+ * same frame. Source: etcd `rafthttp/message.go`. Pure.
  */
 import type { Writer } from "../../wire/proto/wire.ts";
 import type { Message } from "../raft/message.ts";
@@ -33,18 +33,18 @@ export class MessageEncoder implements StreamEncoder {
   }
 }
 
-/** Takes frames from bytes as they come in. Holds one frame at most, and what came in behind it. */
+/** Splits incoming bytes into frames. It buffers at most one frame and the rest of its last chunk. */
 export class FrameReader {
   readonly queue: ByteQueue = new ByteQueue();
   readonly #bytesMax: number;
-  /** Of the frame whose length is known. */
+  /** The length of the current frame, once it has been read. */
   #length: number | undefined = undefined;
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }
 
-  /** The next frame's message, as bytes; undefined until it is there. @throws RefusedError malformed_stream. */
+  /** @returns the next payload, or undefined while it is incomplete. @throws RefusedError malformed_stream */
   next(): Uint8Array | undefined {
     if (this.#length === undefined) {
       if (this.queue.length < LENGTH_BYTES) return undefined;

@@ -1,6 +1,6 @@
 /**
- * The `msgapp` stream: appends, of which most need not say who sends them, in which term and where they begin, because
- * both ends can tell by what went before. Source: etcd `rafthttp/msgappv2_codec.go`. Pure.
+ * The `msgapp` stream: a compact encoding of appends. Most frames omit sender, term and index, because
+ * both ends derive them from earlier frames. Source: etcd `rafthttp/msgappv2_codec.go`. Pure.
  *
  * | kind | what follows                                                                        |
  * | ---- | ----------------------------------------------------------------------------------- |
@@ -32,14 +32,13 @@ const HEARTBEAT_KIND = Uint8Array.of(HEARTBEAT);
 const ENTRIES_KIND = Uint8Array.of(ENTRIES);
 const MESSAGE_KIND = Uint8Array.of(MESSAGE);
 
-/** What both ends know of the append that comes next: its term, and the index before its first entry. */
+/** The term and previous index that both ends expect for the next append. */
 interface Position {
   term: number;
   index: number;
 }
 
-/** After a whole message. */
-function follow(position: Position, m: Message): void {
+function advancePast(position: Position, m: Message): void {
   position.term = m.term;
   position.index = m.entries.at(-1)?.index ?? m.index;
 }
@@ -53,7 +52,7 @@ export class MsgAppEncoder implements StreamEncoder {
       position.index += m.entries.length;
       writeEntries(m, out);
     } else {
-      follow(position, m);
+      advancePast(position, m);
       out.raw(MESSAGE_KIND);
       writeFrame(m, out);
     }
@@ -74,7 +73,7 @@ function writeEntries({ entries, commit }: Message, out: Writer): void {
   writeUint64(out, commit);
 }
 
-/** What of a frame is read next. */
+/** The part of a frame that is read next. */
 type Stage =
   | { readonly type: "kind" }
   | { readonly type: "count" }
@@ -96,11 +95,11 @@ export class MsgAppDecoder implements StreamDecoder {
   readonly #remote: NodeId;
   readonly #bytesMax: number;
   #stage: Stage = KIND;
-  /** Of the frame that is being read, with their sizes so far. */
+  /** The entries of the current frame so far, and their size. */
   #entries: Entry[] = [];
   #bytes = 0;
 
-  /** @param remote The peer at the other end, in whose name appends are rebuilt. */
+  /** @param remote The sender of the reconstructed appends. */
   constructor(local: NodeId, remote: NodeId, bytesMax: number) {
     this.#local = local;
     this.#remote = remote;
@@ -112,22 +111,20 @@ export class MsgAppDecoder implements StreamDecoder {
   }
 
   next(): Message | undefined {
-    while (this.#queue.length >= this.#needed()) {
-      const m = this.#step();
+    while (this.#queue.length >= this.#bytesNeeded()) {
+      const m = this.#readStage();
       if (m !== undefined) return m;
     }
     return undefined;
   }
 
-  /** Bytes that the stage takes. */
-  #needed(): number {
+  #bytesNeeded(): number {
     const stage = this.#stage;
     if (stage.type === "kind") return 1;
     return stage.type === "entry" || stage.type === "message" ? stage.size : NUMBER_BYTES;
   }
 
-  /** Reads one stage. */
-  #step(): Message | undefined {
+  #readStage(): Message | undefined {
     const queue = this.#queue;
     const stage = this.#stage;
     switch (stage.type) {
@@ -162,7 +159,7 @@ export class MsgAppDecoder implements StreamDecoder {
       case "message": {
         const m = decodeBounded(queue.take(stage.size));
         if (m.type !== MessageType.app) throw malformed(`a message of type ${m.type} among appends`);
-        follow(this.#position, m);
+        advancePast(this.#position, m);
         this.#stage = KIND;
         return m;
       }

@@ -1,4 +1,4 @@
-/** What is served on the listeners for peers (etcd `api/etcdhttp/peer.go`), Raft's own paths included. */
+/** Routes the requests on peer listeners, including Raft's (etcd `api/etcdhttp/peer.go`). */
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { failRequest } from "../../wire/net/fail-request.ts";
 import { ETCD_VERSION } from "../../wire/proto/etcd-version.ts";
@@ -14,24 +14,24 @@ import { ByteBudget } from "./request-body.ts";
 const PROMOTE = "/members/promote/";
 const ID_MAX = 2n ** 64n - 1n;
 
-/** Of a question: how long it may be on its way without a byte, and what all questions take in memory at a time. */
+/** The longest pause in a request body, and the memory for all bodies together. */
 const SILENCE_MS = 5_000;
-const QUESTIONS_BYTES_MAX = 4 * 1024 * 1024;
+const BODIES_BYTES_MAX = 4 * 1024 * 1024;
 
 type Limits = { readonly silenceMs: number; readonly budget: ByteBudget };
 
 export function createPeerHandler(options: PeerHandlerOptions): RequestListener {
-  const limits: Limits = { silenceMs: SILENCE_MS, budget: new ByteBudget(QUESTIONS_BYTES_MAX) };
+  const limits: Limits = { silenceMs: SILENCE_MS, budget: new ByteBudget(BODIES_BYTES_MAX) };
   return (request, response) => {
     request.on("error", () => response.destroy());
     response.on("error", () => response.destroy());
-    answer(options, request, response, limits).catch((error: unknown) =>
+    route(options, request, response, limits).catch((error: unknown) =>
       failRequest(options.logger, response, error),
     );
   };
 }
 
-async function answer(
+async function route(
   options: PeerHandlerOptions,
   request: IncomingMessage,
   response: ServerResponse,
@@ -98,7 +98,7 @@ async function promote(
   sendError(response, status, message, { headers });
 }
 
-/** etcd's members tell them apart by the texts. */
+/** etcd members match these texts. */
 const REFUSALS: Readonly<
   Record<Exclude<PromoteResult["type"], "promoted" | "failed">, readonly [status: number, text: string]>
 > = {

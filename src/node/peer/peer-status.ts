@@ -6,7 +6,6 @@ import type { Local } from "./transport-context.ts";
 export class PeerStatus {
   readonly #local: Local;
   readonly #id: bigint;
-  /** A connection may come and go as often as the peer likes. */
   readonly #log: SettledLog;
   #since: number | undefined = undefined;
 
@@ -16,7 +15,7 @@ export class PeerStatus {
     this.#log = settledLog(local.logger);
   }
 
-  /** Milliseconds of `performance.now()`; undefined while none works. */
+  /** A `performance.now()` time, or undefined while no connection works. */
   get activeSince(): number | undefined {
     return this.#since;
   }
@@ -28,7 +27,7 @@ export class PeerStatus {
     this.#log("info", "peer became active", { "peer-id": formatId(this.#id) });
   }
 
-  /** @param action, source What failed: `failed to dial 8211f1d0f64f3269 on stream Message (…)`. */
+  /** The arguments form etcd's message: `failed to ACTION ID on SOURCE (REASON)`. */
   deactivate(action: string, source: string, reason: string): void {
     const error = `failed to ${action} ${formatId(this.#id)} on ${source} (${reason})`;
     if (this.#since === undefined) {
@@ -43,7 +42,6 @@ export class PeerStatus {
     });
   }
 
-  /** The peer is none any more. */
   stop(): void {
     this.#since = undefined;
     this.#local.stats.counters(this.#id).active = false;

@@ -1,4 +1,4 @@
-/** One other member, with all ways to and from it (etcd `rafthttp/{peer,remote}.go`). */
+/** The channels to and from one other member (etcd `rafthttp/{peer,remote}.go`). */
 import type { ServerResponse } from "node:http";
 import type { DialTarget } from "../../wire/net/dial-target.ts";
 import type { Message } from "../raft/message.ts";
@@ -13,7 +13,7 @@ import { StreamWriter } from "./stream-writer.ts";
 import type { Local } from "./transport-context.ts";
 import { UrlPicker } from "./url-picker.ts";
 
-/** Somebody who is known only to be answered, by requests. */
+/** A sender that is not in our configuration yet. It gets our replies through a pipeline. */
 export class Remote {
   readonly #pipeline: Pipeline;
   readonly #status: PeerStatus;
@@ -23,7 +23,7 @@ export class Remote {
     this.#pipeline = new Pipeline(local, id, new UrlPicker(urls), this.#status, undefined);
   }
 
-  /** @returns false where the message was dropped. */
+  /** @returns false if the message was dropped. */
   send(m: Message): boolean {
     return this.#pipeline.send(m);
   }
@@ -64,7 +64,7 @@ export class Peer implements SnapshotTarget {
     this.#ended = Promise.all(this.#readers.map((reader) => reader.run()));
   }
 
-  /** @returns false where the message was dropped. What goes by a stream waits for `flush`. */
+  /** @returns false if the message was dropped. Stream messages are buffered until `flush`. */
   send(m: Message): boolean {
     const { message, msgapp } = this.#writers;
     const channel = channelFor(m, { message: message.isAttached, msgapp: msgapp.isAttached });
@@ -89,7 +89,7 @@ export class Peer implements SnapshotTarget {
     this.picker.update(urls);
   }
 
-  /** Resolves when nothing of it goes on. */
+  /** Resolves when both stream readers have ended. */
   async stop(): Promise<void> {
     for (const reader of this.#readers) reader.stop();
     this.#writers.msgapp.close();

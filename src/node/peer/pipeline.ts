@@ -1,6 +1,6 @@
 /**
- * Messages as requests of their own, `POST /raft` (etcd `rafthttp/pipeline.go`): the way to a peer while it holds no
- * stream, and the only way to a remote.
+ * Sends each message as a `POST /raft` request (etcd `rafthttp/pipeline.go`). It is the fallback for a peer without a
+ * stream, and the only channel to a remote.
  */
 
 import type { ClientRequest } from "node:http";
@@ -17,12 +17,10 @@ import type { PeerStatus } from "./peer-status.ts";
 import type { Local } from "./transport-context.ts";
 import type { UrlPicker } from "./url-picker.ts";
 
-/** Requests at a time. */
-const POSTERS = 4;
-/** Messages that wait; a further one is dropped. */
+const CONCURRENT_POSTS_MAX = 4;
+/** Further messages are dropped. */
 const QUEUE_MAX = 64;
-/** Of an answer's text. */
-const ANSWER_BYTES_MAX = 4_096;
+const RESPONSE_BYTES_MAX = 4_096;
 
 interface Waiting {
   readonly m: Message;
@@ -55,11 +53,11 @@ export class Pipeline {
     this.#followerStats = followerStats;
   }
 
-  /** @returns false where the message was dropped. */
+  /** @returns false if the message was dropped. */
   send(m: Message): boolean {
     if (this.#isStopped || this.#waiting.length >= QUEUE_MAX) return false;
     this.#waiting.push({ m, since: performance.now() });
-    if (this.#posting < POSTERS) void this.#work();
+    if (this.#posting < CONCURRENT_POSTS_MAX) void this.#work();
     return true;
   }
 
@@ -69,11 +67,11 @@ export class Pipeline {
     for (const request of this.#requests) request.destroy();
   }
 
-  /** One poster, until nothing waits. Never rejects. */
+  /** Posts messages until the queue is empty. */
   async #work(): Promise<void> {
     this.#posting += 1;
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
-      // Longer than an election takes. Who gets heartbeats of a leader that is none any more elects no other.
+      // Drop messages older than an election timeout. Stale heartbeats from a deposed leader would delay an election.
       if (performance.now() - next.since > this.#local.dialTimeoutMs) this.#lose(next.m);
       else await this.#post(next.m);
     }
@@ -104,21 +102,20 @@ export class Pipeline {
     this.#local.sink.reportUnreachable(m.to);
   }
 
-  /** @throws unless the peer has taken it. */
+  /** @throws unless the peer accepts the message. */
   async #request(url: DialTarget, type: MessageType, body: Uint8Array): Promise<void> {
     for (;;) {
       const outgoing = this.#begin(url, type, body.length);
       try {
         outgoing.end(body);
         const response = await responseOf(outgoing);
-        const text = (await readBody(response, ANSWER_BYTES_MAX)).toString("utf8").trimEnd();
+        const text = (await readBody(response, RESPONSE_BYTES_MAX)).toString("utf8").trimEnd();
         const objection = this.#local.objectionTo(response, text, this.#peerId);
         if (objection !== undefined) throw new Error(objection);
         return;
       } catch (error) {
         outgoing.destroy();
-        // A connection that was kept may have been closed by the other side meanwhile. Or the peer has taken the message
-        // and broke off before it said so: Raft takes it a second time for an old one.
+        // The peer may have closed the idle connection. If it did receive the message, Raft ignores the duplicate.
         const isStale = outgoing.reusedSocket && codeOf(error) === "ECONNRESET";
         if (!isStale || this.#isStopped) throw error;
       } finally {
@@ -129,7 +126,7 @@ export class Pipeline {
 
   #begin(url: DialTarget, type: MessageType, length: number): ClientRequest {
     const { tls, dialTimeoutMs, readTimeoutMs } = this.#local;
-    // A proposal that came twice would be applied twice: on a connection of its own it is never sent again.
+    // A duplicate proposal would be applied twice. Proposals use a new connection, so they are never retried.
     const pool = type === MessageType.prop ? undefined : this.#local.pool;
     const headers = this.#local.headers({
       "Content-Type": "application/protobuf",

@@ -1,6 +1,6 @@
 /**
- * The two sides of the wire between members (etcd `rafthttp`). The node holds a `PeerTransport` and gives it a
- * `PeerSink`: messages go out through the one and come in through the other.
+ * The interfaces between a node and the peer protocol (etcd `rafthttp`). Messages go out through `PeerTransport` and
+ * come in through `PeerSink`.
  */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -12,75 +12,74 @@ import type { PeerStats } from "./stats.ts";
 
 export interface PeerTransport {
   /**
-   * Hands messages over, never blocks, and drops what cannot leave (the sink is told). Messages to 0, and of types
-   * that have no place on the wire, are skipped. A snapshot goes by `sendSnapshot`.
+   * Never blocks. Messages that cannot be queued are dropped and reported to the sink. Local messages and messages to
+   * ID 0 are skipped. Snapshots need `sendSnapshot`.
    */
   send(messages: readonly Message[]): void;
   /**
-   * Sends a snapshot in its own request and reports its end to the sink.
-   * @param database The v3 part (a bbolt file), made when the transfer begins.
+   * Sends a snapshot in its own request and reports the result to the sink.
+   * @param database Produces the v3 data as a bbolt file when the transfer begins.
    */
   sendSnapshot(m: Message, database: () => AsyncIterable<Uint8Array>): void;
-  /** A member that is known only to be answered, until it is added: one that is not in the applied configuration yet. */
+  /** Allows replies to a member that is not in the applied configuration yet. */
   addRemote(id: bigint, peerUrls: readonly string[]): void;
   addPeer(id: bigint, peerUrls: readonly string[]): void;
   updatePeer(id: bigint, peerUrls: readonly string[]): void;
-  /** Its id is refused from now on (410), by `PeerSink.isRemoved`. */
+  /** Later stream requests from this ID get 410 if `PeerSink.isRemoved` is true for it. */
   removePeer(id: bigint): void;
-  /** Before the members of an installed snapshot are added again. */
+  /** Called before the members of an installed snapshot are added. */
   removeAllPeers(): void;
-  /** Milliseconds of `performance.now()` since when a connection to the peer works; undefined: none does. */
+  /** The `performance.now()` time since which the peer is connected, or undefined. */
   activeSince(id: bigint): number | undefined;
-  /** Snapshots on their way, and those that ended less than 30 s ago: the log is not compacted meanwhile. */
+  /** Transfers that are running or succeeded in the last 30 s. The log must not be compacted during them. */
   readonly snapshotsInFlight: number;
-  /** What comes in on the listeners for peers; false: not a path of this room's (`/members`, `/version` …). */
+  /** @returns false for paths outside `/raft`. */
   handle(request: IncomingMessage, response: ServerResponse): boolean;
-  /** Ends all connections; what is still queued is dropped. */
+  /** Closes all connections and drops queued messages. */
   close(): Promise<void>;
 }
 
 export interface PeerSink {
-  /** A message of another member, decoded and in its bounds; the core decides what it is worth. */
+  /** Receives a decoded message within the size limits. The Raft core validates its content. */
   deliver(m: Message): void;
   isRemoved(id: bigint): boolean;
   reportUnreachable(id: bigint): void;
   reportSnapshot(id: bigint, result: "finished" | "failed"): void;
-  /** A peer says that this very member was removed from the cluster (410). */
+  /** A peer reported that this member was removed from the cluster (410). */
   removedSelf(): void;
   /**
-   * Keeps the v3 part of a snapshot that is coming in, before its message is delivered.
-   * @throws EnvironmentError, which the sender is told.
+   * Stores the v3 data of an incoming snapshot before its message is delivered.
+   * @throws EnvironmentError, which is reported to the sender.
    */
   saveDatabase(snapshotIndex: number, body: AsyncIterable<Uint8Array>): Promise<void>;
-  /** As far as this member has applied the log: where it is itself is what it tells the others in every request. */
+  /** The applied membership. Every Raft request carries this member's peer URLs from it. */
   readonly members: readonly Member[];
 }
 
-/** What `createPeerTransport` (`transport.ts`) has to be told. */
 export interface PeerTransportOptions {
   readonly memberId: bigint;
   readonly clusterId: bigint;
-  /** This member's own advertised ones, which the others are told until the cluster knows it. */
+  /** The advertised peer URLs, which are used until this member appears in `sink.members`. */
   readonly peerUrls: readonly string[];
   readonly sink: PeerSink;
-  /** Undefined: no member has an https URL. */
+  /** Needed only for https URLs. */
   readonly tls: ConnectTls | undefined;
-  /** etcd's is a second and the election timeout. */
+  /** etcd uses one second plus the election timeout. */
   readonly dialTimeoutMs: number;
-  /** Silence after which a connection counts as broken; at least 5,000 (`--raft-read-timeout`). 5,000 without. */
+  /** `--raft-read-timeout`: a connection that is silent for this long is broken. The default is 5,000. */
   readonly readTimeoutMs?: number;
-  /** Time in which a write must have been taken; at least 5,000 (`--raft-write-timeout`). 5,000 without. */
+  /** `--raft-write-timeout`: the longest time that a write may stall. The default is 5,000. */
   readonly writeTimeoutMs?: number;
   /**
-   * Bound on one message that comes in; what announces more ends its connection. At least what the largest request
-   * needs, on the member that allows the largest. 64 MiB without.
+   * A larger incoming message closes its connection. It must cover the largest request that any member accepts. The
+   * default is 64 MiB.
    */
   readonly messageBytesMax?: number;
   readonly stats: PeerStats;
   readonly logger: Logger;
 }
 
-/** What became of a promotion that another member asked this one, as the leader, to carry out. */
+/** The result of a promotion that a follower forwarded to the leader. */
 export type PromoteResult =
   | { readonly type: "promoted"; readonly members: readonly Member[] }
   | { readonly type: "idNotFound" }
@@ -88,15 +87,15 @@ export type PromoteResult =
   | { readonly type: "learnerNotReady" }
   | { readonly type: "failed"; readonly message: string };
 
-/** Why a member does not say how long a lease lives: it has none of that id, does not lead, or lags behind the log. */
+/** The lease is unknown, the member is not the leader, or it has not applied all committed entries. */
 export type LeaseRefusal = "notFound" | "notPrimary" | "behind";
 
-/** Seconds that a lease lives for from now on. */
+/** `ttl` is the remaining time in seconds. */
 export type LeaseRenewal =
   | { readonly type: "renewed"; readonly ttl: number }
   | { readonly type: LeaseRefusal };
 
-/** `keys` are there if they were asked for, in no order. Times are seconds. */
+/** `keys` is unordered, and empty unless requested. Times are in seconds. */
 export type LeaseState =
   | {
       readonly type: "found";
@@ -106,7 +105,7 @@ export type LeaseState =
     }
   | { readonly type: LeaseRefusal };
 
-/** Leases, for members that do not lead. Neither rejects. */
+/** Serves the lease requests that followers forward. Neither method rejects. */
 export interface LeaseKeeper {
   renew(id: bigint): Promise<LeaseRenewal>;
   timeToLive(id: bigint, withKeys: boolean): Promise<LeaseState>;
@@ -116,15 +115,14 @@ export interface LeaseKeeper {
 export type KeyspaceHash =
   | {
       readonly type: "hash";
-      /** The current one of the member. */
+      /** The member's current revision. */
       readonly revision: number;
       readonly hash: number;
-      /** -1: it has never compacted. */
+      /** -1 if the member has never compacted. */
       readonly compactRevision: number;
     }
   | { readonly type: "compacted" | "futureRevision" };
 
-/** What `createPeerHandler` (`peer-handler.ts`) serves on the listeners for peers, beside the transport. */
 export interface PeerHandlerOptions {
   readonly transport: Pick<PeerTransport, "handle">;
   readonly clusterId: bigint;

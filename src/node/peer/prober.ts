@@ -1,6 +1,6 @@
 /**
- * Asks a peer for its time, for no other purpose than to tell people how far away it is and how far its clock is off
- * (etcd `rafthttp/probing_status.go`, `github.com/xiang90/probing`).
+ * Measures a peer's round-trip time and clock drift, only for logs and metrics (etcd `rafthttp/probing_status.go`,
+ * `github.com/xiang90/probing`).
  */
 import { readBody } from "../../lib/read-body.ts";
 import type { DialTarget } from "../../wire/net/dial-target.ts";
@@ -11,12 +11,12 @@ import type { Local } from "./transport-context.ts";
 import type { UrlPicker } from "./url-picker.ts";
 
 const INTERVAL_MS = 4_000;
-/** Between two lines about the same peer. */
+/** The minimum time between two warnings of one kind about a peer. */
 const LOG_INTERVAL_MS = 30_000;
 const DRIFT_WARNING_MS = 1_000;
 /** Weight of the past in the smoothed round-trip time, as in TCP. */
 const SMOOTHING = 0.875;
-const ANSWER_BYTES_MAX = 4_096;
+const RESPONSE_BYTES_MAX = 4_096;
 
 export class Prober {
   readonly #local: Local;
@@ -24,7 +24,7 @@ export class Prober {
   readonly #picker: UrlPicker<DialTarget>;
   readonly #timer: NodeJS.Timeout;
   readonly #abort = new AbortController();
-  #isAsking = false;
+  #isProbing = false;
   #smoothedMs: number | undefined = undefined;
   #loggedAt = { unhealthy: Number.NEGATIVE_INFINITY, drift: Number.NEGATIVE_INFINITY };
 
@@ -41,36 +41,35 @@ export class Prober {
     this.#abort.abort();
   }
 
-  /** Never rejects. */
   async #probe(): Promise<void> {
-    if (this.#isAsking) return;
-    this.#isAsking = true;
+    if (this.#isProbing) return;
+    this.#isProbing = true;
     try {
       const startedAt = performance.now();
-      const remoteMs = await this.#ask();
-      this.#learn(performance.now() - startedAt, remoteMs);
+      const remoteMs = await this.#fetchTime();
+      this.#record(performance.now() - startedAt, remoteMs);
     } catch (error) {
       const reason = reasonOf(error);
       if (this.#abort.signal.aborted) return;
       this.#warn("unhealthy", "prober detected unhealthy status", { error: reason });
     } finally {
-      this.#isAsking = false;
+      this.#isProbing = false;
     }
   }
 
-  #learn(roundTripMs: number, remoteMs: number): void {
+  #record(roundTripMs: number, remoteMs: number): void {
     const before = this.#smoothedMs ?? roundTripMs;
     this.#smoothedMs = SMOOTHING * before + (1 - SMOOTHING) * roundTripMs;
     this.#local.stats.counters(this.#peerId).roundTripSeconds.observe(roundTripMs / 1_000);
     const driftMs = Date.now() - roundTripMs / 2 - remoteMs;
-    // Nobody knows when on its way the answer was made.
+    // The peer may have read its clock at any point of the round trip.
     if (Math.abs(driftMs) > DRIFT_WARNING_MS + roundTripMs / 2) {
       this.#warn("drift", "prober found high clock drift", { "clock-drift": `${Math.round(driftMs)}ms` });
     }
   }
 
   /** @returns the peer's time, in milliseconds since 1970. */
-  async #ask(): Promise<number> {
+  async #fetchTime(): Promise<number> {
     const { tls, dialTimeoutMs } = this.#local;
     const outgoing = startRequest({
       target: this.#picker.pick(),
@@ -86,7 +85,7 @@ export class Prober {
     signal.addEventListener("abort", stop);
     try {
       outgoing.end();
-      const body = await readBody(await responseOf(outgoing), ANSWER_BYTES_MAX);
+      const body = await readBody(await responseOf(outgoing), RESPONSE_BYTES_MAX);
       const { Now } = JSON.parse(body.toString("utf8")) as { readonly Now?: unknown };
       const remoteMs = typeof Now === "string" ? Date.parse(Now) : Number.NaN;
       if (Number.isNaN(remoteMs)) throw new Error("the answer has no time");

@@ -1,7 +1,7 @@
 /**
- * What other members ask of this one for Raft: `/raft`, `/raft/stream/…`, `/raft/snapshot`, `/raft/probing`. Statuses,
- * texts and the order of the checks are etcd's (`rafthttp/http.go`), because etcd's members tell by them what to do.
- * 403 is never among them: to etcd it says that the sender has been removed, and must stop.
+ * Serves `/raft`, `/raft/stream/…`, `/raft/snapshot` and `/raft/probing`. Statuses, texts and the order of checks are
+ * etcd's (`rafthttp/http.go`), because etcd members act on them. Never respond with 403: it tells an etcd that it has
+ * been removed and must stop.
  */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -18,14 +18,13 @@ import { decodeBounded, type StreamType } from "./stream-codec.ts";
 import type { Local } from "./transport-context.ts";
 import { isCompatible } from "./versions.ts";
 
-/** Bytes of messages that come in by requests at a time, all together, in bounds of one message. */
+/** The memory for all incoming POST bodies together, in multiples of the message size limit. */
 const POSTS_MAX = 2;
 
-/** What the handler needs of the transport. */
 export interface PeerDirectory {
   isPeer(id: bigint): boolean;
-  /** @param peerUrls As a header has them. */
-  meet(id: bigint, peerUrls: readonly string[]): void;
+  /** @param peerUrls Unvalidated URLs from a request header. */
+  recordSender(id: bigint, peerUrls: readonly string[]): void;
   attach(id: bigint, type: StreamType, response: ServerResponse): void;
 }
 
@@ -46,7 +45,7 @@ export class RaftHandler {
     this.#warn = throttledLog((msg, fields) => local.logger.warn(msg, fields));
   }
 
-  /** @returns false for paths that are none of `/raft`. */
+  /** @returns false for paths outside `/raft`. */
   handle(request: IncomingMessage, response: ServerResponse): boolean {
     const path = pathOf(request);
     if (path !== "/raft" && !path.startsWith("/raft/")) return false;
@@ -54,7 +53,7 @@ export class RaftHandler {
     const fail = (error: unknown): void => failRequest(this.#local.logger, response, error);
     if (path === "/raft") this.#post(request, response).catch(fail);
     else if (path === "/raft/snapshot") this.#snapshot(request, response).catch(fail);
-    else if (path === "/raft/probing") sendTime(response);
+    else if (path === "/raft/probing") sendProbeResponse(response);
     else if (path.startsWith("/raft/stream/")) this.#stream(path, request, response);
     else sendNotFound(response);
     return true;
@@ -104,7 +103,7 @@ export class RaftHandler {
   #stream(path: string, request: IncomingMessage, response: ServerResponse): void {
     if (!allowMethod(request, response, "GET")) return;
     response.setHeader("X-Server-Version", ETCD_VERSION);
-    if (!this.#isWelcome(request, response)) return;
+    if (!this.#checkCompatibility(request, response)) return;
     const slash = path.lastIndexOf("/");
     const type = STREAM_TYPES[path.slice(0, slash)];
     if (type === undefined) {
@@ -123,8 +122,8 @@ export class RaftHandler {
       return;
     }
     if (!this.#directory.isPeer(from)) {
-      // It may have joined the cluster further on in the log than this member has come.
-      this.#meet(from, request);
+      // The sender may have joined in a log entry that this member has not applied yet.
+      this.#recordSender(from, request);
       this.#warn("failed to find remote peer in cluster", { ...about, "cluster-id": this.#clusterId });
       sendError(response, 404, "error sender not found");
       return;
@@ -140,15 +139,15 @@ export class RaftHandler {
     this.#directory.attach(from, type, response);
   }
 
-  /** The checks of requests that bring something: whoever passes them can be answered from now on. */
+  /** Checks a POST's headers and records its sender, so that we can reply. */
   #admit(request: IncomingMessage, response: ServerResponse): boolean {
-    if (!this.#isWelcome(request, response)) return false;
+    if (!this.#checkCompatibility(request, response)) return false;
     const from = parseId(headerOf(request, "x-server-from") ?? "");
-    if (from !== undefined) this.#meet(from, request);
+    if (from !== undefined) this.#recordSender(from, request);
     return true;
   }
 
-  #isWelcome(request: IncomingMessage, response: ServerResponse): boolean {
+  #checkCompatibility(request: IncomingMessage, response: ServerResponse): boolean {
     response.setHeader("X-Etcd-Cluster-Id", this.#clusterId);
     const server = headerOf(request, "x-server-version");
     const minimum = headerOf(request, "x-min-cluster-version");
@@ -174,9 +173,9 @@ export class RaftHandler {
     return true;
   }
 
-  #meet(id: bigint, request: IncomingMessage): void {
+  #recordSender(id: bigint, request: IncomingMessage): void {
     const urls = headerOf(request, "x-peerurls");
-    if (urls !== undefined) this.#directory.meet(id, urls.split(","));
+    if (urls !== undefined) this.#directory.recordSender(id, urls.split(","));
   }
 
   #refuse(
@@ -197,15 +196,14 @@ const STREAM_TYPES: Readonly<Record<string, StreamType>> = {
   "/raft/stream/msgapp": "msgapp",
 };
 
-/** @returns undefined for what is no id in hexadecimal digits, or 0. */
+/** @returns undefined for 0 and for invalid hexadecimal text. */
 function parseId(text: string): bigint | undefined {
   if (!/^0*[\da-f]{1,16}$/i.test(text) || text.length > 64) return undefined;
   const id = BigInt(`0x${text}`);
   return id === 0n ? undefined : id;
 }
 
-/** The answer to a probe: nothing but the time matters in it. */
-function sendTime(response: ServerResponse): void {
+function sendProbeResponse(response: ServerResponse): void {
   const body = `{"OK":true,"Now":"${new Date().toISOString()}"}\n`;
   response.writeHead(200, {
     "Content-Type": "text/plain; charset=utf-8",

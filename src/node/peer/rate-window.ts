@@ -1,8 +1,7 @@
-/** Messages and bytes a second over the last 200 messages (etcd `api/v2stats/queue.go`). Pure. */
+/** Message and byte rates over the last 200 messages (etcd `api/v2stats/queue.go`). Pure. */
 
-/** Messages that are looked back at. */
 const CAPACITY = 200;
-/** Silence after which there is no rate any more, and the past does not count. */
+/** Reading the rates after this much silence clears the window. */
 const SILENCE_MS = 1_000;
 
 export interface Rates {
@@ -38,7 +37,7 @@ export class RateWindow {
       return NONE;
     }
     const seconds = (newest - oldest) / 1_000;
-    // etcd divides by zero here, and answers with no JSON at all.
+    // etcd divides by zero here, and then fails to produce JSON.
     if (seconds === 0) return NONE;
     return { messagesPerSecond: this.#length / seconds, bytesPerSecond: this.#bytes / seconds };
   }

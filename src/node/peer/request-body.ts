@@ -1,4 +1,4 @@
-/** The bodies of requests that other members send, with bounds on their silence and on what they take in memory. */
+/** Reads request bodies from peers, with limits on pauses and memory. */
 import type { IncomingMessage } from "node:http";
 import { BodyBuffer } from "../../lib/body-buffer.ts";
 import { plainBytes } from "../../wire/net/http-request.ts";
@@ -14,7 +14,7 @@ export class BodyError extends Error {
   }
 }
 
-/** Bytes that several readers hold together. */
+/** A memory limit shared by several readers. */
 export class ByteBudget {
   #left: number;
 
@@ -22,7 +22,7 @@ export class ByteBudget {
     this.#left = bytes;
   }
 
-  /** @returns false where there are not as many left. */
+  /** @returns false if too few bytes are left. */
   take(bytes: number): boolean {
     if (bytes > this.#left) return false;
     this.#left -= bytes;
@@ -34,12 +34,9 @@ export class ByteBudget {
   }
 }
 
-/**
- * The pieces of a body. Only the wait for the other side counts as silence, not the time that our disk takes.
- * @throws BodyError silent, broken.
- */
+/** Yields a body's chunks. Time spent by the consumer does not count as silence. @throws BodyError silent, broken */
 export async function* chunksOf(request: IncomingMessage, silenceMs: number): AsyncGenerator<Uint8Array> {
-  // The request outlives its reader: whoever reads no further still wants to answer.
+  // A consumer that stops early must still be able to respond.
   const pieces = request.iterator({ destroyOnReturn: false }) as AsyncIterator<Buffer, undefined>;
   let isSilent = false;
   const end = (): void => {
@@ -71,10 +68,7 @@ export async function* chunksOf(request: IncomingMessage, silenceMs: number): As
   }
 }
 
-/**
- * A whole body. Takes its bytes from the budget while it is read, and gives them back.
- * @throws BodyError
- */
+/** Reads a whole body, which is charged to the budget until it is complete. @throws BodyError */
 export async function readRequest(
   request: IncomingMessage,
   limits: { readonly bytesMax: number; readonly silenceMs: number; readonly budget: ByteBudget },

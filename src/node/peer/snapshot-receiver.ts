@@ -1,6 +1,6 @@
 /**
- * A snapshot that a leader sends (etcd `rafthttp/http.go` snapshotHandler): the message, then the database, which is
- * kept before the message is delivered.
+ * Receives a snapshot: first the message, then the database, which is saved before the message is delivered. Source:
+ * etcd `rafthttp/http.go` snapshotHandler.
  */
 
 import type { IncomingMessage } from "node:http";
@@ -14,11 +14,11 @@ import { BodyError, ByteBudget, chunksOf } from "./request-body.ts";
 import { decodeBounded } from "./stream-codec.ts";
 import type { Local } from "./transport-context.ts";
 
-/** A v2 tree as JSON, which has to fit into a string. Also the bound on all that come in at a time. */
+/** The message holds the v2 store as JSON, which must fit in a string. Concurrent transfers share this limit. */
 const MESSAGE_BYTES_MAX = 512 * 1024 * 1024;
-/** Twice what etcd recommends at the most. Whoever sends more wants to fill the disk. */
+/** Twice etcd's recommended maximum. The limit keeps a hostile sender from filling the disk. */
 const DATABASE_BYTES_MAX = 16 * 1024 * 1024 * 1024;
-/** At a time. A leader sends one, and another where it believes that one to be lost. */
+/** Concurrent transfers. A leader starts a second one only if it believes that the first was lost. */
 const RECEIVING_MAX = 4;
 
 export interface SnapshotOutcome {
@@ -28,7 +28,6 @@ export interface SnapshotOutcome {
 
 const TOO_MANY = "too many snapshots come in at a time";
 
-/** A message of a snapshot that is one. */
 interface SnapshotMessage {
   readonly message: Message;
   readonly snapshot: Snapshot;
@@ -45,7 +44,6 @@ export class SnapshotReceiver {
     this.#databaseBytesMax = databaseBytesMax;
   }
 
-  /** What to answer. */
   async receive(request: IncomingMessage): Promise<SnapshotOutcome> {
     if (this.#receiving >= RECEIVING_MAX) return { status: 503, text: TOO_MANY };
     this.#receiving += 1;
@@ -85,10 +83,10 @@ export class SnapshotReceiver {
     }
   }
 
-  /** @param begun What of the database has come in with the message. */
+  /** @param buffered The database bytes that arrived together with the message. */
   async #install(
     { message, snapshot }: SnapshotMessage,
-    begun: readonly Uint8Array[],
+    buffered: readonly Uint8Array[],
     rest: AsyncIterable<Uint8Array>,
     startedAt: number,
   ): Promise<SnapshotOutcome> {
@@ -106,7 +104,7 @@ export class SnapshotReceiver {
     const bytesMax = this.#databaseBytesMax;
     let bytes = 0;
     async function* database(): AsyncGenerator<Uint8Array> {
-      for (const chunk of begun) {
+      for (const chunk of buffered) {
         bytes += chunk.length;
         yield chunk;
       }

@@ -1,6 +1,6 @@
 /**
- * Snapshots on their way to peers, `POST /raft/snapshot` (etcd `rafthttp/snapshot_sender.go`): the message as a frame
- * of the `message` stream, and the database behind it to the end of the body.
+ * Sends snapshots with `POST /raft/snapshot` (etcd `rafthttp/snapshot_sender.go`). The body is one frame of the
+ * `message` stream, followed by the database.
  */
 
 import type { ClientRequest, IncomingMessage } from "node:http";
@@ -20,13 +20,13 @@ import type { PeerStatus } from "./peer-status.ts";
 import type { Local } from "./transport-context.ts";
 import type { UrlPicker } from "./url-picker.ts";
 
-/** On their way at a time, to all peers; a further one fails at once, and is asked for again later. */
+/** Concurrent transfers to all peers. A further one fails at once, and Raft retries it later. */
 const IN_FLIGHT_MAX = 16;
-/** After it has arrived, while the receiver installs it: the entries that come next are still needed. */
-const AFTERWARDS_MS = 30_000;
-/** Without any progress, while the body is on its way and while the receiver writes it to its disk. */
+/** The time for the receiver to install a snapshot. It will need the following entries, so compaction waits. */
+const INSTALL_GRACE_MS = 30_000;
+/** The longest time without progress, including the wait for the receiver's disk. */
 const STALLED_MS = 60_000;
-const ANSWER_BYTES_MAX = 4_096;
+const RESPONSE_BYTES_MAX = 4_096;
 
 export interface SnapshotTarget {
   readonly id: bigint;
@@ -36,9 +36,9 @@ export interface SnapshotTarget {
 
 export class SnapshotSender {
   readonly #local: Local;
-  /** By what ends them, to whom they go. */
+  /** The recipient of each running transfer. */
   readonly #sending = new Map<AbortController, bigint>();
-  readonly #resting = new Set<NodeJS.Timeout>();
+  readonly #graceTimers = new Set<NodeJS.Timeout>();
   #isClosed = false;
 
   constructor(local: Local) {
@@ -46,10 +46,10 @@ export class SnapshotSender {
   }
 
   get inFlight(): number {
-    return this.#sending.size + this.#resting.size;
+    return this.#sending.size + this.#graceTimers.size;
   }
 
-  /** Reports its end to the sink. Never rejects. */
+  /** Reports the result to the sink. */
   async send(target: SnapshotTarget, m: Message, database: () => AsyncIterable<Uint8Array>): Promise<void> {
     const { sink, stats, logger } = this.#local;
     const counters = stats.counters(target.id);
@@ -63,14 +63,14 @@ export class SnapshotSender {
       return;
     }
     const url = target.picker.pick();
-    const ending = new AbortController();
-    this.#sending.set(ending, target.id);
+    const controller = new AbortController();
+    this.#sending.set(controller, target.id);
     counters.snapshotSendInflights += 1;
     const startedAt = performance.now();
     logger.info("sending database snapshot", about);
     let failure: string | undefined;
     try {
-      const bytes = await this.#transfer(url, target.id, m, database(), ending.signal);
+      const bytes = await this.#transfer(url, target.id, m, database(), controller.signal);
       counters.sentBytes += bytes;
       counters.snapshotSendSuccess += 1;
       counters.snapshotSendSeconds.observe((performance.now() - startedAt) / 1_000);
@@ -81,17 +81,16 @@ export class SnapshotSender {
       counters.snapshotSendFailures += 1;
       logger.warn("failed to send database snapshot", { ...about, error: failure });
     } finally {
-      this.#sending.delete(ending);
+      this.#sending.delete(controller);
       counters.snapshotSendInflights -= 1;
     }
     if (!this.#isClosed) this.#end(target, url, failure);
   }
 
-  /** @param failure Why it failed, if it did. */
   #end(target: SnapshotTarget, url: DialTarget, failure: string | undefined): void {
     const { sink } = this.#local;
     if (failure === undefined) {
-      this.#rest();
+      this.#startGracePeriod();
       target.status.activate();
     } else {
       target.picker.unreachable(url);
@@ -103,22 +102,22 @@ export class SnapshotSender {
 
   /** Ends the transfers to a peer. */
   stop(id: bigint): void {
-    for (const [ending, to] of this.#sending) {
-      if (to === id) ending.abort(new Error("the peer was removed"));
+    for (const [controller, to] of this.#sending) {
+      if (to === id) controller.abort(new Error("the peer was removed"));
     }
   }
 
   close(): void {
     this.#isClosed = true;
-    for (const ending of this.#sending.keys()) ending.abort(new Error("this member stops"));
-    for (const timer of this.#resting) clearTimeout(timer);
-    this.#resting.clear();
+    for (const controller of this.#sending.keys()) controller.abort(new Error("this member stops"));
+    for (const timer of this.#graceTimers) clearTimeout(timer);
+    this.#graceTimers.clear();
   }
 
-  #rest(): void {
-    const timer = setTimeout(() => this.#resting.delete(timer), AFTERWARDS_MS);
+  #startGracePeriod(): void {
+    const timer = setTimeout(() => this.#graceTimers.delete(timer), INSTALL_GRACE_MS);
     timer.unref();
-    this.#resting.add(timer);
+    this.#graceTimers.add(timer);
   }
 
   #begin(url: DialTarget, signal: AbortSignal): ClientRequest {
@@ -133,7 +132,7 @@ export class SnapshotSender {
     return outgoing;
   }
 
-  /** @returns the bytes sent. @throws unless the peer says that it has taken all. */
+  /** @returns the bytes sent. @throws unless the peer confirms the snapshot. */
   async #transfer(
     url: DialTarget,
     to: bigint,
@@ -145,7 +144,7 @@ export class SnapshotSender {
     let outgoing: ClientRequest | undefined;
     let bytes = 0;
     try {
-      // It may take minutes to put together, and no receiver waits longer than seconds once a request has begun.
+      // Building the database can take minutes, but a receiver tolerates only seconds of silence within a request.
       let chunk = await chunks.next();
       signal.throwIfAborted();
       async function* body(): AsyncGenerator<Uint8Array> {
@@ -159,11 +158,11 @@ export class SnapshotSender {
         }
       }
       outgoing = this.#begin(url, signal);
-      // A refusal may come before the whole body has left: nothing more is sent then.
-      const answered = this.#answer(outgoing, to);
+      // The peer may refuse before the body is complete, which stops the transfer.
+      const confirmed = this.#awaitConfirmation(outgoing, to);
       const sent = pipeline(Readable.from(body(), { objectMode: false }), outgoing);
-      await Promise.race([answered, sent]);
-      await Promise.all([answered, sent]);
+      await Promise.race([confirmed, sent]);
+      await Promise.all([confirmed, sent]);
       return bytes;
     } finally {
       outgoing?.destroy();
@@ -171,10 +170,9 @@ export class SnapshotSender {
     }
   }
 
-  /** @throws unless the answer is that all was taken. */
-  async #answer(outgoing: ClientRequest, to: bigint): Promise<void> {
+  async #awaitConfirmation(outgoing: ClientRequest, to: bigint): Promise<void> {
     const response: IncomingMessage = await responseOf(outgoing);
-    const text = (await readBody(response, ANSWER_BYTES_MAX)).toString("utf8").trimEnd();
+    const text = (await readBody(response, RESPONSE_BYTES_MAX)).toString("utf8").trimEnd();
     const objection = this.#local.objectionTo(response, text, to);
     if (objection === undefined) return;
     const error = new Error(objection);

@@ -1,7 +1,6 @@
 /**
- * What a member counts of its talk with the others: the JSON of `/v2/stats/self` and `/v2/stats/leader`
- * (etcd `api/v2stats/{server,leader}.go`), and the counters behind the metrics. Pure: times are milliseconds since
- * 1970, given with each call.
+ * Peer traffic statistics: the JSON of `/v2/stats/self` and `/v2/stats/leader` (etcd `api/v2stats/{server,leader}.go`),
+ * and the counters for metrics. Pure: callers pass the time in milliseconds since 1970.
  */
 
 import { formatGoDuration } from "../../lib/go-duration.ts";
@@ -11,7 +10,6 @@ import { PeerCounters } from "./counters.ts";
 import { FollowerStats } from "./follower-stats.ts";
 import { RateWindow } from "./rate-window.ts";
 
-/** As etcd's raft prints it. */
 type State = "StateFollower" | "StateLeader";
 
 export class PeerStats {
@@ -19,13 +17,15 @@ export class PeerStats {
   readonly #name: string;
   readonly #startedMs: number;
   readonly #followers = new Map<string, FollowerStats>();
-  /** Of whoever has been a peer. */
+  /** Current and former peers. */
   readonly #counters = new Map<bigint, PeerCounters>();
-  /** Of all others together: they can make up ids. */
-  readonly #strangers = new PeerCounters();
+  /** Unknown senders share one set of counters, because they can invent IDs. */
+  readonly #unknownSenders = new PeerCounters();
   readonly #sent = new RateWindow();
   readonly #received = new RateWindow();
-  /** Follows the traffic and `becameLeader` only, as etcd's does: a leader without a quorum still says it leads. */
+  /**
+   * Only traffic and `becameLeader` change this, as in etcd. A leader that lost its quorum still reports StateLeader.
+   */
   #state: State = "StateFollower";
   #leader = "";
   #leaderSinceMs: number;
@@ -46,14 +46,13 @@ export class PeerStats {
     this.#leaderSinceMs = nowMs;
   }
 
-  /** An append to a peer; only leaders send them. */
+  /** Only a leader sends appends. */
   sentAppend(bytes: number, nowMs: number): void {
     this.becameLeader(nowMs);
     this.#sent.add(bytes, nowMs);
     this.#sentAppends += 1;
   }
 
-  /** An append has come in. */
   receivedAppend(from: bigint, bytes: number, nowMs: number): void {
     this.#state = "StateFollower";
     const leader = formatId(from);
@@ -65,7 +64,7 @@ export class PeerStats {
     this.#receivedAppends += 1;
   }
 
-  /** Begins to count for a peer; the counters go on where they were if it has been one before. */
+  /** A peer that is added again keeps its counters. */
   addPeer(id: bigint): FollowerStats {
     const follower = new FollowerStats();
     this.#followers.set(formatId(id), follower);
@@ -77,14 +76,13 @@ export class PeerStats {
     this.#followers.delete(formatId(id));
   }
 
-  /** Those of the peer; of no peer, those of all strangers together. */
   counters(id: bigint): PeerCounters {
-    return this.#counters.get(id) ?? this.#strangers;
+    return this.#counters.get(id) ?? this.#unknownSenders;
   }
 
-  /** For the metrics: by id, with 0 for strangers. */
+  /** ID 0 stands for all unknown senders. */
   allCounters(): ReadonlyMap<bigint, PeerCounters> {
-    return new Map([...this.#counters, [0n, this.#strangers]]);
+    return new Map([...this.#counters, [0n, this.#unknownSenders]]);
   }
 
   /** `/v2/stats/self`, without a newline. */

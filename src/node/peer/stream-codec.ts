@@ -1,29 +1,29 @@
-/** What the two kinds of streams have in common (etcd `rafthttp/{message,msgappv2_codec}.go`). Pure. */
+/** The shared parts of the two stream encodings (etcd `rafthttp/{message,msgappv2_codec}.go`). Pure. */
 import { RefusedError } from "../../lib/errors.ts";
 import { Reader, type Writer } from "../../wire/proto/wire.ts";
 import { type Message, MessageType, message, NONE } from "../raft/message.ts";
 import { decodeMessage } from "../raft/raftpb.ts";
 
-/** `message` carries everything, `msgapp` appends only, in a shorter form. The names are those of the paths. */
+/** `message` carries any message, and `msgapp` only appends, in a shorter form. The names appear in URL paths. */
 export type StreamType = "message" | "msgapp";
 
 export interface StreamEncoder {
-  /** Writes one message as a frame. Frames have to be sent in the order in which they are made. */
+  /** Writes one frame. Frames must be sent in the order in which they were encoded. */
   encode(m: Message, out: Writer): void;
-  /** Writes the frame that says only that the sender is alive. */
+  /** Writes a keep-alive frame. */
   heartbeat(out: Writer): void;
 }
 
 export interface StreamDecoder {
   push(chunk: Uint8Array): void;
   /**
-   * The next message that is there as a whole; heartbeats of the link are passed over.
-   * @throws RefusedError malformed_stream, malformed_message: nothing that follows makes sense.
+   * Returns the next complete message, and skips keep-alive frames.
+   * @throws RefusedError malformed_stream, malformed_message. The stream is then unusable.
    */
   next(): Message | undefined;
 }
 
-/** Says that the link is alive, and nothing else: no message of Raft is without sender and receiver. */
+/** The keep-alive frame. It is unambiguous, because every real message has a sender and a recipient. */
 export const LINK_HEARTBEAT: Message = message(MessageType.heartbeat, NONE, NONE, 0);
 
 export function isLinkHeartbeat(m: Message): boolean {
@@ -31,20 +31,20 @@ export function isLinkHeartbeat(m: Message): boolean {
 }
 
 /**
- * Entries in one message: an append takes at most 1 MiB of them, and the smallest has 6 bytes. Decoded, small entries
- * and ids take many times the bytes that they have on the wire: a bound on bytes alone would not do.
+ * An append has at most 1 MiB of entries, and the smallest entry has 6 bytes. A byte limit alone is not enough, because
+ * small entries and IDs grow many times when decoded.
  */
 export const ENTRIES_MAX = 262_144;
-/** Bytes of a configuration: some six thousand members. */
+/** Enough for about six thousand members. */
 const CONF_STATE_BYTES_MAX = 65_536;
-/** No message below this can exceed the two. */
+/** A message up to this size cannot exceed either limit. */
 const SMALL_BYTES = CONF_STATE_BYTES_MAX;
 
 export function malformed(what: string): RefusedError {
   return new RefusedError("malformed_stream", `the stream makes no sense: ${what}`);
 }
 
-/** A message whose memory is in proportion to its bytes. @throws RefusedError malformed_message, malformed_stream. */
+/** Decodes a message in memory proportional to its size. @throws RefusedError malformed_message, malformed_stream */
 export function decodeBounded(bytes: Uint8Array): Message {
   if (bytes.length > SMALL_BYTES) checkShape(new Reader(bytes, "raft message"));
   return decodeMessage(bytes);

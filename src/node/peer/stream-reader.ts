@@ -1,6 +1,6 @@
 /**
- * The end of a stream that receives (etcd `rafthttp/stream.go` streamReader): it asks the peer for the stream, again
- * and again for as long as the peer is one, and hands over what comes.
+ * The receiving end of a stream (etcd `rafthttp/stream.go` streamReader). It requests the stream from the peer,
+ * delivers its messages, and reconnects until it is stopped.
  */
 
 import type { ClientRequest, IncomingMessage } from "node:http";
@@ -21,9 +21,8 @@ import type { Local } from "./transport-context.ts";
 import type { UrlPicker } from "./url-picker.ts";
 import { hasStreams } from "./versions.ts";
 
-/** From one attempt to the next, at least. */
+/** The minimum time between connection attempts. */
 const DIAL_INTERVAL_MS = 100;
-/** Of the text that comes with a refusal. */
 const REFUSAL_BYTES_MAX = 4_096;
 
 export class StreamReader {
@@ -32,7 +31,6 @@ export class StreamReader {
   readonly #type: StreamType;
   readonly #picker: UrlPicker<DialTarget>;
   readonly #status: PeerStatus;
-  /** A connection may come and go ten times a second. */
   readonly #log: SettledLog;
   #isStopped = false;
   #outgoing: ClientRequest | undefined = undefined;
@@ -79,7 +77,6 @@ export class StreamReader {
     clearTimeout(timer);
   }
 
-  /** One connection, from its dial to its end. */
   async #attempt(): Promise<void> {
     const { id, tls, dialTimeoutMs, readTimeoutMs } = this.#local;
     const url = this.#picker.pick();
@@ -112,7 +109,7 @@ export class StreamReader {
     }
   }
 
-  /** Why there will be no stream, if so. */
+  /** @returns the reason if the peer refused the stream. */
   async #objection(response: IncomingMessage): Promise<string | undefined> {
     const status = response.statusCode ?? 0;
     const version = response.headers["x-server-version"];
@@ -133,7 +130,7 @@ export class StreamReader {
     return text;
   }
 
-  /** Hands over what comes, until the end. @throws why it ended. */
+  /** Delivers messages until the stream ends, and then throws the reason. */
   async #read(response: IncomingMessage): Promise<void> {
     const { id, messageBytesMax } = this.#local;
     const decoder: StreamDecoder =
@@ -154,7 +151,7 @@ export class StreamReader {
         try {
           for (let m = decoder.next(); m !== undefined; m = decoder.next()) this.#deliver(m);
         } catch (error) {
-          // Mistakes of our own, made while the message is taken in, are nobody's connection's fault.
+          // A bug in our message handling must not be treated as a connection failure.
           if (!(error instanceof RefusedError)) throw error;
           reject(error);
           response.destroy();

@@ -1,6 +1,6 @@
 /**
- * The end of a stream that sends (etcd `rafthttp/stream.go` streamWriter): the peer has asked for it, and holds the
- * response open. Messages leave at once while the connection takes them; else they wait, up to a bound.
+ * The sending end of a stream (etcd `rafthttp/stream.go` streamWriter), which is the open response to a peer's request.
+ * Under backpressure, messages wait in a bounded queue.
  */
 
 import type { ServerResponse } from "node:http";
@@ -16,14 +16,14 @@ import type { PeerStatus } from "./peer-status.ts";
 import type { StreamEncoder, StreamType } from "./stream-codec.ts";
 import type { Local } from "./transport-context.ts";
 
-/** Messages that wait; a further one is dropped. As etcd's. */
+/** etcd's limit. Further messages are dropped. */
 const QUEUE_MESSAGES_MAX = 4_096;
-/** Bytes that wait; a further message is dropped. Several times what the flow control of Raft lets a leader send. */
+/** Several times the amount that Raft's flow control allows. Further messages are dropped. */
 const QUEUE_BYTES_MAX = 64 * 1024 * 1024;
-/** Bytes encoded, or given to the connection and not yet taken by the system, above which messages wait. */
+/** Messages are queued while this many encoded bytes have not reached the kernel. */
 const WINDOW_BYTES = 1024 * 1024;
 
-/** As etcd's log names them. */
+/** The names in etcd's log. */
 export const STREAM_NAMES: Readonly<Record<StreamType, string>> = {
   message: "stream Message",
   msgapp: "stream MsgApp v2",
@@ -38,12 +38,12 @@ interface Waiting {
 interface Attached {
   readonly response: ServerResponse;
   readonly encoder: StreamEncoder;
-  /** What was sent since the last flush, encoded, and how many messages that is. */
+  /** The messages encoded since the last flush, and their count. */
   readonly out: Writer;
   pending: number;
-  /** Bytes that the system has not taken yet. */
+  /** Written bytes that the kernel has not accepted yet. */
   inFlight: number;
-  /** When it last took some, or began to be given some. */
+  /** The time of the last write progress. */
   movedAt: number;
 }
 
@@ -53,7 +53,6 @@ export class StreamWriter {
   readonly #type: StreamType;
   readonly #status: PeerStatus;
   readonly #followerStats: FollowerStats;
-  /** A connection may come and go as often as the peer likes. */
   readonly #log: SettledLog;
   #attached: Attached | undefined = undefined;
   #waiting: Waiting[] = [];
@@ -78,7 +77,7 @@ export class StreamWriter {
     return this.#attached !== undefined;
   }
 
-  /** Takes a response whose head was sent, in place of the one before. */
+  /** Replaces the current response. The new one's headers must have been sent. */
   attach(response: ServerResponse): void {
     const hadOne = this.#attached !== undefined;
     if (this.#detach()) this.#local.sink.reportUnreachable(this.#peerId);
@@ -93,7 +92,7 @@ export class StreamWriter {
     this.#status.activate();
   }
 
-  /** @returns false where the message was dropped. Nothing leaves before `flush`. */
+  /** @returns false if the message was dropped. Messages are buffered until `flush`. */
   send(m: Message): boolean {
     const attached = this.#attached;
     if (attached === undefined) return false;
@@ -110,7 +109,7 @@ export class StreamWriter {
     return true;
   }
 
-  /** What was sent since the last time leaves in one piece. */
+  /** Sends the buffered messages in one write. */
   flush(): void {
     const attached = this.#attached;
     if (attached === undefined || attached.pending === 0) return;
@@ -123,7 +122,7 @@ export class StreamWriter {
     for (let i = 0; i < count; i += 1) this.#followerStats.succeeded(each);
   }
 
-  /** To be called three times in the time in which the peer gives up on a silent link. */
+  /** Sends a keep-alive frame or detects a stalled write. Call it three times per read timeout. */
   beat(now: number): void {
     const attached = this.#attached;
     if (attached === undefined) return;
@@ -139,7 +138,6 @@ export class StreamWriter {
     this.#detach();
   }
 
-  /** Gives the connection what is encoded. */
   #write(attached: Attached): void {
     const bytes = attached.out.finish();
     const { length } = bytes;
@@ -171,7 +169,6 @@ export class StreamWriter {
     this.flush();
   }
 
-  /** The connection of this response is of no use any more. */
   #lost(attached: Attached, action: string, reason: string): void {
     if (attached !== this.#attached) return;
     if (this.#detach()) this.#local.sink.reportUnreachable(this.#peerId);
@@ -180,7 +177,7 @@ export class StreamWriter {
     this.#log("warn", "lost TCP streaming connection with remote peer", this.#about());
   }
 
-  /** @returns true where messages are lost with it. */
+  /** @returns true if unsent messages were lost. */
   #detach(): boolean {
     const attached = this.#attached;
     if (attached === undefined) return false;

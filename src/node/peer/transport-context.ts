@@ -1,4 +1,4 @@
-/** This member as its peers see it, and what all parts of its transport share. */
+/** The identity, settings and checks that all parts of the transport share. */
 
 import type { IncomingMessage, OutgoingHttpHeaders } from "node:http";
 import type { LogFields, Logger } from "../../lib/logger.ts";
@@ -16,7 +16,7 @@ import type { PeerStats } from "./stats.ts";
 const IO_TIMEOUT_MS = 5_000;
 const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 
-/** Why a message of a peer was not delivered, in etcd's words. */
+/** The reason why a peer's message was not delivered. */
 export type Refusal = "removed" | "misdirected" | "forged" | "misplaced snapshot";
 
 export class Local {
@@ -30,11 +30,11 @@ export class Local {
   readonly readTimeoutMs: number;
   readonly writeTimeoutMs: number;
   readonly messageBytesMax: number;
-  /** Connections of single requests. */
+  /** Used by the pipelines. */
   readonly pool: ConnectionPool = new ConnectionPool();
   readonly #headers: OutgoingHttpHeaders;
   readonly #advertised: readonly string[];
-  /** Peers are asked ten times a second. */
+  /** Throttled, because streams reconnect ten times a second. */
   readonly #warnIgnored: (msg: string, fields?: LogFields) => void;
 
   constructor(options: PeerTransportOptions) {
@@ -58,15 +58,15 @@ export class Local {
     };
   }
 
-  /** Of every request to `/raft` and below. Written as Go writes them: etcd finds no others. */
+  /** The headers of every Raft request, in Go's canonical spelling. */
   headers(more: OutgoingHttpHeaders): OutgoingHttpHeaders {
-    // Where the cluster knows this member to be: that is where the others are to answer.
+    // Peers reply to these URLs, so the cluster's view takes precedence over the flags.
     const known = this.sink.members.find(({ id }) => id === this.id)?.peerUrls ?? [];
     const peerUrls = known.length > 0 ? known : this.#advertised;
     return { ...this.#headers, "X-Peerurls": peerUrls.join(","), ...more };
   }
 
-  /** Why a request was not taken by a peer; undefined: it was. @param text The body of the answer. */
+  /** @param text The response body. @returns the reason if the peer rejected a POST. */
   objectionTo(response: IncomingMessage, text: string, peerId: bigint): string | undefined {
     const status = response.statusCode ?? 0;
     if (status === 204) return undefined;
@@ -89,7 +89,7 @@ export class Local {
     });
   }
 
-  /** Hands a message that came in to the sink, unless no member that follows the rules sends it to this one. */
+  /** Passes an incoming message to the sink, unless a correct member could not have sent it. */
   deliver(m: Message): Refusal | undefined {
     const refusal = m.type === MessageType.snap ? "misplaced snapshot" : this.refusal(m);
     if (refusal !== undefined) {

@@ -1,4 +1,4 @@
-/** The wire of one member: all its peers, and what comes from them (etcd `rafthttp/transport.go`). */
+/** One member's Raft transport to all its peers (etcd `rafthttp/transport.go`). */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { type DialTarget, dialTarget } from "../../wire/net/dial-target.ts";
@@ -14,9 +14,9 @@ import { SnapshotSender } from "./snapshot-sender.ts";
 import type { StreamType } from "./stream-codec.ts";
 import { Local } from "./transport-context.ts";
 
-/** Those who are known only to be answered. Strangers can make up ids: the oldest goes when there are more. */
+/** Unknown senders can invent IDs, so the oldest remote is evicted at this limit. */
 const REMOTES_MAX = 64;
-/** Heartbeats of the links in the time in which a peer gives up on a silent one. */
+/** Keep-alive frames per read timeout. */
 const BEATS = 3;
 
 export function createPeerTransport(options: PeerTransportOptions): PeerTransport {
@@ -29,10 +29,10 @@ class Transport implements PeerTransport, PeerDirectory {
   readonly #snapshots: SnapshotSender;
   readonly #peers = new Map<bigint, Peer>();
   readonly #remotes = new Map<bigint, Remote>();
-  /** Of those that are peers no more. */
+  /** Removed peers that are still shutting down. */
   readonly #stopping = new Set<Promise<void>>();
   readonly #beats: NodeJS.Timeout;
-  /** Whom something could not be sent to, in this turn. */
+  /** The recipients of dropped messages that have not been reported yet. */
   #unreachable = new Set<bigint>();
   #isClosed = false;
 
@@ -60,15 +60,15 @@ class Transport implements PeerTransport, PeerDirectory {
         touched.add(peer);
         if (m.type === MessageType.app) this.#local.stats.sentAppend(messageSize(m), now);
       }
-      const way = peer ?? this.#remotes.get(m.to);
-      if (way !== undefined && !way.send(m)) this.#drop(m);
+      const recipient = peer ?? this.#remotes.get(m.to);
+      if (recipient !== undefined && !recipient.send(m)) this.#drop(m);
     }
     for (const peer of touched) peer.flush();
   }
 
   sendSnapshot(m: Message, database: () => AsyncIterable<Uint8Array>): void {
     const peer = this.#peers.get(m.to);
-    // From within a call of the core's owner, nothing is reported to it.
+    // The sink must not be called synchronously.
     if (peer === undefined) queueMicrotask(() => this.#local.sink.reportSnapshot(m.to, "failed"));
     else void this.#snapshots.send(peer, m, database);
   }
@@ -99,7 +99,7 @@ class Transport implements PeerTransport, PeerDirectory {
   updatePeer(id: bigint, peerUrls: readonly string[]): void {
     const peer = this.#peers.get(id);
     if (peer === undefined) {
-      // It had none that could be used.
+      // None of the peer's earlier URLs was usable.
       this.addPeer(id, peerUrls);
       return;
     }
@@ -138,7 +138,7 @@ class Transport implements PeerTransport, PeerDirectory {
     return this.#peers.has(id);
   }
 
-  meet(id: bigint, peerUrls: readonly string[]): void {
+  recordSender(id: bigint, peerUrls: readonly string[]): void {
     if (!this.#local.sink.isRemoved(id)) this.addRemote(id, peerUrls);
   }
 
@@ -159,7 +159,7 @@ class Transport implements PeerTransport, PeerDirectory {
     this.#local.pool.close();
   }
 
-  /** Says later, and once, that a peer gets no messages. */
+  /** Reports each unreachable peer once, in a microtask. */
   #drop(m: Message): void {
     this.#local.stats.counters(m.to).sentFailures += 1;
     this.#local.logger.debug(
@@ -180,7 +180,7 @@ class Transport implements PeerTransport, PeerDirectory {
     this.#unreachable.add(m.to);
   }
 
-  /** The URLs that a peer can be reached at. The cluster's have been checked; those of strangers have not. */
+  /** Skips invalid URLs, which only unknown senders can supply. */
   #usable(id: bigint, peerUrls: readonly string[]): DialTarget[] {
     const urls = peerUrls.toSorted().map(dialTarget);
     const usable = urls.filter((url) => url !== undefined);

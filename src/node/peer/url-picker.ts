@@ -1,4 +1,4 @@
-/** Which of a peer's URLs is in use (etcd `rafthttp/urlpick.go`). Pure. */
+/** Rotates through a peer's URLs on failure (etcd `rafthttp/urlpick.go`). Pure. */
 import { must } from "../../lib/assert.ts";
 
 export class UrlPicker<T> {
@@ -19,7 +19,7 @@ export class UrlPicker<T> {
     return must(this.#urls[this.#picked], () => "a peer has no URL");
   }
 
-  /** The next URL is used from now on, unless it already is: several may fail with the same one. */
+  /** Advances only if `url` is still current, because several connections may report the same failure. */
   unreachable(url: T): void {
     if (url === this.pick()) this.#picked = (this.#picked + 1) % this.#urls.length;
   }

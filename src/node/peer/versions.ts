@@ -1,12 +1,12 @@
-/** Whether two members can work together, by what their requests say of their versions (etcd `rafthttp/util.go`). Pure. */
+/** Checks the version headers of peer requests (etcd `rafthttp/util.go`). Pure. */
 import { must } from "../../lib/assert.ts";
 import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "../../wire/proto/etcd-version.ts";
 import { parseVersion, type Version } from "../membership/version.ts";
 
-/** What members older than the headers are taken for. */
+/** The version assumed for members that send no version headers. */
 const OLDEST = "2.0.0";
 
-/** Below, at or above 0. What comes after major and minor plays no part. */
+/** Compares major and minor versions only. */
 function compareMinors(a: Version, b: Version): number {
   return a.major - b.major || a.minor - b.minor;
 }
@@ -16,7 +16,7 @@ const LOCAL = known(ETCD_VERSION);
 const LOCAL_MINIMUM = known(MIN_CLUSTER_VERSION);
 const FIRST_WITH_STREAMS = known("2.1.0");
 
-/** @param server, minimum `X-Server-Version` and `X-Min-Cluster-Version`; undefined where they are absent. */
+/** Takes the values of `X-Server-Version` and `X-Min-Cluster-Version`. */
 export function isCompatible(server: string | undefined, minimum: string | undefined): boolean {
   const remote = parseVersion(server ?? OLDEST);
   const remoteMinimum = parseVersion(minimum ?? OLDEST);
@@ -24,7 +24,7 @@ export function isCompatible(server: string | undefined, minimum: string | undef
   return compareMinors(remote, LOCAL_MINIMUM) >= 0 && compareMinors(remoteMinimum, LOCAL) <= 0;
 }
 
-/** @param server `X-Server-Version` of the answer to the request for a stream. */
+/** @param server The `X-Server-Version` of the response to a stream request. */
 export function hasStreams(server: string | undefined): boolean {
   const remote = parseVersion(server ?? OLDEST);
   return remote !== undefined && compareMinors(remote, FIRST_WITH_STREAMS) >= 0;

@@ -1,6 +1,6 @@
 /**
- * `proxy/cluster` in the data directory: the members' peer URLs as the proxy saw them last, by which it finds them again
- * when it starts. Source: etcd `server/etcdmain/etcd.go` `startProxy`.
+ * The file `proxy/cluster` in the data directory stores the last known peer URLs, so that a restarted proxy finds its
+ * cluster. Source: etcd `server/etcdmain/etcd.go` `startProxy`.
  */
 import { readFileSync } from "node:fs";
 import { open, rename } from "node:fs/promises";
@@ -15,9 +15,9 @@ const FILE_MODE = 0o600;
 export class ClusterFile {
   readonly path: string;
   readonly #folder: string;
-  #kept = "";
+  #saved = "";
 
-  /** @param folder Made if it is not there. @throws EnvironmentError when it cannot be. */
+  /** Creates the folder if needed. @throws EnvironmentError */
   constructor(folder: string) {
     this.#folder = folder;
     this.path = join(folder, "cluster");
@@ -28,11 +28,11 @@ export class ClusterFile {
     }
   }
 
-  /** @returns undefined when there is none yet. @throws EnvironmentError when it cannot be read, or holds no URLs. */
+  /** @returns undefined if the file does not exist. @throws EnvironmentError if it is unreadable or has no URLs. */
   read(): readonly string[] | undefined {
     try {
       const text = readFileSync(this.path, "utf8");
-      this.#kept = text;
+      this.#saved = text;
       const { PeerURLs: urls } = JSON.parse(text) as { readonly PeerURLs?: unknown };
       if (!Array.isArray(urls) || urls.length === 0 || urls.some((url) => typeof url !== "string")) {
         throw new Error("it names no peer URLs");
@@ -47,10 +47,10 @@ export class ClusterFile {
     }
   }
 
-  /** Replaces what it holds, whole or not at all. @throws EnvironmentError when it cannot be written. */
+  /** Replaces the file atomically. @throws EnvironmentError */
   async write(peerUrls: readonly string[]): Promise<void> {
     const text = JSON.stringify({ PeerURLs: peerUrls });
-    if (text === this.#kept) return;
+    if (text === this.#saved) return;
     const draft = `${this.path}.bak`;
     try {
       const handle = await open(draft, "w", FILE_MODE);
@@ -65,7 +65,7 @@ export class ClusterFile {
     } catch (error) {
       throw environmentError(`cannot write ${this.path}`, error);
     }
-    this.#kept = text;
+    this.#saved = text;
   }
 }
 

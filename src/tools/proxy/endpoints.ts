@@ -1,7 +1,4 @@
-/**
- * The members' client URLs as a proxy uses them: in which order, and which of them not now. Source: etcd
- * `server/proxy/httpproxy/director.go`.
- */
+/** The order and availability of the members' client URLs. Source: etcd `server/proxy/httpproxy/director.go`. */
 import type { Logger } from "../../lib/logger.ts";
 import { type DialTarget, dialTarget } from "../../wire/net/dial-target.ts";
 
@@ -11,17 +8,17 @@ const WITHOUT_ENDPOINTS_MS = 1_000;
 
 export interface Endpoint {
   readonly url: DialTarget;
-  /** It did not answer: it is passed over for a while. */
+  /** Marks the endpoint unavailable for `failureWaitMs`. */
   fail(): void;
 }
 
 export interface EndpointsOptions {
-  /** The members' client URLs as of now; undefined when nobody can be asked. */
-  readonly ask: () => Promise<readonly string[] | undefined>;
+  /** Fetches the current client URLs, or undefined if no member responds. */
+  readonly fetchUrls: () => Promise<readonly string[] | undefined>;
   readonly refreshIntervalMs: number;
   readonly failureWaitMs: number;
   readonly logger: Logger;
-  /** From 0 to 1, without 1. */
+  /** Returns a number in [0, 1). */
   readonly random?: () => number;
 }
 
@@ -32,11 +29,11 @@ export class Endpoints {
   #hasFound = false;
   #closed = false;
 
-  private constructor(options: EndpointsOptions) {
+  constructor(options: EndpointsOptions) {
     this.#options = options;
   }
 
-  /** Resolves when the members have been asked once, whether or not they answered. */
+  /** Resolves after the first refresh, even if it failed. */
   static async open(options: EndpointsOptions): Promise<Endpoints> {
     const endpoints = new Endpoints(options);
     await endpoints.#refresh();
@@ -44,7 +41,7 @@ export class Endpoints {
     return endpoints;
   }
 
-  /** In the order in which they are to be tried: everybody's first one differs, so that the load is shared. */
+  /** The endpoints in the order to try. Each proxy shuffles them, which spreads the load. */
   available(): readonly Endpoint[] {
     return this.#all.filter((endpoint) => endpoint.isAvailable);
   }
@@ -70,9 +67,9 @@ export class Endpoints {
   }
 
   async #refresh(): Promise<void> {
-    const { ask, failureWaitMs, logger, random = Math.random } = this.#options;
-    const found = await ask();
-    // etcd's proxy forgets all members when none of them can be asked. They are where clients will find them again.
+    const { fetchUrls, failureWaitMs, logger, random = Math.random } = this.#options;
+    const found = await fetchUrls();
+    // etcd's proxy forgets all members here. We keep them, because they will probably return at the same URLs.
     if (found === undefined || this.#closed) return;
     const urls = found.flatMap((text) => {
       const url = dialTarget(text);
@@ -115,7 +112,7 @@ class WatchedEndpoint implements Endpoint {
   }
 }
 
-/** Fisher and Yates. */
+/** The Fisher-Yates shuffle. */
 function shuffled<T>(values: readonly T[], random: () => number): T[] {
   const all = [...values];
   for (let last = all.length - 1; last > 0; last--) {

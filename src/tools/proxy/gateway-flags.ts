@@ -5,7 +5,6 @@ import { goDuration } from "../../lib/flags/go-values.ts";
 import { parseFlags, refuseArguments } from "../../lib/flags/parse.ts";
 import { decodeZone } from "../../lib/ipv6-zone.ts";
 
-/** Where a listener is bound; a name is looked up. */
 export interface HostPort {
   readonly host: string;
   readonly port: number;
@@ -13,25 +12,24 @@ export interface HostPort {
 
 export interface GatewayOptions {
   readonly listen: HostPort;
-  /** Used where DNS names none. */
+  /** Used if DNS yields no endpoints. */
   readonly endpoints: readonly HostPort[];
   readonly srv: SrvOptions;
   readonly retryDelayMs: number;
 }
 
-/** How members are found by DNS. */
 export interface SrvOptions {
-  /** `--discovery-srv`; empty: not at all. */
+  /** `--discovery-srv`; empty disables DNS discovery. */
   readonly domain: string;
   /** `--discovery-srv-name`: `_etcd-client-NAME._tcp`. */
   readonly suffix: string;
-  /** `--insecure-discovery`: members without TLS count, too. */
+  /** `--insecure-discovery`: also accept members without TLS. */
   readonly isInsecure: boolean;
-  /** Empty: certificates are not looked at. */
+  /** If empty, certificates are not checked. */
   readonly trustedCaFile: string;
 }
 
-/** Where etcd's is 0, etcd waits for this long. */
+/** etcd's delay for `--retry-delay=0`. */
 const RETRY_DELAY_MS = 300_000;
 
 const FLAGS = {

@@ -1,7 +1,6 @@
 /**
- * etcd's L4 gateway: connections go to the members byte by byte, each to one that can be reached. TLS, and which protocol
- * is spoken, is between the client and the member. Source: etcd `server/proxy/tcpproxy/userspace.go`. Unlike there, a
- * member that does not answer at all is given up on, and what one side has ended the other may still answer.
+ * etcd's L4 gateway: relays each TCP connection to a reachable member, without terminating TLS. Unlike etcd, it times
+ * out when dialing a member and supports half-closed connections. Source: etcd `server/proxy/tcpproxy/userspace.go`.
  */
 import { lookup } from "node:dns/promises";
 import { connect, createServer, isIP, type Socket } from "node:net";
@@ -19,7 +18,7 @@ import { type Remote, Remotes, type Target } from "./remotes.ts";
 export interface GatewayConfig {
   readonly listen: HostPort;
   readonly targets: readonly Target[];
-  /** Between tries to reach those that could not be reached. */
+  /** How often unreachable members are retried. */
   readonly retryDelayMs: number;
 }
 
@@ -30,7 +29,7 @@ export interface Gateway {
   close(): Promise<void>;
 }
 
-/** As long as etcd waits for a member elsewhere. */
+/** etcd's usual dial timeout. */
 const DIAL_MS = 5000;
 const KEEP_ALIVE_MS = 30_000;
 
@@ -127,7 +126,7 @@ function dial({ host, port }: HostPort): Promise<Socket> {
   });
 }
 
-/** A gateway among its own endpoints would go round in circles. */
+/** A gateway that is one of its own endpoints would loop. */
 async function refuseItself({ listen: own, targets }: GatewayConfig): Promise<void> {
   const ownAddresses = new Set(own.host === "" ? [] : await addressesOf(own.host, "listen host"));
   for (const { host, port } of targets) {

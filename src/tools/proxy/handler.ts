@@ -1,5 +1,5 @@
 /**
- * What a proxy does with an HTTP/1.1 request: its own pages, and everything else to the members. Source: etcd
+ * Routes a proxy's HTTP/1.1 requests: it serves a few paths itself and forwards the rest. Source: etcd
  * `server/etcdmain/etcd.go` `startProxy`, `server/proxy/httpproxy/proxy.go`.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -34,7 +34,7 @@ export function createHandler(
   options: HandlerOptions,
 ): (incoming: IncomingMessage, outgoing: ServerResponse) => void {
   const { endpoints, access, metrics } = options;
-  const answer = async (incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> => {
+  const handle = async (incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> => {
     const { method = "", url = "", headers } = incoming;
     const target = parseTarget(url);
     if (target === undefined) {
@@ -55,18 +55,18 @@ export function createHandler(
       sendAnswer(outgoing, emptyAnswer(501), []);
       return;
     }
-    // The member adds these as well: they are there twice, as in etcd.
+    // The member also adds these headers, so they appear twice, as in etcd.
     const cors = access.corsHeaders(headers.origin ?? "");
     if (method === "OPTIONS") sendAnswer(outgoing, emptyAnswer(200), cors);
-    else if (path === "/v2/config/local/proxy") sendAnswer(outgoing, ownPage(method, endpoints), cors);
+    else if (path === "/v2/config/local/proxy") sendAnswer(outgoing, configPage(method, endpoints), cors);
     else await options.forward(incoming, outgoing, cors);
   };
   return (incoming, outgoing) => {
-    answer(incoming, outgoing).catch((error: unknown) => failRequest(options.logger, outgoing, error));
+    handle(incoming, outgoing).catch((error: unknown) => failRequest(options.logger, outgoing, error));
   };
 }
 
-function ownPage(method: string, endpoints: Pick<Endpoints, "available">): Answer {
+function configPage(method: string, endpoints: Pick<Endpoints, "available">): Answer {
   if (method !== "GET") return methodNotAllowed("GET");
   const urls = endpoints.available().map(({ url }) => goString(url.text));
   return textAnswer(`{"endpoints":[${urls.join(",")}]}\n`);

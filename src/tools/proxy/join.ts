@@ -1,7 +1,7 @@
-/** Two connections made one, for those who pass on what they do not read. */
+/** Relays bytes between two connections. */
 import type { Socket } from "node:net";
 
-/** Passes on what each side says, no faster than the other takes it, until either is done. */
+/** Pipes both directions with backpressure until either side closes. */
 export function join(client: Socket, member: Socket): void {
   member.on("error", () => member.destroy());
   if (client.destroyed) {

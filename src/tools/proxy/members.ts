@@ -1,5 +1,5 @@
 /**
- * Who is in the cluster, asked of the members in turn until one says so, and remembered for the next time. Source: etcd
+ * Fetches the member list from the first peer that responds, and saves the peer URLs for the next start. Source: etcd
  * `server/etcdmain/etcd.go` `startProxy`, `server/etcdserver/cluster_util.go` `GetClusterFromRemotePeers`.
  */
 import type { Logger } from "../../lib/logger.ts";
@@ -15,12 +15,12 @@ export interface MembersOptions {
   readonly logger: Logger;
 }
 
-/** @returns asks for the members' client URLs, sorted; undefined when nobody answers. */
+/** @returns a function that fetches the sorted client URLs, or undefined if no member responds. */
 export function createMemberList(options: MembersOptions): () => Promise<readonly string[] | undefined> {
   const { file, logger } = options;
   let { peerUrls } = options;
   return async () => {
-    const members = await askInTurn(peerUrls, options);
+    const members = await fetchFromAny(peerUrls, options);
     if (members === undefined) {
       logger.warn("failed to get cluster from remote peers", {
         "peer-urls": peerUrls,
@@ -43,7 +43,7 @@ export function createMemberList(options: MembersOptions): () => Promise<readonl
 
 type Members = Awaited<ReturnType<typeof getMembers>>["members"];
 
-async function askInTurn(
+async function fetchFromAny(
   peerUrls: readonly string[],
   { tls, dialTimeoutMs, logger }: MembersOptions,
 ): Promise<Members | undefined> {

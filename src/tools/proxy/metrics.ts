@@ -1,4 +1,4 @@
-/** What a proxy counts, by etcd's names. Source: etcd `server/proxy/httpproxy/metrics.go`. */
+/** The proxy's metrics, with etcd's names. Source: etcd `server/proxy/httpproxy/metrics.go`. */
 import {
   Counter,
   collectDefaultMetrics,

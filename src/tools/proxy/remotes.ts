@@ -1,7 +1,7 @@
 /**
- * The members behind a gateway, and which of them a connection goes to: of those that answered lately, the ones of the
- * best priority (RFC 2782), by weight or in turn. Pure. Source: etcd `server/proxy/tcpproxy/userspace.go`. Unlike there,
- * going in turn stays within the priority.
+ * Chooses the member for a gateway connection: an active one with the best priority (RFC 2782), by weight or round
+ * robin. Unlike in etcd, round robin stays within that priority. Pure. Source: etcd
+ * `server/proxy/tcpproxy/userspace.go`.
  */
 
 export interface Target {
@@ -9,16 +9,16 @@ export interface Target {
   readonly port: number;
   /** Lower is better. */
   readonly priority: number;
-  /** Of those with one, how much of the connections it gets; 0: hardly any beside those. */
+  /** The relative share of connections. For weight 0, see `WEIGHTLESS_SHARE`. */
   readonly weight: number;
 }
 
 export interface Remote extends Target {
-  /** False from when it could not be reached until it can. */
+  /** False while the member is unreachable. */
   isActive: boolean;
 }
 
-/** Of connections, where others have a weight, that go to one with none. */
+/** The share of connections for targets with weight 0, if others have a weight. */
 const WEIGHTLESS_SHARE = 0.01;
 
 export class Remotes {
@@ -26,7 +26,7 @@ export class Remotes {
   readonly #random: () => number;
   #turn = 0;
 
-  /** @param random From 0 up to 1. */
+  /** @param random Returns a number in [0, 1). */
   constructor(targets: readonly Target[], random: () => number) {
     this.all = targets.map((target) => ({ ...target, isActive: true }));
     this.#random = random;
@@ -39,13 +39,13 @@ export class Remotes {
     const candidates = active.filter(({ priority }) => priority === best);
     const weighted = candidates.filter(({ weight }) => weight > 0);
     const weightless = candidates.filter(({ weight }) => weight === 0);
-    if (weighted.length === 0) return this.#inTurn(weightless);
-    if (weightless.length > 0 && this.#random() < WEIGHTLESS_SHARE) return this.#inTurn(weightless);
+    if (weighted.length === 0) return this.#roundRobin(weightless);
+    if (weightless.length > 0 && this.#random() < WEIGHTLESS_SHARE) return this.#roundRobin(weightless);
     let left = this.#random() * weighted.reduce((sum, { weight }) => sum + weight, 0);
     return weighted.find(({ weight }) => (left -= weight) < 0) ?? weighted.at(-1);
   }
 
-  #inTurn(remotes: readonly Remote[]): Remote | undefined {
+  #roundRobin(remotes: readonly Remote[]): Remote | undefined {
     return remotes.length === 0 ? undefined : remotes[this.#turn++ % remotes.length];
   }
 }

@@ -1,12 +1,11 @@
 /**
- * Which headers pass a proxy. They keep their spelling, their order and their repetitions. Pure. Source: etcd
+ * Filters the headers that a proxy forwards, and preserves their case, order and repetitions. Pure. Source: etcd
  * `server/proxy/httpproxy/reverse.go`, RFC 9110 §7.6.1.
  */
 
-/** Names and values in turns, as node gives and takes them. */
+/** Alternating names and values. */
 export type RawHeaders = readonly string[];
 
-/** About one connection only. */
 const HOP_BY_HOP = new Set([
   "connection",
   "keep-alive",
@@ -20,22 +19,26 @@ const HOP_BY_HOP = new Set([
   "upgrade",
 ]);
 
-/** What is said anew, since the whole body is there before the request goes on; and the wish to be asked for it. */
-const OF_THE_BODY = new Set(["content-length", "expect"]);
+/** The proxy buffers the whole body, so it sets the length itself and needs no 100 Continue. */
+const BODY_HEADERS = new Set(["content-length", "expect"]);
 
-export interface Passing {
+export interface ForwardedRequest {
   readonly rawHeaders: RawHeaders;
-  /** The client's; undefined on a socket file. */
+  /** Undefined on a Unix socket. */
   readonly clientAddress: string | undefined;
-  /** Where the request goes, for one that says no host. */
+  /** The Host header for a request that has none. */
   readonly endpointHost: string;
-  /** Bytes of the body; undefined: it has none. */
+  /** Undefined for a request without a body. */
   readonly bodyBytes: number | undefined;
 }
 
-/** The headers of a request on its way to a member. */
-export function requestHeaders({ rawHeaders, clientAddress, endpointHost, bodyBytes }: Passing): string[] {
-  const dropped = new Set([...HOP_BY_HOP, ...OF_THE_BODY, ...namedByConnection(rawHeaders)]);
+export function requestHeaders({
+  rawHeaders,
+  clientAddress,
+  endpointHost,
+  bodyBytes,
+}: ForwardedRequest): string[] {
+  const dropped = new Set([...HOP_BY_HOP, ...BODY_HEADERS, ...namedByConnection(rawHeaders)]);
   const passed: string[] = [];
   const forwardedFor: string[] = [];
   let host: string | undefined;
@@ -51,13 +54,12 @@ export function requestHeaders({ rawHeaders, clientAddress, endpointHost, bodyBy
   return ["Host", host ?? endpointHost, ...passed];
 }
 
-/** The headers of an answer on its way to the client. */
 export function responseHeaders(rawHeaders: RawHeaders): string[] {
   const dropped = new Set([...HOP_BY_HOP, ...namedByConnection(rawHeaders)]);
   return pairs(rawHeaders).flatMap(([name, value]) => (dropped.has(name.toLowerCase()) ? [] : [name, value]));
 }
 
-/** A connection may have more headers of its own, and says which. */
+/** The Connection header lists further hop-by-hop headers. */
 function namedByConnection(rawHeaders: RawHeaders): string[] {
   return pairs(rawHeaders)
     .filter(([name]) => name.toLowerCase() === "connection")

@@ -1,7 +1,7 @@
 /**
- * Forwards one HTTP/1.1 request to the first member that answers it. Source: etcd `server/proxy/httpproxy/reverse.go`.
+ * Forwards an HTTP/1.1 request to the first member that responds. Source: etcd `server/proxy/httpproxy/reverse.go`.
  *
- * As in etcd a request whose connection broke is sent to the next member, a write as well: it may then be done twice.
+ * Like etcd, we retry on the next member when a connection breaks, so a write may be applied twice.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { unreachable } from "../../lib/assert.ts";
@@ -24,7 +24,7 @@ export interface ReverseOptions {
   readonly logger: Logger;
 }
 
-/** @param extra Headers that the proxy itself adds to every answer, in turns. */
+/** @param extra Headers that the proxy adds to every response, as alternating names and values. */
 export type Forward = (
   incoming: IncomingMessage,
   outgoing: ServerResponse,
@@ -35,8 +35,8 @@ export function createForward(options: ReverseOptions): Forward {
   const { endpoints, metrics, logger } = options;
   const info = throttledLog((msg, fields) => logger.info(msg, fields));
 
-  /** The first answer of a member, whatever its status; undefined when nobody answers, or nobody waits any more. */
-  const ask = async (
+  /** @returns the first response of any status, or undefined if all members fail or the client disconnects. */
+  const sendToAny = async (
     available: readonly Endpoint[],
     outboundTo: (endpoint: Endpoint) => Outbound,
     signal: AbortSignal,
@@ -61,21 +61,21 @@ export function createForward(options: ReverseOptions): Forward {
     const startedAt = performance.now();
     const body = await readRequestBody(incoming);
     if (body.type !== "body") {
-      // What is left of the body is not waited for.
+      // Closing the connection avoids reading the rest of the body.
       outgoing.shouldKeepAlive = false;
       sendAnswer(outgoing, bodyRefusal(body), extra);
       return;
     }
     const available = endpoints.available();
-    const { signal, remote } = whenGone(outgoing);
-    const answer = await ask(
+    const { signal, remote } = watchDisconnect(outgoing);
+    const response = await sendToAny(
       available,
       ({ url }) => outboundOf(incoming, hostOf(url), body.bytes, signal),
       signal,
     );
-    if (answer !== undefined) {
-      metrics.handled(method, answer.statusCode ?? 0, (performance.now() - startedAt) / 1000);
-      await passOn(answer, outgoing, extra);
+    if (response !== undefined) {
+      metrics.handled(method, response.statusCode ?? 0, (performance.now() - startedAt) / 1000);
+      await relayResponse(response, outgoing, extra);
     } else if (signal.aborted) {
       info("client closed request prematurely", { "remote-addr": remote });
     } else if (available.length === 0) {
@@ -116,12 +116,12 @@ function outboundOf(
   const { method = "", url = "", rawHeaders, headers } = incoming;
   const target = parseTarget(url);
   const isAbsolute = target?.host !== undefined;
-  const says = headers["content-length"] !== undefined || headers["transfer-encoding"] !== undefined;
+  const hasBody = headers["content-length"] !== undefined || headers["transfer-encoding"] !== undefined;
   const passed = requestHeaders({
     rawHeaders: isAbsolute ? ["Host", target.host ?? "", ...rawHeaders] : rawHeaders,
     clientAddress: incoming.socket.remoteAddress?.replace(/^::ffff:(?=\d+\.)/i, ""),
     endpointHost,
-    bodyBytes: says ? body.length : undefined,
+    bodyBytes: hasBody ? body.length : undefined,
   });
   return {
     method,
@@ -132,14 +132,17 @@ function outboundOf(
   };
 }
 
-/** Of `http://HOST/path?query`. */
+/** Strips the scheme and host from `http://HOST/path?query`. */
 function pathOf(url: string): string {
   const rest = url.replace(/^[^:]+:\/\/[^/?]*/, "");
   return rest.startsWith("/") ? rest : `/${rest}`;
 }
 
-/** Told when the client is gone before its answer is complete. */
-function whenGone(outgoing: ServerResponse): { readonly signal: AbortSignal; readonly remote: string } {
+/** The signal aborts if the client disconnects before its response is complete. */
+function watchDisconnect(outgoing: ServerResponse): {
+  readonly signal: AbortSignal;
+  readonly remote: string;
+} {
   const controller = new AbortController();
   const { remoteAddress = "", remotePort = "" } = outgoing.req.socket;
   outgoing.once("close", () => {
@@ -148,30 +151,30 @@ function whenGone(outgoing: ServerResponse): { readonly signal: AbortSignal; rea
   return { signal: controller.signal, remote: joinHostPort(remoteAddress, remotePort) };
 }
 
-/** Streams the answer, its head at once. Resolves when it is over, however it ends. */
-async function passOn(
-  answer: IncomingMessage,
+/** Sends the headers at once and streams the body. Resolves even if the transfer fails. */
+async function relayResponse(
+  response: IncomingMessage,
   outgoing: ServerResponse,
   extra: readonly string[],
 ): Promise<void> {
-  const headers = [...extra, ...responseHeaders(answer.rawHeaders)];
-  outgoing.sendDate = answer.headers.date === undefined;
-  // Go says nothing of a connection that stays, and HTTP/1.0 clients must be told.
+  const headers = [...extra, ...responseHeaders(response.rawHeaders)];
+  outgoing.sendDate = response.headers.date === undefined;
+  // Go sends `Connection: keep-alive` only to HTTP/1.0 clients.
   if (outgoing.shouldKeepAlive && outgoing.req.httpVersionMinor === 1) outgoing.removeHeader("Connection");
   try {
-    outgoing.writeHead(answer.statusCode ?? 0, answer.statusMessage ?? "", headers);
+    outgoing.writeHead(response.statusCode ?? 0, response.statusMessage ?? "", headers);
   } catch {
-    // Nothing that node would send, though it has received it.
-    answer.destroy();
+    // Node parses some headers that it refuses to send.
+    response.destroy();
     outgoing.destroy();
     return;
   }
   outgoing.flushHeaders();
   await new Promise<void>((resolve) => {
-    answer.once("close", resolve);
-    // What breaks off may not look whole: the client's connection breaks, too.
-    answer.once("error", () => outgoing.destroy());
-    outgoing.once("close", () => answer.destroy());
-    answer.pipe(outgoing);
+    response.once("close", resolve);
+    // A truncated response must not look complete, so the client's connection is also destroyed.
+    response.once("error", () => outgoing.destroy());
+    outgoing.once("close", () => response.destroy());
+    response.pipe(outgoing);
   });
 }

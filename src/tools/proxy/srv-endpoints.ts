@@ -1,5 +1,5 @@
 /**
- * The members' client addresses by DNS, and which of them can be trusted. Source: etcd `server/etcdmain/util.go`
+ * Finds the members' client addresses in DNS and validates them. Source: etcd `server/etcdmain/util.go`
  * (discoverEndpoints), `client/pkg/transport/tls.go` (ValidateSecureEndpoints).
  */
 
@@ -17,8 +17,8 @@ export type SrvEndpoint = ClientService;
 const DIAL_MS = 5000;
 
 /**
- * @returns none without a domain, or when none of those found can be trusted.
- * @throws EnvironmentError srv_lookup: the domain has no such records.
+ * @returns an empty list if no domain is set or no endpoint is valid.
+ * @throws EnvironmentError srv_lookup
  */
 export async function srvEndpoints(
   options: SrvOptions,
@@ -50,7 +50,7 @@ async function validated(
   return good;
 }
 
-/** Without an authority of their own, certificates are for the clients to judge, whose TLS goes through. */
+/** Without a CA file, certificates are not checked here. Clients still verify them end to end. */
 function openTls(trustedCaFile: string, domain: string, logger: Logger): ClientTls | undefined {
   if (trustedCaFile === "") return undefined;
   const files = { files: undefined, trustedCaFile };
@@ -64,7 +64,7 @@ function openTls(trustedCaFile: string, domain: string, logger: Logger): ClientT
       const check = options.checkServerIdentity;
       return {
         ...options,
-        // Certificates may be for the domain alone.
+        // A certificate may name the SRV domain instead of the host.
         checkServerIdentity: (host, certificate) =>
           check?.(domain, certificate) === undefined ? undefined : check(host, certificate),
       };
@@ -75,9 +75,9 @@ function openTls(trustedCaFile: string, domain: string, logger: Logger): ClientT
 async function problemOf(endpoint: SrvEndpoint, tls: ClientTls | undefined): Promise<string | undefined> {
   const { url, host, port } = endpoint;
   if (!url.startsWith("https://")) return `${JSON.stringify(url)} is insecure`;
-  const place: DialTarget = { text: url, secure: tls !== undefined, host, port, socketPath: undefined };
+  const target: DialTarget = { text: url, secure: tls !== undefined, host, port, socketPath: undefined };
   try {
-    const socket = await connectTo(place, {
+    const socket = await connectTo(target, {
       tls: tls ?? NO_TLS,
       dialTimeoutMs: DIAL_MS,
       protocols: ["h2"],

@@ -1,5 +1,5 @@
 /**
- * A proxy on its addresses: `--proxy on|readonly`, or a node for which its discovery token had no place. Source: etcd
+ * Starts the v2 proxy, for `--proxy on|readonly` or for a node that found its cluster full. Source: etcd
  * `server/etcdmain/etcd.go` `startProxy`.
  */
 import { join } from "node:path";
@@ -23,19 +23,19 @@ import { createUpstream } from "./upstream.ts";
 
 /** A running proxy. */
 export interface Proxy {
-  /** As bound, as URLs. */
+  /** The URLs with the ports that were bound. */
   readonly clientUrls: readonly string[];
-  /** Takes no new connection and ends the open ones. @param deadlineMs What is still in flight then is cut. */
+  /** Closes gracefully, and destroys the connections that remain after `deadlineMs`. */
   close(deadlineMs: number): Promise<void>;
 }
 
-/** The folder of the data directory that says that this node is a proxy. */
+/** This folder marks a data directory as a proxy's. */
 const PROXY_FOLDER = "proxy";
 
 /**
- * @param findPeers The members' peer URLs by the node's flags. Only asked when the data directory does not know them:
- * what a proxy has found once wins over a discovery token, which may have gone since.
- * @throws UsageError, EnvironmentError for what it cannot be started with, and what `findPeers` throws.
+ * @param findPeers Finds the peer URLs from the flags. It is called only without a cluster file, because the discovery
+ *   token may have expired since the first start.
+ * @throws UsageError, EnvironmentError, or the error of `findPeers`.
  */
 export async function startProxy(
   config: NodeConfig,
@@ -54,7 +54,7 @@ export async function startProxy(
   ];
   const isReadonly = config.proxy === "readonly";
   const endpoints = await Endpoints.open({
-    ask: createMemberList({ peerUrls, file, tls: peerTls, dialTimeoutMs, logger }),
+    fetchUrls: createMemberList({ peerUrls, file, tls: peerTls, dialTimeoutMs, logger }),
     refreshIntervalMs: config.proxyRefreshIntervalMs,
     failureWaitMs: config.proxyFailureWaitMs,
     logger,
@@ -83,7 +83,7 @@ export async function startProxy(
   const serving = {
     onRequest,
     onHttp2: tunnels.take,
-    // Only who speaks nothing but HTTP/2 has to do without failing over between requests.
+    // HTTP/1.1 requests fail over one by one, but an HTTP/2 connection stays with one member.
     preferHttp1: true,
     refusal: refusalOf,
   };
@@ -109,7 +109,7 @@ export async function startProxy(
   }
 }
 
-/** As etcd's proxy, which reads a whole body before it does anything else. */
+/** etcd's proxy reports a truncated body as its own failure. */
 function refusalOf(reason: RefusalReason): Refusal {
   if (reason !== "cutShort") return plainRefusal(reason);
   return {
@@ -141,11 +141,11 @@ async function knownPeers(
   return kept;
 }
 
-/** Towards the members' client URLs: the flags for clients, or where these say nothing, those for peers. */
+/** TLS for the members' client URLs uses the client flags, or the peer flags if no client flag is set. */
 async function openMemberTls(config: NodeConfig, logger: Logger): Promise<ClientTls> {
   const { clientTls, peerTls } = config;
-  const saysNothing = isEmpty(clientTls) && clientTls.trustedCaFile === "";
-  const flags = { ...(saysNothing ? peerTls : clientTls), autoTls: false };
+  const isUnset = isEmpty(clientTls) && clientTls.trustedCaFile === "";
+  const flags = { ...(isUnset ? peerTls : clientTls), autoTls: false };
   const side = await openTlsSide("client", { ...config, clientTls: flags }, logger, {
     skipVerification: clientTls.autoTls,
   });

@@ -1,7 +1,8 @@
 /**
- * Connections that speak HTTP/2, gRPC for one, go to a member byte by byte, by the same choice of member as requests.
- * etcd's own v2 proxy closes them. Where there is no member, the connection ends without a word: a gRPC client takes any
- * frame of ours for a working server, and comes again at once instead of after a while (3,000 times a second, measured).
+ * Relays HTTP/2 connections, such as gRPC, to a member without parsing them. etcd's v2 proxy closes them instead.
+ *
+ * If no member is reachable, the connection closes without any frame. A gRPC client treats any frame as a working
+ * server and reconnects without backoff (3,000 times a second, measured).
  */
 import type { Socket } from "node:net";
 import type { Logger } from "../../lib/logger.ts";
@@ -13,7 +14,7 @@ import { join } from "./join.ts";
 export interface TunnelsOptions {
   readonly endpoints: Pick<Endpoints, "available">;
   readonly connect: (url: DialTarget) => Promise<Socket>;
-  /** Writes cannot be told from reads here: with it, no connection is forwarded. */
+  /** A read-only proxy relays nothing, because it cannot tell writes from reads. */
   readonly isReadonly: boolean;
   readonly logger: Logger;
 }

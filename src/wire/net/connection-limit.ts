@@ -1,12 +1,12 @@
 /**
- * How many connections one listener may have open: what the system lets the process open, less what the log, the
- * snapshots and the peers need. Source: etcd `server/embed/etcd.go` `reservedInternalFDNum`.
+ * A listener's connection limit: the limit on open files, minus a reserve for the WAL, snapshots and peers. Source:
+ * etcd `server/embed/etcd.go` `reservedInternalFDNum`.
  */
 import { readFileSync } from "node:fs";
 import type { Logger } from "../../lib/logger.ts";
 
 const RESERVED = 150;
-/** Where the system does not say: what it mostly lets a service have, or a little less. */
+/** Used if the limit on open files is unknown. */
 const FALLBACK = 20_000;
 /** A lower connection limit is reported at the start. */
 const ADVISED_MIN = 500;

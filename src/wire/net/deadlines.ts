@@ -1,23 +1,23 @@
 /**
- * Deadlines on single reads and writes, as Go's `SetReadDeadline` and `SetWriteDeadline` give them, where node has one
- * time-out for a connection on which nothing moves at all: a peer that reads nothing but is written to all the time would
- * live for ever. Source: etcd `client/pkg/transport/timeout_conn.go`.
+ * Separate read and write deadlines, like Go's `SetReadDeadline` and `SetWriteDeadline`. Node has only an inactivity
+ * timeout, which never fires for a peer that stops reading while we keep writing. Source: etcd
+ * `client/pkg/transport/timeout_conn.go`.
  */
 import type { Socket } from "node:net";
 
 export interface Deadlines {
-  /** What was written has to leave within this time; 0: whenever. */
+  /** The longest time that a write may stall; 0 means no limit. */
   readonly writeMs: number;
-  /** What is being read has to go on within this time; 0: whenever. */
+  /** The longest wait for more input; 0 means no limit. */
   readonly readMs: number;
-  /** True while somebody waits for bytes: silence counts then only. */
+  /** The read deadline applies only while this returns true. */
   readonly reading: () => boolean;
 }
 
-/** Looks within one deadline: how exactly it is kept. */
-const LOOKS = 5;
+/** More checks make a deadline more precise. */
+const CHECKS_PER_DEADLINE = 5;
 
-/** Destroys the connection when a deadline passes. The watch ends with the connection. */
+/** Destroys the connection when a deadline passes. */
 export function holdToDeadlines(socket: Socket, { writeMs, readMs, reading }: Deadlines): void {
   const shortest = Math.min(writeMs || Number.POSITIVE_INFINITY, readMs || Number.POSITIVE_INFINITY);
   if (!Number.isFinite(shortest)) return;
@@ -25,11 +25,11 @@ export function holdToDeadlines(socket: Socket, { writeMs, readMs, reading }: De
   let writtenAt = performance.now();
   let read = 0;
   let readAt = writtenAt;
-  const look = (): void => {
+  const check = (): void => {
     const now = performance.now();
-    const left = socket.bytesWritten - socket.writableLength;
-    if (left !== written || socket.writableLength === 0) {
-      written = left;
+    const flushed = socket.bytesWritten - socket.writableLength;
+    if (flushed !== written || socket.writableLength === 0) {
+      written = flushed;
       writtenAt = now;
     }
     if (socket.bytesRead !== read || !reading()) {
@@ -39,11 +39,11 @@ export function holdToDeadlines(socket: Socket, { writeMs, readMs, reading }: De
     if (writeMs > 0 && now - writtenAt >= writeMs) socket.destroy(timeout("write"));
     else if (readMs > 0 && now - readAt >= readMs) socket.destroy(timeout("read"));
   };
-  const timer = setInterval(look, Math.max(1, shortest / LOOKS)).unref();
+  const timer = setInterval(check, Math.max(1, shortest / CHECKS_PER_DEADLINE)).unref();
   socket.once("close", () => clearInterval(timer));
 }
 
-/** In Go's words. */
+/** Uses Go's wording. */
 function timeout(what: "read" | "write"): NodeJS.ErrnoException {
   return Object.assign(new Error(`${what}: i/o timeout`), { code: "ETIMEDOUT" });
 }

@@ -1,12 +1,12 @@
-/** Where a peer can be reached, as its URL says it (etcd `client/pkg/types/urls.go`). */
+/** The address to connect to for a URL. Source: etcd `client/pkg/types/urls.go`. */
 
 import { joinHostPort } from "../../lib/host-port.ts";
 import { decodeZone, withoutZone } from "../../lib/ipv6-zone.ts";
 import { socketHost, ZonedUrl } from "./zoned-url.ts";
 
-/** Schemes as in etcd: `unix` and `unixs` name a socket file by their host and port, `unix://localhost:2380`. */
+/** In etcd's `unix` and `unixs` schemes, host and port name a socket file: `unix://localhost:2380`. */
 export interface DialTarget {
-  /** As it was given. */
+  /** The original URL. */
   readonly text: string;
   readonly secure: boolean;
   /** Name or address, IPv6 without brackets; empty for a socket file. */
@@ -16,13 +16,13 @@ export interface DialTarget {
   readonly socketPath: string | undefined;
 }
 
-/** @returns undefined for what is no peer URL: another scheme, no port, or a path. */
+/** Parses a member's URL. @returns undefined if it has an unknown scheme, no port, or a path. */
 export function dialTarget(text: string): DialTarget | undefined {
   const unix = /^unix(s?):\/\/([^?#]+)$/.exec(text);
   if (unix !== null) {
     return { text, secure: unix[1] === "s", host: "", port: 0, socketPath: unix[2] ?? "" };
   }
-  // The URL class drops ports that are a scheme's default: a port has to be there, so it is looked for in the text.
+  // The URL class drops default ports, so the required port is read from the text.
   const tcp = /^(https?):\/\/(?:\[([^\]/?#@]+)\]|([^/?#@:[\]]+)):(\d{1,5})$/.exec(text);
   if (tcp === null || !ZonedUrl.canParse(text)) return undefined;
   const port = Number(tcp[4]);

@@ -1,8 +1,8 @@
-/** Why something outside of this member failed, for the log. */
+/** The log text for a network failure. */
 import { InvariantError, messageOf } from "../../lib/errors.ts";
 import { remoteAlertIn } from "../pki/tls-error.ts";
 
-/** @throws the error itself where it is a mistake of our own: nobody goes on after one. */
+/** @throws the error itself if it is an InvariantError, which must stop the process. */
 export function reasonOf(error: unknown): string {
   if (error instanceof InvariantError) throw error;
   const message = messageOf(error);

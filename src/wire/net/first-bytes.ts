@@ -1,7 +1,6 @@
 /**
- * What a connection speaks, by what it says first. A TLS client begins with a handshake record (RFC 8446 §5.1); an
- * HTTP/2 client that knows its server ("prior knowledge", RFC 9113 §3.3) with 24 bytes that are no HTTP/1.1 request. The
- * first byte mostly settles it.
+ * Detects a connection's protocol. A TLS client starts with a handshake record (RFC 8446 §5.1), and an HTTP/2 client
+ * with a 24-byte preface (RFC 9113 §3.3). The first byte is usually enough.
  */
 import type { Socket } from "node:net";
 
@@ -11,8 +10,8 @@ const PREFACE: Buffer = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 const HANDSHAKE_RECORD = 0x16;
 
 /**
- * Calls back once, when the first bytes tell; the socket then is as if nobody had read from it, and paused.
- * @param timeoutMs A client that has sent too little by then is sent away.
+ * Calls `known` at most once, with the socket paused and its first bytes put back.
+ * @param timeoutMs The connection is closed if its protocol is still unknown after this time.
  */
 export function whenProtocolIsKnown(
   socket: Socket,
@@ -20,27 +19,27 @@ export function whenProtocolIsKnown(
   known: (protocol: Protocol) => void,
 ): void {
   let seen: Buffer | undefined;
-  const sendAway = (): void => {
+  const disconnect = (): void => {
     socket.destroy();
   };
-  const forget = (): void => {
+  const cleanUp = (): void => {
     clearTimeout(timer);
-    socket.off("data", onData).off("end", sendAway).off("error", sendAway).off("close", forget);
+    socket.off("data", onData).off("end", disconnect).off("error", disconnect).off("close", cleanUp);
   };
   const onData = (chunk: Buffer): void => {
     seen = seen === undefined ? chunk : Buffer.concat([seen, chunk]);
     const protocol = protocolOf(seen);
     if (protocol === undefined) return;
-    forget();
+    cleanUp();
     socket.pause();
     socket.unshift(seen);
     known(protocol);
   };
-  const timer = setTimeout(sendAway, timeoutMs);
-  socket.on("data", onData).on("end", sendAway).on("error", sendAway).on("close", forget);
+  const timer = setTimeout(disconnect, timeoutMs);
+  socket.on("data", onData).on("end", disconnect).on("error", disconnect).on("close", cleanUp);
 }
 
-/** @returns undefined while more has to be seen. */
+/** @returns undefined if more bytes are needed. */
 function protocolOf(seen: Buffer): Protocol | undefined {
   if (seen[0] === HANDSHAKE_RECORD) return "tls";
   const length = Math.min(seen.length, PREFACE.length);

@@ -1,9 +1,10 @@
 /**
- * Which of two servers an HTTP/2 connection is for, by its first request: gRPC, or anything else. A client of gRPC sends
- * nothing else on its connection, and no other client sends gRPC. Clients may wait for the server's SETTINGS before they
- * ask, so to those who hesitate an empty one is sent here; the one of the server that takes over then is a change of it
- * (RFC 9113 §3.4, §6.5). That of HTTP must not see the acknowledgement, that of gRPC passes over it, and answers what is
- * no gRPC, too: so it also gets those who have not acknowledged yet, and may never before they have their answer (kdig).
+ * Routes an HTTP/2 connection to the gRPC server or the HTTP server by its first request. Clients do not mix the two.
+ *
+ * A client may wait for the server's SETTINGS before it sends a request. It then gets an empty SETTINGS frame, which
+ * the chosen server later updates (RFC 9113 §3.4, §6.5). The HTTP server must not see the acknowledgement of that
+ * frame. The gRPC server ignores it and can also serve plain requests, so it gets the clients that have not
+ * acknowledged yet (kdig).
  */
 import type { Socket } from "node:net";
 import { accountOf } from "../../lib/slow-client-budget.ts";
@@ -19,21 +20,20 @@ import {
   PREFACE,
 } from "../grpc/http2.ts";
 
-/** What a client may send before it is known what it wants: more is for HTTP to refuse. */
+/** A client that sends more before its first request goes to the HTTP server, which enforces its own limits. */
 const SEEN_BYTES_MAX = 262_144;
 const HEADER_LIST_BYTES_MAX = 65_536;
-/** Who has not asked this long after the preface waits for SETTINGS. */
-const HESITATES_MS = 20;
-/** A SETTINGS frame with nothing in it. */
+/** A client that sends no request this long after the preface is assumed to wait for SETTINGS. */
+const SETTINGS_DELAY_MS = 20;
 const EMPTY_SETTINGS: Uint8Array = Uint8Array.of(0, 0, 0, FrameType.settings, 0, 0, 0, 0, 0);
-/** Without an error, and without a stream that was served. */
+/** GOAWAY with NO_ERROR and last stream ID 0. */
 const GOAWAY: Uint8Array = Uint8Array.of(0, 0, 8, FrameType.goAway, 0, ...new Uint8Array(12));
 
 export interface SplitOptions {
-  /** Of a server that answers other requests, too. */
+  /** This server must also handle requests other than gRPC. */
   readonly grpc: (socket: Socket) => void;
   readonly http: (socket: Socket) => void;
-  /** A client that has asked nothing by then is sent away. */
+  /** A client that sends no request within this time is disconnected. */
   readonly headersMs: number;
 }
 
@@ -49,34 +49,34 @@ export function splitHttp2(options: SplitOptions): Http2Split {
   let isClosing = false;
   return {
     serve(socket) {
-      const sendAway = look(socket, options, () => silent.delete(sendAway));
-      if (isClosing) sendAway();
-      else silent.add(sendAway);
+      const disconnect = route(socket, options, () => silent.delete(disconnect));
+      if (isClosing) disconnect();
+      else silent.add(disconnect);
     },
     close() {
       isClosing = true;
-      for (const sendAway of silent) sendAway();
+      for (const disconnect of silent) disconnect();
     },
   };
 }
 
-/** @returns what ends the connection, as long as nothing was asked. */
-function look(socket: Socket, { grpc, http, headersMs }: SplitOptions, decided: () => void): () => void {
+/** @returns a function that closes the connection while it is still unrouted. */
+function route(socket: Socket, { grpc, http, headersMs }: SplitOptions, decided: () => void): () => void {
   const first = new FirstRequest();
   const meter = accountOf(socket)?.meter(() => socket.bytesRead);
   let isSettingsSent = false;
-  const forget = (): void => {
+  const cleanUp = (): void => {
     clearTimeout(timer);
-    clearTimeout(hesitating);
-    socket.off("data", onData).off("end", drop).off("error", drop).off("close", forget);
+    clearTimeout(settingsTimer);
+    socket.off("data", onData).off("end", drop).off("error", drop).off("close", cleanUp);
     meter?.close();
     decided();
   };
   const drop = (): void => {
     socket.destroy();
   };
-  const sendAway = (): void => {
-    forget();
+  const disconnect = (): void => {
+    cleanUp();
     socket.on("error", drop);
     socket.end(isSettingsSent ? GOAWAY : Buffer.concat([EMPTY_SETTINGS, GOAWAY]), drop);
   };
@@ -84,40 +84,40 @@ function look(socket: Socket, { grpc, http, headersMs }: SplitOptions, decided: 
     const kind = first.add(chunk, isSettingsSent);
     if (kind === "more") return;
     if (kind === "begun") {
-      hesitating ??= setTimeout(() => {
+      settingsTimer ??= setTimeout(() => {
         isSettingsSent = true;
         socket.write(EMPTY_SETTINGS);
-      }, HESITATES_MS);
+      }, SETTINGS_DELAY_MS);
       return;
     }
-    forget();
+    cleanUp();
     socket.pause();
     socket.unshift(first.unread());
     const isAcknowledged = !isSettingsSent || first.isAcknowledged;
     (kind === "http" && isAcknowledged ? http : grpc)(socket);
   };
-  let hesitating: NodeJS.Timeout | undefined;
-  const timer = setTimeout(sendAway, headersMs);
-  socket.on("data", onData).on("end", drop).on("error", drop).on("close", forget);
+  let settingsTimer: NodeJS.Timeout | undefined;
+  const timer = setTimeout(disconnect, headersMs);
+  socket.on("data", onData).on("end", drop).on("error", drop).on("close", cleanUp);
   socket.resume();
-  return sendAway;
+  return disconnect;
 }
 
-/** `begun`: it may wait for our SETTINGS. */
+/** `begun` means that the client may be waiting for our SETTINGS. */
 type Kind = "more" | "begun" | "grpc" | "http";
 
-/** Frames as far as the first request's headers. */
+/** Parses frames up to the headers of the first request. */
 class FirstRequest {
   /** Grows by doubling, so that input in single bytes is not copied again for each byte. */
   #buffer: Buffer = Buffer.alloc(0);
   /** The filled part of the buffer. */
   #seen: Buffer = this.#buffer;
-  /** Of the frame that is looked at next. */
+  /** The offset of the next frame. */
   #at: number = PREFACE.length;
   readonly #block = new HeaderBlock();
-  /** Where the acknowledgement of our SETTINGS stands. */
+  /** The offset of the frame that acknowledges our SETTINGS. */
   #acknowledgedAt: number | undefined;
-  #isKnown: "grpc" | "http" | undefined;
+  #kind: "grpc" | "http" | undefined;
 
   add(chunk: Buffer, isSettingsSent: boolean): Kind {
     const length = this.#seen.length + chunk.length;
@@ -129,20 +129,19 @@ class FirstRequest {
       this.#read(isSettingsSent);
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error;
-      // That server says what is wrong with it.
+      // The HTTP server reports the error to the client.
       return "http";
     }
-    if (this.#isKnown !== undefined) return this.#isKnown;
+    if (this.#kind !== undefined) return this.#kind;
     if (this.#seen.length > SEEN_BYTES_MAX) return "http";
     return this.#seen.length >= PREFACE.length + FRAME_HEAD_BYTES ? "begun" : "more";
   }
 
-  /** Whether our SETTINGS are. */
   get isAcknowledged(): boolean {
     return this.#acknowledgedAt !== undefined;
   }
 
-  /** All that came but the acknowledgement of what the next server has not sent. */
+  /** All received bytes, except the acknowledgement of our own SETTINGS. */
   unread(): Buffer {
     const at = this.#acknowledgedAt;
     if (at === undefined) return this.#seen;
@@ -163,7 +162,7 @@ class FirstRequest {
       if (type === FrameType.settings && (flags & Flag.ack) !== 0 && isSettingsSent)
         this.#acknowledgedAt ??= this.#at;
       this.#at = end;
-      if (this.#isKnown === undefined) this.#frame(type, flags, streamId, payload);
+      if (this.#kind === undefined) this.#frame(type, flags, streamId, payload);
     }
   }
 
@@ -171,18 +170,18 @@ class FirstRequest {
     let block: Uint8Array | undefined;
     if (type === FrameType.headers) block = this.#block.begin(flags, streamId, payload);
     else if (type === FrameType.continuation) block = this.#block.continue(flags, streamId, payload);
-    else if (!BEFORE_REQUESTS.has(type)) this.#isKnown = "http";
+    else if (!BEFORE_REQUESTS.has(type)) this.#kind = "http";
     if (block === undefined) return;
     const head = new HeadCache(HEADER_LIST_BYTES_MAX).read(block);
-    this.#isKnown = typeof head !== "string" && head.grpc !== undefined ? "grpc" : "http";
+    this.#kind = typeof head !== "string" && head.grpc !== undefined ? "grpc" : "http";
   }
 }
 
-/** A PING before any request is no gRPC client's. */
+/** The frames that a gRPC client may send before its first request. PING is not among them. */
 const BEFORE_REQUESTS: ReadonlySet<number> = new Set([
   FrameType.settings,
   FrameType.windowUpdate,
   FrameType.priority,
-  // Reserved for extensions that browsers send (RFC 9218): an update of priorities.
+  // PRIORITY_UPDATE (RFC 9218), which browsers send.
   0x10,
 ]);

@@ -1,7 +1,6 @@
 /**
- * HTTP/2 for connections that ask for it, with bounds that hold per connection as HTTP/1.1's do. Framing, header
- * compression and flow control are node:http2's, and so are its guards: CONTINUATION floods, unread
- * SETTINGS and PING acknowledgements and invalid frames each end the connection.
+ * An HTTP/2 server with the same per-connection limits as HTTP/1.1. node:http2 does framing, header compression and
+ * flow control. It also closes connections on CONTINUATION floods, unread acknowledgements and invalid frames.
  */
 import {
   constants,
@@ -22,9 +21,9 @@ import { headerListBytes } from "../grpc/request-head.ts";
 import { TokenBucket } from "../grpc/token-bucket.ts";
 import { limitFragments, SMALL_BODIES } from "./limit-fragments.ts";
 
-/** Requests of one connection that are being answered; RFC 9113 §6.5.2 asks for no fewer. Polls count, too. */
+/** Concurrent requests per connection, including long polls. RFC 9113 §6.5.2 recommends at least 100. */
 const STREAMS_MAX = 100;
-/** Streams, compression tables and unsent answers of one connection; above it, new requests on it are refused. */
+/** One connection's memory for streams, compression tables and unsent responses. Above it, new requests are refused. */
 const SESSION_MEGABYTES_MAX = 4;
 /**
  * Requests that one client may abandon, on all its connections: at once, and per second. node:http2 builds a stream for
@@ -33,7 +32,7 @@ const SESSION_MEGABYTES_MAX = 4;
 const ABANDONED = { burst: 500, perSecond: 50 } as const;
 /** The clients whose abandoned requests are counted, and how long one over the limit is remembered. */
 const CLIENTS = { max: 10_000, ttl: 60_000 } as const;
-/** A client that was told that its connection ends has this long to close it. */
+/** How long a client has to close its connection after GOAWAY. */
 const LINGER_MS = 2000;
 
 export interface Http2Options {
@@ -41,20 +40,20 @@ export interface Http2Options {
   readonly onRequest: (incoming: Http2ServerRequest, outgoing: Http2ServerResponse) => unknown;
   /** Takes the new connections of a client that has abandoned too many requests. It must handle resets cheaply. */
   readonly onFlood?: (socket: Socket) => void;
-  /** Requests being answered, of all connections; more are refused in the way that says: ask again (RFC 9113 §8.7). */
+  /** Concurrent requests on all connections. More get REFUSED_STREAM, which is safe to retry (RFC 9113 §8.7). */
   readonly requestsMax: number;
-  /** What of those the client at the other end of a connection may have, on all of its; undefined: all. */
+  /** The client's share of `requestsMax` across its connections; undefined means no limit. */
   readonly placesOf?: (socket: Socket) => ClientSlots | undefined;
-  /** Bytes of a request's headers: uncompressed, and 32 more each. */
+  /** The uncompressed size of a request's headers, plus 32 bytes for each. */
   readonly headerBytesMax: number;
   readonly headerCountMax: number;
-  /** From the connection to its first request. */
+  /** The time from the connection to its first request. */
   readonly headersMs: number;
-  /** From a request's headers to the end of its body. */
+  /** The time from a request's headers to the end of its body. */
   readonly requestMs: number;
-  /** A connection without a request is kept for this; PING and SETTINGS do not prolong it. */
+  /** How long an idle connection stays open. PING and SETTINGS do not extend it. */
   readonly keepAliveMs: number;
-  /** A request of which nothing moved for this, in either direction, is broken off. */
+  /** A request without any traffic for this long is canceled. */
   readonly stalledMs: number;
   readonly logger: Logger;
 }
@@ -124,7 +123,7 @@ export function createHttp2(options: Http2Options): Http2 {
       socket.allowHalfOpen = false;
       const begin = (session: ServerHttp2Session): void => {
         connections.set(session, { socket, places: options.placesOf?.(socket) });
-        const retire = watch(session, socket, options);
+        const retire = closeWhenIdle(session, socket, options);
         session.on("stream", (stream) =>
           stream.once("close", () => {
             const isAbandoned = stream.aborted || stream.rstCode !== constants.NGHTTP2_NO_ERROR;
@@ -152,36 +151,36 @@ function debtOf(stream: ServerHttp2Stream): number {
   return stream.writableLength + (stream.endAfterHeaders || stream.readableEnded ? 0 : INITIAL_WINDOW);
 }
 
-/** Sees to it that a connection ends when nothing is asked on it. @returns ends it as soon as all is answered. */
-function watch(session: ServerHttp2Session, socket: Socket, options: Http2Options): () => void {
+/** Closes the connection when it is idle. @returns a function that starts a graceful close. */
+function closeWhenIdle(session: ServerHttp2Session, socket: Socket, options: Http2Options): () => void {
   let streams = 0;
   let idle: NodeJS.Timeout | undefined;
-  const rest = (ms: number, then: () => void): void => {
+  const setIdleTimer = (ms: number, then: () => void): void => {
     clearTimeout(idle);
-    // Streams may outlive their socket by a moment: no timer may.
+    // Streams may briefly outlive their socket, and must not leave a timer behind.
     if (!socket.destroyed) idle = setTimeout(then, ms);
   };
   function retire(): void {
     session.close();
-    if (streams === 0) rest(LINGER_MS, () => socket.destroy());
+    if (streams === 0) setIdleTimer(LINGER_MS, () => socket.destroy());
   }
   session.on("stream", (stream) => {
     streams++;
     clearTimeout(idle);
-    bound(stream, options);
+    limitStreamTime(stream, options);
     if (!stream.endAfterHeaders) limitFragments(stream, socket, SMALL_BODIES);
     stream.once("close", () => {
       streams--;
       if (session.closed) retire();
-      else if (streams === 0) rest(options.keepAliveMs, retire);
+      else if (streams === 0) setIdleTimer(options.keepAliveMs, retire);
     });
   });
-  rest(options.headersMs, retire);
+  setIdleTimer(options.headersMs, retire);
   socket.once("close", () => clearTimeout(idle));
   return retire;
 }
 
-function bound(stream: ServerHttp2Stream, { requestMs, stalledMs }: Http2Options): void {
+function limitStreamTime(stream: ServerHttp2Stream, { requestMs, stalledMs }: Http2Options): void {
   const cancel = (): void => stream.close(constants.NGHTTP2_CANCEL);
   stream.setTimeout(stalledMs, cancel);
   if (stream.endAfterHeaders) return;

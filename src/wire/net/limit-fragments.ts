@@ -28,7 +28,12 @@ export const STREAMED_BODIES: FragmentLimit = { burst: 2000, perSecond: 1000, fr
 
 const allowances = new WeakMap<Socket, TokenBucket>();
 
-/** Counts the fragments that a parser pushes into `body`, whether or not a handler reads them. */
+/**
+ * Counts the fragments that a parser pushes into `body`, whether or not a handler reads them.
+ *
+ * Node internals: `push`, `_dump` and `readableBuffer`. No public event reports the fragments of an unread body.
+ * `test/wire/net/node-internals.test.ts` fails if they change.
+ */
 export function limitFragments(
   body: Readable & { readonly readableBuffer?: ArrayLike<unknown> },
   socket: Socket,

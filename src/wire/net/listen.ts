@@ -1,4 +1,4 @@
-/** Binds a server to an address, or says who is in the way. */
+/** Binds a server to an address, and explains failures. */
 
 import { lookup } from "node:dns/promises";
 import { lstatSync, unlinkSync } from "node:fs";
@@ -6,7 +6,7 @@ import { type AddressInfo, connect, isIP, type Server } from "node:net";
 import { EnvironmentError } from "../../lib/errors.ts";
 import { joinHostPort } from "../../lib/host-port.ts";
 
-/** Where: a TCP port (0: any free one), or a socket file. */
+/** A TCP port (0 picks a free one) or a Unix socket. */
 export type DoorAddress =
   | {
       /** Name or address, IPv6 without brackets. */
@@ -17,18 +17,17 @@ export type DoorAddress =
 
 export interface ListenOptions {
   readonly address: DoorAddress;
-  /** What named the address, for errors: `--listen-client-urls http://127.0.0.1:2379`. */
+  /** The flag that set the address, for error messages: `--listen-client-urls http://127.0.0.1:2379`. */
   readonly namedBy: string;
-  /** Several processes may listen on the port (`SO_REUSEPORT`). The address may always be used again at once. */
+  /** Lets several processes share the port (`SO_REUSEPORT`). `SO_REUSEADDR` is always set. */
   readonly reusePort?: boolean;
 }
 
-/** Connections that wait to be accepted. */
 const BACKLOG = 4096;
 
 /**
- * A socket file that nobody listens on any more is replaced, and removed when the server closes.
- * @throws EnvironmentError naming what asked for the address, and what to do.
+ * Replaces a stale socket file. The file is removed when the server closes.
+ * @throws EnvironmentError listen_failed
  */
 export async function listen(server: Server, options: ListenOptions): Promise<void> {
   const { address, reusePort = false } = options;
@@ -47,13 +46,13 @@ export async function listen(server: Server, options: ListenOptions): Promise<vo
   }
 }
 
-/** As bound, without a scheme: `127.0.0.1:2379`, or the path of the socket file. */
+/** The bound address, such as `127.0.0.1:2379`, or the path of the socket file. */
 export function boundTo(server: Server): string {
   const bound = server.address() as AddressInfo | string;
   return typeof bound === "string" ? bound : joinHostPort(bound.address, bound.port);
 }
 
-/** Of a name that has both, the IPv4 address, as Go's net.Listen takes it. */
+/** Prefers a name's IPv4 address, like Go's `net.Listen`. */
 async function bindable({
   host,
   port,
@@ -70,14 +69,14 @@ async function freeSocketFile(path: string): Promise<string> {
   const found = lstatSync(path, { throwIfNoEntry: false });
   if (found === undefined) return path;
   if (!found.isSocket()) throw new Error("there is a file of that name, and it is no socket; move it away");
-  if (await answers(path)) {
+  if (await isListening(path)) {
     throw new Error("another program listens on that socket file; stop it, or choose another file");
   }
   unlinkSync(path);
   return path;
 }
 
-async function answers(path: string): Promise<boolean> {
+async function isListening(path: string): Promise<boolean> {
   const socket = connect({ path });
   try {
     return await new Promise((resolve) => {

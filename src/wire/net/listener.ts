@@ -1,6 +1,6 @@
 /**
- * An address that is listened on: plain or TLS or both, HTTP/1.1 and HTTP/2, told apart by what a connection says first,
- * with the limits and time-outs of a server that faces strangers, and a close that breaks no answer.
+ * A listening address that serves HTTP/1.1 and HTTP/2, with or without TLS, and detects each from a connection's first
+ * bytes. It applies the limits that a public server needs, and closes without interrupting responses.
  */
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
@@ -23,24 +23,26 @@ import { createTlsEnd, rawOf } from "./tls-handshake.ts";
 import { CHOOSES_UPGRADES, serveUpgrades } from "./upgrade.ts";
 
 export interface DoorLimits {
-  /** Bytes of a request's line and headers. */
+  /** The size of the request line and headers together. */
   readonly headerBytesMax: number;
   readonly headerCountMax: number;
-  /** Open at once; more are closed as they come. */
+  /** Further connections are closed on arrival. */
   readonly connectionsMax: number;
-  /** From the connection, or the first byte of a further request, to the end of the headers; also for the handshake. */
+  /**
+   * The time to receive the headers, from the connection or a later request's first byte. Also limits TLS handshakes.
+   */
   readonly headersMs: number;
-  /** From the first byte to the end of the body. */
+  /** The time from a request's first byte to the end of its body. */
   readonly requestMs: number;
-  /** How often the two are checked. */
+  /** How often `headersMs` and `requestMs` are checked. */
   readonly checkMs: number;
-  /** A connection without a request is kept for this. */
+  /** How long an idle connection stays open. */
   readonly keepAliveMs: number;
-  /** A connection on which nothing moved for this is closed; 0: never. */
+  /** A connection without any traffic for this long is closed; 0 means never. */
   readonly stalledMs: number;
-  /** A body has to go on within this time; 0: see `requestMs`. */
+  /** The longest pause in a request body. With 0, only `requestMs` applies. */
   readonly readMs: number;
-  /** What is written has to leave within this time; 0: whenever. */
+  /** The longest time that a write may stall; 0 means no limit. */
   readonly writeMs: number;
 }
 
@@ -53,31 +55,31 @@ export interface DoorOptions {
   /** Serves with TLS; with `plain`, the first byte of each connection decides. */
   readonly tls: ServerTls | undefined;
   readonly reusePort?: boolean;
-  /** Asked for each connection as it comes; false: it is closed at once. */
+  /** Called for each new connection. If it returns false, the connection is closed. */
   readonly admits?: (socket: Socket) => boolean;
   readonly limits: DoorLimits;
   /** Charged with the bytes that wait for these connections. Connections between members have their own limits. */
   readonly budget?: SlowClientBudget | undefined;
-  /** HTTP/1.1; undefined: such connections are closed. */
+  /** The HTTP/1.1 handler. Without it, HTTP/1.1 connections are closed. */
   readonly onRequest: ((incoming: IncomingMessage, outgoing: ServerResponse) => void) | undefined;
   /**
-   * Takes a connection that begins with HTTP/2's preface, or chose it by ALPN; nothing has been read from it yet.
-   * undefined: such connections are closed, and ALPN does not offer it.
+   * Takes over an unread connection that starts with the HTTP/2 preface or chose h2 by ALPN. Without it, such
+   * connections are closed and ALPN does not offer h2.
    */
   readonly onHttp2: ((socket: Socket) => void) | undefined;
-  /** Of clients that speak both under TLS, those get HTTP/1.1 that have no wish (HTTP/2 without). */
+  /** Chooses HTTP/1.1 if a TLS client offers both protocols. */
   readonly preferHttp1?: boolean;
-  /** Requests that ask for a WebSocket come with their connection (see `takeUpgrade`); without, as if they had not asked. */
+  /** Lets handlers accept WebSocket requests with `takeUpgrade`. Otherwise the Upgrade header is ignored. */
   readonly webSockets?: boolean;
-  /** Requests without a Host header are served, too; HTTP/1.0 ones always are. */
+  /** Accepts HTTP/1.1 requests without a Host header. HTTP/1.0 never needs one. */
   readonly hostOptional?: boolean;
-  /** Of a request without a body, the stream has ended before a handler sees it, and says nothing: that is cheaper. */
+  /** Saves time on requests without a body: their stream has already ended and emits no events. */
   readonly endsEmptyBodies?: boolean;
   /** No request body is large or endless, so the stricter limit on fragments applies. */
   readonly hasSmallBodies?: boolean;
-  /** Words for what no handler sees; without, Go's. */
+  /** The response to a request that never reaches the handler. The default is Go's. */
   readonly refusal?: (reason: RefusalReason) => Refusal;
-  /** Told of each client that TLS refuses, with what etcd logs of it. */
+  /** Called with etcd's log fields for each client that fails the TLS handshake. */
   readonly onRejected: (fields: LogFields) => void;
   readonly logger: Logger;
 }
@@ -93,11 +95,11 @@ export interface Door {
   close(deadlineMs: number): Promise<void>;
 }
 
-/** Between looks for connections that have become idle, while closing. */
+/** How often a closing listener looks for connections that have become idle. */
 const DRAIN_CHECK_MS = 20;
-/** Of `node:http`, since Node 24; its types do not know it yet. */
+/** A documented option since Node 24, which the types of Node 22 lack. */
 const OPTIMIZE_EMPTY_REQUESTS: object = { optimizeEmptyRequests: true };
-/** TCP keep-alive, as etcd's: finds connections whose other end has vanished. */
+/** etcd's TCP keep-alive interval. Probes find connections whose client has vanished. */
 const PROBE_MS = 30_000;
 
 /** @throws EnvironmentError when the address cannot be listened on. */
@@ -162,7 +164,7 @@ export async function openDoor(options: DoorOptions): Promise<Door> {
       socket.destroy();
       return;
     }
-    holdToDeadlines(socket, { ...limits, reading: () => isWaiting(reading.get(socket)) });
+    holdToDeadlines(socket, { ...limits, reading: () => awaitsBody(reading.get(socket)) });
     if (budget !== undefined) Http1Meter.attach(socket, budget.open(socket));
     http1(socket);
     // Looking at the first bytes has paused it; TLS and HTTP/2 take what is there, and then the handle below.
@@ -283,7 +285,7 @@ function lacksHost({ headers, httpVersion }: IncomingMessage): boolean {
   return headers.host === undefined && httpVersion !== "1.0";
 }
 
-/** In its turn, after the answers to what came before, and as the last one. */
+/** Responds in pipeline order, and then closes the connection. */
 function writeRefusal(outgoing: ServerResponse, { status, contentType, body }: Refusal): void {
   outgoing.shouldKeepAlive = false;
   outgoing.writeHead(Number.parseInt(status, 10), {
@@ -293,8 +295,8 @@ function writeRefusal(outgoing: ServerResponse, { status, contentType, body }: R
   outgoing.end(body);
 }
 
-/** True while its body has to come and whoever reads it has taken all that came. */
-function isWaiting(incoming: IncomingMessage | undefined): boolean {
+/** True if the body is incomplete and the handler is not applying backpressure. */
+function awaitsBody(incoming: IncomingMessage | undefined): boolean {
   return (
     incoming !== undefined && !incoming.complete && incoming.readableLength < incoming.readableHighWaterMark
   );

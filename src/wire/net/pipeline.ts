@@ -1,13 +1,13 @@
 /**
- * An HTTP/1.1 client may run ahead of its answers (pipelining, RFC 9112 §9.3.2), but not too far; and what it asks for is
- * done one after the other, as Go does: what is read then sees what was written before.
+ * Limits HTTP/1.1 pipelining (RFC 9112 §9.3.2). Like Go, we handle a connection's requests one at a time, so that a
+ * read sees the write before it.
  */
 import type { ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 
 /**
- * Requests of one connection without an answer; one more closes it. node reads on while answers are slow, and one
- * chunk can hold thousands of requests, so a pause would come too late. Hardly any client sends even two.
+ * One more unanswered request closes the connection. Pausing would come too late, because one chunk of input can hold
+ * thousands of requests. Few clients pipeline at all.
  */
 const UNANSWERED_MAX = 32;
 
@@ -20,7 +20,7 @@ class Unanswered {
 
 const unanswered = new WeakMap<Socket, Unanswered>();
 
-/** Counts a request in, until its answer has gone out. @returns false when it was one too many. */
+/** Counts a request until its response ends. @returns false if it exceeds the limit. */
 export function admit(socket: Socket, outgoing: ServerResponse): boolean {
   let requests = unanswered.get(socket);
   if (requests === undefined) {
@@ -37,19 +37,21 @@ export function admit(socket: Socket, outgoing: ServerResponse): boolean {
   return true;
 }
 
-/** Makes Node's parser fail at the next request. It would otherwise build thousands more from the chunk it has read. */
+/**
+ * Node internal: makes the parser fail at the next request. Destroying the socket does not stop it from building
+ * thousands more from the current chunk. `test/discovery/http/floods.test.ts` fails if this stops working.
+ */
 function stopParser({ parser }: Socket & { readonly parser?: { onIncoming: () => number } | null }): void {
   if (parser) parser.onIncoming = () => -1;
 }
 
-/** Whether requests of this connection wait for their answers. */
 export function hasUnanswered(socket: Socket): boolean {
   return (unanswered.get(socket)?.count ?? 0) > 0;
 }
 
-/** Serves a request when those before it on its connection have their answers; never, when the client goes before. */
+/** Calls `serve` after the earlier responses on the connection have ended, unless the client disconnects first. */
 export function inTurn(outgoing: ServerResponse, serve: () => void): void {
-  // node gives a response the connection when it is its turn.
+  // Node assigns the socket to one response at a time.
   if (outgoing.socket === null) outgoing.once("socket", serve);
   else serve();
 }

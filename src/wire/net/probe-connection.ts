@@ -1,6 +1,5 @@
 /**
- * Whether something listens at a URL, which certificate it shows, and whether it speaks what the URL says: for those who look
- * for a fault.
+ * Diagnoses a URL below the HTTP level: whether a server listens, whether it uses TLS, and which certificate it has.
  */
 import type { X509Certificate } from "node:crypto";
 import { TLSSocket } from "node:tls";
@@ -11,7 +10,7 @@ import { authorityOf, type DialTarget, dialTarget } from "./dial-target.ts";
 
 export interface PresentedCertificate {
   readonly certificate: X509Certificate;
-  /** Why it is not accepted here, by OpenSSL's name; undefined where it is. */
+  /** OpenSSL's code for why verification failed; undefined if it succeeded. */
   readonly refusal: string | undefined;
 }
 
@@ -19,36 +18,35 @@ export type ProbeResult =
   | {
       readonly type: "connected";
       readonly shown: PresentedCertificate | undefined;
-      /** What came first after the greeting, a character a byte; empty without one. */
+      /** The first bytes received after our greeting, as Latin-1; empty if there were none. */
       readonly answer: string;
     }
-  /** Nobody listens there. */
   | { readonly type: "refused" }
-  /** No answer in time: a firewall, or a machine that is off. */
+  /** Connecting timed out, which suggests a firewall or a machine that is off. */
   | { readonly type: "silent" }
-  /** It takes connections, and says nothing: a member that waits for others, or hangs. */
+  /** The server accepts the connection but sends nothing. It may be waiting for other members, or hung. */
   | { readonly type: "mute" }
   | { readonly type: "nameless" }
-  /** The URL says https, and it speaks http. */
+  /** The URL is https, but the server does not use TLS. */
   | { readonly type: "noTls" }
-  /** The URL says http, and it speaks TLS. */
+  /** The URL is http, but the server uses TLS. */
   | { readonly type: "tls" }
-  /** It wants to see a certificate of its own authority, and did not get one. */
+  /** The server requires a client certificate from an authority that it trusts. */
   | { readonly type: "wantsCertificate" }
   | { readonly type: "failed"; readonly reason: string };
 
-/** HTTP/2 begins so, with settings: under TLS 1.3 a server that wants a certificate says so only after the handshake. */
+/** The HTTP/2 preface and SETTINGS. With TLS 1.3, a missing client certificate shows only after the handshake. */
 const HTTP2 = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
-/** How an alert and a handshake of TLS begin. */
+/** The first bytes of a TLS alert and of a TLS handshake record. */
 const TLS_RECORDS = ["\x15\x03", "\x16\x03"];
 const WANTS_CERTIFICATE =
   /certificate required|bad certificate|unknown certificate authority|handshake failure/;
-/** Where it closes without a word. */
+/** The reason for a connection that closed without an alert. */
 const CLOSED = "EOF";
 
 /**
- * Connects, and goes. With https it looks at the certificate, whatever that is worth.
- * @param greets False: it need not speak.
+ * Connects and disconnects. The server's certificate is reported even if it is invalid.
+ * @param greets If false, nothing is sent and no response is expected.
  */
 export async function probeConnection(
   url: string,
@@ -56,21 +54,21 @@ export async function probeConnection(
   timeoutMs: number,
   greets = true,
 ): Promise<ProbeResult> {
-  const place = dialTarget(url);
-  if (place === undefined) return { type: "failed", reason: "it is no URL like http://10.0.1.10:2380" };
-  const found = await connectTo(place, tls, timeoutMs, greets);
-  if (found.type === "connected" && greets && !place.secure && speaksTls(found.answer))
+  const target = dialTarget(url);
+  if (target === undefined) return { type: "failed", reason: "it is no URL like http://10.0.1.10:2380" };
+  const found = await connectTo(target, tls, timeoutMs, greets);
+  if (found.type === "connected" && greets && !target.secure && speaksTls(found.answer))
     return { type: "tls" };
-  if (found.type !== "failed" || !place.secure) return found;
+  if (found.type !== "failed" || !target.secure) return found;
   if (WANTS_CERTIFICATE.test(found.reason)) return { type: "wantsCertificate" };
   if (found.reason !== CLOSED) return found;
-  // So does etcd's port for clients, whether it speaks no TLS, or misses a certificate.
-  const plain = await connectTo({ ...place, secure: false }, tls, timeoutMs, true);
+  // etcd's client port closes silently both when it has no TLS and when it requires a certificate.
+  const plain = await connectTo({ ...target, secure: false }, tls, timeoutMs, true);
   const isPlain = plain.type === "connected" && plain.answer !== "" && !speaksTls(plain.answer);
   return { type: isPlain ? "noTls" : "wantsCertificate" };
 }
 
-/** Whether members reach each other where this came from: clients have another port. */
+/** Only a peer port responds to the plain-text greeting with a member list. */
 export const isPeerPortResponse = (answer: string): boolean =>
   /^HTTP\/1\.\d 200 [^]*\r\n\r\n.*\[\{"id":/s.test(answer);
 
@@ -80,17 +78,17 @@ const speaksTls = (answer: string): boolean =>
   answer.includes("HTTP request to an HTTPS server");
 
 async function connectTo(
-  place: DialTarget,
+  target: DialTarget,
   tls: ClientTls,
   timeoutMs: number,
   greets: boolean,
 ): Promise<ProbeResult> {
-  const { socketPath, secure } = place;
+  const { socketPath, secure } = target;
   const greeting = secure
     ? HTTP2
-    : `GET /members HTTP/1.1\r\nHost: ${socketPath === undefined ? authorityOf(place) : "localhost"}\r\nConnection: close\r\n\r\n`;
+    : `GET /members HTTP/1.1\r\nHost: ${socketPath === undefined ? authorityOf(target) : "localhost"}\r\nConnection: close\r\n\r\n`;
   return new Promise((resolve) => {
-    const socket = openSocket(place, { tls: () => ({ ...tls.options(), rejectUnauthorized: false }) });
+    const socket = openSocket(target, { tls: () => ({ ...tls.options(), rejectUnauthorized: false }) });
     let shown: PresentedCertificate | undefined;
     let silence: ProbeResult = { type: "silent" };
     const timer = setTimeout(() => settle(silence), timeoutMs);
@@ -101,12 +99,12 @@ async function connectTo(
     };
     const settleWith = (answer: string): void => settle({ type: "connected", shown, answer });
     socket.once("error", (failure) => settle(failureOf(failure)));
-    // Before a handshake it is the system that takes connections, not the program.
+    // The kernel completes the TCP handshake even if the program hangs.
     socket.once("connect", () => (silence = { type: "mute" }));
-    socket.once(readyEvent(place), () => {
+    socket.once(readyEvent(target), () => {
       if (socket instanceof TLSSocket) {
         const certificate = socket.getPeerX509Certificate();
-        // A code, whatever Node's types say.
+        // This is a string code, although Node's types say Error.
         const refusal = socket.authorized ? undefined : String(socket.authorizationError);
         shown = certificate === undefined ? undefined : { certificate, refusal };
       }
@@ -119,7 +117,7 @@ async function connectTo(
 }
 
 function failureOf(failure: Error): ProbeResult {
-  // One for each address of a name.
+  // A name with several addresses fails once for each.
   const [first = failure] = failure instanceof AggregateError ? (failure.errors as Error[]) : [failure];
   const code = "code" in first ? first.code : undefined;
   if (code === "ECONNREFUSED" || code === "ENOENT") return { type: "refused" };

@@ -1,6 +1,6 @@
 /**
- * Answers to what no request handler ever sees, because it is no HTTP, or too much of it: the parser gave up, so they
- * are written by hand. Without words of its own a door says what Go's server says (`net/http/server.go`).
+ * Responses to malformed or oversized requests, which never reach a handler. The parser has failed, so they are written
+ * directly to the socket. The default texts are Go's (`net/http/server.go`).
  */
 import type { Socket } from "node:net";
 
@@ -8,15 +8,15 @@ export type RefusalReason =
   | "malformed"
   | "headersTooLong"
   | "chunkExtensionsTooLong"
-  /** The request broke off before its body was whole. */
+  /** The connection ended in the middle of the request. */
   | "cutShort"
   | "tooSlow"
   | "noHost"
-  /** CONNECT is for proxies of another kind. */
+  /** The CONNECT method is not supported. */
   | "connect";
 
 export interface Refusal {
-  /** With its reason: `400 Bad Request`. */
+  /** The code and reason phrase: `400 Bad Request`. */
   readonly status: string;
   readonly contentType: string;
   readonly body: string;
@@ -34,7 +34,6 @@ const STATUS: Readonly<Record<RefusalReason, string>> = {
   connect: "405 Method Not Allowed",
 };
 
-/** The status that belongs to a reason. */
 export const statusOf = (reason: RefusalReason): string => STATUS[reason];
 
 export function plainRefusal(reason: RefusalReason): Refusal {
@@ -43,7 +42,7 @@ export function plainRefusal(reason: RefusalReason): Refusal {
   return { status, contentType: "text/plain; charset=utf-8", body };
 }
 
-/** @param error What node's HTTP server could not go on with. */
+/** @param error The argument of the server's `clientError` event. */
 export function reasonOf(error: NodeJS.ErrnoException): RefusalReason {
   return REASONS[error.code ?? ""] ?? "malformed";
 }
@@ -55,9 +54,9 @@ const REASONS: Readonly<Record<string, RefusalReason>> = {
   ERR_HTTP_REQUEST_TIMEOUT: "tooSlow",
 };
 
-/** Answers, and closes the connection. */
+/** Responds and closes the connection. */
 export function refuse(socket: Socket, { status, contentType, body, headers = "" }: Refusal): void {
-  // node has taken its own hands, and with them its error handler, off some of these.
+  // Node has already removed its error handler from some of these sockets.
   socket.on("error", () => socket.destroy());
   socket.end(
     `HTTP/1.1 ${status}\r\nContent-Type: ${contentType}\r\nContent-Length: ${Buffer.byteLength(body)}\r\n` +

@@ -1,25 +1,25 @@
-/** DNS as bootstrap needs it: the system's resolver, behind an interface that tests can stand in for. */
+/** The system's DNS resolver, behind an interface that tests can fake. */
 import dns from "node:dns/promises";
 import { isIP } from "node:net";
 import { codeOf } from "../../lib/errors.ts";
 
 export interface ServiceRecord {
-  /** Lower is asked first. */
+  /** Lower values come first. */
   readonly priority: number;
   readonly target: string;
   readonly port: number;
 }
 
 export interface NameResolver {
-  /** @throws Error, also where there is no record. */
+  /** @throws if the lookup fails or finds no record. */
   services(name: string): Promise<readonly ServiceRecord[]>;
-  /** At least one, in the system's order. An address is its own. @throws Error. */
+  /** Returns at least one address, in the system's order, or throws. An IP address resolves to itself. */
   addresses(host: string): Promise<readonly string[]>;
 }
 
 export const systemResolver: NameResolver = {
   async services(name) {
-    // Through the object: setServers() puts another function there.
+    // `setServers()` replaces this method, so it cannot be imported by name.
     const records = await dns.resolveSrv(name);
     return records.map(({ priority, name: target, port }) => ({ priority, target, port }));
   },
@@ -30,7 +30,7 @@ export const systemResolver: NameResolver = {
   },
 };
 
-/** What went wrong, in the words of Go's resolver, which etcd's users know. */
+/** Describes a failed lookup in Go's wording, which etcd's users know. */
 export function lookupFailure(host: string, error: unknown): string {
   const code = codeOf(error);
   const why =

@@ -1,9 +1,9 @@
-/** Resolves hosts of members: a name may appear a moment after the node that it stands for. */
+/** Resolves the hosts of members with retries, because a DNS name may appear shortly after its node starts. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "../../lib/logger.ts";
 import { lookupFailure, type NameResolver } from "./resolver.ts";
 
-/** For all names together. Source: etcd `server/config/config.go` (advertiseMatchesCluster). */
+/** The limit for all names together. Source: etcd `server/config/config.go` (advertiseMatchesCluster). */
 const RESOLVE_FOR_MS = 30_000;
 const RESOLVE_AGAIN_MS = 1000;
 

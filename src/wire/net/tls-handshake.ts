@@ -1,6 +1,6 @@
 /**
- * The server's end of TLS on connections that somebody else has accepted: handshake, certificate check, and a line in
- * the log for who is refused. Each connection is served with the certificate that the files hold when it begins.
+ * The server side of TLS for accepted connections: handshake, client certificate check and logging of rejections. Each
+ * connection uses the certificate files as they are when it arrives.
  */
 import type { Socket } from "node:net";
 import { createServer, type SecureContextOptions, type TLSSocket } from "node:tls";
@@ -12,27 +12,26 @@ import type { ServerTls } from "../pki/tls.ts";
 import { alertFor, firstAlert, firstSecretIn } from "../pki/tls-alert.ts";
 import { tlsErrorText } from "../pki/tls-error.ts";
 
-export interface TlsEndOptions {
+export interface TlsAcceptorOptions {
   readonly tls: ServerTls;
-  /** Offered by ALPN, the dearest first. */
+  /** The ALPN protocols, in order of preference. */
   readonly protocols: readonly string[];
-  /** How long a handshake may take. */
   readonly handshakeMs: number;
-  /** Told of each client that is refused, with what etcd logs of it. */
+  /** Called with etcd's log fields for each rejected client. */
   readonly onRejected: (fields: LogFields) => void;
   readonly onSecure: (socket: TLSSocket) => void;
 }
 
-/** @returns takes a connection over, from its first byte on. */
-export function createTlsEnd(options: TlsEndOptions): (raw: Socket) => void {
+/** @returns a function that takes over an unread connection. */
+export function createTlsEnd(options: TlsAcceptorOptions): (raw: Socket) => void {
   const { tls, onSecure } = options;
-  /** What an alert takes, of clients that speak TLS 1.3 and whose certificate is looked at. */
+  /** The TLS 1.3 traffic secrets needed to encrypt an alert. They are kept only if client certificates are checked. */
   const secrets = new WeakMap<TLSSocket, Buffer>();
-  /** @returns why, in Go's words. */
+  /** @returns the reason in Go's wording. */
   const logRejected = (socket: TLSSocket, error: Error): string => {
     const certificate = socket.getPeerX509Certificate();
     const names = certificate === undefined ? undefined : alternativeNames(certificate);
-    // An unverified certificate leaves no other trace than this code: the connection just ends.
+    // This code is the only trace of an unverified certificate, because Node just closes the connection.
     const code = socket.authorizationError as unknown as string | undefined;
     const reason = tlsErrorText(code ? Object.assign(new Error(code), { code }) : error);
     options.onRejected({
@@ -47,7 +46,7 @@ export function createTlsEnd(options: TlsEndOptions): (raw: Socket) => void {
     logRejected(socket, error);
     socket.destroy();
   };
-  /** To be called before anything else is said to the client. */
+  /** The alert must be the first record sent after the handshake. */
   const rejectByAlert = (socket: TLSSocket, error: Error): void => {
     const alert = alertFor(logRejected(socket, error));
     const secret = secrets.get(socket);
@@ -62,7 +61,7 @@ export function createTlsEnd(options: TlsEndOptions): (raw: Socket) => void {
   };
 
   let served: SecureContextOptions = tls.material();
-  // Never listens: connections are handed to it.
+  // This server never listens. Connections are passed to it.
   const server = createServer({
     ...served,
     requestCert: tls.clientCertAuth,
@@ -75,12 +74,13 @@ export function createTlsEnd(options: TlsEndOptions): (raw: Socket) => void {
       const secret = firstSecretIn(line);
       if (secret === undefined) return;
       secrets.set(socket, secret);
-      // Node would end the connection at once. Who is not authorized is refused below.
+      // Node internal: without this, Node closes the connection before we can send the alert that tells the client why.
+      // Unauthorized clients are rejected below. `test/node/member/node-tls.test.ts` expects the alert.
       Object.assign(socket, { _rejectUnauthorized: false });
     });
   }
   server.on("secureConnection", (socket) => {
-    // Nobody else listens yet.
+    // The socket has no other error handler yet.
     socket.on("error", ignore);
     let admission: Promise<void> | undefined;
     try {
@@ -103,16 +103,19 @@ export function createTlsEnd(options: TlsEndOptions): (raw: Socket) => void {
     const material = tls.material();
     if (material !== served) server.setSecureContext(material);
     served = material;
-    // Asked now, the address is known to the log even when the connection has gone.
+    // Node caches the address, so it can still be logged after the connection closes.
     remoteOf(raw);
-    // A client that has said all in the middle of its handshake is gone; TLS has no use for half a connection.
+    // A client that half-closes during the handshake can never finish it.
     raw.allowHalfOpen = false;
     server.emit("connection", raw);
   };
 }
 
 const ignore = (): void => undefined;
-/** The connection below TLS. */
+/**
+ * The TCP socket under a TLS socket. Node internal: a TLS server has no public link between the two, and alerts and
+ * shutdown need it. `test/wire/net/node-internals.test.ts` fails if `_parent` changes.
+ */
 export function rawOf(socket: Socket): Socket {
   return (socket as Socket & { readonly _parent?: Socket | null })._parent ?? socket;
 }

@@ -1,6 +1,6 @@
 /**
- * Connections that a request wants for WebSockets (RFC 6455 §4.1). Such a request is served as any other, by its path, its
- * host and whatever else is looked at; who serves it may take the connection, and everybody else just answers.
+ * WebSocket upgrade requests (RFC 6455 §4.1) go through the same routing and checks as any other request. The handler
+ * either takes over the connection or responds normally.
  */
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
@@ -10,21 +10,25 @@ import { hasUnanswered } from "./pipeline.ts";
 export interface Upgrade {
   readonly request: IncomingMessage;
   readonly socket: Socket;
-  /** What has come behind the request. */
+  /** The bytes received after the request's headers. */
   readonly head: Buffer;
 }
 
 const upgrades = new WeakMap<object, Upgrade>();
 
-/** Of `node:http`, since Node 24.9; its types do not know it yet. Before, no connection is given away. */
+/** A documented server option since Node 24.9. On older versions, no connection is upgraded. */
 export const CHOOSES_UPGRADES: object = { shouldUpgradeCallback: wantsWebSocket };
 
-/** Only what can begin a WebSocket: all else that may be upgraded, to HTTP/2 for one, goes on as if it had not asked. */
+/** Other upgrades, such as h2c, are ignored. */
 function wantsWebSocket({ method, headers }: IncomingMessage): boolean {
   return method === "GET" && headers.upgrade?.toLowerCase() === "websocket";
 }
 
-/** @param server Made with `CHOOSES_UPGRADES`. */
+/**
+ * Node internals: an upgrade comes without a response object, so we attach one with the undocumented `assignSocket` and
+ * `detachSocket`. `test/wire/net/upgrade.test.ts` fails if they change.
+ * @param server Created with `CHOOSES_UPGRADES`.
+ */
 export function serveUpgrades(
   server: Server,
   serve: (incoming: IncomingMessage, outgoing: ServerResponse) => void,
@@ -32,7 +36,7 @@ export function serveUpgrades(
   if (!("shouldUpgradeCallback" in server)) return;
   server.on("upgrade", (incoming, socket: Socket, head) => {
     socket.on("error", () => socket.destroy());
-    // It comes before the answers to what was asked before it.
+    // Its response would overtake those of earlier pipelined requests.
     if (hasUnanswered(socket)) {
       socket.destroy();
       return;
@@ -46,7 +50,7 @@ export function serveUpgrades(
   });
 }
 
-/** Takes the connection from the answer, if the request wants that. */
+/** Detaches the connection from the response. @returns undefined unless the request asks for a WebSocket. */
 export function takeUpgrade(incoming: object, outgoing: object): Upgrade | undefined {
   const upgrade = upgrades.get(incoming);
   if (upgrade !== undefined && outgoing instanceof http.ServerResponse) outgoing.detachSocket(upgrade.socket);

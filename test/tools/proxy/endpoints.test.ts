@@ -21,7 +21,7 @@ async function open(options: Partial<EndpointsOptions> = {}): Promise<{
   let count = 0;
   let urls: readonly string[] | undefined = M;
   const endpoints = await Endpoints.open({
-    ask: () => {
+    fetchUrls: () => {
       count++;
       return Promise.resolve(urls);
     },
@@ -105,7 +105,7 @@ test("when nobody can be asked, what was known stays", async () => {
 test("what is no URL is left out", async () => {
   const lines: string[] = [];
   const { endpoints } = await open({
-    ask: () => Promise.resolve(["", "http://nowhere", ...M]),
+    fetchUrls: () => Promise.resolve(["", "http://nowhere", ...M]),
     logger: createLogger("info", (line) => lines.push(line)),
   });
   expect(urlsOf(endpoints)).toEqual(M);
