@@ -1,4 +1,4 @@
-/** Those who wait until this member has applied an entry. */
+/** Promises that wait for this member to apply an entry. */
 import { RPC_ERRORS, type RpcError } from "../../wire/proto/rpc-error.ts";
 
 interface Waiting {
@@ -13,21 +13,21 @@ interface Waiting {
 export class AppliedWaits {
   private waiting: Waiting[] = [];
 
-  /** Resolves when the entry of `index` is applied. @throws RpcError stopped; `late` when the time is up. */
-  wait(index: number, timeoutMs: number, late: RpcError): Promise<void> {
+  /** @throws RpcError stopped, timeoutWaitApplied */
+  wait(index: number, timeoutMs: number): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.waiting.push({ index, late, deadline: performance.now() + timeoutMs, resolve, reject });
+      this.waiting.push({ index, deadline: performance.now() + timeoutMs, resolve, reject });
     });
   }
 
-  /** Time has passed, or something was applied. */
-  look(applied: number): void {
+  /** Call on each tick and after entries were applied. */
+  settle(applied: number): void {
     if (this.waiting.length === 0) return;
     const now = performance.now();
     const open: Waiting[] = [];
     for (const each of this.waiting) {
       if (each.index <= applied) each.resolve();
-      else if (each.deadline <= now) each.reject(each.late);
+      else if (each.deadline <= now) each.reject(RPC_ERRORS.timeoutWaitApplied);
       else open.push(each);
     }
     this.waiting = open;

@@ -1,4 +1,4 @@
-/** Compacts by a plan, through the log, while this member leads. */
+/** Proposes compactions on a schedule while this member is the leader. */
 
 import type { Logger } from "../../lib/logger.ts";
 import { RPC_ERRORS } from "../../wire/proto/rpc-error.ts";
@@ -26,7 +26,7 @@ export class AutoCompactor {
     this.options = options;
     this.plan = compactionPlan(mode, performance.now(), revision());
     this.log = logger.named(`v3compactor/${mode.mode}.go`);
-    this.timer = setInterval(() => void this.look(), this.plan.intervalMs);
+    this.timer = setInterval(() => void this.run(), this.plan.intervalMs);
   }
 
   stop(): void {
@@ -34,28 +34,28 @@ export class AutoCompactor {
   }
 
   /** Never rejects. */
-  private async look(): Promise<void> {
+  private async run(): Promise<void> {
     const { mode, isLeader, revision: current, compact } = this.options;
     if (this.isBusy) return;
     const startedAt = performance.now();
     const revision = this.plan.look(startedAt, current(), isLeader());
     if (revision === undefined) return;
-    const kept =
+    const retention =
       mode.mode === "periodic"
         ? { "compact-period": `${mode.periodMs / 1_000}s` }
         : { "revision-compaction-retention": mode.revisions };
     this.isBusy = true;
-    this.log.info(`starting auto ${mode.mode} compaction`, { revision, ...kept });
+    this.log.info(`starting auto ${mode.mode} compaction`, { revision, ...retention });
     try {
       await unlessCompacted(compact(revision));
       this.plan.done(performance.now(), revision);
       const took = `${(performance.now() - startedAt).toFixed(3)}ms`;
-      this.log.info(`completed auto ${mode.mode} compaction`, { revision, ...kept, took });
+      this.log.info(`completed auto ${mode.mode} compaction`, { revision, ...retention, took });
     } catch (error) {
       const retry = `${this.plan.intervalMs / 1_000}s`;
       this.log.warn(`failed auto ${mode.mode} compaction`, {
         revision,
-        ...kept,
+        ...retention,
         "retry-interval": retry,
         error,
       });
@@ -65,7 +65,7 @@ export class AutoCompactor {
   }
 }
 
-/** Somebody else did it: as good. */
+/** Treats a revision that is already compacted as success. */
 async function unlessCompacted(compacting: Promise<unknown>): Promise<void> {
   try {
     await compacting;

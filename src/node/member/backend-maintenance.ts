@@ -1,7 +1,4 @@
-/**
- * What goes on around the state machines of the v3 API while the log is applied to them: commits of their backend,
- * compactions, watches, hashes, and databases for other members.
- */
+/** Background work on the v3 database: commits, compaction, watch delivery, hashes, snapshots and defragmentation. */
 
 import type { Logger } from "../../lib/logger.ts";
 import type { V3Config } from "../config/v3-config.ts";
@@ -22,7 +19,7 @@ export interface UpkeepOptions {
     "batchIntervalMs" | "batchLimit" | "compactionBatchLimit" | "compactionSleepMs"
   >;
   readonly metrics: CompactionMetrics;
-  /** The member cannot go on. */
+  /** Called with an error that must stop the member. */
   readonly failed: (error: unknown) => void;
   readonly logger: Logger;
 }
@@ -65,33 +62,31 @@ export class Upkeep {
   start(): void {
     void this.watchBackend(this.options.replica.v3);
     this.pump.start();
-    // What the last run had to leave.
+    // Resume any compaction that the previous run left unfinished.
     this.compaction.begin();
   }
 
-  /** Something was applied. */
+  /** Call after entries were applied. */
   applied(): void {
     this.pump.applied();
     this.commits.changed(this.options.replica.v3.backend);
   }
 
-  /** `revision` was compacted, after `before`; nothing of it is removed yet. */
+  /** Call when `revision` is compacted but not yet removed. `before` is the previous compact revision. */
   compacted(revision: number, before: number): void {
     void this.hashes.compacted(revision, before);
     this.compaction.begin();
   }
 
-  /** Resolves when the backend is rid of what was compacted up to this revision. */
   compactionDone(revision: number): Promise<void> {
     return this.compaction.done(revision);
   }
 
-  /** Resolves when all that is applied now is on the disk. @throws EnvironmentError */
   makeDurable(): Promise<unknown> {
     return this.options.replica.v3.backend.makeDurable();
   }
 
-  /** A snapshot of the leader is about to take the place of everything. @returns What is to be done when it has. */
+  /** Call before a snapshot from the leader replaces the state. @returns A function to call afterwards. */
   replacing(): () => void {
     const { replica } = this.options;
     const before = replica.v3;

@@ -1,6 +1,6 @@
 /**
- * When the backend commits: some time after the first change, or when there are many (`--backend-batch-interval`,
- * `--backend-batch-limit`). The log makes changes durable; commits only say from where on it has to be read again.
+ * Commits the backend a while after the first change (`--backend-batch-interval`) or after many changes
+ * (`--backend-batch-limit`). The WAL makes changes durable. A commit only shortens the replay after a restart.
  */
 import type { Backend } from "../storage/backend/backend.ts";
 
@@ -17,14 +17,14 @@ export class CommitSchedule {
     this.options = options;
   }
 
-  /** To be called when something may have been put. */
+  /** Call whenever the backend may have changed. */
   changed(backend: Backend): void {
     const { changes } = backend;
     if (changes >= this.options.limit) this.commit(backend);
     else if (changes > 0) this.timer ??= setTimeout(() => this.commit(backend), this.options.intervalMs);
   }
 
-  /** What is not committed stays so. Before another backend takes the place of this one. */
+  /** Cancels the scheduled commit. Call before the backend is replaced. */
   stop(): void {
     clearTimeout(this.timer);
     this.timer = undefined;

@@ -1,26 +1,26 @@
 /**
- * Removes what was compacted bit by bit, with pauses (`--experimental-compaction-sleep-interval`), so that others are
- * served meanwhile.
+ * Removes compacted revisions in batches. Requests are served in the pauses between batches
+ * (`--experimental-compaction-sleep-interval`).
  */
 import type { Logger } from "../../lib/logger.ts";
 import type { KeySpace } from "../state/mvcc/key-space.ts";
 
 export interface CompactionMetrics {
-  /** The event loop stood still for a part of it that was not the last. @param what Was gone through. */
-  compactionPaused(what: "database" | "index", ms: number): void;
-  /** @param ms Since it began, or since the one before it was done. */
+  /** Records how long a batch other than the last one blocked the event loop. */
+  compactionPaused(phase: "database" | "index", ms: number): void;
+  /** @param ms The time since the compaction started, or since the previous one finished. */
   compactionFinished(ms: number): void;
 }
 
 export interface CompactionOptions {
-  /** Removes some; whether there is more to do. */
+  /** Removes one batch. @returns Whether more work remains. */
   readonly slice: () => boolean;
-  /** As it is now: a snapshot may put another one in its place. */
+  /** Returns the current keyspace, which a snapshot may replace. */
   readonly keySpace: () => Pick<KeySpace, "compactedCount" | "finishedCompactRevision" | "revision">;
   readonly sleepMs: number;
   readonly metrics: CompactionMetrics;
   readonly logger: Logger;
-  /** What went wrong, which is a bug. */
+  /** Called when a batch throws, which is a bug. */
   readonly failed: (error: unknown) => void;
 }
 
@@ -33,17 +33,17 @@ export class Compaction {
 
   constructor(options: CompactionOptions) {
     this.options = options;
-    this.log = options.logger.named("mvcc/kvstore_compaction.go");
+    this.log = options.logger.named("mvcc/kvstore_compaction.runBatch");
   }
 
-  /** There may be something to do: after a compaction, and at the start. */
+  /** Starts removing revisions. Call at start-up and after each compaction request. */
   begin(): void {
     if (this.timer !== undefined) return;
     this.startedAt = performance.now();
-    this.timer = setTimeout(() => this.go(), 0);
+    this.timer = setTimeout(() => this.runBatch(), 0);
   }
 
-  /** Resolves when what was compacted up to this revision is gone, or when it is not removed any more. */
+  /** Resolves when the revisions compacted up to `revision` are removed, or when removal stops. */
   async done(revision: number): Promise<void> {
     if (this.timer === undefined) return;
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -52,14 +52,14 @@ export class Compaction {
     await promise;
   }
 
-  /** The next start goes on with what is left. */
+  /** Stops removal. The next start resumes it. */
   stop(): void {
     clearTimeout(this.timer);
     this.timer = undefined;
     for (const { resolve } of this.waiting.splice(0)) resolve();
   }
 
-  private go(): void {
+  private runBatch(): void {
     const { slice, keySpace, sleepMs, metrics, failed } = this.options;
     const { finishedCompactRevision: before, compactedCount } = keySpace();
     const startedAt = performance.now();
@@ -73,11 +73,11 @@ export class Compaction {
     if (keySpace().finishedCompactRevision > before) {
       this.finished();
     } else if (isMore) {
-      const what = keySpace().compactedCount > compactedCount ? "database" : "index";
-      metrics.compactionPaused(what, performance.now() - startedAt);
+      const phase = keySpace().compactedCount > compactedCount ? "database" : "index";
+      metrics.compactionPaused(phase, performance.now() - startedAt);
     }
     this.settle();
-    if (isMore) this.timer = setTimeout(() => this.go(), sleepMs);
+    if (isMore) this.timer = setTimeout(() => this.runBatch(), sleepMs);
     else this.stop();
   }
 

@@ -1,6 +1,6 @@
 /**
- * Whether the members' keyspaces are the same, by their hashes: before this member serves, and from time to time while it
- * leads. Source: etcd `server/etcdserver/corrupt.go`.
+ * Compares the members' keyspace hashes: at start-up, and periodically on the leader. Source: etcd
+ * `server/etcdserver/corrupt.go`.
  */
 import { EnvironmentError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
@@ -8,16 +8,16 @@ import { reasonOf } from "../../wire/net/failure-text.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";
 import type { KeyspaceHash } from "../peer/ports.ts";
-import type { KeptHash, KeyspaceHashes } from "./keyspace-hashes.ts";
+import type { CompactionHash, KeyspaceHashes } from "./keyspace-hashes.ts";
 
 export interface CorruptionCheckOptions {
   readonly memberId: bigint;
   readonly members: () => readonly Member[];
-  readonly hashes: Pick<KeyspaceHashes, "at" | "ofCompactions">;
-  /** What a member says at one of its peer URLs. @throws EnvironmentError */
-  readonly ask: (peerUrl: string, revision: number) => Promise<KeyspaceHash>;
+  readonly hashes: Pick<KeyspaceHashes, "at" | "compactionHashes">;
+  /** @throws EnvironmentError */
+  readonly fetchHash: (peerUrl: string, revision: number) => Promise<KeyspaceHash>;
   readonly linearize: () => Promise<void>;
-  /** Tells all members that something is wrong, nobody knows where. */
+  /** Raises the CORRUPT alarm for the whole cluster. */
   readonly raiseAlarm: () => void;
   readonly timeoutMs: number;
   readonly logger: Logger;
@@ -25,11 +25,10 @@ export interface CorruptionCheckOptions {
 
 type Hash = Extract<KeyspaceHash, { type: "hash" }>;
 
-/** Undefined: it did not answer. */
 interface PeerHash {
   readonly id: bigint;
   readonly urls: readonly string[];
-  readonly said: KeyspaceHash | undefined;
+  /** Undefined if the peer did not respond. */ readonly remote: KeyspaceHash | undefined;
 }
 
 export class CorruptionCheck {
@@ -43,9 +42,9 @@ export class CorruptionCheck {
   }
 
   /**
-   * Before anything is served: what cannot be compared is passed over.
-   * @param members As far as they are known before the log is read.
-   * @throws EnvironmentError corrupt: others have other data at the same revision.
+   * Runs before the member serves clients. Skips peers whose hashes are not comparable.
+   * @param members The members known before the log is replayed.
+   * @throws EnvironmentError corrupt if a peer has different data at the same revision.
    */
   async initial(members: readonly Member[]): Promise<void> {
     const self = formatId(this.options.memberId);
@@ -55,8 +54,8 @@ export class CorruptionCheck {
     });
     const own = await this.own();
     let mismatches = 0;
-    for (const { id, urls, said } of await this.peers(own.revision, members)) {
-      if (said === undefined) continue;
+    for (const { id, urls, remote } of await this.peers(own.revision, members)) {
+      if (remote === undefined) continue;
       const fields = {
         "local-member-id": self,
         "local-member-revision": own.revision,
@@ -65,12 +64,12 @@ export class CorruptionCheck {
         "remote-peer-id": formatId(id),
         "remote-peer-endpoints": urls,
       };
-      if (said.type !== "hash") {
-        this.log.warn(UNCOMPARED[said.type], fields);
+      if (remote.type !== "hash") {
+        this.log.warn(UNCOMPARED[remote.type], fields);
         continue;
       }
-      if (said.hash === own.hash) continue;
-      const isComparable = said.compactRevision === own.compactRevision;
+      if (remote.hash === own.hash) continue;
+      const isComparable = remote.compactRevision === own.compactRevision;
       if (isComparable) mismatches += 1;
       this.log.warn(
         isComparable
@@ -78,9 +77,9 @@ export class CorruptionCheck {
           : "found different compact revision values from remote peer",
         {
           ...fields,
-          "remote-peer-revision": said.revision,
-          "remote-peer-compact-revision": said.compactRevision,
-          "remote-peer-hash": said.hash,
+          "remote-peer-revision": remote.revision,
+          "remote-peer-compact-revision": remote.compactRevision,
+          "remote-peer-hash": remote.hash,
         },
       );
     }
@@ -95,7 +94,7 @@ export class CorruptionCheck {
     this.log.info("initial corruption checking passed; no corruption", { "local-member-id": self });
   }
 
-  /** Of a leader, with what all members have now. @throws RpcError, EnvironmentError */
+  /** Compares the current hashes. Runs on the leader. @throws RpcError, EnvironmentError */
   async periodic(): Promise<void> {
     const first = await this.own();
     const peers = await this.peers(first.revision);
@@ -115,33 +114,33 @@ export class CorruptionCheck {
       found.push("own");
     }
     let checked = 0;
-    for (const { id, said } of peers) {
-      if (said?.type !== "hash") continue;
+    for (const { id, remote } of peers) {
+      if (remote?.type !== "hash") continue;
       checked += 1;
-      const what = difference(said, first, second);
-      if (what === undefined) continue;
-      this.log.warn(what, {
+      const problem = difference(remote, first, second);
+      if (problem === undefined) continue;
+      this.log.warn(problem, {
         "leader-revision": second.revision,
         "leader-compact-revision": second.compactRevision,
         "leader-hash": first.hash,
-        "follower-revision": said.revision,
-        "follower-compact-revision": said.compactRevision,
-        "follower-hash": said.hash,
+        "follower-revision": remote.revision,
+        "follower-compact-revision": remote.compactRevision,
+        "follower-hash": remote.hash,
         "follower-peer-id": formatId(id),
       });
-      found.push(what);
+      found.push(problem);
     }
     if (found.length > 0) this.options.raiseAlarm();
     this.log.info("finished peer corruption check", { "number-of-peers-checked": checked });
   }
 
-  /** Of a leader, with what was hashed at compactions. Never rejects. */
-  async ofCompactions(): Promise<void> {
+  /** Compares the hashes recorded at compactions. Runs on the leader. Never rejects. */
+  async compareCompactionHashes(): Promise<void> {
     this.log.info("starting compact hash check", {
       "local-member-id": formatId(this.options.memberId),
       timeout: `${this.options.timeoutMs / 1_000}s`,
     });
-    const hashes = this.options.hashes.ofCompactions
+    const hashes = this.options.hashes.compactionHashes
       .filter(({ revision }) => revision > this.checkedRevision)
       .toReversed();
     let checked = 0;
@@ -152,22 +151,22 @@ export class CorruptionCheck {
     this.log.info("finished compaction hash check", { "number-of-hashes-checked": checked });
   }
 
-  /** Whether older ones need not be looked at. */
-  private async isSettled(hash: KeptHash): Promise<boolean> {
+  /** Compares one hash. @returns Whether the result makes older hashes irrelevant. */
+  private async isSettled(hash: CompactionHash): Promise<boolean> {
     const { revision } = hash;
     const peers = await this.peers(revision);
     if (peers.length === 0) return false;
     let equal = 0;
-    for (const { id, said } of peers) {
-      if (said?.type !== "hash" || said.compactRevision !== hash.compactRevision) continue;
-      if (said.hash !== hash.hash) {
+    for (const { id, remote } of peers) {
+      if (remote?.type !== "hash" || remote.compactRevision !== hash.compactRevision) continue;
+      if (remote.hash !== hash.hash) {
         this.options.raiseAlarm();
         this.log.error("failed compaction hash check", {
           revision,
           "leader-compact-revision": hash.compactRevision,
           "leader-hash": hash.hash,
-          "follower-compact-revision": said.compactRevision,
-          "follower-hash": said.hash,
+          "follower-compact-revision": remote.compactRevision,
+          "follower-hash": remote.hash,
           "follower-peer-id": formatId(id),
         });
         return true;
@@ -191,7 +190,7 @@ export class CorruptionCheck {
     throw new EnvironmentError("corrupt", `the own keyspace has no current revision: ${hash.type}`);
   }
 
-  /** What the others say, by their first peer URL that answers. */
+  /** Fetches each peer's hash from the first of its URLs that responds. */
   private peers(
     revision: number,
     members: readonly Member[] = this.options.members(),
@@ -202,15 +201,15 @@ export class CorruptionCheck {
       others.map(async ({ id, peerUrls }) => ({
         id,
         urls: peerUrls,
-        said: await this.askOne(peerUrls, revision),
+        remote: await this.fetchFromPeer(peerUrls, revision),
       })),
     );
   }
 
-  private async askOne(peerUrls: readonly string[], revision: number): Promise<KeyspaceHash | undefined> {
+  private async fetchFromPeer(peerUrls: readonly string[], revision: number): Promise<KeyspaceHash | undefined> {
     for (const url of peerUrls) {
       try {
-        return await this.options.ask(url, revision);
+        return await this.options.fetchHash(url, revision);
       } catch (error) {
         this.log.warn("failed hash kv request", {
           "local-member-id": formatId(this.options.memberId),
@@ -229,12 +228,12 @@ const UNCOMPARED = {
   compacted: "cannot fetch hash from remote peer; local member is behind",
 } as const;
 
-/** What cannot be if the data are the same. A leader is never behind. */
-function difference(said: Hash, first: Hash, second: Hash): string | undefined {
-  if (said.revision > second.revision) return "revision from follower must be less than or equal to leader's";
-  if (said.compactRevision > second.compactRevision)
+/** Describes an inconsistency between a follower and the leader, if any. A follower is never ahead. */
+function difference(remote: Hash, first: Hash, second: Hash): string | undefined {
+  if (remote.revision > second.revision) return "revision from follower must be less than or equal to leader's";
+  if (remote.compactRevision > second.compactRevision)
     return "compact revision from follower must be less than or equal to leader's";
-  if (said.compactRevision === first.compactRevision && said.hash !== first.hash)
+  if (remote.compactRevision === first.compactRevision && remote.hash !== first.hash)
     return "same compact revision then hashes must match";
   return undefined;
 }

@@ -1,4 +1,4 @@
-/** Where a member keeps what, in etcd's layout (`server/storage/datadir`). */
+/** The paths in a member's data directory, in etcd's layout (`server/storage/datadir`). */
 import { join } from "node:path";
 import type { NodeConfig } from "../config/node-config.ts";
 

@@ -1,6 +1,6 @@
 /**
- * The v3 part of the data directory, with the state machines upon it: opened at the start, replaced by what comes with a
- * leader's snapshot. Source: etcd `server/etcdserver/backend.go` (openBackend, recoverSnapshotBackend).
+ * Opens the v3 database and its state machines, and replaces them when the leader sends a snapshot. Source: etcd
+ * `server/etcdserver/backend.go` (openBackend, recoverSnapshotBackend).
  */
 import { setImmediate } from "node:timers/promises";
 import { must } from "../../lib/assert.ts";
@@ -18,19 +18,19 @@ import {
 } from "../storage/backend/open-backend.ts";
 import type { SqliteBackend } from "../storage/backend/sqlite-backend.ts";
 
-/** How often the time that leases have left is written to the log, where that is asked for. */
+/** How often the remaining TTLs of leases are written to the log, if checkpoints are enabled. */
 const CHECKPOINT_MS = 300_000;
 
 const MEGABYTE = 1024 * 1024;
 
-/** A sender waits five seconds for the answer to what it has sent (etcd `snapshotSendTimeout`). */
-const ANSWER_MS = 4_000;
+/** Less than the five seconds that a snapshot's sender waits for the response (etcd `snapshotSendTimeout`). */
+const RESPONSE_MS = 4_000;
 
 export class Databases {
   private readonly files: OpenBackendOptions;
   private readonly options: V3Options;
   private current: SqliteBackend | undefined = undefined;
-  /** Under way, by index of their snapshot. */
+  /** Imports in progress, by snapshot index. */
   private readonly preparing = new Map<number, Promise<void>>();
 
   constructor(files: OpenBackendOptions, options: V3Options) {
@@ -39,20 +39,20 @@ export class Databases {
   }
 
   /**
-   * Once, before the others.
-   * @param defragmentMb Megabytes that a defragmentation must free for one to be made; 0: none is.
+   * Call once, before any other method.
+   * @param defragmentMb Defragments if that frees at least this many megabytes. 0 disables it.
    * @throws EnvironmentError
    */
   async open(log: LogState, defragmentMb: number): Promise<V3Machine> {
     this.current = await openBackend(this.files, log);
     if (defragmentMb > 0) await this.defragmentFrom(defragmentMb * MEGABYTE, this.current);
-    return machineOver(this.current, this.options);
+    return openMachine(this.current, this.options);
   }
 
   /**
-   * What came with the snapshot of `index` is in its file: makes it one of ours, which shows whether it can be used.
-   * Resolves when that is known, or when its sender will wait no longer: then `install` waits for it.
-   * @throws RefusedError, EnvironmentError: its sender is to be told.
+   * Imports, and thereby validates, the database file received with the snapshot at `index`. Resolves early if the
+   * sender would time out. In that case `install` waits for the import.
+   * @throws RefusedError, EnvironmentError, which the caller reports to the sender.
    */
   async received(index: number): Promise<void> {
     const work = this.preparing.get(index) ?? prepareReceived(this.files, index);
@@ -60,7 +60,7 @@ export class Databases {
     const forget = (): void => void this.preparing.delete(index);
     work.then(forget, forget);
     const { promise, resolve } = Promise.withResolvers<void>();
-    const timer = setTimeout(resolve, ANSWER_MS);
+    const timer = setTimeout(resolve, RESPONSE_MS);
     try {
       await Promise.race([work, promise]);
     } finally {
@@ -81,22 +81,22 @@ export class Databases {
     });
   }
 
-  /** To be called last: where the member stopped meanwhile, nobody has taken over what `install` has put in place. */
+  /** Call last. If the member stopped during `install`, nothing else closes the new database. */
   async close(): Promise<void> {
     await this.current?.close();
   }
 
-  /** Puts what came with the snapshot of `index` in place of what there is. @throws EnvironmentError */
+  /** Replaces the database with the one received with the snapshot at `index`. @throws EnvironmentError */
   async install(index: number): Promise<V3Machine> {
     await this.preparing.get(index)?.catch(() => undefined);
     const before = must(this.current, () => "a database is installed before there was one");
     this.current = await installReceived(before, this.files, index);
-    return machineOver(this.current, this.options);
+    return openMachine(this.current, this.options);
   }
 }
 
-/** What is read from it is read in slices: a member that follows has to answer its leader meanwhile. */
-async function machineOver(backend: Backend, options: V3Options): Promise<V3Machine> {
+/** Loads the state in slices, so that a follower keeps responding to its leader. */
+async function openMachine(backend: Backend, options: V3Options): Promise<V3Machine> {
   const opening = V3Machine.opening(backend, options);
   let step = opening.next();
   while (step.done !== true) {

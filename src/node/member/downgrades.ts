@@ -1,6 +1,7 @@
 /**
- * A downgrade of the whole cluster to the minor version before: checked, begun and ended (etcd 3.5). Source: etcd
- * `server/etcdserver/v3_server.go` (downgradeValidate, downgradeEnable, downgradeCancel), `server.go` (monitorDowngrade).
+ * Validates, enables and cancels a cluster downgrade to the previous minor version. Source: etcd 3.5
+ * `server/etcdserver/v3_server.go` (downgradeValidate, downgradeEnable, downgradeCancel), `server.go`
+ * (monitorDowngrade).
  */
 
 import type { Logger } from "../../lib/logger.ts";
@@ -14,7 +15,6 @@ import type { Engine } from "./engine.ts";
 export interface DowngradesOptions {
   readonly engine: Engine;
   readonly memberId: bigint;
-  /** Version of the cluster as each of these members knows it; undefined for one that does not answer. Never rejects. */
   readonly askVersions: (members: readonly Member[]) => Promise<ReadonlyMap<bigint, string | undefined>>;
   readonly logger: Logger;
 }
@@ -29,8 +29,7 @@ export class Downgrades {
     this.log = options.logger.named("etcdserver/server.go");
   }
 
-  /** @returns The version of the cluster. @throws RpcError */
-  async carryOut(action: number, version: string): Promise<string> {
+  async downgrade(action: number, version: string): Promise<string> {
     switch (action) {
       case DowngradeAction.validate:
         await this.validate(version);
@@ -47,8 +46,8 @@ export class Downgrades {
     return this.clusterVersion();
   }
 
-  /** Says so where one is under way: an etcd would not have started. */
-  tell(): void {
+  /** Warns at start-up, where etcd would refuse to start. */
+  warnIfEnabled(): void {
     const { isEnabled, targetVersion } = this.options.engine.replica.downgrade;
     if (!isEnabled) return;
     this.log.warn(
@@ -57,8 +56,8 @@ export class Downgrades {
     );
   }
 
-  /** Of a leader, from time to time: ends a downgrade that every member has carried out. Never rejects. */
-  async look(): Promise<void> {
+  /** Cancels the downgrade once every member has the target version. Runs periodically on the leader. Never rejects. */
+  async cancelIfComplete(): Promise<void> {
     const { engine, memberId, askVersions } = this.options;
     const { downgrade, cluster, leader } = engine.replica;
     if (this.isLooking || leader !== memberId || !downgrade.isEnabled) return;
@@ -76,7 +75,7 @@ export class Downgrades {
     }
   }
 
-  /** @returns To what. @throws RpcError */
+  /** @returns The target version. @throws RpcError */
   private async validate(text: string): Promise<Version> {
     const { engine } = this.options;
     const target = parseVersion(text) ?? parseVersion(`${text}.0`);
@@ -111,7 +110,7 @@ export class Downgrades {
     await engine.proposeV3("downgradeInfoSet", { enabled: false, ver: "" });
   }
 
-  /** An etcd 3.4 stops for good at what it does not know. */
+  /** An unknown request in the log crashes etcd 3.4 on every start. */
   private refuseWithOldMembers(): void {
     if (mayHaveOldMembers(this.options.engine.replica.cluster.version)) throw RPC_ERRORS.notCapable;
   }

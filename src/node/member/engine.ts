@@ -1,6 +1,6 @@
 /**
- * Turns the crank of a replica: gathers the inputs of one turn of the event loop, takes what is to be done, and gives
- * it to the disk, to the wire and to who waits for an answer. It holds no rules: those are the replica's.
+ * Drives a replica. It batches the inputs of one turn of the event loop, then performs the resulting effects on the
+ * disk, the transport and the pending requests. The rules are in the replica.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { EnvironmentError, toError } from "../../lib/errors.ts";
@@ -36,10 +36,10 @@ import type { StopReason } from "./stop-reason.ts";
 import { Ticker } from "./ticker.ts";
 import { Disk, type InstallDatabase } from "./write-queue.ts";
 
-/** From the removal of this member to its end: so the others have heard of it (etcd waits as long). */
+/** How long a removed member keeps running, so that its peers learn of the removal. etcd waits as long. */
 const REMOVAL_MS = 1_000;
 
-/** Heartbeats may be so many intervals late before it is told. */
+/** A warning is logged when ticks are more than this many heartbeat intervals apart. */
 const LATE_HEARTBEATS = 2;
 
 export interface EngineOptions {
@@ -51,7 +51,6 @@ export interface EngineOptions {
   readonly snapshots: SnapshotFolder;
   readonly transport: PeerTransport;
   readonly peerStats: PeerStats;
-  /** What each of these members runs; undefined for one that does not answer. Never rejects. */
   readonly askVersions: AskVersions;
   readonly installDatabase: InstallDatabase;
   readonly v3: Pick<
@@ -66,7 +65,6 @@ type AskVersions = (
   members: Extract<Effect, { type: "askVersions" }>["members"],
 ) => Promise<ReadonlyMap<NodeId, string | undefined>>;
 
-/** For `Replica.setTime`, and its start. */
 export function currentTime(): Now {
   return { monotonicMs: performance.now(), wall: BigInt(wallClock.read().earliest) * 1_000_000n };
 }
@@ -74,31 +72,31 @@ export function currentTime(): Now {
 export class Engine {
   readonly replica: Replica;
   readonly upkeep: Upkeep;
-  /** Resolves when the cluster knows this member. */
+  /** Resolves when this member has published its attributes to the cluster. */
   readonly ready: Promise<void>;
-  /** Resolves when the engine cannot go on: it is to be closed. */
+  /** Resolves when the engine cannot continue and must be closed. */
   readonly ending: Promise<Exclude<StopReason, { type: "asked" }>>;
   private readonly options: EngineOptions;
   private readonly disk: Disk;
   private readonly ticker: Ticker;
   private readonly log: Logger;
   private readonly warnSlow: ReturnType<typeof throttledLog>;
-  private readonly callers: Callers;
+  private readonly answers: Callers;
   private readonly waits = new AppliedWaits();
-  /** Of all who asked in this turn. */
+  /** The read index request that all v3 reads of this turn share. */
   private linearizing: Promise<void> | undefined = undefined;
   private appliedBefore = 0;
   private readonly published = Promise.withResolvers<void>();
   private readonly ended = Promise.withResolvers<Exclude<StopReason, { type: "asked" }>>();
-  private reign = new AbortController();
+  private leaderChange = new AbortController();
   private isRunning = true;
-  private isTurnPlanned = false;
+  private isTurnScheduled = false;
   private isLeaving = false;
 
   constructor(options: EngineOptions) {
     const { wal, snapshots, logger } = options;
     this.options = options;
-    this.callers = new Callers(options.metrics);
+    this.answers = new Callers(options.metrics);
     this.replica = options.replica;
     this.log = logger.named("etcdserver/server.go");
     this.warnSlow = throttledLog((msg, fields) => this.log.warn(msg, fields));
@@ -126,27 +124,26 @@ export class Engine {
     });
   }
 
-  /** Does what the log says at once, and goes on from there. */
+  /** Starts the timers and schedules the first turn, which applies the committed entries. */
   start(): void {
     this.upkeep.start();
     this.ticker.start();
     this.input(() => undefined);
   }
 
-  /** False when it has ended, or is about to. */
+  /** False once the engine has stopped or is stopping. */
   get isUp(): boolean {
     return this.isRunning;
   }
 
-  /** Through the log. @throws ApiError */
+  /** Proposes a v2 request. @throws ApiError */
   propose(request: Omit<Request, "id">, timeoutMs?: number): Promise<Event | V2Error> {
-    // No function of its own for each: this is the hot path.
+    // The two propose methods are hot paths, so they avoid the closure that `#request` needs.
     if (!this.isRunning) return Promise.reject(stoppedError());
-    this.planTurn();
-    return this.callers.applied(this.replica.propose(request, timeoutMs));
+    this.scheduleTurn();
+    return this.answers.applied(this.replica.propose(request, timeoutMs));
   }
 
-  /** A request of the v3 API, through the log. @throws RpcError */
   proposeV3<K extends V3Kind>(
     kind: K,
     request: V3Requests[K],
@@ -154,34 +151,33 @@ export class Engine {
     timeoutMs?: number,
   ): Promise<V3Responses[K]> {
     if (!this.isRunning) return Promise.reject(RPC_ERRORS.stopped);
-    this.planTurn();
+    this.scheduleTurn();
     const ticket = this.replica.proposeV3(kind, request, caller, timeoutMs);
-    // The kind of an answer is that of what was asked.
-    return this.callers.responded(ticket) as Promise<V3Responses[K]>;
+    // A response has the same kind as its request.
+    return this.answers.responded(ticket) as Promise<V3Responses[K]>;
   }
 
-  /** As `linearize`, for all who ask in this turn of the event loop together. @throws RpcError */
   linearizeTogether(): Promise<void> {
     this.linearizing ??= asRpc(this.linearize());
     return this.linearizing;
   }
 
-  /** Resolves when the entry of `index` is applied here. @throws RpcError stopped; `late` after so long. */
-  waitApplied(index: number, timeoutMs: number, late: RpcError): Promise<void> {
+  /** Resolves when the entry at `index` is applied. @throws RpcError stopped, timeoutWaitApplied */
+  waitApplied(index: number, timeoutMs: number): Promise<void> {
     if (!this.isRunning) return Promise.reject(RPC_ERRORS.stopped);
     if (this.replica.applied >= index) return Promise.resolve();
-    return this.waits.wait(index, timeoutMs, late);
+    return this.waits.wait(index, timeoutMs);
   }
 
   /** @throws ApiError */
   async changeMembers(change: Pick<ConfChangeV1, "type" | "nodeId" | "context">): Promise<void> {
-    await this.ask((replica) => replica.proposeConfChange(change));
+    await this.request((replica) => replica.proposeConfChange(change));
   }
 
-  /** @throws ApiError */
+  /** Resolves when everything committed before the call is applied. @throws ApiError */
   async linearize(timeoutMs?: number): Promise<void> {
     try {
-      await this.ask((replica) => replica.readIndex(timeoutMs));
+      await this.request((replica) => replica.readIndex(timeoutMs));
     } catch (error) {
       const isLate = error instanceof ApiError && error.reason === "timeout";
       if (isLate) this.options.metrics.readIndexSlow();
@@ -210,29 +206,29 @@ export class Engine {
     this.input((replica) => replica.campaign());
   }
 
-  /** Lets the clock of elections run ahead: a member that starts has no leader to wait for. */
+  /** Advances the election clock. */
   advanceTicks(count: number): void {
     this.input((replica) => {
       for (let tick = 0; tick < count; tick += 1) replica.tick();
     });
   }
 
-  /** Removes old files; 0 keeps all. */
+  /** Removes the oldest files beyond the limits. A limit of 0 keeps all files. */
   purge(walsMax: number, snapshotsMax: number): void {
     if (this.isRunning) this.disk.purge(walsMax, snapshotsMax);
   }
 
-  /** Aborted when there is another leader, or none. Unlike a promise it forgets who no longer waits for it. */
+  /** Aborted when the leader changes or is lost. Unlike a promise, a signal lets waiters unsubscribe. */
   get sameLeader(): AbortSignal {
-    return this.reign.signal;
+    return this.leaderChange.signal;
   }
 
-  /** Resolves then, or when so much time has passed. */
+  /** Resolves when the leader changes, or after `ms`. */
   async leaderChangeOr(ms: number): Promise<void> {
     await sleep(ms, undefined, { signal: this.sameLeader }).catch(() => undefined);
   }
 
-  /** This member was removed from the cluster: as far as the log says, or as the others do. */
+  /** Call when the log or a peer reports that this member was removed from the cluster. */
   removed(): void {
     if (!this.isRunning || this.isLeaving) return;
     this.isLeaving = true;
@@ -242,15 +238,15 @@ export class Engine {
     setTimeout(() => this.end({ type: "removed" }), REMOVAL_MS);
   }
 
-  /** Answers all who wait, and waits for what is on its way to the disk. */
+  /** Fails all pending requests and waits for writes in progress. */
   async close(): Promise<void> {
     this.isRunning = false;
     this.ticker.stop();
     this.upkeep.stop();
-    this.callers.stop();
+    this.answers.stop();
     this.waits.stop();
-    // Those who wait for a leader look again, and see that there will be none.
-    this.reign.abort();
+    // Wake the tasks that wait for a leader, so that they notice the stop.
+    this.leaderChange.abort();
     await this.options.transport.close();
     try {
       await this.disk.close();
@@ -260,38 +256,38 @@ export class Engine {
     await this.upkeep.close();
   }
 
-  private async ask(input: (replica: Replica) => number): Promise<void> {
+  private async request(input: (replica: Replica) => number): Promise<void> {
     if (!this.isRunning) throw stoppedError();
-    this.planTurn();
-    await this.callers.done(input(this.replica));
+    this.scheduleTurn();
+    await this.answers.done(input(this.replica));
   }
 
-  private input(give: (replica: Replica) => void): void {
+  private input(deliver: (replica: Replica) => void): void {
     if (!this.isRunning) return;
     try {
-      this.planTurn();
-      give(this.replica);
+      this.scheduleTurn();
+      deliver(this.replica);
     } catch (error) {
       this.fail(error);
     }
   }
 
-  /** One turn for all that comes in this turn of the event loop: one write, and one sync, for all of it. */
-  private planTurn(): void {
-    if (this.isTurnPlanned) return;
-    this.isTurnPlanned = true;
+  /** Schedules one turn for all inputs of this event loop iteration, so that they share a write and a sync. */
+  private scheduleTurn(): void {
+    if (this.isTurnScheduled) return;
+    this.isTurnScheduled = true;
     this.replica.setTime(currentTime());
     setImmediate(() => this.turn());
   }
 
   private turn(): void {
-    this.isTurnPlanned = false;
+    this.isTurnScheduled = false;
     this.linearizing = undefined;
     if (!this.isRunning) return;
     const start = performance.now();
     try {
       const effects = this.replica.takeEffects();
-      if (this.replica.applied !== this.appliedBefore) this.applied();
+      if (this.replica.applied !== this.appliedBefore) this.afterApply();
       for (const effect of effects) this.perform(effect);
     } catch (error) {
       this.fail(error);
@@ -317,7 +313,7 @@ export class Engine {
       );
     }
     this.input((replica) => replica.tick());
-    this.waits.look(this.replica.applied);
+    this.waits.settle(this.replica.applied);
   }
 
   private perform(effect: Effect): void {
@@ -331,7 +327,7 @@ export class Engine {
         transport.send(effect.messages);
         break;
       case "answers":
-        this.callers.answer(effect.answers);
+        this.answers.answer(effect.answers);
         break;
       case "sendSnapshot":
         this.sendSnapshot(effect.message);
@@ -375,7 +371,7 @@ export class Engine {
         this.published.resolve();
         break;
       case "askVersions":
-        void this.lookAtVersions(effect.members);
+        void this.refreshVersions(effect.members);
         break;
       case "clusterVersion":
         this.versionChanged(effect);
@@ -416,7 +412,7 @@ export class Engine {
     this.disk.saveSnapshot(snapshot, this.upkeep.makeDurable());
   }
 
-  /** A snapshot of the leader is stored. */
+  /** Switches to a snapshot from the leader, which is now stored. */
   private installed(replica: Replica, order: DiskOrder, v3: V3Machine): void {
     const replaced = this.upkeep.replacing();
     replica.written(order, v3);
@@ -424,11 +420,10 @@ export class Engine {
     this.options.metrics.snapshotApplying(false);
   }
 
-  /** Something was applied in this turn. */
-  private applied(): void {
+  private afterApply(): void {
     this.appliedBefore = this.replica.applied;
     this.upkeep.applied();
-    this.waits.look(this.appliedBefore);
+    this.waits.settle(this.appliedBefore);
   }
 
   private resetPeers({ index, members }: Extract<Effect, { type: "resetPeers" }>): void {
@@ -442,12 +437,12 @@ export class Engine {
     const { metrics, peerStats } = this.options;
     if (leader !== NONE) metrics.leaderChanged();
     if (isSelf) peerStats.becameLeader(Date.now());
-    const { reign } = this;
-    this.reign = new AbortController();
-    reign.abort();
+    const { leaderChange } = this;
+    this.leaderChange = new AbortController();
+    leaderChange.abort();
   }
 
-  private async lookAtVersions(members: Parameters<AskVersions>[0]): Promise<void> {
+  private async refreshVersions(members: Parameters<AskVersions>[0]): Promise<void> {
     const versions = await this.options.askVersions(members);
     this.input((replica) => replica.versionsSeen(versions));
   }

@@ -1,17 +1,17 @@
 /**
- * A member that starts need not wait a whole election timeout for a leader that is not there. Source: etcd
- * `server/etcdserver/server.go` (adjustTicks). That one member of a new cluster asks for votes at once is ours.
+ * Shortens the first election timeout after a start. Source: etcd `server/etcdserver/server.go` (adjustTicks). Unlike
+ * in etcd, one member of a new cluster campaigns immediately.
  */
 import { setTimeout } from "node:timers/promises";
 import { NONE, type NodeId } from "../raft/message.ts";
 import type { Status } from "../raft/status.ts";
 import type { Engine } from "./engine.ts";
 
-/** As long as a broken connection to a leader could go unnoticed (rafthttp.ConnReadTimeout). */
+/** How long a broken connection to a leader can go unnoticed (rafthttp.ConnReadTimeout). */
 const WAIT_MS = 5_000;
 const STEP_MS = 20;
 
-/** The term of what the log of a new cluster begins with: nobody leads in it. */
+/** The term of a new cluster's first entries. It has no leader. */
 const BOOTSTRAP_TERM = 1;
 
 export interface FirstElectionOptions {
@@ -28,7 +28,7 @@ export interface FirstElectionOptions {
 export async function hastenFirstElection(options: FirstElectionOptions): Promise<void> {
   const { engine, memberId, electionTicks, mayAdvance, isActive, signal } = options;
   const { replica } = engine;
-  // Nobody else can win, nor be disturbed.
+  // The only voter cannot disrupt another leader.
   const { voters } = replica.status().config;
   if (voters.length === 1 && voters[0] === memberId) {
     engine.campaign();
@@ -43,15 +43,15 @@ export async function hastenFirstElection(options: FirstElectionOptions): Promis
     }
     const active = replica.cluster.members.filter(({ id }) => isActive(id)).length;
     if (active <= 1) continue;
-    // Two ticks are left, for a leader whose first message is on its way.
+    // Leave two ticks for a leader's first message to arrive.
     engine.advanceTicks(electionTicks - 2);
     return;
   }
 }
 
 /**
- * Whether to ask a majority for votes now: no two members of a new cluster do, so that nobody splits them. Were there a leader
- * that this one has not heard of, the others would keep to it.
+ * Whether to campaign now. Only the voter with the lowest id does, so the vote cannot split. If a leader already
+ * exists, the other members ignore the campaign.
  */
 function isFirstOfNewCluster(
   { config: { voters }, hardState, softState }: Status,

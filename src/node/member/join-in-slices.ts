@@ -1,10 +1,9 @@
-/** Puts pieces together without holding up what else there is to do. */
+/** Concatenates lazily generated pieces without blocking the event loop. */
 import { setImmediate } from "node:timers/promises";
 
-/** Time for making pieces before others have their turn. */
+/** How long to generate pieces before yielding. */
 const SLICE_MS = 4;
 
-/** @param pieces Made as they are asked for. */
 export async function gather(pieces: Iterable<Uint8Array>): Promise<Uint8Array> {
   const made: Uint8Array[] = [];
   let sliceEnd = performance.now() + SLICE_MS;

@@ -1,7 +1,7 @@
 /**
- * Hashes of the keyspace, which members compare: of now, of a revision, and those made when something was compacted,
- * which are kept so that members which compact at other times have something in common. Source: etcd
- * `server/mvcc/hash.go`, `server/mvcc/kvstore_compaction.go`.
+ * Computes the keyspace hashes that members compare. The hashes of recent compactions are stored, so that members that
+ * compact at different times can still be compared. Source: etcd `server/mvcc/hash.go`,
+ * `server/mvcc/kvstore_compaction.go`.
  */
 
 import type { Logger } from "../../lib/logger.ts";
@@ -10,13 +10,13 @@ import type { V3Machine } from "../state/v3-machine.ts";
 import type { BackendView } from "../storage/backend/backend.ts";
 import type { DatabaseReads } from "./database-reads.ts";
 
-/** As many compactions are remembered (etcd hashStorageMaxSize). */
+/** The number of compaction hashes to store (etcd hashStorageMaxSize). The oldest is dropped. */
 const KEPT_MAX = 10;
 
-/** Of everything up to a revision. */
-export interface KeptHash {
+/** The hash of the keyspace up to a compacted revision. */
+export interface CompactionHash {
   readonly revision: number;
-  /** Of the compaction before; -1 before any. */
+  /** The previous compact revision, or -1. */
   readonly compactRevision: number;
   readonly hash: number;
 }
@@ -25,8 +25,7 @@ export class KeyspaceHashes {
   private readonly machine: () => V3Machine;
   private readonly reads: DatabaseReads;
   private readonly log: Logger;
-  /** By revision. */
-  private kept: readonly KeptHash[] = [];
+  private kept: readonly CompactionHash[] = [];
 
   constructor(machine: () => V3Machine, reads: DatabaseReads, logger: Logger) {
     this.machine = machine;
@@ -34,18 +33,17 @@ export class KeyspaceHashes {
     this.log = logger.named("mvcc/hash.go");
   }
 
-  /** Those of compactions, by revision. */
-  get ofCompactions(): readonly KeptHash[] {
+  /** Sorted by revision. */
+  get compactionHashes(): readonly CompactionHash[] {
     return this.kept;
   }
 
-  /** Of the whole database. @throws EnvironmentError, RefusedError, RpcError tooManyRequests, the reason of `signal`. */
   whole(signal?: AbortSignal): Promise<number> {
     return this.reads.read((view) => view.hash(), signal);
   }
 
   /**
-   * @param revision 0: the current one; below: one before all.
+   * @param revision 0 means the current revision. A negative one precedes all revisions.
    * @throws EnvironmentError, RefusedError, RpcError tooManyRequests, the reason of `signal`.
    */
   async at(revision: number, signal?: AbortSignal): Promise<KeyspaceHash> {
@@ -54,7 +52,7 @@ export class KeyspaceHashes {
     );
   }
 
-  /** What can be said without reading: it was kept, or there is no such revision. */
+  /** Returns the result if it needs no read: the hash is stored, or the revision does not exist. */
   private known(revision: number): KeyspaceHash | undefined {
     const { revision: current, compactRevision } = this.machine().kv;
     const kept = this.kept.find((each) => each.revision === revision);
@@ -65,19 +63,17 @@ export class KeyspaceHashes {
     return revision > current ? { type: "futureRevision" } : undefined;
   }
 
-  /** @param view Of this moment. */
+  /** @param view Must have been taken in this turn of the event loop. */
   private async read(revision: number, view: BackendView, { kv }: V3Machine): Promise<KeyspaceHash> {
     const { revision: current, compactRevision } = kv;
-    // Others were at it first, and something was compacted meanwhile.
+    // A compaction may have happened while this read was queued.
     const known = this.known(revision);
     if (known !== undefined) return known;
     const hash = await view.hashKv(revision === 0 ? current : revision, compactRevision);
     return { type: "hash", revision: current, hash, compactRevision };
   }
 
-  /**
-   * Something was compacted and is not removed yet. @param before Revision of the compaction before. Never rejects.
-   */
+  /** Stores a compaction's hash before its revisions are removed. `before` is the previous one. Never rejects. */
   async compacted(revision: number, before: number): Promise<void> {
     try {
       const view = this.machine().backend.takeView();
@@ -91,7 +87,7 @@ export class KeyspaceHashes {
     }
   }
 
-  private keep(hash: KeptHash): void {
+  private keep(hash: CompactionHash): void {
     this.log.info("storing new hash", {
       hash: hash.hash,
       revision: hash.revision,

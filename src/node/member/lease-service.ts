@@ -1,6 +1,6 @@
 /**
- * How long leases live, which only the leader knows: answered here where this member leads, else asked of the one who
- * does. Source: etcd `server/etcdserver/v3_server.go` (LeaseRenew, LeaseTimeToLive), `server/lease/leasehttp/http.go`.
+ * Renews leases and reports their TTL. Only the leader tracks expiry, so followers forward both requests. Source: etcd
+ * `server/etcdserver/v3_server.go` (LeaseRenew, LeaseTimeToLive), `server/lease/leasehttp/http.go`.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { bytesOfLatin1 } from "../../lib/latin1.ts";
@@ -10,9 +10,8 @@ import type { Member } from "../membership/member.ts";
 import type { LeaseKeeper, LeaseRefusal, LeaseRenewal, LeaseState } from "../peer/ports.ts";
 import type { Engine } from "./engine.ts";
 
-/** For what is committed to be applied. */
+/** How long to wait for committed entries to be applied. */
 const CATCH_UP_MS = 1_000;
-/** Between two questions while nobody knows. */
 const RETRY_MS = 50;
 
 type Failed = { readonly type: "failed" };
@@ -22,9 +21,9 @@ export interface LeaseServiceOptions {
   readonly memberId: bigint;
   readonly requestTimeoutMs: number;
   readonly electionMs: number;
-  /** Of the leader, at one of its peer URLs, until the signal. Neither rejects. */
-  readonly askRenew: (peerUrl: string, id: bigint, signal: AbortSignal) => Promise<LeaseRenewal | Failed>;
-  readonly askState: (
+  /** These two forward a request to one of the leader's peer URLs. Neither rejects. */
+  readonly forwardRenew: (peerUrl: string, id: bigint, signal: AbortSignal) => Promise<LeaseRenewal | Failed>;
+  readonly forwardTimeToLive: (
     peerUrl: string,
     id: bigint,
     withKeys: boolean,
@@ -41,30 +40,28 @@ export class LeaseService implements LeaseKeeper {
     this.options = options;
   }
 
-  /** For a client. @returns Seconds; 0: there is no such lease. @throws RpcError */
-  async keepAlive(id: bigint): Promise<number> {
-    const renewal = await this.answer(
+  async leaseKeepAlive(id: bigint): Promise<number> {
+    const renewal = await this.onLeader(
       () => this.renew(id),
-      (url, signal) => this.options.askRenew(url, id, signal),
+      (url, signal) => this.options.forwardRenew(url, id, signal),
     );
     return renewal === undefined ? 0 : renewal.ttl;
   }
 
-  /** For a client. @throws RpcError */
-  async times(id: bigint, withKeys: boolean): Promise<LeaseTimes> {
-    const state = await this.answer(
+  async leaseTimeToLive(id: bigint, withKeys: boolean): Promise<LeaseTimes> {
+    const state = await this.onLeader(
       () => this.timeToLive(id, withKeys),
-      (url, signal) => this.options.askState(url, id, withKeys, signal),
+      (url, signal) => this.options.forwardTimeToLive(url, id, withKeys, signal),
     );
     if (state === undefined) return NO_LEASE;
     const { ttl, grantedTtl, keys } = state;
     return { ttl, grantedTtl, keys };
   }
 
-  /** By this member's own clock. Never rejects. */
+  /** Renews a lease on this member, without forwarding. Never rejects. */
   async renew(id: bigint): Promise<LeaseRenewal> {
-    // One that leads no more without knowing it must not promise anything.
-    const refusal = (await this.confirm()) ?? (await this.catchUp());
+    // A deposed leader that has not noticed yet must not renew leases.
+    const refusal = (await this.confirmLeadership()) ?? (await this.catchUp());
     if (refusal !== undefined) return refusal;
     const { engine, requestTimeoutMs } = this.options;
     const deadline = performance.now() + requestTimeoutMs;
@@ -76,7 +73,7 @@ export class LeaseService implements LeaseKeeper {
         case "notPrimary":
           return renewal;
         case "expired":
-          // Its end is on its way through the log.
+          // Wait for the revocation to be applied.
           if (performance.now() > deadline) return { type: "behind" };
           await sleep(RETRY_MS);
           break;
@@ -89,7 +86,7 @@ export class LeaseService implements LeaseKeeper {
     }
   }
 
-  /** By this member's own clock. Never rejects. */
+  /** Reads a lease on this member, without forwarding. Never rejects. */
   async timeToLive(id: bigint, withKeys: boolean): Promise<LeaseState> {
     const refusal = await this.catchUp();
     if (refusal !== undefined) return refusal;
@@ -101,26 +98,26 @@ export class LeaseService implements LeaseKeeper {
     return { type: "found", ...times, keys: keys.map(bytesOfLatin1) };
   }
 
-  /** @returns Undefined: there is no such lease. @throws RpcError */
-  private async answer<T extends { readonly type: string }>(
-    here: () => Promise<T>,
-    there: (peerUrl: string, signal: AbortSignal) => Promise<T | Failed>,
+  /** Runs a request on the leader, with retries. @returns Undefined if the lease does not exist. @throws RpcError */
+  private async onLeader<T extends { readonly type: string }>(
+    local: () => Promise<T>,
+    forward: (peerUrl: string, signal: AbortSignal) => Promise<T | Failed>,
   ): Promise<Exclude<T, { readonly type: LeaseRefusal }> | undefined> {
     const { engine, memberId, requestTimeoutMs } = this.options;
     const deadline = performance.now() + requestTimeoutMs;
     while (performance.now() < deadline) {
       const leader = await this.leader(deadline);
       if (leader.id === memberId) {
-        const said = await here();
-        if (said.type === "behind") throw RPC_ERRORS.timeoutWaitApplied;
-        // It has not yet got round to what it opened its term with.
-        if (said.type !== "notPrimary") return found(said);
+        const result = await local();
+        if (result.type === "behind") throw RPC_ERRORS.timeoutWaitApplied;
+        // A new leader is not primary until it has applied the first entry of its term.
+        if (result.type !== "notPrimary") return found(result);
       } else {
-        // One that is frozen says nothing; the next one, as soon as there is one, has given the lease little time.
+        // Abort on a leader change: a frozen leader never responds, and the lease may expire soon on its successor.
         const { sameLeader } = engine;
         for (const url of leader.peerUrls) {
-          const said = await there(url, sameLeader);
-          if (said.type !== "failed" && !isUndecided(said.type)) return found(said as T);
+          const result = await forward(url, sameLeader);
+          if (result.type !== "failed" && !isUndecided(result.type)) return found(result as T);
         }
       }
       await sleep(RETRY_MS);
@@ -142,7 +139,7 @@ export class LeaseService implements LeaseKeeper {
     }
   }
 
-  private async confirm(): Promise<{ readonly type: "notPrimary" } | undefined> {
+  private async confirmLeadership(): Promise<{ readonly type: "notPrimary" } | undefined> {
     const { engine, memberId } = this.options;
     if (engine.replica.leader !== memberId) return { type: "notPrimary" };
     try {
@@ -156,14 +153,14 @@ export class LeaseService implements LeaseKeeper {
   private async catchUp(): Promise<{ readonly type: "behind" } | undefined> {
     const { engine } = this.options;
     try {
-      await engine.waitApplied(engine.replica.committed, CATCH_UP_MS, RPC_ERRORS.timeoutWaitApplied);
+      await engine.waitApplied(engine.replica.committed, CATCH_UP_MS);
       return undefined;
     } catch {
       return { type: "behind" };
     }
   }
 
-  /** Else a new leader would take what was written down for what is left. */
+  /** Without this, a new leader would restore the remaining TTL from before the renewal. */
   private async clearCheckpoint(id: bigint): Promise<boolean> {
     try {
       await this.options.engine.proposeV3("leaseCheckpoint", { checkpoints: [{ id, remainingTtl: 0 }] });
@@ -177,7 +174,7 @@ export class LeaseService implements LeaseKeeper {
 const isUndecided = (type: string): boolean => type === "notPrimary" || type === "behind";
 
 function found<T extends { readonly type: string }>(
-  said: T,
+  result: T,
 ): Exclude<T, { readonly type: LeaseRefusal }> | undefined {
-  return said.type === "notFound" ? undefined : (said as Exclude<T, { readonly type: LeaseRefusal }>);
+  return result.type === "notFound" ? undefined : (result as Exclude<T, { readonly type: LeaseRefusal }>);
 }

@@ -1,6 +1,6 @@
 /**
- * The doors of a node by its listen URLs, with etcd's rules for what may stand together, and etcd's limits. Source:
- * etcd `server/embed/etcd.go` (`configureClientListeners`, `configurePeerListeners`, `createMetricsListener`) and
+ * Opens a node's listeners, with etcd's limits and its rules for combining listen URLs. Source: etcd
+ * `server/embed/etcd.go` (`configureClientListeners`, `configurePeerListeners`, `createMetricsListener`) and
  * `serve.go`.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -17,31 +17,31 @@ import type { Refusal, RefusalReason } from "../../wire/net/refusal.ts";
 import type { TlsSide } from "../../wire/pki/tls.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 
-/** As Go's server: its default, and what it adds for luck. */
+/** Go's default of 1 MiB, plus the 4 KiB that its server adds. */
 const HEADER_BYTES_MAX = 1024 * 1024 + 4096;
 const HEADER_COUNT_MAX = 2000;
 
-/** Go's server has none of these times; a client that takes longer is broken, or means harm. */
+/** Go's server has no such timeouts. A client that exceeds them is broken or hostile. */
 const CLIENT_LIMITS: Omit<DoorLimits, "connectionsMax"> = {
   headerBytesMax: HEADER_BYTES_MAX,
   headerCountMax: HEADER_COUNT_MAX,
   headersMs: 10_000,
   requestMs: 300_000,
   checkMs: 2_000,
-  // Longer than any pool or load balancer keeps one, so that it is the client who closes.
+  // Longer than the idle timeout of pools and load balancers, so that the client closes first.
   keepAliveMs: 600_000,
-  // Watches may be quiet for ever.
+  // A watch may be idle indefinitely.
   stalledMs: 0,
   readMs: 0,
   writeMs: 0,
 };
 
-/** The whole of a request between members, a snapshot for one (etcd `ReadTimeout`). */
+/** The time limit for a whole peer request, such as a snapshot (etcd `ReadTimeout`). */
 const PEER_REQUEST_MS = 300_000;
 
 export interface Serving {
   readonly onRequest: (incoming: IncomingMessage, outgoing: ServerResponse) => void;
-  /** Takes raw HTTP/2 connections: gRPC, and under TLS any HTTP/2. undefined: HTTP/1.1 only. */
+  /** Receives raw HTTP/2 connections: gRPC, and any HTTP/2 under TLS. Undefined means HTTP/1.1 only. */
   readonly onHttp2: ((socket: Socket) => void) | undefined;
   /** See `DoorOptions`. */
   readonly endsEmptyBodies?: boolean;
@@ -61,19 +61,19 @@ type DoorsConfig = Pick<
   | "raftWriteTimeoutMs"
 >;
 
-/** What is listened on at one address, before it is opened. */
+/** The protocols to serve at one address. */
 export interface DoorPlan {
   readonly address: DoorAddress;
   readonly namedBy: string;
   readonly plain: boolean;
   readonly secure: boolean;
-  /** Of `--listen-client-http-urls`. */
+  /** Whether the address comes from `--listen-client-http-urls`. */
   readonly httpOnly: boolean;
 }
 
 /**
- * The addresses that clients come to: http and https URLs of one address share it.
- * @throws UsageError for an https URL without a certificate, or one address in both of the flags.
+ * Groups the client URLs by address. An http and an https URL may share one.
+ * @throws UsageError for an https URL without a certificate, or an address that is in both flags.
  */
 export function planClientDoors(
   config: Pick<DoorsConfig, "listenClientUrls" | "listenClientHttpUrls">,
@@ -235,7 +235,7 @@ async function openAll(options: readonly DoorOptions[]): Promise<Door[]> {
   }
 }
 
-/** Warns of what is given but does not count, as etcd does. @param urls Of `--listen-client-urls` or of peers. */
+/** Warns about TLS flags that have no effect on plaintext URLs, as etcd does. */
 export function warnOfIgnoredTls(
   which: "client" | "peer",
   urls: readonly ListenUrl[],

@@ -1,7 +1,6 @@
 /**
- * Changes of the membership, as a member is asked for them: checked so that they do not cost the cluster its quorum
- * (`--strict-reconfig-check`), then proposed. Source: etcd `server/etcdserver/server.go` (AddMember, RemoveMember,
- * UpdateMember, PromoteMember).
+ * Proposes membership changes, after checking that they keep the quorum (`--strict-reconfig-check`). Source: etcd
+ * `server/etcdserver/server.go` (AddMember, RemoveMember, UpdateMember, PromoteMember).
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { unreachable } from "../../lib/assert.ts";
@@ -31,7 +30,7 @@ const REASONS: Readonly<Record<CheckRefusal, ApiErrorReason>> = {
   idNotFound: "idNotFound",
 };
 
-/** Between two questions while the leader does not answer. */
+/** The pause between attempts to reach the leader. */
 const RETRY_MS = 50;
 
 export interface MemberChangesOptions {
@@ -43,8 +42,8 @@ export interface MemberChangesOptions {
   readonly metrics: Pick<NodeMetrics, "learnerPromoted" | "learnerNotPromoted">;
   readonly electionMs: number;
   readonly logger: Logger;
-  /** What becomes of a promotion that the leader is asked for, at one of its peer URLs. Never rejects. */
-  readonly askPromote: (peerUrl: string, id: NodeId, token: string | undefined) => Promise<PromoteResult>;
+  /** Forwards a promotion to one of the leader's peer URLs. Never rejects. */
+  readonly forwardPromote: (peerUrl: string, id: NodeId, token: string | undefined) => Promise<PromoteResult>;
 }
 
 export class MemberChanges {
@@ -62,8 +61,7 @@ export class MemberChanges {
     this.isStrict = options.isStrict;
   }
 
-  /** @throws ApiError */
-  async add(peerUrls: readonly string[], isLearner: boolean): Promise<Member> {
+  async addMember(peerUrls: readonly string[], isLearner: boolean): Promise<Member> {
     if (this.isStrict) refuse(checkAdd(this.health(), isLearner));
     const member = addedMember(peerUrls.toSorted(), isLearner, Math.floor(Date.now() / 1000));
     await this.engine.changeMembers({
@@ -80,22 +78,20 @@ export class MemberChanges {
     return member;
   }
 
-  /** @throws ApiError */
-  async remove(id: NodeId): Promise<void> {
+  async removeMember(id: NodeId): Promise<void> {
     if (this.isStrict) refuse(checkRemove(this.health(), id));
     await this.engine.changeMembers({ type: "removeNode", nodeId: id, context: NO_BYTES });
   }
 
-  /** @throws ApiError */
-  async update(id: NodeId, peerUrls: readonly string[]): Promise<void> {
-    // Members of an older etcd take a learner for a voter unless they are told.
+  async updateMember(id: NodeId, peerUrls: readonly string[]): Promise<void> {
+    // Older etcd members treat a learner as a voter unless the update repeats the flag.
     const isLearner = this.engine.replica.cluster.member(id)?.isLearner ?? false;
     const member = { id, peerUrls: peerUrls.toSorted(), isLearner, name: "", clientUrls: [] };
     const context = encodeMemberContext(member);
     await this.engine.changeMembers({ type: "updateNode", nodeId: id, context });
   }
 
-  /** What another member asks of this one, because it leads: only the leader knows how far a learner is. */
+  /** Promotes a learner if this member is the leader. Only the leader knows a learner's progress. */
   async promote(id: NodeId): Promise<PromoteResult> {
     const status = this.engine.replica.status();
     if (status.softState.role !== "leader") return { type: "failed", message: RPC_ERRORS.notLeader.message };
@@ -130,10 +126,9 @@ export class MemberChanges {
     return { type: "promoted", members: replica.cluster.members };
   }
 
-  /** By the leader, wherever it is. @throws RpcError */
-  async promoteAnywhere(id: NodeId, token?: string): Promise<void> {
+  async promoteMember(id: NodeId, token?: string): Promise<void> {
     const { engine, memberId } = this;
-    const { requestTimeoutMs, electionMs, askPromote } = this.options;
+    const { requestTimeoutMs, electionMs, forwardPromote } = this.options;
     const deadline = performance.now() + requestTimeoutMs;
     while (performance.now() < deadline) {
       if (!engine.isUp) throw RPC_ERRORS.stopped;
@@ -144,14 +139,14 @@ export class MemberChanges {
       } else if (leader.id === memberId) {
         const result = await this.promote(id);
         if (result.type !== "failed" || result.message !== RPC_ERRORS.notLeader.message) {
-          settle(result);
+          throwIfRefused(result);
           return;
         }
       } else {
         for (const url of leader.peerUrls) {
-          const result = await askPromote(url, id, token);
+          const result = await forwardPromote(url, id, token);
           if (result.type === "failed") continue;
-          settle(result);
+          throwIfRefused(result);
           return;
         }
         await sleep(RETRY_MS);
@@ -171,7 +166,7 @@ export class MemberChanges {
 }
 
 /** @throws RpcError */
-function settle(result: PromoteResult): void {
+function throwIfRefused(result: PromoteResult): void {
   if (result.type !== "promoted") throw refusalOf(result);
 }
 

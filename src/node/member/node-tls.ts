@@ -1,6 +1,6 @@
 /**
- * A node's flags become its TLS: `--cert-file` and its family towards clients, `--peer-cert-file` and its towards the
- * other members. Source: etcd `server/embed/config.go` (`ClientSelfCert`, `PeerSelfCert`, `updateCipherSuites`).
+ * Builds a node's TLS settings from the client flags (`--cert-file` etc.) or the peer flags (`--peer-cert-file` etc.).
+ * Source: etcd `server/embed/config.go` (`ClientSelfCert`, `PeerSelfCert`, `updateCipherSuites`).
  */
 import { join } from "node:path";
 import { UsageError } from "../../lib/errors.ts";
@@ -27,7 +27,7 @@ type SideConfig = Pick<
   | "tlsMaxVersion"
 >;
 
-/** Nothing but a pair that nobody trusts, which is all that is left of the flags with `--auto-tls` (as in etcd). */
+/** `--auto-tls` resets all other TLS flags, as in etcd. */
 const UNTRUSTED: Omit<TlsFlags, "certFile" | "keyFile" | "autoTls"> = {
   clientCertFile: "",
   clientKeyFile: "",
@@ -40,15 +40,13 @@ const UNTRUSTED: Omit<TlsFlags, "certFile" | "keyFile" | "autoTls"> = {
 };
 
 export interface SideOptions {
-  /** Where the automatic certificate is kept; without it, where a member keeps it. */
+  /** The folder for the self-signed certificate. Default: `fixtures` in the data directory. */
   readonly autoTlsFolder?: string;
-  /** As a client, take whatever a server shows. */
+  /** Accepts any server certificate on outgoing connections. */
   readonly skipVerification?: boolean;
 }
 
-/**
- * @throws UsageError for flags that do not go together, EnvironmentError for files that cannot be used.
- */
+/** @throws UsageError for conflicting flags, EnvironmentError for unusable files. */
 export async function openTlsSide(
   which: "client" | "peer",
   config: SideConfig,

@@ -1,7 +1,4 @@
-/**
- * The data directory at the start of a member: who it belongs to and what it holds. Sources: etcd
- * `server/etcdserver/{bootstrap,raft}.go`.
- */
+/** Opens or creates a member's data directory. Source: etcd `server/etcdserver/{bootstrap,raft}.go`. */
 import { EnvironmentError, messageOf } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { makeDirectory } from "../../lib/make-directory.ts";
@@ -32,9 +29,9 @@ export interface MemberData {
   readonly memberId: bigint;
   readonly clusterId: bigint;
   readonly stored: StoredState;
-  /** Known before the log says so: of a member that starts for the first time. */
+  /** The members known from bootstrap. Empty on a restart. */
   readonly initialMembers: readonly Member[];
-  /** The others of a running cluster that is joined: they are to be answered before they are members in our log. */
+  /** Whether this member is joining a running cluster. */
   readonly isJoining: boolean;
   readonly isRestart: boolean;
   readonly wal: Wal;
@@ -52,7 +49,7 @@ export interface OpenDataOptions {
   readonly metrics: Pick<NodeMetrics, "walSynced" | "walWritten" | "backendCommitted"> & SnapshotMetrics;
 }
 
-/** @throws EnvironmentError, RefusedError: the message says what to do. */
+/** @throws EnvironmentError, RefusedError */
 export async function openData(options: OpenDataOptions): Promise<MemberData> {
   const { config, logger, metrics } = options;
   const paths = dataPaths(config);
@@ -87,7 +84,7 @@ export async function openData(options: OpenDataOptions): Promise<MemberData> {
       databases.open({ isNew: !isRestart, snapshotIndex }, config.v3.bootstrapDefragThresholdMb);
     const opened = isRestart
       ? await reopen(config, paths, walOptions, snapshots, openV3)
-      : await begin(await options.bootstrap(), walOptions, openV3);
+      : await create(await options.bootstrap(), walOptions, openV3);
     removeRegistrationMark(config.dataDir);
     return { ...opened, isRestart, snapshots, databases, lock };
   } catch (error) {
@@ -99,10 +96,10 @@ export async function openData(options: OpenDataOptions): Promise<MemberData> {
 
 type Opened = Omit<MemberData, "isRestart" | "snapshots" | "databases" | "lock">;
 
-/** @param snapshotIndex Of the snapshot that the log goes on from; 0 without one. @throws EnvironmentError */
+/** @param snapshotIndex The index of the snapshot that the log starts from, or 0. @throws EnvironmentError */
 type OpenV3 = (snapshotIndex: number) => Promise<V3Machine>;
 
-/** A member that was started before: who it is stands in its log, and what it was told at first is of no account. */
+/** Restarts a member. Its identity comes from the WAL, and the bootstrap flags are ignored. */
 async function reopen(
   config: NodeConfig,
   paths: DataPaths,
@@ -131,7 +128,7 @@ async function reopen(
   try {
     const v3 = await openV3(start.index);
     const stored = config.forceNewCluster
-      ? await goOnAlone(data, v3.backend.consistentIndex, options.logger)
+      ? await forceNewCluster(data, v3.backend.consistentIndex, options.logger)
       : data.stored;
     return { ...data, stored, initialMembers: [], isJoining: false, v3 };
   } catch (error) {
@@ -140,8 +137,8 @@ async function reopen(
   }
 }
 
-/** `--force-new-cluster`. @param databaseIndex Up to which the v3 database has what the log says. */
-async function goOnAlone(
+/** @param databaseIndex The index of the last entry applied to the v3 database. */
+async function forceNewCluster(
   { memberId, clusterId, wal, stored }: Pick<Opened, "memberId" | "clusterId" | "wal" | "stored">,
   databaseIndex: number,
   logger: Logger,
@@ -168,7 +165,7 @@ async function goOnAlone(
   };
 }
 
-async function begin(bootstrap: MemberBootstrap, options: WalOptions, openV3: OpenV3): Promise<Opened> {
+async function create(bootstrap: MemberBootstrap, options: WalOptions, openV3: OpenV3): Promise<Opened> {
   const { memberId, clusterId, isNew, members } = bootstrap;
   const log = options.logger.named("etcdserver/raft.go");
   log.info("starting local member", {
@@ -178,8 +175,8 @@ async function begin(bootstrap: MemberBootstrap, options: WalOptions, openV3: Op
   const entries = isNew ? foundingEntries(members) : [];
   const last = entries.at(-1);
   const hardState = last === undefined ? EMPTY_HARD_STATE : { term: last.term, vote: 0n, commit: last.index };
-  // Before the log: a database that is refused here, as that of a log which is gone, would be taken for this one's at the
-  // next start.
+  // Open the database before creating the WAL. Otherwise a leftover database that is rejected now would be accepted on
+  // the next start.
   const v3 = await openV3(0);
   const wal = await createWal(options, { nodeId: memberId, clusterId }, { entries, hardState });
   const stored = { snapshot: undefined, hardState, entries };

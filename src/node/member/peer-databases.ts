@@ -1,6 +1,6 @@
 /**
- * The v3 part of snapshots for other members: views of the backend, each of the very index of the snapshot that it goes
- * with. A view is kept while its snapshot may be sent, and while it is being sent.
+ * Holds the v3 part of snapshots for peers: a view of the backend at exactly the snapshot's index. A view stays open
+ * while its snapshot may be sent or is being sent.
  */
 
 import { EnvironmentError, InvariantError } from "../../lib/errors.ts";
@@ -21,19 +21,19 @@ export class PeerDatabases {
     this.log = logger.named("etcdserver/snapshot_merge.go");
   }
 
-  /** What the backend has now goes with the snapshot of `index`. */
+  /** Pairs the backend's current state with the snapshot at `index`. */
   take(index: number, backend: Backend): void {
     this.drop(index);
     try {
       this.held.set(index, { view: backend.takeView(), readers: 0, isDropped: false });
     } catch (error) {
-      // Too many views are open, or no thread can be started. The member asks again.
+      // Too many views are open, or no thread can be started. Raft retries the snapshot.
       if (error instanceof InvariantError) throw error;
       this.log.warn("cannot keep a database for a snapshot", { "snapshot-index": index, error });
     }
   }
 
-  /** The snapshot of `index` is not sent again. */
+  /** Closes the view for `index` once no transfer reads it. */
   drop(index: number): void {
     const held = this.held.get(index);
     if (held === undefined) return;
@@ -42,7 +42,7 @@ export class PeerDatabases {
     if (held.readers === 0) held.view.close();
   }
 
-  /** The file that goes with the snapshot of `index`, in pieces. @throws EnvironmentError */
+  /** Streams the database file for the snapshot at `index`. @throws EnvironmentError */
   async *read(index: number): AsyncGenerator<Uint8Array> {
     const held = this.held.get(index);
     if (held === undefined) {
@@ -58,7 +58,7 @@ export class PeerDatabases {
     }
   }
 
-  /** None is sent again; what is on its way ends with its backend. */
+  /** Drops all views. Transfers in progress end when their backend closes. */
   clear(): void {
     for (const index of this.held.keys()) this.drop(index);
   }

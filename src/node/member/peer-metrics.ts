@@ -1,6 +1,6 @@
 /**
- * What is counted for each peer (`src/node/peer/counters.ts`), in Prometheus's form: looked at when somebody asks, so that it
- * costs the wire nothing. Source: etcd `server/etcdserver/api/rafthttp/metrics.go`.
+ * Exports the peer counters (`src/node/peer/counters.ts`) to Prometheus. They are read on each scrape, which keeps
+ * metrics off the transport's hot path. Source: etcd `server/etcdserver/api/rafthttp/metrics.go`.
  */
 import { Counter, Gauge, Histogram, type Registry } from "../../lib/prom-client.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
@@ -12,7 +12,7 @@ export interface CountedPeers {
   allCounters(): ReadonlyMap<NodeId, PeerCounters>;
 }
 
-/** A metric, where it has its value, and the label by which peers are told apart. */
+/** A metric, the label that holds the peer's id, and how to read the value. */
 interface Row<T> {
   readonly name: string;
   readonly help: string;
@@ -104,7 +104,7 @@ const DISTRIBUTIONS: readonly Row<HistogramReading>[] = [
 ];
 
 export function registerPeerMetrics(registry: Registry, memberId: NodeId, peers: CountedPeers): void {
-  // Registered by hand: prom-client would take its global registry for none.
+  // Without this option prom-client would use its global registry.
   const registers: Registry[] = [];
   const all = (): readonly (readonly [string, PeerCounters])[] =>
     [...peers.allCounters()].map(([id, counters]) => [formatId(id), counters]);
@@ -137,8 +137,8 @@ export function registerPeerMetrics(registry: Registry, memberId: NodeId, peers:
     );
   }
   const Local = formatId(memberId);
-  const strangers = formatId(NONE);
-  const known = (): ReturnType<typeof all> => all().filter(([id]) => id !== strangers);
+  const unknownPeer = formatId(NONE);
+  const known = (): ReturnType<typeof all> => all().filter(([id]) => id !== unknownPeer);
   registry.registerMetric(
     new Gauge({
       name: `${PREFIX}active_peers`,
@@ -167,8 +167,8 @@ export function registerPeerMetrics(registry: Registry, memberId: NodeId, peers:
 }
 
 /**
- * A histogram that others have counted. prom-client's own has no way to be told its buckets, so this is a gauge, whose
- * values are asked for each time, and which describes itself as a histogram.
+ * A histogram that was counted elsewhere. prom-client's histogram cannot be given bucket counts, so this is a gauge
+ * that describes itself as a histogram.
  */
 class PeerHistogram extends Gauge<"To" | "From" | "le"> {
   private readonly description: Histogram;

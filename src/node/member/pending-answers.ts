@@ -1,4 +1,4 @@
-/** Those who wait in this process for what becomes of a ticket. */
+/** Turns the replica's tickets into promises. */
 
 import { must } from "../../lib/assert.ts";
 import { RPC_ERRORS, type RpcError } from "../../wire/proto/rpc-error.ts";
@@ -27,7 +27,7 @@ export class Callers {
     this.metrics = metrics;
   }
 
-  /** What the tree said. @throws ApiError, by the promise. */
+  /** Waits for the result of a v2 request. Rejects with ApiError. */
   applied(ticket: number): Promise<Event | V2Error> {
     return new Promise((resolve, reject) => {
       this.wait(ticket, {
@@ -37,7 +37,7 @@ export class Callers {
     });
   }
 
-  /** What the state machines of the v3 API said. @throws RpcError, by the promise. */
+  /** Waits for the response to a v3 request. Rejects with RpcError. */
   responded(ticket: number): Promise<V3Response> {
     return new Promise((resolve, reject) => {
       this.wait(ticket, {
@@ -50,7 +50,7 @@ export class Callers {
     });
   }
 
-  /** @throws ApiError, by the promise. */
+  /** Waits for a request that has no result. Rejects with ApiError. */
   done(ticket: number): Promise<void> {
     return new Promise((resolve, reject) => {
       this.wait(ticket, { settle: () => resolve(), fail: (outcome) => reject(apiError(outcome)) });
@@ -68,7 +68,7 @@ export class Callers {
     }
   }
 
-  /** No answer will come any more. */
+  /** Rejects all pending promises. */
   stop(): void {
     const waiting = [...this.waiting.values()];
     this.waiting.clear();
@@ -93,7 +93,7 @@ const STOPPED: Failed = { type: "failed", reason: "stopped", message: RPC_ERRORS
 
 function resultOf(outcome: Settled): Event | V2Error {
   const result = outcome.type === "applied" ? outcome.result : undefined;
-  return must(result, () => "a request was answered without a result: it is none of a client's");
+  return must(result, () => "a client's v2 request was applied without a result");
 }
 
 function responseOf(outcome: Settled): V3Response {

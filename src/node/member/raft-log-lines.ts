@@ -1,10 +1,10 @@
-/** What the Raft core says, as lines of the node's log. */
+/** Adapts the node's logger to the Raft core. */
 import type { Logger } from "../../lib/logger.ts";
 import type { RaftLogger } from "../raft/raft-logger.ts";
 
 /**
- * Said at every write that was ordered while another was under way: each names all that is not stable yet, and the one
- * before has confirmed it. Only those who look for faults in the core want to read it.
+ * Raft logs this whenever two writes overlap: each covers all unstable entries, and the first has already confirmed
+ * them. It is only useful for debugging.
  */
 const CONFIRMED_TWICE = /^entry at index \d+ missing from unstable log; ignoring$/;
 

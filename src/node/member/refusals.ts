@@ -1,11 +1,11 @@
-/** What the node refuses, in the v3 API's words where it was asked by that. Source: etcd `api/v3rpc/util.go`. */
+/** Converts a member's errors to gRPC errors. Source: etcd `api/v3rpc/util.go`. */
 
 import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
 import { InstallationChangedError } from "../../lib/installation.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
 import { ApiError, type ApiErrorReason } from "../replica/api-error.ts";
 
-/** Those whose text depends on more than the reason are found by their text. */
+/** Timeouts have several messages and are looked up in `TIMEOUTS` instead. */
 const BY_REASON: Readonly<Partial<Record<ApiErrorReason, RpcError>>> = {
   stopped: RPC_ERRORS.stopped,
   noLeader: RPC_ERRORS.noLeader,
@@ -35,10 +35,10 @@ export function rpcRefusal(reason: ApiErrorReason, message: string): RpcError {
   return timeout ?? BY_REASON[reason] ?? new RpcError(Code.unknown, message);
 }
 
-/** @throws RpcError what was an ApiError, or ails the machine; anything else, as a bug of ours, as it is. */
-export async function asRpc<T>(asked: Promise<T>): Promise<T> {
+/** Rethrows expected errors as RpcError. Any other error passes through unchanged. */
+export async function asRpc<T>(operation: Promise<T>): Promise<T> {
   try {
-    return await asked;
+    return await operation;
   } catch (error) {
     if (error instanceof ApiError) throw rpcRefusal(error.reason, error.message);
     if (error instanceof InstallationChangedError)

@@ -1,6 +1,6 @@
 /**
- * Ticks as time passes. After the process has stood still (a stopped container, a long pause) there is one tick, not all
- * that were missed: the messages that have come meanwhile are to be read before an election is begun.
+ * The Raft clock. After a pause of the process it ticks once and skips the missed ticks, so that queued messages are
+ * read before an election can start.
  */
 export class Ticker {
   private readonly intervalMs: number;

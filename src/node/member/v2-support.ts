@@ -1,6 +1,6 @@
 /**
- * Members of etcd 3.6 and later, which end at any request of the v2 API in the log, and again whenever they start. While
- * there is one, nothing of that API is proposed. Source: etcd `server/etcdserver/apply_v2.go@release-3.6`.
+ * Rejects v2 proposals while a member runs etcd 3.6 or later. A v2 request in the log crashes such a member on every
+ * start. Source: etcd `server/etcdserver/apply_v2.go@release-3.6`.
  */
 
 import { formatId } from "../../wire/proto/member-id.ts";
@@ -8,45 +8,45 @@ import type { Member } from "../membership/member.ts";
 import { compareVersions, parseVersion } from "../membership/version.ts";
 import { ApiError } from "../replica/api-error.ts";
 
-/** Between two looks, while the v2 API is written to. */
-const LOOK_MS = 5_000;
+/** How often versions are fetched while v2 proposals arrive. */
+const REFRESH_MS = 5_000;
 const WITHOUT_V2 = { major: 3, minor: 6, patch: 0, preRelease: "", metadata: "" };
 
 export interface MembersWithoutV2Options {
   readonly others: () => readonly Member[];
-  /** What each runs; undefined for one that does not answer. Never rejects. */
+  /** Fetches server versions. A member that does not respond maps to undefined. Never rejects. */
   readonly askVersions: (members: readonly Member[]) => Promise<ReadonlyMap<bigint, string | undefined>>;
-  /** In milliseconds, from any start. */
+  /** Monotonic milliseconds. */
   readonly now: () => number;
 }
 
 export class MembersWithoutV2 {
   private readonly options: MembersWithoutV2Options;
-  /** By id; what a member said last counts while it does not answer. */
+  /** The last known version of each member. Undefined until the first fetch completes. */
   private versions: ReadonlyMap<bigint, string> | undefined;
-  private lookedAt = Number.NEGATIVE_INFINITY;
-  private looking: Promise<void> = Promise.resolve();
-  private found: readonly [id: bigint, version: string] | undefined = undefined;
+  private refreshedAt = Number.NEGATIVE_INFINITY;
+  private refreshing: Promise<void> = Promise.resolve();
+  private incompatible: readonly [id: bigint, version: string] | undefined = undefined;
 
   constructor(options: MembersWithoutV2Options) {
     this.options = options;
   }
 
   /**
-   * For every proposal: it waits for the first look only.
-   * @returns undefined: go on at once. Rejects with ApiError endsMembers.
+   * Call before each proposal. Only the first fetch delays proposals.
+   * @returns Undefined if the proposal can proceed now, or else a promise that may reject with ApiError endsMembers.
    */
   check(): Promise<void> | undefined {
     const now = this.options.now();
-    if (now - this.lookedAt >= LOOK_MS) {
-      this.lookedAt = now;
-      this.looking = this.look();
+    if (now - this.refreshedAt >= REFRESH_MS) {
+      this.refreshedAt = now;
+      this.refreshing = this.refresh();
     }
-    if (this.versions === undefined) return this.looking.then(() => this.refuse());
-    return this.found === undefined ? undefined : this.refuse();
+    if (this.versions === undefined) return this.refreshing.then(() => this.refuse());
+    return this.incompatible === undefined ? undefined : this.refuse();
   }
 
-  private async look(): Promise<void> {
+  private async refresh(): Promise<void> {
     const others = this.options.others();
     const answers = others.length === 0 ? new Map<bigint, string>() : await this.options.askVersions(others);
     this.versions = new Map(
@@ -55,12 +55,12 @@ export class MembersWithoutV2 {
         return version === undefined ? [] : [[id, version] as const];
       }),
     );
-    this.found = [...this.versions].find(([, version]) => isWithoutV2(version));
+    this.incompatible = [...this.versions].find(([, version]) => isWithoutV2(version));
   }
 
   private refuse(): Promise<void> {
-    if (this.found === undefined) return Promise.resolve();
-    const [id, version] = this.found;
+    if (this.incompatible === undefined) return Promise.resolve();
+    const [id, version] = this.incompatible;
     return Promise.reject(
       new ApiError(
         "endsMembers",

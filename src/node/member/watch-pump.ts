@@ -1,4 +1,4 @@
-/** Makes those who watch the keyspace be told: what is new at once, what they have missed bit by bit. */
+/** Delivers past events to watchers that are behind. */
 import type { WatchHub } from "../state/mvcc/watch-hub.ts";
 
 export class WatchPump {
@@ -7,17 +7,16 @@ export class WatchPump {
   private next: NodeJS.Immediate | undefined = undefined;
   private isStopped = false;
 
-  /** @param failed Is told what went wrong, which is a bug. */
+  /** @param failed Called when delivery throws, which is a bug. */
   constructor(hub: WatchHub, failed: (error: unknown) => void) {
     this.hub = hub;
     this.failed = failed;
   }
 
   start(): void {
-    this.hub.onBehind = () => this.soon();
+    this.hub.onBehind = () => this.schedule();
   }
 
-  /** Entries were applied. */
   applied(): void {
     this.hub.flush();
   }
@@ -28,17 +27,17 @@ export class WatchPump {
     clearImmediate(this.next);
   }
 
-  /** Not at once: who has begun to watch is to hear that first. */
-  private soon(): void {
-    this.next ??= setImmediate(() => this.go());
+  /** Deferred, so that a new watcher receives its "created" response first. */
+  private schedule(): void {
+    this.next ??= setImmediate(() => this.runBatch());
   }
 
-  /** One slice in each turn of the event loop: others have their turn, too. */
-  private go(): void {
+  /** Delivers one batch per turn of the event loop, so that other work can run. */
+  private runBatch(): void {
     this.next = undefined;
     if (this.isStopped) return;
     try {
-      if (this.hub.catchUp()) this.soon();
+      if (this.hub.catchUp()) this.schedule();
     } catch (error) {
       this.failed(error);
     }

@@ -1,7 +1,6 @@
 /**
- * Carries out a replica's disk orders in their order, on the log (`src/node/storage/wal`) and the folder of snapshots (`src/node/storage/snap`).
- * Writes go to the log as they come, which makes one sync of those that wait; only a received snapshot makes the
- * orders after it wait, until its file, its mark and its hard state are durable.
+ * Performs a replica's writes, in order, on the WAL and the snapshot folder. Writes go straight to the WAL, which syncs
+ * them in groups. Only a received snapshot delays later writes, until its file, WAL mark and hard state are durable.
  */
 
 import type { Snapshot } from "../raft/message.ts";
@@ -10,32 +9,31 @@ import type { V3Machine } from "../state/v3-machine.ts";
 import type { SnapshotFolder } from "../storage/snap/snapshot-folder.ts";
 import type { Wal } from "../storage/wal/ports.ts";
 
-export interface DiskListener {
-  /** In the order of the orders. @param v3 Of one with a snapshot: with the database that came with it. */
+export interface WriteListener {
+  /** Called in write order. @param v3 The state from the received database, if the write has a snapshot. */
   written(order: DiskOrder, v3: V3Machine | undefined): void;
-  /** @param seconds That its file took. */
+  /** @param seconds How long the snapshot file took to write. */
   saved(snapshot: Snapshot, seconds: number): void;
-  /** Nothing can be written any more; once. */
+  /** Called at most once. Nothing can be written afterwards. */
   failed(error: unknown): void;
 }
 
 type Folder = Pick<SnapshotFolder, "save" | "named" | "purge">;
 
-/** Puts the database that came with the snapshot of `index` in the place of ours. @throws EnvironmentError */
+/** Replaces the database with the one received with the snapshot at `index`. @throws EnvironmentError */
 export type InstallDatabase = (index: number) => Promise<V3Machine>;
 
 export class Disk {
   private readonly wal: Wal;
   private readonly folder: Folder;
   private readonly installDatabase: InstallDatabase;
-  private readonly listener: DiskListener;
-  /** Behind a received snapshot; undefined while none is being stored. */
-  private behind: DiskOrder[] | undefined = undefined;
-  /** What must not be cut off by `close`. */
-  private readonly underWay = new Set<Promise<void>>();
+  private readonly listener: WriteListener;
+  /** Writes that wait for a received snapshot. Undefined unless one is being stored. */
+  private blocked: DiskOrder[] | undefined = undefined;
+  private readonly inFlight = new Set<Promise<void>>();
   private hasFailed = false;
 
-  constructor(wal: Wal, folder: Folder, installDatabase: InstallDatabase, listener: DiskListener) {
+  constructor(wal: Wal, folder: Folder, installDatabase: InstallDatabase, listener: WriteListener) {
     this.wal = wal;
     this.folder = folder;
     this.installDatabase = installDatabase;
@@ -43,12 +41,12 @@ export class Disk {
   }
 
   write(order: DiskOrder): void {
-    if (this.behind !== undefined) this.behind.push(order);
+    if (this.blocked !== undefined) this.blocked.push(order);
     else if (order.snapshot === undefined) this.append(order);
     else this.run(this.install(order, order.snapshot));
   }
 
-  /** Keeps a snapshot that was made here. @param durable Resolves when the v3 part is, up to its index at the least. */
+  /** Saves a local snapshot. @param durable Resolves when the v3 database is durable up to the snapshot's index. */
   saveSnapshot(snapshot: Snapshot, durable: Promise<unknown>): void {
     this.run(this.save(snapshot, durable));
   }
@@ -57,15 +55,15 @@ export class Disk {
     this.wal.release(index);
   }
 
-  /** Removes the oldest files beyond so many; 0 keeps all. */
+  /** Removes the oldest files beyond the limits. A limit of 0 keeps all files. */
   purge(walsMax: number, snapshotsMax: number): void {
     this.run(this.wal.purge(walsMax));
     this.run(this.folder.purge(snapshotsMax));
   }
 
-  /** Waits for what is under way. @throws EnvironmentError wal_write */
+  /** Waits for writes in progress. @throws EnvironmentError wal_write */
   async close(): Promise<void> {
-    while (this.underWay.size > 0) await Promise.all(this.underWay);
+    while (this.inFlight.size > 0) await Promise.all(this.inFlight);
     await this.wal.close();
   }
 
@@ -79,24 +77,24 @@ export class Disk {
   }
 
   private async install(order: DiskOrder, snapshot: Snapshot): Promise<void> {
-    const behind: DiskOrder[] = [];
-    this.behind = behind;
+    const blocked: DiskOrder[] = [];
+    this.blocked = blocked;
     await this.folder.save(snapshot);
     await this.wal.mark(snapshot);
     await this.wal.append([order], true);
     this.wal.release(snapshot.index);
-    // Last: a start that finds the snapshot and no such database takes it from where it was received.
+    // This step comes last: after a crash, start-up finds the snapshot and installs the received database.
     const v3 = await this.installDatabase(snapshot.index);
     this.folder.named(snapshot.index);
     this.report(order, v3);
-    this.behind = undefined;
-    // One of them may be the next snapshot, which takes those behind it along.
-    for (const each of behind) this.write(each);
+    this.blocked = undefined;
+    // If one of these is another snapshot, the writes after it are blocked again.
+    for (const each of blocked) this.write(each);
   }
 
   private async save(snapshot: Snapshot, durable: Promise<unknown>): Promise<void> {
     const { index } = snapshot;
-    // The log before the snapshot goes: nothing else could bring back what the database lacks.
+    // The log before the snapshot will be released, so the database must no longer depend on it.
     await durable;
     const start = performance.now();
     await this.folder.save(snapshot);
@@ -106,7 +104,7 @@ export class Disk {
     if (!this.hasFailed) this.listener.saved(snapshot, seconds);
   }
 
-  /** Remembers that it is under way. Its failure is the disk's. */
+  /** Tracks `work` for `close`, and reports the first failure. */
   private run(work: Promise<void>): void {
     const tracked = work
       .catch((error: unknown) => {
@@ -114,7 +112,7 @@ export class Disk {
         this.hasFailed = true;
         this.listener.failed(error);
       })
-      .finally(() => this.underWay.delete(tracked));
-    this.underWay.add(tracked);
+      .finally(() => this.inFlight.delete(tracked));
+    this.inFlight.add(tracked);
   }
 }
