@@ -15,6 +15,7 @@ import { createGateway, type Gateway } from "../node/api/v3/gateway/gateway.ts";
 import type { AskCluster } from "../node/bootstrap/ask-cluster.ts";
 import { type Bootstrap, bootstrap } from "../node/bootstrap/bootstrap.ts";
 import type { NodeConfig } from "../node/config/node-config.ts";
+import type { StopReason } from "../node/member/engine.ts";
 import {
   openClientDoors,
   openMetricsDoors,
@@ -23,7 +24,6 @@ import {
 } from "../node/member/listeners.ts";
 import { isEmpty, openTlsSide } from "../node/member/node-tls.ts";
 import { hasMemberData, type RunningNode, startNode } from "../node/member/start.ts";
-import type { StopReason } from "../node/member/stop-reason.ts";
 import { getDowngradeEnabled, getMembers, getVersion } from "../node/peer/cluster-http.ts";
 import { type AuthTokens, openAuthTokens } from "../node/state/auth/auth-tokens.ts";
 import { GrpcServer } from "../wire/grpc/server.ts";
@@ -172,7 +172,7 @@ class MemberLifecycle {
   #openV3(node: RunningNode, tokens: AuthTokens, registry: Registry): V3Api {
     const { v3, clientTls, maxRequestBytes, metrics } = this.#config;
     this.#v3Api = createV3Api({
-      node: node.v3Port,
+      ports: node.v3,
       tokens,
       clientCertAuth: clientTls.clientCertAuth,
       bcryptCost: v3.bcryptCost,
@@ -197,7 +197,7 @@ class MemberLifecycle {
       receiveBytesMax: maxRequestBytes + GRPC_OVERHEAD_BYTES,
       concurrentStreamsMax: v3.maxConcurrentStreams,
       clientCertAuth: clientTls.clientCertAuth,
-      isAuthEnabled: () => node.v3Port.machine.auth.isEnabled,
+      isAuthEnabled: () => node.v3.node.machine.auth.isEnabled,
       logger: this.#log.logger.named("api/gateway"),
     });
   }
@@ -205,7 +205,7 @@ class MemberLifecycle {
   #openUi(node: RunningNode, v3Api: V3Api): LazyUi {
     return createLazyUi({
       node: node.port,
-      v3: node.v3Port,
+      v3: node.v3.node,
       methods: v3Api.methods,
       metrics: v3Api.ofMethod,
       mayWrite: this.#config.uiWrite,

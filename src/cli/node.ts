@@ -13,7 +13,7 @@ import { type BootstrapTools, proxyPeerUrls } from "../node/bootstrap/bootstrap.
 import { NAME_SERVER_FLAGS, useNameServers } from "../node/config/name-servers.ts";
 import { describeNodeFlags, readNodeConfig } from "../node/config/node.ts";
 import type { NodeConfig } from "../node/config/node-config.ts";
-import type { StopReason } from "../node/member/stop-reason.ts";
+import type { StopReason } from "../node/member/engine.ts";
 import { systemResolver } from "../wire/net/resolver.ts";
 import { ETCD_VERSION } from "../wire/proto/etcd-version.ts";
 import { openDataDir } from "./data-dir.ts";

@@ -45,7 +45,7 @@ export async function fuzzV3Calls(seed: number): Promise<number> {
     const node = await lab.start(place, newCluster([place]), FLAGS);
     await whileRunning(node, node.ready);
     await whileRunning(node, sendCalls(new Random(seed), node));
-    const { revision } = node.v3Port.machine.kv;
+    const { revision } = node.v3.node.machine.kv;
     const before = keysAt(node, revision);
     await node.stop();
     const restarted = await lab.start(place, neverAsked, FLAGS);
@@ -62,15 +62,16 @@ async function whileRunning(node: RunningNode, work: Promise<void>): Promise<voi
   if (cause !== undefined) throw new Error("the member stopped", { cause });
 }
 
-function keysAt({ v3Port }: RunningNode, revision: number): Uint8Array {
+function keysAt({ v3 }: RunningNode, revision: number): Uint8Array {
   const everything = newRangeRequest({ key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0), revision });
-  return encodeRangeResponse({ ...v3Port.machine.kv.range(everything), header: undefined });
+  return encodeRangeResponse({ ...v3.node.machine.kv.range(everything), header: undefined });
 }
 
-async function sendCalls(random: Random, { v3Port: node }: RunningNode): Promise<void> {
+async function sendCalls(random: Random, { v3: ports }: RunningNode): Promise<void> {
+  const { node } = ports;
   const findings: unknown[] = [];
   const api = createV3Api({
-    node,
+    ports,
     tokens: { simple: new SimpleTokens(300_000), jwt: undefined },
     // Calls name their user by certificate, so they still get through once a random call has enabled auth.
     clientCertAuth: true,
@@ -102,7 +103,7 @@ async function sendCalls(random: Random, { v3Port: node }: RunningNode): Promise
   deepStrictEqual(findings, []);
 }
 
-async function disarmAlarms(node: RunningNode["v3Port"]): Promise<void> {
+async function disarmAlarms(node: RunningNode["v3"]["node"]): Promise<void> {
   const { alarms } = await node.propose("alarm", newAlarmRequest());
   for (const alarm of alarms) await node.propose("alarm", { ...alarm, action: AlarmAction.deactivate });
 }

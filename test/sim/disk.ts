@@ -33,30 +33,30 @@ export class Disk {
   /** What is there whatever happens. */
   readonly durable: MemoryStorage = new MemoryStorage();
   /** Called with each hard state that has become durable. */
-  private readonly kept: (state: HardState) => void;
-  private pending: DiskRecord[] = [];
+  readonly #kept: (state: HardState) => void;
+  #pending: DiskRecord[] = [];
 
   constructor(kept: (state: HardState) => void) {
-    this.kept = kept;
+    this.#kept = kept;
   }
 
   get isSynced(): boolean {
-    return this.pending.length === 0;
+    return this.#pending.length === 0;
   }
 
   write(what: DiskWrite): void {
     const { hardState, entries, snapshot } = what;
     // A snapshot is of use only with the commit index that covers it: recovery passes over one without.
-    if (snapshot !== undefined) this.record({ snapshot, entry: undefined, hardState });
-    for (const entry of entries) this.record({ snapshot: undefined, entry, hardState: undefined });
+    if (snapshot !== undefined) this.#record({ snapshot, entry: undefined, hardState });
+    for (const entry of entries) this.#record({ snapshot: undefined, entry, hardState: undefined });
     if (hardState !== undefined && snapshot === undefined) {
-      this.record({ snapshot: undefined, entry: undefined, hardState });
+      this.#record({ snapshot: undefined, entry: undefined, hardState });
     }
   }
 
   sync(): void {
-    for (const record of this.pending) this.keep(record);
-    this.pending = [];
+    for (const record of this.#pending) this.#keep(record);
+    this.#pending = [];
   }
 
   /** The program ends, and with `losesPower` the machine: then records that were not synced are lost here and there. */
@@ -64,14 +64,14 @@ export class Disk {
     let lost = 0;
     let reordered = 0;
     const lossPermille = random.pick([100, 500, 1000]);
-    for (const record of this.pending) {
+    for (const record of this.#pending) {
       const isLost = losesPower && random.chance(lossPermille);
       if (isLost) lost++;
       else if (lost > 0) reordered++;
-      else this.keep(record);
+      else this.#keep(record);
     }
-    this.pending = [];
-    this.view = this.recovered();
+    this.#pending = [];
+    this.view = this.#recovered();
     return { lost, reordered };
   }
 
@@ -84,17 +84,17 @@ export class Disk {
     }
   }
 
-  private record(record: DiskRecord): void {
+  #record(record: DiskRecord): void {
     put(this.view, record);
-    this.pending.push(record);
+    this.#pending.push(record);
   }
 
-  private keep(record: DiskRecord): void {
+  #keep(record: DiskRecord): void {
     put(this.durable, record);
-    if (record.hardState !== undefined) this.kept(record.hardState);
+    if (record.hardState !== undefined) this.#kept(record.hardState);
   }
 
-  private recovered(): MemoryStorage {
+  #recovered(): MemoryStorage {
     const { durable } = this;
     const storage = new MemoryStorage();
     const snapshot = durable.snapshot();

@@ -14,43 +14,43 @@ export function applyToState(state: number, entry: Entry): number {
 
 export class History {
   /** Entries by index, as they were committed first, by whomever. */
-  private readonly committed: Entry[] = [];
-  private readonly states: number[] = [];
-  private readonly memberships: Membership[] = [];
+  readonly #committed: Entry[] = [];
+  readonly #states: number[] = [];
+  readonly #memberships: Membership[] = [];
   /** The last index at which the membership changed. */
   lastChange: number = FIRST_INDEX;
 
   constructor(membership: Membership) {
-    this.states[FIRST_INDEX] = 0;
-    this.memberships[FIRST_INDEX] = membership;
+    this.#states[FIRST_INDEX] = 0;
+    this.#memberships[FIRST_INDEX] = membership;
   }
 
   /** The highest index that is committed anywhere. */
   get commit(): number {
-    return Math.max(FIRST_INDEX, this.committed.length - 1);
+    return Math.max(FIRST_INDEX, this.#committed.length - 1);
   }
 
   entryAt(index: number): Entry | undefined {
-    return this.committed[index];
+    return this.#committed[index];
   }
 
   commitEntry(entry: Entry): void {
-    this.committed[entry.index] = entry;
+    this.#committed[entry.index] = entry;
   }
 
   /** The state after `index`, if anybody has applied it. */
   stateAt(index: number): number | undefined {
-    return this.states[index];
+    return this.#states[index];
   }
 
   membershipAt(index: number): Membership | undefined {
-    return this.memberships[index];
+    return this.#memberships[index];
   }
 
   apply(index: number, state: number, membership: Membership): void {
-    if (this.memberships[index - 1] !== membership && index > this.lastChange) this.lastChange = index;
-    this.states[index] = state;
-    this.memberships[index] = membership;
+    if (this.#memberships[index - 1] !== membership && index > this.lastChange) this.lastChange = index;
+    this.#states[index] = state;
+    this.#memberships[index] = membership;
   }
 }
 

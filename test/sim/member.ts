@@ -79,23 +79,23 @@ export class Member implements Sufferer<CrashPoint> {
   /** Units of time between its ticks. */
   tickLength: number = TICK;
 
-  private readonly world: Surroundings;
-  private nextTick: number;
-  private restartAt = 0;
-  private writing: Job<Ready> | undefined = undefined;
-  private appending: Job<readonly Message[]> | undefined = undefined;
-  private appends: Message[] = [];
-  private applying: Job<Message> | undefined = undefined;
-  private applies: Message[] = [];
-  private reports: { readonly to: NodeId; readonly result: "finished" | "failed" }[] = [];
+  readonly #world: Surroundings;
+  #nextTick: number;
+  #restartAt = 0;
+  #writing: Job<Ready> | undefined = undefined;
+  #appending: Job<readonly Message[]> | undefined = undefined;
+  #appends: Message[] = [];
+  #applying: Job<Message> | undefined = undefined;
+  #applies: Message[] = [];
+  #reports: { readonly to: NodeId; readonly result: "finished" | "failed" }[] = [];
 
   constructor(id: NodeId, world: Surroundings) {
     this.id = id;
-    this.world = world;
+    this.#world = world;
     this.disk = new Disk((state) => world.watch.kept(this, state));
-    this.nextTick = 1 + world.random.below(TICK);
+    this.#nextTick = 1 + world.random.below(TICK);
     this.machine = { applied: 0, state: 0, membership: membershipOf(EMPTY_CONF_STATE) };
-    this.node = this.boot();
+    this.node = this.#boot();
   }
 
   get raft(): Raft {
@@ -111,32 +111,32 @@ export class Member implements Sufferer<CrashPoint> {
     const snapshot = { index, term: 1, confState: confStateOf(membership), data: payload(0) };
     this.disk.write({ hardState: { term: 1, vote: 0n, commit: index }, entries: [], snapshot });
     this.disk.sync();
-    this.node = this.boot();
+    this.node = this.#boot();
   }
 
   start(): void {
     this.isUp = true;
-    this.node = this.boot();
+    this.node = this.#boot();
     const { term, vote, log } = this.raft;
-    this.note(
+    this.#note(
       EVENT.start,
       term,
       log.committed,
       () => `starts in term ${term}, vote ${vote}, ${log.describe()}`,
     );
-    this.world.watch.started(this);
+    this.#world.watch.started(this);
   }
 
   /** All that is in memory is gone, and of the disk's cache what `losesPower` makes of it. */
   crash(losesPower: boolean, downFor: number): void {
     // A write under way has reached the disk's cache in part, or not at all.
     const under =
-      this.writing !== undefined ? [this.writing.work] : (this.appending?.work.map(writeOf) ?? []);
-    if (this.world.now >= this.diskFullUntil) for (const write of under) this.disk.write(write);
-    const { lost, reordered } = this.disk.crash(losesPower, this.world.random);
-    if (lost > 0) this.world.watch.reached("recoveries that cut the log");
-    this.world.watch.tore(lost, reordered);
-    this.note(
+      this.#writing !== undefined ? [this.#writing.work] : (this.#appending?.work.map(writeOf) ?? []);
+    if (this.#world.now >= this.diskFullUntil) for (const write of under) this.disk.write(write);
+    const { lost, reordered } = this.disk.crash(losesPower, this.#world.random);
+    if (lost > 0) this.#world.watch.reached("recoveries that cut the log");
+    this.#world.watch.tore(lost, reordered);
+    this.#note(
       EVENT.crash,
       lost,
       reordered,
@@ -144,47 +144,47 @@ export class Member implements Sufferer<CrashPoint> {
     );
     this.isUp = false;
     this.doom = undefined;
-    this.restartAt = this.world.now + downFor;
-    this.writing = undefined;
-    this.appending = undefined;
-    this.applying = undefined;
-    this.appends = [];
-    this.applies = [];
-    this.reports = [];
+    this.#restartAt = this.#world.now + downFor;
+    this.#writing = undefined;
+    this.#appending = undefined;
+    this.#applying = undefined;
+    this.#appends = [];
+    this.#applies = [];
+    this.#reports = [];
   }
 
   /** One unit of time. */
   run(): void {
-    const { now } = this.world;
+    const { now } = this.#world;
     if (!this.isUp) {
-      if (now >= this.restartAt && !this.isRetired) this.start();
+      if (now >= this.#restartAt && !this.isRetired) this.start();
       return;
     }
-    if (now < this.frozenUntil || this.meets("now")) return;
-    if (now >= this.nextTick) this.tickClock();
-    for (const { to, result } of this.reports.splice(0)) {
+    if (now < this.frozenUntil || this.#meets("now")) return;
+    if (now >= this.#nextTick) this.#tickClock();
+    for (const { to, result } of this.#reports.splice(0)) {
       this.node.reportSnapshot(to, result);
-      this.world.watch.look(this);
+      this.#world.watch.look(this);
     }
-    if (this.writing !== undefined && now >= this.writing.done && this.diskWorks())
-      this.finishWrite(this.writing.work);
-    if (this.isUp && this.appending !== undefined && now >= this.appending.done && this.diskWorks()) {
-      this.finishAppends(this.appending.work);
+    if (this.#writing !== undefined && now >= this.#writing.done && this.#diskWorks())
+      this.#finishWrite(this.#writing.work);
+    if (this.isUp && this.#appending !== undefined && now >= this.#appending.done && this.#diskWorks()) {
+      this.#finishAppends(this.#appending.work);
     }
-    if (this.isUp && this.applying !== undefined && now >= this.applying.done)
-      this.finishApply(this.applying.work);
-    if (this.isUp && this.writing === undefined && this.node.hasReady()) this.takeReady();
-    if (this.isUp) this.beginJobs();
+    if (this.isUp && this.#applying !== undefined && now >= this.#applying.done)
+      this.#finishApply(this.#applying.work);
+    if (this.isUp && this.#writing === undefined && this.node.hasReady()) this.#takeReady();
+    if (this.isUp) this.#beginJobs();
   }
 
   receive(m: Message): void {
     this.node.step(m);
-    this.world.watch.look(this);
+    this.#world.watch.look(this);
   }
 
   /** What became of a snapshot that it sent. */
   reportSnapshot(to: NodeId, result: "finished" | "failed"): void {
-    this.reports.push({ to, result });
+    this.#reports.push({ to, result });
   }
 
   /** Makes a snapshot of the state machine and forgets the entries before it, but for the last few. */
@@ -195,11 +195,11 @@ export class Member implements Sufferer<CrashPoint> {
     // A snapshot ahead of the stored commit index would be passed over by recovery.
     if (applied <= this.disk.durable.snapshot().index || applied > commit) return;
     this.disk.compact(applied, confStateOf(membership), payload(state >>> 0), applied - keep);
-    this.world.watch.reached("snapshots taken");
+    this.#world.watch.reached("snapshots taken");
   }
 
-  private boot(): RawNode {
-    const { weather, random } = this.world;
+  #boot(): RawNode {
+    const { weather, random } = this.#world;
     const snapshot = this.disk.view.snapshot();
     this.machine = {
       applied: snapshot.index,
@@ -229,19 +229,19 @@ export class Member implements Sufferer<CrashPoint> {
     });
   }
 
-  private tickClock(): void {
-    const { now, trace } = this.world;
-    this.nextTick = now + this.tickLength;
+  #tickClock(): void {
+    const { now, trace } = this.#world;
+    this.#nextTick = now + this.tickLength;
     if (now < this.clockPausedUntil) return;
     trace.event(now, EVENT.tick, Number(this.id), this.raft.term, () => `${this.id} tick`);
     this.node.tick();
-    this.world.watch.look(this);
+    this.#world.watch.look(this);
   }
 
-  private takeReady(): void {
+  #takeReady(): void {
     const ready = this.node.ready();
-    const { watch, weather, now } = this.world;
-    this.note(EVENT.ready, ready.entries.length, ready.messages.length, () => {
+    const { watch, weather, now } = this.#world;
+    this.#note(EVENT.ready, ready.entries.length, ready.messages.length, () => {
       const { role, term, log } = this.raft;
       const first = ready.entries[0]?.index;
       const wrote = first === undefined ? "" : `, writes ${first}-${ready.entries.at(-1)?.index}`;
@@ -250,93 +250,93 @@ export class Member implements Sufferer<CrashPoint> {
     watch.wrote(this, ready.entries);
     for (const state of ready.readStates) watch.readAnswered(this, numberIn(state.context), state);
     for (const m of ready.messages) {
-      if (!isLocalThread(m.to)) this.world.send(m);
-      else if (m.to === APPEND_THREAD) this.appends.push(m);
-      else this.applies.push(m);
+      if (!isLocalThread(m.to)) this.#world.send(m);
+      else if (m.to === APPEND_THREAD) this.#appends.push(m);
+      else this.#applies.push(m);
     }
-    if (this.meets("sent") || weather.asyncStorageWrites) return;
-    this.writing = { work: ready, done: now + this.writeTime() };
-    if (this.writing.done === now && this.diskWorks()) this.finishWrite(ready);
+    if (this.#meets("sent") || weather.asyncStorageWrites) return;
+    this.#writing = { work: ready, done: now + this.#writeTime() };
+    if (this.#writing.done === now && this.#diskWorks()) this.#finishWrite(ready);
   }
 
   /** The plain loop: all that a `Ready` says, then `advance`. */
-  private finishWrite(ready: Ready): void {
-    this.store(ready);
-    this.note(EVENT.write, ready.entries.length, ready.mustSync ? 1 : 0, () => "wrote");
-    this.writing = { work: { ...ready, hardState: undefined, entries: [], snapshot: undefined }, done: 0 };
-    if (this.meets("written")) return;
+  #finishWrite(ready: Ready): void {
+    this.#store(ready);
+    this.#note(EVENT.write, ready.entries.length, ready.mustSync ? 1 : 0, () => "wrote");
+    this.#writing = { work: { ...ready, hardState: undefined, entries: [], snapshot: undefined }, done: 0 };
+    if (this.#meets("written")) return;
     if (ready.mustSync || ready.snapshot !== undefined) this.disk.sync();
-    if (this.meets("synced")) return;
-    this.restore(ready);
-    for (const m of ready.messagesAfterSync) this.world.send(m);
-    if (this.meets("answered")) return;
-    this.apply(ready.committed);
-    if (this.meets("applied")) return;
-    this.writing = undefined;
+    if (this.#meets("synced")) return;
+    this.#restore(ready);
+    for (const m of ready.messagesAfterSync) this.#world.send(m);
+    if (this.#meets("answered")) return;
+    this.#apply(ready.committed);
+    if (this.#meets("applied")) return;
+    this.#writing = undefined;
     this.node.advance();
-    this.world.watch.look(this);
+    this.#world.watch.look(this);
   }
 
-  private beginJobs(): void {
-    const { now, random } = this.world;
-    if (this.appending === undefined && this.appends.length > 0) {
+  #beginJobs(): void {
+    const { now, random } = this.#world;
+    if (this.#appending === undefined && this.#appends.length > 0) {
       // Several writes may share one sync.
-      const work = this.appends.splice(0, random.between(1, 3));
-      this.appending = { work, done: now + this.writeTime() };
+      const work = this.#appends.splice(0, random.between(1, 3));
+      this.#appending = { work, done: now + this.#writeTime() };
     }
-    if (this.applying === undefined) {
-      const work = this.applies.shift();
-      if (work !== undefined) this.applying = { work, done: now + random.below(3) };
+    if (this.#applying === undefined) {
+      const work = this.#applies.shift();
+      if (work !== undefined) this.#applying = { work, done: now + random.below(3) };
     }
   }
 
-  private finishAppends(orders: readonly Message[]): void {
+  #finishAppends(orders: readonly Message[]): void {
     const writes = orders.map(writeOf);
-    for (const write of writes) this.store(write);
-    this.note(EVENT.write, orders.length, 0, () => `wrote ${orders.length} orders`);
-    this.appending = { work: [], done: 0 };
-    if (this.meets("written")) return;
+    for (const write of writes) this.#store(write);
+    this.#note(EVENT.write, orders.length, 0, () => `wrote ${orders.length} orders`);
+    this.#appending = { work: [], done: 0 };
+    if (this.#meets("written")) return;
     const owes = orders.some(({ responses }) => responses.length > 0);
     if (owes || writes.some(({ entries, snapshot }) => entries.length > 0 || snapshot !== undefined))
       this.disk.sync();
-    if (this.meets("synced")) return;
-    for (const write of writes) this.restore(write);
-    this.appending = undefined;
-    for (const { responses } of orders) this.respond(responses);
-    this.meets("answered");
+    if (this.#meets("synced")) return;
+    for (const write of writes) this.#restore(write);
+    this.#appending = undefined;
+    for (const { responses } of orders) this.#respond(responses);
+    this.#meets("answered");
   }
 
-  private finishApply(order: Message): void {
-    this.applying = undefined;
-    this.apply(order.entries);
-    if (this.meets("applied")) return;
-    this.respond(order.responses);
+  #finishApply(order: Message): void {
+    this.#applying = undefined;
+    this.#apply(order.entries);
+    if (this.#meets("applied")) return;
+    this.#respond(order.responses);
   }
 
-  private respond(responses: readonly Message[]): void {
+  #respond(responses: readonly Message[]): void {
     for (const m of responses) {
       if (m.to === this.id) this.receive(m);
-      else this.world.send(m);
+      else this.#world.send(m);
     }
   }
 
-  private store(write: DiskWrite): void {
+  #store(write: DiskWrite): void {
     const first = write.entries[0];
     if (first !== undefined && first.index <= this.disk.view.lastIndex())
-      this.world.watch.reached("logs truncated");
+      this.#world.watch.reached("logs truncated");
     this.disk.write(write);
   }
 
   /** A snapshot that is stored takes the place of the state machine. */
-  private restore({ snapshot }: DiskWrite): void {
+  #restore({ snapshot }: DiskWrite): void {
     if (snapshot === undefined || snapshot.index <= this.machine.applied) return;
     const { index, confState, data } = snapshot;
     this.machine = { applied: index, state: numberIn(data) | 0, membership: membershipOf(confState) };
-    this.world.watch.restored(this, snapshot);
+    this.#world.watch.restored(this, snapshot);
   }
 
-  private apply(entries: readonly Entry[]): void {
-    const { watch } = this.world;
+  #apply(entries: readonly Entry[]): void {
+    const { watch } = this.#world;
     for (const entry of entries) {
       const { machine } = this;
       // Handed out before the snapshot that has replaced it was received.
@@ -346,8 +346,8 @@ export class Member implements Sufferer<CrashPoint> {
       }
       machine.applied = entry.index;
       machine.state = applyToState(machine.state, entry);
-      this.applyChange(entry);
-      this.note(
+      this.#applyChange(entry);
+      this.#note(
         EVENT.apply,
         entry.index,
         machine.state,
@@ -360,10 +360,10 @@ export class Member implements Sufferer<CrashPoint> {
   }
 
   /** As etcd does with a change that its own rules forbid: everybody passes over the same. */
-  private applyChange(entry: Entry): void {
+  #applyChange(entry: Entry): void {
     const change = confChangeIn(entry);
     if (change === undefined) return;
-    const { watch } = this.world;
+    const { watch } = this.#world;
     const before = this.machine.membership;
     const expected = changed(before, change);
     if (expected !== undefined) this.machine.membership = expected;
@@ -372,25 +372,25 @@ export class Member implements Sufferer<CrashPoint> {
       // With a snapshot on its way to the disk, the core is ahead of the state machine.
       if (this.raft.log.hasSnapshotPending()) return;
       if (expected === undefined || !sameMembership(membershipOf(config), expected)) {
-        throw this.differs(before, describeConfChange(change), describeConfig(config));
+        throw this.#differs(before, describeConfChange(change), describeConfig(config));
       }
       watch.changed(this, before, expected);
       watch.look(this);
     } catch (error) {
       if (!(error instanceof RefusedError)) throw error;
-      if (expected !== undefined) throw this.differs(before, describeConfChange(change), error.message);
+      if (expected !== undefined) throw this.#differs(before, describeConfChange(change), error.message);
       watch.reached("membership changes passed over");
     }
   }
 
-  private differs(before: Membership, change: string, result: string): Violation {
-    return this.world.watch.violation(
+  #differs(before: Membership, change: string, result: string): Violation {
+    return this.#world.watch.violation(
       `${this.id} made of ${describeConfig(confStateOf(before))} by ${change}: ${result}; the model says otherwise`,
     );
   }
 
   /** True if it crashes here: it does nothing more then. */
-  private meets(point: CrashPoint): boolean {
+  #meets(point: CrashPoint): boolean {
     if (this.doom?.at !== point) return false;
     const { losesPower, downFor } = must(this.doom, () => "no doom");
     this.crash(losesPower, downFor);
@@ -398,18 +398,18 @@ export class Member implements Sufferer<CrashPoint> {
   }
 
   /** False while the disk is full: writes are tried again until there is room. */
-  private diskWorks(): boolean {
-    return this.world.now >= this.diskFullUntil;
+  #diskWorks(): boolean {
+    return this.#world.now >= this.diskFullUntil;
   }
 
-  private writeTime(): number {
-    const { now, random, weather } = this.world;
+  #writeTime(): number {
+    const { now, random, weather } = this.#world;
     if (weather.leaseReads) return 0;
     return now < this.diskSlowUntil ? random.between(2 * TICK, 8 * TICK) : random.below(3);
   }
 
-  private note(kind: number, first: number, second: number, text: () => string): void {
-    const { trace, now } = this.world;
+  #note(kind: number, first: number, second: number, text: () => string): void {
+    const { trace, now } = this.#world;
     trace.event(now, kind * 8 + Number(this.id), first, second, () => `${this.id} ${text()}`);
   }
 }

@@ -90,9 +90,9 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "one answer to a heartbeat confirms a read",
     file: "node/raft/read-only.ts",
-    text: "jointCommitted(config.voters, config.votersOutgoing, (id) => this.acks.get(id))",
+    text: "jointCommitted(config.voters, config.votersOutgoing, (id) => this.#acks.get(id))",
     replacement:
-      "jointCommitted([0n], [], () => Math.max(0, ...this.acks.values()) + 0 * config.voters.length)",
+      "jointCommitted([0n], [], () => Math.max(0, ...this.#acks.values()) + 0 * config.voters.length)",
     seedsMax: 5000,
   },
   {
@@ -182,7 +182,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "a snapshot leaves the log it replaces",
     file: "node/raft/unstable.ts",
-    text: "this.offsetInProgress = this.offset;\n    this.entries = [];\n    this.snapshot = snapshot;",
+    text: "this.offsetInProgress = this.offset;\n    this.#entries = [];\n    this.snapshot = snapshot;",
     replacement: "this.offsetInProgress = this.offset;\n    this.snapshot = snapshot;",
     seedsMax: 2000,
   },

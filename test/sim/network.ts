@@ -8,42 +8,42 @@ const UNDERWAY_MAX = 2000;
 
 /** `T`: a message. */
 export class Network<T> {
-  private readonly slots: T[][] = Array.from({ length: TRAVEL_MAX + 1 }, () => []);
-  private readonly cuts: boolean[];
-  private readonly members: number;
-  private underway = 0;
+  readonly #slots: T[][] = Array.from({ length: TRAVEL_MAX + 1 }, () => []);
+  readonly #cuts: boolean[];
+  readonly #members: number;
+  #underway = 0;
 
   constructor(members: number) {
-    this.members = members;
-    this.cuts = Array.from({ length: (members + 1) ** 2 }, () => false);
+    this.#members = members;
+    this.#cuts = Array.from({ length: (members + 1) ** 2 }, () => false);
   }
 
   /** @returns False if there is no room. */
   send(m: T, due: number): boolean {
-    if (this.underway >= UNDERWAY_MAX) return false;
-    this.slots[due % (TRAVEL_MAX + 1)]?.push(m);
-    this.underway++;
+    if (this.#underway >= UNDERWAY_MAX) return false;
+    this.#slots[due % (TRAVEL_MAX + 1)]?.push(m);
+    this.#underway++;
     return true;
   }
 
   /** What arrives now. */
   arrivals(now: number): readonly T[] {
     const place = now % (TRAVEL_MAX + 1);
-    const arrived = this.slots[place] ?? [];
-    if (arrived.length > 0) this.slots[place] = [];
-    this.underway -= arrived.length;
+    const arrived = this.#slots[place] ?? [];
+    if (arrived.length > 0) this.#slots[place] = [];
+    this.#underway -= arrived.length;
     return arrived;
   }
 
   isCut(from: number, to: number): boolean {
-    return this.cuts[from * (this.members + 1) + to] ?? false;
+    return this.#cuts[from * (this.#members + 1) + to] ?? false;
   }
 
   cut(from: number, to: number): void {
-    this.cuts[from * (this.members + 1) + to] = true;
+    this.#cuts[from * (this.#members + 1) + to] = true;
   }
 
   mend(): void {
-    this.cuts.fill(false);
+    this.#cuts.fill(false);
   }
 }

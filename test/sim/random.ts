@@ -2,16 +2,16 @@
 import { must } from "../../src/lib/assert.ts";
 
 export class Random {
-  private state: number;
+  #state: number;
 
   constructor(seed: number) {
-    this.state = Math.imul(seed, 0x9e3779b1) ^ Math.floor(seed / 0x1_0000_0000);
+    this.#state = Math.imul(seed, 0x9e3779b1) ^ Math.floor(seed / 0x1_0000_0000);
   }
 
   /** A whole number from 0 to below `limit` (mulberry32, by Tommy Ettinger). */
   below(limit: number): number {
-    this.state = (this.state + 0x6d2b79f5) | 0;
-    let mixed = Math.imul(this.state ^ (this.state >>> 15), 1 | this.state);
+    this.#state = (this.#state + 0x6d2b79f5) | 0;
+    let mixed = Math.imul(this.#state ^ (this.#state >>> 15), 1 | this.#state);
     mixed = (mixed + Math.imul(mixed ^ (mixed >>> 7), 61 | mixed)) ^ mixed;
     return ((mixed ^ (mixed >>> 14)) >>> 0) % limit;
   }

@@ -13,8 +13,8 @@ export class Report<S extends string> {
   readonly faults: Tally<FaultKind> = new Tally(FAULT_KINDS);
   readonly states: Tally<S>;
   stranded = 0;
-  private lost = 0;
-  private reordered = 0;
+  #lost = 0;
+  #reordered = 0;
 
   constructor(states: readonly S[]) {
     this.states = new Tally(states);
@@ -28,15 +28,15 @@ export class Report<S extends string> {
     this.restTicksMost = Math.max(this.restTicksMost, restTicks);
     this.faults.addAll(faults);
     this.states.addAll(states);
-    this.lost += torn.lost;
-    this.reordered += torn.reordered;
+    this.#lost += torn.lost;
+    this.#reordered += torn.reordered;
   }
 
   text(): string {
     const faults = {
       ...this.faults.counts,
-      "records lost": this.lost,
-      "records after a lost one": this.reordered,
+      "records lost": this.#lost,
+      "records after a lost one": this.#reordered,
     };
     return [
       `${count(this.steps)} steps; at rest at most ${this.restTicksMost} ticks after the faults`,

@@ -7,23 +7,23 @@ export class Trace {
   steps = 0;
   /** The last of them in words; empty unless they were wanted. */
   readonly lines: string[] = [];
-  private readonly kept: number;
+  readonly #kept: number;
 
   /** @param kept How many lines to keep; 0 for none, which is faster. */
   constructor(kept: number) {
-    this.kept = kept;
+    this.#kept = kept;
   }
 
   /** @param text Called only where lines are kept. */
   event(now: number, kind: number, first: number, second: number, text: () => string): void {
     this.steps++;
-    this.mix(now);
-    this.mix(kind);
-    this.mix(first);
-    this.mix(second);
-    if (this.kept === 0) return;
+    this.#mix(now);
+    this.#mix(kind);
+    this.#mix(first);
+    this.#mix(second);
+    if (this.#kept === 0) return;
     this.lines.push(`${String(now).padStart(6)} ${text()}`);
-    if (this.lines.length > 2 * this.kept) this.lines.splice(0, this.kept);
+    if (this.lines.length > 2 * this.#kept) this.lines.splice(0, this.#kept);
   }
 
   /** The hash in eight digits. */
@@ -31,7 +31,7 @@ export class Trace {
     return (this.hash >>> 0).toString(16).padStart(8, "0");
   }
 
-  private mix(value: number): void {
+  #mix(value: number): void {
     this.hash = Math.imul(this.hash ^ value, 0x01000193);
     this.hash ^= this.hash >>> 15;
   }

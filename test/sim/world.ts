@@ -31,12 +31,12 @@ export class World implements Surroundings {
   readonly members: readonly Member[];
   readonly faults: Faults<CrashPoint>;
   readonly history: History;
-  private readonly network: Network<Message>;
-  private readonly clients: Clients;
+  readonly #network: Network<Message>;
+  readonly #clients: Clients;
   /** The group cannot come to rest, by rules that are etcd's too: see `nobodyCanWin` and `learnerIsAhead`. */
   isStranded = false;
-  private isFaulty = true;
-  private faultsEnd = 0;
+  #isFaulty = true;
+  #faultsEnd = 0;
 
   /** @param keptLines How many of the last events to keep as text. */
   constructor(seed: number, keptLines: number) {
@@ -58,19 +58,19 @@ export class World implements Surroundings {
     for (const id of ids) group.push(new Member(id, this));
     this.members = group;
     for (const member of group.slice(0, voters)) member.found(FIRST_INDEX, membership);
-    this.network = new Network(members);
-    this.clients = new Clients(this, group);
-    this.faults = new Faults(this, group, this.network, CRASH_POINTS);
+    this.#network = new Network(members);
+    this.#clients = new Clients(this, group);
+    this.faults = new Faults(this, group, this.#network, CRASH_POINTS);
   }
 
   /** Until the faults are over. @throws Violation, or InvariantError from the core itself. */
   suffer(): void {
     const end = this.weather.ticks * TICK;
     while (this.now < end) {
-      this.pass();
+      this.#pass();
       if (this.now % TICK === 0) {
         this.faults.tick();
-        this.clients.tick();
+        this.#clients.tick();
       }
     }
   }
@@ -81,25 +81,25 @@ export class World implements Surroundings {
    * @throws Violation if they were too many.
    */
   settle(): number {
-    this.isFaulty = false;
+    this.#isFaulty = false;
     this.faults.end();
     const start = this.now;
-    this.faultsEnd = start;
+    this.#faultsEnd = start;
     const end = start + REST_TIMEOUTS_MAX * this.weather.electionTicks * TICK;
     let wanted: number | undefined;
     while (this.now < end) {
-      this.pass();
+      this.#pass();
       if (this.now % TICK > 0) continue;
-      this.operate();
+      this.#operate();
       if (wanted === undefined || this.now % (4 * this.weather.electionTicks * TICK) === 0)
-        wanted = this.ask() ?? wanted;
-      const group = wanted === undefined ? undefined : this.groupAtRest(wanted);
+        wanted = this.#ask() ?? wanted;
+      const group = wanted === undefined ? undefined : this.#groupAtRest(wanted);
       if (group !== undefined) {
         this.watch.settled(group);
         return (this.now - start) / TICK;
       }
     }
-    this.isStranded = this.nobodyCanWin() || this.learnerIsAhead();
+    this.isStranded = this.#nobodyCanWin() || this.#learnerIsAhead();
     if (this.isStranded) return 0;
     const state = this.members.map(
       ({ id, isUp, machine, raft }) =>
@@ -114,34 +114,34 @@ export class World implements Surroundings {
   send(m: Message): void {
     const { random, weather, now, faults } = this;
     this.watch.sent(m);
-    if (this.isFaulty && faults.meets("dropped")) {
-      this.lose(m);
+    if (this.#isFaulty && faults.meets("dropped")) {
+      this.#lose(m);
       return;
     }
     const delay =
-      this.isFaulty && faults.meets("delayed") ? random.between(1, TRAVEL_MAX - weather.travel) : 0;
+      this.#isFaulty && faults.meets("delayed") ? random.between(1, TRAVEL_MAX - weather.travel) : 0;
     const due = now + delay + random.between(1, weather.travel);
-    if (!this.network.send(m, due)) this.lose(m);
-    if (this.isFaulty && faults.meets("duplicated"))
-      this.network.send(m, now + random.between(1, TRAVEL_MAX));
+    if (!this.#network.send(m, due)) this.#lose(m);
+    if (this.#isFaulty && faults.meets("duplicated"))
+      this.#network.send(m, now + random.between(1, TRAVEL_MAX));
   }
 
-  private pass(): void {
+  #pass(): void {
     this.now++;
-    for (const m of this.network.arrivals(this.now)) this.deliver(m);
+    for (const m of this.#network.arrivals(this.now)) this.#deliver(m);
     for (const member of this.members) member.run();
   }
 
-  private deliver(m: Message): void {
+  #deliver(m: Message): void {
     const { now, trace } = this;
     const to = this.members[Number(m.to) - 1];
-    if (to === undefined || !to.isUp || this.network.isCut(Number(m.from), Number(m.to))) {
-      this.lose(m);
+    if (to === undefined || !to.isUp || this.#network.isCut(Number(m.from), Number(m.to))) {
+      this.#lose(m);
       return;
     }
     if (now < to.frozenUntil) {
       // It waits in the buffers of a process that stands still.
-      if (!this.network.send(m, now + this.random.between(1, TICK))) this.lose(m);
+      if (!this.#network.send(m, now + this.random.between(1, TICK))) this.#lose(m);
       return;
     }
     trace.event(now, EVENT.arrive * 8 + Number(m.to), m.type, m.index, () => `  ${describeMessage(m)}`);
@@ -149,35 +149,35 @@ export class World implements Surroundings {
     if (m.type === MessageType.snap) this.members[Number(m.from) - 1]?.reportSnapshot(m.to, "finished");
   }
 
-  private lose(m: Message): void {
+  #lose(m: Message): void {
     const { now, trace } = this;
     trace.event(now, EVENT.lose * 8 + Number(m.to), m.type, m.index, () => `  lost: ${describeMessage(m)}`);
     if (m.type === MessageType.snap) this.members[Number(m.from) - 1]?.reportSnapshot(m.to, "failed");
   }
 
   /** A leader that serves is asked for a proposal and a read. @returns The index that must be applied by all. */
-  private ask(): number | undefined {
-    const leader = this.leader();
+  #ask(): number | undefined {
+    const leader = this.#leader();
     if (leader === undefined || !leader.raft.hasCommittedInTerm()) return undefined;
-    const proposal = this.clients.propose(leader);
+    const proposal = this.#clients.propose(leader);
     this.watch.look(leader);
     if (proposal === undefined) return undefined;
     return leader.raft.log.lastIndex();
   }
 
-  private leader(): Member | undefined {
+  #leader(): Member | undefined {
     const leading = this.members.filter(({ isUp, raft }) => isUp && raft.role === "leader");
     return leading.toSorted((a, b) => b.raft.term - a.raft.term)[0];
   }
 
   /** What whoever runs the group does once all is well: leave a joint configuration, switch off who was removed. */
-  private operate(): void {
+  #operate(): void {
     const { history } = this;
     const membership = history.membershipAt(history.lastChange);
     if (membership === undefined) return;
-    const leader = this.leader();
+    const leader = this.#leader();
     if (membership.outgoing.size > 0 && !membership.autoLeave && leader !== undefined) {
-      this.clients.change(leader, LEAVE_JOINT);
+      this.#clients.change(leader, LEAVE_JOINT);
       this.watch.look(leader);
     }
     // A member can take no snapshot in which it is no member: etcd makes one of now when it has to send one.
@@ -186,7 +186,7 @@ export class World implements Surroundings {
       !isIn(membership, id) || machine.applied >= history.lastChange;
     // While messages of before may arrive, another change may.
     const isSteady =
-      this.now > this.faultsEnd + 2 * TRAVEL_MAX &&
+      this.now > this.#faultsEnd + 2 * TRAVEL_MAX &&
       leader?.raft.hasCommittedInTerm() === true &&
       // A leader that has left takes no more proposals, and may never commit those it has: etcd switches it off, too.
       (leader.machine.applied === leader.raft.log.lastIndex() || !isIn(leader.machine.membership, leader.id));
@@ -205,7 +205,7 @@ export class World implements Surroundings {
    * in its log, and fails before the other hears of it: configurations count here from when they are applied, as in
    * etcd, and not from when they are appended, as in the thesis (4.2.2), where the other would know that it is alone.
    */
-  private nobodyCanWin(): boolean {
+  #nobodyCanWin(): boolean {
     const isVoter = ({ id, machine }: Member): boolean =>
       machine.membership.incoming.has(id) || machine.membership.outgoing.has(id);
     const voters = this.members.filter((member) => member.isUp && isVoter(member));
@@ -231,9 +231,9 @@ export class World implements Surroundings {
    * etcd, messages of an earlier term are then passed over in silence, and a learner starts no election that would end
    * that term. It comes of members that were removed, and hold elections until they are switched off.
    */
-  private learnerIsAhead(): boolean {
+  #learnerIsAhead(): boolean {
     const { preVote, checkQuorum } = this.weather;
-    const leader = this.leader();
+    const leader = this.#leader();
     if (preVote || checkQuorum || leader === undefined) return false;
     const { learners } = leader.machine.membership;
     return this.members.some(
@@ -242,8 +242,8 @@ export class World implements Surroundings {
   }
 
   /** @returns The members of the configuration, if they all have the same, with the entry at `wanted`. */
-  private groupAtRest(wanted: number): readonly Member[] | undefined {
-    const leader = this.leader();
+  #groupAtRest(wanted: number): readonly Member[] | undefined {
+    const leader = this.#leader();
     if (leader === undefined || leader.machine.membership.outgoing.size > 0) return undefined;
     const { log } = leader.raft;
     if (log.committed < wanted || log.committed !== log.lastIndex()) return undefined;

@@ -64,10 +64,10 @@ export function createOneMemberNode(
     clusterVersion: "3.5.0",
     failure: undefined,
     proposed: [],
-    get raftIndex() {
+    get committed() {
       return committed;
     },
-    raftTerm: 2,
+    term: 2,
     raftStatus: (): RaftStatus => ({
       id: MEMBER_ID,
       term: 2,

@@ -5,35 +5,34 @@ interface Waiting {
   readonly index: number;
   /** Monotonic milliseconds. */
   readonly deadline: number;
-  readonly late: RpcError;
   readonly resolve: () => void;
   readonly reject: (error: RpcError) => void;
 }
 
 export class AppliedWaits {
-  private waiting: Waiting[] = [];
+  #waiting: Waiting[] = [];
 
   /** @throws RpcError stopped, timeoutWaitApplied */
   wait(index: number, timeoutMs: number): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.waiting.push({ index, deadline: performance.now() + timeoutMs, resolve, reject });
+      this.#waiting.push({ index, deadline: performance.now() + timeoutMs, resolve, reject });
     });
   }
 
   /** Call on each tick and after entries were applied. */
   settle(applied: number): void {
-    if (this.waiting.length === 0) return;
+    if (this.#waiting.length === 0) return;
     const now = performance.now();
     const open: Waiting[] = [];
-    for (const each of this.waiting) {
+    for (const each of this.#waiting) {
       if (each.index <= applied) each.resolve();
       else if (each.deadline <= now) each.reject(RPC_ERRORS.timeoutWaitApplied);
       else open.push(each);
     }
-    this.waiting = open;
+    this.#waiting = open;
   }
 
   stop(): void {
-    for (const { reject } of this.waiting.splice(0)) reject(RPC_ERRORS.stopped);
+    for (const { reject } of this.#waiting.splice(0)) reject(RPC_ERRORS.stopped);
   }
 }

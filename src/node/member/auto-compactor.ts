@@ -15,52 +15,52 @@ export interface AutoCompactorOptions {
 }
 
 export class AutoCompactor {
-  private readonly options: AutoCompactorOptions;
-  private readonly plan: CompactionPlan;
-  private readonly log: Logger;
-  private readonly timer: NodeJS.Timeout;
-  private isBusy = false;
+  readonly #options: AutoCompactorOptions;
+  readonly #plan: CompactionPlan;
+  readonly #log: Logger;
+  readonly #timer: NodeJS.Timeout;
+  #isBusy = false;
 
   constructor(options: AutoCompactorOptions) {
     const { mode, logger, revision } = options;
-    this.options = options;
-    this.plan = compactionPlan(mode, performance.now(), revision());
-    this.log = logger.named(`v3compactor/${mode.mode}.go`);
-    this.timer = setInterval(() => void this.run(), this.plan.intervalMs);
+    this.#options = options;
+    this.#plan = compactionPlan(mode, performance.now(), revision());
+    this.#log = logger.named(`v3compactor/${mode.mode}.go`);
+    this.#timer = setInterval(() => void this.#run(), this.#plan.intervalMs);
   }
 
   stop(): void {
-    clearInterval(this.timer);
+    clearInterval(this.#timer);
   }
 
   /** Never rejects. */
-  private async run(): Promise<void> {
-    const { mode, isLeader, revision: current, compact } = this.options;
-    if (this.isBusy) return;
+  async #run(): Promise<void> {
+    const { mode, isLeader, revision: current, compact } = this.#options;
+    if (this.#isBusy) return;
     const startedAt = performance.now();
-    const revision = this.plan.look(startedAt, current(), isLeader());
+    const revision = this.#plan.look(startedAt, current(), isLeader());
     if (revision === undefined) return;
     const retention =
       mode.mode === "periodic"
         ? { "compact-period": `${mode.periodMs / 1_000}s` }
         : { "revision-compaction-retention": mode.revisions };
-    this.isBusy = true;
-    this.log.info(`starting auto ${mode.mode} compaction`, { revision, ...retention });
+    this.#isBusy = true;
+    this.#log.info(`starting auto ${mode.mode} compaction`, { revision, ...retention });
     try {
       await unlessCompacted(compact(revision));
-      this.plan.done(performance.now(), revision);
+      this.#plan.done(performance.now(), revision);
       const took = `${(performance.now() - startedAt).toFixed(3)}ms`;
-      this.log.info(`completed auto ${mode.mode} compaction`, { revision, ...retention, took });
+      this.#log.info(`completed auto ${mode.mode} compaction`, { revision, ...retention, took });
     } catch (error) {
-      const retry = `${this.plan.intervalMs / 1_000}s`;
-      this.log.warn(`failed auto ${mode.mode} compaction`, {
+      const retry = `${this.#plan.intervalMs / 1_000}s`;
+      this.#log.warn(`failed auto ${mode.mode} compaction`, {
         revision,
         ...retention,
         "retry-interval": retry,
         error,
       });
     } finally {
-      this.isBusy = false;
+      this.#isBusy = false;
     }
   }
 }

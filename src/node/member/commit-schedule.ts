@@ -10,27 +10,27 @@ export interface CommitScheduleOptions {
 }
 
 export class CommitSchedule {
-  private readonly options: CommitScheduleOptions;
-  private timer: NodeJS.Timeout | undefined = undefined;
+  readonly #options: CommitScheduleOptions;
+  #timer: NodeJS.Timeout | undefined = undefined;
 
   constructor(options: CommitScheduleOptions) {
-    this.options = options;
+    this.#options = options;
   }
 
   /** Call whenever the backend may have changed. */
   changed(backend: Backend): void {
     const { changes } = backend;
-    if (changes >= this.options.limit) this.commit(backend);
-    else if (changes > 0) this.timer ??= setTimeout(() => this.commit(backend), this.options.intervalMs);
+    if (changes >= this.#options.limit) this.#commit(backend);
+    else if (changes > 0) this.#timer ??= setTimeout(() => this.#commit(backend), this.#options.intervalMs);
   }
 
   /** Cancels the scheduled commit. Call before the backend is replaced. */
   stop(): void {
-    clearTimeout(this.timer);
-    this.timer = undefined;
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
   }
 
-  private commit(backend: Backend): void {
+  #commit(backend: Backend): void {
     this.stop();
     backend.commit();
   }

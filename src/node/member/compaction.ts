@@ -25,42 +25,42 @@ export interface CompactionOptions {
 }
 
 export class Compaction {
-  private readonly options: CompactionOptions;
-  private readonly log: Logger;
-  private timer: NodeJS.Timeout | undefined = undefined;
-  private startedAt = 0;
-  private waiting: { readonly revision: number; readonly resolve: () => void }[] = [];
+  readonly #options: CompactionOptions;
+  readonly #log: Logger;
+  #timer: NodeJS.Timeout | undefined = undefined;
+  #startedAt = 0;
+  #waiting: { readonly revision: number; readonly resolve: () => void }[] = [];
 
   constructor(options: CompactionOptions) {
-    this.options = options;
-    this.log = options.logger.named("mvcc/kvstore_compaction.runBatch");
+    this.#options = options;
+    this.#log = options.logger.named("mvcc/kvstore_compaction.runBatch");
   }
 
   /** Starts removing revisions. Call at start-up and after each compaction request. */
   begin(): void {
-    if (this.timer !== undefined) return;
-    this.startedAt = performance.now();
-    this.timer = setTimeout(() => this.runBatch(), 0);
+    if (this.#timer !== undefined) return;
+    this.#startedAt = performance.now();
+    this.#timer = setTimeout(() => this.#runBatch(), 0);
   }
 
   /** Resolves when the revisions compacted up to `revision` are removed, or when removal stops. */
   async done(revision: number): Promise<void> {
-    if (this.timer === undefined) return;
+    if (this.#timer === undefined) return;
     const { promise, resolve } = Promise.withResolvers<void>();
-    this.waiting.push({ revision, resolve });
-    this.settle();
+    this.#waiting.push({ revision, resolve });
+    this.#settle();
     await promise;
   }
 
   /** Stops removal. The next start resumes it. */
   stop(): void {
-    clearTimeout(this.timer);
-    this.timer = undefined;
-    for (const { resolve } of this.waiting.splice(0)) resolve();
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    for (const { resolve } of this.#waiting.splice(0)) resolve();
   }
 
-  private runBatch(): void {
-    const { slice, keySpace, sleepMs, metrics, failed } = this.options;
+  #runBatch(): void {
+    const { slice, keySpace, sleepMs, metrics, failed } = this.#options;
     const { finishedCompactRevision: before, compactedCount } = keySpace();
     const startedAt = performance.now();
     let isMore: boolean;
@@ -71,35 +71,35 @@ export class Compaction {
       return;
     }
     if (keySpace().finishedCompactRevision > before) {
-      this.finished();
+      this.#finished();
     } else if (isMore) {
       const phase = keySpace().compactedCount > compactedCount ? "database" : "index";
       metrics.compactionPaused(phase, performance.now() - startedAt);
     }
-    this.settle();
-    if (isMore) this.timer = setTimeout(() => this.runBatch(), sleepMs);
+    this.#settle();
+    if (isMore) this.#timer = setTimeout(() => this.#runBatch(), sleepMs);
     else this.stop();
   }
 
-  private finished(): void {
-    const { finishedCompactRevision, revision } = this.options.keySpace();
+  #finished(): void {
+    const { finishedCompactRevision, revision } = this.#options.keySpace();
     const now = performance.now();
-    this.log.info("finished scheduled compaction", {
+    this.#log.info("finished scheduled compaction", {
       "compact-revision": finishedCompactRevision,
-      took: `${(now - this.startedAt).toFixed(3)}ms`,
+      took: `${(now - this.#startedAt).toFixed(3)}ms`,
       "current-revision": revision,
     });
-    this.options.metrics.compactionFinished(now - this.startedAt);
-    this.startedAt = now;
+    this.#options.metrics.compactionFinished(now - this.#startedAt);
+    this.#startedAt = now;
   }
 
-  private settle(): void {
-    const { finishedCompactRevision } = this.options.keySpace();
+  #settle(): void {
+    const { finishedCompactRevision } = this.#options.keySpace();
     const isDone = ({ revision }: { readonly revision: number }): boolean =>
       revision <= finishedCompactRevision;
-    const done = this.waiting.filter(isDone);
+    const done = this.#waiting.filter(isDone);
     if (done.length === 0) return;
-    this.waiting = this.waiting.filter((each) => !isDone(each));
+    this.#waiting = this.#waiting.filter((each) => !isDone(each));
     for (const { resolve } of done) resolve();
   }
 }

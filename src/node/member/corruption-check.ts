@@ -32,13 +32,13 @@ interface PeerHash {
 }
 
 export class CorruptionCheck {
-  private readonly options: CorruptionCheckOptions;
-  private readonly log: Logger;
-  private checkedRevision = 0;
+  readonly #options: CorruptionCheckOptions;
+  readonly #log: Logger;
+  #checkedRevision = 0;
 
   constructor(options: CorruptionCheckOptions) {
-    this.options = options;
-    this.log = options.logger.named("etcdserver/corrupt.go");
+    this.#options = options;
+    this.#log = options.logger.named("etcdserver/corrupt.go");
   }
 
   /**
@@ -47,14 +47,14 @@ export class CorruptionCheck {
    * @throws EnvironmentError corrupt if a peer has different data at the same revision.
    */
   async initial(members: readonly Member[]): Promise<void> {
-    const self = formatId(this.options.memberId);
-    this.log.info("starting initial corruption check", {
+    const self = formatId(this.#options.memberId);
+    this.#log.info("starting initial corruption check", {
       "local-member-id": self,
-      timeout: `${this.options.timeoutMs / 1_000}s`,
+      timeout: `${this.#options.timeoutMs / 1_000}s`,
     });
-    const own = await this.own();
+    const own = await this.#own();
     let mismatches = 0;
-    for (const { id, urls, remote } of await this.peers(own.revision, members)) {
+    for (const { id, urls, remote } of await this.#peers(own.revision, members)) {
       if (remote === undefined) continue;
       const fields = {
         "local-member-id": self,
@@ -65,13 +65,13 @@ export class CorruptionCheck {
         "remote-peer-endpoints": urls,
       };
       if (remote.type !== "hash") {
-        this.log.warn(UNCOMPARED[remote.type], fields);
+        this.#log.warn(UNCOMPARED[remote.type], fields);
         continue;
       }
       if (remote.hash === own.hash) continue;
       const isComparable = remote.compactRevision === own.compactRevision;
       if (isComparable) mismatches += 1;
-      this.log.warn(
+      this.#log.warn(
         isComparable
           ? "found different hash values from remote peer"
           : "found different compact revision values from remote peer",
@@ -91,22 +91,22 @@ export class CorruptionCheck {
           "with an empty data directory",
       );
     }
-    this.log.info("initial corruption checking passed; no corruption", { "local-member-id": self });
+    this.#log.info("initial corruption checking passed; no corruption", { "local-member-id": self });
   }
 
   /** Compares the current hashes. Runs on the leader. @throws RpcError, EnvironmentError */
   async periodic(): Promise<void> {
-    const first = await this.own();
-    const peers = await this.peers(first.revision);
-    await this.options.linearize();
-    const second = await this.own();
+    const first = await this.#own();
+    const peers = await this.#peers(first.revision);
+    await this.#options.linearize();
+    const second = await this.#own();
     const found: string[] = [];
     if (
       second.hash !== first.hash &&
       second.revision === first.revision &&
       second.compactRevision === first.compactRevision
     ) {
-      this.log.warn("found hash mismatch", {
+      this.#log.warn("found hash mismatch", {
         "revision-1": first.revision,
         "hash-1": first.hash,
         "hash-2": second.hash,
@@ -119,7 +119,7 @@ export class CorruptionCheck {
       checked += 1;
       const problem = difference(remote, first, second);
       if (problem === undefined) continue;
-      this.log.warn(problem, {
+      this.#log.warn(problem, {
         "leader-revision": second.revision,
         "leader-compact-revision": second.compactRevision,
         "leader-hash": first.hash,
@@ -130,38 +130,38 @@ export class CorruptionCheck {
       });
       found.push(problem);
     }
-    if (found.length > 0) this.options.raiseAlarm();
-    this.log.info("finished peer corruption check", { "number-of-peers-checked": checked });
+    if (found.length > 0) this.#options.raiseAlarm();
+    this.#log.info("finished peer corruption check", { "number-of-peers-checked": checked });
   }
 
   /** Compares the hashes recorded at compactions. Runs on the leader. Never rejects. */
   async compareCompactionHashes(): Promise<void> {
-    this.log.info("starting compact hash check", {
-      "local-member-id": formatId(this.options.memberId),
-      timeout: `${this.options.timeoutMs / 1_000}s`,
+    this.#log.info("starting compact hash check", {
+      "local-member-id": formatId(this.#options.memberId),
+      timeout: `${this.#options.timeoutMs / 1_000}s`,
     });
-    const hashes = this.options.hashes.compactionHashes
-      .filter(({ revision }) => revision > this.checkedRevision)
+    const hashes = this.#options.hashes.compactionHashes
+      .filter(({ revision }) => revision > this.#checkedRevision)
       .toReversed();
     let checked = 0;
     for (const hash of hashes) {
       checked += 1;
-      if (await this.isSettled(hash)) break;
+      if (await this.#isSettled(hash)) break;
     }
-    this.log.info("finished compaction hash check", { "number-of-hashes-checked": checked });
+    this.#log.info("finished compaction hash check", { "number-of-hashes-checked": checked });
   }
 
   /** Compares one hash. @returns Whether the result makes older hashes irrelevant. */
-  private async isSettled(hash: CompactionHash): Promise<boolean> {
+  async #isSettled(hash: CompactionHash): Promise<boolean> {
     const { revision } = hash;
-    const peers = await this.peers(revision);
+    const peers = await this.#peers(revision);
     if (peers.length === 0) return false;
     let equal = 0;
     for (const { id, remote } of peers) {
       if (remote?.type !== "hash" || remote.compactRevision !== hash.compactRevision) continue;
       if (remote.hash !== hash.hash) {
-        this.options.raiseAlarm();
-        this.log.error("failed compaction hash check", {
+        this.#options.raiseAlarm();
+        this.#log.error("failed compaction hash check", {
           revision,
           "leader-compact-revision": hash.compactRevision,
           "leader-hash": hash.hash,
@@ -172,47 +172,47 @@ export class CorruptionCheck {
         return true;
       }
       equal += 1;
-      this.log.info("successfully checked hash on follower", { revision, "peer-id": formatId(id) });
+      this.#log.info("successfully checked hash on follower", { revision, "peer-id": formatId(id) });
     }
     const fields = { "number-of-peers-checked": equal, "number-of-peers": peers.length, revision };
     if (equal === peers.length) {
-      this.log.info("successfully checked hash on whole cluster", fields);
-      this.checkedRevision = Math.max(this.checkedRevision, revision);
+      this.#log.info("successfully checked hash on whole cluster", fields);
+      this.#checkedRevision = Math.max(this.#checkedRevision, revision);
       return true;
     }
-    this.log.warn("skipped revision in compaction hash check; was not able to check all peers", fields);
+    this.#log.warn("skipped revision in compaction hash check; was not able to check all peers", fields);
     return false;
   }
 
-  private async own(): Promise<Hash> {
-    const hash = await this.options.hashes.at(0);
+  async #own(): Promise<Hash> {
+    const hash = await this.#options.hashes.at(0);
     if (hash.type === "hash") return hash;
     throw new EnvironmentError("corrupt", `the own keyspace has no current revision: ${hash.type}`);
   }
 
   /** Fetches each peer's hash from the first of its URLs that responds. */
-  private peers(
+  #peers(
     revision: number,
-    members: readonly Member[] = this.options.members(),
+    members: readonly Member[] = this.#options.members(),
   ): Promise<readonly PeerHash[]> {
-    const { memberId } = this.options;
+    const { memberId } = this.#options;
     const others = members.filter(({ id, peerUrls }) => id !== memberId && peerUrls.length > 0);
     return Promise.all(
       others.map(async ({ id, peerUrls }) => ({
         id,
         urls: peerUrls,
-        remote: await this.fetchFromPeer(peerUrls, revision),
+        remote: await this.#fetchFromPeer(peerUrls, revision),
       })),
     );
   }
 
-  private async fetchFromPeer(peerUrls: readonly string[], revision: number): Promise<KeyspaceHash | undefined> {
+  async #fetchFromPeer(peerUrls: readonly string[], revision: number): Promise<KeyspaceHash | undefined> {
     for (const url of peerUrls) {
       try {
-        return await this.options.fetchHash(url, revision);
+        return await this.#options.fetchHash(url, revision);
       } catch (error) {
-        this.log.warn("failed hash kv request", {
-          "local-member-id": formatId(this.options.memberId),
+        this.#log.warn("failed hash kv request", {
+          "local-member-id": formatId(this.#options.memberId),
           "requested-revision": revision,
           "remote-peer-endpoint": url,
           error: reasonOf(error),
@@ -230,7 +230,8 @@ const UNCOMPARED = {
 
 /** Describes an inconsistency between a follower and the leader, if any. A follower is never ahead. */
 function difference(remote: Hash, first: Hash, second: Hash): string | undefined {
-  if (remote.revision > second.revision) return "revision from follower must be less than or equal to leader's";
+  if (remote.revision > second.revision)
+    return "revision from follower must be less than or equal to leader's";
   if (remote.compactRevision > second.compactRevision)
     return "compact revision from follower must be less than or equal to leader's";
   if (remote.compactRevision === first.compactRevision && remote.hash !== first.hash)

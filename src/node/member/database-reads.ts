@@ -16,13 +16,13 @@ const WAITING_MAX = 200;
 type Use<T> = (view: BackendView, machine: V3Machine) => Promise<T>;
 
 export class DatabaseReads {
-  private readonly machine: () => V3Machine;
-  private waiting: PromiseWithResolvers<void>[] = [];
-  private running = 0;
-  private isStopped = false;
+  readonly #machine: () => V3Machine;
+  #waiting: PromiseWithResolvers<void>[] = [];
+  #running = 0;
+  #isStopped = false;
 
   constructor(machine: () => V3Machine) {
-    this.machine = machine;
+    this.#machine = machine;
   }
 
   /**
@@ -31,10 +31,10 @@ export class DatabaseReads {
    * @throws RpcError tooManyRequests, stopped; RefusedError too_many_views; any error of `use`; the reason of `signal`.
    */
   async read<T>(use: Use<T>, signal?: AbortSignal): Promise<T> {
-    await this.acquire();
+    await this.#acquire();
     try {
       signal?.throwIfAborted();
-      const machine = this.machine();
+      const machine = this.#machine();
       const view = machine.backend.takeView();
       try {
         return await use(view, machine);
@@ -42,28 +42,28 @@ export class DatabaseReads {
         view.close();
       }
     } finally {
-      const next = this.waiting.shift();
-      if (next === undefined) this.running -= 1;
+      const next = this.#waiting.shift();
+      if (next === undefined) this.#running -= 1;
       else next.resolve();
     }
   }
 
   /** Rejects queued and future reads. Call before the database is closed. */
   stop(): void {
-    this.isStopped = true;
-    for (const { reject } of this.waiting) reject(RPC_ERRORS.stopped);
-    this.waiting = [];
+    this.#isStopped = true;
+    for (const { reject } of this.#waiting) reject(RPC_ERRORS.stopped);
+    this.#waiting = [];
   }
 
-  private async acquire(): Promise<void> {
-    if (this.isStopped) throw RPC_ERRORS.stopped;
-    if (this.running < RUNNING_MAX) {
-      this.running += 1;
+  async #acquire(): Promise<void> {
+    if (this.#isStopped) throw RPC_ERRORS.stopped;
+    if (this.#running < RUNNING_MAX) {
+      this.#running += 1;
       return;
     }
-    if (this.waiting.length >= WAITING_MAX) throw RPC_ERRORS.tooManyRequests;
+    if (this.#waiting.length >= WAITING_MAX) throw RPC_ERRORS.tooManyRequests;
     const turn = Promise.withResolvers<void>();
-    this.waiting.push(turn);
+    this.#waiting.push(turn);
     // A read that finishes passes its slot on, so `running` does not change.
     await turn.promise;
   }

@@ -5,6 +5,7 @@
 import { setImmediate } from "node:timers/promises";
 import { must } from "../../lib/assert.ts";
 import type { NodeConfig } from "../config/node-config.ts";
+import { requestTimeoutMs } from "../replica/requests.ts";
 import type { AuthTokens } from "../state/auth/auth-tokens.ts";
 import { DEFAULT_COST, hashPassword, isCost } from "../state/auth/bcrypt.ts";
 import { V3Machine, type V3Options } from "../state/v3-machine.ts";
@@ -27,15 +28,15 @@ const MEGABYTE = 1024 * 1024;
 const RESPONSE_MS = 4_000;
 
 export class Databases {
-  private readonly files: OpenBackendOptions;
-  private readonly options: V3Options;
-  private current: SqliteBackend | undefined = undefined;
+  readonly #files: OpenBackendOptions;
+  readonly #options: V3Options;
+  #current: SqliteBackend | undefined = undefined;
   /** Imports in progress, by snapshot index. */
-  private readonly preparing = new Map<number, Promise<void>>();
+  readonly #preparing = new Map<number, Promise<void>>();
 
   constructor(files: OpenBackendOptions, options: V3Options) {
-    this.files = files;
-    this.options = options;
+    this.#files = files;
+    this.#options = options;
   }
 
   /**
@@ -44,9 +45,9 @@ export class Databases {
    * @throws EnvironmentError
    */
   async open(log: LogState, defragmentMb: number): Promise<V3Machine> {
-    this.current = await openBackend(this.files, log);
-    if (defragmentMb > 0) await this.defragmentFrom(defragmentMb * MEGABYTE, this.current);
-    return openMachine(this.current, this.options);
+    this.#current = await openBackend(this.#files, log);
+    if (defragmentMb > 0) await this.#defragmentFrom(defragmentMb * MEGABYTE, this.#current);
+    return openMachine(this.#current, this.#options);
   }
 
   /**
@@ -55,9 +56,9 @@ export class Databases {
    * @throws RefusedError, EnvironmentError, which the caller reports to the sender.
    */
   async received(index: number): Promise<void> {
-    const work = this.preparing.get(index) ?? prepareReceived(this.files, index);
-    this.preparing.set(index, work);
-    const forget = (): void => void this.preparing.delete(index);
+    const work = this.#preparing.get(index) ?? prepareReceived(this.#files, index);
+    this.#preparing.set(index, work);
+    const forget = (): void => void this.#preparing.delete(index);
     work.then(forget, forget);
     const { promise, resolve } = Promise.withResolvers<void>();
     const timer = setTimeout(resolve, RESPONSE_MS);
@@ -68,13 +69,13 @@ export class Databases {
     }
   }
 
-  private async defragmentFrom(thresholdBytes: number, backend: Backend): Promise<void> {
+  async #defragmentFrom(thresholdBytes: number, backend: Backend): Promise<void> {
     const { size, sizeInUse } = backend;
     if (size - sizeInUse >= thresholdBytes) {
       await backend.defragment();
       return;
     }
-    this.files.logger.named("etcdserver/server.go").info("Skipping defragmentation", {
+    this.#files.logger.named("etcdserver/server.go").info("Skipping defragmentation", {
       "current-db-size-bytes": size,
       "current-db-size-in-use-bytes": sizeInUse,
       "experimental-bootstrap-defrag-threshold-bytes": thresholdBytes,
@@ -83,15 +84,15 @@ export class Databases {
 
   /** Call last. If the member stopped during `install`, nothing else closes the new database. */
   async close(): Promise<void> {
-    await this.current?.close();
+    await this.#current?.close();
   }
 
   /** Replaces the database with the one received with the snapshot at `index`. @throws EnvironmentError */
   async install(index: number): Promise<V3Machine> {
-    await this.preparing.get(index)?.catch(() => undefined);
-    const before = must(this.current, () => "a database is installed before there was one");
-    this.current = await installReceived(before, this.files, index);
-    return openMachine(this.current, this.options);
+    await this.#preparing.get(index)?.catch(() => undefined);
+    const before = must(this.#current, () => "a database is installed before there was one");
+    this.#current = await installReceived(before, this.#files, index);
+    return openMachine(this.#current, this.#options);
   }
 }
 
@@ -106,13 +107,13 @@ async function openMachine(backend: Backend, options: V3Options): Promise<V3Mach
   return step.value;
 }
 
-export function v3Options(config: NodeConfig, tokens: AuthTokens, requestTimeoutMs: number): V3Options {
+export function v3Options(config: NodeConfig, tokens: AuthTokens): V3Options {
   const { v3, electionMs } = config;
   const cost = isCost(v3.bcryptCost) ? v3.bcryptCost : DEFAULT_COST;
   return {
     leases: {
       minTtl: Math.ceil((3 * electionMs) / 2 / 1_000),
-      retryMs: requestTimeoutMs,
+      retryMs: requestTimeoutMs(electionMs),
       checkpointMs: v3.leaseCheckpoint ? CHECKPOINT_MS : undefined,
       isCheckpointKept: v3.leaseCheckpointPersist,
     },

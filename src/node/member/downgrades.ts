@@ -7,50 +7,50 @@
 import type { Logger } from "../../lib/logger.ts";
 import { DowngradeAction } from "../../wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
-import type { Member } from "../membership/member.ts";
+import type { DowngradePort } from "../api/v3/node-port.ts";
 import { compareVersions, formatVersion, parseVersion, type Version } from "../membership/version.ts";
 import { mayHaveOldMembers } from "../state/old-members.ts";
 import type { Engine } from "./engine.ts";
+import type { FetchVersions } from "./fetch-versions.ts";
 
 export interface DowngradesOptions {
   readonly engine: Engine;
-  readonly memberId: bigint;
-  readonly askVersions: (members: readonly Member[]) => Promise<ReadonlyMap<bigint, string | undefined>>;
+  /** Fetches the cluster version that each member knows. */
+  readonly fetchVersions: FetchVersions;
   readonly logger: Logger;
 }
 
-export class Downgrades {
-  private readonly options: DowngradesOptions;
-  private readonly log: Logger;
-  private isLooking = false;
+export class Downgrades implements DowngradePort {
+  readonly #options: DowngradesOptions;
+  readonly #log: Logger;
 
   constructor(options: DowngradesOptions) {
-    this.options = options;
-    this.log = options.logger.named("etcdserver/server.go");
+    this.#options = options;
+    this.#log = options.logger.named("etcdserver/server.go");
   }
 
   async downgrade(action: number, version: string): Promise<string> {
     switch (action) {
       case DowngradeAction.validate:
-        await this.validate(version);
+        await this.#validate(version);
         break;
       case DowngradeAction.enable:
-        await this.enable(version);
+        await this.#enable(version);
         break;
       case DowngradeAction.cancel:
-        await this.cancel();
+        await this.#cancel();
         break;
       default:
         throw new RpcError(Code.unknown, "etcdserver: unknown method");
     }
-    return this.clusterVersion();
+    return this.#clusterVersion();
   }
 
   /** Warns at start-up, where etcd would refuse to start. */
   warnIfEnabled(): void {
-    const { isEnabled, targetVersion } = this.options.engine.replica.downgrade;
+    const { isEnabled, targetVersion } = this.#options.engine.replica.downgrade;
     if (!isEnabled) return;
-    this.log.warn(
+    this.#log.warn(
       "a downgrade of the cluster is enabled: no etcd 3.5 starts until it is cancelled (Maintenance.Downgrade)",
       { "target-cluster-version": targetVersion },
     );
@@ -58,30 +58,26 @@ export class Downgrades {
 
   /** Cancels the downgrade once every member has the target version. Runs periodically on the leader. Never rejects. */
   async cancelIfComplete(): Promise<void> {
-    const { engine, memberId, askVersions } = this.options;
-    const { downgrade, cluster, leader } = engine.replica;
-    if (this.isLooking || leader !== memberId || !downgrade.isEnabled) return;
-    this.isLooking = true;
+    const { engine, fetchVersions } = this.#options;
+    const { downgrade, cluster } = engine.replica;
+    if (!downgrade.isEnabled) return;
     try {
-      const others = cluster.members.filter(({ id }) => id !== memberId);
-      const versions = [cluster.version, ...(await askVersions(others)).values()];
+      const versions = [cluster.version, ...(await fetchVersions(engine.peers)).values()];
       if (versions.some((version) => version !== downgrade.targetVersion)) return;
-      this.log.info("the cluster has been downgraded", { "cluster-version": downgrade.targetVersion });
-      await this.cancel();
+      this.#log.info("the cluster has been downgraded", { "cluster-version": downgrade.targetVersion });
+      await this.#cancel();
     } catch (error) {
-      this.log.warn("failed to cancel downgrade", { error });
-    } finally {
-      this.isLooking = false;
+      this.#log.warn("failed to cancel downgrade", { error });
     }
   }
 
   /** @returns The target version. @throws RpcError */
-  private async validate(text: string): Promise<Version> {
-    const { engine } = this.options;
+  async #validate(text: string): Promise<Version> {
+    const { engine } = this.#options;
     const target = parseVersion(text) ?? parseVersion(`${text}.0`);
     if (target === undefined) throw RPC_ERRORS.wrongDowngradeVersionFormat;
-    await engine.linearizeTogether();
-    const current = parseVersion(this.clusterVersion());
+    await engine.linearize();
+    const current = parseVersion(this.#clusterVersion());
     const allowed = current && { ...current, minor: current.minor - 1 };
     const minor = { ...target, patch: 0, preRelease: "", metadata: "" };
     if (allowed === undefined || compareVersions(minor, allowed) !== 0)
@@ -90,34 +86,34 @@ export class Downgrades {
     return minor;
   }
 
-  private async enable(text: string): Promise<void> {
-    const { engine } = this.options;
+  async #enable(text: string): Promise<void> {
+    const { engine } = this.#options;
     try {
-      const target = await this.validate(text);
-      this.refuseWithOldMembers();
-      await engine.proposeV3("downgradeInfoSet", { enabled: true, ver: formatVersion(target) });
+      const target = await this.#validate(text);
+      this.#refuseWithOldMembers();
+      await engine.propose("downgradeInfoSet", { enabled: true, ver: formatVersion(target) });
     } catch (error) {
-      this.log.warn("reject downgrade request", { error });
+      this.#log.warn("reject downgrade request", { error });
       throw error;
     }
   }
 
-  private async cancel(): Promise<void> {
-    const { engine } = this.options;
-    await engine.linearizeTogether();
+  async #cancel(): Promise<void> {
+    const { engine } = this.#options;
+    await engine.linearize();
     if (!engine.replica.downgrade.isEnabled) throw RPC_ERRORS.noInflightDowngrade;
-    this.refuseWithOldMembers();
-    await engine.proposeV3("downgradeInfoSet", { enabled: false, ver: "" });
+    this.#refuseWithOldMembers();
+    await engine.propose("downgradeInfoSet", { enabled: false, ver: "" });
   }
 
   /** An unknown request in the log crashes etcd 3.4 on every start. */
-  private refuseWithOldMembers(): void {
-    if (mayHaveOldMembers(this.options.engine.replica.cluster.version)) throw RPC_ERRORS.notCapable;
+  #refuseWithOldMembers(): void {
+    if (mayHaveOldMembers(this.#options.engine.replica.cluster.version)) throw RPC_ERRORS.notCapable;
   }
 
   /** @throws RpcError clusterVersionUnavailable */
-  private clusterVersion(): string {
-    const { version } = this.options.engine.replica.cluster;
+  #clusterVersion(): string {
+    const { version } = this.#options.engine.replica.cluster;
     if (version === undefined) throw RPC_ERRORS.clusterVersionUnavailable;
     return version;
   }

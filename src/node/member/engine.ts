@@ -9,10 +9,13 @@ import { throttledLog } from "../../lib/throttled-log.ts";
 import { wallClock } from "../../lib/wall-clock.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Request } from "../../wire/proto/request.ts";
-import { RPC_ERRORS, type RpcError } from "../../wire/proto/rpc-error.ts";
+import { RPC_ERRORS } from "../../wire/proto/rpc-error.ts";
 import type { V3Kind, V3Requests, V3Responses } from "../../wire/proto/v3-requests.ts";
 import type { NodeMetrics } from "../api/v2/node-metrics.ts";
+import { asRpc } from "../api/v3/as-rpc.ts";
+import type { V3NodePort } from "../api/v3/node-port.ts";
 import type { V3Config } from "../config/v3-config.ts";
+import type { Member } from "../membership/member.ts";
 import type { PeerTransport } from "../peer/ports.ts";
 import type { PeerStats } from "../peer/stats.ts";
 import type { ConfChangeV1 } from "../raft/conf.ts";
@@ -21,20 +24,22 @@ import { ApiError } from "../replica/api-error.ts";
 import type { DiskOrder, Effect } from "../replica/effects.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { Now } from "../replica/replica-options.ts";
+import { requestTimeoutMs } from "../replica/requests.ts";
 import type { Caller } from "../state/auth/caller.ts";
+import type { WatchHub } from "../state/mvcc/watch-hub.ts";
 import type { Event } from "../state/v2store/event.ts";
 import type { V2Error } from "../state/v2store/v2-error.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
 import type { SnapshotFolder } from "../storage/snap/snapshot-folder.ts";
 import type { Wal } from "../storage/wal/ports.ts";
 import { AppliedWaits } from "./applied-waits.ts";
-import { Upkeep } from "./backend-maintenance.ts";
-import { gather } from "./join-in-slices.ts";
-import { Callers, stoppedError } from "./pending-answers.ts";
-import { asRpc } from "./refusals.ts";
-import type { StopReason } from "./stop-reason.ts";
+import { BackendMaintenance } from "./backend-maintenance.ts";
+import type { FetchVersions } from "./fetch-versions.ts";
+import { joinInSlices } from "./join-in-slices.ts";
+import { PendingAnswers, stoppedError } from "./pending-answers.ts";
+import { ReplicaView } from "./replica-view.ts";
 import { Ticker } from "./ticker.ts";
-import { Disk, type InstallDatabase } from "./write-queue.ts";
+import { type InstallDatabase, WriteQueue } from "./write-queue.ts";
 
 /** How long a removed member keeps running, so that its peers learn of the removal. etcd waits as long. */
 const REMOVAL_MS = 1_000;
@@ -47,11 +52,12 @@ export interface EngineOptions {
   readonly memberId: NodeId;
   readonly clusterId: bigint;
   readonly heartbeatMs: number;
+  readonly electionMs: number;
   readonly wal: Wal;
   readonly snapshots: SnapshotFolder;
   readonly transport: PeerTransport;
   readonly peerStats: PeerStats;
-  readonly askVersions: AskVersions;
+  readonly fetchVersions: FetchVersions;
   readonly installDatabase: InstallDatabase;
   readonly v3: Pick<
     V3Config,
@@ -61,145 +67,150 @@ export interface EngineOptions {
   readonly logger: Logger;
 }
 
-type AskVersions = (
-  members: Extract<Effect, { type: "askVersions" }>["members"],
-) => Promise<ReadonlyMap<NodeId, string | undefined>>;
+/** Why a node stopped. Only `failed` (the disk, a version that is too low, or a bug) leads to exit code 1. */
+export type StopReason =
+  | { readonly type: "requested" }
+  | { readonly type: "removed" }
+  | { readonly type: "failed"; readonly error: Error };
 
 export function currentTime(): Now {
   return { monotonicMs: performance.now(), wall: BigInt(wallClock.read().earliest) * 1_000_000n };
 }
 
-export class Engine {
-  readonly replica: Replica;
-  readonly upkeep: Upkeep;
+export class Engine extends ReplicaView implements V3NodePort {
+  readonly requestTimeoutMs: number;
+  readonly electionTimeoutMs: number;
+  readonly transport: PeerTransport;
+  readonly peerStats: PeerStats;
+  readonly watches: WatchHub;
+  readonly database: BackendMaintenance;
   /** Resolves when this member has published its attributes to the cluster. */
   readonly ready: Promise<void>;
   /** Resolves when the engine cannot continue and must be closed. */
-  readonly ending: Promise<Exclude<StopReason, { type: "asked" }>>;
-  private readonly options: EngineOptions;
-  private readonly disk: Disk;
-  private readonly ticker: Ticker;
-  private readonly log: Logger;
-  private readonly warnSlow: ReturnType<typeof throttledLog>;
-  private readonly answers: Callers;
-  private readonly waits = new AppliedWaits();
+  readonly ending: Promise<StopReason>;
+  readonly #options: EngineOptions;
+  readonly #disk: WriteQueue;
+  readonly #ticker: Ticker;
+  readonly #log: Logger;
+  readonly #warnSlow: ReturnType<typeof throttledLog>;
+  readonly #answers: PendingAnswers;
+  readonly #waits = new AppliedWaits();
   /** The read index request that all v3 reads of this turn share. */
-  private linearizing: Promise<void> | undefined = undefined;
-  private appliedBefore = 0;
-  private readonly published = Promise.withResolvers<void>();
-  private readonly ended = Promise.withResolvers<Exclude<StopReason, { type: "asked" }>>();
-  private leaderChange = new AbortController();
-  private isRunning = true;
-  private isTurnScheduled = false;
-  private isLeaving = false;
+  #linearizing: Promise<void> | undefined = undefined;
+  #appliedBefore = 0;
+  readonly #published = Promise.withResolvers<void>();
+  readonly #ended = Promise.withResolvers<StopReason>();
+  #leaderChange = new AbortController();
+  #isRunning = true;
+  #isTurnScheduled = false;
+  #isLeaving = false;
 
   constructor(options: EngineOptions) {
+    super(options);
     const { wal, snapshots, logger } = options;
-    this.options = options;
-    this.answers = new Callers(options.metrics);
-    this.replica = options.replica;
-    this.log = logger.named("etcdserver/server.go");
-    this.warnSlow = throttledLog((msg, fields) => this.log.warn(msg, fields));
-    this.ready = this.published.promise;
-    this.ending = this.ended.promise;
-    this.upkeep = new Upkeep({
+    this.#options = options;
+    this.#answers = new PendingAnswers(options.metrics);
+    this.requestTimeoutMs = requestTimeoutMs(options.electionMs);
+    this.electionTimeoutMs = options.electionMs;
+    this.transport = options.transport;
+    this.peerStats = options.peerStats;
+    this.#log = logger.named("etcdserver/server.go");
+    this.#warnSlow = throttledLog((msg, fields) => this.#log.warn(msg, fields));
+    this.ready = this.#published.promise;
+    this.ending = this.#ended.promise;
+    this.database = new BackendMaintenance({
       replica: this.replica,
       config: options.v3,
       metrics: options.metrics,
-      failed: (error) => this.fail(error),
+      failed: (error) => this.#fail(error),
       logger,
     });
-    this.ticker = new Ticker(options.heartbeatMs, (sinceLastMs) => this.tick(sinceLastMs));
-    this.disk = new Disk(wal, snapshots, options.installDatabase, {
+    this.watches = this.database.watches;
+    this.#ticker = new Ticker(options.heartbeatMs, (sinceLastMs) => this.#tick(sinceLastMs));
+    this.#disk = new WriteQueue(wal, snapshots, options.installDatabase, {
       written: (order, v3) => {
         if (v3 === undefined) this.input((replica) => replica.written(order));
-        else this.input((replica) => this.installed(replica, order, v3));
+        else this.input((replica) => this.#installed(replica, order, v3));
       },
       saved: ({ index }, seconds) => {
         options.metrics.snapshotSynced(seconds);
-        this.log.info("saved snapshot", { "snapshot-index": index });
+        this.#log.info("saved snapshot", { "snapshot-index": index });
         this.input((replica) => replica.snapshotSaved(index));
       },
-      failed: (error) => this.fail(error),
+      failed: (error) => this.#fail(error),
     });
   }
 
   /** Starts the timers and schedules the first turn, which applies the committed entries. */
   start(): void {
-    this.upkeep.start();
-    this.ticker.start();
+    this.database.start();
+    this.#ticker.start();
     this.input(() => undefined);
   }
 
   /** False once the engine has stopped or is stopping. */
   get isUp(): boolean {
-    return this.isRunning;
+    return this.#isRunning;
   }
 
   /** Proposes a v2 request. @throws ApiError */
-  propose(request: Omit<Request, "id">, timeoutMs?: number): Promise<Event | V2Error> {
+  proposeV2(request: Omit<Request, "id">, timeoutMs?: number): Promise<Event | V2Error> {
     // The two propose methods are hot paths, so they avoid the closure that `#request` needs.
-    if (!this.isRunning) return Promise.reject(stoppedError());
-    this.scheduleTurn();
-    return this.answers.applied(this.replica.propose(request, timeoutMs));
+    if (!this.#isRunning) return Promise.reject(stoppedError());
+    this.#scheduleTurn();
+    return this.#answers.applied(this.replica.requests.proposeV2(request, timeoutMs));
   }
 
-  proposeV3<K extends V3Kind>(
-    kind: K,
-    request: V3Requests[K],
-    caller?: Caller,
-    timeoutMs?: number,
-  ): Promise<V3Responses[K]> {
-    if (!this.isRunning) return Promise.reject(RPC_ERRORS.stopped);
-    this.scheduleTurn();
-    const ticket = this.replica.proposeV3(kind, request, caller, timeoutMs);
+  nextRequestId(): bigint {
+    return this.replica.requests.nextId();
+  }
+
+  propose<K extends V3Kind>(kind: K, request: V3Requests[K], caller?: Caller): Promise<V3Responses[K]> {
+    if (!this.#isRunning) return Promise.reject(RPC_ERRORS.stopped);
+    this.#scheduleTurn();
+    const ticket = this.replica.requests.proposeV3(kind, request, caller);
     // A response has the same kind as its request.
-    return this.answers.responded(ticket) as Promise<V3Responses[K]>;
+    return this.#answers.responded(ticket) as Promise<V3Responses[K]>;
   }
 
-  linearizeTogether(): Promise<void> {
-    this.linearizing ??= asRpc(this.linearize());
-    return this.linearizing;
+  linearize(): Promise<void> {
+    this.#linearizing ??= asRpc(this.readIndex());
+    return this.#linearizing;
   }
 
   /** Resolves when the entry at `index` is applied. @throws RpcError stopped, timeoutWaitApplied */
   waitApplied(index: number, timeoutMs: number): Promise<void> {
-    if (!this.isRunning) return Promise.reject(RPC_ERRORS.stopped);
+    if (!this.#isRunning) return Promise.reject(RPC_ERRORS.stopped);
     if (this.replica.applied >= index) return Promise.resolve();
-    return this.waits.wait(index, timeoutMs);
+    return this.#waits.wait(index, timeoutMs);
   }
 
   /** @throws ApiError */
   async changeMembers(change: Pick<ConfChangeV1, "type" | "nodeId" | "context">): Promise<void> {
-    await this.request((replica) => replica.proposeConfChange(change));
+    await this.#request((replica) => replica.requests.proposeConfChange(change));
   }
 
   /** Resolves when everything committed before the call is applied. @throws ApiError */
-  async linearize(timeoutMs?: number): Promise<void> {
+  async readIndex(timeoutMs?: number): Promise<void> {
     try {
-      await this.request((replica) => replica.readIndex(timeoutMs));
+      await this.#request((replica) => replica.requests.readIndex(timeoutMs));
     } catch (error) {
       const isLate = error instanceof ApiError && error.reason === "timeout";
-      if (isLate) this.options.metrics.readIndexSlow();
-      else this.options.metrics.readIndexFailed();
+      if (isLate) this.#options.metrics.readIndexSlow();
+      else this.#options.metrics.readIndexFailed();
       throw error;
     }
   }
 
-  deliver(m: Message): void {
-    this.input((replica) => replica.step(m));
-  }
-
-  reportUnreachable(id: NodeId): void {
-    this.input((replica) => replica.reportUnreachable(id));
-  }
-
-  reportSnapshot(id: NodeId, result: "finished" | "failed"): void {
-    this.input((replica) => replica.reportSnapshot(id, result));
-  }
-
-  transferLeadership(to: NodeId): void {
-    this.input((replica) => replica.transferLeadership(to));
+  /** Gives the replica an input and schedules a turn. An exception stops the member. */
+  input(deliver: (replica: Replica) => void): void {
+    if (!this.#isRunning) return;
+    try {
+      this.#scheduleTurn();
+      deliver(this.replica);
+    } catch (error) {
+      this.#fail(error);
+    }
   }
 
   campaign(): void {
@@ -215,12 +226,12 @@ export class Engine {
 
   /** Removes the oldest files beyond the limits. A limit of 0 keeps all files. */
   purge(walsMax: number, snapshotsMax: number): void {
-    if (this.isRunning) this.disk.purge(walsMax, snapshotsMax);
+    if (this.#isRunning) this.#disk.purge(walsMax, snapshotsMax);
   }
 
   /** Aborted when the leader changes or is lost. Unlike a promise, a signal lets waiters unsubscribe. */
   get sameLeader(): AbortSignal {
-    return this.leaderChange.signal;
+    return this.#leaderChange.signal;
   }
 
   /** Resolves when the leader changes, or after `ms`. */
@@ -230,123 +241,113 @@ export class Engine {
 
   /** Call when the log or a peer reports that this member was removed from the cluster. */
   removed(): void {
-    if (!this.isRunning || this.isLeaving) return;
-    this.isLeaving = true;
-    this.log.warn("the member has been permanently removed from the cluster", {
-      "local-member-id": formatId(this.options.memberId),
+    if (!this.#isRunning || this.#isLeaving) return;
+    this.#isLeaving = true;
+    this.#log.warn("the member has been permanently removed from the cluster", {
+      "local-member-id": formatId(this.memberId),
     });
-    setTimeout(() => this.end({ type: "removed" }), REMOVAL_MS);
+    setTimeout(() => this.#end({ type: "removed" }), REMOVAL_MS);
   }
 
   /** Fails all pending requests and waits for writes in progress. */
   async close(): Promise<void> {
-    this.isRunning = false;
-    this.ticker.stop();
-    this.upkeep.stop();
-    this.answers.stop();
-    this.waits.stop();
+    this.#isRunning = false;
+    this.#ticker.stop();
+    this.database.stop();
+    this.#answers.stop();
+    this.#waits.stop();
     // Wake the tasks that wait for a leader, so that they notice the stop.
-    this.leaderChange.abort();
-    await this.options.transport.close();
+    this.#leaderChange.abort();
+    await this.transport.close();
     try {
-      await this.disk.close();
+      await this.#disk.close();
     } catch (error) {
-      this.log.error("failed to close the log", { error });
+      this.#log.error("failed to close the log", { error });
     }
-    await this.upkeep.close();
+    await this.database.close();
   }
 
-  private async request(input: (replica: Replica) => number): Promise<void> {
-    if (!this.isRunning) throw stoppedError();
-    this.scheduleTurn();
-    await this.answers.done(input(this.replica));
-  }
-
-  private input(deliver: (replica: Replica) => void): void {
-    if (!this.isRunning) return;
-    try {
-      this.scheduleTurn();
-      deliver(this.replica);
-    } catch (error) {
-      this.fail(error);
-    }
+  async #request(input: (replica: Replica) => number): Promise<void> {
+    if (!this.#isRunning) throw stoppedError();
+    this.#scheduleTurn();
+    await this.#answers.done(input(this.replica));
   }
 
   /** Schedules one turn for all inputs of this event loop iteration, so that they share a write and a sync. */
-  private scheduleTurn(): void {
-    if (this.isTurnScheduled) return;
-    this.isTurnScheduled = true;
+  #scheduleTurn(): void {
+    if (this.#isTurnScheduled) return;
+    this.#isTurnScheduled = true;
     this.replica.setTime(currentTime());
-    setImmediate(() => this.turn());
+    setImmediate(() => this.#turn());
   }
 
-  private turn(): void {
-    this.isTurnScheduled = false;
-    this.linearizing = undefined;
-    if (!this.isRunning) return;
+  #turn(): void {
+    this.#isTurnScheduled = false;
+    this.#linearizing = undefined;
+    if (!this.#isRunning) return;
     const start = performance.now();
     try {
       const effects = this.replica.takeEffects();
-      if (this.replica.applied !== this.appliedBefore) this.afterApply();
-      for (const effect of effects) this.perform(effect);
+      if (this.replica.applied !== this.#appliedBefore) this.#afterApply();
+      for (const effect of effects) this.#perform(effect);
     } catch (error) {
-      this.fail(error);
+      this.#fail(error);
     }
     const took = performance.now() - start;
-    const { warningApplyMs } = this.options.v3;
+    const { warningApplyMs } = this.#options.v3;
     if (took < warningApplyMs) return;
-    this.options.metrics.slowApply();
-    this.warnSlow("apply request took too long", {
+    this.#options.metrics.slowApply();
+    this.#warnSlow("apply request took too long", {
       took: `${took.toFixed(3)}ms`,
       "expected-duration": `${warningApplyMs}ms`,
     });
   }
 
-  private tick(sinceLastMs: number): void {
-    const { heartbeatMs, metrics, memberId } = this.options;
+  #tick(sinceLastMs: number): void {
+    const { heartbeatMs, metrics } = this.#options;
     const exceeded = sinceLastMs - LATE_HEARTBEATS * heartbeatMs;
-    if (exceeded > 0 && this.replica.leader === memberId) {
+    if (exceeded > 0 && this.isLeader) {
       metrics.heartbeatSendFailed();
-      this.warnSlow(
+      this.#warnSlow(
         "leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk",
         { "heartbeat-interval": `${heartbeatMs}ms`, "exceeded-duration": `${exceeded.toFixed(3)}ms` },
       );
     }
     this.input((replica) => replica.tick());
-    this.waits.settle(this.replica.applied);
+    this.#waits.settle(this.replica.applied);
   }
 
-  private perform(effect: Effect): void {
-    const { transport } = this.options;
+  #perform(effect: Effect): void {
+    const { transport } = this.#options;
     switch (effect.type) {
       case "write":
-        if (effect.order.snapshot !== undefined) this.options.metrics.snapshotApplying(true);
-        this.disk.write(effect.order);
+        if (effect.order.snapshot !== undefined) this.#options.metrics.snapshotApplying(true);
+        this.#disk.write(effect.order);
         break;
       case "send":
         transport.send(effect.messages);
         break;
       case "answers":
-        this.answers.answer(effect.answers);
+        this.#answers.answer(effect.answers);
         break;
       case "sendSnapshot":
-        this.sendSnapshot(effect.message);
+        this.#sendSnapshot(effect.message);
         break;
       case "gatherSnapshot":
-        if (effect.isForPeers) this.upkeep.peerDatabases.take(effect.index, this.replica.v3.backend);
-        void this.gatherSnapshot(effect.pieces);
+        if (effect.isForPeers) this.database.peerDatabases.take(effect.index, this.replica.v3.backend);
+        void this.#gatherSnapshot(effect.pieces);
         break;
       case "dropSnapshot":
-        this.upkeep.peerDatabases.drop(effect.index);
+        this.database.peerDatabases.drop(effect.index);
         break;
       case "compact":
-        this.upkeep.compacted(effect.revision, effect.before);
+        this.database.compacted(effect.revision, effect.before);
         break;
       case "saveSnapshot":
-        this.saveSnapshot(effect);
+        this.#saveSnapshot(effect);
         break;
       case "release":
-        this.disk.release(effect.index);
+        this.#disk.release(effect.index);
         break;
       case "addPeer":
         transport.addPeer(effect.id, effect.peerUrls);
@@ -358,26 +359,26 @@ export class Engine {
         transport.removePeer(effect.id);
         break;
       case "resetPeers":
-        this.resetPeers(effect);
+        this.#resetPeers(effect);
         break;
       case "leader":
-        this.leaderChanged(effect);
+        this.#leaderChanged(effect);
         break;
       case "published":
-        this.log.info("published local member to cluster through raft", {
-          "local-member-id": formatId(this.options.memberId),
-          "cluster-id": formatId(this.options.clusterId),
+        this.#log.info("published local member to cluster through raft", {
+          "local-member-id": formatId(this.memberId),
+          "cluster-id": formatId(this.clusterId),
         });
-        this.published.resolve();
+        this.#published.resolve();
         break;
-      case "askVersions":
-        void this.refreshVersions(effect.members);
+      case "fetchVersions":
+        void this.#refreshVersions(effect.members);
         break;
       case "clusterVersion":
-        this.versionChanged(effect);
+        this.#versionChanged(effect);
         break;
       case "versionTooLow":
-        this.end({ type: "failed", error: versionTooLow(effect.clusterVersion) });
+        this.#end({ type: "failed", error: versionTooLow(effect.clusterVersion) });
         break;
       case "removed":
         this.removed();
@@ -387,83 +388,83 @@ export class Engine {
     }
   }
 
-  private sendSnapshot(m: Message): void {
+  #sendSnapshot(m: Message): void {
     const { snapshot } = m;
     if (snapshot === undefined) return;
-    this.options.transport.sendSnapshot(m, () => this.upkeep.peerDatabases.read(snapshot.index));
+    this.transport.sendSnapshot(m, () => this.database.peerDatabases.read(snapshot.index));
   }
 
-  private async gatherSnapshot(pieces: Iterable<Uint8Array>): Promise<void> {
+  async #gatherSnapshot(pieces: Iterable<Uint8Array>): Promise<void> {
     try {
-      const data = await gather(pieces);
+      const data = await joinInSlices(pieces);
       this.input((replica) => replica.snapshotGathered(data));
     } catch (error) {
-      this.fail(error);
+      this.#fail(error);
     }
   }
 
-  private saveSnapshot({ snapshot }: Extract<Effect, { type: "saveSnapshot" }>): void {
+  #saveSnapshot({ snapshot }: Extract<Effect, { type: "saveSnapshot" }>): void {
     const { index, term } = snapshot;
-    this.log.info("triggering snapshot", {
-      "local-member-id": formatId(this.options.memberId),
+    this.#log.info("triggering snapshot", {
+      "local-member-id": formatId(this.memberId),
       "local-member-snapshot-index": index,
       "local-member-snapshot-term": term,
     });
-    this.disk.saveSnapshot(snapshot, this.upkeep.makeDurable());
+    this.#disk.saveSnapshot(snapshot, this.machine.backend.makeDurable());
   }
 
   /** Switches to a snapshot from the leader, which is now stored. */
-  private installed(replica: Replica, order: DiskOrder, v3: V3Machine): void {
-    const replaced = this.upkeep.replacing();
+  #installed(replica: Replica, order: DiskOrder, v3: V3Machine): void {
+    const replaced = this.database.replacing();
     replica.written(order, v3);
     replaced();
-    this.options.metrics.snapshotApplying(false);
+    this.#options.metrics.snapshotApplying(false);
   }
 
-  private afterApply(): void {
-    this.appliedBefore = this.replica.applied;
-    this.upkeep.applied();
-    this.waits.settle(this.appliedBefore);
+  #afterApply(): void {
+    this.#appliedBefore = this.replica.applied;
+    this.database.applied();
+    this.#waits.settle(this.#appliedBefore);
   }
 
-  private resetPeers({ index, members }: Extract<Effect, { type: "resetPeers" }>): void {
-    const { transport, memberId } = this.options;
-    this.log.info("applied snapshot", { "snapshot-index": index });
+  #resetPeers({ index, members }: Extract<Effect, { type: "resetPeers" }>): void {
+    const { transport, memberId } = this.#options;
+    this.#log.info("applied snapshot", { "snapshot-index": index });
     transport.removeAllPeers();
     for (const { id, peerUrls } of members) if (id !== memberId) transport.addPeer(id, peerUrls);
   }
 
-  private leaderChanged({ leader, isSelf }: Extract<Effect, { type: "leader" }>): void {
-    const { metrics, peerStats } = this.options;
+  #leaderChanged({ leader, isSelf }: Extract<Effect, { type: "leader" }>): void {
+    const { metrics, peerStats } = this.#options;
     if (leader !== NONE) metrics.leaderChanged();
     if (isSelf) peerStats.becameLeader(Date.now());
-    const { leaderChange } = this;
-    this.leaderChange = new AbortController();
+    const leaderChange = this.#leaderChange;
+    this.#leaderChange = new AbortController();
     leaderChange.abort();
   }
 
-  private async refreshVersions(members: Parameters<AskVersions>[0]): Promise<void> {
-    const versions = await this.options.askVersions(members);
+  async #refreshVersions(members: readonly Member[]): Promise<void> {
+    const versions = await this.#options.fetchVersions(members);
     this.input((replica) => replica.versionsSeen(versions));
   }
 
-  private versionChanged({ from, to }: Extract<Effect, { type: "clusterVersion" }>): void {
+  #versionChanged({ from, to }: Extract<Effect, { type: "clusterVersion" }>): void {
     const fields = {
-      "cluster-id": formatId(this.options.clusterId),
-      "local-member-id": formatId(this.options.memberId),
+      "cluster-id": formatId(this.clusterId),
+      "local-member-id": formatId(this.memberId),
     };
     if (from === undefined)
-      this.log.info("set initial cluster version", { ...fields, "cluster-version": to });
-    else this.log.info("updated cluster version", { ...fields, from, to });
+      this.#log.info("set initial cluster version", { ...fields, "cluster-version": to });
+    else this.#log.info("updated cluster version", { ...fields, from, to });
   }
 
-  private fail(error: unknown): void {
-    this.end({ type: "failed", error: toError(error) });
+  #fail(error: unknown): void {
+    this.#end({ type: "failed", error: toError(error) });
   }
 
-  private end(reason: Exclude<StopReason, { type: "asked" }>): void {
-    this.isRunning = false;
-    this.ended.resolve(reason);
+  #end(reason: StopReason): void {
+    this.#isRunning = false;
+    this.#ended.resolve(reason);
   }
 }
 

@@ -3,6 +3,7 @@
  * in etcd, one member of a new cluster campaigns immediately.
  */
 import { setTimeout } from "node:timers/promises";
+import type { NodeConfig } from "../config/node-config.ts";
 import { NONE, type NodeId } from "../raft/message.ts";
 import type { Status } from "../raft/status.ts";
 import type { Engine } from "./engine.ts";
@@ -67,3 +68,7 @@ function isFirstOfNewCluster(
     connected > voters.length / 2
   );
 }
+
+/** At least 5, because the flags are rejected otherwise. */
+export const electionTicksOf = ({ electionMs, heartbeatMs }: NodeConfig): number =>
+  Math.trunc(electionMs / heartbeatMs);

@@ -22,24 +22,20 @@ export interface CompactionHash {
 }
 
 export class KeyspaceHashes {
-  private readonly machine: () => V3Machine;
-  private readonly reads: DatabaseReads;
-  private readonly log: Logger;
-  private kept: readonly CompactionHash[] = [];
+  readonly #machine: () => V3Machine;
+  readonly #reads: DatabaseReads;
+  readonly #log: Logger;
+  #kept: readonly CompactionHash[] = [];
 
   constructor(machine: () => V3Machine, reads: DatabaseReads, logger: Logger) {
-    this.machine = machine;
-    this.reads = reads;
-    this.log = logger.named("mvcc/hash.go");
+    this.#machine = machine;
+    this.#reads = reads;
+    this.#log = logger.named("mvcc/hash.go");
   }
 
   /** Sorted by revision. */
   get compactionHashes(): readonly CompactionHash[] {
-    return this.kept;
-  }
-
-  whole(signal?: AbortSignal): Promise<number> {
-    return this.reads.read((view) => view.hash(), signal);
+    return this.#kept;
   }
 
   /**
@@ -48,14 +44,15 @@ export class KeyspaceHashes {
    */
   async at(revision: number, signal?: AbortSignal): Promise<KeyspaceHash> {
     return (
-      this.known(revision) ?? this.reads.read((view, machine) => this.read(revision, view, machine), signal)
+      this.#known(revision) ??
+      this.#reads.read((view, machine) => this.#read(revision, view, machine), signal)
     );
   }
 
   /** Returns the result if it needs no read: the hash is stored, or the revision does not exist. */
-  private known(revision: number): KeyspaceHash | undefined {
-    const { revision: current, compactRevision } = this.machine().kv;
-    const kept = this.kept.find((each) => each.revision === revision);
+  #known(revision: number): KeyspaceHash | undefined {
+    const { revision: current, compactRevision } = this.#machine().kv;
+    const kept = this.#kept.find((each) => each.revision === revision);
     if (kept !== undefined) {
       return { type: "hash", revision: current, hash: kept.hash, compactRevision: kept.compactRevision };
     }
@@ -64,10 +61,10 @@ export class KeyspaceHashes {
   }
 
   /** @param view Must have been taken in this turn of the event loop. */
-  private async read(revision: number, view: BackendView, { kv }: V3Machine): Promise<KeyspaceHash> {
+  async #read(revision: number, view: BackendView, { kv }: V3Machine): Promise<KeyspaceHash> {
     const { revision: current, compactRevision } = kv;
     // A compaction may have happened while this read was queued.
-    const known = this.known(revision);
+    const known = this.#known(revision);
     if (known !== undefined) return known;
     const hash = await view.hashKv(revision === 0 ? current : revision, compactRevision);
     return { type: "hash", revision: current, hash, compactRevision };
@@ -76,24 +73,24 @@ export class KeyspaceHashes {
   /** Stores a compaction's hash before its revisions are removed. `before` is the previous one. Never rejects. */
   async compacted(revision: number, before: number): Promise<void> {
     try {
-      const view = this.machine().backend.takeView();
+      const view = this.#machine().backend.takeView();
       try {
-        this.keep({ revision, compactRevision: before, hash: await view.hashKv(revision, before, true) });
+        this.#keep({ revision, compactRevision: before, hash: await view.hashKv(revision, before, true) });
       } finally {
         view.close();
       }
     } catch (error) {
-      this.log.warn("failed to hash what was compacted", { revision, error });
+      this.#log.warn("failed to hash what was compacted", { revision, error });
     }
   }
 
-  private keep(hash: CompactionHash): void {
-    this.log.info("storing new hash", {
+  #keep(hash: CompactionHash): void {
+    this.#log.info("storing new hash", {
       hash: hash.hash,
       revision: hash.revision,
       "compact-revision": hash.compactRevision,
     });
-    const kept = [...this.kept, hash].toSorted((a, b) => a.revision - b.revision);
-    this.kept = kept.slice(-KEPT_MAX);
+    const kept = [...this.#kept, hash].toSorted((a, b) => a.revision - b.revision);
+    this.#kept = kept.slice(-KEPT_MAX);
   }
 }

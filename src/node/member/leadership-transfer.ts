@@ -1,56 +1,73 @@
-/** A leader that stops hands over first, so that the others need not find out (etcd `TransferLeadership`). */
+/** Transfers leadership. Source: etcd `server/etcdserver/server.go` (MoveLeader, TransferLeadership). */
+import { once } from "node:events";
 import type { Logger } from "../../lib/logger.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
-import type { Member } from "../membership/member.ts";
+import { RPC_ERRORS } from "../../wire/proto/rpc-error.ts";
+import type { LeadershipPort } from "../api/v3/node-port.ts";
 import { NONE, type NodeId } from "../raft/message.ts";
 import type { Engine } from "./engine.ts";
 
-export interface HandOverOptions {
-  readonly engine: Engine;
-  readonly memberId: NodeId;
-  /** Monotonic milliseconds since when a connection to the member works; undefined: none does. */
-  readonly activeSince: (id: NodeId) => number | undefined;
-  /** It has failed when it takes longer than an election. */
-  readonly timeoutMs: number;
-  readonly logger: Logger;
-}
+export class LeadershipTransfer implements LeadershipPort {
+  readonly #engine: Engine;
+  readonly #log: Logger;
 
-/** Resolves when another member leads, or when it has become clear that none will soon. */
-export async function handOver(options: HandOverOptions): Promise<void> {
-  const { engine, memberId, activeSince, timeoutMs, logger } = options;
-  const { replica } = engine;
-  if (replica.leader !== memberId) return;
-  const others = replica.cluster.members.filter(({ id, isLearner }) => id !== memberId && !isLearner);
-  if (others.length === 0) return;
-  const next = longestConnected(others, activeSince);
-  if (next === undefined) {
-    logger.warn("cannot hand over leadership: no other member is connected");
-    return;
+  constructor(engine: Engine, logger: Logger) {
+    this.#engine = engine;
+    this.#log = logger;
   }
-  const fields = { "local-member-id": formatId(memberId), "transferee-member-id": formatId(next) };
-  logger.info("leadership transfer starting", fields);
-  engine.transferLeadership(next);
-  const deadline = performance.now() + timeoutMs;
-  // With nobody leading, the next one may still need this member's vote.
-  while (replica.leader === memberId || replica.leader === NONE) {
-    if (!engine.isUp) return;
-    const left = deadline - performance.now();
-    if (left <= 0) {
-      logger.warn("leadership transfer failed: the others will elect a leader", fields);
+
+  async transferLeadership(to: NodeId, signal: AbortSignal): Promise<void> {
+    const engine = this.#engine;
+    if (!engine.isLeader) throw RPC_ERRORS.notLeader;
+    const member = engine.replica.cluster.member(to);
+    if (member === undefined || member.isLearner) throw RPC_ERRORS.badLeaderTransferee;
+    const self = formatId(engine.memberId);
+    const fields = {
+      "local-member-id": self,
+      "current-leader-member-id": self,
+      "transferee-member-id": formatId(to),
+    };
+    this.#log.info("leadership transfer starting", fields);
+    engine.input((replica) => replica.transferLeadership(to));
+    while (engine.leader !== to) {
+      if (signal.aborted) throw RPC_ERRORS.leaderTransferTimeout;
+      if (!engine.isUp) throw RPC_ERRORS.stopped;
+      await once(engine.sameLeader, "abort", { signal }).catch(() => undefined);
+    }
+    this.#log.info("leadership transfer finished", fields);
+  }
+
+  /**
+   * Transfers leadership to the voter that has been connected longest, so that a shutdown does not leave the cluster
+   * waiting for an election. Gives up after one election timeout.
+   */
+  async beforeShutdown(): Promise<void> {
+    const engine = this.#engine;
+    const voters = engine.peers.filter(({ isLearner }) => !isLearner);
+    if (!engine.isLeader || voters.length === 0) return;
+    const connected = voters.flatMap(({ id }) => {
+      const since = engine.transport.activeSince(id);
+      return since === undefined ? [] : [{ id, since }];
+    });
+    const to = connected.toSorted((a, b) => a.since - b.since)[0]?.id;
+    if (to === undefined) {
+      this.#log.warn("cannot hand over leadership: no other member is connected");
       return;
     }
-    await engine.leaderChangeOr(left);
+    const fields = { "local-member-id": formatId(engine.memberId), "transferee-member-id": formatId(to) };
+    this.#log.info("leadership transfer starting", fields);
+    engine.input((replica) => replica.transferLeadership(to));
+    const deadline = performance.now() + engine.electionTimeoutMs;
+    // Keep running while there is no leader: the candidate may need this member's vote.
+    while (engine.isLeader || engine.leader === NONE) {
+      if (!engine.isUp) return;
+      const left = deadline - performance.now();
+      if (left <= 0) {
+        this.#log.warn("leadership transfer failed: the others will elect a leader", fields);
+        return;
+      }
+      await engine.leaderChangeOr(left);
+    }
+    this.#log.info("leadership transfer finished", fields);
   }
-  logger.info("leadership transfer finished", fields);
-}
-
-function longestConnected(
-  members: readonly Member[],
-  activeSince: (id: NodeId) => number | undefined,
-): NodeId | undefined {
-  const connected = members.flatMap(({ id }) => {
-    const since = activeSince(id);
-    return since === undefined ? [] : [{ id, since }];
-  });
-  return connected.toSorted((a, b) => a.since - b.since)[0]?.id;
 }

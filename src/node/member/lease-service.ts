@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { bytesOfLatin1 } from "../../lib/latin1.ts";
 import { RPC_ERRORS } from "../../wire/proto/rpc-error.ts";
-import type { LeaseTimes } from "../api/v3/node-port.ts";
+import type { LeasePort, LeaseTimes } from "../api/v3/node-port.ts";
 import type { Member } from "../membership/member.ts";
 import type { LeaseKeeper, LeaseRefusal, LeaseRenewal, LeaseState } from "../peer/ports.ts";
 import type { Engine } from "./engine.ts";
@@ -18,9 +18,6 @@ type Failed = { readonly type: "failed" };
 
 export interface LeaseServiceOptions {
   readonly engine: Engine;
-  readonly memberId: bigint;
-  readonly requestTimeoutMs: number;
-  readonly electionMs: number;
   /** These two forward a request to one of the leader's peer URLs. Neither rejects. */
   readonly forwardRenew: (peerUrl: string, id: bigint, signal: AbortSignal) => Promise<LeaseRenewal | Failed>;
   readonly forwardTimeToLive: (
@@ -33,25 +30,25 @@ export interface LeaseServiceOptions {
 
 const NO_LEASE: LeaseTimes = { ttl: -1, grantedTtl: 0, keys: [] };
 
-export class LeaseService implements LeaseKeeper {
-  private readonly options: LeaseServiceOptions;
+export class LeaseService implements LeasePort, LeaseKeeper {
+  readonly #options: LeaseServiceOptions;
 
   constructor(options: LeaseServiceOptions) {
-    this.options = options;
+    this.#options = options;
   }
 
   async leaseKeepAlive(id: bigint): Promise<number> {
-    const renewal = await this.onLeader(
+    const renewal = await this.#onLeader(
       () => this.renew(id),
-      (url, signal) => this.options.forwardRenew(url, id, signal),
+      (url, signal) => this.#options.forwardRenew(url, id, signal),
     );
     return renewal === undefined ? 0 : renewal.ttl;
   }
 
   async leaseTimeToLive(id: bigint, withKeys: boolean): Promise<LeaseTimes> {
-    const state = await this.onLeader(
+    const state = await this.#onLeader(
       () => this.timeToLive(id, withKeys),
-      (url, signal) => this.options.forwardTimeToLive(url, id, withKeys, signal),
+      (url, signal) => this.#options.forwardTimeToLive(url, id, withKeys, signal),
     );
     if (state === undefined) return NO_LEASE;
     const { ttl, grantedTtl, keys } = state;
@@ -61,10 +58,10 @@ export class LeaseService implements LeaseKeeper {
   /** Renews a lease on this member, without forwarding. Never rejects. */
   async renew(id: bigint): Promise<LeaseRenewal> {
     // A deposed leader that has not noticed yet must not renew leases.
-    const refusal = (await this.confirmLeadership()) ?? (await this.catchUp());
+    const refusal = (await this.#confirmLeadership()) ?? (await this.#catchUp());
     if (refusal !== undefined) return refusal;
-    const { engine, requestTimeoutMs } = this.options;
-    const deadline = performance.now() + requestTimeoutMs;
+    const { engine } = this.#options;
+    const deadline = performance.now() + engine.requestTimeoutMs;
     for (;;) {
       const renewal = engine.replica.v3.lessor.renew(id, performance.now());
       switch (renewal.type) {
@@ -78,7 +75,7 @@ export class LeaseService implements LeaseKeeper {
           await sleep(RETRY_MS);
           break;
         case "checkpointed":
-          if (!(await this.clearCheckpoint(id))) return { type: "behind" };
+          if (!(await this.#clearCheckpoint(id))) return { type: "behind" };
           break;
         default:
           renewal satisfies never;
@@ -88,9 +85,9 @@ export class LeaseService implements LeaseKeeper {
 
   /** Reads a lease on this member, without forwarding. Never rejects. */
   async timeToLive(id: bigint, withKeys: boolean): Promise<LeaseState> {
-    const refusal = await this.catchUp();
+    const refusal = await this.#catchUp();
     if (refusal !== undefined) return refusal;
-    const { lessor } = this.options.engine.replica.v3;
+    const { lessor } = this.#options.engine.replica.v3;
     if (!lessor.isPrimary) return { type: "notPrimary" };
     const times = lessor.timeToLive(id, performance.now());
     if (times === undefined) return { type: "notFound" };
@@ -99,15 +96,15 @@ export class LeaseService implements LeaseKeeper {
   }
 
   /** Runs a request on the leader, with retries. @returns Undefined if the lease does not exist. @throws RpcError */
-  private async onLeader<T extends { readonly type: string }>(
+  async #onLeader<T extends { readonly type: string }>(
     local: () => Promise<T>,
     forward: (peerUrl: string, signal: AbortSignal) => Promise<T | Failed>,
   ): Promise<Exclude<T, { readonly type: LeaseRefusal }> | undefined> {
-    const { engine, memberId, requestTimeoutMs } = this.options;
-    const deadline = performance.now() + requestTimeoutMs;
+    const { engine } = this.#options;
+    const deadline = performance.now() + engine.requestTimeoutMs;
     while (performance.now() < deadline) {
-      const leader = await this.leader(deadline);
-      if (leader.id === memberId) {
+      const leader = await this.#leader(deadline);
+      if (leader.id === engine.memberId) {
         const result = await local();
         if (result.type === "behind") throw RPC_ERRORS.timeoutWaitApplied;
         // A new leader is not primary until it has applied the first entry of its term.
@@ -127,31 +124,31 @@ export class LeaseService implements LeaseKeeper {
   }
 
   /** @throws RpcError noLeader, stopped */
-  private async leader(deadline: number): Promise<Member> {
-    const { engine, electionMs } = this.options;
+  async #leader(deadline: number): Promise<Member> {
+    const { engine } = this.#options;
     for (;;) {
       const { replica } = engine;
       const leader = replica.cluster.member(replica.leader);
       if (leader !== undefined) return leader;
       if (!engine.isUp) throw RPC_ERRORS.stopped;
       if (performance.now() > deadline) throw RPC_ERRORS.noLeader;
-      await engine.leaderChangeOr(electionMs);
+      await engine.leaderChangeOr(engine.electionTimeoutMs);
     }
   }
 
-  private async confirmLeadership(): Promise<{ readonly type: "notPrimary" } | undefined> {
-    const { engine, memberId } = this.options;
-    if (engine.replica.leader !== memberId) return { type: "notPrimary" };
+  async #confirmLeadership(): Promise<{ readonly type: "notPrimary" } | undefined> {
+    const { engine } = this.#options;
+    if (!engine.isLeader) return { type: "notPrimary" };
     try {
-      await engine.linearizeTogether();
+      await engine.linearize();
       return undefined;
     } catch {
       return { type: "notPrimary" };
     }
   }
 
-  private async catchUp(): Promise<{ readonly type: "behind" } | undefined> {
-    const { engine } = this.options;
+  async #catchUp(): Promise<{ readonly type: "behind" } | undefined> {
+    const { engine } = this.#options;
     try {
       await engine.waitApplied(engine.replica.committed, CATCH_UP_MS);
       return undefined;
@@ -161,9 +158,9 @@ export class LeaseService implements LeaseKeeper {
   }
 
   /** Without this, a new leader would restore the remaining TTL from before the renewal. */
-  private async clearCheckpoint(id: bigint): Promise<boolean> {
+  async #clearCheckpoint(id: bigint): Promise<boolean> {
     try {
-      await this.options.engine.proposeV3("leaseCheckpoint", { checkpoints: [{ id, remainingTtl: 0 }] });
+      await this.#options.engine.propose("leaseCheckpoint", { checkpoints: [{ id, remainingTtl: 0 }] });
       return true;
     } catch {
       return false;

@@ -7,6 +7,7 @@ import { unreachable } from "../../lib/assert.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
 import type { NodeMetrics } from "../api/v2/node-metrics.ts";
+import type { ClusterPort } from "../api/v3/node-port.ts";
 import { addedMember } from "../membership/founding.ts";
 import type { Member } from "../membership/member.ts";
 import { encodeMemberContext, encodePromoteContext } from "../membership/member-json.ts";
@@ -18,59 +19,43 @@ import {
   lacksQuorum,
 } from "../membership/reconfig-check.ts";
 import { CHECK_REFUSALS, type CheckRefusal } from "../membership/refusal.ts";
-import type { PeerTransport, PromoteResult } from "../peer/ports.ts";
+import type { PromoteResult } from "../peer/ports.ts";
 import { NO_BYTES, type NodeId } from "../raft/message.ts";
-import { ApiError, type ApiErrorReason } from "../replica/api-error.ts";
+import type { Status } from "../raft/status.ts";
+import { ApiError } from "../replica/api-error.ts";
 import type { Engine } from "./engine.ts";
-
-const REASONS: Readonly<Record<CheckRefusal, ApiErrorReason>> = {
-  notEnoughStarted: "notEnoughStarted",
-  unhealthy: "unhealthy",
-  learnerNotReady: "learnerNotReady",
-  idNotFound: "idNotFound",
-};
 
 /** The pause between attempts to reach the leader. */
 const RETRY_MS = 50;
 
 export interface MemberChangesOptions {
   readonly engine: Engine;
-  readonly transport: Pick<PeerTransport, "activeSince">;
-  readonly memberId: NodeId;
   readonly isStrict: boolean;
-  readonly requestTimeoutMs: number;
   readonly metrics: Pick<NodeMetrics, "learnerPromoted" | "learnerNotPromoted">;
-  readonly electionMs: number;
   readonly logger: Logger;
   /** Forwards a promotion to one of the leader's peer URLs. Never rejects. */
   readonly forwardPromote: (peerUrl: string, id: NodeId, token: string | undefined) => Promise<PromoteResult>;
 }
 
-export class MemberChanges {
-  private readonly options: MemberChangesOptions;
-  private readonly engine: Engine;
-  private readonly transport: Pick<PeerTransport, "activeSince">;
-  private readonly memberId: NodeId;
-  private readonly isStrict: boolean;
+export class MemberChanges implements ClusterPort {
+  readonly #options: MemberChangesOptions;
+  readonly #engine: Engine;
 
   constructor(options: MemberChangesOptions) {
-    this.options = options;
-    this.engine = options.engine;
-    this.transport = options.transport;
-    this.memberId = options.memberId;
-    this.isStrict = options.isStrict;
+    this.#options = options;
+    this.#engine = options.engine;
   }
 
   async addMember(peerUrls: readonly string[], isLearner: boolean): Promise<Member> {
-    if (this.isStrict) refuse(checkAdd(this.health(), isLearner));
+    if (this.#options.isStrict) refuse(checkAdd(this.#health(), isLearner));
     const member = addedMember(peerUrls.toSorted(), isLearner, Math.floor(Date.now() / 1000));
-    await this.engine.changeMembers({
+    await this.#engine.changeMembers({
       type: isLearner ? "addLearnerNode" : "addNode",
       nodeId: member.id,
       context: encodeMemberContext(member),
     });
-    if (lacksQuorum(this.engine.replica.cluster.members.filter((each) => !each.isLearner))) {
-      this.options.logger.warn(
+    if (lacksQuorum(this.#engine.members.filter((each) => !each.isLearner))) {
+      this.#options.logger.warn(
         "the cluster has no quorum until the new member starts; to undo this, restart this member once with --force-new-cluster",
         { "added-peer-peer-urls": member.peerUrls },
       );
@@ -79,45 +64,47 @@ export class MemberChanges {
   }
 
   async removeMember(id: NodeId): Promise<void> {
-    if (this.isStrict) refuse(checkRemove(this.health(), id));
-    await this.engine.changeMembers({ type: "removeNode", nodeId: id, context: NO_BYTES });
+    if (this.#options.isStrict) refuse(checkRemove(this.#health(), id));
+    await this.#engine.changeMembers({ type: "removeNode", nodeId: id, context: NO_BYTES });
   }
 
   async updateMember(id: NodeId, peerUrls: readonly string[]): Promise<void> {
     // Older etcd members treat a learner as a voter unless the update repeats the flag.
-    const isLearner = this.engine.replica.cluster.member(id)?.isLearner ?? false;
+    const isLearner = this.#engine.replica.cluster.member(id)?.isLearner ?? false;
     const member = { id, peerUrls: peerUrls.toSorted(), isLearner, name: "", clientUrls: [] };
     const context = encodeMemberContext(member);
-    await this.engine.changeMembers({ type: "updateNode", nodeId: id, context });
+    await this.#engine.changeMembers({ type: "updateNode", nodeId: id, context });
   }
 
   /** Promotes a learner if this member is the leader. Only the leader knows a learner's progress. */
   async promote(id: NodeId): Promise<PromoteResult> {
-    const status = this.engine.replica.status();
+    const status = this.#engine.replica.status();
     if (status.softState.role !== "leader") return { type: "failed", message: RPC_ERRORS.notLeader.message };
-    const result = await this.promoteHere(id, status);
-    const { metrics } = this.options;
+    const result = await this.#promoteHere(id, status);
+    const { metrics } = this.#options;
     if (result.type === "promoted") metrics.learnerPromoted();
     else metrics.learnerNotPromoted(refusalOf(result).message);
     return result;
   }
 
-  private async promoteHere(
-    id: NodeId,
-    status: ReturnType<Engine["replica"]["status"]>,
-  ): Promise<PromoteResult> {
-    const { replica } = this.engine;
+  async #promoteHere(id: NodeId, status: Status): Promise<PromoteResult> {
+    const { replica } = this.#engine;
     const { members } = replica.cluster;
     const member = replica.cluster.member(id);
     if (member === undefined) return { type: "idNotFound" };
     if (!member.isLearner) return { type: "notLearner" };
     const matchOf = (wanted: NodeId): number | undefined =>
       status.members.find((each) => each.id === wanted)?.match;
-    const refusal = checkPromote(members, matchOf(id), matchOf(this.memberId) ?? 0, this.isStrict);
+    const refusal = checkPromote(
+      members,
+      matchOf(id),
+      matchOf(this.#engine.memberId) ?? 0,
+      this.#options.isStrict,
+    );
     if (refusal === "idNotFound" || refusal === "learnerNotReady") return { type: refusal };
     if (refusal !== undefined) return { type: "failed", message: CHECK_REFUSALS[refusal] };
     try {
-      await this.engine.changeMembers({ type: "addNode", nodeId: id, context: encodePromoteContext(id) });
+      await this.#engine.changeMembers({ type: "addNode", nodeId: id, context: encodePromoteContext(id) });
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       if (error.reason === "idNotFound" || error.reason === "notLearner") return { type: error.reason };
@@ -127,16 +114,15 @@ export class MemberChanges {
   }
 
   async promoteMember(id: NodeId, token?: string): Promise<void> {
-    const { engine, memberId } = this;
-    const { requestTimeoutMs, electionMs, forwardPromote } = this.options;
-    const deadline = performance.now() + requestTimeoutMs;
+    const { engine, forwardPromote } = this.#options;
+    const deadline = performance.now() + engine.requestTimeoutMs;
     while (performance.now() < deadline) {
       if (!engine.isUp) throw RPC_ERRORS.stopped;
       const { replica } = engine;
       const leader = replica.cluster.member(replica.leader);
       if (leader === undefined) {
-        await engine.leaderChangeOr(electionMs);
-      } else if (leader.id === memberId) {
+        await engine.leaderChangeOr(engine.electionTimeoutMs);
+      } else if (engine.isLeader) {
         const result = await this.promote(id);
         if (result.type !== "failed" || result.message !== RPC_ERRORS.notLeader.message) {
           throwIfRefused(result);
@@ -155,12 +141,12 @@ export class MemberChanges {
     throw RPC_ERRORS.timeout;
   }
 
-  private health(): ClusterHealth {
+  #health(): ClusterHealth {
     return {
-      self: this.memberId,
+      self: this.#engine.memberId,
       nowMs: performance.now(),
-      members: this.engine.replica.cluster.members,
-      activeSince: (id) => this.transport.activeSince(id),
+      members: this.#engine.members,
+      activeSince: (id) => this.#engine.transport.activeSince(id),
     };
   }
 }
@@ -190,5 +176,5 @@ function refusalOf(result: Exclude<PromoteResult, { type: "promoted" }>): RpcErr
 const unknown = (message: string): RpcError => new RpcError(Code.unknown, message);
 
 function refuse(refusal: CheckRefusal | undefined): void {
-  if (refusal !== undefined) throw new ApiError(REASONS[refusal], CHECK_REFUSALS[refusal]);
+  if (refusal !== undefined) throw new ApiError(refusal, CHECK_REFUSALS[refusal]);
 }

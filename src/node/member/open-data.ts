@@ -14,7 +14,7 @@ import { EMPTY_HARD_STATE } from "../raft/message.ts";
 import type { StoredState } from "../replica/replica-options.ts";
 import { refuseV2Content } from "../replica/v2-content.ts";
 import type { V3Machine, V3Options } from "../state/v3-machine.ts";
-import { type DataDirLock, lockDataDir } from "../storage/snap/data-dir-lock.ts";
+import { lockDataDir } from "../storage/snap/data-dir-lock.ts";
 import { SnapshotFolder, type SnapshotMetrics } from "../storage/snap/snapshot-folder.ts";
 import type { WalOptions } from "../storage/wal/file-wal.ts";
 import type { Wal } from "../storage/wal/ports.ts";
@@ -38,7 +38,8 @@ export interface MemberData {
   readonly snapshots: SnapshotFolder;
   readonly databases: Databases;
   readonly v3: V3Machine;
-  readonly lock: DataDirLock;
+  /** Closes the database and unlocks the directory. Close the WAL first. */
+  readonly close: () => Promise<void>;
 }
 
 export interface OpenDataOptions {
@@ -69,6 +70,10 @@ export async function openData(options: OpenDataOptions): Promise<MemberData> {
     onCommit: (seconds: number) => metrics.backendCommitted(seconds),
   };
   const databases = new Databases(files, options.v3);
+  const close = async (): Promise<void> => {
+    await databases.close();
+    lock.release();
+  };
   try {
     refuseTwoLogs(paths);
     const snapshots = await SnapshotFolder.open(paths.snapshots, logger, metrics);
@@ -86,15 +91,14 @@ export async function openData(options: OpenDataOptions): Promise<MemberData> {
       ? await reopen(config, paths, walOptions, snapshots, openV3)
       : await create(await options.bootstrap(), walOptions, openV3);
     removeRegistrationMark(config.dataDir);
-    return { ...opened, isRestart, snapshots, databases, lock };
+    return { ...opened, isRestart, snapshots, databases, close };
   } catch (error) {
-    await databases.close();
-    lock.release();
+    await close();
     throw error;
   }
 }
 
-type Opened = Omit<MemberData, "isRestart" | "snapshots" | "databases" | "lock">;
+type Opened = Omit<MemberData, "isRestart" | "snapshots" | "databases" | "close">;
 
 /** @param snapshotIndex The index of the snapshot that the log starts from, or 0. @throws EnvironmentError */
 type OpenV3 = (snapshotIndex: number) => Promise<V3Machine>;

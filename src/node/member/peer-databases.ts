@@ -14,37 +14,37 @@ interface Held {
 }
 
 export class PeerDatabases {
-  private readonly log: Logger;
-  private readonly held = new Map<number, Held>();
+  readonly #log: Logger;
+  readonly #held = new Map<number, Held>();
 
   constructor(logger: Logger) {
-    this.log = logger.named("etcdserver/snapshot_merge.go");
+    this.#log = logger.named("etcdserver/snapshot_merge.go");
   }
 
   /** Pairs the backend's current state with the snapshot at `index`. */
   take(index: number, backend: Backend): void {
     this.drop(index);
     try {
-      this.held.set(index, { view: backend.takeView(), readers: 0, isDropped: false });
+      this.#held.set(index, { view: backend.takeView(), readers: 0, isDropped: false });
     } catch (error) {
       // Too many views are open, or no thread can be started. Raft retries the snapshot.
       if (error instanceof InvariantError) throw error;
-      this.log.warn("cannot keep a database for a snapshot", { "snapshot-index": index, error });
+      this.#log.warn("cannot keep a database for a snapshot", { "snapshot-index": index, error });
     }
   }
 
   /** Closes the view for `index` once no transfer reads it. */
   drop(index: number): void {
-    const held = this.held.get(index);
+    const held = this.#held.get(index);
     if (held === undefined) return;
-    this.held.delete(index);
+    this.#held.delete(index);
     held.isDropped = true;
     if (held.readers === 0) held.view.close();
   }
 
   /** Streams the database file for the snapshot at `index`. @throws EnvironmentError */
   async *read(index: number): AsyncGenerator<Uint8Array> {
-    const held = this.held.get(index);
+    const held = this.#held.get(index);
     if (held === undefined) {
       throw new EnvironmentError("database_gone", `the database for the snapshot of ${index} was let go`);
     }
@@ -60,6 +60,6 @@ export class PeerDatabases {
 
   /** Drops all views. Transfers in progress end when their backend closes. */
   clear(): void {
-    for (const index of this.held.keys()) this.drop(index);
+    for (const index of this.#held.keys()) this.drop(index);
   }
 }

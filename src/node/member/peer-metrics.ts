@@ -171,24 +171,24 @@ export function registerPeerMetrics(registry: Registry, memberId: NodeId, peers:
  * that describes itself as a histogram.
  */
 class PeerHistogram extends Gauge<"To" | "From" | "le"> {
-  private readonly description: Histogram;
-  private readonly distribution: Row<HistogramReading>;
-  private readonly all: () => readonly (readonly [string, PeerCounters])[];
+  readonly #description: Histogram;
+  readonly #distribution: Row<HistogramReading>;
+  readonly #all: () => readonly (readonly [string, PeerCounters])[];
 
   constructor(distribution: Row<HistogramReading>, all: () => readonly (readonly [string, PeerCounters])[]) {
     const name = `${PREFIX}${distribution.name}`;
     const { help } = distribution;
     super({ name, help, registers: [] });
-    this.description = new Histogram({ name, help, registers: [] });
-    this.distribution = distribution;
-    this.all = all;
+    this.#description = new Histogram({ name, help, registers: [] });
+    this.#distribution = distribution;
+    this.#all = all;
   }
 
   override async get(): ReturnType<Gauge<"To" | "From" | "le">["get"]> {
-    const { label, read } = this.distribution;
-    const described = await this.description.get();
+    const { label, read } = this.#distribution;
+    const described = await this.#description.get();
     const { name } = described;
-    const values = this.all().flatMap(([id, counters]) => {
+    const values = this.#all().flatMap(([id, counters]) => {
       const { buckets, sum, count } = read(counters);
       const labels = { [label]: id };
       const rows = [...buckets, { bound: "+Inf" as const, count }];

@@ -4,11 +4,11 @@ import { must } from "../../lib/assert.ts";
 import { RPC_ERRORS, type RpcError } from "../../wire/proto/rpc-error.ts";
 import type { V3Response } from "../../wire/proto/v3-requests.ts";
 import type { NodeMetrics } from "../api/v2/node-metrics.ts";
+import { rpcRefusal } from "../api/v3/as-rpc.ts";
 import { ApiError } from "../replica/api-error.ts";
 import type { Answer, Outcome } from "../replica/effects.ts";
 import type { Event } from "../state/v2store/event.ts";
 import type { V2Error } from "../state/v2store/v2-error.ts";
-import { rpcRefusal } from "./refusals.ts";
 
 type Settled = Exclude<Outcome, { readonly type: "failed" }>;
 type Failed = Extract<Outcome, { readonly type: "failed" }>;
@@ -19,18 +19,18 @@ interface Waiting {
   readonly fail: (outcome: Failed) => void;
 }
 
-export class Callers {
-  private readonly waiting = new Map<number, Waiting>();
-  private readonly metrics: Metrics;
+export class PendingAnswers {
+  readonly #waiting = new Map<number, Waiting>();
+  readonly #metrics: Metrics;
 
   constructor(metrics: Metrics) {
-    this.metrics = metrics;
+    this.#metrics = metrics;
   }
 
   /** Waits for the result of a v2 request. Rejects with ApiError. */
   applied(ticket: number): Promise<Event | V2Error> {
     return new Promise((resolve, reject) => {
-      this.wait(ticket, {
+      this.#wait(ticket, {
         settle: (outcome) => resolve(resultOf(outcome)),
         fail: (outcome) => reject(apiError(outcome)),
       });
@@ -40,7 +40,7 @@ export class Callers {
   /** Waits for the response to a v3 request. Rejects with RpcError. */
   responded(ticket: number): Promise<V3Response> {
     return new Promise((resolve, reject) => {
-      this.wait(ticket, {
+      this.#wait(ticket, {
         settle: (outcome) => {
           if (outcome.type === "refused") reject(outcome.error);
           else resolve(responseOf(outcome));
@@ -53,38 +53,38 @@ export class Callers {
   /** Waits for a request that has no result. Rejects with ApiError. */
   done(ticket: number): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.wait(ticket, { settle: () => resolve(), fail: (outcome) => reject(apiError(outcome)) });
+      this.#wait(ticket, { settle: () => resolve(), fail: (outcome) => reject(apiError(outcome)) });
     });
   }
 
   answer(answers: readonly Answer[]): void {
     for (const { ticket, outcome } of answers) {
-      const waiting = this.waiting.get(ticket);
+      const waiting = this.#waiting.get(ticket);
       if (waiting === undefined) continue;
-      this.waiting.delete(ticket);
-      this.metrics.proposalEnded();
-      if (outcome.type === "failed") this.fail(waiting, outcome);
+      this.#waiting.delete(ticket);
+      this.#metrics.proposalEnded();
+      if (outcome.type === "failed") this.#fail(waiting, outcome);
       else waiting.settle(outcome);
     }
   }
 
   /** Rejects all pending promises. */
   stop(): void {
-    const waiting = [...this.waiting.values()];
-    this.waiting.clear();
+    const waiting = [...this.#waiting.values()];
+    this.#waiting.clear();
     for (const each of waiting) {
-      this.metrics.proposalEnded();
-      this.fail(each, STOPPED);
+      this.#metrics.proposalEnded();
+      this.#fail(each, STOPPED);
     }
   }
 
-  private wait(ticket: number, waiting: Waiting): void {
-    this.metrics.proposalStarted();
-    this.waiting.set(ticket, waiting);
+  #wait(ticket: number, waiting: Waiting): void {
+    this.#metrics.proposalStarted();
+    this.#waiting.set(ticket, waiting);
   }
 
-  private fail(waiting: Waiting, outcome: Failed): void {
-    this.metrics.proposalFailed();
+  #fail(waiting: Waiting, outcome: Failed): void {
+    this.#metrics.proposalFailed();
     waiting.fail(outcome);
   }
 }

@@ -3,27 +3,27 @@
  * read before an election can start.
  */
 export class Ticker {
-  private readonly intervalMs: number;
-  private readonly onTick: (sinceLastMs: number) => void;
-  private lastAt = 0;
-  private timer: NodeJS.Timeout | undefined = undefined;
+  readonly #intervalMs: number;
+  readonly #onTick: (sinceLastMs: number) => void;
+  #lastAt = 0;
+  #timer: NodeJS.Timeout | undefined = undefined;
 
   constructor(intervalMs: number, onTick: (sinceLastMs: number) => void) {
-    this.intervalMs = intervalMs;
-    this.onTick = onTick;
+    this.#intervalMs = intervalMs;
+    this.#onTick = onTick;
   }
 
   start(): void {
-    this.lastAt = performance.now();
-    this.timer = setInterval(() => {
+    this.#lastAt = performance.now();
+    this.#timer = setInterval(() => {
       const now = performance.now();
-      const since = now - this.lastAt;
-      this.lastAt = now;
-      this.onTick(since);
-    }, this.intervalMs);
+      const since = now - this.#lastAt;
+      this.#lastAt = now;
+      this.#onTick(since);
+    }, this.#intervalMs);
   }
 
   stop(): void {
-    clearInterval(this.timer);
+    clearInterval(this.#timer);
   }
 }

@@ -7,29 +7,29 @@ import { formatId } from "../../wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";
 import { compareVersions, parseVersion } from "../membership/version.ts";
 import { ApiError } from "../replica/api-error.ts";
+import type { FetchVersions } from "./fetch-versions.ts";
 
 /** How often versions are fetched while v2 proposals arrive. */
 const REFRESH_MS = 5_000;
 const WITHOUT_V2 = { major: 3, minor: 6, patch: 0, preRelease: "", metadata: "" };
 
-export interface MembersWithoutV2Options {
+export interface V2SupportOptions {
   readonly others: () => readonly Member[];
-  /** Fetches server versions. A member that does not respond maps to undefined. Never rejects. */
-  readonly askVersions: (members: readonly Member[]) => Promise<ReadonlyMap<bigint, string | undefined>>;
+  readonly fetchVersions: FetchVersions;
   /** Monotonic milliseconds. */
   readonly now: () => number;
 }
 
-export class MembersWithoutV2 {
-  private readonly options: MembersWithoutV2Options;
+export class V2Support {
+  readonly #options: V2SupportOptions;
   /** The last known version of each member. Undefined until the first fetch completes. */
-  private versions: ReadonlyMap<bigint, string> | undefined;
-  private refreshedAt = Number.NEGATIVE_INFINITY;
-  private refreshing: Promise<void> = Promise.resolve();
-  private incompatible: readonly [id: bigint, version: string] | undefined = undefined;
+  #versions: ReadonlyMap<bigint, string> | undefined;
+  #refreshedAt = Number.NEGATIVE_INFINITY;
+  #refreshing: Promise<void> = Promise.resolve();
+  #incompatible: readonly [id: bigint, version: string] | undefined = undefined;
 
-  constructor(options: MembersWithoutV2Options) {
-    this.options = options;
+  constructor(options: V2SupportOptions) {
+    this.#options = options;
   }
 
   /**
@@ -37,30 +37,31 @@ export class MembersWithoutV2 {
    * @returns Undefined if the proposal can proceed now, or else a promise that may reject with ApiError endsMembers.
    */
   check(): Promise<void> | undefined {
-    const now = this.options.now();
-    if (now - this.refreshedAt >= REFRESH_MS) {
-      this.refreshedAt = now;
-      this.refreshing = this.refresh();
+    const now = this.#options.now();
+    if (now - this.#refreshedAt >= REFRESH_MS) {
+      this.#refreshedAt = now;
+      this.#refreshing = this.#refresh();
     }
-    if (this.versions === undefined) return this.refreshing.then(() => this.refuse());
-    return this.incompatible === undefined ? undefined : this.refuse();
+    if (this.#versions === undefined) return this.#refreshing.then(() => this.#refuse());
+    return this.#incompatible === undefined ? undefined : this.#refuse();
   }
 
-  private async refresh(): Promise<void> {
-    const others = this.options.others();
-    const answers = others.length === 0 ? new Map<bigint, string>() : await this.options.askVersions(others);
-    this.versions = new Map(
+  async #refresh(): Promise<void> {
+    const others = this.#options.others();
+    const answers =
+      others.length === 0 ? new Map<bigint, string>() : await this.#options.fetchVersions(others);
+    this.#versions = new Map(
       others.flatMap(({ id }) => {
-        const version = answers.get(id) ?? this.versions?.get(id);
+        const version = answers.get(id) ?? this.#versions?.get(id);
         return version === undefined ? [] : [[id, version] as const];
       }),
     );
-    this.incompatible = [...this.versions].find(([, version]) => isWithoutV2(version));
+    this.#incompatible = [...this.#versions].find(([, version]) => isWithoutV2(version));
   }
 
-  private refuse(): Promise<void> {
-    if (this.incompatible === undefined) return Promise.resolve();
-    const [id, version] = this.incompatible;
+  #refuse(): Promise<void> {
+    if (this.#incompatible === undefined) return Promise.resolve();
+    const [id, version] = this.#incompatible;
     return Promise.reject(
       new ApiError(
         "endsMembers",

@@ -23,96 +23,96 @@ type Folder = Pick<SnapshotFolder, "save" | "named" | "purge">;
 /** Replaces the database with the one received with the snapshot at `index`. @throws EnvironmentError */
 export type InstallDatabase = (index: number) => Promise<V3Machine>;
 
-export class Disk {
-  private readonly wal: Wal;
-  private readonly folder: Folder;
-  private readonly installDatabase: InstallDatabase;
-  private readonly listener: WriteListener;
+export class WriteQueue {
+  readonly #wal: Wal;
+  readonly #folder: Folder;
+  readonly #installDatabase: InstallDatabase;
+  readonly #listener: WriteListener;
   /** Writes that wait for a received snapshot. Undefined unless one is being stored. */
-  private blocked: DiskOrder[] | undefined = undefined;
-  private readonly inFlight = new Set<Promise<void>>();
-  private hasFailed = false;
+  #blocked: DiskOrder[] | undefined = undefined;
+  readonly #inFlight = new Set<Promise<void>>();
+  #hasFailed = false;
 
   constructor(wal: Wal, folder: Folder, installDatabase: InstallDatabase, listener: WriteListener) {
-    this.wal = wal;
-    this.folder = folder;
-    this.installDatabase = installDatabase;
-    this.listener = listener;
+    this.#wal = wal;
+    this.#folder = folder;
+    this.#installDatabase = installDatabase;
+    this.#listener = listener;
   }
 
   write(order: DiskOrder): void {
-    if (this.blocked !== undefined) this.blocked.push(order);
-    else if (order.snapshot === undefined) this.append(order);
-    else this.run(this.install(order, order.snapshot));
+    if (this.#blocked !== undefined) this.#blocked.push(order);
+    else if (order.snapshot === undefined) this.#append(order);
+    else this.#run(this.#install(order, order.snapshot));
   }
 
   /** Saves a local snapshot. @param durable Resolves when the v3 database is durable up to the snapshot's index. */
   saveSnapshot(snapshot: Snapshot, durable: Promise<unknown>): void {
-    this.run(this.save(snapshot, durable));
+    this.#run(this.#save(snapshot, durable));
   }
 
   release(index: number): void {
-    this.wal.release(index);
+    this.#wal.release(index);
   }
 
   /** Removes the oldest files beyond the limits. A limit of 0 keeps all files. */
   purge(walsMax: number, snapshotsMax: number): void {
-    this.run(this.wal.purge(walsMax));
-    this.run(this.folder.purge(snapshotsMax));
+    this.#run(this.#wal.purge(walsMax));
+    this.#run(this.#folder.purge(snapshotsMax));
   }
 
   /** Waits for writes in progress. @throws EnvironmentError wal_write */
   async close(): Promise<void> {
-    while (this.inFlight.size > 0) await Promise.all(this.inFlight);
-    await this.wal.close();
+    while (this.#inFlight.size > 0) await Promise.all(this.#inFlight);
+    await this.#wal.close();
   }
 
-  private append(order: DiskOrder): void {
-    const done = this.wal.append([order], order.mustSync);
-    this.run(order.mustSync ? done.then(() => this.report(order, undefined)) : done);
+  #append(order: DiskOrder): void {
+    const done = this.#wal.append([order], order.mustSync);
+    this.#run(order.mustSync ? done.then(() => this.#report(order, undefined)) : done);
   }
 
-  private report(order: DiskOrder, v3: V3Machine | undefined): void {
-    if (!this.hasFailed) this.listener.written(order, v3);
+  #report(order: DiskOrder, v3: V3Machine | undefined): void {
+    if (!this.#hasFailed) this.#listener.written(order, v3);
   }
 
-  private async install(order: DiskOrder, snapshot: Snapshot): Promise<void> {
+  async #install(order: DiskOrder, snapshot: Snapshot): Promise<void> {
     const blocked: DiskOrder[] = [];
-    this.blocked = blocked;
-    await this.folder.save(snapshot);
-    await this.wal.mark(snapshot);
-    await this.wal.append([order], true);
-    this.wal.release(snapshot.index);
+    this.#blocked = blocked;
+    await this.#folder.save(snapshot);
+    await this.#wal.mark(snapshot);
+    await this.#wal.append([order], true);
+    this.#wal.release(snapshot.index);
     // This step comes last: after a crash, start-up finds the snapshot and installs the received database.
-    const v3 = await this.installDatabase(snapshot.index);
-    this.folder.named(snapshot.index);
-    this.report(order, v3);
-    this.blocked = undefined;
+    const v3 = await this.#installDatabase(snapshot.index);
+    this.#folder.named(snapshot.index);
+    this.#report(order, v3);
+    this.#blocked = undefined;
     // If one of these is another snapshot, the writes after it are blocked again.
     for (const each of blocked) this.write(each);
   }
 
-  private async save(snapshot: Snapshot, durable: Promise<unknown>): Promise<void> {
+  async #save(snapshot: Snapshot, durable: Promise<unknown>): Promise<void> {
     const { index } = snapshot;
     // The log before the snapshot will be released, so the database must no longer depend on it.
     await durable;
     const start = performance.now();
-    await this.folder.save(snapshot);
+    await this.#folder.save(snapshot);
     const seconds = (performance.now() - start) / 1000;
-    await this.wal.mark(snapshot);
-    this.folder.named(index);
-    if (!this.hasFailed) this.listener.saved(snapshot, seconds);
+    await this.#wal.mark(snapshot);
+    this.#folder.named(index);
+    if (!this.#hasFailed) this.#listener.saved(snapshot, seconds);
   }
 
   /** Tracks `work` for `close`, and reports the first failure. */
-  private run(work: Promise<void>): void {
+  #run(work: Promise<void>): void {
     const tracked = work
       .catch((error: unknown) => {
-        if (this.hasFailed) return;
-        this.hasFailed = true;
-        this.listener.failed(error);
+        if (this.#hasFailed) return;
+        this.#hasFailed = true;
+        this.#listener.failed(error);
       })
-      .finally(() => this.inFlight.delete(tracked));
-    this.inFlight.add(tracked);
+      .finally(() => this.#inFlight.delete(tracked));
+    this.#inFlight.add(tracked);
   }
 }

@@ -19,19 +19,19 @@ export class RaftLog {
   applying: number;
   /** Highest index known to be applied. */
   applied: number;
-  private readonly storage: Storage;
-  private readonly logger: RaftLogger;
+  readonly #storage: Storage;
+  readonly #logger: RaftLogger;
   /** Bound, in bytes, on entries handed out to be applied and not yet reported as applied; then it waits. */
   readonly applyingBytesMax: number;
-  private applyingBytes = 0;
-  private applyingPaused = false;
+  #applyingBytes = 0;
+  #applyingPaused = false;
 
   constructor(storage: Storage, logger: RaftLogger, applyingBytesMax: number) {
     const first = storage.firstIndex();
     const last = storage.lastIndex();
     assert(last >= first - 1, () => `stored log ends at ${last}, before it starts at ${first}`);
-    this.storage = storage;
-    this.logger = logger;
+    this.#storage = storage;
+    this.#logger = logger;
     this.applyingBytesMax = applyingBytesMax;
     this.unstable = new Unstable(last + 1, logger);
     // A compacted entry was applied before it went.
@@ -42,11 +42,11 @@ export class RaftLog {
 
   firstIndex(): number {
     const { snapshot } = this.unstable;
-    return snapshot === undefined ? this.storage.firstIndex() : snapshot.index + 1;
+    return snapshot === undefined ? this.#storage.firstIndex() : snapshot.index + 1;
   }
 
   lastIndex(): number {
-    return this.unstable.lastIndex() ?? this.storage.lastIndex();
+    return this.unstable.lastIndex() ?? this.#storage.lastIndex();
   }
 
   /** Term of the last entry; of the snapshot, where no entry follows it; 0 for an empty log. */
@@ -63,7 +63,7 @@ export class RaftLog {
     // The term of firstIndex - 1 outlives its entry: appends are matched against it.
     if (index + 1 < this.firstIndex()) return COMPACTED;
     if (index > this.lastIndex()) return UNAVAILABLE;
-    return this.storage.term(index);
+    return this.#storage.term(index);
   }
 
   /** Term at `index`, or 0 where it is not known: no entry has term 0. */
@@ -125,7 +125,7 @@ export class RaftLog {
     for (const { index, term } of entries) {
       if (this.matchTerm(term, index)) continue;
       if (index <= this.lastIndex()) {
-        this.logger.info(
+        this.#logger.info(
           () =>
             `found conflict at index ${index} [existing term: ${this.termOrZero(index)}, conflicting term: ${term}]`,
         );
@@ -157,16 +157,16 @@ export class RaftLog {
   /** @param allowUnstable Whether entries may be applied before this machine has stored them. */
   hasNextCommitted(allowUnstable: boolean): boolean {
     // A snapshot goes first: entries after it mean nothing to a state machine that has not got it.
-    if (this.applyingPaused || this.hasSnapshotPending()) return false;
-    return this.applying < this.appliableIndex(allowUnstable);
+    if (this.#applyingPaused || this.hasSnapshotPending()) return false;
+    return this.applying < this.#appliableIndex(allowUnstable);
   }
 
   /** Committed entries to be applied next, within what `applyingBytesMax` leaves (but at least one). */
   nextCommitted(allowUnstable: boolean): readonly Entry[] {
     if (!this.hasNextCommitted(allowUnstable)) return NO_ENTRIES;
-    const room = this.applyingBytesMax - this.applyingBytes;
+    const room = this.applyingBytesMax - this.#applyingBytes;
     assert(room > 0, () => `room to apply entries is ${room} of ${this.applyingBytesMax} but not paused`);
-    const entries = this.slice(this.applying + 1, this.appliableIndex(allowUnstable) + 1, room);
+    const entries = this.slice(this.applying + 1, this.#appliableIndex(allowUnstable) + 1, room);
     assert(
       typeof entries !== "string",
       () => `entries after ${this.applying} were compacted before they were applied`,
@@ -182,10 +182,10 @@ export class RaftLog {
         `applying(${index}) is out of range [prevApplying(${this.applying}), committed(${this.committed})]`,
     );
     this.applying = index;
-    this.applyingBytes += bytes;
+    this.#applyingBytes += bytes;
     // Less was handed out than could be: the next entry did not fit.
-    this.applyingPaused =
-      this.applyingBytes >= this.applyingBytesMax || index < this.appliableIndex(allowUnstable);
+    this.#applyingPaused =
+      this.#applyingBytes >= this.applyingBytesMax || index < this.#appliableIndex(allowUnstable);
   }
 
   /** Entries up to `index`, of `bytes`, have been applied. */
@@ -197,8 +197,8 @@ export class RaftLog {
     this.applied = index;
     this.applying = Math.max(this.applying, index);
     // Entries that a snapshot skipped are never reported, so this may fall short.
-    this.applyingBytes = Math.max(0, this.applyingBytes - bytes);
-    this.applyingPaused = this.applyingBytes >= this.applyingBytesMax;
+    this.#applyingBytes = Math.max(0, this.#applyingBytes - bytes);
+    this.#applyingPaused = this.#applyingBytes >= this.applyingBytesMax;
   }
 
   /** Moves the commit index forward; never back. */
@@ -221,12 +221,12 @@ export class RaftLog {
 
   /** The snapshot to send to a member that is too far behind. */
   snapshot(): Snapshot | typeof UNAVAILABLE {
-    return this.unstable.snapshot ?? this.storage.snapshot();
+    return this.unstable.snapshot ?? this.#storage.snapshot();
   }
 
   /** Puts a received snapshot in place of the whole log. */
   restore(snapshot: Snapshot): void {
-    this.logger.info(
+    this.#logger.info(
       () =>
         `log [${this.describe()}] starts to restore snapshot [index: ${snapshot.index}, term: ${snapshot.term}]`,
     );
@@ -251,7 +251,7 @@ export class RaftLog {
     if (lo >= offset) return this.unstable.slice(lo, hi, maxBytes);
 
     const cut = Math.min(hi, offset);
-    const stored = this.storage.entries(lo, cut, maxBytes);
+    const stored = this.#storage.entries(lo, cut, maxBytes);
     assert(stored !== UNAVAILABLE, () => `entries [${lo}, ${cut}) are unavailable from storage`);
     if (stored === COMPACTED || hi <= offset || stored.length < cut - lo) return stored;
     const room = maxBytes - entriesSize(stored);
@@ -269,7 +269,7 @@ export class RaftLog {
     );
   }
 
-  private appliableIndex(allowUnstable: boolean): number {
+  #appliableIndex(allowUnstable: boolean): number {
     return allowUnstable ? this.committed : Math.min(this.committed, this.unstable.offset - 1);
   }
 }

@@ -102,8 +102,8 @@ export class Raft {
     this.tracker = new Tracker(config.inflightMessagesMax, config.inflightBytesMax);
 
     const { hardState, confState } = storage.initialState();
-    this.switchConfig(restore(confState));
-    if (!isEmptyHardState(hardState)) this.loadHardState(hardState);
+    this.#switchConfig(restore(confState));
+    if (!isEmptyHardState(hardState)) this.#loadHardState(hardState);
     if (config.applied > 0) this.log.appliedTo(config.applied, 0);
     this.becomeFollower(this.term, NONE);
     this.logger.info(
@@ -120,21 +120,21 @@ export class Raft {
 
   /** One unit of time has passed. */
   tick(): void {
-    if (this.role === "leader") this.tickLeader();
-    else this.tickElection();
-    this.checkInvariants();
+    if (this.role === "leader") this.#tickLeader();
+    else this.#tickElection();
+    this.#checkInvariants();
   }
 
   /** Acts on a message, from another member or from this machine. The message is never changed. */
   step(m: Message): StepResult {
     if (m.term > this.term) {
-      if (!this.acceptHigherTerm(m)) return "accepted";
+      if (!this.#acceptHigherTerm(m)) return "accepted";
     } else if (m.term !== 0 && m.term < this.term) {
-      this.answerLowerTerm(m);
+      this.#answerLowerTerm(m);
       return "accepted";
     }
-    const result = this.dispatch(m);
-    this.checkInvariants();
+    const result = this.#dispatch(m);
+    this.#checkInvariants();
     return result;
   }
 
@@ -160,7 +160,7 @@ export class Raft {
   }
 
   becomeFollower(term: number, leader: NodeId): void {
-    this.reset(term);
+    this.#reset(term);
     this.role = "follower";
     this.leader = leader;
     this.logger.info(() => `${hex(this.id)} became follower at term ${this.term}`);
@@ -169,7 +169,7 @@ export class Raft {
   /** Starts an election in the next term, with the vote for itself (paper, 5.2). */
   becomeCandidate(): void {
     assert(this.role !== "leader", () => `leader ${this.id} of term ${this.term} cannot become a candidate`);
-    this.reset(this.term + 1);
+    this.#reset(this.term + 1);
     this.role = "candidate";
     this.vote = this.id;
     this.logger.info(() => `${hex(this.id)} became candidate at term ${this.term}`);
@@ -186,7 +186,7 @@ export class Raft {
 
   becomeLeader(): void {
     assert(this.role !== "follower", () => `follower ${this.id} cannot lead term ${this.term} unelected`);
-    this.reset(this.term);
+    this.#reset(this.term);
     this.role = "leader";
     this.leader = this.id;
     const own = this.tracker.progress(this.id);
@@ -214,7 +214,7 @@ export class Raft {
     // Nothing after a snapshot that waits to be stored is handed out to be applied: this change came before it, and
     // the configuration in force is the snapshot's, which has it already.
     if (this.log.hasSnapshotPending()) return this.tracker.config;
-    return this.switchConfig(changeConfig(this.tracker.config, asV2(change)));
+    return this.#switchConfig(changeConfig(this.tracker.config, asV2(change)));
   }
 
   /** Entries up to `index` have been applied; they took `bytes` of the room for entries being applied. */
@@ -225,7 +225,7 @@ export class Raft {
     // Without data, which stands for "leave", so that no limit can refuse it. A leadership transfer can: then the new
     // leader leaves, or the transfer fails and the next entry applied brings us here again.
     const leave = [proposal(NO_BYTES, EntryType.confChangeV2)];
-    const result = this.step(this.local(MessageType.prop, { entries: leave }));
+    const result = this.step(this.#local(MessageType.prop, { entries: leave }));
     const config = this.tracker.describeConfig();
     if (result === "accepted") {
       this.logger.info(() => `initiating automatic transition out of joint configuration ${config}`);
@@ -268,24 +268,24 @@ export class Raft {
     // Refused before anything is touched, if there can be no such configuration.
     const restored = restore(confState);
     this.log.restore(snapshot);
-    this.switchConfig(restored);
+    this.#switchConfig(restored);
     this.logger.info(() => `${place()} restored snapshot [index: ${index}, term: ${term}]`);
     return true;
   }
 
   /** A message from this member to itself, as if it came from outside. */
-  private local(type: MessageType, fields?: MessageFields): Message {
+  #local(type: MessageType, fields?: MessageFields): Message {
     return message(type, this.id, NONE, 0, fields);
   }
 
-  private dispatch(m: Message): StepResult {
+  #dispatch(m: Message): StepResult {
     switch (m.type) {
       case MessageType.hup:
         hup(this, this.config.preVote ? "preElection" : "election");
         return "accepted";
       case MessageType.storageAppendResp:
         if (m.index !== 0) this.log.unstable.stableTo(m.logTerm, m.index);
-        if (m.snapshot !== undefined) this.snapshotStored(m.snapshot);
+        if (m.snapshot !== undefined) this.#snapshotStored(m.snapshot);
         return "accepted";
       case MessageType.storageApplyResp: {
         const last = m.entries.at(-1);
@@ -299,11 +299,11 @@ export class Raft {
         answerVoteRequest(this, m);
         return "accepted";
       default:
-        return this.dispatchByRole(m);
+        return this.#dispatchByRole(m);
     }
   }
 
-  private dispatchByRole(m: Message): StepResult {
+  #dispatchByRole(m: Message): StepResult {
     switch (this.role) {
       case "leader":
         return stepLeader(this, m);
@@ -318,7 +318,7 @@ export class Raft {
   }
 
   /** A message of a later term ends ours (paper, 5.1). @returns False if the message is to be ignored. */
-  private acceptHigherTerm(m: Message): boolean {
+  #acceptHigherTerm(m: Message): boolean {
     const { type } = m;
     if ((type === MessageType.vote || type === MessageType.preVote) && refusesElections(this, m))
       return false;
@@ -335,7 +335,7 @@ export class Raft {
     return true;
   }
 
-  private answerLowerTerm(m: Message): void {
+  #answerLowerTerm(m: Message): void {
     const { checkQuorum, preVote } = this.config;
     const { type } = m;
     if ((checkQuorum || preVote) && (type === MessageType.heartbeat || type === MessageType.app)) {
@@ -355,7 +355,7 @@ export class Raft {
         );
       }
       // A snapshot holds committed state, in whatever term it was stored.
-      if (m.snapshot !== undefined) this.snapshotStored(m.snapshot);
+      if (m.snapshot !== undefined) this.#snapshotStored(m.snapshot);
     } else {
       this.logger.info(
         () =>
@@ -365,30 +365,30 @@ export class Raft {
     }
   }
 
-  private tickElection(): void {
+  #tickElection(): void {
     this.electionElapsed += 1;
     if (this.electionElapsed < this.electionTimeout || !this.isPromotable()) return;
     this.electionElapsed = 0;
-    this.step(this.local(MessageType.hup));
+    this.step(this.#local(MessageType.hup));
   }
 
-  private tickLeader(): void {
+  #tickLeader(): void {
     this.heartbeatElapsed += 1;
     this.electionElapsed += 1;
     if (this.electionElapsed >= this.config.electionTicks) {
       this.electionElapsed = 0;
-      if (this.config.checkQuorum) this.step(this.local(MessageType.checkQuorum));
+      if (this.config.checkQuorum) this.step(this.#local(MessageType.checkQuorum));
       // A transfer that took an election timeout has failed: lead on.
       this.transferee = NONE;
     }
     if (this.role === "leader" && this.heartbeatElapsed >= this.config.heartbeatTicks) {
       this.heartbeatElapsed = 0;
-      this.step(this.local(MessageType.beat));
+      this.step(this.#local(MessageType.beat));
     }
   }
 
   /** Begins a term, or a role in it: all that belonged to the one before is forgotten. */
-  private reset(term: number): void {
+  #reset(term: number): void {
     assert(term >= this.term, () => `term would go back from ${this.term} to ${term}`);
     if (term !== this.term) {
       this.term = term;
@@ -413,7 +413,7 @@ export class Raft {
     this.readsBeforeCommit = [];
   }
 
-  private loadHardState(state: HardState): void {
+  #loadHardState(state: HardState): void {
     const { committed } = this.log;
     const last = this.log.lastIndex();
     assert(
@@ -426,13 +426,13 @@ export class Raft {
     this.vote = state.vote;
   }
 
-  private snapshotStored(snapshot: Snapshot): void {
+  #snapshotStored(snapshot: Snapshot): void {
     this.log.unstable.stableSnapTo(snapshot.index);
     this.appliedTo(snapshot.index, 0);
   }
 
   /** Puts a configuration in force, and acts on what it means for this member and its role. */
-  private switchConfig(result: ConfChangeResult): ConfState {
+  #switchConfig(result: ConfChangeResult): ConfState {
     const { config, added } = result;
     this.tracker.adopt(config, added, this.log.lastIndex());
     this.logger.info(() => `${hex(this.id)} switched to configuration ${this.tracker.describeConfig()}`);
@@ -450,7 +450,7 @@ export class Raft {
     return config;
   }
 
-  private checkInvariants(): void {
+  #checkInvariants(): void {
     const { applied, applying, committed } = this.log;
     assert(
       applied <= applying && applying <= committed,

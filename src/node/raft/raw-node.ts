@@ -45,17 +45,17 @@ const NO_READ_STATES: readonly ReadState[] = [];
 export class RawNode {
   /** For tests and simulators, which look inside. */
   readonly raft: Raft;
-  private readonly isAsync: boolean;
-  private softState: SoftState;
-  private hardState: HardState;
+  readonly #isAsync: boolean;
+  #softState: SoftState;
+  #hardState: HardState;
   /** What this member tells itself once the current `Ready` is done; undefined if none is out. */
-  private ownResponses: Message[] | undefined = undefined;
+  #ownResponses: Message[] | undefined = undefined;
 
   constructor(config: RaftConfig) {
     this.raft = new Raft(config);
-    this.isAsync = config.asyncStorageWrites;
-    this.softState = { leader: this.raft.leader, role: this.raft.role };
-    this.hardState = this.raft.hardState();
+    this.#isAsync = config.asyncStorageWrites;
+    this.#softState = { leader: this.raft.leader, role: this.raft.role };
+    this.#hardState = this.raft.hardState();
   }
 
   /** One unit of time has passed. */
@@ -65,17 +65,17 @@ export class RawNode {
 
   /** Starts an election now. */
   campaign(): void {
-    this.input(MessageType.hup, NONE);
+    this.#input(MessageType.hup, NONE);
   }
 
   /** Proposes data, each as an entry of its own, in this order and without others in between. */
   propose(data: readonly Uint8Array[]): StepResult {
-    return this.input(MessageType.prop, this.raft.id, { entries: data.map((each) => proposal(each)) });
+    return this.#input(MessageType.prop, this.raft.id, { entries: data.map((each) => proposal(each)) });
   }
 
   /** Proposes a change of the configuration. It may be accepted and still become an empty entry: another is pending. */
   proposeConfChange(change: ConfChange): StepResult {
-    return this.input(MessageType.prop, NONE, { entries: [confChangeProposal(change)] });
+    return this.#input(MessageType.prop, NONE, { entries: [confChangeProposal(change)] });
   }
 
   /**
@@ -88,27 +88,27 @@ export class RawNode {
 
   /** Asks from which index on a read is safe: answered by a read state with this context, or not at all. */
   readIndex(context: Uint8Array): void {
-    this.input(MessageType.readIndex, NONE, { entries: [proposal(context)] });
+    this.#input(MessageType.readIndex, NONE, { entries: [proposal(context)] });
   }
 
   /** Asks the leader to hand over to a member. */
   transferLeader(to: NodeId): void {
-    this.input(MessageType.transferLeader, to);
+    this.#input(MessageType.transferLeader, to);
   }
 
   /** Lets a follower vote for another at once, where its caller knows that the leader is gone. */
   forgetLeader(): void {
-    this.input(MessageType.forgetLeader, NONE);
+    this.#input(MessageType.forgetLeader, NONE);
   }
 
   /** A message to this member could not be sent. */
   reportUnreachable(id: NodeId): void {
-    this.input(MessageType.unreachable, id);
+    this.#input(MessageType.unreachable, id);
   }
 
   /** What became of a snapshot sent to this member. */
   reportSnapshot(id: NodeId, result: "finished" | "failed"): void {
-    this.input(MessageType.snapStatus, id, { reject: result === "failed" });
+    this.#input(MessageType.snapStatus, id, { reject: result === "failed" });
   }
 
   /** Delivers a message: of another member, or a response of a storage thread. */
@@ -131,15 +131,15 @@ export class RawNode {
       raft.readStates.length > 0 ||
       log.unstable.hasNextEntries() ||
       log.unstable.nextSnapshot() !== undefined ||
-      log.hasNextCommitted(!this.isAsync) ||
-      this.softStateChanged() ||
-      this.hardStateChanged()
+      log.hasNextCommitted(!this.#isAsync) ||
+      this.#softStateChanged() ||
+      this.#hardStateChanged()
     );
   }
 
   /** What is to be done now. It counts as begun: it is not said again. */
   ready(): Ready {
-    assert(this.ownResponses === undefined, () => "ready() again before advance()");
+    assert(this.#ownResponses === undefined, () => "ready() again before advance()");
     const { raft } = this;
     const { log } = raft;
     const messages = raft.messages;
@@ -151,34 +151,34 @@ export class RawNode {
 
     const entries = log.unstable.nextEntries();
     const snapshot = log.unstable.nextSnapshot();
-    const committed = log.nextCommitted(!this.isAsync);
-    const before = this.hardState;
-    const softState = this.softStateChanged() ? { leader: raft.leader, role: raft.role } : undefined;
-    const hardState = this.hardStateChanged() ? raft.hardState() : undefined;
-    if (softState !== undefined) this.softState = softState;
-    if (hardState !== undefined) this.hardState = hardState;
+    const committed = log.nextCommitted(!this.#isAsync);
+    const before = this.#hardState;
+    const softState = this.#softStateChanged() ? { leader: raft.leader, role: raft.role } : undefined;
+    const hardState = this.#hardStateChanged() ? raft.hardState() : undefined;
+    if (softState !== undefined) this.#softState = softState;
+    if (hardState !== undefined) this.#hardState = hardState;
     const mustSync = entries.length > 0 || raft.vote !== before.vote || raft.term !== before.term;
 
     const responses: Message[] = [];
     // All that is not stable is named, not only what is new: the confirmation of an earlier write may have come in a
     // later term, and was not believed.
-    if (log.unstable.length > 0 || snapshot !== undefined) responses.push(this.appendDone(snapshot));
+    if (log.unstable.length > 0 || snapshot !== undefined) responses.push(this.#appendDone(snapshot));
     let messagesAfterSync: readonly Message[] = NO_MESSAGES;
-    if (this.isAsync) {
+    if (this.#isAsync) {
       const hasWrite = entries.length > 0 || hardState !== undefined || snapshot !== undefined;
       if (hasWrite || afterAppend.length > 0) {
-        messages.push(this.appendOrder(hardState, entries, snapshot, [...afterAppend, ...responses]));
+        messages.push(this.#appendOrder(hardState, entries, snapshot, [...afterAppend, ...responses]));
       }
-      if (committed.length > 0) messages.push(this.applyOrder(committed));
+      if (committed.length > 0) messages.push(this.#applyOrder(committed));
     } else {
       messagesAfterSync = afterAppend.filter((m) => m.to !== raft.id);
-      this.ownResponses = afterAppend.filter((m) => m.to === raft.id).concat(responses);
-      if (committed.length > 0) this.ownResponses.push(this.applyDone(committed));
+      this.#ownResponses = afterAppend.filter((m) => m.to === raft.id).concat(responses);
+      if (committed.length > 0) this.#ownResponses.push(this.#applyDone(committed));
     }
     log.unstable.acceptInProgress();
     const lastCommitted = committed.at(-1);
     if (lastCommitted !== undefined) {
-      log.acceptApplying(lastCommitted.index, entriesSize(committed), !this.isAsync);
+      log.acceptApplying(lastCommitted.index, entriesSize(committed), !this.#isAsync);
     }
     return {
       softState,
@@ -195,9 +195,9 @@ export class RawNode {
 
   /** The last `Ready` is done, all of it: stored, sent and applied. Not with `asyncStorageWrites`. */
   advance(): void {
-    const responses = this.ownResponses;
+    const responses = this.#ownResponses;
     assert(responses !== undefined, () => "advance() without a ready() before it");
-    this.ownResponses = undefined;
+    this.#ownResponses = undefined;
     for (const response of responses) this.raft.step(response);
   }
 
@@ -206,22 +206,22 @@ export class RawNode {
   }
 
   /** A message that begins here: of no term. */
-  private input(type: MessageType, from: NodeId, fields?: MessageFields): StepResult {
+  #input(type: MessageType, from: NodeId, fields?: MessageFields): StepResult {
     return this.raft.step(message(type, from, NONE, 0, fields));
   }
 
-  private softStateChanged(): boolean {
-    return this.raft.leader !== this.softState.leader || this.raft.role !== this.softState.role;
+  #softStateChanged(): boolean {
+    return this.raft.leader !== this.#softState.leader || this.raft.role !== this.#softState.role;
   }
 
-  private hardStateChanged(): boolean {
+  #hardStateChanged(): boolean {
     const { term, vote, log } = this.raft;
-    const { hardState } = this;
+    const hardState = this.#hardState;
     return term !== hardState.term || vote !== hardState.vote || log.committed !== hardState.commit;
   }
 
   /** The order to write; a term of 0 says that there is no hard state among it. */
-  private appendOrder(
+  #appendOrder(
     hardState: HardState | undefined,
     entries: readonly Entry[],
     snapshot: Ready["snapshot"],
@@ -236,7 +236,7 @@ export class RawNode {
    * Says that everything up to now is stored. It bears the term of now: in a later one, the entries it names may have
    * been replaced and brought back, with the replacement still on its way to storage.
    */
-  private appendDone(snapshot: Ready["snapshot"]): Message {
+  #appendDone(snapshot: Ready["snapshot"]): Message {
     const { id, term, log } = this.raft;
     const isLogUnstable = log.unstable.length > 0;
     return message(MessageType.storageAppendResp, APPEND_THREAD, id, term, {
@@ -246,12 +246,12 @@ export class RawNode {
     });
   }
 
-  private applyOrder(entries: readonly Entry[]): Message {
-    const fields = { entries, responses: [this.applyDone(entries)] };
+  #applyOrder(entries: readonly Entry[]): Message {
+    const fields = { entries, responses: [this.#applyDone(entries)] };
     return message(MessageType.storageApply, this.raft.id, APPLY_THREAD, 0, fields);
   }
 
-  private applyDone(entries: readonly Entry[]): Message {
+  #applyDone(entries: readonly Entry[]): Message {
     return message(MessageType.storageApplyResp, APPLY_THREAD, this.raft.id, 0, { entries });
   }
 }

@@ -15,25 +15,25 @@ export interface PendingRead {
 }
 
 export class ReadOnly {
-  private readonly acks = new Map<NodeId, number>();
-  private waiting: PendingRead[] = [];
+  readonly #acks = new Map<NodeId, number>();
+  #waiting: PendingRead[] = [];
   /** How many reads were confirmed; `waiting[0]` has the number after it. */
-  private confirmed = 0;
+  #confirmed = 0;
 
   /** How many reads wait. */
   get length(): number {
-    return this.waiting.length;
+    return this.#waiting.length;
   }
 
   add(index: number, request: Message): void {
-    this.waiting.push({ request, index });
+    this.#waiting.push({ request, index });
   }
 
   /** What a heartbeat must carry to confirm all reads that wait; no bytes if none does. */
   heartbeatContext(): Uint8Array {
-    if (this.waiting.length === 0) return NO_BYTES;
+    if (this.#waiting.length === 0) return NO_BYTES;
     const context = new Uint8Array(8);
-    new DataView(context.buffer).setBigUint64(0, BigInt(this.confirmed + this.waiting.length));
+    new DataView(context.buffer).setBigUint64(0, BigInt(this.#confirmed + this.#waiting.length));
     return context;
   }
 
@@ -42,23 +42,23 @@ export class ReadOnly {
     if (context.length !== 8) return;
     const view = new DataView(context.buffer, context.byteOffset, context.byteLength);
     const number = Number(view.getBigUint64(0));
-    this.acks.set(from, Math.max(this.acks.get(from) ?? 0, number));
+    this.#acks.set(from, Math.max(this.#acks.get(from) ?? 0, number));
   }
 
   /** The reads that a quorum of this configuration has confirmed by now, in order; each is given once. */
   takeConfirmed(config: ConfState): readonly PendingRead[] {
-    const reached = jointCommitted(config.voters, config.votersOutgoing, (id) => this.acks.get(id));
+    const reached = jointCommitted(config.voters, config.votersOutgoing, (id) => this.#acks.get(id));
     // No voters at all would confirm everything: there is nobody left to lead then.
-    const count = Math.min(reached - this.confirmed, this.waiting.length);
+    const count = Math.min(reached - this.#confirmed, this.#waiting.length);
     if (count <= 0) return [];
-    this.confirmed += count;
-    return this.waiting.splice(0, count);
+    this.#confirmed += count;
+    return this.#waiting.splice(0, count);
   }
 
   /** Forgets all reads: their leader is one no more, whoever asked has to ask again. */
   reset(): void {
-    this.acks.clear();
-    this.waiting = [];
-    this.confirmed = 0;
+    this.#acks.clear();
+    this.#waiting = [];
+    this.#confirmed = 0;
   }
 }

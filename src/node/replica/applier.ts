@@ -46,17 +46,17 @@ const REASONS: Readonly<Record<ChangeRefusal, ApiErrorReason>> = {
 };
 
 export class Applier {
-  private readonly options: ReplicaSettings;
-  private readonly machine: Machine;
-  private readonly core: RawNode;
-  private readonly pending: PendingRequests;
-  private readonly ids: RequestIds;
-  private readonly outbox: Outbox;
-  private readonly v3: V3Applier;
+  readonly #options: ReplicaSettings;
+  readonly #machine: Machine;
+  readonly #core: RawNode;
+  readonly #pending: PendingRequests;
+  readonly #ids: RequestIds;
+  readonly #outbox: Outbox;
+  readonly #v3: V3Applier;
   /** This member leads, and has met the entry that it opened its term with. */
-  private readonly opened: (now: Now) => void;
-  private isRemoved = false;
-  private readonly lastAtStart: Pick<Entry, "index" | "term">;
+  readonly #opened: (now: Now) => void;
+  #isRemoved = false;
+  readonly #lastAtStart: Pick<Entry, "index" | "term">;
 
   /** @param last In the log at the start. */
   constructor(
@@ -70,123 +70,123 @@ export class Applier {
     propose: V3ApplierPorts["propose"],
     opened: (now: Now) => void,
   ) {
-    this.options = options;
-    this.machine = machine;
-    this.core = core;
-    this.pending = pending;
-    this.ids = ids;
-    this.outbox = outbox;
-    this.opened = opened;
-    this.v3 = new V3Applier(options, machine, outbox, {
-      applyMembership: (command) => this.applyMembership(command),
+    this.#options = options;
+    this.#machine = machine;
+    this.#core = core;
+    this.#pending = pending;
+    this.#ids = ids;
+    this.#outbox = outbox;
+    this.#opened = opened;
+    this.#v3 = new V3Applier(options, machine, outbox, {
+      applyMembership: (command) => this.#applyMembership(command),
       propose,
     });
-    this.lastAtStart = { index: last.index, term: last.term };
+    this.#lastAtStart = { index: last.index, term: last.term };
   }
 
   /** @param now Of this member: for times to live. */
   apply(entries: readonly Entry[], now: Now): void {
     for (const entry of entries) {
-      this.v3.begin(entry);
-      if (entry.type === EntryType.normal) this.applyNormal(entry, now);
-      else this.applyChange(entry, now.wall);
-      this.v3.end(entry);
-      this.machine.applied = entry.index;
-      this.machine.appliedTerm = entry.term;
+      this.#v3.begin(entry);
+      if (entry.type === EntryType.normal) this.#applyNormal(entry, now);
+      else this.#applyChange(entry, now.wall);
+      this.#v3.end(entry);
+      this.#machine.applied = entry.index;
+      this.#machine.appliedTerm = entry.term;
     }
   }
 
   /** Answers those for whom something had to be done first. */
   release(): void {
-    this.v3.release();
+    this.#v3.release();
   }
 
   /** Puts a received snapshot, which is stored, in place of the machine. @param v3 With its database. */
   install(snapshot: Snapshot, v3: V3Machine): void {
-    const { cluster } = this.machine;
+    const { cluster } = this.#machine;
     const before = cluster.version;
-    this.machine.restore(snapshot, v3);
-    this.v3.repairMembership(snapshot.index);
-    this.outbox.add({ type: "resetPeers", index: snapshot.index, members: cluster.members });
+    this.#machine.restore(snapshot, v3);
+    this.#v3.repairMembership(snapshot.index);
+    this.#outbox.add({ type: "resetPeers", index: snapshot.index, members: cluster.members });
     if (cluster.version !== undefined && cluster.version !== before) {
-      this.versionChanged(cluster.version);
+      this.#versionChanged(cluster.version);
     }
-    this.leaveIfRemoved();
+    this.#leaveIfRemoved();
   }
 
   /** What the machine says at the start: to be done before anything else. */
   begin(): void {
-    this.v3.repairMembership(this.machine.applied);
-    const { cluster } = this.machine;
+    this.#v3.repairMembership(this.#machine.applied);
+    const { cluster } = this.#machine;
     for (const { id, peerUrls } of cluster.members) {
-      if (id !== this.options.memberId) this.outbox.add({ type: "addPeer", id, peerUrls });
+      if (id !== this.#options.memberId) this.#outbox.add({ type: "addPeer", id, peerUrls });
     }
-    if (cluster.version !== undefined) this.versionChanged(cluster.version);
-    this.leaveIfRemoved();
+    if (cluster.version !== undefined) this.#versionChanged(cluster.version);
+    this.#leaveIfRemoved();
   }
 
-  private applyNormal(entry: Entry, now: Now): void {
+  #applyNormal(entry: Entry, now: Now): void {
     const { index, term, data } = entry;
     if (data.length === 0) {
-      const { raft } = this.core;
-      if (raft.role === "leader" && raft.term === term) this.opened(now);
+      const { raft } = this.#core;
+      if (raft.role === "leader" && raft.term === term) this.#opened(now);
       return;
     }
-    const own = this.pending.takeByData(data);
-    if (own?.v3 !== undefined) this.v3.apply(own.v3, index, own.ticket, now.monotonicMs);
-    else if (own?.request !== undefined) this.applyV2(own.request, own.ticket, now.wall);
-    else this.applyForeign(entry, now);
+    const own = this.#pending.takeByData(data);
+    if (own?.v3 !== undefined) this.#v3.apply(own.v3, index, own.ticket, now.monotonicMs);
+    else if (own?.request !== undefined) this.#applyV2(own.request, own.ticket, now.wall);
+    else this.#applyForeign(entry, now);
   }
 
   /** Of another member; or of this one, by way of another that leads. */
-  private applyForeign(entry: Entry, now: Now): void {
-    const payload = this.read(entry);
+  #applyForeign(entry: Entry, now: Now): void {
+    const payload = this.#read(entry);
     if (payload.type === "empty") return;
     const { request } = payload;
     if (payload.type === "v2") {
-      this.applyV2(payload.request, this.ticketOf(request.id, entry), now.wall);
+      this.#applyV2(payload.request, this.#ticketOf(request.id, entry), now.wall);
     } else {
       const id = payload.request.header?.id ?? payload.request.id;
-      this.v3.apply(payload.request, entry.index, this.ticketOf(id, entry), now.monotonicMs);
+      this.#v3.apply(payload.request, entry.index, this.#ticketOf(id, entry), now.monotonicMs);
     }
   }
 
-  private applyV2(request: Request, ticket: number | undefined, now: Nanoseconds): void {
-    const { applyMeter } = this.options;
+  #applyV2(request: Request, ticket: number | undefined, now: Nanoseconds): void {
+    const { applyMeter } = this.#options;
     applyMeter?.applyBegins();
-    const result = this.applyRequest(request, now);
+    const result = this.#applyRequest(request, now);
     applyMeter?.applyEnds("v2", request.method, !(result instanceof V2Error));
-    if (ticket !== undefined) this.outbox.answer(ticket, { type: "applied", result });
+    if (ticket !== undefined) this.#outbox.answer(ticket, { type: "applied", result });
   }
 
   /** One that is passed over is as good as empty. */
-  private read({ index, data }: Entry): EntryPayload {
+  #read({ index, data }: Entry): EntryPayload {
     try {
       return decodePayload(data);
     } catch (error) {
       if (!(error instanceof RefusedError)) throw error;
       // etcd stops at such an entry, and every time again that it starts.
-      this.options.logger.error(() => `passed over entry ${index}: ${error.message}`);
+      this.#options.logger.error(() => `passed over entry ${index}: ${error.message}`);
       return { type: "empty" };
     }
   }
 
   /** What 3.5 can ask for by the v3 API, and does by the v2 tree; but for a downgrade. */
-  private applyMembership(command: MembershipCommand): void {
+  #applyMembership(command: MembershipCommand): void {
     switch (command.kind) {
       case "clusterVersionSet":
-        this.applyRequest({ ...EMPTY_PUT, path: VERSION_KEY, val: command.request.ver }, 0n);
+        this.#applyRequest({ ...EMPTY_PUT, path: VERSION_KEY, val: command.request.ver }, 0n);
         break;
       case "clusterMemberAttrSet": {
         const { memberId, memberAttributes } = command.request;
         const val = renderAttributes(memberAttributes ?? { name: "", clientUrls: [] });
-        this.applyRequest({ ...EMPTY_PUT, path: attributesKey(memberId), val }, 0n);
+        this.#applyRequest({ ...EMPTY_PUT, path: attributesKey(memberId), val }, 0n);
         break;
       }
       case "downgradeInfoSet": {
         const { enabled, ver } = command.request;
-        this.machine.downgrade = { isEnabled: enabled, targetVersion: enabled ? ver : "" };
-        this.v3.downgradeSet(this.machine.downgrade);
+        this.#machine.downgrade = { isEnabled: enabled, targetVersion: enabled ? ver : "" };
+        this.#v3.downgradeSet(this.#machine.downgrade);
         break;
       }
       default:
@@ -194,67 +194,67 @@ export class Applier {
     }
   }
 
-  private applyRequest(request: Request, now: Nanoseconds): Event | V2Error | undefined {
-    const { cluster, store } = this.machine;
+  #applyRequest(request: Request, now: Nanoseconds): Event | V2Error | undefined {
+    const { cluster, store } = this.#machine;
     const own = cluster.applyRequest(request, now);
     if (own === undefined) return applyRequest(store, request, now);
     if (own.type === "version") {
-      this.v3.versionSet(own.to);
-      this.outbox.add({ type: "clusterVersion", from: own.from, to: own.to });
-      this.versionChanged(own.to);
+      this.#v3.versionSet(own.to);
+      this.#outbox.add({ type: "clusterVersion", from: own.from, to: own.to });
+      this.#versionChanged(own.to);
     } else if (own.type === "attributes") {
-      this.v3.memberChanged(own.member);
+      this.#v3.memberChanged(own.member);
     } else {
-      this.options.logger.warn(() => `passed over a write to ${request.path}: ${own.why}`);
+      this.#options.logger.warn(() => `passed over a write to ${request.path}: ${own.why}`);
     }
     return undefined;
   }
 
-  private versionChanged(version: string): void {
-    if (isBelowCluster(this.options.version, version)) {
-      this.outbox.add({ type: "versionTooLow", clusterVersion: version });
+  #versionChanged(version: string): void {
+    if (isBelowCluster(this.#options.version, version)) {
+      this.#outbox.add({ type: "versionTooLow", clusterVersion: version });
     }
   }
 
-  private applyChange(entry: Entry, now: Nanoseconds): void {
-    const change = this.readChange(entry);
+  #applyChange(entry: Entry, now: Nanoseconds): void {
+    const change = this.#readChange(entry);
     if (change === undefined) return;
-    const outcome = this.change(change, now);
-    const ticket = this.ticketOf(change.id, entry);
+    const outcome = this.#change(change, now);
+    const ticket = this.#ticketOf(change.id, entry);
     if (outcome.type === "refused") {
       const message = CHANGE_REFUSALS[outcome.reason];
-      this.options.logger.warn(() => `refused to change member ${hex(change.nodeId)}: ${message}`);
+      this.#options.logger.warn(() => `refused to change member ${hex(change.nodeId)}: ${message}`);
       const reason = REASONS[outcome.reason];
-      if (ticket !== undefined) this.outbox.answer(ticket, { type: "failed", reason, message });
+      if (ticket !== undefined) this.#outbox.answer(ticket, { type: "failed", reason, message });
       return;
     }
-    this.tell(outcome);
-    if (ticket !== undefined) this.outbox.answer(ticket, CHANGED);
+    this.#tell(outcome);
+    if (ticket !== undefined) this.#outbox.answer(ticket, CHANGED);
   }
 
   /** Raft before the cluster: it refuses what would leave no voter, which etcd's own rules do not look at. */
-  private change(change: ConfChangeV1, now: Nanoseconds): ChangeOutcome {
-    const { cluster } = this.machine;
+  #change(change: ConfChangeV1, now: Nanoseconds): ChangeOutcome {
+    const { cluster } = this.#machine;
     const reason = cluster.check(change, now);
     if (reason !== undefined) {
       // The change is over for raft too, and has done nothing.
-      this.core.applyConfChange({ ...change, nodeId: NONE });
+      this.#core.applyConfChange({ ...change, nodeId: NONE });
       return { type: "refused", reason };
     }
     try {
-      this.machine.confState = this.core.applyConfChange(change);
-      this.v3.configured(this.machine.confState);
+      this.#machine.confState = this.#core.applyConfChange(change);
+      this.#v3.configured(this.#machine.confState);
     } catch (error) {
       if (!(error instanceof RefusedError)) throw error;
-      this.options.logger.error(() => `refused to change member ${hex(change.nodeId)}: ${error.message}`);
+      this.#options.logger.error(() => `refused to change member ${hex(change.nodeId)}: ${error.message}`);
       return { type: "refused", reason: "malformed" };
     }
     return cluster.applyChecked(change, now);
   }
 
   /** Undefined for one that cannot be done: etcd stops there, as it does with a joint change. */
-  private readChange({ index, type, data }: Entry): ConfChangeV1 | undefined {
-    const { logger } = this.options;
+  #readChange({ index, type, data }: Entry): ConfChangeV1 | undefined {
+    const { logger } = this.#options;
     try {
       const change = confChangeIn({ type, term: 0, index, data });
       if (change?.version === 1) return change;
@@ -266,33 +266,33 @@ export class Applier {
     return undefined;
   }
 
-  private tell(outcome: Exclude<ChangeOutcome, { type: "refused" }>): void {
+  #tell(outcome: Exclude<ChangeOutcome, { type: "refused" }>): void {
     if (outcome.type === "removed") {
-      this.v3.removed(outcome.id);
-      if (outcome.id === this.options.memberId) this.leaveIfRemoved();
-      else this.outbox.add({ type: "removePeer", id: outcome.id });
+      this.#v3.removed(outcome.id);
+      if (outcome.id === this.#options.memberId) this.#leaveIfRemoved();
+      else this.#outbox.add({ type: "removePeer", id: outcome.id });
       return;
     }
     const { id, peerUrls } = outcome.member;
-    this.v3.memberChanged(outcome.member);
-    if (id === this.options.memberId) return;
-    if (outcome.type === "added") this.outbox.add({ type: "addPeer", id, peerUrls });
-    else if (outcome.type === "updated") this.outbox.add({ type: "updatePeer", id, peerUrls });
+    this.#v3.memberChanged(outcome.member);
+    if (id === this.#options.memberId) return;
+    if (outcome.type === "added") this.#outbox.add({ type: "addPeer", id, peerUrls });
+    else if (outcome.type === "updated") this.#outbox.add({ type: "updatePeer", id, peerUrls });
   }
 
-  private leaveIfRemoved(): void {
-    if (this.isRemoved || !this.machine.cluster.isRemoved(this.options.memberId)) return;
-    this.isRemoved = true;
-    this.outbox.add({ type: "removed" });
+  #leaveIfRemoved(): void {
+    if (this.#isRemoved || !this.#machine.cluster.isRemoved(this.#options.memberId)) return;
+    this.#isRemoved = true;
+    this.#outbox.add({ type: "removed" });
   }
 
   /**
    * Undefined for a request that nobody here waits for. One that was in the log at the start is of an earlier life,
    * whose numbers may come again where the clock was set back.
    */
-  private ticketOf(id: bigint, { index, term }: Entry): number | undefined {
-    if (index <= this.lastAtStart.index && term <= this.lastAtStart.term) return undefined;
-    const ticket = this.ids.suffixOf(id);
-    return ticket === undefined ? undefined : this.pending.take(ticket)?.ticket;
+  #ticketOf(id: bigint, { index, term }: Entry): number | undefined {
+    if (index <= this.#lastAtStart.index && term <= this.#lastAtStart.term) return undefined;
+    const ticket = this.#ids.suffixOf(id);
+    return ticket === undefined ? undefined : this.#pending.take(ticket)?.ticket;
   }
 }

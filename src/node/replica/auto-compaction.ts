@@ -28,53 +28,53 @@ export function compactionPlan(options: AutoCompaction, now: number, revision: n
 /** To the revision of a period ago: once a period, and once an hour where that is longer. */
 class Periodic implements CompactionPlan {
   readonly intervalMs: number;
-  private readonly notesMax: number;
-  private readonly compactMs: number;
-  private waitMs: number;
+  readonly #notesMax: number;
+  readonly #compactMs: number;
+  #waitMs: number;
   /** Revisions of the last looks, oldest first. */
-  private notes: readonly number[];
-  private doneAt: number;
-  private doneRevision = 0;
+  #notes: readonly number[];
+  #doneAt: number;
+  #doneRevision = 0;
 
   constructor(periodMs: number, now: number, revision: number) {
-    this.compactMs = Math.min(periodMs, HOUR_MS);
-    this.intervalMs = this.compactMs / NOTES;
-    this.notesMax = Math.trunc(periodMs / this.intervalMs) + 1;
-    this.waitMs = periodMs;
-    this.doneAt = now;
-    this.notes = [revision];
+    this.#compactMs = Math.min(periodMs, HOUR_MS);
+    this.intervalMs = this.#compactMs / NOTES;
+    this.#notesMax = Math.trunc(periodMs / this.intervalMs) + 1;
+    this.#waitMs = periodMs;
+    this.#doneAt = now;
+    this.#notes = [revision];
   }
 
   look(now: number, revision: number, isLeader: boolean): number | undefined {
-    const [oldest = 0] = this.notes;
-    this.notes = [...this.notes, revision].slice(-this.notesMax);
-    if (!isLeader || now - this.doneAt < this.waitMs || oldest === this.doneRevision) return undefined;
-    this.waitMs = this.compactMs;
+    const [oldest = 0] = this.#notes;
+    this.#notes = [...this.#notes, revision].slice(-this.#notesMax);
+    if (!isLeader || now - this.#doneAt < this.#waitMs || oldest === this.#doneRevision) return undefined;
+    this.#waitMs = this.#compactMs;
     return oldest;
   }
 
   done(now: number, revision: number): void {
-    this.doneAt = now;
-    this.doneRevision = revision;
+    this.#doneAt = now;
+    this.#doneRevision = revision;
   }
 }
 
 /** All but the last so many revisions. */
 class ByRevision implements CompactionPlan {
   readonly intervalMs = REVISION_MS;
-  private readonly kept: number;
-  private doneRevision = 0;
+  readonly #kept: number;
+  #doneRevision = 0;
 
   constructor(kept: number) {
-    this.kept = kept;
+    this.#kept = kept;
   }
 
   look(_now: number, revision: number, isLeader: boolean): number | undefined {
-    const next = revision - this.kept;
-    return !isLeader || next <= 0 || next === this.doneRevision ? undefined : next;
+    const next = revision - this.#kept;
+    return !isLeader || next <= 0 || next === this.#doneRevision ? undefined : next;
   }
 
   done(_now: number, revision: number): void {
-    this.doneRevision = revision;
+    this.#doneRevision = revision;
   }
 }

@@ -90,7 +90,7 @@ export type Effect =
   /** The cluster knows this member's name and client URLs: clients may come. Once. */
   | { readonly type: "published" }
   /** The leader wants to know what versions the others have: `Replica.versionsSeen`. */
-  | { readonly type: "askVersions"; readonly members: readonly Member[] }
+  | { readonly type: "fetchVersions"; readonly members: readonly Member[] }
   | { readonly type: "clusterVersion"; readonly from: string | undefined; readonly to: string }
   /** This member's version is below the cluster's: it must not go on. */
   | { readonly type: "versionTooLow"; readonly clusterVersion: string }

@@ -22,45 +22,45 @@ const VERSIONS_MS = 4_000;
 type Unnumbered = Omit<Request, "id">;
 
 export class Chores {
-  private readonly options: ReplicaSettings;
-  private readonly machine: Machine;
-  private syncedAt = Number.NEGATIVE_INFINITY;
-  private versionsAskedAt = Number.NEGATIVE_INFINITY;
+  readonly #options: ReplicaSettings;
+  readonly #machine: Machine;
+  #syncedAt = Number.NEGATIVE_INFINITY;
+  #versionsAskedAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: ReplicaSettings, machine: Machine) {
-    this.options = options;
-    this.machine = machine;
+    this.#options = options;
+    this.#machine = machine;
   }
 
   /** This member leads, and knows all that is committed: the first look at versions need not wait. */
   began(): void {
-    this.versionsAskedAt = Number.NEGATIVE_INFINITY;
+    this.#versionsAskedAt = Number.NEGATIVE_INFINITY;
   }
 
   /** Of a leader. Undefined: nothing is to be expired now. */
   expiration({ monotonicMs, wall }: Now): Unnumbered | undefined {
-    if (!this.machine.store.hasTtlKeys || monotonicMs - this.syncedAt < SYNC_MS) return undefined;
-    this.syncedAt = monotonicMs;
+    if (!this.#machine.store.hasTtlKeys || monotonicMs - this.#syncedAt < SYNC_MS) return undefined;
+    this.#syncedAt = monotonicMs;
     return { ...EMPTY_PUT, method: "SYNC", time: wall };
   }
 
   /** Of a leader. */
-  askVersions({ monotonicMs }: Now, outbox: Outbox): void {
-    if (monotonicMs - this.versionsAskedAt < VERSIONS_MS) return;
-    this.versionsAskedAt = monotonicMs;
-    outbox.add({ type: "askVersions", members: this.othersAmong(this.machine.cluster.members) });
+  fetchVersions({ monotonicMs }: Now, outbox: Outbox): void {
+    if (monotonicMs - this.#versionsAskedAt < VERSIONS_MS) return;
+    this.#versionsAskedAt = monotonicMs;
+    outbox.add({ type: "fetchVersions", members: this.#othersAmong(this.#machine.cluster.members) });
   }
 
   /** What a leader proposes after it has seen what the others run. Undefined: the version of the cluster is right. */
   version(seen: ReadonlyMap<NodeId, string | undefined>): Unnumbered | undefined {
-    const { cluster } = this.machine;
-    const others = this.othersAmong(cluster.members).map(({ id }) => seen.get(id));
-    const next = decideVersion(cluster.version, [this.options.version, ...others]);
+    const { cluster } = this.#machine;
+    const others = this.#othersAmong(cluster.members).map(({ id }) => seen.get(id));
+    const next = decideVersion(cluster.version, [this.#options.version, ...others]);
     return next === undefined ? undefined : { ...EMPTY_PUT, path: VERSION_KEY, val: next };
   }
 
-  private othersAmong(members: readonly Member[]): readonly Member[] {
-    return members.filter(({ id }) => id !== this.options.memberId);
+  #othersAmong(members: readonly Member[]): readonly Member[] {
+    return members.filter(({ id }) => id !== this.#options.memberId);
   }
 }
 

@@ -22,35 +22,35 @@ export interface LeaseChoresPorts {
 }
 
 export class LeaseChores {
-  private readonly machine: Machine;
-  private readonly ports: LeaseChoresPorts;
-  private readonly electionMs: number;
-  private lookedAt = Number.NEGATIVE_INFINITY;
+  readonly #machine: Machine;
+  readonly #ports: LeaseChoresPorts;
+  readonly #electionMs: number;
+  #lookedAt = Number.NEGATIVE_INFINITY;
 
   constructor(machine: Machine, electionMs: number, ports: LeaseChoresPorts) {
-    this.machine = machine;
-    this.electionMs = electionMs;
-    this.ports = ports;
+    this.#machine = machine;
+    this.#electionMs = electionMs;
+    this.#ports = ports;
   }
 
   /** This member leads, and has applied all that was before. @param now Monotonic milliseconds. */
   began(now: number): void {
-    this.machine.v3.lessor.promote(now, this.electionMs);
+    this.#machine.v3.lessor.promote(now, this.#electionMs);
   }
 
   /** Another one leads, or none. */
   ended(): void {
-    this.machine.v3.lessor.demote();
+    this.#machine.v3.lessor.demote();
   }
 
   /** Of a leader. */
   look(now: number): void {
-    const { lessor, auth } = this.machine.v3;
-    if (!lessor.isPrimary || now - this.lookedAt < LOOK_MS) return;
-    this.lookedAt = now;
+    const { lessor, auth } = this.#machine.v3;
+    if (!lessor.isPrimary || now - this.#lookedAt < LOOK_MS) return;
+    this.#lookedAt = now;
     const root = auth.isEnabled ? { username: ROOT, authRevision: auth.revision } : undefined;
-    for (const id of lessor.takeExpired(now)) this.ports.propose("leaseRevoke", { id }, root);
+    for (const id of lessor.takeExpired(now)) this.#ports.propose("leaseRevoke", { id }, root);
     const checkpoints = lessor.takeCheckpoints(now);
-    if (checkpoints.length > 0) this.ports.propose("leaseCheckpoint", { checkpoints }, undefined);
+    if (checkpoints.length > 0) this.#ports.propose("leaseCheckpoint", { checkpoints }, undefined);
   }
 }

@@ -21,55 +21,55 @@ interface Question {
 }
 
 export class LinearizableReads {
-  private waiting: number[] = [];
-  private asked: Question | undefined = undefined;
-  private confirmed: { readonly index: number; readonly tickets: readonly number[] }[] = [];
+  #waiting: number[] = [];
+  #asked: Question | undefined = undefined;
+  #confirmed: { readonly index: number; readonly tickets: readonly number[] }[] = [];
 
   add(ticket: number): void {
-    this.waiting.push(ticket);
+    this.#waiting.push(ticket);
   }
 
   /** Asks the leader for those that wait, unless a question is out that may still be answered. */
   ask(core: RawNode, now: number, ids: RequestIds): void {
-    if (this.asked === undefined) {
-      if (this.waiting.length === 0) return;
-      this.asked = { id: ids.idOf(ids.next()), tickets: this.waiting, askedAt: undefined };
-      this.waiting = [];
+    if (this.#asked === undefined) {
+      if (this.#waiting.length === 0) return;
+      this.#asked = { id: ids.idOf(ids.next()), tickets: this.#waiting, askedAt: undefined };
+      this.#waiting = [];
     }
-    const { id, askedAt } = this.asked;
+    const { id, askedAt } = this.#asked;
     if (core.raft.leader === NONE || (askedAt !== undefined && now - askedAt < RETRY_MS)) return;
-    this.asked = { ...this.asked, askedAt: now };
+    this.#asked = { ...this.#asked, askedAt: now };
     core.readIndex(contextOf(id));
   }
 
   /** There is another leader. @returns those who had a question out: they have to ask anew. */
   leaderChanged(): readonly number[] {
-    const { asked } = this;
-    this.asked = undefined;
+    const asked = this.#asked;
+    this.#asked = undefined;
     return asked?.tickets ?? [];
   }
 
   /** The leader says from which index on it is safe to read. */
   confirm({ index, context }: ReadState): void {
-    const { asked } = this;
+    const asked = this.#asked;
     if (asked === undefined || idIn(context) !== asked.id) return;
-    this.asked = undefined;
-    this.confirmed.push({ index, tickets: asked.tickets });
+    this.#asked = undefined;
+    this.#confirmed.push({ index, tickets: asked.tickets });
   }
 
   /** Those that may be answered from a tree that has `applied`. */
   takeReadable(applied: number): readonly number[] {
-    if (this.confirmed.length === 0) return [];
-    const readable = this.confirmed.filter(({ index }) => index <= applied);
-    this.confirmed = this.confirmed.filter(({ index }) => index > applied);
+    if (this.#confirmed.length === 0) return [];
+    const readable = this.#confirmed.filter(({ index }) => index <= applied);
+    this.#confirmed = this.#confirmed.filter(({ index }) => index > applied);
     return readable.flatMap(({ tickets }) => tickets);
   }
 
   /** Forgets those that nobody waits for. */
   prune(isPending: (ticket: number) => boolean): void {
-    if (this.waiting.length > 0) this.waiting = this.waiting.filter(isPending);
-    if (this.asked !== undefined) {
-      this.asked = { ...this.asked, tickets: this.asked.tickets.filter(isPending) };
+    if (this.#waiting.length > 0) this.#waiting = this.#waiting.filter(isPending);
+    if (this.#asked !== undefined) {
+      this.#asked = { ...this.#asked, tickets: this.#asked.tickets.filter(isPending) };
     }
   }
 }

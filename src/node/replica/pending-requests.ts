@@ -26,65 +26,65 @@ export interface Pending {
 }
 
 export class PendingRequests {
-  private readonly byTicket = new Map<number, Pending>();
-  private readonly byData = new Map<Uint8Array, Pending>();
+  readonly #byTicket = new Map<number, Pending>();
+  readonly #byData = new Map<Uint8Array, Pending>();
   /** Those whose time is up before that of requests asked for earlier. */
-  private readonly hurried = new Set<Pending>();
+  readonly #hurried = new Set<Pending>();
   /** The latest deadline of those that are not hurried: they are in order. */
-  private lastDeadline = 0;
-  private dataBytes = 0;
+  #lastDeadline = 0;
+  #dataBytes = 0;
 
   /** Whether it may wait, too. */
   hasRoomFor(data: Uint8Array): boolean {
-    return this.size < PENDING_MAX && this.dataBytes + data.length <= PENDING_BYTES_MAX;
+    return this.size < PENDING_MAX && this.#dataBytes + data.length <= PENDING_BYTES_MAX;
   }
 
   get size(): number {
-    return this.byTicket.size;
+    return this.#byTicket.size;
   }
 
   has(ticket: number): boolean {
-    return this.byTicket.has(ticket);
+    return this.#byTicket.has(ticket);
   }
 
   add(pending: Pending): void {
-    this.byTicket.set(pending.ticket, pending);
-    this.dataBytes += pending.data.length;
-    if (pending.data.length > 0) this.byData.set(pending.data, pending);
-    if (pending.deadline < this.lastDeadline) this.hurried.add(pending);
-    else this.lastDeadline = pending.deadline;
+    this.#byTicket.set(pending.ticket, pending);
+    this.#dataBytes += pending.data.length;
+    if (pending.data.length > 0) this.#byData.set(pending.data, pending);
+    if (pending.deadline < this.#lastDeadline) this.#hurried.add(pending);
+    else this.#lastDeadline = pending.deadline;
   }
 
   /** Finds by the array itself, not by what is in it. It is pending no longer. */
   takeByData(data: Uint8Array): Pending | undefined {
-    const pending = this.byData.get(data);
-    if (pending !== undefined) this.remove(pending);
+    const pending = this.#byData.get(data);
+    if (pending !== undefined) this.#remove(pending);
     return pending;
   }
 
   take(ticket: number): Pending | undefined {
-    const pending = this.byTicket.get(ticket);
-    if (pending !== undefined) this.remove(pending);
+    const pending = this.#byTicket.get(ticket);
+    if (pending !== undefined) this.#remove(pending);
     return pending;
   }
 
   /** Those whose time is up; they are pending no longer. */
   takeExpired(now: number): readonly Pending[] {
     const expired: Pending[] = [];
-    for (const pending of this.hurried) if (pending.deadline <= now) expired.push(pending);
-    for (const pending of this.byTicket.values()) {
-      if (this.hurried.has(pending)) continue;
+    for (const pending of this.#hurried) if (pending.deadline <= now) expired.push(pending);
+    for (const pending of this.#byTicket.values()) {
+      if (this.#hurried.has(pending)) continue;
       if (pending.deadline > now) break;
       expired.push(pending);
     }
-    for (const pending of expired) this.remove(pending);
+    for (const pending of expired) this.#remove(pending);
     return expired;
   }
 
-  private remove(pending: Pending): void {
-    this.byTicket.delete(pending.ticket);
-    this.dataBytes -= pending.data.length;
-    if (pending.data.length > 0) this.byData.delete(pending.data);
-    if (this.hurried.size > 0) this.hurried.delete(pending);
+  #remove(pending: Pending): void {
+    this.#byTicket.delete(pending.ticket);
+    this.#dataBytes -= pending.data.length;
+    if (pending.data.length > 0) this.#byData.delete(pending.data);
+    if (this.#hurried.size > 0) this.#hurried.delete(pending);
   }
 }

@@ -19,54 +19,54 @@ interface Waiting {
 }
 
 export class Proposals {
-  private waiting: Waiting[] = [];
+  #waiting: Waiting[] = [];
   /** The core has dropped some: they are tried again when `retry` says so, and not before. */
-  private isHeld = false;
+  #isHeld = false;
 
   addData(ticket: number, data: Uint8Array): void {
-    this.waiting.push({ ticket, data, change: undefined });
+    this.#waiting.push({ ticket, data, change: undefined });
   }
 
   addChange(ticket: number, change: ConfChangeV1): void {
-    this.waiting.push({ ticket, data: NO_BYTES, change });
+    this.#waiting.push({ ticket, data: NO_BYTES, change });
   }
 
   /** Whether the core has not taken it yet; it takes them in their order. */
   isWaiting(ticket: number): boolean {
-    const [first] = this.waiting;
+    const [first] = this.#waiting;
     return first !== undefined && ticket >= first.ticket;
   }
 
   /** Something has changed: what was dropped may be taken now. */
   retry(): void {
-    this.isHeld = false;
+    this.#isHeld = false;
   }
 
   /** Gives the core what waits, but for requests that are pending no longer. */
   flush(core: RawNode, pending: PendingRequests): void {
-    if (this.waiting.length === 0 || this.isHeld || core.raft.leader === NONE) return;
-    const { waiting } = this;
+    if (this.#waiting.length === 0 || this.#isHeld || core.raft.leader === NONE) return;
+    const waiting = this.#waiting;
     let at = 0;
-    for (let count = 0; count < BATCHES_MAX && at < waiting.length && !this.isHeld; count += 1) {
-      const next = this.takeBatch(core, pending, at);
-      if (next === undefined) this.isHeld = true;
+    for (let count = 0; count < BATCHES_MAX && at < waiting.length && !this.#isHeld; count += 1) {
+      const next = this.#takeBatch(core, pending, at);
+      if (next === undefined) this.#isHeld = true;
       else at = next;
     }
-    this.waiting = at === waiting.length ? [] : waiting.slice(at);
+    this.#waiting = at === waiting.length ? [] : waiting.slice(at);
   }
 
   /** Forgets requests that are pending no longer: nobody waits for what becomes of them. */
   prune(pending: PendingRequests): void {
-    if (this.waiting.length > 0) this.waiting = this.waiting.filter(({ ticket }) => pending.has(ticket));
+    if (this.#waiting.length > 0) this.#waiting = this.#waiting.filter(({ ticket }) => pending.has(ticket));
   }
 
   /** @returns The place after the batch that begins at `from`; undefined if the core did not take it. */
-  private takeBatch(core: RawNode, pending: PendingRequests, from: number): number | undefined {
+  #takeBatch(core: RawNode, pending: PendingRequests, from: number): number | undefined {
     const batch: Uint8Array[] = [];
     let bytes = 0;
     let at = from;
-    for (; at < this.waiting.length; at += 1) {
-      const each = this.waiting[at];
+    for (; at < this.#waiting.length; at += 1) {
+      const each = this.#waiting[at];
       if (each === undefined || !pending.has(each.ticket)) continue;
       if (each.change !== undefined) {
         if (batch.length > 0) break;

@@ -15,34 +15,34 @@ import type { StoredState } from "./replica-options.ts";
 const OFFER_TICKS = 20;
 
 export class ReplicaLog implements Storage {
-  private readonly memory = new MemoryStorage();
+  readonly #memory = new MemoryStorage();
   /** To be sent; undefined until one is wanted and made. */
-  private offered: Snapshot | undefined = undefined;
-  private ticksSinceAsked = 0;
+  #offered: Snapshot | undefined = undefined;
+  #ticksSinceAsked = 0;
   /** The core has asked for a snapshot, and there was none. */
   isSnapshotWanted = false;
-  private dropped: number[] = [];
+  #dropped: number[] = [];
 
   constructor({ snapshot, hardState, entries }: StoredState) {
     if (snapshot !== undefined) this.replaceBy(snapshot);
-    this.memory.setHardState(hardState);
-    this.memory.append(entries);
+    this.#memory.setHardState(hardState);
+    this.#memory.append(entries);
   }
 
   initialState(): { readonly hardState: HardState; readonly confState: ConfState } {
-    return this.memory.initialState();
+    return this.#memory.initialState();
   }
 
   firstIndex(): number {
-    return this.memory.firstIndex();
+    return this.#memory.firstIndex();
   }
 
   lastIndex(): number {
-    return this.memory.lastIndex();
+    return this.#memory.lastIndex();
   }
 
   term(index: number): number | typeof COMPACTED | typeof UNAVAILABLE {
-    return this.memory.term(index);
+    return this.#memory.term(index);
   }
 
   entries(
@@ -50,12 +50,12 @@ export class ReplicaLog implements Storage {
     hi: number,
     maxBytes: number,
   ): readonly Entry[] | typeof COMPACTED | typeof UNAVAILABLE {
-    return this.memory.entries(lo, hi, maxBytes);
+    return this.#memory.entries(lo, hi, maxBytes);
   }
 
   snapshot(): Snapshot | typeof UNAVAILABLE {
-    const { offered } = this;
-    this.ticksSinceAsked = 0;
+    const offered = this.#offered;
+    this.#ticksSinceAsked = 0;
     if (offered !== undefined && offered.index + 1 >= this.firstIndex()) return offered;
     this.isSnapshotWanted = true;
     return UNAVAILABLE;
@@ -63,8 +63,8 @@ export class ReplicaLog implements Storage {
 
   /** Of snapshots that were let go since the last time that this was asked: what was kept for them may go, too. */
   takeDropped(): readonly number[] {
-    const { dropped } = this;
-    if (dropped.length > 0) this.dropped = [];
+    const dropped = this.#dropped;
+    if (dropped.length > 0) this.#dropped = [];
     return dropped;
   }
 
@@ -72,36 +72,36 @@ export class ReplicaLog implements Storage {
   offer(snapshot: Snapshot): void {
     this.withdraw();
     if (!this.isSnapshotWanted) {
-      this.dropped.push(snapshot.index);
+      this.#dropped.push(snapshot.index);
       return;
     }
     this.isSnapshotWanted = false;
-    this.ticksSinceAsked = 0;
-    this.offered = snapshot;
+    this.#ticksSinceAsked = 0;
+    this.#offered = snapshot;
   }
 
   /** Lets go of the snapshot to be sent: whoever needs one gets another. */
   withdraw(): void {
-    if (this.offered === undefined) return;
-    this.dropped.push(this.offered.index);
-    this.offered = undefined;
+    if (this.#offered === undefined) return;
+    this.#dropped.push(this.#offered.index);
+    this.#offered = undefined;
   }
 
   /** The same with one of another configuration: a member that was added since can take none in which it is not. */
   withdrawUnlessOf(confState: ConfState): void {
-    if (this.offered?.confState !== confState) this.withdraw();
+    if (this.#offered?.confState !== confState) this.withdraw();
   }
 
   /** Time passes: bytes that nobody needs are let go. */
   tick(): void {
-    this.ticksSinceAsked += 1;
-    if (this.ticksSinceAsked <= OFFER_TICKS) return;
+    this.#ticksSinceAsked += 1;
+    if (this.#ticksSinceAsked <= OFFER_TICKS) return;
     this.withdraw();
     this.isSnapshotWanted = false;
   }
 
   append(entries: readonly Entry[]): void {
-    this.memory.append(entries);
+    this.#memory.append(entries);
   }
 
   /** A received snapshot in place of everything. */
@@ -109,11 +109,11 @@ export class ReplicaLog implements Storage {
     this.withdraw();
     this.isSnapshotWanted = false;
     // The tree has what was in it.
-    this.memory.applySnapshot({ ...snapshot, data: NO_BYTES });
+    this.#memory.applySnapshot({ ...snapshot, data: NO_BYTES });
   }
 
   /** Forgets entries up to `index`, as far as they are still here. */
   compact(index: number): void {
-    if (index >= this.firstIndex()) this.memory.compact(index);
+    if (index >= this.firstIndex()) this.#memory.compact(index);
   }
 }

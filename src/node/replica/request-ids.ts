@@ -11,29 +11,29 @@ const COUNT_FACTOR = 2 ** 8;
 const MILLISECONDS_LIMIT = 2 ** 40;
 
 export class RequestIds {
-  private readonly prefix: bigint;
-  private suffix: number;
+  readonly #prefix: bigint;
+  #suffix: number;
 
   /** @param startedAtMs Unix milliseconds. */
   constructor(memberId: NodeId, startedAtMs: number) {
-    this.prefix = BigInt.asUintN(16, memberId) << SUFFIX_BITS;
-    this.suffix = (Math.floor(startedAtMs) % MILLISECONDS_LIMIT) * COUNT_FACTOR;
+    this.#prefix = BigInt.asUintN(16, memberId) << SUFFIX_BITS;
+    this.#suffix = (Math.floor(startedAtMs) % MILLISECONDS_LIMIT) * COUNT_FACTOR;
   }
 
   /** The next suffix: a safe integer, unlike the id, and as good a name among the requests of one member. */
   next(): number {
-    this.suffix = (this.suffix + 1) % SUFFIX_LIMIT;
-    return this.suffix;
+    this.#suffix = (this.#suffix + 1) % SUFFIX_LIMIT;
+    return this.#suffix;
   }
 
   /** The whole id, as it goes through the log. */
   idOf(suffix: number): bigint {
-    return this.prefix | BigInt(suffix);
+    return this.#prefix | BigInt(suffix);
   }
 
   /** Undefined for an id that another member has given, unless the last 16 bits of its own are the same. */
   suffixOf(id: bigint): number | undefined {
-    return id >> SUFFIX_BITS === this.prefix >> SUFFIX_BITS
+    return id >> SUFFIX_BITS === this.#prefix >> SUFFIX_BITS
       ? Number(BigInt.asUintN(Number(SUFFIX_BITS), id))
       : undefined;
   }

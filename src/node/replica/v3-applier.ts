@@ -37,29 +37,29 @@ export interface V3ApplierPorts {
 }
 
 export class V3Applier {
-  private readonly options: ReplicaSettings;
-  private readonly machine: Machine;
-  private readonly outbox: Outbox;
-  private readonly ports: V3ApplierPorts;
+  readonly #options: ReplicaSettings;
+  readonly #machine: Machine;
+  readonly #outbox: Outbox;
+  readonly #ports: V3ApplierPorts;
   /** Answers that wait until the alarm is raised which they are about, by the alarm's ticket. */
-  private readonly heldBack = new Map<number, { readonly ticket: number; readonly outcome: Outcome }>();
+  readonly #heldBack = new Map<number, { readonly ticket: number; readonly outcome: Outcome }>();
   /** Of the entry that is being applied. */
-  private isNew = false;
+  #isNew = false;
 
   constructor(options: ReplicaSettings, machine: Machine, outbox: Outbox, ports: V3ApplierPorts) {
-    this.options = options;
-    this.machine = machine;
-    this.outbox = outbox;
-    this.ports = ports;
+    this.#options = options;
+    this.#machine = machine;
+    this.#outbox = outbox;
+    this.#ports = ports;
   }
 
   begin({ index }: Entry): void {
-    this.isNew = index > this.backend.consistentIndex;
+    this.#isNew = index > this.#backend.consistentIndex;
   }
 
   /** The entry is applied; also one that has done nothing. */
   end({ index, term }: Entry): void {
-    if (this.isNew) this.backend.setConsistentIndex(index, term);
+    if (this.#isNew) this.#backend.setConsistentIndex(index, term);
     else this.repairMembership(index);
   }
 
@@ -68,47 +68,47 @@ export class V3Applier {
    * earlier versions of quorate hold each member as it was when it was added.
    */
   repairMembership(applied: number): void {
-    if (applied === 0 || applied !== this.backend.consistentIndex) return;
-    repairMembers(this.backend, this.machine.cluster);
-    keepConfState(this.backend, this.machine.confState);
+    if (applied === 0 || applied !== this.#backend.consistentIndex) return;
+    repairMembers(this.#backend, this.#machine.cluster);
+    keepConfState(this.#backend, this.#machine.confState);
   }
 
   /** @param ticket Of the one who waits here for the answer; undefined: nobody does. */
   apply(request: InternalRaftRequest, index: number, ticket: number | undefined, now: Milliseconds): void {
-    if (!this.isNew) {
+    if (!this.#isNew) {
       // Who the members are is in the tree, too.
       const command = commandIn(request);
-      if (command !== undefined && isMembership(command)) this.ports.applyMembership(command);
+      if (command !== undefined && isMembership(command)) this.#ports.applyMembership(command);
       return;
     }
-    const before = this.machine.v3.kv.compactRevision;
-    const { applyMeter } = this.options;
+    const before = this.#machine.v3.kv.compactRevision;
+    const { applyMeter } = this.#options;
     applyMeter?.applyBegins();
-    const hasOldMembers = mayHaveOldMembers(this.machine.cluster.version);
+    const hasOldMembers = mayHaveOldMembers(this.#machine.cluster.version);
     const entry = { index, now, isServing: ticket !== undefined, hasOldMembers };
-    const outcome = this.machine.v3.apply(request, entry);
+    const outcome = this.#machine.v3.apply(request, entry);
     const isGood = outcome.type === "answered" || outcome.type === "membership";
     applyMeter?.applyEnds("v3", operationIn(request), isGood);
     switch (outcome.type) {
       case "answered":
-        this.tellCompaction(before);
-        this.answer(ticket, { type: "responded", response: outcome.response });
+        this.#tellCompaction(before);
+        this.#answer(ticket, { type: "responded", response: outcome.response });
         break;
       case "refused":
-        if (outcome.error === RPC_ERRORS.noSpace) this.outOfSpace(ticket, outcome);
-        else this.answer(ticket, outcome);
+        if (outcome.error === RPC_ERRORS.noSpace) this.#outOfSpace(ticket, outcome);
+        else this.#answer(ticket, outcome);
         break;
       case "membership":
-        this.ports.applyMembership(outcome.command);
-        this.answer(ticket, { type: "responded", response: DONE });
+        this.#ports.applyMembership(outcome.command);
+        this.#answer(ticket, { type: "responded", response: DONE });
         break;
       case "skipped":
         break;
       case "unknown":
-        this.options.logger.error(
+        this.#options.logger.error(
           () => `passed over entry ${index}: no member of up to 3.5 knows what it asks for`,
         );
-        this.answer(ticket, { type: "refused", error: RPC_ERRORS.notCapable });
+        this.#answer(ticket, { type: "refused", error: RPC_ERRORS.notCapable });
         break;
       default:
         outcome satisfies never;
@@ -117,56 +117,56 @@ export class V3Applier {
 
   /** Answers those who waited for an alarm that is raised now, or whose time was up. */
   release(): void {
-    for (const [alarm, { ticket, outcome }] of this.heldBack) {
-      if (this.outbox.takeAnswer(alarm) === undefined) continue;
-      this.heldBack.delete(alarm);
-      this.outbox.answer(ticket, outcome);
+    for (const [alarm, { ticket, outcome }] of this.#heldBack) {
+      if (this.#outbox.takeAnswer(alarm) === undefined) continue;
+      this.#heldBack.delete(alarm);
+      this.#outbox.answer(ticket, outcome);
     }
   }
 
   memberChanged(member: Member): void {
-    if (this.isNew) keepMember(this.backend, member);
+    if (this.#isNew) keepMember(this.#backend, member);
   }
 
   removed(id: bigint): void {
-    if (this.isNew) keepRemoval(this.backend, id);
+    if (this.#isNew) keepRemoval(this.#backend, id);
   }
 
   versionSet(version: string): void {
-    if (this.isNew) keepVersion(this.backend, version);
+    if (this.#isNew) keepVersion(this.#backend, version);
   }
 
   downgradeSet(downgrade: Downgrade): void {
-    if (this.isNew) keepDowngrade(this.backend, downgrade);
+    if (this.#isNew) keepDowngrade(this.#backend, downgrade);
   }
 
   configured(confState: ConfState): void {
-    if (this.isNew) keepConfState(this.backend, confState);
+    if (this.#isNew) keepConfState(this.#backend, confState);
   }
 
-  private tellCompaction(before: number): void {
-    const { compactRevision: revision } = this.machine.v3.kv;
-    if (revision !== before) this.outbox.add({ type: "compact", revision, before });
+  #tellCompaction(before: number): void {
+    const { compactRevision: revision } = this.#machine.v3.kv;
+    if (revision !== before) this.#outbox.add({ type: "compact", revision, before });
   }
 
-  private get backend(): Backend {
-    return this.machine.v3.backend;
+  get #backend(): Backend {
+    return this.#machine.v3.backend;
   }
 
-  private answer(ticket: number | undefined, outcome: Outcome): void {
-    if (ticket !== undefined) this.outbox.answer(ticket, outcome);
+  #answer(ticket: number | undefined, outcome: Outcome): void {
+    if (ticket !== undefined) this.#outbox.answer(ticket, outcome);
   }
 
   /** Whoever was asked raises the alarm before it answers, so that the next write is refused everywhere. */
-  private outOfSpace(ticket: number | undefined, outcome: Outcome): void {
+  #outOfSpace(ticket: number | undefined, outcome: Outcome): void {
     if (ticket === undefined) return;
-    if (this.machine.v3.alarms.isActive(AlarmType.nospace)) {
-      this.outbox.answer(ticket, outcome);
+    if (this.#machine.v3.alarms.isActive(AlarmType.nospace)) {
+      this.#outbox.answer(ticket, outcome);
       return;
     }
-    const { memberId } = this.options;
+    const { memberId } = this.#options;
     const alarm = { action: AlarmAction.activate, memberId, alarm: AlarmType.nospace };
-    this.heldBack.set(this.ports.propose("alarm", alarm), { ticket, outcome });
+    this.#heldBack.set(this.#ports.propose("alarm", alarm), { ticket, outcome });
   }
 }
 

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { EnvironmentError } from "../../../src/lib/errors.ts";
 import { silentLogger } from "../../../src/lib/logger.ts";
 import { CorruptionCheck } from "../../../src/node/member/corruption-check.ts";
-import type { KeptHash } from "../../../src/node/member/keyspace-hashes.ts";
+import type { CompactionHash } from "../../../src/node/member/keyspace-hashes.ts";
 import type { Member } from "../../../src/node/membership/member.ts";
 import type { KeyspaceHash } from "../../../src/node/peer/ports.ts";
 
@@ -35,7 +35,7 @@ class Bench {
   constructor(
     own: readonly KeyspaceHash[],
     said: Readonly<Record<string, Said>>,
-    kept: readonly KeptHash[] = [],
+    kept: readonly CompactionHash[] = [],
   ) {
     const left = [...own];
     this.check = new CorruptionCheck({
@@ -47,9 +47,9 @@ class Bench {
           if (left.length > 1) left.shift();
           return Promise.resolve(first);
         },
-        ofCompactions: kept,
+        compactionHashes: kept,
       },
-      ask: (url, revision) => {
+      fetchHash: (url, revision) => {
         this.asked.push(`${url} ${revision}`);
         const answer = said[`${url} ${revision}`] ?? said[url] ?? "silent";
         return answer === "silent"
@@ -119,7 +119,7 @@ test("data of one's own that change behind one's back", async () => {
   expect(bench.alarms).toBe(1);
 });
 
-const KEPT: readonly KeptHash[] = [
+const KEPT: readonly CompactionHash[] = [
   { revision: 5, compactRevision: -1, hash: 50 },
   { revision: 9, compactRevision: 5, hash: 90 },
 ];
@@ -130,10 +130,10 @@ test("hashes of compactions are compared from the last one on, until all members
     { "http://m2:2380": hashAt(20, 90, 5), "http://m3:2380": hashAt(20, 90, 5) },
     KEPT,
   );
-  await bench.check.ofCompactions();
+  await bench.check.compareCompactionHashes();
   expect(bench.asked).toEqual(["http://m2:2380 9", "http://m3:2380 9"]);
   // What is settled is not looked at again.
-  await bench.check.ofCompactions();
+  await bench.check.compareCompactionHashes();
   expect(bench.asked).toHaveLength(2);
   expect(bench.alarms).toBe(0);
 });
@@ -149,13 +149,13 @@ test("where a member has not compacted the last one yet, the one before is compa
     },
     KEPT,
   );
-  await bench.check.ofCompactions();
+  await bench.check.compareCompactionHashes();
   expect(bench.asked.map((line) => line.at(-1))).toEqual(["9", "9", "5", "5"]);
   expect(bench.alarms).toBe(0);
 });
 
 test("another hash of the same compaction raises the alarm", async () => {
   const bench = new Bench([], { "http://m2:2380": hashAt(20, 91, 5) }, KEPT);
-  await bench.check.ofCompactions();
+  await bench.check.compareCompactionHashes();
   expect(bench.alarms).toBe(1);
 });

@@ -61,7 +61,7 @@ export class Node {
   /** What the disk has of the v3 part; the log has the rest. */
   database: MemoryBackend;
   /** Databases of snapshots, by index: all members have the same at an index. */
-  private readonly databases: Map<number, MemoryBackend>;
+  readonly #databases: Map<number, MemoryBackend>;
   /** False: writes stay in `writing` until `finishWrites`. */
   isDiskFast = true;
   isUp = true;
@@ -72,7 +72,7 @@ export class Node {
     this.snapshot = options.stored.snapshot;
     this.hardState = options.stored.hardState;
     this.entries = [...options.stored.entries];
-    this.databases = databases;
+    this.#databases = databases;
     this.database = copyOf(options.v3.backend);
     this.replica = new Replica(options);
   }
@@ -100,10 +100,10 @@ export class Node {
     const messages: Message[] = [];
     for (const effect of this.replica.takeEffects()) {
       if (effect.type === "send") messages.push(...effect.messages);
-      else if (effect.type === "answers") this.keep(effect.answers);
+      else if (effect.type === "answers") this.#keep(effect.answers);
       else {
         this.effects.push(effect);
-        this.perform(effect, messages);
+        this.#perform(effect, messages);
       }
     }
     return messages;
@@ -111,12 +111,12 @@ export class Node {
 
   finishWrites(): void {
     for (const order of this.writing.splice(0)) {
-      this.store(order);
-      if (order.mustSync) this.replica.written(order, this.received(order));
+      this.#store(order);
+      if (order.mustSync) this.replica.written(order, this.#received(order));
     }
   }
 
-  private perform(effect: Effect, messages: Message[]): void {
+  #perform(effect: Effect, messages: Message[]): void {
     switch (effect.type) {
       case "write":
         this.writing.push(effect.order);
@@ -126,7 +126,7 @@ export class Node {
         messages.push(effect.message);
         break;
       case "gatherSnapshot":
-        if (effect.isForPeers) this.databases.set(effect.index, copyOf(this.replica.v3.backend));
+        if (effect.isForPeers) this.#databases.set(effect.index, copyOf(this.replica.v3.backend));
         this.replica.snapshotGathered(Buffer.concat([...effect.pieces]));
         break;
       case "saveSnapshot":
@@ -139,14 +139,14 @@ export class Node {
     }
   }
 
-  private received({ snapshot }: DiskOrder): V3Machine | undefined {
+  #received({ snapshot }: DiskOrder): V3Machine | undefined {
     if (snapshot === undefined) return undefined;
     const { index } = snapshot;
-    this.database = must(this.databases.get(index), () => `nobody has sent the database of ${index}`);
+    this.database = must(this.#databases.get(index), () => `nobody has sent the database of ${index}`);
     return openV3(copyOf(this.database));
   }
 
-  private store({ snapshot, entries, hardState }: DiskOrder): void {
+  #store({ snapshot, entries, hardState }: DiskOrder): void {
     if (snapshot !== undefined) {
       this.snapshot = snapshot;
       this.entries = [];
@@ -158,7 +158,7 @@ export class Node {
     if (hardState !== undefined) this.hardState = hardState;
   }
 
-  private keep(answers: readonly Answer[]): void {
+  #keep(answers: readonly Answer[]): void {
     for (const { ticket, outcome } of answers) this.outcomes.set(ticket, outcome);
   }
 }
@@ -178,8 +178,8 @@ export class Group {
   loses: (m: Message) => boolean = () => false;
   /** Versions that the members say they have, by id; 3.5.16 without. */
   readonly versions: Map<bigint, string> = new Map();
-  private readonly databases = new Map<number, MemoryBackend>();
-  private nowMs = 0;
+  readonly #databases = new Map<number, MemoryBackend>();
+  #nowMs = 0;
 
   constructor({ size = 3, options = {} }: GroupOptions = {}) {
     const names = Array.from({ length: size }, (_, at) => `m${at + 1}`);
@@ -205,7 +205,7 @@ export class Group {
       stored,
       v3: openV3(),
       initialMembers,
-      now: { monotonicMs: this.nowMs, wall: this.wall },
+      now: { monotonicMs: this.#nowMs, wall: this.wall },
       heartbeatMs: TICK_MS,
       electionTicks: ELECTION_TICKS,
       preVote: true,
@@ -220,13 +220,13 @@ export class Group {
       },
       ...options,
     };
-    const node = new Node(all, this.databases);
+    const node = new Node(all, this.#databases);
     this.nodes.set(id, node);
     return node;
   }
 
   get wall(): bigint {
-    return 1_700_000_000_000_000_000n + BigInt(this.nowMs) * 1_000_000n;
+    return 1_700_000_000_000_000_000n + BigInt(this.#nowMs) * 1_000_000n;
   }
 
   node(at: number): Node {
@@ -249,16 +249,16 @@ export class Group {
       let isQuiet = true;
       for (const node of this.nodes.values()) {
         if (!node.isUp) continue;
-        node.replica.setTime({ monotonicMs: this.nowMs, wall: this.wall });
+        node.replica.setTime({ monotonicMs: this.#nowMs, wall: this.wall });
         const before = node.effects.length;
         const messages = node.turn();
-        this.answerQuestions(node, before);
+        this.#answerQuestions(node, before);
         this.wire.push(...messages);
         if (messages.length > 0 || node.effects.length > before) isQuiet = false;
       }
       const delivered = this.wire;
       this.wire = [];
-      for (const m of delivered) this.deliver(m);
+      for (const m of delivered) this.#deliver(m);
       if (isQuiet && delivered.length === 0) return;
     }
     throw new Error("the group does not come to rest");
@@ -266,10 +266,10 @@ export class Group {
 
   tick(count = 1): void {
     for (let at = 0; at < count; at += 1) {
-      this.nowMs += TICK_MS;
+      this.#nowMs += TICK_MS;
       for (const node of this.nodes.values()) {
         if (!node.isUp) continue;
-        node.replica.setTime({ monotonicMs: this.nowMs, wall: this.wall });
+        node.replica.setTime({ monotonicMs: this.#nowMs, wall: this.wall });
         node.replica.tick();
       }
       this.settle();
@@ -290,12 +290,12 @@ export class Group {
 
   /** Proposes, and runs until it is answered. */
   propose(node: Node, request: Omit<Request, "id">): Outcome {
-    const ticket = node.replica.propose(request);
+    const ticket = node.replica.requests.proposeV2(request);
     this.settle();
     return must(node.outcomes.get(ticket), () => `${request.method} ${request.path} was not answered`);
   }
 
-  private deliver(m: Message): void {
+  #deliver(m: Message): void {
     const to = this.nodes.get(m.to);
     const isLost = this.loses(m) || to === undefined || !to.isUp;
     const from = this.nodes.get(m.from);
@@ -304,9 +304,9 @@ export class Group {
     else to.replica.step(m);
   }
 
-  private answerQuestions(node: Node, from: number): void {
+  #answerQuestions(node: Node, from: number): void {
     for (const effect of node.effects.slice(from)) {
-      if (effect.type !== "askVersions") continue;
+      if (effect.type !== "fetchVersions") continue;
       const seen = effect.members.map(({ id }): [bigint, string | undefined] => [
         id,
         this.nodes.get(id)?.isUp === true ? (this.versions.get(id) ?? "3.5.16") : undefined,

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { gather } from "../../../src/node/member/join-in-slices.ts";
+import { joinInSlices } from "../../../src/node/member/join-in-slices.ts";
 
 test("puts pieces together, and lets others have their turn meanwhile", async () => {
   let turns = 0;
@@ -19,7 +19,7 @@ test("puts pieces together, and lets others have their turn meanwhile", async ()
       yield Uint8Array.of(at);
     }
   }
-  const whole = await gather(pieces());
+  const whole = await joinInSlices(pieces());
   others.abort();
   await running;
   expect([...whole]).toEqual([0, 1, 2, 3, 4, 5]);
@@ -27,5 +27,5 @@ test("puts pieces together, and lets others have their turn meanwhile", async ()
 });
 
 test("nothing is no bytes", async () => {
-  expect(await gather([])).toHaveLength(0);
+  expect(await joinInSlices([])).toHaveLength(0);
 });

@@ -8,24 +8,26 @@ import { NO_LEASES } from "../peer/support/leases.ts";
 import { listen } from "../peer/support/serve.ts";
 
 /** No test waits so long. */
-const FOR_EVER_MS = 600_000;
+const FOREVER_MS = 600_000;
 
 test("a leader that is frozen is not waited for once another leads", async () => {
-  let reign = new AbortController();
+  let leaderChange = new AbortController();
   const urls = new Map<bigint, string>();
   const replica = { leader: 1n, cluster: { member: (id: bigint) => ({ id, peerUrls: [urls.get(id)] }) } };
   const engine = {
     replica,
+    memberId: 3n,
+    requestTimeoutMs: FOREVER_MS,
     isUp: true,
     get sameLeader() {
-      return reign.signal;
+      return leaderChange.signal;
     },
   };
   // It takes the question, and never answers.
   const frozen = createServer(() => {
     replica.leader = 2n;
-    reign.abort();
-    reign = new AbortController();
+    leaderChange.abort();
+    leaderChange = new AbortController();
   });
   urls.set(1n, `http://127.0.0.1:${await listen(frozen)}`);
   const renew = (): Promise<{ readonly type: "renewed"; readonly ttl: number }> =>
@@ -33,11 +35,8 @@ test("a leader that is frozen is not waited for once another leads", async () =>
   urls.set(2n, await servePeers({ leases: { ...NO_LEASES, renew } }));
   const service = new LeaseService({
     engine: engine as unknown as LeaseServiceOptions["engine"],
-    memberId: 3n,
-    requestTimeoutMs: FOR_EVER_MS,
-    electionMs: 1000,
-    askRenew: (url, id, signal) => renewLease(url, id, { tls: undefined, timeoutMs: FOR_EVER_MS, signal }),
-    askState: () => Promise.resolve({ type: "failed" }),
+    forwardRenew: (url, id, signal) => renewLease(url, id, { tls: undefined, timeoutMs: FOREVER_MS, signal }),
+    forwardTimeToLive: () => Promise.resolve({ type: "failed" }),
   });
-  expect(await service.keepAlive(7n)).toBe(5);
+  expect(await service.leaseKeepAlive(7n)).toBe(5);
 });

@@ -151,5 +151,5 @@ test("does not replay an old --wal-dir over a restored snapshot", async () => {
   symlinkSync(newLog, inMember("wal"));
   const restored = await lab.start(place, neverAsked, ["--wal-dir", newLog]);
   await restored.ready;
-  expect(readMembers(restored.v3Port.machine.backend)).toEqual(restored.port.members);
+  expect(readMembers(restored.v3.node.machine.backend)).toEqual(restored.port.members);
 });

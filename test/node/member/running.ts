@@ -28,16 +28,16 @@ export interface Place {
 /** What a test has started, to be ended with it. */
 export class Lab {
   readonly dir: string = mkdtempSync(join(tmpdir(), "quorate-node-"));
-  private readonly places: Place[] = [];
-  private readonly nodes: RunningNode[] = [];
+  readonly #places: Place[] = [];
+  readonly #nodes: RunningNode[] = [];
   /** Who hears nobody, and is heard by nobody: its place, and its id as it says it. */
-  private cutOff: { readonly place: Place; readonly id: string } | undefined = undefined;
+  #cutOff: { readonly place: Place; readonly id: string } | undefined = undefined;
 
   /** A port, and a folder: where a member will be, with nobody there yet. */
   async place(name: string): Promise<Place> {
     const server = createServer((request, response) => {
       const { listener } = place;
-      const { place: cut, id } = this.cutOff ?? {};
+      const { place: cut, id } = this.#cutOff ?? {};
       const isCut = cut !== undefined && (cut === place || id === request.headers["x-server-from"]);
       if (listener === undefined || isCut) request.socket.destroy();
       else listener(request, response);
@@ -46,7 +46,7 @@ export class Lab {
     const { port } = server.address() as AddressInfo;
     const dataDir = join(this.dir, name);
     const place: Place = { name, peerUrl: `http://127.0.0.1:${port}`, dataDir, server, listener: undefined };
-    this.places.push(place);
+    this.#places.push(place);
     return place;
   }
 
@@ -63,24 +63,24 @@ export class Lab {
       logger: silentLogger,
     });
     place.listener = node.handlePeer;
-    this.nodes.push(node);
+    this.#nodes.push(node);
     void closeWith(node, place);
     return node;
   }
 
   /** From now on nothing gets from the others to this member, nor from it to them; until `rejoin`. */
   isolate(place: Place, node: RunningNode): void {
-    this.cutOff = { place, id: formatId(node.port.memberId) };
-    for (const { server } of this.places) server.closeAllConnections();
+    this.#cutOff = { place, id: formatId(node.port.memberId) };
+    for (const { server } of this.#places) server.closeAllConnections();
   }
 
   rejoin(): void {
-    this.cutOff = undefined;
+    this.#cutOff = undefined;
   }
 
   async end(): Promise<void> {
-    for (const node of this.nodes) await node.stop();
-    for (const { server } of this.places) {
+    for (const node of this.#nodes) await node.stop();
+    for (const { server } of this.#places) {
       server.closeAllConnections();
       server.close();
     }

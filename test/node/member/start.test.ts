@@ -37,7 +37,7 @@ describe("one member", () => {
     const { memberId, clusterId } = node.port;
     const { index } = node.port.store;
     await node.stop();
-    expect(await node.stopped).toEqual({ type: "asked" });
+    expect(await node.stopped).toEqual({ type: "requested" });
 
     const again = await lab.start(place, neverAsked);
     await again.ready;
@@ -149,12 +149,12 @@ describe("a cluster", () => {
     const nodes = await threeMembers();
     for (const [at, node] of nodes.entries()) await write(node, `k${at}`, "v");
     const old = leaderOf(nodes);
-    const { raftTerm } = old.port;
+    const { term } = old.port;
     await old.stop();
     const others = nodes.filter((node) => node !== old);
     const next = leaderOf(others);
     // Handed over, not missed: the next leader was there before the old one had gone.
-    expect(next.port.raftTerm).toBe(raftTerm + 1);
+    expect(next.port.term).toBe(term + 1);
     await write(next, "after", "v");
     await until(() => others.every((node) => read(node, "after") === "v"));
     const [follower] = others.filter((node) => node !== next);
@@ -179,7 +179,7 @@ describe("a cluster", () => {
       await node.ready;
       joined.push(node);
       expect(read(node, "k29")).toBe("v29");
-      expect(node.v3Port.machine.backend.consistentIndex).toBe(node.port.raftStatus().applied);
+      expect(node.v3.node.machine.backend.consistentIndex).toBe(node.port.raftStatus().applied);
     }
     await write(joined[1] ?? founder, "late", "v");
     await until(() => [founder, ...joined].every((node) => read(node, "late") === "v"));
@@ -224,7 +224,7 @@ describe("--force-new-cluster", () => {
     expect(alone.port).toMatchObject({ memberId, clusterId });
     expect(alone.port.members).toMatchObject([{ id: memberId, peerUrls: [place.peerUrl] }]);
     for (let at = 0; at < 20; at += 1) expect(read(alone, `k${at}`)).toBe(`v${at}`);
-    expect(readMembers(alone.v3Port.machine.backend)).toEqual(alone.port.members);
+    expect(readMembers(alone.v3.node.machine.backend)).toEqual(alone.port.members);
     await write(alone, "more", "v");
     await alone.stop();
     // From then on it is a cluster like any other.

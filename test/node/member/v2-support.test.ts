@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { MembersWithoutV2 } from "../../../src/node/member/v2-support.ts";
+import { V2Support } from "../../../src/node/member/v2-support.ts";
 import { parseMembers } from "../../../src/node/membership/member-json.ts";
 
 test("nothing of the v2 API is proposed while a member runs etcd 3.6 or later", async () => {
@@ -11,9 +11,9 @@ test("nothing of the v2 API is proposed while a member runs etcd 3.6 or later", 
     ["3.4.23", "3.5.16"],
   ];
   let now = 0;
-  const members = new MembersWithoutV2({
+  const members = new V2Support({
     others: () => others,
-    askVersions: (asked) => {
+    fetchVersions: (asked) => {
       const versions = looks.shift() ?? [];
       return Promise.resolve(new Map(asked.map(({ id }, at) => [id, versions[at]])));
     },

@@ -2,6 +2,8 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { must } from "../../../src/lib/assert.ts";
 import { bytesOfLatin1 } from "../../../src/lib/latin1.ts";
+import { asRpc } from "../../../src/node/api/v3/as-rpc.ts";
+import type { Engine } from "../../../src/node/member/engine.ts";
 import type { RunningNode } from "../../../src/node/member/start.ts";
 import { BboltDatabase } from "../../../src/node/storage/bbolt/database.ts";
 import {
@@ -39,21 +41,21 @@ async function threeMembers(flags: readonly string[] = []): Promise<Three> {
   const places = [await lab.place("a"), await lab.place("b"), await lab.place("c")];
   const nodes = await Promise.all(places.map((place) => lab.start(place, newCluster(places), flags)));
   await Promise.all(nodes.map(({ ready }) => ready));
-  const leader = nodes.find(({ v3Port }) => v3Port.isLeader);
+  const leader = nodes.find(({ v3 }) => v3.node.isLeader);
   if (leader === undefined) throw new Error("nobody leads");
-  await until(() => nodes.every(({ v3Port }) => v3Port.clusterVersion === "3.5.0"));
+  await until(() => nodes.every(({ v3 }) => v3.node.clusterVersion === "3.5.0"));
   const placeOf = (node: RunningNode): Place => must(places[nodes.indexOf(node)], () => "it has no place");
   return { leader, followers: nodes.filter((node) => node !== leader), placeOf };
 }
 
-async function put({ v3Port }: RunningNode, key: string, value: string, lease = 0n): Promise<number> {
+async function put({ v3 }: RunningNode, key: string, value: string, lease = 0n): Promise<number> {
   const request = newPutRequest({ key: bytesOfLatin1(key), value: bytesOfLatin1(value), lease });
-  const { header } = await v3Port.propose("put", request);
+  const { header } = await v3.node.propose("put", request);
   return header?.revision ?? 0;
 }
 
-const range = ({ v3Port }: RunningNode, key: string): RangeResponse =>
-  v3Port.machine.kv.range(newRangeRequest({ key: bytesOfLatin1(key) }));
+const range = ({ v3 }: RunningNode, key: string): RangeResponse =>
+  v3.node.machine.kv.range(newRangeRequest({ key: bytesOfLatin1(key) }));
 
 describe("one member", () => {
   test("keeps what it was told over a stop and a start", async () => {
@@ -61,23 +63,23 @@ describe("one member", () => {
     const node = await lab.start(place, newCluster([place]));
     await node.ready;
     for (let at = 0; at < 20; at += 1) await put(node, `k${at % 3}`, `v${at}`);
-    await node.v3Port.propose("leaseGrant", { id: 7n, ttl: 60 });
+    await node.v3.node.propose("leaseGrant", { id: 7n, ttl: 60 });
     await put(node, "leased", "v", 7n);
-    const { revision } = node.v3Port.machine.kv;
-    const { hash } = await node.v3Port.hashKv(0);
+    const { revision } = node.v3.node.machine.kv;
+    const { hash } = await node.v3.database.hashKv(0);
     await node.stop();
     const again = await lab.start(place, neverAsked);
     await again.ready;
-    await again.v3Port.linearize();
-    expect(again.v3Port.machine.kv.revision).toBe(revision);
-    expect((await again.v3Port.hashKv(0)).hash).toBe(hash);
-    expect(again.v3Port.machine.lessor.keysOf(7n)).toEqual(["leased"]);
-    expect(await again.v3Port.leaseKeepAlive(7n)).toBe(60);
+    await again.v3.node.linearize();
+    expect(again.v3.node.machine.kv.revision).toBe(revision);
+    expect((await again.v3.database.hashKv(0)).hash).toBe(hash);
+    expect(again.v3.node.machine.lessor.keysOf(7n)).toEqual(["leased"]);
+    expect(await again.v3.leases.leaseKeepAlive(7n)).toBe(60);
   });
 
   test("commits after a while, and when there is much", async () => {
     const node = await oneMember(["--backend-batch-interval=50ms", "--backend-batch-limit=5"]);
-    const { backend } = node.v3Port.machine;
+    const { backend } = node.v3.node.machine;
     await put(node, "k", "v");
     await until(() => backend.changes === 0);
     await Promise.all(Array.from({ length: 20 }, (_, at) => put(node, `k${at}`, "v")));
@@ -95,7 +97,7 @@ describe("one member", () => {
     };
     const first = await put(node, "k", "1");
     const options = { key: "k", rangeEnd: "", noPut: false, noDelete: false, prevKv: false };
-    node.v3Port.watches.watch({ ...options, startRevision: first }, receiver);
+    node.v3.node.watches.watch({ ...options, startRevision: first }, receiver);
     const second = await put(node, "k", "2");
     await until(() => seen.length === 2);
     expect(seen).toEqual([first, second]);
@@ -104,23 +106,23 @@ describe("one member", () => {
   test("compacts bit by bit, and says when it is done", async () => {
     const node = await oneMember();
     for (let at = 0; at < 50; at += 1) await put(node, "k", `v${at}`);
-    const before = [...node.v3Port.machine.backend.revisions(0)].length;
-    await node.v3Port.propose("compaction", { revision: 40, physical: true });
-    await node.v3Port.waitCompacted(40);
-    expect(node.v3Port.machine.kv.finishedCompactRevision).toBe(40);
-    expect([...node.v3Port.machine.backend.revisions(0)].length).toBe(before - 38);
-    await expect(node.v3Port.hashKv(39)).rejects.toBe(RPC_ERRORS.compacted);
-    await expect(node.v3Port.hashKv(99)).rejects.toBe(RPC_ERRORS.futureRevision);
+    const before = [...node.v3.node.machine.backend.revisions(0)].length;
+    await node.v3.node.propose("compaction", { revision: 40, physical: true });
+    await node.v3.database.waitCompacted(40);
+    expect(node.v3.node.machine.kv.finishedCompactRevision).toBe(40);
+    expect([...node.v3.node.machine.backend.revisions(0)].length).toBe(before - 38);
+    await expect(node.v3.database.hashKv(39)).rejects.toBe(RPC_ERRORS.compacted);
+    await expect(node.v3.database.hashKv(99)).rejects.toBe(RPC_ERRORS.futureRevision);
     // Hashed before it was removed: with the compaction before.
-    await until(() => node.v3Port.machine.kv.compactRevision === 40);
-    let { compactRevision } = await node.v3Port.hashKv(40);
-    while (compactRevision !== -1) ({ compactRevision } = await node.v3Port.hashKv(40));
+    await until(() => node.v3.node.machine.kv.compactRevision === 40);
+    let { compactRevision } = await node.v3.database.hashKv(40);
+    while (compactRevision !== -1) ({ compactRevision } = await node.v3.database.hashKv(40));
   });
 
   test("compacts by itself, by time", async () => {
     const node = await oneMember(["--auto-compaction-retention=300ms"]);
     for (let at = 0; at < 5; at += 1) await put(node, "k", `v${at}`);
-    const { kv } = node.v3Port.machine;
+    const { kv } = node.v3.node.machine;
     await until(() => kv.compactRevision > 0);
     expect(kv.compactRevision).toBeLessThanOrEqual(kv.revision);
   });
@@ -128,7 +130,7 @@ describe("one member", () => {
   test("gives away its database as etcd would have it", async () => {
     const node = await oneMember();
     await put(node, "k", "v");
-    const { size, chunks } = await node.v3Port.snapshot();
+    const { size, chunks } = await node.v3.database.snapshot();
     const pieces: Uint8Array[] = [];
     for await (const chunk of chunks) pieces.push(chunk);
     const bytes = Buffer.concat(pieces);
@@ -142,17 +144,17 @@ describe("one member", () => {
   test("is asked for hashes and copies by many at a time", async () => {
     const node = await oneMember();
     await put(node, "k", "v");
-    const { v3Port } = node;
+    const { v3 } = node;
     // Whoever takes a copy may read it as slowly as they like.
-    const copies = await Promise.all(Array.from({ length: 10 }, () => v3Port.snapshot()));
-    const hashes = await Promise.all(Array.from({ length: 10 }, () => v3Port.hashKv(0)));
+    const copies = await Promise.all(Array.from({ length: 10 }, () => v3.database.snapshot()));
+    const hashes = await Promise.all(Array.from({ length: 10 }, () => v3.database.hashKv(0)));
     expect(new Set(hashes.map(({ hash }) => hash)).size).toBe(1);
     for (const { size, chunks } of copies) {
       let read = 0;
       for await (const chunk of chunks) read += chunk.length;
       expect(read).toBe(size);
     }
-    const unanswered = Promise.allSettled([v3Port.hashKv(0)]);
+    const unanswered = Promise.allSettled([v3.database.hashKv(0)]);
     await node.stop();
     expect(await unanswered).toEqual([{ status: "rejected", reason: expect.any(RpcError) }]);
   });
@@ -160,14 +162,14 @@ describe("one member", () => {
   test("is defragmented while it serves", async () => {
     const node = await oneMember();
     for (let at = 0; at < 200; at += 1) await put(node, "k", "v".repeat(1_000));
-    await node.v3Port.propose("compaction", { revision: 200, physical: true });
-    await node.v3Port.waitCompacted(200);
-    await node.v3Port.machine.backend.makeDurable();
-    const { dbSize } = node.v3Port;
-    const done = node.v3Port.defragment();
+    await node.v3.node.propose("compaction", { revision: 200, physical: true });
+    await node.v3.database.waitCompacted(200);
+    await node.v3.node.machine.backend.makeDurable();
+    const dbSize = node.v3.node.machine.backend.size;
+    const done = node.v3.database.defragment();
     await put(node, "meanwhile", "v");
     await done;
-    expect(node.v3Port.dbSize).toBeLessThan(dbSize);
+    expect(node.v3.node.machine.backend.size).toBeLessThan(dbSize);
     expect(range(node, "meanwhile").count).toBe(1);
   });
 
@@ -176,40 +178,42 @@ describe("one member", () => {
     await expect(put(node, "k", "v".repeat(1_000))).rejects.toBe(RPC_ERRORS.requestTooLarge);
     await node.stop();
     await expect(put(node, "k", "v")).rejects.toBe(RPC_ERRORS.stopped);
-    await expect(node.v3Port.linearize()).rejects.toBe(RPC_ERRORS.stopped);
+    await expect(node.v3.node.linearize()).rejects.toBe(RPC_ERRORS.stopped);
   });
 
   test("lets nobody change members by the v2 API while auth is on: it does not know who asks", async () => {
     const node = await oneMember();
-    const { v3Port, port } = node;
+    const { v3, port } = node;
     const root = { username: "root", authRevision: 0 };
-    await v3Port.propose("authUserAdd", newAuthUserAddRequest({ name: "root", password: "secret" }));
-    await v3Port.propose("authUserGrantRole", { user: "root", role: "root" });
-    await v3Port.propose("authEnable", {});
+    await v3.node.propose("authUserAdd", newAuthUserAddRequest({ name: "root", password: "secret" }));
+    await v3.node.propose("authUserGrantRole", { user: "root", role: "root" });
+    await v3.node.propose("authEnable", {});
     const refusal = "auth: user name is empty";
     await expect(port.addMember(["http://127.0.0.1:1"], false)).rejects.toThrow(refusal);
     await expect(port.updateMember(port.memberId, ["http://127.0.0.1:1"])).rejects.toThrow(refusal);
     await expect(port.removeMember(port.memberId)).rejects.toThrow(refusal);
-    await v3Port.propose("authDisable", {}, root);
+    await v3.node.propose("authDisable", {}, root);
     await port.addMember(["http://127.0.0.1:1"], false);
     expect(port.members).toHaveLength(2);
   });
 
   test("a downgrade is checked, begun and ended", async () => {
     const node = await oneMember(["--experimental-downgrade-check-time=0"]);
-    const { v3Port } = node;
-    await until(() => v3Port.clusterVersion === "3.5.0");
+    const { v3 } = node;
+    await until(() => v3.node.clusterVersion === "3.5.0");
     const { validate, enable, cancel } = DowngradeAction;
-    await expect(v3Port.downgrade(validate, "x")).rejects.toBe(RPC_ERRORS.wrongDowngradeVersionFormat);
-    await expect(v3Port.downgrade(validate, "3.3.0")).rejects.toBe(RPC_ERRORS.invalidDowngradeTargetVersion);
-    await expect(v3Port.downgrade(cancel, "")).rejects.toBe(RPC_ERRORS.noInflightDowngrade);
-    await expect(v3Port.downgrade(9, "")).rejects.toThrow("unknown method");
-    expect(await v3Port.downgrade(validate, "3.4.0")).toBe("3.5.0");
-    expect(await v3Port.downgrade(enable, "3.4")).toBe("3.5.0");
-    expect(v3Port.downgradeInfo).toEqual({ isEnabled: true, targetVersion: "3.4.0" });
-    await expect(v3Port.downgrade(validate, "3.4.0")).rejects.toBe(RPC_ERRORS.downgradeInProcess);
-    expect(await v3Port.downgrade(cancel, "")).toBe("3.5.0");
-    expect(v3Port.downgradeInfo.isEnabled).toBe(false);
+    await expect(v3.downgrades.downgrade(validate, "x")).rejects.toBe(RPC_ERRORS.wrongDowngradeVersionFormat);
+    await expect(v3.downgrades.downgrade(validate, "3.3.0")).rejects.toBe(
+      RPC_ERRORS.invalidDowngradeTargetVersion,
+    );
+    await expect(v3.downgrades.downgrade(cancel, "")).rejects.toBe(RPC_ERRORS.noInflightDowngrade);
+    await expect(v3.downgrades.downgrade(9, "")).rejects.toThrow("unknown method");
+    expect(await v3.downgrades.downgrade(validate, "3.4.0")).toBe("3.5.0");
+    expect(await v3.downgrades.downgrade(enable, "3.4")).toBe("3.5.0");
+    expect((v3.node as Engine).replica.downgrade).toEqual({ isEnabled: true, targetVersion: "3.4.0" });
+    await expect(v3.downgrades.downgrade(validate, "3.4.0")).rejects.toBe(RPC_ERRORS.downgradeInProcess);
+    expect(await v3.downgrades.downgrade(cancel, "")).toBe("3.5.0");
+    expect((v3.node as Engine).replica.downgrade.isEnabled).toBe(false);
   });
 });
 
@@ -220,12 +224,12 @@ describe("three members", () => {
     let revision = 0;
     for (let at = 0; at < 30; at += 1) revision = await put(nodes[at % 3] ?? leader, `k${at}`, `v${at}`);
     for (const node of nodes) {
-      await node.v3Port.linearize();
-      expect(node.v3Port.machine.kv.revision).toBe(revision);
+      await node.v3.node.linearize();
+      expect(node.v3.node.machine.kv.revision).toBe(revision);
     }
-    const hashes = await Promise.all(nodes.map(({ v3Port }) => v3Port.hashKv(revision)));
+    const hashes = await Promise.all(nodes.map(({ v3 }) => v3.database.hashKv(revision)));
     expect(new Set(hashes.map(({ hash }) => hash)).size).toBe(1);
-    const whole = await Promise.all(nodes.map(({ v3Port }) => v3Port.hash()));
+    const whole = await Promise.all(nodes.map(({ v3 }) => v3.database.hash()));
     expect(new Set(whole).size).toBe(1);
   });
 
@@ -233,20 +237,20 @@ describe("three members", () => {
     const { leader, followers, placeOf } = await threeMembers();
     const [follower] = followers;
     if (follower === undefined) throw new Error("no follower");
-    await follower.v3Port.propose("leaseGrant", { id: 7n, ttl: 60 });
+    await follower.v3.node.propose("leaseGrant", { id: 7n, ttl: 60 });
     await put(follower, "leased", "v", 7n);
     for (const node of [leader, follower]) {
-      expect(await node.v3Port.leaseKeepAlive(7n)).toBe(60);
-      expect(await node.v3Port.leaseKeepAlive(8n)).toBe(0);
-      const { ttl, ...lease } = await node.v3Port.leaseTimeToLive(7n, true);
+      expect(await node.v3.leases.leaseKeepAlive(7n)).toBe(60);
+      expect(await node.v3.leases.leaseKeepAlive(8n)).toBe(0);
+      const { ttl, ...lease } = await node.v3.leases.leaseTimeToLive(7n, true);
       expect(ttl).toBeGreaterThan(30);
       expect(lease).toEqual({ grantedTtl: 60, keys: [bytesOfLatin1("leased")] });
-      expect(await node.v3Port.leaseTimeToLive(8n, true)).toEqual({ ttl: -1, grantedTtl: 0, keys: [] });
+      expect(await node.v3.leases.leaseTimeToLive(8n, true)).toEqual({ ttl: -1, grantedTtl: 0, keys: [] });
     }
-    const isReplaced = (): boolean => followers.some(({ v3Port }) => v3Port.isLeader);
+    const isReplaced = (): boolean => followers.some(({ v3 }) => v3.node.isLeader);
     lab.isolate(placeOf(leader), leader);
     // It takes itself for the leader for a while. That it gives up is as good as an answer of the next one.
-    const isAnsweredInTime = leader.v3Port.leaseKeepAlive(7n).then(isReplaced, () => true);
+    const isAnsweredInTime = leader.v3.leases.leaseKeepAlive(7n).then(isReplaced, () => true);
     await until(isReplaced);
     lab.rejoin();
     expect(await isAnsweredInTime).toBe(true);
@@ -256,13 +260,17 @@ describe("three members", () => {
     const { leader, followers } = await threeMembers();
     const [next, other] = followers;
     if (next === undefined || other === undefined) throw new Error("no followers");
-    await expect(next.v3Port.transferLeadership(other.v3Port.memberId)).rejects.toBe(RPC_ERRORS.notLeader);
-    await expect(leader.v3Port.transferLeadership(1n)).rejects.toBe(RPC_ERRORS.badLeaderTransferee);
-    await leader.v3Port.transferLeadership(next.v3Port.memberId);
-    expect(next.v3Port.isLeader).toBe(true);
+    await expect(
+      next.v3.leadership.transferLeadership(other.v3.node.memberId, AbortSignal.timeout(7_000)),
+    ).rejects.toBe(RPC_ERRORS.notLeader);
+    await expect(leader.v3.leadership.transferLeadership(1n, AbortSignal.timeout(7_000))).rejects.toBe(
+      RPC_ERRORS.badLeaderTransferee,
+    );
+    await leader.v3.leadership.transferLeadership(next.v3.node.memberId, AbortSignal.timeout(7_000));
+    expect(next.v3.node.isLeader).toBe(true);
     // Leases go on with the new one.
-    await leader.v3Port.propose("leaseGrant", { id: 7n, ttl: 60 });
-    expect(await leader.v3Port.leaseKeepAlive(7n)).toBe(60);
+    await leader.v3.node.propose("leaseGrant", { id: 7n, ttl: 60 });
+    expect(await leader.v3.leases.leaseKeepAlive(7n)).toBe(60);
   });
 
   test("a learner gets everything, and is promoted by whoever is asked", async () => {
@@ -271,25 +279,25 @@ describe("three members", () => {
     if (follower === undefined) throw new Error("no follower");
     for (let at = 0; at < 20; at += 1) await put(leader, `k${at}`, `v${at}`);
     const place = await lab.place("d");
-    const added = await follower.v3Port.addMember([place.peerUrl], true);
-    await expect(follower.v3Port.addMember([place.peerUrl, "http://x:1"], true)).rejects.toBe(
+    const added = await follower.v3.cluster.addMember([place.peerUrl], true);
+    await expect(asRpc(follower.v3.cluster.addMember([place.peerUrl, "http://x:1"], true))).rejects.toBe(
       RPC_ERRORS.peerUrlExists,
     );
     await until(() => leader.port.members.length === 4);
-    await expect(follower.v3Port.promoteMember(added.id)).rejects.toBe(RPC_ERRORS.learnerNotReady);
-    await expect(follower.v3Port.promoteMember(1n)).rejects.toBe(RPC_ERRORS.memberNotFound);
-    await expect(leader.v3Port.promoteMember(leader.v3Port.memberId)).rejects.toBe(
+    await expect(follower.v3.cluster.promoteMember(added.id)).rejects.toBe(RPC_ERRORS.learnerNotReady);
+    await expect(follower.v3.cluster.promoteMember(1n)).rejects.toBe(RPC_ERRORS.memberNotFound);
+    await expect(leader.v3.cluster.promoteMember(leader.v3.node.memberId)).rejects.toBe(
       RPC_ERRORS.memberNotLearner,
     );
     const learner = await lab.start(place, joining(leader));
     await learner.ready;
-    expect(learner.v3Port.isLearner).toBe(true);
-    await until(() => learner.v3Port.machine.kv.revision === leader.v3Port.machine.kv.revision);
-    await follower.v3Port.promoteMember(added.id);
-    await until(() => !learner.v3Port.isLearner);
+    expect(learner.v3.node.isLearner).toBe(true);
+    await until(() => learner.v3.node.machine.kv.revision === leader.v3.node.machine.kv.revision);
+    await follower.v3.cluster.promoteMember(added.id);
+    await until(() => !learner.v3.node.isLearner);
     await put(learner, "k", "v");
-    await follower.v3Port.updateMember(added.id, [place.peerUrl]);
-    await expect(follower.v3Port.removeMember(1n)).rejects.toBe(RPC_ERRORS.memberNotFound);
+    await follower.v3.cluster.updateMember(added.id, [place.peerUrl]);
+    await expect(asRpc(follower.v3.cluster.removeMember(1n))).rejects.toBe(RPC_ERRORS.memberNotFound);
   });
 
   test("who lags gets the keyspace with a snapshot", async () => {
@@ -298,19 +306,19 @@ describe("three members", () => {
     const [follower] = followers;
     if (follower === undefined) throw new Error("no follower");
     await follower.stop();
-    await leader.v3Port.propose("leaseGrant", { id: 7n, ttl: 60 });
+    await leader.v3.node.propose("leaseGrant", { id: 7n, ttl: 60 });
     for (let at = 0; at < 60; at += 1) await put(leader, `k${at % 9}`, `v${at}`, 7n);
     const again = await lab.start(placeOf(follower), neverAsked, flags);
     await again.ready;
-    await again.v3Port.linearize();
-    expect(await again.v3Port.hashKv(0)).toEqual(await leader.v3Port.hashKv(0));
-    expect(again.v3Port.machine.lessor.keysOf(7n)).toHaveLength(9);
+    await again.v3.node.linearize();
+    expect(await again.v3.database.hashKv(0)).toEqual(await leader.v3.database.hashKv(0));
+    expect(again.v3.node.machine.lessor.keysOf(7n)).toHaveLength(9);
     await put(again, "k", "v");
     await again.stop();
     const third = await lab.start(placeOf(follower), neverAsked, flags);
     await third.ready;
-    await third.v3Port.linearize();
-    expect(await third.v3Port.hashKv(0)).toEqual(await leader.v3Port.hashKv(0));
+    await third.v3.node.linearize();
+    expect(await third.v3.database.hashKv(0)).toEqual(await leader.v3.database.hashKv(0));
   });
 
   test("who misses much while it runs gets a snapshot; its watches go on, its old database is let go", async () => {
@@ -319,9 +327,9 @@ describe("three members", () => {
     const [follower] = followers;
     if (follower === undefined) throw new Error("no follower");
     const first = await put(leader, "k", "0");
-    await until(() => follower.v3Port.machine.kv.revision === first);
+    await until(() => follower.v3.node.machine.kv.revision === first);
     const seen: number[] = [];
-    follower.v3Port.watches.watch(
+    follower.v3.node.watches.watch(
       { key: "k", rangeEnd: "", startRevision: 0, noPut: false, noDelete: false, prevKv: false },
       {
         isReady: true,
@@ -331,21 +339,21 @@ describe("three members", () => {
     );
     const second = await put(leader, "k", "1");
     await until(() => seen.length === 1);
-    const { machine } = follower.v3Port;
+    const { machine } = follower.v3;
     lab.isolate(placeOf(follower), follower);
     for (let at = 0; at < 60; at += 1) await put(leader, "k", `v${at}`);
     lab.rejoin();
     await until(() => seen.length === 61);
     expect(seen).toEqual(Array.from({ length: 61 }, (_, at) => second + at));
-    expect(follower.v3Port.machine).not.toBe(machine);
+    expect(follower.v3.node.machine).not.toBe(machine);
     await put(follower, "k", "last");
     await until(() => seen.length === 62);
-    expect(await follower.v3Port.hashKv(0)).toEqual(await leader.v3Port.hashKv(0));
+    expect(await follower.v3.database.hashKv(0)).toEqual(await leader.v3.database.hashKv(0));
     await follower.stop();
     const again = await lab.start(placeOf(follower), neverAsked, flags);
     await again.ready;
-    await again.v3Port.linearize();
-    expect(await again.v3Port.hashKv(0)).toEqual(await leader.v3Port.hashKv(0));
+    await again.v3.node.linearize();
+    expect(await again.v3.database.hashKv(0)).toEqual(await leader.v3.database.hashKv(0));
   });
 
   test("do not start with other data than the others', if they are told to look", async () => {
@@ -353,10 +361,10 @@ describe("three members", () => {
     const [follower] = followers;
     if (follower === undefined) throw new Error("no follower");
     await put(leader, "k", "v");
-    await until(() => follower.v3Port.machine.kv.revision === leader.v3Port.machine.kv.revision);
+    await until(() => follower.v3.node.machine.kv.revision === leader.v3.node.machine.kv.revision);
     const place = placeOf(follower);
     // Something writes behind its back.
-    follower.v3Port.machine.backend.putRevision(2, 9, false, new Uint8Array([10, 1, 120]));
+    follower.v3.node.machine.backend.putRevision(2, 9, false, new Uint8Array([10, 1, 120]));
     await follower.stop();
     await expect(lab.start(place, neverAsked, ["--experimental-initial-corrupt-check"])).rejects.toThrow(
       "found data inconsistency with peers",

@@ -22,7 +22,7 @@ function ask<K extends V3Kind>(
   kind: K,
   request: V3Requests[K],
 ): Outcome | undefined {
-  const ticket = node.replica.proposeV3(kind, request);
+  const ticket = node.replica.requests.proposeV3(kind, request);
   group.settle();
   return node.outcomes.get(ticket);
 }
@@ -225,7 +225,7 @@ test("what was compacted is told of, with the compaction before", () => {
     [-1, 3],
     [3, 5],
   ]);
-  while (leader.replica.compactSlice());
+  while (leader.replica.v3.kv.compactSlice());
   expect(leader.replica.v3.kv.finishedCompactRevision).toBe(5);
 });
 
@@ -234,7 +234,7 @@ test("the buckets about the members are kept as etcd keeps them", () => {
   const leader = group.ready();
   const { id, peerUrls } = addedMember(["http://m4:2380"], true, 1);
   const member = { id, peerUrls, isLearner: true, name: "", clientUrls: [] };
-  leader.replica.proposeConfChange({
+  leader.replica.requests.proposeConfChange({
     type: "addLearnerNode",
     nodeId: id,
     context: encodeMemberContext(member),
@@ -251,7 +251,7 @@ test("the buckets about the members are kept as etcd keeps them", () => {
   expect(text(backend.get("meta", "confState"))).toBe(
     `{"voters":[${voters.join(",")}],"learners":[${id}],"auto_leave":false}`,
   );
-  leader.replica.proposeConfChange({ type: "removeNode", nodeId: id, context: new Uint8Array() });
+  leader.replica.requests.proposeConfChange({ type: "removeNode", nodeId: id, context: new Uint8Array() });
   group.settle();
   expect(backend.get("members", id.toString(16))).toBeUndefined();
   expect(text(backend.get("members_removed", id.toString(16)))).toBe("removed");
@@ -271,7 +271,7 @@ test("the members bucket follows attribute changes, URL updates and promotions",
     ["updateNode", encodeMemberContext({ ...member, peerUrls: ["http://moved:2380"] })],
     ["addNode", encodePromoteContext(id)],
   ] as const) {
-    leader.replica.proposeConfChange({ type, nodeId: id, context });
+    leader.replica.requests.proposeConfChange({ type, nodeId: id, context });
     group.settle();
     expect(storedMembers(leader)).toEqual(new Set(leader.replica.cluster.members));
   }
@@ -342,7 +342,11 @@ test("a member that joins gets the whole state", () => {
   for (let at = 0; at < 20; at += 1) ask(group, leader, "put", put(`k${at}`, "v"));
   const { id, peerUrls } = addedMember(["http://m4:2380"], false, 1);
   const member = { id, peerUrls, isLearner: false, name: "", clientUrls: [] };
-  leader.replica.proposeConfChange({ type: "addNode", nodeId: id, context: encodeMemberContext(member) });
+  leader.replica.requests.proposeConfChange({
+    type: "addNode",
+    nodeId: id,
+    context: encodeMemberContext(member),
+  });
   group.settle();
   const joined = group.start({ id, name: "m4" }, EMPTY, leader.replica.cluster.members);
   group.tick(20);
@@ -354,12 +358,12 @@ test("what no leader was there for is refused in Go's words, and by the v2 API i
   const group = new Group();
   const leader = group.ready();
   for (const follower of group.followers) follower.isUp = false;
-  const sent = leader.replica.proposeV3("put", put("a", "1"));
+  const sent = leader.replica.requests.proposeV3("put", put("a", "1"));
   group.tick(30);
   expect(leader.replica.leader).toBe(0n);
   const [waits, v2] = [
-    leader.replica.proposeV3("put", put("a", "1")),
-    leader.replica.propose(v2Put("/1/a", "1")),
+    leader.replica.requests.proposeV3("put", put("a", "1")),
+    leader.replica.requests.proposeV2(v2Put("/1/a", "1")),
   ];
   group.tick(75);
   const messages = [sent, waits, v2].map((ticket) => {

@@ -52,8 +52,8 @@ test("a jump of the clock expires v2 keys and JWTs only once it has lasted, and 
     expect(await tokens.callerOf(token)).toMatchObject({ username: name });
   };
 
-  await node.v3Port.propose("leaseGrant", { id: 1n, ttl: TTL_SECONDS });
-  await node.v3Port.propose("put", newPutRequest({ key: Uint8Array.of(1), lease: 1n }));
+  await node.v3.node.propose("leaseGrant", { id: 1n, ttl: TTL_SECONDS });
+  await node.v3.node.propose("put", newPutRequest({ key: Uint8Array.of(1), lease: 1n }));
   const token = await create("before");
   clock.jump = -TEN_DAYS_MS;
   await expectAliveAfterJump(0, "behind", await create("behind"));
@@ -62,6 +62,6 @@ test("a jump of the clock expires v2 keys and JWTs only once it has lasted, and 
   clock.skipped += 61_000;
   await until(() => read(node, "before") === undefined);
   await expect(tokens.callerOf(token)).rejects.toBe(RPC_ERRORS.invalidAuthToken);
-  expect(node.v3Port.machine.lessor.list()).toEqual([1n]);
-  expect(node.v3Port.machine.kv.compactRevision).toBe(-1);
+  expect(node.v3.node.machine.lessor.list()).toEqual([1n]);
+  expect(node.v3.node.machine.kv.compactRevision).toBe(-1);
 });

@@ -1,6 +1,6 @@
 /** In which order things reach the disk, on a log and a folder that finish when they are told to. */
 import { describe, expect, test } from "vitest";
-import { Disk } from "../../../src/node/member/write-queue.ts";
+import { WriteQueue } from "../../../src/node/member/write-queue.ts";
 import { EMPTY_CONF_STATE } from "../../../src/node/raft/conf.ts";
 import { NO_BYTES, type Snapshot } from "../../../src/node/raft/message.ts";
 import type { DiskOrder } from "../../../src/node/replica/effects.ts";
@@ -33,7 +33,7 @@ interface Step {
 class Bench {
   readonly steps: Step[] = [];
   readonly log: string[] = [];
-  readonly disk: Disk;
+  readonly disk: WriteQueue;
   readonly received = openV3();
 
   constructor() {
@@ -54,7 +54,7 @@ class Bench {
       await this.#step(`installDatabase ${index}`);
       return this.received;
     };
-    this.disk = new Disk(wal, folder, installDatabase, {
+    this.disk = new WriteQueue(wal, folder, installDatabase, {
       written: ({ hardState }, v3) => {
         this.log.push(`written ${hardState?.commit}${v3 === this.received ? " with its database" : ""}`);
       },

@@ -45,7 +45,7 @@ describe("a new cluster", () => {
     expect(node.effects.map(({ type }) => type).filter((type) => type !== "write")).toEqual([
       "leader",
       "published",
-      "askVersions",
+      "fetchVersions",
       "clusterVersion",
     ]);
     expect(node.replica.cluster.members).toMatchObject([{ name: "m1", clientUrls: ["http://m1:2379"] }]);
@@ -122,7 +122,7 @@ describe("a request", () => {
     const group = new Group();
     const leader = group.ready();
     for (const node of group.nodes.values()) node.isDiskFast = false;
-    const ticket = leader.replica.propose(put("/1/a", "1"));
+    const ticket = leader.replica.requests.proposeV2(put("/1/a", "1"));
     group.settle();
     leader.finishWrites();
     group.settle();
@@ -151,7 +151,7 @@ describe("a request", () => {
     group.loses = ({ type }) => type === MessageType.preVote;
     group.tick(25);
     expect(follower.replica.leader).toBe(0n);
-    const ticket = follower.replica.propose(put("/1/a", "1"));
+    const ticket = follower.replica.requests.proposeV2(put("/1/a", "1"));
     group.settle();
     group.loses = () => false;
     group.tick(30);
@@ -164,7 +164,9 @@ describe("a request", () => {
     const [follower] = group.followers;
     if (follower === undefined) throw new Error("no follower");
     const megabyte = "x".repeat(2 ** 20);
-    const tickets = Array.from({ length: 40 }, () => follower.replica.propose(put("/1/a", megabyte)));
+    const tickets = Array.from({ length: 40 }, () =>
+      follower.replica.requests.proposeV2(put("/1/a", megabyte)),
+    );
     const forwarded = follower.turn().filter(({ type }) => type === MessageType.prop);
     expect(forwarded).toHaveLength(16);
     for (const m of forwarded) group.leader.replica.step(m);
@@ -178,8 +180,8 @@ describe("a request", () => {
     for (const follower of group.followers) follower.isUp = false;
     const { leader } = group;
     group.tick(30);
-    const ticket = leader.replica.propose(put("/1/a", "1"));
-    const hurried = leader.replica.propose(put("/1/a", "1"), 1_000);
+    const ticket = leader.replica.requests.proposeV2(put("/1/a", "1"));
+    const hurried = leader.replica.requests.proposeV2(put("/1/a", "1"), 1_000);
     group.tick(9);
     expect(leader.outcomes.has(hurried)).toBe(false);
     group.tick();
@@ -216,14 +218,14 @@ describe("a request", () => {
   test("that is too large for the log of an etcd 3.4 is refused", () => {
     const group = new Group({ size: 1 });
     const node = group.node(0);
-    const ticket = node.replica.propose(put("/1/a", "x".repeat(10 * 2 ** 20)));
+    const ticket = node.replica.requests.proposeV2(put("/1/a", "x".repeat(10 * 2 ** 20)));
     group.settle();
     expect(node.outcomes.get(ticket)).toEqual({
       type: "failed",
       reason: "tooLarge",
       message: "etcdserver: request is too large",
     });
-    const fits = node.replica.propose(put("/1/a", "x".repeat(3 * 2 ** 20)));
+    const fits = node.replica.requests.proposeV2(put("/1/a", "x".repeat(3 * 2 ** 20)));
     node.replica.campaign();
     group.settle();
     expect(node.outcomes.get(fits)).toMatchObject({ type: "applied" });
@@ -232,8 +234,8 @@ describe("a request", () => {
   test("too many that wait are refused", () => {
     const group = new Group({ size: 1 });
     const { replica, outcomes } = group.node(0);
-    for (let at = 0; at < 131_071; at += 1) replica.readIndex();
-    const refused = replica.propose(put("/1/a", "1"));
+    for (let at = 0; at < 131_071; at += 1) replica.requests.readIndex();
+    const refused = replica.requests.proposeV2(put("/1/a", "1"));
     group.settle();
     expect(outcomes.get(refused)).toEqual({
       type: "failed",
@@ -250,9 +252,9 @@ describe("a linearizable read", () => {
     const [follower] = group.followers;
     if (follower === undefined) throw new Error("no follower");
     const tickets = [
-      follower.replica.readIndex(),
-      group.leader.replica.readIndex(),
-      follower.replica.readIndex(),
+      follower.replica.requests.readIndex(),
+      group.leader.replica.requests.readIndex(),
+      follower.replica.requests.readIndex(),
     ];
     group.settle();
     expect(follower.outcomes.get(tickets[0] ?? 0)).toEqual({ type: "readable" });
@@ -266,11 +268,11 @@ describe("a linearizable read", () => {
     const [follower] = group.followers;
     if (follower === undefined) throw new Error("no follower");
     follower.isDiskFast = false;
-    for (let at = 0; at < 6_000; at += 1) leader.replica.propose(put("/1/a", String(at)));
+    for (let at = 0; at < 6_000; at += 1) leader.replica.requests.proposeV2(put("/1/a", String(at)));
     group.settle();
     group.tick();
-    const write = follower.replica.propose(put("/1/b", "1"));
-    const read = follower.replica.readIndex();
+    const write = follower.replica.requests.proposeV2(put("/1/b", "1"));
+    const read = follower.replica.requests.readIndex();
     group.settle();
     expect(follower.outcomes.get(write)).toMatchObject({ reason: "tooManyRequests" });
     expect(follower.outcomes.has(read)).toBe(false);
@@ -287,14 +289,14 @@ describe("a linearizable read", () => {
     const [follower] = group.followers;
     if (follower === undefined) throw new Error("no follower");
     group.loses = ({ type }) => type === MessageType.readIndex;
-    const ticket = follower.replica.readIndex();
+    const ticket = follower.replica.requests.readIndex();
     group.settle();
     expect(follower.outcomes.has(ticket)).toBe(false);
     group.loses = () => false;
     group.tick(6);
     expect(follower.outcomes.get(ticket)).toEqual({ type: "readable" });
     group.loses = () => true;
-    const lost = group.leader.replica.readIndex(500);
+    const lost = group.leader.replica.requests.readIndex(500);
     group.tick(5);
     expect([...group.nodes.values()].map(({ outcomes }) => outcomes.get(lost)?.type)).toContain("failed");
   });
@@ -305,9 +307,9 @@ describe("a linearizable read", () => {
     const [follower] = group.followers;
     if (follower === undefined) throw new Error("no follower");
     leader.isUp = false;
-    const asked = follower.replica.readIndex();
+    const asked = follower.replica.requests.readIndex();
     group.settle();
-    const waiting = follower.replica.readIndex();
+    const waiting = follower.replica.requests.readIndex();
     group.tick(30);
     expect(follower.outcomes.get(asked)).toEqual({
       type: "failed",
@@ -353,7 +355,7 @@ describe("the membership", () => {
     for (const name of ["m2", "m3"]) {
       const change = add(name);
       const { leader } = group;
-      const ticket = leader.replica.proposeConfChange(change);
+      const ticket = leader.replica.requests.proposeConfChange(change);
       group.settle();
       const known = leader.replica.cluster.members;
       group.start({ id: change.nodeId, name }, EMPTY, known);
@@ -365,7 +367,7 @@ describe("the membership", () => {
     expectEqualTrees(group);
     const leaving = group.followers;
     for (const follower of leaving) {
-      const ticket = group.leader.replica.proposeConfChange({
+      const ticket = group.leader.replica.requests.proposeConfChange({
         type: "removeNode",
         nodeId: follower.id,
         context: NO_BYTES,
@@ -383,17 +385,21 @@ describe("the membership", () => {
     const group = new Group();
     const leader = group.ready();
     const taken = { ...add("m1") };
-    const refused = leader.replica.proposeConfChange(taken);
+    const refused = leader.replica.requests.proposeConfChange(taken);
     group.settle();
     expect(leader.outcomes.get(refused)).toEqual({
       type: "failed",
       reason: "peerUrlExists",
       message: "membership: peerURL exists",
     });
-    const none = leader.replica.proposeConfChange({ type: "removeNode", nodeId: 77n, context: NO_BYTES });
+    const none = leader.replica.requests.proposeConfChange({
+      type: "removeNode",
+      nodeId: 77n,
+      context: NO_BYTES,
+    });
     group.settle();
     expect(leader.outcomes.get(none)).toMatchObject({ reason: "idNotFound" });
-    const fine = leader.replica.proposeConfChange(add("m4"));
+    const fine = leader.replica.requests.proposeConfChange(add("m4"));
     group.settle();
     expect(leader.outcomes.get(fine)).toEqual({ type: "changed" });
     expect(leader.replica.status().config.voters).toHaveLength(4);
@@ -405,7 +411,11 @@ describe("the membership", () => {
     const node = group.node(0);
     node.replica.campaign();
     group.settle();
-    const ticket = node.replica.proposeConfChange({ type: "removeNode", nodeId: node.id, context: NO_BYTES });
+    const ticket = node.replica.requests.proposeConfChange({
+      type: "removeNode",
+      nodeId: node.id,
+      context: NO_BYTES,
+    });
     group.settle();
     expect(node.outcomes.get(ticket)).toMatchObject({ type: "failed", reason: "raft" });
     expect(node.saw("removed")).toEqual([]);
@@ -425,7 +435,7 @@ describe("the membership", () => {
       name: "",
       clientUrls: [],
     };
-    leader.replica.proposeConfChange({
+    leader.replica.requests.proposeConfChange({
       type: "updateNode",
       nodeId: moved.id,
       context: encodeMemberContext(member),
@@ -447,7 +457,7 @@ describe("the membership", () => {
     const leader = group.ready();
     const [gone] = group.followers;
     if (gone === undefined) throw new Error("no follower");
-    leader.replica.proposeConfChange({ type: "removeNode", nodeId: gone.id, context: NO_BYTES });
+    leader.replica.requests.proposeConfChange({ type: "removeNode", nodeId: gone.id, context: NO_BYTES });
     group.settle();
     expect(leader.saw("removePeer")).toEqual([{ type: "removePeer", id: gone.id }]);
     const { term } = leader.replica;
@@ -482,7 +492,7 @@ describe("leadership", () => {
     if (next === undefined) throw new Error("no follower");
     group.loses = ({ type }) => type === MessageType.timeoutNow;
     old.replica.transferLeadership(next.id);
-    const ticket = old.replica.propose(put("/1/a", "1"));
+    const ticket = old.replica.requests.proposeV2(put("/1/a", "1"));
     group.settle();
     expect(old.replica.transferee).toBe(next.id);
     expect(old.outcomes.has(ticket)).toBe(false);
@@ -497,7 +507,7 @@ describe("leadership", () => {
     group.tick(70);
     const { followers } = group;
     group.loses = ({ type }) => type === MessageType.prop;
-    const tickets = followers.map(({ replica }) => replica.propose(put("/1/a", "1")));
+    const tickets = followers.map(({ replica }) => replica.requests.proposeV2(put("/1/a", "1")));
     group.settle();
     old.isUp = false;
     group.loses = () => false;
@@ -597,10 +607,10 @@ describe("publication", () => {
     const [leader, name] = [group.node(0), "m2"];
     leader.replica.campaign();
     // More than a member may have to catch up with and still take requests.
-    for (let count = 0; count < 6000; count++) leader.replica.propose(put("/1/a", "1"));
+    for (let count = 0; count < 6000; count++) leader.replica.requests.proposeV2(put("/1/a", "1"));
     group.settle();
     const change = add(name);
-    leader.replica.proposeConfChange(change);
+    leader.replica.requests.proposeConfChange(change);
     group.settle();
     const joining = group.start({ id: change.nodeId, name }, EMPTY, leader.replica.cluster.members);
     group.loses = ({ type }) => type === MessageType.prop || type === MessageType.snap;
@@ -623,7 +633,7 @@ describe("publication", () => {
     leader.replica.campaign();
     group.settle();
     const change = add("m2", true);
-    leader.replica.proposeConfChange(change);
+    leader.replica.requests.proposeConfChange(change);
     group.settle();
     const joining = group.start({ id: change.nodeId, name: "m2" }, EMPTY, leader.replica.cluster.members);
     // It knows who leads, and says who it is, before it gets anything.

@@ -115,7 +115,11 @@ test("a member that joins after one was made gets one", () => {
   write(group, 20);
   const { id, peerUrls } = addedMember(["http://m4:2380"], false, 1);
   const member = { id, peerUrls, isLearner: false, name: "", clientUrls: [] };
-  leader.replica.proposeConfChange({ type: "addNode", nodeId: id, context: encodeMemberContext(member) });
+  leader.replica.requests.proposeConfChange({
+    type: "addNode",
+    nodeId: id,
+    context: encodeMemberContext(member),
+  });
   group.settle();
   const joined = group.start({ id, name: "m4" }, EMPTY, leader.replica.cluster.members);
   group.tick(20);

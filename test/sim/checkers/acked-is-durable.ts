@@ -6,29 +6,29 @@ import { type Checker, type Scene, Violation } from "./checker.ts";
 
 export class AckedIsDurable implements Checker {
   readonly name = "acked-is-durable";
-  private readonly scene: Scene;
-  private readonly acked = new Map<number, number>();
+  readonly #scene: Scene;
+  readonly #acked = new Map<number, number>();
 
   constructor(scene: Scene) {
-    this.scene = scene;
+    this.#scene = scene;
   }
 
   acknowledged(proposal: number, index: number): void {
-    const entry = this.scene.history.entryAt(index);
+    const entry = this.#scene.history.entryAt(index);
     if (entry === undefined || proposalIn(entry) !== proposal) {
       throw new Violation(
         this.name,
         `proposal ${proposal} was acknowledged at ${index}, and is not committed there`,
       );
     }
-    this.acked.set(proposal, index);
+    this.#acked.set(proposal, index);
   }
 
   elected(leader: Member): void {
     const last = leader.raft.log.lastIndex();
-    for (const [proposal, index] of this.acked) {
+    for (const [proposal, index] of this.#acked) {
       // Votes may arrive late: a leader of a term that is over leads nobody.
-      const isOver = (this.scene.history.entryAt(index)?.term ?? 0) > leader.raft.term;
+      const isOver = (this.#scene.history.entryAt(index)?.term ?? 0) > leader.raft.term;
       if (index > last && !isOver) {
         throw new Violation(
           this.name,
@@ -40,8 +40,8 @@ export class AckedIsDurable implements Checker {
   }
 
   settled(group: readonly Member[]): void {
-    const { history } = this.scene;
-    for (const [proposal, index] of this.acked) {
+    const { history } = this.#scene;
+    for (const [proposal, index] of this.#acked) {
       const entry = history.entryAt(index);
       for (const { id, machine } of group) {
         const has = machine.applied >= index && machine.state === history.stateAt(machine.applied);

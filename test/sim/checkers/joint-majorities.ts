@@ -15,23 +15,23 @@ const TERM_MAX = 1_000_000;
 
 export class JointMajorities implements Checker {
   readonly name = "joint-majorities";
-  private readonly scene: Scene;
+  readonly #scene: Scene;
   /** Votes that became durable, by voter and term. */
-  private readonly votes = new Map<number, bigint>();
+  readonly #votes = new Map<number, bigint>();
   /** Votes that were given away, likewise. */
-  private readonly granted = new Map<number, bigint>();
+  readonly #granted = new Map<number, bigint>();
 
   constructor(scene: Scene) {
-    this.scene = scene;
+    this.#scene = scene;
   }
 
   kept(member: Member, { term, vote }: HardState): void {
-    if (vote !== 0n) this.votes.set(Number(member.id) * TERM_MAX + term, vote);
+    if (vote !== 0n) this.#votes.set(Number(member.id) * TERM_MAX + term, vote);
   }
 
   sent(m: Message): void {
     if (m.type === MessageType.voteResp && !m.reject)
-      this.granted.set(Number(m.from) * TERM_MAX + m.term, m.to);
+      this.#granted.set(Number(m.from) * TERM_MAX + m.term, m.to);
   }
 
   elected(leader: Member): void {
@@ -39,9 +39,9 @@ export class JointMajorities implements Checker {
     const { membership } = leader.machine;
     const supports = (id: bigint): boolean => {
       const key = Number(id) * TERM_MAX + term;
-      if (this.votes.get(key) === leader.id) return true;
+      if (this.#votes.get(key) === leader.id) return true;
       // Who has stored a later term since can give no other vote in this one.
-      return this.granted.get(key) === leader.id && this.storedTerm(id) > term;
+      return this.#granted.get(key) === leader.id && this.#storedTerm(id) > term;
     };
     if (isMajority(membership, supports)) return;
     throw new Violation(
@@ -50,8 +50,8 @@ export class JointMajorities implements Checker {
     );
   }
 
-  private storedTerm(id: bigint): number {
-    return this.scene.members[Number(id) - 1]?.disk.durable.initialState().hardState.term ?? 0;
+  #storedTerm(id: bigint): number {
+    return this.#scene.members[Number(id) - 1]?.disk.durable.initialState().hardState.term ?? 0;
   }
 
   committed(member: Member): void {
@@ -66,7 +66,7 @@ export class JointMajorities implements Checker {
     }
     const { membership } = member.machine;
     const has = (id: bigint): boolean => {
-      const stored = this.scene.members[Number(id) - 1]?.disk.durable.term(index);
+      const stored = this.#scene.members[Number(id) - 1]?.disk.durable.term(index);
       return stored === term || stored === COMPACTED;
     };
     if (isMajority(membership, has)) return;

@@ -5,32 +5,32 @@ import { type Checker, type Scene, Violation } from "./checker.ts";
 
 export class LeaderCompleteness implements Checker {
   readonly name = "leader-completeness";
-  private readonly scene: Scene;
+  readonly #scene: Scene;
 
   constructor(scene: Scene) {
-    this.scene = scene;
+    this.#scene = scene;
   }
 
   elected(leader: Member): void {
-    this.compare(leader, leader.raft.log.firstIndex());
+    this.#compare(leader, leader.raft.log.firstIndex());
   }
 
   /** Somebody has committed more: who leads a later term must have had it when elected. */
   committed(member: Member, from: number): void {
-    for (const other of this.scene.members) {
+    for (const other of this.#scene.members) {
       if (
         other !== member &&
         other.isUp &&
         other.raft.role === "leader" &&
         other.raft.term > member.raft.term
       ) {
-        this.compare(other, Math.max(from + 1, other.raft.log.firstIndex()));
+        this.#compare(other, Math.max(from + 1, other.raft.log.firstIndex()));
       }
     }
   }
 
-  private compare(leader: Member, first: number): void {
-    const { history } = this.scene;
+  #compare(leader: Member, first: number): void {
+    const { history } = this.#scene;
     const { term, log } = leader.raft;
     for (let index = first; index <= history.commit; index++) {
       const entry = history.entryAt(index);

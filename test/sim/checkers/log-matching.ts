@@ -18,7 +18,7 @@ interface Known {
 
 export class LogMatching implements Checker {
   readonly name = "log-matching";
-  private readonly known = new Map<number, Known>();
+  readonly #known = new Map<number, Known>();
 
   wrote(member: Member, entries: readonly Entry[]): void {
     const first = entries[0];
@@ -35,17 +35,17 @@ export class LogMatching implements Checker {
           `${member.id} wrote entry ${index} of term ${entry.term} after one of term ${previousTerm}`,
         );
       }
-      this.compare(member, entry, previousTerm);
+      this.#compare(member, entry, previousTerm);
       previousTerm = entry.term;
       index++;
     }
   }
 
-  private compare(member: Member, entry: Entry, previousTerm: number): void {
+  #compare(member: Member, entry: Entry, previousTerm: number): void {
     const key = entry.term * INDEX_MAX + entry.index;
-    const known = this.known.get(key);
+    const known = this.#known.get(key);
     if (known === undefined) {
-      this.known.set(key, { entry, previousTerm });
+      this.#known.set(key, { entry, previousTerm });
       return;
     }
     const isKnown = sameEntry(known.entry, entry);

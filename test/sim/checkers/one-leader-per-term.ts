@@ -4,14 +4,14 @@ import { type Checker, Violation } from "./checker.ts";
 
 export class OneLeaderPerTerm implements Checker {
   readonly name = "one-leader-per-term";
-  private readonly leaders = new Map<number, bigint>();
+  readonly #leaders = new Map<number, bigint>();
 
   elected(member: Member): void {
     const { term } = member.raft;
-    const other = this.leaders.get(term);
+    const other = this.#leaders.get(term);
     if (other !== undefined && other !== member.id) {
       throw new Violation(this.name, `both ${other} and ${member.id} lead term ${term}`);
     }
-    this.leaders.set(term, member.id);
+    this.#leaders.set(term, member.id);
   }
 }

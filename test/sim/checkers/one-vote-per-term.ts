@@ -5,11 +5,11 @@ import { type Checker, Violation } from "./checker.ts";
 
 export class OneVotePerTerm implements Checker {
   readonly name = "one-vote-per-term";
-  private readonly states = new Map<bigint, HardState>();
+  readonly #states = new Map<bigint, HardState>();
 
   kept(member: Member, state: HardState): void {
-    const before = this.states.get(member.id);
-    this.states.set(member.id, state);
+    const before = this.#states.get(member.id);
+    this.#states.set(member.id, state);
     if (before === undefined) return;
     if (state.term < before.term) {
       throw new Violation(this.name, `${member.id} stored term ${state.term} after ${before.term}`);

@@ -5,19 +5,19 @@ import { type Checker, type Scene, Violation } from "./checker.ts";
 
 export class ReadsNeverStale implements Checker {
   readonly name = "reads-never-stale";
-  private readonly scene: Scene;
-  private readonly floors = new Map<number, number>();
+  readonly #scene: Scene;
+  readonly #floors = new Map<number, number>();
 
   constructor(scene: Scene) {
-    this.scene = scene;
+    this.#scene = scene;
   }
 
   readAsked(read: number): void {
-    this.floors.set(read, this.scene.history.commit);
+    this.#floors.set(read, this.#scene.history.commit);
   }
 
   readAnswered(member: Member, read: number, { index }: ReadState): void {
-    const floor = this.floors.get(read);
+    const floor = this.#floors.get(read);
     if (floor === undefined)
       throw new Violation(this.name, `${member.id} answered read ${read}, which nobody asked`);
     if (index < floor) {

@@ -10,14 +10,14 @@ import { type Checker, type Scene, Violation } from "./checker.ts";
 
 export class StateMachineSafety implements Checker {
   readonly name = "state-machine-safety";
-  private readonly scene: Scene;
+  readonly #scene: Scene;
 
   constructor(scene: Scene) {
-    this.scene = scene;
+    this.#scene = scene;
   }
 
   committed(member: Member, from: number): void {
-    const { history } = this.scene;
+    const { history } = this.#scene;
     const { log } = member.raft;
     const first = Math.max(from + 1, log.firstIndex());
     if (first > log.committed) return;
@@ -37,7 +37,7 @@ export class StateMachineSafety implements Checker {
   }
 
   applied(member: Member, entry: Entry): void {
-    const { history } = this.scene;
+    const { history } = this.#scene;
     const { state, membership } = member.machine;
     const known = history.stateAt(entry.index);
     if (known === undefined) {
@@ -51,7 +51,7 @@ export class StateMachineSafety implements Checker {
   }
 
   restored(member: Member, snapshot: Snapshot): void {
-    const { history } = this.scene;
+    const { history } = this.#scene;
     const { state, membership } = member.machine;
     const known = history.membershipAt(snapshot.index);
     if (

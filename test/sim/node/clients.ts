@@ -31,43 +31,43 @@ export interface Crew {
 
 export class NodeClients {
   readonly history: Operation[] = [];
-  private readonly world: NodeSurroundings;
-  private readonly crew: Crew;
-  private clock = 0;
-  private numbers = 0;
-  private joined = 0;
-  private readonly seen = new Map<string, { readonly value: string; readonly index: number }>();
+  readonly #world: NodeSurroundings;
+  readonly #crew: Crew;
+  #clock = 0;
+  #numbers = 0;
+  #joined = 0;
+  readonly #seen = new Map<string, { readonly value: string; readonly index: number }>();
 
   constructor(world: NodeSurroundings, crew: Crew) {
-    this.world = world;
-    this.crew = crew;
+    this.#world = world;
+    this.#crew = crew;
   }
 
   /** One tick: everybody may want something. */
   tick(): void {
-    const { random, weather } = this.world;
+    const { random, weather } = this.#world;
     if (random.chance(weather.requests))
-      this.with((node) => this.use(node, random.pick(KEYS), this.anyCall()));
-    if (random.chance(weather.noise)) this.with((node) => this.noise(node));
-    if (random.chance(weather.changes)) this.with((node) => this.change(node));
+      this.#with((node) => this.#use(node, random.pick(KEYS), this.#anyCall()));
+    if (random.chance(weather.noise)) this.#with((node) => this.#noise(node));
+    if (random.chance(weather.changes)) this.#with((node) => this.#change(node));
     if (random.chance(weather.transfers))
-      this.with((node) => node.replica.transferLeadership(random.pick(this.crew.nodes).id));
+      this.#with((node) => node.replica.transferLeadership(random.pick(this.#crew.nodes).id));
   }
 
   /** Everything that was ever written is read, by this node. */
   readAll(node: SimNode): void {
-    for (const key of KEYS) this.use(node, key, () => ({ type: "read" }));
+    for (const key of KEYS) this.#use(node, key, () => ({ type: "read" }));
   }
 
-  private with(act: (node: SimNode) => void): void {
-    const { random } = this.world;
-    const up = this.crew.nodes.filter(({ isUp }) => isUp);
+  #with(act: (node: SimNode) => void): void {
+    const { random } = this.#world;
+    const up = this.#crew.nodes.filter(({ isUp }) => isUp);
     if (up.length > 0) act(random.pick(up));
   }
 
-  private anyCall(): (seen: { value: string; index: number }) => Call {
-    const { random } = this.world;
-    const value = `v${this.numbers++}`;
+  #anyCall(): (seen: { value: string; index: number }) => Call {
+    const { random } = this.#world;
+    const value = `v${this.#numbers++}`;
     const kind = random.below(20);
     if (kind < 8) return () => ({ type: "read" });
     if (kind < 11) return () => ({ type: "write", value });
@@ -78,20 +78,21 @@ export class NodeClients {
     return kind < 19 ? () => ({ type: "create", value }) : () => ({ type: "delete" });
   }
 
-  private use(node: SimNode, key: string, callFor: (seen: { value: string; index: number }) => Call): void {
-    const { world } = this;
-    const call = callFor(this.seen.get(key) ?? { value: "nothing", index: 1 });
-    const called = this.clock++;
+  #use(node: SimNode, key: string, callFor: (seen: { value: string; index: number }) => Call): void {
+    const world = this.#world;
+    const call = callFor(this.#seen.get(key) ?? { value: "nothing", index: 1 });
+    const called = this.#clock++;
     const hear = (outcome: Heard): void => {
-      const returned = outcome.type === "unknown" ? Infinity : this.clock++;
+      const returned = outcome.type === "unknown" ? Infinity : this.#clock++;
       this.history.push({ client: node.name, key, call, outcome, called, returned });
-      if (outcome.type === "read") this.seen.set(key, outcome);
+      if (outcome.type === "read") this.#seen.set(key, outcome);
       if (outcome.type === "done" && "value" in call)
-        this.seen.set(key, { value: call.value, index: outcome.index });
+        this.#seen.set(key, { value: call.value, index: outcome.index });
     };
     const byIndex = call.type === "read" && world.random.below(2) === 0;
     node.request(
-      (replica) => (byIndex ? replica.readIndex() : replica.propose(requestOf(key, call))),
+      (replica) =>
+        byIndex ? replica.requests.readIndex() : replica.requests.proposeV2(requestOf(key, call)),
       (outcome) => {
         if (outcome.type === "failed") {
           world.reached("requests that timed out", outcome.reason === "timeout" ? 1 : 0);
@@ -110,14 +111,14 @@ export class NodeClients {
   }
 
   /** What fills the tree: its outcome is seen where trees are compared. */
-  private noise(node: SimNode): void {
-    const { random, now } = this.world;
+  #noise(node: SimNode): void {
+    const { random, now } = this.#world;
     const path = `/1${random.pick(NOISE)}`;
     const ttlMs = random.below(4) === 0 ? random.between(1, 4000) : 0;
     const expiration =
       ttlMs === 0 ? 0n : 1_790_000_000_000_000_000n + BigInt(now * UNIT_MS + ttlMs) * 1_000_000n;
     // Some writes take several sectors of the disk.
-    const val = `n${this.numbers++}`.padEnd(random.below(6) === 0 ? random.below(3000) : 0, "x");
+    const val = `n${this.#numbers++}`.padEnd(random.below(6) === 0 ? random.below(3000) : 0, "x");
     const request = random.pick<Partial<Request>>([
       { val },
       { val, expiration },
@@ -130,35 +131,35 @@ export class NodeClients {
       { method: "DELETE" },
     ]);
     node.request(
-      (replica) => replica.propose({ ...EMPTY, path, ...request }),
+      (replica) => replica.requests.proposeV2({ ...EMPTY, path, ...request }),
       () => {},
     );
   }
 
-  private change(node: SimNode): void {
-    const { random, world } = { random: this.world.random, world: this.world };
+  #change(node: SimNode): void {
+    const { random, world } = { random: this.#world.random, world: this.#world };
     const { members } = node.replica.cluster;
     // Founders stay: without them a majority might be gone for good.
     const others = members.filter(({ name }) => !name.startsWith("founder"));
     // There is seldom somebody to remove: it is tried as often as all else.
     const kind = random.below(4);
-    if (kind === 0 && this.crew.nodes.length < NODES_MAX) {
-      const number = ++this.joined;
+    if (kind === 0 && this.#crew.nodes.length < NODES_MAX) {
+      const number = ++this.#joined;
       const member = {
         ...addedMember([`http://joiner${number}:2380`], false, number),
         name: `joiner${number}`,
       };
-      this.crew.expect(member);
+      this.#crew.expect(member);
       const context = encodeMemberContext({ ...member, name: "" });
-      this.tell(node, "members added", (replica) =>
-        replica.proposeConfChange({ type: "addNode", nodeId: member.id, context }),
+      this.#tell(node, "members added", (replica) =>
+        replica.requests.proposeConfChange({ type: "addNode", nodeId: member.id, context }),
       );
       return;
     }
     const target = kind <= 2 && others.length > 0 ? random.pick(others) : undefined;
     if (target !== undefined) {
-      this.tell(node, "members removed", (replica) =>
-        replica.proposeConfChange({ type: "removeNode", nodeId: target.id, context: NO_BYTES }),
+      this.#tell(node, "members removed", (replica) =>
+        replica.requests.proposeConfChange({ type: "removeNode", nodeId: target.id, context: NO_BYTES }),
       );
       return;
     }
@@ -166,23 +167,23 @@ export class NodeClients {
     const updated = random.pick(members);
     const context = encodeMemberContext({
       ...updated,
-      peerUrls: [`http://moved${++this.numbers}:2380`],
+      peerUrls: [`http://moved${++this.#numbers}:2380`],
       name: "",
       clientUrls: [],
     });
-    this.tell(node, "members updated", (replica) =>
-      replica.proposeConfChange({ type: "updateNode", nodeId: updated.id, context }),
+    this.#tell(node, "members updated", (replica) =>
+      replica.requests.proposeConfChange({ type: "updateNode", nodeId: updated.id, context }),
     );
     world.reached("members updated", 0);
   }
 
-  private tell(
+  #tell(
     node: SimNode,
     state: "members added" | "members removed" | "members updated",
     ask: (replica: SimNode["replica"]) => number,
   ): void {
     node.request(ask, (outcome) => {
-      if (outcome.type === "changed") this.world.reached(state);
+      if (outcome.type === "changed") this.#world.reached(state);
     });
   }
 }

@@ -43,14 +43,14 @@ export class NodeDisk {
   /** Sectors of a loss of power that were lost, and those that were kept behind a lost one. */
   lostSectors = 0;
   keptSectors = 0;
-  private readonly folder: string;
-  private readonly metadata: WalMetadata;
-  private segments: Segment[] = [];
-  private released = 0;
-  private encoder = new RecordEncoder(0);
-  private hardState: HardState = EMPTY_HARD_STATE;
-  private lastIndex = 0;
-  private readonly snapshots = new Map<string, Snapshot>();
+  readonly #folder: string;
+  readonly #metadata: WalMetadata;
+  #segments: Segment[] = [];
+  #released = 0;
+  #encoder = new RecordEncoder(0);
+  #hardState: HardState = EMPTY_HARD_STATE;
+  #lastIndex = 0;
+  readonly #snapshots = new Map<string, Snapshot>();
   /** What is durable of the v3 part. */
   database: MemoryBackend = new MemoryBackend();
   /** Databases that came with snapshots, by index, before they are in their place. */
@@ -58,44 +58,44 @@ export class NodeDisk {
 
   /** @param folder Where files are made when the member recovers. */
   constructor(folder: string, metadata: WalMetadata) {
-    this.folder = folder;
-    this.metadata = metadata;
+    this.#folder = folder;
+    this.#metadata = metadata;
   }
 
   /** Begins a log: all of it is there, or there is none. */
   found(founding: WalWrite): void {
-    this.begin({ sequence: 0, index: 0 });
-    this.encoder.mark({ index: 0, term: 0, confState: undefined });
+    this.#begin({ sequence: 0, index: 0 });
+    this.#encoder.mark({ index: 0, term: 0, confState: undefined });
     this.write(founding);
     this.sync();
   }
 
   write({ entries, hardState }: WalWrite): void {
     for (const entry of entries) {
-      this.encoder.entry(entry);
-      this.lastIndex = entry.index;
+      this.#encoder.entry(entry);
+      this.#lastIndex = entry.index;
     }
     if (hardState !== undefined && !isEmptyHardState(hardState)) {
-      this.encoder.state(hardState);
-      this.hardState = hardState;
+      this.#encoder.state(hardState);
+      this.#hardState = hardState;
     }
-    this.flush();
-    if (this.last.length < SEGMENT_BYTES) return;
+    this.#flush();
+    if (this.#last.length < SEGMENT_BYTES) return;
     // The old one is cut to what it holds, and synced; the new one gets its name when its head is synced.
     this.sync();
-    this.last.durable = this.last.bytes.slice(0, this.last.length);
-    this.begin({ sequence: this.last.name.sequence + 1, index: this.lastIndex + 1 });
+    this.#last.durable = this.#last.bytes.slice(0, this.#last.length);
+    this.#begin({ sequence: this.#last.name.sequence + 1, index: this.#lastIndex + 1 });
     this.sync();
   }
 
   mark(mark: SnapshotMark): void {
-    this.encoder.mark(mark);
-    this.lastIndex = Math.max(this.lastIndex, mark.index);
-    this.flush();
+    this.#encoder.mark(mark);
+    this.#lastIndex = Math.max(this.#lastIndex, mark.index);
+    this.#flush();
   }
 
   sync(): void {
-    const { last } = this;
+    const last = this.#last;
     if (last.synced === last.length) return;
     last.durable = last.bytes.slice();
     last.synced = last.length;
@@ -103,26 +103,26 @@ export class NodeDisk {
 
   /** Written beside, synced and renamed: it is there, or it is not. */
   keepSnapshot(snapshot: Snapshot): void {
-    this.snapshots.set(`${snapshot.index} ${snapshot.term}`, { ...snapshot, data: snapshot.data.slice() });
+    this.#snapshots.set(`${snapshot.index} ${snapshot.term}`, { ...snapshot, data: snapshot.data.slice() });
   }
 
   /** Segments before the one with this index may go; and old snapshots. */
   release(index: number, keep: number): void {
-    this.released = Math.max(
-      this.released,
-      this.segments.findLastIndex(({ name }) => name.index < index),
+    this.#released = Math.max(
+      this.#released,
+      this.#segments.findLastIndex(({ name }) => name.index < index),
     );
-    while (this.segments.length > keep && this.released > 0) {
-      this.segments.shift();
-      this.released--;
+    while (this.#segments.length > keep && this.#released > 0) {
+      this.#segments.shift();
+      this.#released--;
     }
-    const kept = [...this.snapshots.keys()];
-    for (const key of kept.slice(0, -keep)) this.snapshots.delete(key);
+    const kept = [...this.#snapshots.keys()];
+    for (const key of kept.slice(0, -keep)) this.#snapshots.delete(key);
   }
 
   /** The program ends, and with `losesPower` the machine. */
   crash(losesPower: boolean, random: Random): void {
-    const { last } = this;
+    const last = this.#last;
     if (!losesPower) {
       this.sync();
       return;
@@ -148,47 +148,47 @@ export class NodeDisk {
    * @throws EnvironmentError where the files are damaged: they never are.
    */
   recover(): StoredState {
-    rmSync(this.folder, { recursive: true, force: true });
-    mkdirSync(this.folder, { recursive: true });
-    for (const { name, durable } of this.segments)
-      writeFileSync(join(this.folder, formatSegmentName(name)), durable);
-    const marks = validMarks(this.folder);
-    const newest = marks.findLast(({ index, term }) => this.snapshots.has(`${index} ${term}`));
-    const snapshot = newest === undefined ? undefined : this.snapshots.get(`${newest.index} ${newest.term}`);
+    rmSync(this.#folder, { recursive: true, force: true });
+    mkdirSync(this.#folder, { recursive: true });
+    for (const { name, durable } of this.#segments)
+      writeFileSync(join(this.#folder, formatSegmentName(name)), durable);
+    const marks = validMarks(this.#folder);
+    const newest = marks.findLast(({ index, term }) => this.#snapshots.has(`${index} ${term}`));
+    const snapshot = newest === undefined ? undefined : this.#snapshots.get(`${newest.index} ${newest.term}`);
     const start = { index: snapshot?.index ?? 0, term: snapshot?.term ?? 0 };
-    const { contents, end } = readContents(this.folder, start);
-    const { last } = this;
+    const { contents, end } = readContents(this.#folder, start);
+    const last = this.#last;
     last.bytes = last.durable.slice();
     last.bytes.fill(0, end.offset);
     last.durable = last.bytes.slice();
     last.length = end.offset;
     last.synced = end.offset;
-    this.encoder = new RecordEncoder(end.crc);
-    this.hardState = contents.hardState;
-    this.lastIndex = contents.entries.at(-1)?.index ?? start.index;
+    this.#encoder = new RecordEncoder(end.crc);
+    this.#hardState = contents.hardState;
+    this.#lastIndex = contents.entries.at(-1)?.index ?? start.index;
     // A crash came before what was received was in its place.
     const received = this.received.get(start.index);
     if (received !== undefined && this.database.consistentIndex < start.index) this.database = received;
     return { snapshot, hardState: contents.hardState, entries: contents.entries };
   }
 
-  private get last(): Segment {
-    return must(this.segments.at(-1), () => "a log has a segment");
+  get #last(): Segment {
+    return must(this.#segments.at(-1), () => "a log has a segment");
   }
 
-  private begin(name: SegmentName): void {
+  #begin(name: SegmentName): void {
     const bytes = new Uint8Array(ALLOCATED_BYTES);
-    this.segments.push({ name, bytes, durable: bytes.slice(), length: 0, synced: 0 });
-    this.encoder.head(
-      encodeMetadata(this.metadata),
-      isEmptyHardState(this.hardState) ? undefined : this.hardState,
+    this.#segments.push({ name, bytes, durable: bytes.slice(), length: 0, synced: 0 });
+    this.#encoder.head(
+      encodeMetadata(this.#metadata),
+      isEmptyHardState(this.#hardState) ? undefined : this.#hardState,
     );
-    this.flush();
+    this.#flush();
   }
 
-  private flush(): void {
-    const { last } = this;
-    const bytes = this.encoder.take();
+  #flush(): void {
+    const last = this.#last;
+    const bytes = this.#encoder.take();
     last.bytes = grown(last.bytes, last.length + bytes.length);
     last.bytes.set(bytes, last.length);
     last.length += bytes.length;

@@ -72,37 +72,37 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
   doom: Crash<NodeCrashPoint> | undefined = undefined;
   tickLength: number = TICK;
 
-  private readonly world: NodeSurroundings;
+  readonly #world: NodeSurroundings;
   /** Of its wall clock, in nanoseconds. */
-  private readonly skew: bigint;
-  private current: Replica | undefined;
-  private nextTick = 0;
-  private restartAt = 0;
-  private startedAt = 0;
-  private stopAt = Infinity;
-  private jobs: Job[] = [];
-  private underWay: Due<readonly Job[]> | undefined;
-  private saving: Due<Snapshot> | undefined;
-  private gathering: { readonly pieces: Iterator<Uint8Array>; readonly made: Uint8Array[] } | undefined;
-  private readonly later: Due<() => void>[] = [];
-  private readonly waiting = new Map<number, (outcome: Outcome) => void>();
+  readonly #skew: bigint;
+  #current: Replica | undefined;
+  #nextTick = 0;
+  #restartAt = 0;
+  #startedAt = 0;
+  #stopAt = Infinity;
+  #jobs: Job[] = [];
+  #underWay: Due<readonly Job[]> | undefined;
+  #saving: Due<Snapshot> | undefined;
+  #gathering: { readonly pieces: Iterator<Uint8Array>; readonly made: Uint8Array[] } | undefined;
+  readonly #later: Due<() => void>[] = [];
+  readonly #waiting = new Map<number, (outcome: Outcome) => void>();
   /** Members it holds connections to, and others that it answers. */
-  private readonly peers = new Set<NodeId>();
-  private readonly removedPeers = new Set<NodeId>();
-  private snapshotsInFlight = 0;
-  private isCompacting = true;
+  readonly #peers = new Set<NodeId>();
+  readonly #removedPeers = new Set<NodeId>();
+  #snapshotsInFlight = 0;
+  #isCompacting = true;
 
   constructor(member: Member, clusterId: bigint, world: NodeSurroundings) {
     this.id = member.id;
     this.member = member;
-    this.world = world;
+    this.#world = world;
     this.disk = new NodeDisk(world.folderFor(member.id), { nodeId: member.id, clusterId });
-    this.skew = BigInt(world.random.below(world.weather.skew + 1));
+    this.#skew = BigInt(world.random.below(world.weather.skew + 1));
   }
 
   get replica(): Replica {
-    if (this.current === undefined) throw new Violation("crash", `${this.name} was asked before it started`);
-    return this.current;
+    if (this.#current === undefined) throw new Violation("crash", `${this.name} was asked before it started`);
+    return this.#current;
   }
 
   get name(): string {
@@ -115,12 +115,12 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
 
   /** By the clock that its replica goes by. */
   get monotonicMs(): number {
-    return (this.world.now - this.startedAt) * UNIT_MS;
+    return (this.#world.now - this.#startedAt) * UNIT_MS;
   }
 
   /** Requests that nobody has answered yet. */
   get unanswered(): number {
-    return this.waiting.size;
+    return this.#waiting.size;
   }
 
   /** Begins to be: a founder with all founders in its log, another one with nothing in it. */
@@ -130,12 +130,12 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
     const hardState =
       last === undefined ? EMPTY_HARD_STATE : { term: last.term, vote: 0n, commit: last.index };
     this.disk.found({ entries, hardState });
-    this.boot({ snapshot: undefined, hardState, entries }, initialMembers);
+    this.#boot({ snapshot: undefined, hardState, entries }, initialMembers);
   }
 
   /** Again, from what is on its disk. */
   start(): void {
-    const { world } = this;
+    const world = this.#world;
     let stored: StoredState;
     try {
       stored = this.disk.recover();
@@ -143,31 +143,31 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
       throw new Violation("restart", `${this.name} does not start: ${String(error)}`);
     }
     world.reached("restarts from a snapshot", stored.snapshot === undefined ? 0 : 1);
-    this.boot(stored, []);
+    this.#boot(stored, []);
   }
 
   /** All that is in memory is gone, and of the disk's cache what `losesPower` makes of it. */
   crash(losesPower: boolean, downFor: number): void {
-    const { world } = this;
+    const world = this.#world;
     // What was under way has reached the disk's cache in part, or not at all.
-    if (this.underWay !== undefined && this.diskWorks()) this.store(this.underWay.work.slice(0, 1));
+    if (this.#underWay !== undefined && this.#diskWorks()) this.#store(this.#underWay.work.slice(0, 1));
     const { lostSectors } = this.disk;
     this.disk.crash(losesPower, world.random);
     world.reached("torn logs cut", this.disk.lostSectors > lostSectors ? 1 : 0);
-    this.note(EVENT.crash, losesPower ? 1 : 0, () => `crashes${losesPower ? " without power" : ""}`);
+    this.#note(EVENT.crash, losesPower ? 1 : 0, () => `crashes${losesPower ? " without power" : ""}`);
     this.isUp = false;
     this.doom = undefined;
-    this.restartAt = world.now + downFor;
-    for (const tell of this.waiting.values())
+    this.#restartAt = world.now + downFor;
+    for (const tell of this.#waiting.values())
       tell({ type: "failed", reason: "stopped", message: "it crashed" });
-    this.waiting.clear();
-    this.jobs = [];
-    this.underWay = undefined;
-    this.saving = undefined;
-    this.gathering = undefined;
-    this.later.length = 0;
-    this.stopAt = Infinity;
-    this.isCompacting = false;
+    this.#waiting.clear();
+    this.#jobs = [];
+    this.#underWay = undefined;
+    this.#saving = undefined;
+    this.#gathering = undefined;
+    this.#later.length = 0;
+    this.#stopAt = Infinity;
+    this.#isCompacting = false;
   }
 
   /** Switched off, never to be on again. */
@@ -178,74 +178,75 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
 
   /** One unit of time. */
   run(): void {
-    const { now } = this.world;
+    const { now } = this.#world;
     if (!this.isUp) {
-      if (now >= this.restartAt && !this.isRetired) this.start();
+      if (now >= this.#restartAt && !this.isRetired) this.start();
       return;
     }
-    if (now < this.frozenUntil || this.meets("now")) return;
-    if (now >= this.stopAt) {
-      this.note(EVENT.stop, 0, () => "stops: it was removed");
+    if (now < this.frozenUntil || this.#meets("now")) return;
+    if (now >= this.#stopAt) {
+      this.#note(EVENT.stop, 0, () => "stops: it was removed");
       this.retire();
       return;
     }
-    this.replica.setTime(this.time());
-    if (now >= this.nextTick) this.tickClock();
-    if (this.diskWorks()) this.commitDatabase();
-    for (const due of this.later.splice(0)) {
+    this.replica.setTime(this.#time());
+    if (now >= this.#nextTick) this.#tickClock();
+    if (this.#diskWorks()) this.#commitDatabase();
+    for (const due of this.#later.splice(0)) {
       if (due.at <= now) due.work();
-      else this.later.push(due);
+      else this.#later.push(due);
     }
-    this.gather();
-    if (this.underWay !== undefined && now >= this.underWay.at && this.diskWorks()) this.finish();
-    if (this.isUp && this.saving !== undefined && now >= this.saving.at && this.diskWorks()) this.keep();
-    if (this.isUp) this.crank();
+    this.#gather();
+    if (this.#underWay !== undefined && now >= this.#underWay.at && this.#diskWorks()) this.#finish();
+    if (this.isUp && this.#saving !== undefined && now >= this.#saving.at && this.#diskWorks()) this.#keep();
+    if (this.isUp) this.#crank();
   }
 
   /** @param from Who sends it. */
   receive(m: Message): void {
-    this.input(() => {
+    this.#input(() => {
       // One that is no member yet is answered all the same.
-      this.peers.add(m.from);
+      this.#peers.add(m.from);
       this.replica.step(m);
     });
   }
 
   /** Another member says that this one was removed. */
   refused(): void {
-    if (this.isUp && this.stopAt === Infinity) this.stopAt = this.world.now + REMOVAL_UNITS;
+    if (this.isUp && this.#stopAt === Infinity) this.#stopAt = this.#world.now + REMOVAL_UNITS;
   }
 
   hasRemoved(id: NodeId): boolean {
-    return this.removedPeers.has(id);
+    return this.#removedPeers.has(id);
   }
 
   /** @param ask Gives the ticket. */
   request(ask: (replica: Replica) => number, tell: (outcome: Outcome) => void): void {
-    this.input(() => this.waiting.set(ask(this.replica), tell));
+    this.#input(() => this.#waiting.set(ask(this.replica), tell));
   }
 
   /** What became of a message that it sent. */
   sent(to: NodeId, result: "unreachable" | "snapshot finished" | "snapshot failed"): void {
     if (!this.isUp) return;
-    this.after(1, () => {
+    this.#after(1, () => {
       if (result === "unreachable") this.replica.reportUnreachable(to);
       else this.replica.reportSnapshot(to, result === "snapshot finished" ? "finished" : "failed");
-      if (result !== "unreachable") this.after(SENT_UNITS, () => this.snapshotsInFlight--);
+      if (result !== "unreachable") this.#after(SENT_UNITS, () => this.#snapshotsInFlight--);
     });
   }
 
-  private boot(stored: StoredState, initialMembers: readonly Member[]): void {
-    const { world, id } = this;
+  #boot(stored: StoredState, initialMembers: readonly Member[]): void {
+    const { id } = this;
+    const world = this.#world;
     const { weather, random, now } = world;
     this.isUp = true;
-    this.startedAt = now;
-    this.nextTick = now + 1 + random.below(TICK);
-    this.peers.clear();
-    this.removedPeers.clear();
-    this.snapshotsInFlight = 0;
+    this.#startedAt = now;
+    this.#nextTick = now + 1 + random.below(TICK);
+    this.#peers.clear();
+    this.#removedPeers.clear();
+    this.#snapshotsInFlight = 0;
     const { name, clientUrls } = this.member;
-    this.current = new Replica({
+    this.#current = new Replica({
       memberId: id,
       clusterId: world.clusterId,
       version: VERSION,
@@ -253,23 +254,23 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
       stored,
       v3: openV3(copyOf(this.disk.database), weather),
       initialMembers,
-      now: this.time(),
+      now: this.#time(),
       heartbeatMs: TICK * UNIT_MS,
       electionTicks: weather.electionTicks,
       requestBytesMax: REQUEST_BYTES_MAX,
       preVote: random.below(100) < weather.preVotePercent,
       snapshotCount: weather.snapshotCount,
       snapshotCatchUpEntries: weather.snapshotCatchUpEntries,
-      connections: this.connections(),
+      connections: this.#connections(),
       logger: SILENT,
       random: (limit) => random.below(limit),
     });
-    this.note(EVENT.start, this.replica.applied, () => `starts at ${this.replica.applied}`);
+    this.#note(EVENT.start, this.replica.applied, () => `starts at ${this.replica.applied}`);
   }
 
-  private connections(): Connections {
-    const isConnected = (other: NodeId): boolean => this.world.isConnected(this.id, other);
-    const inFlight = (): number => this.snapshotsInFlight;
+  #connections(): Connections {
+    const isConnected = (other: NodeId): boolean => this.#world.isConnected(this.id, other);
+    const inFlight = (): number => this.#snapshotsInFlight;
     return {
       activeSince: (other) => (isConnected(other) ? 0 : undefined),
       get snapshotsInFlight() {
@@ -278,94 +279,95 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
     };
   }
 
-  private time(): Now {
-    const { now } = this.world;
+  #time(): Now {
+    const { now } = this.#world;
     return {
       monotonicMs: this.monotonicMs,
-      wall: EPOCH + this.skew + BigInt(now * UNIT_MS) * 1_000_000n,
+      wall: EPOCH + this.#skew + BigInt(now * UNIT_MS) * 1_000_000n,
     };
   }
 
-  private tickClock(): void {
-    const { now } = this.world;
-    this.nextTick = now + this.tickLength;
+  #tickClock(): void {
+    const { now } = this.#world;
+    this.#nextTick = now + this.tickLength;
     if (now < this.clockPausedUntil) return;
-    this.note(EVENT.tick, this.replica.term, () => "tick");
+    this.#note(EVENT.tick, this.replica.term, () => "tick");
     this.replica.tick();
   }
 
-  private input(give: () => void): void {
+  #input(give: () => void): void {
     if (!this.isUp) return;
-    this.replica.setTime(this.time());
+    this.replica.setTime(this.#time());
     give();
   }
 
-  private crank(): void {
-    const { replica, world } = this;
-    for (const effect of replica.takeEffects()) this.perform(effect);
+  #crank(): void {
+    const { replica } = this;
+    const world = this.#world;
+    for (const effect of replica.takeEffects()) this.#perform(effect);
     world.looked(this);
-    if (this.meets("told")) return;
-    if (this.underWay === undefined && this.jobs.length > 0) {
+    if (this.#meets("told")) return;
+    if (this.#underWay === undefined && this.#jobs.length > 0) {
       // Several writes may share one sync.
-      const work = this.jobs.splice(0, world.random.between(1, 4));
-      this.underWay = { at: world.now + this.writeTime(), work };
+      const work = this.#jobs.splice(0, world.random.between(1, 4));
+      this.#underWay = { at: world.now + this.#writeTime(), work };
     }
   }
 
-  private perform(effect: Effect): void {
-    const { world } = this;
+  #perform(effect: Effect): void {
+    const world = this.#world;
     switch (effect.type) {
       case "write":
-        this.jobs.push({ type: "order", order: effect.order });
+        this.#jobs.push({ type: "order", order: effect.order });
         break;
       case "send":
-        for (const m of effect.messages) this.send(m);
+        for (const m of effect.messages) this.#send(m);
         break;
       case "sendSnapshot":
-        this.snapshotsInFlight++;
+        this.#snapshotsInFlight++;
         world.reached("snapshots sent");
-        this.send(effect.message);
+        this.#send(effect.message);
         break;
       case "gatherSnapshot":
-        this.must(this.gathering === undefined, "two snapshots are gathered at once");
+        this.#must(this.#gathering === undefined, "two snapshots are gathered at once");
         if (effect.isForPeers) world.keepDatabase(effect.index, copyOf(this.replica.v3.backend));
-        this.gathering = { pieces: effect.pieces[Symbol.iterator](), made: [] };
+        this.#gathering = { pieces: effect.pieces[Symbol.iterator](), made: [] };
         break;
       case "saveSnapshot":
-        this.must(this.saving === undefined, "two snapshots are saved at once");
+        this.#must(this.#saving === undefined, "two snapshots are saved at once");
         this.disk.database = copyOf(this.replica.v3.backend);
-        this.saving = { at: world.now + this.writeTime(), work: effect.snapshot };
+        this.#saving = { at: world.now + this.#writeTime(), work: effect.snapshot };
         break;
       case "release":
         this.disk.release(effect.index, world.weather.filesKept);
         break;
       case "addPeer":
       case "updatePeer":
-        this.must(effect.id !== this.id, "it is its own peer");
-        this.peers.add(effect.id);
+        this.#must(effect.id !== this.id, "it is its own peer");
+        this.#peers.add(effect.id);
         break;
       case "removePeer":
-        this.peers.delete(effect.id);
-        this.removedPeers.add(effect.id);
+        this.#peers.delete(effect.id);
+        this.#removedPeers.add(effect.id);
         break;
       case "resetPeers":
-        this.peers.clear();
-        for (const { id } of effect.members) if (id !== this.id) this.peers.add(id);
+        this.#peers.clear();
+        for (const { id } of effect.members) if (id !== this.id) this.#peers.add(id);
         break;
       case "answers":
-        this.answer(effect.answers);
+        this.#answer(effect.answers);
         break;
       case "leader":
         if (effect.isSelf) world.elected(this, effect.term);
         break;
       case "published":
         break;
-      case "askVersions":
-        this.askVersions(effect.members);
+      case "fetchVersions":
+        this.#fetchVersions(effect.members);
         break;
       case "clusterVersion":
         world.reached("cluster versions set");
-        this.must(CLUSTER_VERSIONS.includes(effect.to), `the cluster's version is ${effect.to}`);
+        this.#must(CLUSTER_VERSIONS.includes(effect.to), `the cluster's version is ${effect.to}`);
         break;
       case "removed":
         world.reached("members that stopped when removed");
@@ -374,7 +376,7 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
       case "dropSnapshot":
         break;
       case "compact":
-        this.isCompacting = true;
+        this.#isCompacting = true;
         break;
       case "versionTooLow":
         throw new Violation("effects", `${this.name} says ${effect.type}`);
@@ -383,35 +385,37 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
     }
   }
 
-  private send(m: Message): void {
-    this.must(m.to !== this.id && m.to !== 0n, `it sends ${describeMessage(m)}`);
+  #send(m: Message): void {
+    this.#must(m.to !== this.id && m.to !== 0n, `it sends ${describeMessage(m)}`);
     // etcd's transport drops what has nowhere to go.
-    if (this.peers.has(m.to)) this.world.send(m);
+    if (this.#peers.has(m.to)) this.#world.send(m);
     else if (m.snapshot !== undefined) this.sent(m.to, "snapshot failed");
   }
 
-  private askVersions(members: readonly Member[]): void {
-    const { world, id } = this;
+  #fetchVersions(members: readonly Member[]): void {
+    const { id } = this;
+    const world = this.#world;
     const version = world.hasOldMembers ? OLD_VERSION : VERSION;
     const seen = new Map(
       members.map((other) => [other.id, world.isConnected(id, other.id) ? version : undefined]),
     );
-    this.after(1 + world.random.below(20), () => this.replica.versionsSeen(seen));
+    this.#after(1 + world.random.below(20), () => this.replica.versionsSeen(seen));
   }
 
-  private answer(answers: readonly Answer[]): void {
+  #answer(answers: readonly Answer[]): void {
     for (const { ticket, outcome } of answers) {
-      const tell = this.waiting.get(ticket);
-      this.must(tell !== undefined, `ticket ${ticket} is answered, and nobody waits for it`);
-      this.waiting.delete(ticket);
-      this.note(EVENT.answer, 0, () => `answers ${ticket}: ${outcome.type}`);
+      const tell = this.#waiting.get(ticket);
+      this.#must(tell !== undefined, `ticket ${ticket} is answered, and nobody waits for it`);
+      this.#waiting.delete(ticket);
+      this.#note(EVENT.answer, 0, () => `answers ${ticket}: ${outcome.type}`);
       tell?.(outcome);
     }
   }
 
   /** A few pieces at a time: the tree goes on meanwhile. */
-  private gather(): void {
-    const { gathering, world } = this;
+  #gather(): void {
+    const gathering = this.#gathering;
+    const world = this.#world;
     if (gathering === undefined) return;
     for (let left = world.random.below(3); left > 0; left--) {
       const { done, value } = gathering.pieces.next();
@@ -419,28 +423,28 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
         gathering.made.push(value);
         continue;
       }
-      this.gathering = undefined;
+      this.#gathering = undefined;
       this.replica.snapshotGathered(Buffer.concat(gathering.made));
       return;
     }
   }
 
-  private finish(): void {
-    const work = this.underWay?.work ?? [];
-    this.underWay = undefined;
-    this.store(work);
-    if (this.meets("written")) return;
+  #finish(): void {
+    const work = this.#underWay?.work ?? [];
+    this.#underWay = undefined;
+    this.#store(work);
+    if (this.#meets("written")) return;
     this.disk.sync();
-    this.note(EVENT.write, work.length, () => `wrote ${work.length} pieces`);
-    if (this.meets("synced")) return;
+    this.#note(EVENT.write, work.length, () => `wrote ${work.length} pieces`);
+    if (this.#meets("synced")) return;
     for (const job of work) {
       if (job.type === "mark") this.replica.snapshotSaved(job.snapshot.index);
-      else if (job.order.mustSync) this.replica.written(job.order, this.install(job.order));
-      if (this.meets("reported")) return;
+      else if (job.order.mustSync) this.replica.written(job.order, this.#install(job.order));
+      if (this.#meets("reported")) return;
     }
   }
 
-  private store(work: readonly Job[]): void {
+  #store(work: readonly Job[]): void {
     for (const job of work) {
       if (job.type === "mark") {
         this.disk.mark(job.snapshot);
@@ -448,8 +452,8 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
       }
       const { snapshot } = job.order;
       if (snapshot !== undefined) {
-        this.world.reached("snapshots installed");
-        this.disk.received.set(snapshot.index, this.world.databaseOf(snapshot.index));
+        this.#world.reached("snapshots installed");
+        this.disk.received.set(snapshot.index, this.#world.databaseOf(snapshot.index));
         this.disk.keepSnapshot(snapshot);
         this.disk.mark(snapshot);
         this.disk.sync();
@@ -459,60 +463,60 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
   }
 
   /** Puts the database in its place that came with a snapshot. */
-  private install({ snapshot }: DiskOrder): V3Machine | undefined {
+  #install({ snapshot }: DiskOrder): V3Machine | undefined {
     if (snapshot === undefined) return undefined;
     const { disk } = this;
     disk.database = must(disk.received.get(snapshot.index), () => "a snapshot came without its database");
     disk.received.delete(snapshot.index);
-    return openV3(copyOf(disk.database), this.world.weather);
+    return openV3(copyOf(disk.database), this.#world.weather);
   }
 
   /** Now and then: what is committed so is not made again from the log. */
-  private commitDatabase(): void {
-    const { random } = this.world;
-    if (this.isCompacting) this.isCompacting = this.replica.compactSlice();
+  #commitDatabase(): void {
+    const { random } = this.#world;
+    if (this.#isCompacting) this.#isCompacting = this.replica.v3.kv.compactSlice();
     if (random.chance(COMMIT_PERMILLE)) this.disk.database = copyOf(this.replica.v3.backend);
   }
 
   /** The file of a snapshot made here is written; its mark takes its place in the log. */
-  private keep(): void {
-    const snapshot = this.saving?.work;
+  #keep(): void {
+    const snapshot = this.#saving?.work;
     if (snapshot === undefined) return;
     this.disk.keepSnapshot(snapshot);
-    this.saving = undefined;
-    this.world.reached("snapshots kept");
-    this.note(EVENT.save, snapshot.index, () => `kept a snapshot of ${snapshot.index}`);
-    if (this.meets("kept")) return;
-    this.jobs.push({ type: "mark", snapshot });
-    this.meets("marked");
+    this.#saving = undefined;
+    this.#world.reached("snapshots kept");
+    this.#note(EVENT.save, snapshot.index, () => `kept a snapshot of ${snapshot.index}`);
+    if (this.#meets("kept")) return;
+    this.#jobs.push({ type: "mark", snapshot });
+    this.#meets("marked");
   }
 
-  private after(units: number, work: () => void): void {
-    this.later.push({ at: this.world.now + units, work });
+  #after(units: number, work: () => void): void {
+    this.#later.push({ at: this.#world.now + units, work });
   }
 
-  private meets(point: NodeCrashPoint): boolean {
+  #meets(point: NodeCrashPoint): boolean {
     const { doom } = this;
     if (doom?.at !== point) return false;
     this.crash(doom.losesPower, doom.downFor);
     return true;
   }
 
-  private diskWorks(): boolean {
-    return this.world.now >= this.diskFullUntil;
+  #diskWorks(): boolean {
+    return this.#world.now >= this.diskFullUntil;
   }
 
-  private writeTime(): number {
-    const { now, random } = this.world;
+  #writeTime(): number {
+    const { now, random } = this.#world;
     return now < this.diskSlowUntil ? random.between(2 * TICK, 8 * TICK) : random.below(3);
   }
 
-  private must(condition: boolean, message: string): void {
+  #must(condition: boolean, message: string): void {
     if (!condition) throw new Violation("effects", `${this.name}: ${message}`);
   }
 
-  private note(kind: number, value: number, text: () => string): void {
-    const { trace, now } = this.world;
+  #note(kind: number, value: number, text: () => string): void {
+    const { trace, now } = this.#world;
     trace.event(now, kind * 8 + Number(this.id % 8n), value, 0, () => `${this.name} ${text()}`);
   }
 }

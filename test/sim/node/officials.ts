@@ -24,28 +24,28 @@ export const ASK_AGAIN: ReadonlySet<RpcError> = new Set([RPC_ERRORS.authOldRevis
 export class Officials {
   readonly seasons: Season[] = [];
   readonly denials: Denial[] = [];
-  private readonly world: NodeSurroundings;
-  private readonly steps: Generator<Step, never, Heard>;
-  private step: Step;
-  private isWaiting = false;
+  readonly #world: NodeSurroundings;
+  readonly #steps: Generator<Step, never, Heard>;
+  #step: Step;
+  #isWaiting = false;
 
   constructor(world: NodeSurroundings, clock: () => number) {
-    this.world = world;
-    this.steps = administer(clock, this.seasons);
-    this.step = this.steps.next().value;
+    this.#world = world;
+    this.#steps = administer(clock, this.seasons);
+    this.#step = this.#steps.next().value;
   }
 
   /** One tick, with a node that runs. */
   tick(node: SimNode): void {
-    if (this.isWaiting) return;
-    const { step } = this;
+    if (this.#isWaiting) return;
+    const step = this.#step;
     if (step.type === "rest") {
-      if (this.world.random.chance(RESTS_END)) this.hear({ type: "unknown" });
+      if (this.#world.random.chance(RESTS_END)) this.#hear({ type: "unknown" });
       return;
     }
-    this.isWaiting = true;
-    const tell = (outcome: Outcome): void => this.hear(heardOf(outcome, node));
-    if (step.type === "look") node.request((replica) => replica.readIndex(), tell);
+    this.#isWaiting = true;
+    const tell = (outcome: Outcome): void => this.#hear(heardOf(outcome, node));
+    if (step.type === "look") node.request((replica) => replica.requests.readIndex(), tell);
     else proposeAs(node, ROOT, step.type, step.request, tell);
   }
 
@@ -53,13 +53,13 @@ export class Officials {
   judge(log: Log): void {
     const wrong = checkSeasons(log, this.seasons, this.denials);
     if (wrong !== undefined) throw new Violation("permissions", wrong);
-    this.world.reached("rights taken away", this.seasons.filter(({ until }) => until < Infinity).length);
-    this.world.reached("writes without a right", this.denials.length);
+    this.#world.reached("rights taken away", this.seasons.filter(({ until }) => until < Infinity).length);
+    this.#world.reached("writes without a right", this.denials.length);
   }
 
-  private hear(heard: Heard): void {
-    this.isWaiting = false;
-    this.step = this.steps.next(heard).value;
+  #hear(heard: Heard): void {
+    this.#isWaiting = false;
+    this.#step = this.#steps.next(heard).value;
   }
 }
 

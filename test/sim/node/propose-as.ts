@@ -25,14 +25,17 @@ export function proposeAs<K extends V3Kind>(
     return auth.isEnabled ? auth.callerNamed(user) : NOBODY;
   };
   const propose = (caller: Caller): void =>
-    node.request((replica) => replica.proposeV3(kind, request, caller === NOBODY ? undefined : caller), tell);
+    node.request(
+      (replica) => replica.requests.proposeV3(kind, request, caller === NOBODY ? undefined : caller),
+      tell,
+    );
   const first = callerNow();
   if (!isBeyondApplied(command) && refusalOf(node, first, command) === undefined) {
     propose(first);
     return;
   }
   node.request(
-    (replica) => replica.readIndex(),
+    (replica) => replica.requests.readIndex(),
     (outcome) => {
       if (outcome.type !== "readable") {
         tell(outcome);

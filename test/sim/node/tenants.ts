@@ -25,88 +25,89 @@ interface Tenancy {
 }
 
 export class Tenants {
-  private readonly world: NodeSurroundings;
-  private readonly nodes: readonly SimNode[];
-  private readonly put: (node: SimNode, key: string, lease: bigint) => void;
-  private readonly tenancies = new Map<string, Tenancy>();
-  private leases = 0n;
+  readonly #world: NodeSurroundings;
+  readonly #nodes: readonly SimNode[];
+  readonly #put: (node: SimNode, key: string, lease: bigint) => void;
+  readonly #tenancies = new Map<string, Tenancy>();
+  #leases = 0n;
 
   constructor(
     world: NodeSurroundings,
     nodes: readonly SimNode[],
     put: (node: SimNode, key: string, lease: bigint) => void,
   ) {
-    this.world = world;
-    this.nodes = nodes;
-    this.put = put;
+    this.#world = world;
+    this.#nodes = nodes;
+    this.#put = put;
   }
 
   /** One tick, with a node that runs. */
   tick(node: SimNode): void {
-    const { random } = this.world;
-    if (random.chance(LEASES)) this.grant(node);
-    for (const tenancy of this.tenancies.values()) {
+    const { random } = this.#world;
+    if (random.chance(LEASES)) this.#grant(node);
+    for (const tenancy of this.#tenancies.values()) {
       if (tenancy.renewalsLeft === 0 || !random.chance(tenancy.renewals)) continue;
       tenancy.renewalsLeft--;
-      this.keepAlive(node, tenancy);
+      this.#keepAlive(node, tenancy);
     }
   }
 
   /** The key was deleted, by nobody but the end of its lease. @throws Violation */
   ended(key: string): void {
-    const tenancy = this.tenancies.get(key);
+    const tenancy = this.#tenancies.get(key);
     if (tenancy === undefined) return;
-    this.tenancies.delete(key);
-    this.world.reached("leases that ended");
-    const early = tenancy.promised - this.world.now;
+    this.#tenancies.delete(key);
+    this.#world.reached("leases that ended");
+    const early = tenancy.promised - this.#world.now;
     if (early > 0) throw new Violation("leases", `${key} ended ${early} units of time before its lease`);
   }
 
-  private grant(node: SimNode): void {
-    const { random, now } = this.world;
-    const id = ++this.leases;
+  #grant(node: SimNode): void {
+    const { random, now } = this.#world;
+    const id = ++this.#leases;
     const ttl = random.between(2, 5);
     const key = `${LEASED}${id}`;
     node.request(
-      (replica) => replica.proposeV3("leaseGrant", newLeaseGrantRequest({ id, ttl })),
+      (replica) => replica.requests.proposeV3("leaseGrant", newLeaseGrantRequest({ id, ttl })),
       (outcome) => {
         if (outcome.type !== "responded") return;
         const promised = now + (ttl * 1000) / UNIT_MS;
         const renewalsLeft = random.below(RENEWALS_MAX + 1);
-        this.tenancies.set(key, { id, key, promised, renewalsLeft, renewals: random.pick(RENEWALS) });
-        this.put(node, key, id);
+        this.#tenancies.set(key, { id, key, promised, renewalsLeft, renewals: random.pick(RENEWALS) });
+        this.#put(node, key, id);
       },
     );
   }
 
   /** The leader is asked, if it can be reached. */
-  private keepAlive(node: SimNode, tenancy: Tenancy): void {
-    const { now } = this.world;
+  #keepAlive(node: SimNode, tenancy: Tenancy): void {
+    const { now } = this.#world;
     const { leader } = node.replica;
-    const asked = this.nodes.find(({ id }) => id === leader);
-    if (asked?.isUp !== true || (asked !== node && !this.world.isConnected(node.id, leader))) return;
+    const asked = this.#nodes.find(({ id }) => id === leader);
+    if (asked?.isUp !== true || (asked !== node && !this.#world.isConnected(node.id, leader))) return;
     if (!asked.isLeading) return;
     asked.request(
-      (replica) => replica.readIndex(),
+      (replica) => replica.requests.readIndex(),
       (outcome) => {
-        if (outcome.type === "readable") this.renew(asked, tenancy, now);
+        if (outcome.type === "readable") this.#renew(asked, tenancy, now);
       },
     );
   }
 
   /** @param askedAt From then on the holder counts. */
-  private renew(leader: SimNode, tenancy: Tenancy, askedAt: number): void {
+  #renew(leader: SimNode, tenancy: Tenancy, askedAt: number): void {
     const { id } = tenancy;
     const renewal = leader.replica.v3.lessor.renew(id, leader.monotonicMs);
     if (renewal.type === "renewed") {
-      this.world.reached("leases renewed");
+      this.#world.reached("leases renewed");
       tenancy.promised = Math.max(tenancy.promised, askedAt + (renewal.ttl * 1000) / UNIT_MS);
     } else if (renewal.type === "checkpointed") {
-      this.world.reached("checkpoints taken back");
+      this.#world.reached("checkpoints taken back");
       leader.request(
-        (replica) => replica.proposeV3("leaseCheckpoint", { checkpoints: [{ id, remainingTtl: 0 }] }),
+        (replica) =>
+          replica.requests.proposeV3("leaseCheckpoint", { checkpoints: [{ id, remainingTtl: 0 }] }),
         (outcome) => {
-          if (outcome.type === "responded") this.renew(leader, tenancy, askedAt);
+          if (outcome.type === "responded") this.#renew(leader, tenancy, askedAt);
         },
       );
     }

@@ -20,20 +20,20 @@ type Texts = Map<number, { readonly text: string; readonly by: bigint }>;
 
 export class Trees {
   compared = 0;
-  private readonly trees: Texts = new Map();
-  private readonly machines: Texts = new Map();
+  readonly #trees: Texts = new Map();
+  readonly #machines: Texts = new Map();
 
   /** Called when a member has applied something. @param isDue Compare at this index, whatever it is. */
   look(id: bigint, replica: Replica, isDue: boolean): void {
     const { applied, v3 } = replica;
-    if (isDue || applied % COMPARED_EVERY === 0) this.compare(this.trees, id, applied, textOf(replica));
+    if (isDue || applied % COMPARED_EVERY === 0) this.#compare(this.#trees, id, applied, textOf(replica));
     // It may be ahead of the tree, after a restart.
     const { consistentIndex } = v3.backend;
     if (isDue || consistentIndex % COMPARED_EVERY === 0)
-      this.compare(this.machines, id, consistentIndex, leasesAndUsers(v3));
+      this.#compare(this.#machines, id, consistentIndex, leasesAndUsers(v3));
   }
 
-  private compare(seen: Texts, id: bigint, applied: number, text: string): void {
+  #compare(seen: Texts, id: bigint, applied: number, text: string): void {
     const known = seen.get(applied);
     if (known === undefined) {
       seen.set(applied, { text, by: id });

@@ -46,64 +46,65 @@ interface SimWatch {
 }
 
 export class V3Clients {
-  private readonly world: NodeSurroundings;
-  private readonly nodes: readonly SimNode[];
-  private readonly history: Operation[] = [];
-  private readonly log: Change[][] = [];
-  private readonly hubs = new WeakMap<Replica, { readonly hub: WatchHub; kv: Replica["v3"]["kv"] }>();
-  private readonly watches: SimWatch[] = WATCHED.map((prefix) => ({
+  readonly #world: NodeSurroundings;
+  readonly #nodes: readonly SimNode[];
+  readonly #history: Operation[] = [];
+  readonly #log: Change[][] = [];
+  readonly #hubs = new WeakMap<Replica, { readonly hub: WatchHub; kv: Replica["v3"]["kv"] }>();
+  readonly #watches: SimWatch[] = WATCHED.map((prefix) => ({
     name: `the watch of "${prefix}"`,
     prefix,
     events: [],
     next: FIRST_REVISION,
     at: undefined,
   }));
-  private readonly tenants: Tenants;
+  readonly #tenants: Tenants;
   /** Undefined: auth stays off. */
-  private readonly officials: Officials | undefined;
-  private readonly seen = new Map<string, number>();
-  private clock = 0;
-  private numbers = 0;
+  readonly #officials: Officials | undefined;
+  readonly #seen = new Map<string, number>();
+  #clock = 0;
+  #numbers = 0;
 
   constructor(world: NodeSurroundings, nodes: readonly SimNode[]) {
-    this.world = world;
-    this.nodes = nodes;
-    this.tenants = new Tenants(world, nodes, (node, key, lease) =>
-      this.use(node, put(key, key), CLERK, lease),
+    this.#world = world;
+    this.#nodes = nodes;
+    this.#tenants = new Tenants(world, nodes, (node, key, lease) =>
+      this.#use(node, put(key, key), CLERK, lease),
     );
-    this.officials = world.weather.hasAuth ? new Officials(world, () => this.clock++) : undefined;
+    this.#officials = world.weather.hasAuth ? new Officials(world, () => this.#clock++) : undefined;
   }
 
   /** One tick: everybody may want something. */
   tick(): void {
-    const { random, weather } = this.world;
+    const { random, weather } = this.#world;
     if (random.chance(weather.requests))
-      this.with((node) => this.use(node, anyCall(random, this.seen, `v${this.numbers++}`)));
-    this.with((node) => this.tenants.tick(node));
-    this.with((node) => this.officials?.tick(node));
-    if ((this.officials?.seasons.length ?? 0) > 0 && random.chance(GUESTS))
-      this.with((node) => this.use(node, put(`${GUARDED}a`, `v${this.numbers++}`), GUEST));
-    if (random.chance(COMPACTIONS)) this.with((node) => this.compact(node));
-    for (const watch of this.watches) if (random.chance(MOVES)) this.with((node) => this.place(watch, node));
+      this.#with((node) => this.#use(node, anyCall(random, this.#seen, `v${this.#numbers++}`)));
+    this.#with((node) => this.#tenants.tick(node));
+    this.#with((node) => this.#officials?.tick(node));
+    if ((this.#officials?.seasons.length ?? 0) > 0 && random.chance(GUESTS))
+      this.#with((node) => this.#use(node, put(`${GUARDED}a`, `v${this.#numbers++}`), GUEST));
+    if (random.chance(COMPACTIONS)) this.#with((node) => this.#compact(node));
+    for (const watch of this.#watches)
+      if (random.chance(MOVES)) this.#with((node) => this.#place(watch, node));
   }
 
   /** In peace: what was ever written is read by this node, and watches have somebody to tell them. */
   readAll(node: SimNode): void {
     for (const folder of FOLDERS)
-      this.use(node, {
+      this.#use(node, {
         conditions: [],
         success: [{ type: "range", key: folder, end: endOf(folder) }],
         failure: [],
       });
-    for (const watch of this.watches) this.place(watch, node);
+    for (const watch of this.#watches) this.#place(watch, node);
   }
 
   /** A node has done what its replica wanted. */
   looked(node: SimNode): void {
     const { replica } = node;
     const { kv } = replica.v3;
-    if (kv.revision > this.lastRevision) this.append(replica);
-    const known = this.hubs.get(replica);
+    if (kv.revision > this.#lastRevision) this.#append(replica);
+    const known = this.#hubs.get(replica);
     if (known === undefined) return;
     if (known.kv !== kv) {
       known.kv = kv;
@@ -120,7 +121,7 @@ export class V3Clients {
 
   /** @throws Violation */
   judge(group: readonly SimNode[]): void {
-    const { lastRevision } = this;
+    const lastRevision = this.#lastRevision;
     const hashes = new Set(
       group.map(({ replica }) => {
         const { kv, backend } = replica.v3;
@@ -130,55 +131,55 @@ export class V3Clients {
     if (hashes.size > 1) throw new Violation("equal-keyspaces", [...hashes].join(" and "));
     const isEndOfLease = (changes: readonly Change[]): boolean =>
       changes.every(({ key, value }) => key.startsWith(LEASED) && value === undefined);
-    const wrong = checkOperations(this.history, this.log, isEndOfLease);
+    const wrong = checkOperations(this.#history, this.#log, isEndOfLease);
     if (wrong !== undefined) throw new Violation("linearizability", wrong);
-    this.officials?.judge(this.log);
-    for (const { name, prefix, events } of this.watches) {
+    this.#officials?.judge(this.#log);
+    for (const { name, prefix, events } of this.#watches) {
       const untold = checkWatch(
         { watcher: name, from: FIRST_REVISION, prefix, events, until: lastRevision },
-        this.log,
+        this.#log,
       );
       if (untold !== undefined) throw new Violation("watches", untold);
-      this.world.reached("events told", events.length);
+      this.#world.reached("events told", events.length);
     }
   }
 
-  private get lastRevision(): number {
-    return this.log.length + FIRST_REVISION - 1;
+  get #lastRevision(): number {
+    return this.#log.length + FIRST_REVISION - 1;
   }
 
-  private with(act: (node: SimNode) => void): void {
-    const { random } = this.world;
-    const up = this.nodes.filter(({ isUp }) => isUp);
+  #with(act: (node: SimNode) => void): void {
+    const { random } = this.#world;
+    const up = this.#nodes.filter(({ isUp }) => isUp);
     if (up.length > 0) act(random.pick(up));
   }
 
-  private append(replica: Replica): void {
-    const from = this.lastRevision + 1;
+  #append(replica: Replica): void {
+    const from = this.#lastRevision + 1;
     for (const { main, key, isTombstone, stored } of replica.v3.kv.changesSince(from)) {
       const value = isTombstone ? undefined : textOf(decodeKeyValue(stored).value);
-      const changes = this.log[main - FIRST_REVISION];
-      if (changes === undefined) this.log.push([{ key, value }]);
+      const changes = this.#log[main - FIRST_REVISION];
+      if (changes === undefined) this.#log.push([{ key, value }]);
       else changes.push({ key, value });
-      if (isTombstone) this.tenants.ended(key);
+      if (isTombstone) this.#tenants.ended(key);
     }
   }
 
-  private use(node: SimNode, call: Call, user = CLERK, lease = 0n): void {
-    const { random } = this.world;
-    const called = this.clock++;
+  #use(node: SimNode, call: Call, user = CLERK, lease = 0n): void {
+    const { random } = this.#world;
+    const called = this.#clock++;
     const isReading = isRead(call);
     const isSerializable = isReading && random.below(4) === 0;
     const message = messageOf(call, isSerializable, lease);
     const hear = (outcome: Outcome): void => {
       if (outcome.type === "unknown" && isReading) return;
-      const returned = outcome.type === "unknown" ? Infinity : this.clock++;
-      this.history.push({ client: node.name, call, isSerializable, outcome, called, returned });
+      const returned = outcome.type === "unknown" ? Infinity : this.#clock++;
+      this.#history.push({ client: node.name, call, isSerializable, outcome, called, returned });
       if (outcome.type === "unknown") return;
-      this.world.reached(isReading ? "v3 reads" : "v3 writes");
+      this.#world.reached(isReading ? "v3 reads" : "v3 writes");
       for (const result of outcome.results)
         if (result.type === "range")
-          for (const [key, { modRevision }] of result.found) this.seen.set(key, modRevision);
+          for (const [key, { modRevision }] of result.found) this.#seen.set(key, modRevision);
     };
     const read = (): void => {
       const { kv } = node.replica.v3;
@@ -196,12 +197,12 @@ export class V3Clients {
       else if (outcome.type !== "refused")
         throw new Violation("answers", `a ${message.kind} was answered with ${outcome.type}`);
       else if (outcome.error === RPC_ERRORS.permissionDenied && user === GUEST)
-        this.officials?.denials.push({ called, returned: this.clock++ });
+        this.#officials?.denials.push({ called, returned: this.#clock++ });
       // A lease may have ended before its key was put.
       else if (!ASK_AGAIN.has(outcome.error) && lease === 0n)
         throw new Violation("answers", `a ${message.kind} was refused: ${outcome.error.message}`);
     };
-    if (isReading) node.request((replica) => replica.readIndex(), tell);
+    if (isReading) node.request((replica) => replica.requests.readIndex(), tell);
     else if (message.kind === "put") proposeAs(node, user, "put", message.request, tell);
     else if (message.kind === "deleteRange") proposeAs(node, user, "deleteRange", message.request, tell);
     else if (message.kind === "txn") proposeAs(node, user, "txn", message.request, tell);
@@ -209,24 +210,24 @@ export class V3Clients {
   }
 
   /** Not beyond what all watches have been told: nothing is missing in the end. */
-  private compact(node: SimNode): void {
-    const told = Math.min(...this.watches.map(({ next }) => next - 1), node.replica.v3.kv.revision);
+  #compact(node: SimNode): void {
+    const told = Math.min(...this.#watches.map(({ next }) => next - 1), node.replica.v3.kv.revision);
     if (told <= node.replica.v3.kv.compactRevision || told < FIRST_REVISION) return;
-    const revision = this.world.random.between(Math.max(1, node.replica.v3.kv.compactRevision), told);
+    const revision = this.#world.random.between(Math.max(1, node.replica.v3.kv.compactRevision), told);
     node.request(
-      (replica) => replica.proposeV3("compaction", newCompactionRequest({ revision })),
+      (replica) => replica.requests.proposeV3("compaction", newCompactionRequest({ revision })),
       (outcome) => {
-        if (outcome.type === "responded") this.world.reached("compactions");
+        if (outcome.type === "responded") this.#world.reached("compactions");
       },
     );
   }
 
-  private place(watch: SimWatch, node: SimNode): void {
+  #place(watch: SimWatch, node: SimNode): void {
     const { at } = watch;
     if (at !== undefined && at.node.isUp && at.replica === at.node.replica)
-      this.hubOf(at.replica).cancel(at.watch);
+      this.#hubOf(at.replica).cancel(at.watch);
     const { replica } = node;
-    const hub = this.hubOf(replica);
+    const hub = this.#hubOf(replica);
     const placed = hub.watch(
       {
         key: watch.prefix === "" ? "\0" : watch.prefix,
@@ -238,7 +239,7 @@ export class V3Clients {
       },
       {
         isReady: true,
-        events: (_, batch) => this.told(watch, batch),
+        events: (_, batch) => this.#told(watch, batch),
         compacted: (_, compactRevision) => {
           throw new Violation(
             "watches",
@@ -250,7 +251,7 @@ export class V3Clients {
     watch.at = { node, replica, watch: placed };
   }
 
-  private told(watch: SimWatch, batch: WatchBatch): void {
+  #told(watch: SimWatch, batch: WatchBatch): void {
     for (const { kv, type } of decodeWatchResponse(batch.fields).events) {
       if (kv === undefined || "encoded" in kv) throw new Violation("watches", "an event without a key");
       const value = type === EventType.put ? textOf(kv.value) : undefined;
@@ -259,9 +260,9 @@ export class V3Clients {
     }
   }
 
-  private hubOf(replica: Replica): WatchHub {
+  #hubOf(replica: Replica): WatchHub {
     const { kv } = replica.v3;
-    const known = this.hubs.get(replica);
+    const known = this.#hubs.get(replica);
     if (known?.kv === kv) return known.hub;
     if (known !== undefined) {
       known.kv = kv;
@@ -269,7 +270,7 @@ export class V3Clients {
       return known.hub;
     }
     const hub = new WatchHub(kv);
-    this.hubs.set(replica, { hub, kv });
+    this.#hubs.set(replica, { hub, kv });
     return hub;
   }
 }

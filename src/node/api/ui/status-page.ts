@@ -58,7 +58,7 @@ ${chart("Reads", rates.reads, perSecond)}
 </div><p class="more">What this member did while the page was open, for up to three minutes.</p></section>
 <section id="numbers" aria-label="Numbers"><dl class="pairs">
 ${pair("Keys", String(v3.machine.kv.keyCount))}${pair("Revision", String(v3.machine.kv.revision))}
-${pair("Space in use", humanBytes(v3.dbSizeInUse))}${pair("Space allowed", quota)}
+${pair("Space in use", humanBytes(v3.machine.backend.sizeInUse))}${pair("Space allowed", quota)}
 ${pair("Term", String(term))}${pair("Log", `applied ${applied} of ${commit}`)}
 ${pair("Version", node.clusterVersion ?? "not decided yet")}
 ${pair("Member", formatId(node.memberId))}${pair("Cluster", formatId(node.clusterId))}

@@ -92,7 +92,7 @@ export function createUi(options: UiOptions, v2: V2Access | undefined): Ui {
     const { kv } = v3.machine;
     history.add({
       at: performance.now(),
-      size: v3.dbSize,
+      size: v3.machine.backend.size,
       changes: kv.revision,
       reads: kv.counts.ranges,
     });

@@ -195,9 +195,9 @@ export function createKeys({ node, gate, metrics, share, logger }: KeysOptions):
     "X-Etcd-Index",
     String(index),
     "X-Raft-Index",
-    String(node.raftIndex),
+    String(node.committed),
     "X-Raft-Term",
-    String(node.raftTerm),
+    String(node.term),
   ];
 
   return handle;

@@ -24,7 +24,7 @@ import { Lock } from "./lock.ts";
 import { Maintenance } from "./maintenance.ts";
 import { MethodTable } from "./method-table.ts";
 import { addServices } from "./methods.ts";
-import type { V3NodePort } from "./node-port.ts";
+import type { V3Ports } from "./node-port.ts";
 import { OpenStreams } from "./open-streams.ts";
 import { Proposer } from "./proposer.ts";
 import { Admins } from "./root-only.ts";
@@ -35,7 +35,7 @@ import { PROGRESS_MS_MIN, WatchService } from "./watch.ts";
 export const GRPC_OVERHEAD_BYTES: number = 512 * 1024;
 
 export interface V3ApiOptions {
-  readonly node: V3NodePort;
+  readonly ports: V3Ports;
   readonly tokens: AuthTokens;
   /** `--client-cert-auth`: who gives no token is who the certificate names. */
   readonly clientCertAuth: boolean;
@@ -68,7 +68,8 @@ export interface V3Api {
 }
 
 export function createV3Api(options: V3ApiOptions): V3Api {
-  const { node, tokens, clientCertAuth, maxTxnOps, registry, quotaBytes } = options;
+  const { ports, tokens, clientCertAuth, maxTxnOps, registry, quotaBytes } = options;
+  const { node, database, leases: leasePort } = ports;
   const logger = options.logger.named("v3rpc");
   const metrics = createGrpcMetrics(
     registry,
@@ -84,7 +85,7 @@ export function createV3Api(options: V3ApiOptions): V3Api {
   const callers = new Callers({ node, tokens, clientCertAuth, logger });
   const proposer = new Proposer(node, callers);
   const admins = new Admins(node, callers);
-  const kv = new Kv({ node, callers, proposer, maxTxnOps });
+  const kv = new Kv({ node, database, callers, proposer, maxTxnOps });
   const watch = new WatchService(
     {
       node,
@@ -97,12 +98,13 @@ export function createV3Api(options: V3ApiOptions): V3Api {
     },
     streams,
   );
-  const leases = new Leases({ node, callers, proposer, headers, streams, logger });
+  const leases = new Leases({ node, leasePort, callers, proposer, headers, streams, logger });
   const durations = registerDurations(registry);
-  const maintenance = new Maintenance({ node, proposer, admins, headers, streams, durations, logger });
-  const client = new OwnClient({ node, kv, leases, headers, streams, logger });
+  const maintenance = new Maintenance({ ...ports, proposer, admins, headers, streams, durations, logger });
+  const client = new OwnClient({ node, leasePort, kv, leases, headers, streams, logger });
   registerV3Metrics(registry, {
     node,
+    database,
     watchStreams: () => watch.streamCount,
     watchEvents: () => watch.eventCount,
     quotaBytes,
@@ -115,11 +117,11 @@ export function createV3Api(options: V3ApiOptions): V3Api {
     leases,
     auth: new Auth({ node, proposer, admins, passwords, tokens, logger }),
     proposer,
-    cluster: new Cluster(node, admins, headers),
+    cluster: new Cluster(node, ports.cluster, admins, headers),
     maintenance,
     locks: new Lock(client),
     elections: new Election(client, headers, streams, logger),
-    health: new Health({ node, stopsOnDefragment: options.stopsOnDefragment, streams }),
+    health: new Health({ database, stopsOnDefragment: options.stopsOnDefragment, streams }),
     headers,
   });
   return {

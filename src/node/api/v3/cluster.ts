@@ -17,19 +17,22 @@ import type {
 import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
 import type { Member as ClusterMember } from "../../membership/member.ts";
 import { parsePeerUrls } from "../peer-urls.ts";
+import { asRpc } from "./as-rpc.ts";
 import { tokenOf } from "./authenticator.ts";
 import type { Headers } from "./headers.ts";
-import type { V3NodePort } from "./node-port.ts";
+import type { ClusterPort, V3NodePort } from "./node-port.ts";
 import type { Admins } from "./root-only.ts";
 
 /** Headers of the answers are whole, without a revision. */
 export class Cluster {
   readonly #node: V3NodePort;
+  readonly #port: ClusterPort;
   readonly #admins: Admins;
   readonly #headers: Headers;
 
-  constructor(node: V3NodePort, admins: Admins, headers: Headers) {
+  constructor(node: V3NodePort, port: ClusterPort, admins: Admins, headers: Headers) {
     this.#node = node;
+    this.#port = port;
     this.#admins = admins;
     this.#headers = headers;
   }
@@ -37,14 +40,14 @@ export class Cluster {
   async add({ peerUrls, isLearner }: MemberAddRequest, call: Call): Promise<MemberAddResponse> {
     const urls = checkedUrls(peerUrls);
     await this.#admins.check(call);
-    const { id, peerUrls: kept } = await this.#node.addMember(urls, isLearner);
+    const { id, peerUrls: kept } = await asRpc(this.#port.addMember(urls, isLearner));
     const member = { id, name: "", peerUrls: kept, clientUrls: [], isLearner };
     return { ...this.#answer(), member };
   }
 
   async remove({ id }: MemberRemoveRequest, call: Call): Promise<MemberRemoveResponse> {
     await this.#admins.check(call);
-    await this.#node.removeMember(id);
+    await asRpc(this.#port.removeMember(id));
     return this.#answer();
   }
 
@@ -52,7 +55,7 @@ export class Cluster {
     // etcd takes anything here, and its members stop at what they cannot parse.
     const urls = checkedUrls(peerUrls);
     await this.#admins.check(call);
-    await this.#node.updateMember(id, urls);
+    await asRpc(this.#port.updateMember(id, urls));
     return this.#answer();
   }
 
@@ -62,7 +65,7 @@ export class Cluster {
 
   async promote({ id }: MemberPromoteRequest, call: Call): Promise<MemberPromoteResponse> {
     await this.#admins.check(call);
-    await this.#node.promoteMember(id, tokenOf(call));
+    await this.#port.promoteMember(id, tokenOf(call));
     return this.#answer();
   }
 

@@ -10,7 +10,7 @@ import {
   ServingStatus,
 } from "../../../wire/proto/gen/health.ts";
 import { Code, RpcError } from "../../../wire/proto/rpc-error.ts";
-import type { V3NodePort } from "./node-port.ts";
+import type { DatabasePort } from "./node-port.ts";
 import type { OpenStreams } from "./open-streams.ts";
 
 const UNKNOWN_SERVICE = new RpcError(Code.notFound, "unknown service");
@@ -19,7 +19,7 @@ const UNKNOWN_SERVICE = new RpcError(Code.notFound, "unknown service");
 const LOOK_MS = 100;
 
 export interface HealthOptions {
-  readonly node: Pick<V3NodePort, "isDefragmenting">;
+  readonly database: Pick<DatabasePort, "isDefragmenting">;
   /** `--experimental-stop-grpc-service-on-defrag`. */
   readonly stopsOnDefragment: boolean;
   readonly streams: OpenStreams;
@@ -62,8 +62,8 @@ export class Health {
   }
 
   get #status(): ServingStatus {
-    const { node, stopsOnDefragment } = this.#options;
-    return stopsOnDefragment && node.isDefragmenting ? ServingStatus.notServing : ServingStatus.serving;
+    const { database, stopsOnDefragment } = this.#options;
+    return stopsOnDefragment && database.isDefragmenting ? ServingStatus.notServing : ServingStatus.serving;
   }
 
   #look(): void {

@@ -24,7 +24,7 @@ import type { Encoded } from "../../../wire/proto/wire.ts";
 import type { Headers } from "./headers.ts";
 import type { Kv } from "./kv.ts";
 import type { Leases } from "./lease.ts";
-import type { V3NodePort } from "./node-port.ts";
+import type { LeasePort, V3NodePort } from "./node-port.ts";
 import type { OpenStreams } from "./open-streams.ts";
 import { EventPull } from "./watch-iterator.ts";
 
@@ -35,6 +35,7 @@ const RENEW_MS = (SESSION_TTL * 1000) / 3;
 
 export interface OwnClientOptions {
   readonly node: V3NodePort;
+  readonly leasePort: LeasePort;
   readonly kv: Kv;
   readonly leases: Leases;
   readonly headers: Headers;
@@ -77,11 +78,11 @@ export class OwnClient {
   /** Runs with the lease that the caller has named, or one that ends some time after. */
   async withLease<T>(lease: bigint, call: Call, run: (lease: bigint) => Promise<T>): Promise<T> {
     if (lease !== 0n) return run(lease);
-    const { node, leases, logger } = this.#options;
+    const { leasePort, leases, logger } = this.#options;
     const { id } = await passingOn(() => leases.grant({ id: 0n, ttl: SESSION_TTL }, call));
     const renewing = setInterval(() => {
       // Who cannot renew it now may next time; else the lease ends, and what hangs on it tells.
-      node.leaseKeepAlive(id).catch((error: unknown) => {
+      leasePort.leaseKeepAlive(id).catch((error: unknown) => {
         if (!(error instanceof RpcError)) logBug(logger, call.path, error);
       });
     }, RENEW_MS);

@@ -30,7 +30,7 @@ import { checkProposal } from "../../state/permissions.ts";
 import type { Callers } from "./authenticator.ts";
 import { decodeBoundedTxn } from "./bounded-txn.ts";
 import { COMPARES_TOO_MANY_KEYS, comparesTooManyKeys } from "./compare-limit.ts";
-import type { V3NodePort } from "./node-port.ts";
+import type { DatabasePort, V3NodePort } from "./node-port.ts";
 import type { Proposer } from "./proposer.ts";
 
 /** A range of more keys than this may take longer than others should have to wait: it is read in slices. */
@@ -40,6 +40,7 @@ const LONG_RANGES_MAX = 4;
 
 export interface KvOptions {
   readonly node: V3NodePort;
+  readonly database: DatabasePort;
   readonly callers: Callers;
   readonly proposer: Proposer;
   /** `--max-txn-ops`. */
@@ -49,6 +50,7 @@ export interface KvOptions {
 /** Headers of the answers have at most the revision. */
 export class Kv {
   readonly #node: V3NodePort;
+  readonly #database: DatabasePort;
   readonly #callers: Callers;
   readonly #proposer: Proposer;
   readonly #maxTxnOps: number;
@@ -58,8 +60,9 @@ export class Kv {
   /** Each of these reads a waiting long range again from its start. */
   readonly #waitingRanges: (() => void)[] = [];
 
-  constructor({ node, callers, proposer, maxTxnOps }: KvOptions) {
+  constructor({ node, database, callers, proposer, maxTxnOps }: KvOptions) {
     this.#node = node;
+    this.#database = database;
     this.#callers = callers;
     this.#proposer = proposer;
     this.#maxTxnOps = maxTxnOps;
@@ -102,7 +105,7 @@ export class Kv {
 
   async compact(request: CompactionRequest, call: Call): Promise<CompactionResponse> {
     const { header } = await this.#proposer.propose("compaction", request, call);
-    if (request.physical) await this.#node.waitCompacted(request.revision);
+    if (request.physical) await this.#database.waitCompacted(request.revision);
     // The revision at the end of it, not of its start.
     return { header: header && { ...header, revision: 0 } };
   }

@@ -20,12 +20,13 @@ import type { Callers } from "./authenticator.ts";
 import { needsLeader } from "./call-checks.ts";
 import type { Headers } from "./headers.ts";
 import { KeepAliveStream } from "./keep-alive-stream.ts";
-import type { V3NodePort } from "./node-port.ts";
+import type { LeasePort, V3NodePort } from "./node-port.ts";
 import type { OpenStreams } from "./open-streams.ts";
 import type { Proposer } from "./proposer.ts";
 
 export interface LeasesOptions {
   readonly node: V3NodePort;
+  readonly leasePort: LeasePort;
   readonly callers: Callers;
   readonly proposer: Proposer;
   readonly headers: Headers;
@@ -59,7 +60,7 @@ export class Leases {
     const caller = await this.#userOf(call);
     // Whoever is told the keys of a lease must be allowed to read each.
     if (request.keys) this.#checkKeys(caller, request.id);
-    const { ttl, grantedTtl, keys } = await node.leaseTimeToLive(request.id, request.keys);
+    const { ttl, grantedTtl, keys } = await this.#options.leasePort.leaseTimeToLive(request.id, request.keys);
     const { auth } = node.machine;
     if (request.keys && auth.isEnabled && auth.revision !== before) throw RPC_ERRORS.authOldRevision;
     return { header: undefined, id: request.id, ttl, grantedTtl, keys };
@@ -87,13 +88,13 @@ export class Leases {
 
   #renew(id: bigint, call: Call): Promise<number> {
     const { node } = this.#options;
-    return node.machine.auth.isEnabled ? this.#renewAs(id, call) : node.leaseKeepAlive(id);
+    return node.machine.auth.isEnabled ? this.#renewAs(id, call) : this.#options.leasePort.leaseKeepAlive(id);
   }
 
   async #renewAs(id: bigint, call: Call): Promise<number> {
     const { node, callers } = this.#options;
     checkRenewal(node.machine, await callers.of(call), id);
-    return node.leaseKeepAlive(id);
+    return this.#options.leasePort.leaseKeepAlive(id);
   }
 
   /** @throws RpcError userEmpty, invalidAuthToken */

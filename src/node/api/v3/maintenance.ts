@@ -22,15 +22,14 @@ import {
 } from "../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
 import type { Headers } from "./headers.ts";
-import type { V3NodePort } from "./node-port.ts";
+import type { V3Ports } from "./node-port.ts";
 import type { OpenStreams } from "./open-streams.ts";
 import type { Proposer } from "./proposer.ts";
 import type { Admins } from "./root-only.ts";
 import { sendSnapshot } from "./snapshot-stream.ts";
 import type { Durations } from "./v3-metrics.ts";
 
-export interface MaintenanceOptions {
-  readonly node: V3NodePort;
+export interface MaintenanceOptions extends Pick<V3Ports, "node" | "database" | "leadership" | "downgrades"> {
   readonly proposer: Proposer;
   readonly admins: Admins;
   readonly headers: Headers;
@@ -60,7 +59,7 @@ export class Maintenance {
     return {
       header: headers.filled(),
       version: ETCD_VERSION,
-      dbSize: node.dbSize,
+      dbSize: machine.backend.size,
       leader,
       raftIndex: node.committed,
       raftTerm: node.term,
@@ -69,53 +68,53 @@ export class Maintenance {
         ...(leader === 0n ? [RPC_ERRORS.noLeader.message] : []),
         ...machine.alarms.get(AlarmType.none).map(goText),
       ],
-      dbSizeInUse: node.dbSizeInUse,
+      dbSizeInUse: machine.backend.sizeInUse,
       isLearner: node.isLearner,
     };
   }
 
   async defragment(call: Call): Promise<DefragmentResponse> {
-    const { node, admins, durations, logger } = this.#options;
+    const { database, admins, durations, logger } = this.#options;
     await admins.checkForMaintenance(call);
     logger.info("starting defragment");
-    await measured(durations.defragment, () => node.defragment());
+    await measured(durations.defragment, () => database.defragment());
     logger.info("finished defragment");
     return { header: undefined };
   }
 
   async hash(call: Call): Promise<HashResponse> {
-    const { node, admins, headers, durations } = this.#options;
+    const { database, admins, headers, durations } = this.#options;
     await admins.checkForMaintenance(call);
-    const hash = await measured(durations.hash, () => node.hash(call.signal));
+    const hash = await measured(durations.hash, () => database.hash(call.signal));
     return { header: headers.filled(), hash };
   }
 
   async hashKv({ revision }: HashKVRequest, call: Call): Promise<HashKVResponse> {
-    const { node, admins, headers, durations } = this.#options;
+    const { database, admins, headers, durations } = this.#options;
     await admins.checkForMaintenance(call);
-    const hashed = await measured(durations.hashKv, () => node.hashKv(revision, call.signal));
+    const hashed = await measured(durations.hashKv, () => database.hashKv(revision, call.signal));
     const { hash, compactRevision, revision: current } = hashed;
     return { header: headers.at(current), hash, compactRevision };
   }
 
   snapshot(stream: ServerStream<never, SnapshotResponse>): void {
-    const { node, admins, streams, durations, logger } = this.#options;
+    const { database, admins, streams, durations, logger } = this.#options;
     const mayRead = (): Promise<void> => admins.checkForMaintenance(stream.call);
-    void measured(durations.snapshot, () => sendSnapshot({ node, stream, streams, mayRead, logger }));
+    void measured(durations.snapshot, () => sendSnapshot({ database, stream, streams, mayRead, logger }));
   }
 
   async moveLeader({ targetId }: MoveLeaderRequest, call: Call): Promise<MoveLeaderResponse> {
-    const { node, admins } = this.#options;
+    const { node, leadership, admins } = this.#options;
     await admins.check(call);
     if (!node.isLeader) throw RPC_ERRORS.notLeader;
-    await node.transferLeadership(targetId, call.signal);
+    await leadership.transferLeadership(targetId, call.signal);
     return { header: undefined };
   }
 
   async downgrade({ action, version }: DowngradeRequest, call: Call): Promise<DowngradeResponse> {
-    const { node, admins, headers } = this.#options;
+    const { downgrades, admins, headers } = this.#options;
     await admins.check(call);
-    const clusterVersion = await node.downgrade(action, version);
+    const clusterVersion = await downgrades.downgrade(action, version);
     return { header: headers.filled(), version: clusterVersion };
   }
 }

@@ -1,7 +1,6 @@
 /**
- * What the v3 API asks of a node. The node implements it; tests implement it without a cluster. Everything that takes
- * time ends by itself, with the outcome or with one of `RPC_ERRORS`; the node knows no client, so what a client's end
- * or deadline means for a call is the API's.
+ * The ports through which the v3 API uses a member. Tests implement them without a cluster. Every operation ends by
+ * itself, with a result or an error. Client deadlines and disconnects are the API's concern.
  */
 
 import type { V3Kind, V3Requests, V3Responses } from "../../../wire/proto/v3-requests.ts";
@@ -9,136 +8,124 @@ import type { Member } from "../../membership/member.ts";
 import type { Caller } from "../../state/auth/caller.ts";
 import type { WatchHub } from "../../state/mvcc/watch-hub.ts";
 import type { V3Machine } from "../../state/v3-machine.ts";
-import type { RaftStatus } from "../v2/node-port.ts";
+import type { MemberStatus } from "../member-status.ts";
 
-/** A lease as `LeaseTimeToLive` shows it. */
-export interface LeaseTimes {
-  /** Whole seconds that remain; -1: there is no such lease. */
-  readonly ttl: number;
-  /** Seconds; 0: there is no such lease. */
-  readonly grantedTtl: number;
-  /** Of the keys that are attached, if they were asked for. In no order. */
-  readonly keys: readonly Uint8Array[];
+export interface V3Ports {
+  readonly node: V3NodePort;
+  readonly leases: LeasePort;
+  readonly cluster: ClusterPort;
+  readonly database: DatabasePort;
+  readonly leadership: LeadershipPort;
+  readonly downgrades: DowngradePort;
 }
 
-/** What is set for a downgrade of the whole cluster (etcd 3.5). */
-export interface DowngradeInfo {
-  readonly isEnabled: boolean;
-  /** `3.4.0`; empty where it is not enabled. */
-  readonly targetVersion: string;
-}
-
-/** A bbolt file of the applied state, without the hash that the API sends behind it. */
-export interface DatabaseCopy {
-  /** Bytes. */
-  readonly size: number;
-  /** To be read once, or ended by `return()`: until then the state is kept for it. */
-  readonly chunks: AsyncIterable<Uint8Array>;
-}
-
-export interface V3NodePort {
-  readonly memberId: bigint;
-  readonly clusterId: bigint;
-  /** Current term of Raft: the headers' `raft_term`. */
-  readonly term: number;
-  readonly committed: number;
+/** The replicated state, which every service uses: read it, watch it, or propose a change. */
+export interface V3NodePort extends MemberStatus {
+  /** The index of the last applied entry. */
   readonly applied: number;
-  /** 0: none is known. */
-  readonly leader: bigint;
   readonly isLeader: boolean;
-  /** This member is one that does not vote. */
   readonly isLearner: boolean;
-  /** As this member knows them, in any order. */
-  readonly members: readonly Member[];
-  /** `3.5.0`; undefined until the cluster has agreed on one. */
-  readonly clusterVersion: string | undefined;
-  readonly downgradeInfo: DowngradeInfo;
-  /** Milliseconds: 5 s + 2 × election timeout. */
+  /** 5 s + 2 × the election timeout. */
   readonly requestTimeoutMs: number;
   readonly electionTimeoutMs: number;
-  /** Bytes of the database, and of those the ones in use. */
-  readonly dbSize: number;
-  readonly dbSizeInUse: number;
-  readonly isDefragmenting: boolean;
-  /**
-   * What is applied, to be read: its `apply` is never called from here. A snapshot of the leader may replace its parts at
-   * any time: do not keep them.
-   */
+  /** The applied state, for reading only. Keep no reference to it: a snapshot from the leader may replace it. */
   readonly machine: V3Machine;
-  /** The node makes it tell what was applied. After a snapshot of the leader watches go on from where they were. */
+  /** Watches survive a snapshot from the leader. */
   readonly watches: WatchHub;
-  raftStatus(): RaftStatus;
 
-  /** A number that no other request of the cluster has: also for leases that the server has to name. */
+  /** Returns an id that is unique in the cluster. It also serves as a lease id. */
   nextRequestId(): bigint;
 
   /**
-   * Through the log: resolves when it is applied here, with the answer; its header holds at most the revision.
-   * @param caller On whose behalf; undefined: of nobody, as while auth is off.
-   * @param timeoutMs Undefined: the request timeout.
-   * @throws RpcError by the state machines; requestTooLarge, tooManyRequests, timeout and its like, stopped.
+   * Resolves when this member has applied the request. The response header holds at most the revision.
+   * @param caller The authenticated user, if any.
+   * @throws RpcError from the state machines, or requestTooLarge, tooManyRequests, a timeout, stopped.
    */
-  propose<K extends V3Kind>(
-    kind: K,
-    request: V3Requests[K],
-    caller?: Caller,
-    timeoutMs?: number,
-  ): Promise<V3Responses[K]>;
+  propose<K extends V3Kind>(kind: K, request: V3Requests[K], caller?: Caller): Promise<V3Responses[K]>;
 
   /**
-   * Resolves when `machine` holds all that was committed anywhere when this was called (ReadIndex, thesis §6.4). All
-   * who ask in one turn of the event loop share one promise, and one message round.
-   * @throws RpcError timeout and its like, leaderChanged, tooManyRequests, stopped.
+   * Resolves when `machine` holds everything committed before the call (ReadIndex, thesis §6.4). All calls in one turn
+   * of the event loop share a promise and a round of messages.
+   * @throws RpcError a timeout, leaderChanged, tooManyRequests, stopped.
    */
   linearize(): Promise<void>;
+}
 
-  /** Resolves when the backend is rid of what this compaction has made unreadable. @throws RpcError stopped */
-  waitCompacted(revision: number): Promise<void>;
+/** A follower forwards both requests to the leader. Both throw RpcError. */
+export interface LeasePort {
+  /** @returns The new TTL in seconds, or 0 if the lease does not exist. */
+  leaseKeepAlive(id: bigint): Promise<number>;
+  leaseTimeToLive(id: bigint, withKeys: boolean): Promise<LeaseTimes>;
+}
 
-  /** @returns The new member. @throws RpcError notEnoughStarted, unhealthy, memberExists, peerUrlExists, … */
+export interface LeaseTimes {
+  /** The remaining whole seconds, or -1 if the lease does not exist. */
+  readonly ttl: number;
+  /** Seconds, or 0 if the lease does not exist. */
+  readonly grantedTtl: number;
+  /** The attached keys, if requested, in no particular order. */
+  readonly keys: readonly Uint8Array[];
+}
+
+export interface ClusterPort {
+  /** @throws ApiError notEnoughStarted, unhealthy, idExists, peerUrlExists, … */
   addMember(peerUrls: readonly string[], isLearner: boolean): Promise<Member>;
-  /** @throws RpcError memberNotFound, notEnoughStarted, unhealthy, … */
+  /** @throws ApiError idNotFound, idRemoved, notEnoughStarted, unhealthy, … */
   removeMember(id: bigint): Promise<void>;
-  /** @throws RpcError memberNotFound, peerUrlExists, … */
+  /** @throws ApiError idNotFound, peerUrlExists, … */
   updateMember(id: bigint, peerUrls: readonly string[]): Promise<void>;
   /**
-   * By the leader, wherever it is.
-   * @param token Of the user who asks, for a leader that wants to see it.
+   * A follower forwards this request to the leader, with the user's auth token.
    * @throws RpcError memberNotFound, memberNotLearner, learnerNotReady, …
    */
   promoteMember(id: bigint, token?: string): Promise<void>;
+}
 
-  /**
-   * Resolves when `to` leads.
-   * @param signal Ends the waiting, not the hand-over. Undefined: the request timeout ends it.
-   * @throws RpcError notLeader, badLeaderTransferee, leaderTransferTimeout
-   */
-  transferLeadership(to: bigint, signal?: AbortSignal): Promise<void>;
-
-  /** By the leader, wherever it is. @returns Seconds to live; 0: there is no such lease. @throws RpcError */
-  leaseKeepAlive(id: bigint): Promise<number>;
-  /** By the leader, wherever it is. @throws RpcError */
-  leaseTimeToLive(id: bigint, withKeys: boolean): Promise<LeaseTimes>;
-
-  /**
-   * Of the whole database, CRC-32C. As with the next two, a few at a time are at it, and those wait their turn whose
-   * `signal` says that somebody waits for them.
-   * @throws RpcError tooManyRequests, stopped, unknown (the disk, the database), the reason of `signal`.
-   */
+/**
+ * This member's database. Hashes and snapshots are queued, and `signal` cancels one that has not started. They throw
+ * RpcError tooManyRequests, stopped or unknown (a storage failure), or the reason of `signal`.
+ */
+export interface DatabasePort {
+  readonly isDefragmenting: boolean;
+  /** Resolves when the revisions compacted up to `revision` are removed, or when the member stops. */
+  waitCompacted(revision: number): Promise<void>;
+  /** Computes the CRC-32C of the whole database. */
   hash(signal?: AbortSignal): Promise<number>;
-  /** @param revision 0: the current one. @throws RpcError compacted, futureRevision; as `hash` does. */
-  hashKv(
-    revision: number,
-    signal?: AbortSignal,
-  ): Promise<{ readonly hash: number; readonly compactRevision: number; readonly revision: number }>;
-  /** @throws RpcError as `hash` does. */
+  /** @param revision 0 means the current revision. @throws RpcError compacted, futureRevision */
+  hashKv(revision: number, signal?: AbortSignal): Promise<KvHash>;
   snapshot(signal?: AbortSignal): Promise<DatabaseCopy>;
-  /** @throws RpcError unknown: the disk is full, or broken; all stays as it was. */
+  /** @throws RpcError unknown if the disk is full or broken. The database is then unchanged. */
   defragment(): Promise<void>;
+}
 
+export interface KvHash {
+  readonly hash: number;
+  readonly compactRevision: number;
+  /** The current revision. */
+  readonly revision: number;
+}
+
+/** A bbolt file of the applied state, without the hash that the API appends. */
+export interface DatabaseCopy {
+  /** Bytes. */
+  readonly size: number;
+  /** Holds resources until it is read to the end or closed with `return()`. */
+  readonly chunks: AsyncIterable<Uint8Array>;
+}
+
+export interface LeadershipPort {
   /**
-   * @param action By its number: validate, enable, cancel.
-   * @returns The version of the cluster, as the answer has it.
+   * Resolves when `to` is the leader.
+   * @param signal Ends the wait, but not the transfer.
+   * @throws RpcError notLeader, badLeaderTransferee, leaderTransferTimeout, stopped
+   */
+  transferLeadership(to: bigint, signal: AbortSignal): Promise<void>;
+}
+
+export interface DowngradePort {
+  /**
+   * @param action A `DowngradeAction`.
+   * @returns The cluster version.
    * @throws RpcError wrongDowngradeVersionFormat, invalidDowngradeTargetVersion, downgradeInProcess, …
    */
   downgrade(action: number, version: string): Promise<string>;

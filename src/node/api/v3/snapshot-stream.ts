@@ -8,14 +8,14 @@ import type { ServerStream } from "../../../wire/grpc/service.ts";
 import type { SnapshotResponse } from "../../../wire/proto/gen/rpc.ts";
 import { Code, RpcError } from "../../../wire/proto/rpc-error.ts";
 import { needsLeader } from "./call-checks.ts";
-import type { V3NodePort } from "./node-port.ts";
+import type { DatabasePort } from "./node-port.ts";
 import type { OpenStream, OpenStreams } from "./open-streams.ts";
 
 /** Bytes of all blobs but the last one. */
 const BLOB_BYTES = 32 * 1024;
 
 export interface SnapshotOptions {
-  readonly node: Pick<V3NodePort, "snapshot">;
+  readonly database: Pick<DatabasePort, "snapshot">;
   readonly stream: ServerStream<never, SnapshotResponse>;
   readonly streams: OpenStreams;
   /** @throws RpcError */
@@ -25,7 +25,7 @@ export interface SnapshotOptions {
 
 /** Resolves when the stream has ended, however it did. */
 export async function sendSnapshot({
-  node,
+  database,
   stream,
   streams,
   mayRead,
@@ -35,7 +35,7 @@ export async function sendSnapshot({
   streams.add(sending, needsLeader(stream.call));
   try {
     await mayRead();
-    const { size, chunks } = await node.snapshot(stream.call.signal);
+    const { size, chunks } = await database.snapshot(stream.call.signal);
     logger.info("sending database snapshot to client", { "total-bytes": size });
     const hash = createHash("sha256");
     let sent = 0;

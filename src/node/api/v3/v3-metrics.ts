@@ -5,10 +5,11 @@
  */
 import { Counter, exponentialBuckets, Gauge, Histogram, type Registry } from "../../../lib/prom-client.ts";
 import { registerTallies } from "../v2/tally-metric.ts";
-import type { V3NodePort } from "./node-port.ts";
+import type { DatabasePort, V3NodePort } from "./node-port.ts";
 
 export interface Looked {
   readonly node: V3NodePort;
+  readonly database: DatabasePort;
   /** Watch streams that are open. */
   readonly watchStreams: () => number;
   /** Events that were sent to clients. */
@@ -64,7 +65,7 @@ export function registerV3Metrics(registry: Registry, looked: Looked): void {
   });
 }
 
-function registerGauges(registry: Registry, { node, watchStreams, quotaBytes }: Looked): void {
+function registerGauges(registry: Registry, { node, database, watchStreams, quotaBytes }: Looked): void {
   const gauge = (name: string, help: string, value: () => number): void => {
     void new Gauge({
       name: `etcd_${name}`,
@@ -79,12 +80,12 @@ function registerGauges(registry: Registry, { node, watchStreams, quotaBytes }: 
   gauge(
     "mvcc_db_total_size_in_bytes",
     "Total size of the underlying database physically allocated in bytes.",
-    () => node.dbSize,
+    () => node.machine.backend.size,
   );
   gauge(
     "mvcc_db_total_size_in_use_in_bytes",
     "Total size of the underlying database logically in use in bytes.",
-    () => node.dbSizeInUse,
+    () => node.machine.backend.sizeInUse,
   );
   gauge("server_quota_backend_bytes", "Current backend storage quota size in bytes.", () =>
     Number.isFinite(quotaBytes) ? quotaBytes : 0,
@@ -92,7 +93,7 @@ function registerGauges(registry: Registry, { node, watchStreams, quotaBytes }: 
   gauge(
     "disk_defrag_inflight",
     "Whether or not defrag is active on the member. 1 means active, 0 means not.",
-    () => Number(node.isDefragmenting),
+    () => Number(database.isDefragmenting),
   );
   gauge("debugging_mvcc_keys_total", "Total number of keys.", () => node.machine.kv.keyCount);
   gauge("debugging_mvcc_current_revision", "The current revision of store.", () => node.machine.kv.revision);

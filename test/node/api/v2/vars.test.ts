@@ -14,16 +14,16 @@ test("what a Go program publishes, as JSON", async () => {
   const vars = JSON.parse(text) as Record<string, unknown>;
   expect(vars["file_descriptor_limit"]).toBeGreaterThan(0);
   const self = "8e9e05c52164694d";
-  const { raftIndex } = node;
+  const { committed } = node;
   expect(vars["raft.status"]).toEqual({
     id: self,
     term: 2,
     vote: self,
-    commit: raftIndex,
+    commit: committed,
     lead: self,
     raftState: "StateLeader",
-    applied: raftIndex,
-    progress: { [self]: { match: raftIndex, next: raftIndex + 1, state: "StateReplicate" } },
+    applied: committed,
+    progress: { [self]: { match: committed, next: committed + 1, state: "StateReplicate" } },
     leadtransferee: "0",
   });
 });

@@ -73,7 +73,7 @@ export class Group {
   readonly members: Member[] = [];
   readonly output: Output;
   /** Under way between members, in the order they were sent. */
-  private messages: Message[] = [];
+  #messages: Message[] = [];
 
   constructor(output: Output) {
     this.output = output;
@@ -90,7 +90,7 @@ export class Group {
   }
 
   send(message: Message): void {
-    this.messages.push(message);
+    this.#messages.push(message);
   }
 
   /** Takes a `Ready` and does all of it; with asynchronous storage writes, only sends its messages. */
@@ -102,7 +102,7 @@ export class Group {
       store(member, ready.hardState ?? EMPTY_HARD_STATE, ready.entries, ready.snapshot);
       apply(member, ready.committed);
     }
-    for (const message of ready.messages) this.route(member, message);
+    for (const message of ready.messages) this.#route(member, message);
     for (const message of ready.messagesAfterSync) this.send(message);
     if (!config.asyncStorageWrites) node.advance();
   }
@@ -114,9 +114,9 @@ export class Group {
       this.output.write("no append work to perform");
       return;
     }
-    this.announce(work);
+    this.#announce(work);
     store(member, { term: work.term, vote: work.vote, commit: work.commit }, work.entries, work.snapshot);
-    this.respond(work);
+    this.#respond(work);
   }
 
   /** Does the next piece of work of the apply thread. */
@@ -126,17 +126,17 @@ export class Group {
       this.output.write("no apply work to perform");
       return;
     }
-    this.announce(work);
+    this.#announce(work);
     apply(member, work.entries);
-    this.respond(work);
+    this.#respond(work);
   }
 
   /** @returns How many messages were delivered to `to`, or dropped. Messages within a machine are never dropped. */
   deliver(to: NodeId, type: MessageType | undefined, drop: boolean): number {
     const isMeant = (m: Message): boolean =>
       m.to === to && (type === undefined || m.type === type) && !(drop && isWithinMachine(m));
-    const meant = this.messages.filter(isMeant);
-    this.messages = this.messages.filter((m) => !isMeant(m));
+    const meant = this.#messages.filter(isMeant);
+    this.#messages = this.#messages.filter((m) => !isMeant(m));
     for (const m of meant) {
       this.output.line(`${drop ? "dropped: " : ""}${describeMessage(m)}`);
       if (drop) continue;
@@ -159,7 +159,7 @@ export class Group {
         if (member.node.hasReady()) act(member, "handling Ready", () => this.processReady(member));
       }
       for (const member of members) {
-        if (!this.messages.some((m) => m.to === member.id)) continue;
+        if (!this.#messages.some((m) => m.to === member.id)) continue;
         act(member, "receiving messages", () => void this.deliver(member.id, undefined, false));
       }
       for (const member of members) {
@@ -181,17 +181,17 @@ export class Group {
     return must(this.members[Number(id) - 1], () => `there is no member ${id}`);
   }
 
-  private route(member: Member, m: Message): void {
+  #route(member: Member, m: Message): void {
     if (m.type === MessageType.storageAppend) member.appendWork.push(m);
     else if (m.type === MessageType.storageApply) member.applyWork.push(m);
     else this.send(m);
   }
 
-  private announce(work: Message): void {
+  #announce(work: Message): void {
     this.output.line(`Processing:\n${describeMessage({ ...work, responses: NO_MESSAGES })}`);
   }
 
-  private respond(work: Message): void {
+  #respond(work: Message): void {
     this.output.line("Responses:");
     for (const response of work.responses) {
       this.output.line(describeMessage(response));

@@ -107,7 +107,7 @@ export class Member {
     const messages: Message[] = [];
     while (this.node.hasReady()) {
       const ready = this.node.ready();
-      this.store(ready);
+      this.#store(ready);
       messages.push(...ready.messages, ...ready.messagesAfterSync);
       this.node.advance();
     }
@@ -135,7 +135,7 @@ export class Member {
     return typeof entries === "string" ? [entries] : entries.map(({ term, index }) => `${term}/${index}`);
   }
 
-  private store(ready: Ready): void {
+  #store(ready: Ready): void {
     if (ready.hardState !== undefined) this.storage.setHardState(ready.hardState);
     if (ready.snapshot !== undefined) this.storage.applySnapshot(ready.snapshot);
     this.storage.append(ready.entries);

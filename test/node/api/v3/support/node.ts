@@ -39,7 +39,6 @@ export class TestNode implements V3NodePort {
     { id: MEMBER_ID, name: "default", peerUrls: ["http://localhost:2380"], clientUrls: [], isLearner: false },
   ];
   clusterVersion: string | undefined = "3.5.0";
-  readonly downgradeInfo = { isEnabled: false, targetVersion: "" };
   isDefragmenting = false;
   /** Kinds and requests, as they were proposed. */
   readonly proposed: {
@@ -80,10 +79,6 @@ export class TestNode implements V3NodePort {
 
   get dbSizeInUse(): number {
     return this.backend.sizeInUse;
-  }
-
-  raftStatus(): never {
-    throw new Error("not asked for");
   }
 
   nextRequestId(): bigint {

@@ -23,7 +23,7 @@ export interface Opened {
   readonly logged: string[];
 }
 
-type Options = Partial<Omit<V3ApiOptions, "node" | "tokens" | "registry" | "logger">> & TestNodeOptions;
+type Options = Partial<Omit<V3ApiOptions, "ports" | "tokens" | "registry" | "logger">> & TestNodeOptions;
 
 export function openApi(options: Options = {}): Opened {
   const node = new TestNode(options);
@@ -39,7 +39,7 @@ export function openApi(options: Options = {}): Opened {
     stopsOnDefragment: false,
     isExtensive: false,
     ...options,
-    node,
+    ports: { node, leases: node, cluster: node, database: node, leadership: node, downgrades: node },
     tokens: node.tokens,
     registry,
     logger: createLogger("debug", (line) => logged.push(line)),

@@ -1,23 +1,26 @@
-/** Asks the other members what they run (etcd `server/etcdserver/cluster_util.go`, getVersions). */
+/** Fetches the versions of other members. Source: etcd `server/etcdserver/cluster_util.go` (getVersions). */
 import type { Logger } from "../../lib/logger.ts";
 import type { ConnectTls } from "../../wire/net/dial.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";
 import { ASK_TIMEOUT_MS, getVersion, type RemoteVersion } from "../peer/cluster-http.ts";
 
-/** What each says of itself and of the cluster, by id; undefined for one that does not answer on any of its URLs. Never rejects. */
-export async function askVersions(
-  members: readonly Member[],
+/** A member that responds on none of its URLs maps to undefined. Never rejects. */
+export type FetchVersions = (members: readonly Member[]) => Promise<ReadonlyMap<bigint, string | undefined>>;
+
+/** @param kind Selects a member's own version, or the cluster version that it knows. */
+export function versionFetcher(
+  kind: "server" | "cluster",
   tls: ConnectTls | undefined,
   logger: Logger,
-): Promise<ReadonlyMap<bigint, RemoteVersion | undefined>> {
-  const answers = members.map(async (member): Promise<[bigint, RemoteVersion | undefined]> => {
-    return [member.id, await askMember(member, tls, logger)];
-  });
-  return new Map(await Promise.all(answers));
+): FetchVersions {
+  return async (members) => {
+    const versions = await Promise.all(members.map((member) => fetchVersion(member, tls, logger)));
+    return new Map(members.map(({ id }, at) => [id, versions[at]?.[kind]]));
+  };
 }
 
-async function askMember(
+async function fetchVersion(
   { id, peerUrls }: Member,
   tls: ConnectTls | undefined,
   logger: Logger,

@@ -1,0 +1,17 @@
+/** The part of a member's state that both client APIs read. */
+import type { Member } from "../membership/member.ts";
+
+export interface MemberStatus {
+  readonly memberId: bigint;
+  readonly clusterId: bigint;
+  /** The current Raft term. */
+  readonly term: number;
+  /** The index of the last committed entry. */
+  readonly committed: number;
+  /** 0 if no leader is known. */
+  readonly leader: bigint;
+  /** The applied membership, in no particular order. */
+  readonly members: readonly Member[];
+  /** For example `3.5.0`. Undefined until the cluster has agreed on a version. */
+  readonly clusterVersion: string | undefined;
+}

@@ -1,0 +1,74 @@
+/** Starts and stops a member's timers. Most of the tasks run only on the leader. */
+import type { Logger } from "../../lib/logger.ts";
+import { formatId } from "../../wire/proto/member-id.ts";
+import type { NodeConfig } from "../config/node-config.ts";
+import { AutoCompactor } from "./auto-compactor.ts";
+import type { Engine } from "./engine.ts";
+import { electionTicksOf, hastenFirstElection } from "./first-election.ts";
+import type { Services } from "./services.ts";
+
+/** How often old WAL segments and snapshots are removed (etcd purgeFileInterval). */
+const PURGE_MS = 30_000;
+
+export class BackgroundTasks {
+  readonly #engine: Engine;
+  readonly #timers: NodeJS.Timeout[] = [];
+  readonly #stopped = new AbortController();
+  readonly #compactor: AutoCompactor | undefined;
+
+  constructor(engine: Engine, { corruptionCheck, downgrades }: Services, config: NodeConfig, logger: Logger) {
+    const { memberId } = engine;
+    const { autoCompaction: mode, corruptCheckMs, compactHashCheckMs, downgradeCheckMs } = config.v3;
+    const log = logger.named("etcdserver/server.go");
+    this.#engine = engine;
+    void engine.ready.then(() => downgrades.warnIfEnabled());
+    void hastenFirstElection({
+      engine,
+      memberId,
+      electionTicks: electionTicksOf(config),
+      mayAdvance: config.initialElectionTickAdvance,
+      isActive: (id) => engine.transport.activeSince(id) !== undefined,
+      signal: this.#stopped.signal,
+    });
+    this.#timers.push(setInterval(() => engine.purge(config.maxWals, config.maxSnapshots), PURGE_MS));
+    this.#compactor =
+      mode &&
+      new AutoCompactor({
+        mode,
+        isLeader: () => engine.isUp && engine.isLeader,
+        revision: () => engine.replica.v3.kv.revision,
+        compact: (revision) => engine.propose("compaction", { revision, physical: false }),
+        logger,
+      });
+    this.#repeatOnLeader(downgradeCheckMs, () => downgrades.cancelIfComplete());
+    this.#repeatOnLeader(compactHashCheckMs, () => corruptionCheck.compareCompactionHashes());
+    if (corruptCheckMs > 0) {
+      log.info("enabled corruption checking", {
+        "local-member-id": formatId(memberId),
+        interval: `${corruptCheckMs / 1_000}s`,
+      });
+    }
+    this.#repeatOnLeader(corruptCheckMs, () =>
+      corruptionCheck.periodic().catch((error: unknown) => log.warn("failed to check hash KV", { error })),
+    );
+  }
+
+  stop(): void {
+    this.#stopped.abort();
+    this.#compactor?.stop();
+    for (const timer of this.#timers) clearInterval(timer);
+  }
+
+  /** Runs `task`, which must not reject, every `ms` without overlap. An interval of 0 disables it. */
+  #repeatOnLeader(ms: number, task: () => Promise<void>): void {
+    if (ms <= 0) return;
+    let isBusy = false;
+    const run = async (): Promise<void> => {
+      if (isBusy || !this.#engine.isUp || !this.#engine.isLeader) return;
+      isBusy = true;
+      await task();
+      isBusy = false;
+    };
+    this.#timers.push(setInterval(() => void run(), ms));
+  }
+}

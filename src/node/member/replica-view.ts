@@ -1,0 +1,58 @@
+/** A live, read-only view of a replica. The ports of both client APIs build on it. */
+import type { MemberStatus } from "../api/member-status.ts";
+import type { Member } from "../membership/member.ts";
+import type { Replica } from "../replica/replica.ts";
+import type { V3Machine } from "../state/v3-machine.ts";
+
+export class ReplicaView implements MemberStatus {
+  readonly replica: Replica;
+  readonly memberId: bigint;
+  readonly clusterId: bigint;
+
+  constructor({ replica, memberId, clusterId }: Pick<ReplicaView, "replica" | "memberId" | "clusterId">) {
+    this.replica = replica;
+    this.memberId = memberId;
+    this.clusterId = clusterId;
+  }
+
+  get term(): number {
+    return this.replica.term;
+  }
+
+  get committed(): number {
+    return this.replica.committed;
+  }
+
+  get applied(): number {
+    return this.replica.applied;
+  }
+
+  get leader(): bigint {
+    return this.replica.leader;
+  }
+
+  get isLeader(): boolean {
+    return this.replica.leader === this.memberId;
+  }
+
+  get isLearner(): boolean {
+    return this.replica.cluster.member(this.memberId)?.isLearner === true;
+  }
+
+  get members(): readonly Member[] {
+    return this.replica.cluster.members;
+  }
+
+  get clusterVersion(): string | undefined {
+    return this.replica.cluster.version;
+  }
+
+  /** All members except this one. */
+  get peers(): readonly Member[] {
+    return this.members.filter(({ id }) => id !== this.memberId);
+  }
+
+  get machine(): V3Machine {
+    return this.replica.v3;
+  }
+}

@@ -1,0 +1,112 @@
+/** Assembles the services that run on the engine, and the ports through which clients and peers reach them. */
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Logger } from "../../lib/logger.ts";
+import type { ConnectTls } from "../../wire/net/dial.ts";
+import { ConnectionPool } from "../../wire/net/http-request.ts";
+import { AlarmAction, AlarmType } from "../../wire/proto/gen/rpc.ts";
+import type { NodeMetrics } from "../api/v2/node-metrics.ts";
+import type { NodePort } from "../api/v2/node-port.ts";
+import type { V3Ports } from "../api/v3/node-port.ts";
+import type { NodeConfig } from "../config/node-config.ts";
+import { promoteMember } from "../peer/cluster-http.ts";
+import { getHashKv } from "../peer/hash-http.ts";
+import { leaseState, renewLease } from "../peer/lease-http.ts";
+import { createPeerHandler } from "../peer/peer-handler.ts";
+import { CorruptionCheck } from "./corruption-check.ts";
+import { Downgrades } from "./downgrades.ts";
+import type { Engine } from "./engine.ts";
+import { versionFetcher } from "./fetch-versions.ts";
+import { LeadershipTransfer } from "./leadership-transfer.ts";
+import { LeaseService } from "./lease-service.ts";
+import { MemberChanges } from "./member-changes.ts";
+import { V2Port } from "./v2-port.ts";
+import { V2Support } from "./v2-support.ts";
+
+export interface ServicesOptions {
+  readonly config: NodeConfig;
+  /** The TLS settings for connections to peers. Undefined if no peer URL uses https. */
+  readonly peerTls: ConnectTls | undefined;
+  readonly metrics: NodeMetrics;
+  readonly logger: Logger;
+}
+
+/** The time limit for connecting to a peer (etcd `peer-dial-timeout`). */
+export const dialTimeoutMs = ({ electionMs }: NodeConfig): number => 1_000 + electionMs;
+
+export class Services {
+  readonly v2: NodePort;
+  readonly v3: V3Ports;
+  readonly handlePeer: (request: IncomingMessage, response: ServerResponse) => void;
+  readonly corruptionCheck: CorruptionCheck;
+  readonly downgrades: Downgrades;
+  readonly leadership: LeadershipTransfer;
+  /** Connections for forwarded lease requests, which are frequent. */
+  readonly #pool = new ConnectionPool();
+
+  constructor(engine: Engine, { config, peerTls, metrics, logger }: ServicesOptions) {
+    const { memberId, clusterId, database } = engine;
+    const log = logger.named("etcdserver/server.go");
+    const http = { tls: peerTls, timeoutMs: engine.requestTimeoutMs, dialTimeoutMs: dialTimeoutMs(config) };
+    const cluster = new MemberChanges({
+      engine,
+      isStrict: config.strictReconfigCheck,
+      metrics,
+      logger: log,
+      forwardPromote: (url, id, token) => promoteMember(url, id, token, http),
+    });
+    const leases = new LeaseService({
+      engine,
+      forwardRenew: (url, id, signal) => renewLease(url, id, { ...http, pool: this.#pool, signal }),
+      forwardTimeToLive: (url, id, withKeys, signal) =>
+        leaseState(url, id, withKeys, { ...http, pool: this.#pool, signal }),
+    });
+    const v2Support = new V2Support({
+      others: () => engine.peers,
+      fetchVersions: versionFetcher("server", peerTls, log),
+      now: () => performance.now(),
+    });
+    const downgrades = new Downgrades({
+      engine,
+      fetchVersions: versionFetcher("cluster", peerTls, log),
+      logger,
+    });
+    this.downgrades = downgrades;
+    this.leadership = new LeadershipTransfer(engine, log);
+    this.corruptionCheck = new CorruptionCheck({
+      memberId,
+      members: () => engine.members,
+      hashes: database.hashes,
+      fetchHash: (url, revision) => getHashKv(url, revision, clusterId, http),
+      linearize: () => engine.linearize(),
+      raiseAlarm: () => raiseCorruptAlarm(engine, log),
+      timeoutMs: engine.requestTimeoutMs,
+      logger,
+    });
+
+    this.v2 = new V2Port(engine, cluster, v2Support);
+    this.v3 = { node: engine, leases, cluster, database, leadership: this.leadership, downgrades };
+    this.handlePeer = createPeerHandler({
+      transport: engine.transport,
+      clusterId,
+      members: () => engine.members,
+      clusterVersion: () => engine.clusterVersion,
+      promote: (id) => cluster.promote(id),
+      isDowngrading: () => engine.replica.downgrade.isEnabled,
+      leases,
+      hashKv: (revision) => database.hashes.at(revision),
+      logger,
+    });
+  }
+
+  close(): void {
+    this.#pool.close();
+  }
+}
+
+/** The alarm names no member, because a mismatch does not show which side is corrupt. */
+function raiseCorruptAlarm(engine: Engine, log: Logger): void {
+  const alarm = { action: AlarmAction.activate, memberId: 0n, alarm: AlarmType.corrupt };
+  engine.propose("alarm", alarm).catch((error: unknown) => {
+    log.error("failed to raise the alarm of a corrupt cluster", { error });
+  });
+}
