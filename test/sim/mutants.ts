@@ -208,9 +208,9 @@ export const MUTANTS: readonly Mutant[] = [
     seedsMax: 500,
   },
   {
-    name: "a transfer that fails is waited for for ever",
+    name: "a transfer that fails never times out",
     file: "node/raft/raft.ts",
-    text: "// A transfer that took an election timeout has failed: lead on.\n      this.transferee = NONE;",
+    text: "// A transfer that took an election timeout has failed.\n      this.transferee = NONE;",
     replacement: "",
     seedsMax: 1000,
   },
@@ -261,7 +261,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     seedsMax: 100,
   },
   {
-    name: "what a user may do is remembered for ever",
+    name: "what a user may do is remembered forever",
     file: "node/state/auth/auth-store.ts",
     text: "    this.#permitted.clear();\n",
     replacement: "",

@@ -38,7 +38,7 @@ export class AutoCompactor {
     const { mode, isLeader, revision: current, compact } = this.#options;
     if (this.#isBusy) return;
     const startedAt = performance.now();
-    const revision = this.#plan.look(startedAt, current(), isLeader());
+    const revision = this.#plan.poll(startedAt, current(), isLeader());
     if (revision === undefined) return;
     const retention =
       mode.mode === "periodic"

@@ -1,7 +1,7 @@
 /**
- * Who is in the cluster, as the log has it so far. It lives in the v2 store, under `/0`, and goes with its snapshots; it
- * changes only by what the log brings, on every member alike. Pure.
- * Source: etcd `server/etcdserver/api/membership/{cluster,store}.go`, `server/etcdserver/{server,apply_v2}.go`.
+ * The applied membership. It lives in the v2 store under `/0` and is part of its snapshots. Only the log changes it, so
+ * all members agree. Pure. Source: etcd `server/etcdserver/api/membership/{cluster,store}.go`,
+ * `server/etcdserver/{server,apply_v2}.go`.
  */
 import { assert } from "../../lib/assert.ts";
 import { RefusedError } from "../../lib/errors.ts";
@@ -33,26 +33,25 @@ import {
 } from "./store-keys.ts";
 import { formatVersion, parseVersion } from "./version.ts";
 
-/** Learners that a cluster has at most. */
 const LEARNERS_MAX = 1;
 
-const FOR_EVER: TtlOptions = { expiration: undefined, refresh: false };
+const NO_TTL: TtlOptions = { expiration: undefined, refresh: false };
 
-/** What became of a committed membership change. A refused one still goes to raft, with 0 as the member. */
+/** The result of a committed membership change. A refused change still goes to Raft, with member id 0. */
 export type ChangeOutcome =
   | { readonly type: "added" | "promoted" | "updated"; readonly member: Member }
-  /** `member`: as it was; undefined where it was not known. */
+  /** `member` is undefined if the member was unknown. */
   | { readonly type: "removed"; readonly id: bigint; readonly member: Member | undefined }
   | { readonly type: "refused"; readonly reason: ChangeRefusal };
 
-/** What became of a write to one of the cluster's own keys. */
+/** The result of a write to one of the cluster's own keys. */
 export type OwnKeyOutcome =
   | { readonly type: "attributes"; readonly member: Member }
   | { readonly type: "version"; readonly from: string | undefined; readonly to: string }
-  /** Of a member that was removed, or nothing that can be read: left alone. */
+  /** The value is unreadable, or its member is removed or unknown. */
   | { readonly type: "ignored"; readonly why: string };
 
-interface Kept {
+interface StoredMembership {
   readonly members: Map<bigint, Member>;
   readonly removed: Set<bigint>;
 }
@@ -64,27 +63,24 @@ export class Cluster {
   #removed = new Set<bigint>();
   #version: string | undefined;
 
-  /**
-   * @param initial Members that are known before the log says so: those of a new cluster, or of the running one that
-   * this member joins.
-   */
+  /** @param initial The members known from bootstrap, before the log lists them. */
   constructor(id: bigint, store: V2Store, initial: readonly Member[] = []) {
     this.id = id;
     this.#store = store;
     this.#members = new Map(initial.map((member) => [member.id, member]));
   }
 
-  /** By id. */
+  /** Sorted by id. */
   get members(): readonly Member[] {
     return [...this.#members.values()].toSorted(compareMembers);
   }
 
-  /** Ids that never come back. */
+  /** A removed id can never be added again. */
   get removedIds(): readonly bigint[] {
     return [...this.#removed];
   }
 
-  /** `3.5.0`; undefined until the cluster has agreed on one. */
+  /** For example `3.5.0`. Undefined until the cluster has agreed on a version. */
   get version(): string | undefined {
     return this.#version;
   }
@@ -97,13 +93,10 @@ export class Cluster {
     return this.#removed.has(id);
   }
 
-  /**
-   * Takes everything from the store, which was recovered from a snapshot.
-   * @throws RefusedError v2_snapshot where what it says of the members cannot be read.
-   */
+  /** Reloads from a store that was restored from a snapshot. @throws RefusedError v2_snapshot if unreadable. */
   recover(): void {
     const version = this.#read(VERSION_KEY, 0n)?.node.value;
-    const { members, removed } = this.#kept(0n);
+    const { members, removed } = this.#load(0n);
     if (version !== undefined && parseVersion(version) === undefined) {
       throw unreadable(VERSION_KEY, version);
     }
@@ -112,9 +105,9 @@ export class Cluster {
     this.#removed = removed;
   }
 
-  /** What speaks against a change, as of now; undefined: nothing does. */
+  /** Returns the reason to refuse a change, if any. */
   check(change: ConfChangeV1, now: Nanoseconds): ChangeRefusal | undefined {
-    const { members, removed } = this.#kept(now);
+    const { members, removed } = this.#load(now);
     const { type, nodeId: id } = change;
     if (removed.has(id)) return "idRemoved";
     const known = members.get(id);
@@ -144,13 +137,13 @@ export class Cluster {
     return reason === undefined ? this.applyChecked(change, now) : { type: "refused", reason };
   }
 
-  /** Does a committed change that nothing speaks against. Checking it twice would show in the store's statistics. */
+  /** Applies a change that passed `check`. A second check would show in the store's statistics. */
   applyChecked(change: ConfChangeV1, now: Nanoseconds): Exclude<ChangeOutcome, { type: "refused" }> {
     const { type, nodeId: id } = change;
     const known = this.#members.get(id);
     if (type === "removeNode") {
       this.#must(this.#store.delete(memberKey(id), true, true, now));
-      this.#must(this.#store.create(removedKey(id), false, "", false, FOR_EVER, now));
+      this.#must(this.#store.create(removedKey(id), false, "", false, NO_TTL, now));
       this.#members.delete(id);
       this.#removed.add(id);
       return { type: "removed", id, member: known };
@@ -159,22 +152,22 @@ export class Cluster {
     assert(context !== undefined, () => `the change of member ${id} was checked and cannot be read`);
     const { member, isPromote } = context;
     if (known !== undefined && (isPromote || type === "updateNode")) {
-      // An update is of the URLs alone. Up to 3.5.30 an etcd takes a learner for a voter where it does not say "isLearner".
+      // An update changes only the URLs. etcd up to 3.5.30 also makes a learner a voter if "isLearner" is absent.
       const changed = isPromote ? { ...known, isLearner: false } : { ...known, peerUrls: member.peerUrls };
       this.#members.set(id, changed);
-      this.#must(this.#store.update(raftAttributesKey(id), renderRaftAttributes(changed), FOR_EVER, now));
+      this.#must(this.#store.update(raftAttributesKey(id), renderRaftAttributes(changed), NO_TTL, now));
       return { type: isPromote ? "promoted" : "updated", member: changed };
     }
     this.#must(
-      this.#store.create(raftAttributesKey(id), false, renderRaftAttributes(member), false, FOR_EVER, now),
+      this.#store.create(raftAttributesKey(id), false, renderRaftAttributes(member), false, NO_TTL, now),
     );
     this.#members.set(id, member);
     return { type: "added", member };
   }
 
   /**
-   * Does a committed write if it is one to the cluster's own keys: a member says who it is, or the version is set.
-   * Undefined: it is not; the store applies it like any other (`applyRequest` in `src/node/state/v2store/apply.ts`).
+   * Applies a committed write to a member's attributes or the cluster version. Returns undefined for any other request,
+   * which belongs to `applyRequest` in `src/node/state/v2store/apply.ts`.
    */
   applyRequest(request: Request, now: Nanoseconds): OwnKeyOutcome | undefined {
     const { method, path, val, prevExist, prevIndex, prevValue } = request;
@@ -190,7 +183,7 @@ export class Cluster {
     const from = this.#version;
     const to = formatVersion(version);
     this.#version = to;
-    this.#must(this.#store.set(VERSION_KEY, false, to, FOR_EVER, now));
+    this.#must(this.#store.set(VERSION_KEY, false, to, NO_TTL, now));
     return { type: "version", from, to };
   }
 
@@ -205,16 +198,16 @@ export class Cluster {
     }
     const member = { ...known, name: attributes.name, clientUrls: attributes.clientUrls };
     this.#members.set(id, member);
-    this.#must(this.#store.set(attributesKey(id), false, renderAttributes(member), FOR_EVER, now));
+    this.#must(this.#store.set(attributesKey(id), false, renderAttributes(member), NO_TTL, now));
     return { type: "attributes", member };
   }
 
-  /** What the store says. Before the log has been applied it may know less than this object (`initial`). */
-  #kept(now: Nanoseconds): Kept {
+  /** Reads the membership from the store, which lacks the initial members until the log is applied. */
+  #load(now: Nanoseconds): StoredMembership {
     const members = new Map<bigint, Member>();
     const removed = new Set<bigint>();
     const listed = this.#read(MEMBERS_KEY, now);
-    // Without members etcd does not look for removed ones: the reads are counted in the store's statistics.
+    // etcd skips the second read here, and reads show in the store's statistics.
     if (listed === undefined) return { members, removed };
     for (const node of listed.node.nodes ?? []) {
       const member = memberOf(node);

@@ -1,34 +1,34 @@
 /**
- * `--force-new-cluster`: one member of a cluster that has lost its majority goes on alone, by taking all others out.
- * Pure. Source: etcd `server/etcdserver/raft.go` (restartAsStandaloneNode, getIDs, createConfigChangeEnts).
+ * `--force-new-cluster`: recovers from a lost quorum by removing all other members. Pure. Source: etcd
+ * `server/etcdserver/raft.go` (restartAsStandaloneNode, getIDs, createConfigChangeEnts).
  */
 import { type ConfState, compareIds, confChangeV1 } from "../raft/conf.ts";
 import { confChangeIn, confChangeProposal } from "../raft/conf-entry.ts";
 import { type Entry, EntryType, type HardState } from "../raft/message.ts";
 import { encodeMemberContext } from "./member-json.ts";
 
-/** Where a member is said to be that is in its own cluster no more; `member update` mends it. */
+/** The placeholder URL for a member that must add itself again. `member update` corrects it. */
 const LOST_PEER_URL = "http://localhost:2380";
 
-/** What the data directory of the member that goes on has. */
+/** The stored state of the surviving member. */
 export interface StandaloneStart {
   readonly memberId: bigint;
-  /** Of the newest snapshot; undefined: there is none. */
+  /** The configuration in the newest snapshot, if any. */
   readonly confState: ConfState | undefined;
   readonly hardState: HardState;
-  /** After the snapshot. */
+  /** The entries after the snapshot. */
   readonly entries: readonly Entry[];
-  /** Index up to which the v3 database has what they did: that was committed, though the hard state may not say so yet. */
+  /** The v3 database's index. Entries up to it are committed, even if the hard state lags. */
   readonly stored: number;
 }
 
 /**
- * The log with which it goes on: what was committed, then the entries that remove all others. Those are new
- * (`appended`): they are to be written before raft starts, which takes them as committed.
+ * Returns the committed entries, and new entries (`appended`) that remove all other members. Write the new entries
+ * before Raft starts, because it treats them as committed.
  */
 export function standaloneLog({ memberId, confState, hardState, entries, stored }: StandaloneStart): {
   readonly committed: readonly Entry[];
-  /** Index of the last of them. */
+  /** The commit index before `appended`. */
   readonly commit: number;
   readonly appended: readonly Entry[];
 } {
@@ -48,7 +48,7 @@ export function standaloneLog({ memberId, confState, hardState, entries, stored 
   return { committed, commit, appended };
 }
 
-/** Everybody who was ever added and not removed, by id: changes that were refused count too, as in etcd. */
+/** Returns the sorted ids that were added and not removed. Refused changes are included, as in etcd. */
 function memberIds(confState: ConfState | undefined, entries: readonly Entry[]): bigint[] {
   const ids = new Set([...(confState?.voters ?? []), ...(confState?.learners ?? [])]);
   for (const entry of entries) {

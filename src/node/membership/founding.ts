@@ -1,6 +1,6 @@
 /**
- * How a cluster begins: its first members, and the entries that every one of them finds in its log. Pure.
- * Source: etcd `server/etcdserver/{raft,api/membership/cluster}.go` (startNode, NewClusterFromURLsMap), `raft/bootstrap.go`.
+ * The first members and log entries of a new cluster. Pure. Source: etcd
+ * `server/etcdserver/{raft,api/membership/cluster}.go` (startNode, NewClusterFromURLsMap), `raft/bootstrap.go`.
  */
 import { RefusedError } from "../../lib/errors.ts";
 import { clusterId, formatId, memberId } from "../../wire/proto/member-id.ts";
@@ -13,17 +13,16 @@ import { compareMembers, encodeMemberContext } from "./member-json.ts";
 /** The term of the founding entries; the first election is for the next. */
 const FOUNDING_TERM = 1;
 
-/** A cluster that does not exist yet. */
 export interface FoundedCluster {
   readonly id: bigint;
-  /** By id. */
+  /** Sorted by id. */
   readonly members: readonly Member[];
 }
 
 /**
- * The members that `--initial-cluster`, a token or DNS name, with their ids.
- * @param members Name to peer URLs.
- * @throws RefusedError id_taken where two of them would have the same id.
+ * Computes the member ids and the cluster id.
+ * @param members Peer URLs by member name, from `--initial-cluster`, a discovery token or DNS.
+ * @throws RefusedError id_taken if two members would have the same id.
  */
 export function foundCluster(
   members: ReadonlyMap<string, readonly string[]>,
@@ -46,8 +45,8 @@ export function foundCluster(
 }
 
 /**
- * What stands at the beginning of every founding member's log, the same bytes on all: each member added, by id. All of
- * it is committed: the hard state that goes with it has term 1 and the last index as commit.
+ * Returns the entries that start every founding member's log, byte for byte: one addition per member, sorted by id.
+ * They are all committed, so the hard state has term 1 and commits the last index.
  */
 export function foundingEntries(members: readonly Member[]): Entry[] {
   return members.toSorted(compareMembers).map((member, at) => ({
@@ -57,7 +56,7 @@ export function foundingEntries(members: readonly Member[]): Entry[] {
   }));
 }
 
-/** A member as it is added to a running cluster: nothing but its URLs and the second make its id. */
+/** Creates a member for a running cluster. Its id depends only on its URLs and the time. */
 export function addedMember(peerUrls: readonly string[], isLearner: boolean, nowSeconds: number): Member {
   return { id: memberId(peerUrls, "", nowSeconds), peerUrls, isLearner, name: "", clientUrls: [] };
 }

@@ -1,6 +1,6 @@
 /**
- * Members in the JSON of etcd: in the context of a membership change, in the v2 store, in `/members` on the peer port.
- * Ids are bare numbers up to 2^64. Pure. Source: etcd `server/etcdserver/api/membership/{member,cluster}.go`.
+ * etcd's JSON encoding of members, used in membership changes, the v2 store and `/members` on the peer port. Ids are
+ * unquoted 64-bit numbers. Pure. Source: etcd `server/etcdserver/api/membership/{member,cluster}.go`.
  */
 import { RefusedError } from "../../lib/errors.ts";
 import { goString } from "../../lib/go-json.ts";
@@ -10,14 +10,14 @@ import type { Attributes, Member } from "./member.ts";
 
 const ID_MAX = 0xffff_ffff_ffff_ffffn;
 
-/** What a membership change says of the member that it is about (etcd `ConfigChangeContext`). */
+/** The payload of a membership change (etcd `ConfigChangeContext`). */
 export interface ChangeContext {
   readonly member: Member;
-  /** A learner becomes a voter; nothing else of it changes. */
+  /** If set, the change only promotes a learner. */
   readonly isPromote: boolean;
 }
 
-/** What the cluster itself decides about a member (`/0/members/<id>/raftAttributes`). */
+/** The value of `/0/members/<id>/raftAttributes`. */
 export type RaftAttributes = Pick<Member, "peerUrls" | "isLearner">;
 
 /** `[{"id":10501334649042878790,"peerURLs":["http://a:2380"],"name":"m1","clientURLs":["http://a:2379"]}]`, by id. */
@@ -36,7 +36,7 @@ function renderMember(member: Member): string {
   return `{"id":${member.id},${raftAttributeFields(member)}${own === "" ? "" : `,${own}`}}`;
 }
 
-/** The context of a change that adds a member, or gives it other peer URLs (without its name and client URLs). */
+/** Encodes the context of a change that adds a member or updates its peer URLs. */
 export function encodeMemberContext(member: Member): Uint8Array {
   return utf8Encode(renderMember(member));
 }
@@ -50,7 +50,7 @@ export function renderRaftAttributes(attributes: RaftAttributes): string {
   return `{${raftAttributeFields(attributes)}}`;
 }
 
-/** Also the value with which a member publishes itself (`/0/members/<id>/attributes`). */
+/** Renders the value that a member publishes at `/0/members/<id>/attributes`. */
 export function renderAttributes(attributes: Attributes): string {
   return `{${attributeFields(attributes)}}`;
 }
@@ -68,7 +68,7 @@ function attributeFields({ name, clientUrls }: Attributes): string {
 
 const renderStrings = (texts: readonly string[]): string => `[${texts.map(goString).join(",")}]`;
 
-/** Undefined for what is no list of members. */
+/** Returns undefined for malformed input. */
 export function parseMembers(text: string): Member[] | undefined {
   return unlessRefused(() => {
     const json = new JsonReader(utf8Encode(text));
@@ -80,7 +80,7 @@ export function parseMembers(text: string): Member[] | undefined {
   });
 }
 
-/** Undefined for bytes that are no context: etcd stops at such a change, on every member. */
+/** Returns undefined for malformed input. Such a change crashes every etcd member. */
 export function decodeContext(context: Uint8Array): ChangeContext | undefined {
   return unlessRefused(() => {
     const json = new JsonReader(context);
@@ -90,12 +90,12 @@ export function decodeContext(context: Uint8Array): ChangeContext | undefined {
   });
 }
 
-/** Undefined where it is not what `renderRaftAttributes` makes. */
+/** Returns undefined for malformed input. */
 export function parseRaftAttributes(text: string): RaftAttributes | undefined {
   return decodeContext(utf8Encode(text))?.member;
 }
 
-/** Undefined where it is not what `renderAttributes` makes. */
+/** Returns undefined for malformed input. */
 export function parseAttributes(text: string): Attributes | undefined {
   return decodeContext(utf8Encode(text))?.member;
 }
@@ -109,7 +109,7 @@ function unlessRefused<T>(read: () => T): T | undefined {
   }
 }
 
-/** Fields in any order; unknown ones are passed over, and null is as good as absent. */
+/** Accepts fields in any order, skips unknown ones, and treats null as absent. */
 function readContext(json: JsonReader): ChangeContext {
   let id = 0n;
   let peerUrls: string[] = [];

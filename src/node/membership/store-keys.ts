@@ -1,6 +1,6 @@
 /**
- * Where the v2 store keeps who is in the cluster. Pure.
- * Source: etcd `server/etcdserver/api/membership/store.go`, `server/etcdserver/server.go` (storeMemberAttributeRegexp).
+ * The keys of the membership in the v2 store. Pure. Source: etcd `server/etcdserver/api/membership/store.go`,
+ * `server/etcdserver/server.go` (storeMemberAttributeRegexp).
  */
 import { formatId } from "../../wire/proto/member-id.ts";
 
@@ -10,13 +10,13 @@ export const VERSION_KEY = "/0/version";
 
 export const memberKey = (id: bigint): string => `${MEMBERS_KEY}/${formatId(id)}`;
 export const raftAttributesKey = (id: bigint): string => `${memberKey(id)}/raftAttributes`;
-/** Where a member says its name and its client URLs. */
+/** Holds a member's name and client URLs. */
 export const attributesKey = (id: bigint): string => `${memberKey(id)}/attributes`;
 export const removedKey = (id: bigint): string => `${REMOVED_KEY}/${formatId(id)}`;
 
 const ID = /^[0-9a-f]{1,16}$/i;
 
-/** An id in hex; undefined for a name that is none. */
+/** Parses a hexadecimal id. Returns undefined if it is invalid. */
 export function parseId(name: string): bigint | undefined {
   return ID.test(name) ? BigInt(`0x${name}`) : undefined;
 }
@@ -24,8 +24,8 @@ export function parseId(name: string): bigint | undefined {
 const ATTRIBUTES = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/i;
 
 /**
- * Whose attributes the path holds; undefined for any other path. etcd's expression is not anchored: there a user's key
- * `/0/members/1/attributes` (`/1/0/members/1/attributes` in the store) stops every member of the cluster.
+ * Returns the member id in an attributes key, or undefined for any other path. etcd's pattern is not anchored, so a
+ * client key `/0/members/1/attributes` (`/1/0/members/1/attributes` in the store) crashes every etcd member.
  */
 export function attributesOwner(path: string): bigint | undefined {
   const [, hex] = ATTRIBUTES.exec(path) ?? [];

@@ -1,7 +1,6 @@
 /**
- * Versions of etcd, and which one a cluster of several speaks. Pure.
- * Source: coreos/go-semver (parsing and order), etcd `server/etcdserver/{cluster_util,server}.go` (monitorVersions),
- * `api/membership/{cluster,downgrade}.go`.
+ * Parses etcd versions and decides the cluster version. Pure. Source: coreos/go-semver (parsing and order), etcd
+ * `server/etcdserver/{cluster_util,server}.go` (monitorVersions), `api/membership/{cluster,downgrade}.go`.
  */
 import { MIN_CLUSTER_VERSION } from "../../wire/proto/etcd-version.ts";
 
@@ -9,15 +8,15 @@ export interface Version {
   readonly major: number;
   readonly minor: number;
   readonly patch: number;
-  /** `rc.0`; empty without. */
+  /** For example `rc.0`. May be empty. */
   readonly preRelease: string;
-  /** After a `+`; empty without. Of no weight in comparisons. */
+  /** The part after `+`. May be empty, and is ignored in comparisons. */
   readonly metadata: string;
 }
 
 const IDENTIFIERS = /^[\w.-]+$/;
 
-/** Undefined for what go-semver refuses: three whole numbers, then `-` and `+` parts. */
+/** Parses `MAJOR.MINOR.PATCH[-PRE][+META]`. Returns undefined if go-semver would reject the text. */
 export function parseVersion(text: string): Version | undefined {
   const [core = "", metadata = ""] = splitOnce(text, "+");
   const [numbers, preRelease = ""] = splitOnce(core, "-");
@@ -39,7 +38,7 @@ export function formatVersion({ major, minor, patch, preRelease, metadata }: Ver
   return `${major}.${minor}.${patch}${tail}`;
 }
 
-/** Below, at or above 0, as in `sort`. A pre-release comes before its release. */
+/** A comparator for `sort`. A pre-release precedes its release. */
 export function compareVersions(a: Version, b: Version): number {
   const difference = a.major - b.major || a.minor - b.minor || a.patch - b.patch;
   if (difference !== 0 || a.preRelease === b.preRelease) return difference;
@@ -47,7 +46,7 @@ export function compareVersions(a: Version, b: Version): number {
   return comparePreReleases(a.preRelease.split("."), b.preRelease.split("."));
 }
 
-/** Numbers by value and before words; of two that begin alike the shorter one first (semver §11). */
+/** Numbers compare by value and precede words. A prefix precedes the longer list (semver §11). */
 function comparePreReleases(a: readonly string[], b: readonly string[]): number {
   for (const [at, x] of a.entries()) {
     const y = b[at];
@@ -61,16 +60,16 @@ function comparePreReleases(a: readonly string[], b: readonly string[]): number 
   return a.length - b.length;
 }
 
-/** The version of a cluster is one of a minor release: `3.5.0`. */
+/** A cluster version has no patch level: `3.5.0`. */
 function minorOf({ major, minor }: Version): Version {
   return { major, minor, patch: 0, preRelease: "", metadata: "" };
 }
 
 /**
- * The cluster version that a leader proposes, as 3.5.16 does; undefined: it stays as it is.
- * @param current Of the cluster; undefined: none was agreed on yet.
- * @param servers What every member says it is (`etcdserver` of its `/version`), this one too; undefined for one that
- * did not answer: then nothing is decided, so that no member is left behind unseen.
+ * Returns the cluster version that the leader should propose, if any, as etcd 3.5.16 does.
+ * @param current The cluster version, if one is set.
+ * @param servers Every member's server version, including this member's. An unreachable member (undefined) blocks any
+ *   change, because it may be older.
  */
 export function decideVersion(
   current: string | undefined,
@@ -81,7 +80,7 @@ export function decideVersion(
   const before = current === undefined ? undefined : parseVersion(current);
   if (before === undefined) return decided === undefined ? MIN_CLUSTER_VERSION : formatVersion(decided);
   if (decided === undefined || decided.major !== before.major) return undefined;
-  // Upwards any way, downwards by one: that is how 3.5 carries out a downgrade.
+  // The version may rise by any amount but fall by only one minor version, as in a 3.5 downgrade.
   const mayBecome = decided.minor > before.minor || decided.minor === before.minor - 1;
   return mayBecome ? formatVersion(decided) : undefined;
 }
@@ -96,7 +95,7 @@ function lowestVersion(texts: readonly (string | undefined)[]): Version | undefi
   return lowest;
 }
 
-/** True for a member that is older than what its cluster has agreed on: it must not go on (etcd stops there). */
+/** Whether a member is older than its cluster version and must stop, as etcd does. */
 export function isBelowCluster(own: string, clusterVersion: string): boolean {
   const [member, cluster] = [parseVersion(own), parseVersion(clusterVersion)];
   if (member === undefined || cluster === undefined) return false;

@@ -1,4 +1,4 @@
-/** What a candidate or pre-candidate makes of a message (paper, 5.2). Pure. */
+/** Message handling for candidates and pre-candidates (paper, 5.2). Pure. */
 import { unreachable } from "../../lib/assert.ts";
 import { hex, messageTypeName, roleName } from "./describe.ts";
 import { campaign } from "./election.ts";
@@ -15,14 +15,14 @@ export function stepCandidate(raft: Raft, m: Message): StepResult {
     case MessageType.app:
     case MessageType.heartbeat:
     case MessageType.snap:
-      // Somebody else has won this term.
+      // Another member has won this term.
       raft.becomeFollower(m.term, m.from);
       return stepFollower(raft, m);
     case MessageType.voteResp:
       if (raft.role === "candidate") countVote(raft, m);
       return "accepted";
     case MessageType.preVoteResp:
-      // As a candidate, we may still get answers to our own pre-candidacy.
+      // A candidate may still receive late pre-vote responses.
       if (raft.role === "preCandidate") countVote(raft, m);
       return "accepted";
     case MessageType.timeoutNow:

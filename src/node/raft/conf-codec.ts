@@ -1,6 +1,6 @@
 /**
- * The bytes of a membership change in a log entry, as etcd 3.4 and 3.5 write them (raftpb.ConfChange and
- * ConfChangeV2, proto2 by gogo: numbers are always written, also 0; the context only where there is one).
+ * Encodes membership changes as etcd 3.4 and 3.5 do (raftpb.ConfChange and ConfChangeV2). gogo's proto2 encoding always
+ * writes numbers, even 0, but omits an empty context.
  */
 import { Reader, Writer } from "../../wire/proto/wire.ts";
 import {
@@ -19,7 +19,7 @@ const TYPES: readonly ConfChangeType[] = ["addNode", "removeNode", "updateNode",
 /** raftpb.ConfChangeTransition, by number. */
 const TRANSITIONS: readonly ConfChangeTransition[] = ["auto", "jointImplicit", "jointExplicit"];
 
-/** The data of the entry that proposes `change`: of type ConfChange for version 1, ConfChangeV2 for version 2. */
+/** Encodes the data of a ConfChange (version 1) or ConfChangeV2 entry. */
 export function encodeConfChange(change: ConfChange): Uint8Array {
   const writer = new Writer();
   if (change.version === 1) {
@@ -42,10 +42,7 @@ function encodeSingle({ type, nodeId }: ConfChangeSingle): Uint8Array {
   return writer.take();
 }
 
-/**
- * The change in the data of an entry of type ConfChange. What is absent is 0; fields of later versions are skipped.
- * @throws RefusedError malformed_message where the data is no such change.
- */
+/** Absent fields read as 0, and unknown fields are skipped. @throws RefusedError malformed_message */
 export function decodeConfChangeV1(data: Uint8Array): ConfChangeV1 {
   const reader = new Reader(data, "membership change");
   let id = 0n;
@@ -62,11 +59,7 @@ export function decodeConfChangeV1(data: Uint8Array): ConfChangeV1 {
   return { version: 1, id, type, nodeId, context };
 }
 
-/**
- * The change in the data of an entry of type ConfChangeV2: no data at all is the change that leaves a joint
- * configuration.
- * @throws RefusedError malformed_message where the data is no such change.
- */
+/** Empty data is the change that leaves a joint configuration. @throws RefusedError malformed_message */
 export function decodeConfChangeV2(data: Uint8Array): ConfChangeV2 {
   const reader = new Reader(data, "membership change");
   let transition: ConfChangeTransition = "auto";

@@ -9,7 +9,7 @@ export function confChangeProposal(change: ConfChange): Entry {
   return proposal(encodeConfChange(change), type);
 }
 
-/** The change an entry holds; undefined for an entry of another kind. @throws RefusedError for one that has none. */
+/** Decodes an entry's change. Returns undefined for a normal entry. @throws RefusedError if malformed. */
 export function confChangeIn(entry: Entry): ConfChange | undefined {
   switch (entry.type) {
     case EntryType.normal:

@@ -1,13 +1,12 @@
 /**
- * Configurations of a group and the changes to them, as values (raftpb ConfState, ConfChange, ConfChangeV2), with
- * the texts in which logs and scripts show them. What a change does to a configuration is in confchange.ts, the
- * bytes of a change are in conf-codec.ts.
+ * Configurations and configuration changes (raftpb ConfState, ConfChange, ConfChangeV2), and their text in log lines.
+ * confchange.ts applies a change, and conf-codec.ts encodes it.
  */
 import { RefusedError } from "../../lib/errors.ts";
 
 /**
- * Who belongs to the group (raftpb.ConfState). Inside the core the lists are sorted and without repetition; one that
- * comes from storage or from a snapshot passes `restore` (confchange.ts) first.
+ * The members of a group (raftpb.ConfState). Inside the core the lists are sorted and free of duplicates. A
+ * configuration from storage or a snapshot must pass through `restore` (confchange.ts) first.
  */
 export interface ConfState {
   /** The voters; in a joint configuration those of the incoming half. */
@@ -34,7 +33,7 @@ export const EMPTY_CONF_STATE: ConfState = {
 /** Both halves must agree on everything (thesis §4.3). */
 export const isJoint = (config: ConfState): boolean => config.votersOutgoing.length > 0;
 
-/** What is done with one member. `updateNode` means nothing to raft: etcd passes a member's new URLs in its context. */
+/** Raft ignores `updateNode`. etcd uses its context to carry a member's new URLs. */
 export type ConfChangeType = "addNode" | "removeNode" | "updateNode" | "addLearnerNode";
 
 /**
@@ -52,12 +51,12 @@ export interface ConfChangeSingle {
 /** One change of one member (raftpb.ConfChange): the only form that etcd 3.4 and 3.5 propose. */
 export interface ConfChangeV1 extends ConfChangeSingle {
   readonly version: 1;
-  /** The proposer's own number for this change; raft does not look at it. */
+  /** The proposer's request id, which Raft ignores. */
   readonly id: bigint;
   readonly context: Uint8Array;
 }
 
-/** Changes of any number of members at once (raftpb.ConfChangeV2); with none at all it leaves a joint configuration. */
+/** Changes any number of members at once (raftpb.ConfChangeV2). An empty change leaves a joint configuration. */
 export interface ConfChangeV2 {
   readonly version: 2;
   readonly transition: ConfChangeTransition;
@@ -72,7 +71,6 @@ const NO_CONTEXT = new Uint8Array(0);
 /** The ConfChangeV2 that leaves a joint configuration: what the leader proposes by itself where `autoLeave` is set. */
 export const LEAVE_JOINT: ConfChangeV2 = { version: 2, transition: "auto", changes: [], context: NO_CONTEXT };
 
-/** A ConfChange for one member. */
 export function confChangeV1(
   type: ConfChangeType,
   nodeId: bigint,
@@ -81,7 +79,6 @@ export function confChangeV1(
   return { version: 1, id: 0n, type, nodeId, context };
 }
 
-/** A ConfChangeV2 for any number of members. */
 export function confChangeV2(
   changes: readonly ConfChangeSingle[],
   transition: ConfChangeTransition = "auto",
@@ -102,7 +99,7 @@ export type ConfChangeKind =
   | { readonly type: "enterJoint"; readonly autoLeave: boolean }
   | { readonly type: "leaveJoint" };
 
-/** The way in which `change` is carried out. More than one member at a time always goes through a joint configuration. */
+/** A change of more than one member always goes through a joint configuration. */
 export function kindOf(change: ConfChangeV2): ConfChangeKind {
   if (change.transition === "auto") {
     if (change.changes.length === 0) return { type: "leaveJoint" };
@@ -128,7 +125,6 @@ function sameIds(a: readonly bigint[], b: readonly bigint[]): boolean {
   return a.toSorted(compareIds).every((id, i) => id === sorted[i]);
 }
 
-/** The order of ids: for `sort`. */
 export function compareIds(a: bigint, b: bigint): number {
   if (a === b) return 0;
   return a < b ? -1 : 1;
@@ -184,7 +180,7 @@ export function describeConfChange(change: ConfChange): string {
   return `transition:${TRANSITION_NAMES[transition]}${steps.join("")}`;
 }
 
-/** `voters=(1 2 3)&&(1) learners=(4) learners_next=(2) autoleave`: ids in hex, what is empty is left out. */
+/** Formats as `voters=(1 2 3)&&(1) learners=(4) learners_next=(2) autoleave`, with hex ids and no empty lists. */
 export function describeConfig(config: ConfState): string {
   let text = `voters=${describeIds(config.voters)}`;
   if (config.votersOutgoing.length > 0) text += `&&${describeIds(config.votersOutgoing)}`;

@@ -1,6 +1,6 @@
 /**
- * What a membership change makes of a configuration (thesis §4.1-4.3): from values to values, so that a change is
- * refused before anything has been touched. `Tracker.adopt` puts the result in force.
+ * Computes the configuration after a change (thesis §4.1-4.3). Nothing is mutated, so a refused change has no effect.
+ * `Tracker.adopt` activates the result.
  */
 import { assert, unreachable } from "../../lib/assert.ts";
 import { RefusedError } from "../../lib/errors.ts";
@@ -16,14 +16,11 @@ import {
 /** A configuration after a change. */
 export interface ConfChangeResult {
   readonly config: ConfState;
-  /** Members added by the change, also those removed and added again within it: their progress starts anew. */
+  /** The added members, including any that were removed and added again. Their progress is reset. */
   readonly added: ReadonlySet<bigint>;
 }
 
-/**
- * Carries out `change` in the way it asks for.
- * @throws RefusedError where it does not suit `config`; the message is the reference's.
- */
+/** @throws RefusedError, with etcd-io/raft's message, if the change is invalid for `config`. */
 export function changeConfig(config: ConfState, change: ConfChangeV2): ConfChangeResult {
   const kind = kindOf(change);
   switch (kind.type) {
@@ -39,8 +36,8 @@ export function changeConfig(config: ConfState, change: ConfChangeV2): ConfChang
 }
 
 /**
- * Changes that add up to at most one voter more or less: any two majorities of the old and the new configuration
- * have a voter in common, so no joint configuration is needed (thesis §4.1).
+ * Applies changes that add or remove at most one voter. Old and new majorities then always overlap, so no joint
+ * configuration is needed (thesis §4.1).
  * @throws RefusedError
  */
 export function simple(config: ConfState, changes: readonly ConfChangeSingle[]): ConfChangeResult {
@@ -85,9 +82,8 @@ export function leaveJoint(config: ConfState): ConfChangeResult {
 }
 
 /**
- * A configuration that comes from storage or a snapshot, as the core holds it: lists sorted, rules checked. All its
- * members count as added.
- * @throws RefusedError where no sequence of changes leads to such a configuration.
+ * Sorts and validates a configuration from storage or a snapshot. All its members are reported as added.
+ * @throws RefusedError if no sequence of changes could produce it.
  */
 export function restore(stored: ConfState): ConfChangeResult {
   const draft = new Draft(stored);
@@ -105,7 +101,7 @@ export function restore(stored: ConfState): ConfChangeResult {
 
 const refused = (message: string): RefusedError => new RefusedError("conf_change_refused", message);
 
-/** A configuration in the making. Changes to voters are always changes to the incoming half. */
+/** A mutable configuration. Voter changes always affect the incoming half. */
 class Draft {
   readonly #voters: Set<bigint>;
   readonly #votersOutgoing: Set<bigint>;

@@ -1,4 +1,4 @@
-/** Texts for people: messages, entries and the like in one line each, in the words of etcd's raft. Pure. */
+/** Formats ids and types for log lines, as etcd-io/raft does. Pure. */
 import { RefusedError } from "../../lib/errors.ts";
 import { asV2, describeChanges, describeConfState } from "./conf.ts";
 import { confChangeIn } from "./conf-entry.ts";
@@ -56,17 +56,15 @@ const ROLE_NAMES: Readonly<Record<Role, string>> = {
   leader: "StateLeader",
 };
 
-/** An id as etcd writes it: hexadecimal, without zeros in front. */
+/** Formats an id in hexadecimal, without leading zeros. */
 export function hex(id: NodeId): string {
   return id.toString(16);
 }
 
-/** `MsgApp` … */
 export function messageTypeName(type: MessageType): string {
   return MESSAGE_TYPE_NAMES[type];
 }
 
-/** `StateLeader` … */
 export function roleName(role: Role): string {
   return ROLE_NAMES[role];
 }
@@ -149,7 +147,7 @@ const ESCAPES: Readonly<Record<number, string>> = {
   92: "\\\\",
 };
 
-/** Bytes in quotation marks, as Go's `%q` has them; all that is not ASCII by its number. */
+/** Quotes bytes like Go's `%q`, but escapes every non-ASCII byte. */
 function quote(data: Uint8Array): string {
   let text = '"';
   for (const byte of data) {

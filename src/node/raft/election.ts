@@ -1,10 +1,10 @@
-/** Elections: how they start, and who gets a vote (paper, 5.2 and 5.4.1; thesis 3.10, 6.2, 9.6). Pure. */
+/** Starts elections and grants votes (paper, 5.2 and 5.4.1; thesis 3.10, 6.2, 9.6). Pure. */
 import { assert } from "../../lib/assert.ts";
 import { hex, messageTypeName } from "./describe.ts";
 import { EntryType, type Message, MessageType, message, NO_BYTES, NONE } from "./message.ts";
 import type { Raft } from "./raft.ts";
 
-/** What an election is held for. A transfer is wanted by the leader: it needs no pre-vote, and breaks its lease. */
+/** The leader itself requests a `transfer`, which therefore skips the pre-vote and overrides the leader's lease. */
 export type CampaignKind = "preElection" | "election" | "transfer";
 
 /** The context of votes for a transfer, as etcd writes it: `CampaignTransfer` in ASCII. */
@@ -31,7 +31,7 @@ export function hup(raft: Raft, kind: CampaignKind): void {
   campaign(raft, kind);
 }
 
-/** Asks all voters for their votes, itself too: its own counts once it is durable. */
+/** Requests votes from all voters. This member's own vote is counted once it is durable. */
 export function campaign(raft: Raft, kind: CampaignKind): void {
   const isPreElection = kind === "preElection";
   if (isPreElection) raft.becomePreCandidate();
@@ -56,8 +56,8 @@ export function campaign(raft: Raft, kind: CampaignKind): void {
 }
 
 /**
- * True if a member that hears of its leader does not even look at a request for votes (thesis 6.2): the leader counts
- * on that for its lease. A transfer has the leader's consent.
+ * Whether to ignore a vote request because the leader was heard from recently (thesis 6.2). The leader's lease depends
+ * on this. A transfer is exempt.
  */
 export function refusesElections(raft: Raft, m: Message): boolean {
   const { checkQuorum, electionTicks } = raft.config;
@@ -73,9 +73,9 @@ export function refusesElections(raft: Raft, m: Message): boolean {
 }
 
 /**
- * Answers a request for a vote or pre-vote. The vote goes to one candidate a term, whose log is at least as up to date
- * as ours (paper, 5.2 and 5.4.1). Learners vote too: who asks them may know of a promotion that they have yet to hear
- * of, and a candidate that counts them wrongly lacks the entry that says so, hence also a quorum.
+ * Answers a vote or pre-vote request. A member votes once per term, for a candidate whose log is at least as up to date
+ * as its own (paper, 5.2 and 5.4.1). Learners also vote, because the candidate may know of a promotion that they have
+ * not seen. A candidate that wrongly counts a learner has an outdated log and cannot reach a quorum.
  */
 export function answerVoteRequest(raft: Raft, m: Message): void {
   const isPreVote = m.type === MessageType.preVote;
@@ -90,7 +90,7 @@ export function answerVoteRequest(raft: Raft, m: Message): void {
       `${lastEntryAndVote(raft)} ${granted ? "cast" : "rejected"} ${messageTypeName(m.type)} ` +
       `${granted ? "for" : "from"} ${hex(m.from)} [logterm: ${m.logTerm}, index: ${m.index}] at term ${raft.term}`,
   );
-  // A grant answers in the term that was asked about, which for a pre-vote is not ours; a refusal tells ours.
+  // A grant carries the requested term, which for a pre-vote differs from ours. A rejection carries our term.
   const term = granted ? m.term : raft.term;
   raft.messagesAfterAppend.push(message(responseType(m.type), raft.id, m.from, term, { reject: !granted }));
   if (!granted || isPreVote) return;
@@ -105,7 +105,7 @@ function responseType(type: MessageType): MessageType {
 function isTransfer(m: Message): boolean {
   return (
     m.context.length === TRANSFER_CONTEXT.length &&
-    m.context.every((byte, place) => byte === TRANSFER_CONTEXT[place])
+    m.context.every((byte, at) => byte === TRANSFER_CONTEXT[at])
   );
 }
 
@@ -115,8 +115,8 @@ function lastEntryAndVote(raft: Raft): string {
 }
 
 /**
- * True if a committed configuration change is still to be applied here: this member might campaign by a configuration
- * that the others have left behind. Read page by page, within the bound on entries being applied.
+ * Whether a committed configuration change is unapplied, so that a campaign might use an outdated configuration. Reads
+ * the log in pages of at most `applyingBytesMax`.
  */
 function hasUnappliedConfChange(raft: Raft): boolean {
   const { log } = raft;

@@ -1,4 +1,4 @@
-/** What a follower makes of a message (paper, 5.2, 5.3 and 7). Pure. */
+/** Message handling for followers (paper, 5.2, 5.3 and 7). Pure. */
 import { must } from "../../lib/assert.ts";
 import { hex } from "./describe.ts";
 import { hup } from "./election.ts";
@@ -10,16 +10,16 @@ export function stepFollower(raft: Raft, m: Message): StepResult {
     case MessageType.prop:
       return forwardProposal(raft, m);
     case MessageType.app:
-      hearLeader(raft, m);
+      recordLeaderContact(raft, m);
       handleAppend(raft, m);
       return "accepted";
     case MessageType.heartbeat:
-      hearLeader(raft, m);
+      recordLeaderContact(raft, m);
       raft.log.commitTo(m.commit);
       raft.send(MessageType.heartbeatResp, m.from, { context: m.context });
       return "accepted";
     case MessageType.snap:
-      hearLeader(raft, m);
+      recordLeaderContact(raft, m);
       handleSnapshot(raft, m);
       return "accepted";
     case MessageType.transferLeader:
@@ -47,7 +47,7 @@ export function stepFollower(raft: Raft, m: Message): StepResult {
   }
 }
 
-function hearLeader(raft: Raft, m: Message): void {
+function recordLeaderContact(raft: Raft, m: Message): void {
   raft.electionElapsed = 0;
   raft.leader = m.from;
 }
@@ -79,7 +79,7 @@ function forward(raft: Raft, m: Message, what: string): void {
 function handleAppend(raft: Raft, m: Message): void {
   const { log } = raft;
   if (m.index < log.committed) {
-    // An old message: what is committed here needs no proof, and must not be looked at again.
+    // The message is stale. Committed entries are known to match and must not be compared again.
     raft.acknowledge(m.from, { index: log.committed });
     return;
   }
@@ -93,7 +93,7 @@ function handleAppend(raft: Raft, m: Message): void {
       `${hex(raft.id)} [logterm: ${log.termOrZero(m.index)}, index: ${m.index}] rejected MsgApp ` +
       `[logterm: ${m.logTerm}, index: ${m.index}] from ${hex(m.from)}`,
   );
-  // The hint skips all of our entries whose terms are past the leader's at that place: none of them can match.
+  // The hint skips our entries with a term above the leader's at that index, since none of them can match.
   const hint = log.findConflictByTerm(Math.min(m.index, log.lastIndex()), m.logTerm);
   raft.acknowledge(m.from, {
     index: m.index,
@@ -127,7 +127,7 @@ function takeReadIndex(raft: Raft, m: Message): void {
   raft.readStates.push({ index: m.index, context: request.data });
 }
 
-/** For a caller that knows that the leader is gone: the next election need not wait for its lease. */
+/** Forgets a leader that is known to be gone, so that the next election need not wait for its lease. */
 function forgetLeader(raft: Raft): void {
   if (raft.config.readOnly === "leaseBased") {
     raft.logger.error(() => "ignoring MsgForgetLeader due to ReadOnlyLeaseBased");

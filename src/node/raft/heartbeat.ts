@@ -2,12 +2,12 @@
 import { MessageType } from "./message.ts";
 import type { Raft } from "./raft.ts";
 
-/** Tells everybody else that this is the leader; and asks them to confirm it, for the reads that wait. */
+/** Sends heartbeats to all peers. Their responses also confirm the pending reads. */
 export function broadcastHeartbeat(raft: Raft): void {
   const context = raft.readOnly.heartbeatContext();
   for (const member of raft.tracker.members) {
     if (member.id === raft.id) continue;
-    // Not past what is known to match: a follower would take entries of its own, which differ, for committed.
+    // Beyond the match index, the follower might commit entries that differ from the leader's.
     const commit = Math.min(member.match, raft.log.committed);
     raft.send(MessageType.heartbeat, member.id, { commit, context });
     member.sentCommitIndex(commit);

@@ -1,14 +1,13 @@
 import { assert } from "../../lib/assert.ts";
 
 /**
- * The window of appends sent to one member and not yet acknowledged: for each the last index in it and its bytes.
- * Bounds how much a slow member can make the leader keep in the network. A ring that grows by doubling, so that a
- * group whose window is never used costs nothing.
+ * The window of unacknowledged appends to one member, with the last index and size of each. It limits the data in
+ * flight to a slow member. The ring buffer grows by doubling, so an unused window costs nothing.
  */
 export class Inflights {
-  /** The most messages that may be under way. */
+  /** The maximum number of messages in flight. */
   readonly size: number;
-  /** No further message while this many bytes or more are under way; 0: no such bound. One message may pass it. */
+  /** The window is full at this many bytes, so the last message may exceed the limit. 0 means no limit. */
   readonly maxBytes: number;
 
   #indexes = new Float64Array(0);
@@ -24,28 +23,26 @@ export class Inflights {
     this.maxBytes = maxBytes;
   }
 
-  /** Messages under way. */
   get count(): number {
     return this.#count;
   }
 
-  /** Bytes under way. */
   get bytes(): number {
     return this.#totalBytes;
   }
 
-  /** No further message may be sent until an acknowledgement frees its place. */
+  /** While the window is full, no entries may be sent. */
   isFull(): boolean {
     return this.#count === this.size || (this.maxBytes !== 0 && this.#totalBytes >= this.maxBytes);
   }
 
-  /** Enters a message whose last entry is at `index`; not to be called while full, and indexes only grow. */
+  /** Records a message whose last entry is at `index`. The window must not be full, and indexes must increase. */
   add(index: number, bytes: number): void {
     assert(!this.isFull(), () => `append up to ${index} sent with the window full: ${this.#count} in flight`);
     if (this.#count === this.#indexes.length) this.#grow();
-    const place = (this.#start + this.#count) % this.#indexes.length;
-    this.#indexes[place] = index;
-    this.#bytes[place] = bytes;
+    const slot = (this.#start + this.#count) % this.#indexes.length;
+    this.#indexes[slot] = index;
+    this.#bytes[slot] = bytes;
     this.#count++;
     this.#totalBytes += bytes;
   }
@@ -59,7 +56,6 @@ export class Inflights {
     }
   }
 
-  /** Forgets all messages under way: the member's state is probed anew. */
   reset(): void {
     this.#count = 0;
     this.#totalBytes = 0;
@@ -70,9 +66,9 @@ export class Inflights {
     const indexes = new Float64Array(length);
     const bytes = new Float64Array(length);
     for (let i = 0; i < this.#count; i++) {
-      const place = (this.#start + i) % this.#indexes.length;
-      indexes[i] = this.#indexes[place] ?? 0;
-      bytes[i] = this.#bytes[place] ?? 0;
+      const slot = (this.#start + i) % this.#indexes.length;
+      indexes[i] = this.#indexes[slot] ?? 0;
+      bytes[i] = this.#bytes[slot] ?? 0;
     }
     this.#indexes = indexes;
     this.#bytes = bytes;

@@ -1,4 +1,4 @@
-/** What a leader makes of a message (paper, 5.3, 5.4 and 8; thesis 3.10, 4, 6). Pure. */
+/** Message handling for leaders (paper, 5.3, 5.4 and 8; thesis 3.10, 4, 6). Pure. */
 import { assert } from "../../lib/assert.ts";
 import { RefusedError } from "../../lib/errors.ts";
 import { asV2, type ConfChange, describeConfChange, isJoint } from "./conf.ts";
@@ -33,13 +33,12 @@ export function stepLeader(raft: Raft, m: Message): StepResult {
 }
 
 /**
- * Gives entries their term and index and appends them. Our own acknowledgement waits until they are durable, like
- * everybody's.
- * @returns False if too much is uncommitted already: nothing was appended.
+ * Assigns terms and indexes and appends the entries. The leader acknowledges them only once they are durable.
+ * @returns False, without appending, if too much data is uncommitted.
  */
 export function appendAsLeader(raft: Raft, proposals: readonly Entry[]): boolean {
   const bytes = payloadSize(proposals);
-  // One proposal of any size is taken where nothing waits; one without data is always.
+  // A proposal of any size is accepted if nothing is uncommitted. An empty proposal is always accepted.
   if (
     raft.uncommittedBytes > 0 &&
     bytes > 0 &&
@@ -61,7 +60,7 @@ export function appendAsLeader(raft: Raft, proposals: readonly Entry[]): boolean
 
 function propose(raft: Raft, m: Message): StepResult {
   assert(m.entries.length > 0, () => `${raft.id} was given a proposal without entries`);
-  // Removed, and leading only until the others have heard of it.
+  // This leader was removed, and leads only until the others learn of it.
   if (raft.tracker.progress(raft.id) === undefined) return "dropped";
   if (raft.transferee !== NONE) {
     raft.logger.debug(
@@ -78,9 +77,9 @@ function propose(raft: Raft, m: Message): StepResult {
 }
 
 /**
- * Lets configuration changes pass one at a time: those that may not pass become entries without meaning, so that the
- * other entries beside them, and their indexes, stay as they are.
- * @returns undefined if there is one that cannot be read: followers would stop at it.
+ * Allows one configuration change at a time. A rejected change becomes an empty entry, so that the other entries keep
+ * their indexes.
+ * @returns Undefined if a change is unreadable, since it would crash followers.
  */
 function checkConfChanges(raft: Raft, entries: readonly Entry[]): readonly Entry[] | undefined {
   if (entries.every((entry) => entry.type === EntryType.normal)) return entries;
@@ -93,7 +92,7 @@ function checkConfChanges(raft: Raft, entries: readonly Entry[]): readonly Entry
     }
     const change = readConfChange(raft, entry);
     if (change === undefined) return undefined;
-    const failure = raft.config.disableConfChangeValidation ? undefined : objection(raft, change);
+    const failure = raft.config.disableConfChangeValidation ? undefined : rejectionReason(raft, change);
     if (failure === undefined) {
       raft.pendingConfIndex = first + checked.length;
       checked.push(entry);
@@ -120,7 +119,7 @@ function readConfChange(raft: Raft, entry: Entry): ConfChange | undefined {
 }
 
 /** Why a configuration change may not enter the log now. */
-function objection(raft: Raft, change: ConfChange): string | undefined {
+function rejectionReason(raft: Raft, change: ConfChange): string | undefined {
   const { applied } = raft.log;
   const inJoint = isJoint(raft.tracker.config);
   const leaves = asV2(change).changes.length === 0;
@@ -132,7 +131,7 @@ function objection(raft: Raft, change: ConfChange): string | undefined {
   return undefined;
 }
 
-/** Steps down if no quorum was heard of since the last time (thesis 6.2). */
+/** Steps down unless a quorum has responded since the last check (thesis 6.2). */
 function checkQuorum(raft: Raft): void {
   if (!raft.tracker.isQuorumActive()) {
     raft.logger.warn(() => `${hex(raft.id)} stepped down to follower since quorum is not active`);
@@ -143,7 +142,7 @@ function checkQuorum(raft: Raft): void {
   }
 }
 
-/** Messages that mean something only from a member of the configuration. */
+/** Handles the messages that are valid only from a member of the configuration. */
 function stepFromMember(raft: Raft, m: Message): void {
   const member = raft.tracker.progress(m.from);
   if (member === undefined) {
@@ -161,7 +160,7 @@ function stepFromMember(raft: Raft, m: Message): void {
       handleSnapshotStatus(raft, member, m);
       break;
     case MessageType.unreachable:
-      // What is in flight was probably lost.
+      // The appends in flight were probably lost.
       if (member.state === "replicate") member.becomeProbe();
       raft.logger.debug(
         () =>
@@ -179,15 +178,15 @@ function stepFromMember(raft: Raft, m: Message): void {
 function handleHeartbeatResponse(raft: Raft, member: Progress, m: Message): void {
   member.recentActive = true;
   member.flowPaused = false;
-  // Whoever lacks entries gets an append, even where its window is full: all in the window may be lost. Whoever is
-  // only probed gets one too, to leave that state.
+  // A lagging member gets an append even if its window is full, because the whole window may be lost. A probed member
+  // also gets one, so that it can leave that state.
   if (member.match < raft.log.lastIndex() || member.state === "probe") sendAppend(raft, member, true);
   confirmReads(raft, m);
 }
 
 function handleSnapshotStatus(raft: Raft, member: Progress, m: Message): void {
   if (member.state !== "snapshot") return;
-  // A snapshot that failed was not applied: probing must not start behind it.
+  // A failed snapshot was not applied, so probing must not start after its index.
   if (m.reject) member.pendingSnapshot = 0;
   member.becomeProbe();
   raft.logger.debug(
@@ -195,11 +194,11 @@ function handleSnapshotStatus(raft: Raft, member: Progress, m: Message): void {
       `${hex(raft.id)} snapshot ${m.reject ? "failed" : "succeeded"}, resumed sending replication messages to ` +
       `${hex(m.from)} [${member.describe()}]`,
   );
-  // Sent: its acknowledgement is on the way. Failed: not again before the next heartbeat is answered.
+  // After a success, wait for the acknowledgement. After a failure, wait for the next heartbeat response.
   member.flowPaused = true;
 }
 
-/** Hands over to a member, once it has the whole log (thesis 3.10). */
+/** Transfers leadership to a member once it has the whole log (thesis 3.10). */
 function transferLeader(raft: Raft, member: Progress): void {
   const { id } = member;
   if (member.isLearner) {
@@ -226,7 +225,7 @@ function transferLeader(raft: Raft, member: Progress): void {
     return;
   }
   raft.logger.info(() => `${hex(raft.id)} [term ${raft.term}] starts to transfer leadership to ${hex(id)}`);
-  // It has one election timeout, from now.
+  // The transfer must finish within one election timeout.
   raft.electionElapsed = 0;
   raft.transferee = id;
   if (member.match === raft.log.lastIndex()) {

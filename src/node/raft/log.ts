@@ -1,5 +1,5 @@
 /**
- * The log as the core sees it: what is stored, and after it what is not (`unstable.ts`), as one sequence. Pure.
+ * The stored entries followed by the unstable ones (`unstable.ts`), as one log. Pure.
  *
  * Invariant: applied <= applying <= committed <= lastIndex.
  */
@@ -21,7 +21,7 @@ export class RaftLog {
   applied: number;
   readonly #storage: Storage;
   readonly #logger: RaftLogger;
-  /** Bound, in bytes, on entries handed out to be applied and not yet reported as applied; then it waits. */
+  /** No more entries are handed out while this many bytes are being applied. */
   readonly applyingBytesMax: number;
   #applyingBytes = 0;
   #applyingPaused = false;
@@ -34,7 +34,7 @@ export class RaftLog {
     this.#logger = logger;
     this.applyingBytesMax = applyingBytesMax;
     this.unstable = new Unstable(last + 1, logger);
-    // A compacted entry was applied before it went.
+    // Only applied entries are ever compacted.
     this.committed = first - 1;
     this.applying = first - 1;
     this.applied = first - 1;
@@ -49,7 +49,7 @@ export class RaftLog {
     return this.unstable.lastIndex() ?? this.#storage.lastIndex();
   }
 
-  /** Term of the last entry; of the snapshot, where no entry follows it; 0 for an empty log. */
+  /** Returns the term of the last entry, or else of the snapshot, or else 0. */
   lastTerm(): number {
     const last = this.lastIndex();
     const term = this.term(last);
@@ -83,9 +83,9 @@ export class RaftLog {
   }
 
   /**
-   * Takes entries that a leader says follow (`prevTerm`, `prevIndex`), and moves the commit index to at most `commit`.
-   * Entries that are here already are left as they are: the message may be an old one (paper, 5.3).
-   * @returns Index of the last of them, or undefined if this log does not have the entry before them.
+   * Appends a leader's entries after (`prevTerm`, `prevIndex`), and advances the commit index to at most `commit`.
+   * Matching entries are left alone, because the message may be stale (paper, 5.3).
+   * @returns The index of the last given entry, or undefined if this log lacks the preceding entry.
    */
   maybeAppend(
     prevTerm: number,
@@ -107,7 +107,7 @@ export class RaftLog {
     return last;
   }
 
-  /** Appends entries, replacing what stands at their indexes and after. @returns The last index. */
+  /** Appends entries, replacing any at or after their indexes. @returns The last index. */
   append(entries: readonly Entry[]): number {
     const first = entries[0];
     if (first !== undefined) {
@@ -120,7 +120,7 @@ export class RaftLog {
     return this.lastIndex();
   }
 
-  /** Index of the first of these entries that is not here with this term, or 0 if all are. */
+  /** Returns the index of the first entry that is missing or has a different term, or 0. */
   findConflict(entries: readonly Entry[]): number {
     for (const { index, term } of entries) {
       if (this.matchTerm(term, index)) continue;
@@ -136,9 +136,9 @@ export class RaftLog {
   }
 
   /**
-   * Where this log may still match another one of which only the entry (`term`, `index`) is known: the highest index
-   * up to `index` whose term here is at most `term`. Terms only grow along a log, so all after it cannot match.
-   * @returns That index, with its term here (0 where it is not known).
+   * Finds the last point at which this log could match a log that contains (`term`, `index`): the highest index up to
+   * `index` with a term of at most `term`. Terms never decrease, so no later entry can match.
+   * @returns That index and its term, which is 0 if unknown.
    */
   findConflictByTerm(index: number, term: number): { readonly index: number; readonly term: number } {
     for (let at = index; at > 0; at -= 1) {
@@ -156,12 +156,12 @@ export class RaftLog {
 
   /** @param allowUnstable Whether entries may be applied before this machine has stored them. */
   hasNextCommitted(allowUnstable: boolean): boolean {
-    // A snapshot goes first: entries after it mean nothing to a state machine that has not got it.
+    // A pending snapshot must be applied before the entries that follow it.
     if (this.#applyingPaused || this.hasSnapshotPending()) return false;
     return this.applying < this.#appliableIndex(allowUnstable);
   }
 
-  /** Committed entries to be applied next, within what `applyingBytesMax` leaves (but at least one). */
+  /** Returns the next committed entries that fit into `applyingBytesMax`, but at least one. */
   nextCommitted(allowUnstable: boolean): readonly Entry[] {
     if (!this.hasNextCommitted(allowUnstable)) return NO_ENTRIES;
     const room = this.applyingBytesMax - this.#applyingBytes;
@@ -174,7 +174,7 @@ export class RaftLog {
     return entries;
   }
 
-  /** Entries up to `index`, of `bytes`, were handed out to be applied. */
+  /** Records that entries up to `index`, totalling `bytes`, were handed out to be applied. */
   acceptApplying(index: number, bytes: number, allowUnstable: boolean): void {
     assert(
       this.applying <= index && index <= this.committed,
@@ -183,12 +183,12 @@ export class RaftLog {
     );
     this.applying = index;
     this.#applyingBytes += bytes;
-    // Less was handed out than could be: the next entry did not fit.
+    // Also pause if entries remain, since that means the next one did not fit.
     this.#applyingPaused =
       this.#applyingBytes >= this.applyingBytesMax || index < this.#appliableIndex(allowUnstable);
   }
 
-  /** Entries up to `index`, of `bytes`, have been applied. */
+  /** Records that entries up to `index`, totalling `bytes`, were applied. */
   appliedTo(index: number, bytes: number): void {
     assert(
       this.applied <= index && index <= this.committed,
@@ -224,7 +224,7 @@ export class RaftLog {
     return this.unstable.snapshot ?? this.#storage.snapshot();
   }
 
-  /** Puts a received snapshot in place of the whole log. */
+  /** Replaces the whole log with a received snapshot. */
   restore(snapshot: Snapshot): void {
     this.#logger.info(
       () =>
@@ -239,7 +239,7 @@ export class RaftLog {
     return lo > this.lastIndex() ? NO_ENTRIES : this.slice(lo, this.lastIndex() + 1, maxBytes);
   }
 
-  /** Entries `[lo, hi)`, cut to at most `maxBytes` but never to none; `compacted` when `lo` is before the first. */
+  /** Returns the entries `[lo, hi)` that fit into `maxBytes`, but at least one. */
   slice(lo: number, hi: number, maxBytes: number): readonly Entry[] | typeof COMPACTED {
     assert(
       lo <= hi && hi <= this.lastIndex() + 1,
@@ -257,7 +257,7 @@ export class RaftLog {
     const room = maxBytes - entriesSize(stored);
     if (room <= 0) return stored;
     const rest = this.unstable.slice(offset, hi, room);
-    // The first of the rest is given even where it does not fit; here it is not the first.
+    // `unstable.slice` returns one entry even if it does not fit.
     return rest.length === 1 && entriesSize(rest) > room ? stored : stored.concat(rest);
   }
 

@@ -1,4 +1,4 @@
-/** A log kept in memory: for tests, and for the recent entries a node keeps at hand. Pure. */
+/** An in-memory log. Pure. */
 import { assert, must } from "../../lib/assert.ts";
 import { RefusedError } from "../../lib/errors.ts";
 import { type ConfState, EMPTY_CONF_STATE } from "./conf.ts";
@@ -57,7 +57,7 @@ export class MemoryStorage implements Storage {
     this.#hardState = state;
   }
 
-  /** Appends entries without gaps, replacing what stands at their indexes and after; compacted ones are skipped. */
+  /** Appends contiguous entries, replacing any at or after their indexes. Skips compacted entries. */
   append(entries: readonly Entry[]): void {
     const fresh = entries.filter((entry) => entry.index > this.#before);
     const first = fresh[0];
@@ -70,12 +70,9 @@ export class MemoryStorage implements Storage {
     for (const entry of fresh) this.#log.push(entry);
   }
 
-  /**
-   * Puts a snapshot in place of the whole log.
-   * @throws RefusedError `snapshot_out_of_date` for one that is not newer than the one kept.
-   */
+  /** Replaces the whole log. @throws RefusedError snapshot_out_of_date unless newer than the current snapshot. */
   applySnapshot(snapshot: Snapshot): void {
-    // A snapshot at 0 only tells a new member who else there is.
+    // A snapshot at index 0 only carries the initial configuration.
     if (this.#latest.index !== 0) this.#refuseOld(snapshot.index);
     this.#latest = snapshot;
     this.#before = snapshot.index;
@@ -84,9 +81,9 @@ export class MemoryStorage implements Storage {
   }
 
   /**
-   * Keeps a snapshot of the state machine as of `index`, which must be in the log. The log stays until `compact`.
-   * @param confState The configuration as of `index`; without it, that of the snapshot before.
-   * @throws RefusedError `snapshot_out_of_date` for an index that is not newer than the snapshot kept.
+   * Records a snapshot at `index`, which must be in the log. The entries stay until `compact`.
+   * @param confState The configuration at `index`. Default: that of the previous snapshot.
+   * @throws RefusedError snapshot_out_of_date unless newer than the current snapshot.
    */
   createSnapshot(index: number, confState: ConfState | undefined, data: Uint8Array): Snapshot {
     this.#refuseOld(index);
@@ -99,10 +96,7 @@ export class MemoryStorage implements Storage {
     return this.#latest;
   }
 
-  /**
-   * Forgets all entries up to `index`, which must have been applied.
-   * @throws RefusedError `compacted` if they are gone already.
-   */
+  /** Discards the entries up to `index`, which must be applied. @throws RefusedError compacted if already gone. */
   compact(index: number): void {
     if (index <= this.#before) {
       throw new RefusedError(

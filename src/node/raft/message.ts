@@ -19,7 +19,7 @@ export const APPEND_THREAD: NodeId = 0xffff_ffff_ffff_ffffn;
 /** Stands for the local thread that applies committed entries (asynchronous storage writes). */
 export const APPLY_THREAD: NodeId = 0xffff_ffff_ffff_fffen;
 
-/** Wire numbers of `raftpb.MessageType`; the last nine never leave the machine, nor do hup, beat and checkQuorum. */
+/** Wire numbers of `raftpb.MessageType`. See `isLocalType` for the types that a peer must not send. */
 export const MessageType = {
   hup: 0,
   beat: 1,
@@ -53,8 +53,8 @@ export const EntryType = { normal: 0, confChange: 1, confChangeV2: 2 } as const;
 export type EntryType = (typeof EntryType)[keyof typeof EntryType];
 
 /**
- * One place in the log. An entry is never changed once it has its term and index: everybody may keep a reference.
- * `data` is empty for the entry with which a leader opens its term, and for a configuration change that was refused.
+ * A log entry. It is immutable, so references can be shared. `data` is empty in a leader's first entry of a term, and
+ * in a refused configuration change.
  */
 export interface Entry {
   readonly type: EntryType;
@@ -63,14 +63,14 @@ export interface Entry {
   readonly data: Uint8Array;
 }
 
-/** What a member must not forget over a restart (paper, figure 2: persistent state), with the commit index it knew. */
+/** The persistent state (paper, figure 2), plus the last known commit index. */
 export interface HardState {
   readonly term: number;
   readonly vote: NodeId;
   readonly commit: number;
 }
 
-/** The state machine as of an entry, in place of all entries up to it. */
+/** The state machine at an index. It replaces all entries up to that index. */
 export interface Snapshot {
   readonly index: number;
   readonly term: number;
@@ -79,13 +79,13 @@ export interface Snapshot {
 }
 
 /**
- * One message. What a field means depends on the type:
- * - `logTerm`, `index`: the entry before `entries` (app), the last entry (vote), the last one matched or the one
- *   refused (appResp), the commit index that makes a read safe (readIndexResp).
+ * The meaning of a field depends on the message type:
+ * - `logTerm`, `index`: the entry before `entries` (app), the last entry (vote), the last matched or the rejected entry
+ *   (appResp), or the read index (readIndexResp).
  * - `rejectHint`, with `logTerm`: where the leader should try next (appResp with `reject`).
- * - `context`: what a heartbeat confirms, or that an election is a wanted transfer.
- * - `vote`, `responses`: storageAppend and storageApply only. The responses are for whoever performs the write: they
- *   are to be delivered, each to its `to`, once the write is durable (append) or done (apply).
+ * - `context`: the reads that a heartbeat confirms, or the mark of a leadership transfer.
+ * - `vote`, `responses`: storageAppend and storageApply only. The storage thread delivers each response once the write
+ *   is durable or the entries are applied.
  */
 export interface Message {
   readonly type: MessageType;
@@ -104,20 +104,19 @@ export interface Message {
   readonly responses: readonly Message[];
 }
 
-/** No bytes: the data of an entry, or the context of a message, that has none. */
 export const NO_BYTES: Uint8Array = new Uint8Array(0);
 export const NO_ENTRIES: readonly Entry[] = [];
 export const NO_MESSAGES: readonly Message[] = [];
 export const EMPTY_HARD_STATE: HardState = { term: 0, vote: NONE, commit: 0 };
 
-/** What a message says, beyond its envelope. */
+/** A message without its envelope. */
 export type MessageFields = Partial<Omit<Message, "type" | "from" | "to" | "term">>;
 
 const NO_FIELDS: MessageFields = {};
 
 /**
- * A message, with every field that is not named at zero. All messages of this room are made here, so that they share
- * one hidden class. Term 0 stands for a message of no term: local ones, and requests on their way to a leader.
+ * Creates a message, with zero in the omitted fields. All messages are created here, so that they share one hidden
+ * class. Local messages and forwarded requests have term 0.
  */
 export function message(
   type: MessageType,
@@ -144,7 +143,7 @@ export function message(
   };
 }
 
-/** An entry that has no place in a log yet: term and index are given to it by the leader. */
+/** Creates an entry to which the leader has yet to assign a term and an index. */
 export function proposal(data: Uint8Array, type: EntryType = EntryType.normal): Entry {
   return { type, term: 0, index: 0, data };
 }
@@ -157,7 +156,7 @@ export function isEmptyHardState(state: HardState): boolean {
   return sameHardState(state, EMPTY_HARD_STATE);
 }
 
-/** True for types that make sense only inside one machine: taken from a peer, they would be a forgery. */
+/** Whether the type is local to a member. Such a message from a peer is forged. */
 export function isLocalType(type: MessageType): boolean {
   switch (type) {
     case MessageType.hup:
@@ -175,7 +174,7 @@ export function isLocalType(type: MessageType): boolean {
   }
 }
 
-/** True for answers: they mean something only from a member that could have been asked. */
+/** Responses are valid only from members of the configuration. */
 export function isResponseType(type: MessageType): boolean {
   switch (type) {
     case MessageType.appResp:
@@ -193,15 +192,14 @@ export function isResponseType(type: MessageType): boolean {
 }
 
 /**
- * A cluster gets to no such term by elections. One message of a later one would take a cluster there for good, and near
- * the end of the numbers it could elect no leader any more.
+ * Elections never reach this term. Without a limit, one forged message could move a cluster so close to the largest
+ * safe integer that it could no longer elect a leader.
  */
 export const TERM_MAX: number = 2 ** 52;
 
 /**
- * True if a message can come from a member that follows the rules: its term is one that there can be; an append's
- * entries follow each other and the entry it names, in index and in term, up to the term of its leader; a snapshot is
- * there.
+ * Whether a correct member could have sent the message. In particular, an append's entries must have consecutive
+ * indexes, and terms that never decrease or exceed the leader's.
  */
 export function isWellFormed(m: Message): boolean {
   if (m.term > TERM_MAX) return false;
@@ -230,7 +228,7 @@ function varintLength(value: number): number {
   return length;
 }
 
-/** Bytes that an entry takes in etcd's encoding (`raftpb.Entry.Size`); all limits of this room count so. */
+/** The encoded size of an entry in bytes (`raftpb.Entry.Size`), which the size limits use. */
 export function entrySize(entry: Entry): number {
   const data = entry.data.length;
   const payload = data === 0 ? 0 : 1 + varintLength(data) + data;
@@ -243,7 +241,7 @@ export function entriesSize(entries: readonly Entry[]): number {
   return size;
 }
 
-/** Bytes of data alone: entries without data cost nothing, so that no limit can refuse them. */
+/** Counts only data bytes, so that no limit can reject an empty entry. */
 export function payloadSize(entries: readonly Entry[]): number {
   let size = 0;
   for (const entry of entries) size += entry.data.length;

@@ -2,31 +2,32 @@ import { assert } from "../../lib/assert.ts";
 import { Inflights } from "./inflights.ts";
 
 /**
- * How the leader sends to a member. `probe`: its last index is not known, one append at a time until it answers.
- * `replicate`: appends follow one another without waiting, within the window. `snapshot`: what it needs is no longer
- * in the log; nothing is sent until the snapshot has arrived or failed.
+ * How the leader replicates to a member:
+ * - `probe`: one append at a time, until the member's last index is known.
+ * - `replicate`: pipelined appends, limited by the window.
+ * - `snapshot`: no appends until the snapshot has arrived or failed.
  */
 export type ProgressState = "probe" | "replicate" | "snapshot";
 
 const STATE_NAMES = { probe: "StateProbe", replicate: "StateReplicate", snapshot: "StateSnapshot" } as const;
 
-/** What the leader knows of one member's log (nextIndex and matchIndex of Raft figure 2, and the flow of appends). */
+/** The leader's view of one member: nextIndex and matchIndex (paper, figure 2), and flow control. */
 export class Progress {
   readonly id: bigint;
   isLearner: boolean;
 
   /** Up to here the member's log is known to equal the leader's. Invariant: match < next. */
   match = 0;
-  /** The next index to send; what lies between `match` and it is under way. In `snapshot`: pendingSnapshot + 1. */
+  /** The next index to send. Entries between `match` and `next` are in flight. In `snapshot`: pendingSnapshot + 1. */
   next: number;
-  /** The highest commit index under way to the member; falls back where the appends that carried it were lost. */
+  /** The highest commit index in flight to the member. It decreases if appends are lost. */
   sentCommit = 0;
   state: ProgressState = "probe";
   /** In `snapshot`: the index of the snapshot being sent; else 0. */
   pendingSnapshot = 0;
-  /** The member was heard since the last check of the quorum (thesis §6.2). */
+  /** Whether the member has responded since the last quorum check (thesis §6.2). */
   recentActive = false;
-  /** No append until a heartbeat is answered: a probe is out, or the window was filled. */
+  /** Set while a probe is in flight or the window is full. A heartbeat response clears it. */
   flowPaused = false;
   readonly inflights: Inflights;
 
@@ -38,7 +39,7 @@ export class Progress {
     this.inflights = inflights;
   }
 
-  /** A new term: nothing is known of the member any more, whose log is probed from `next`. */
+  /** Resets the progress for a new term, and probes from `next`. */
   restart(next: number): void {
     this.#enter("probe");
     this.match = 0;
@@ -47,7 +48,7 @@ export class Progress {
     this.recentActive = false;
   }
 
-  /** Probes from behind what is known to match, or from behind the snapshot that was under way. */
+  /** Probes from after the match index, or from after the pending snapshot. */
   becomeProbe(): void {
     const from = this.state === "snapshot" ? Math.max(this.match, this.pendingSnapshot) : this.match;
     this.#enter("probe");
@@ -55,7 +56,7 @@ export class Progress {
     this.#withdrawCommit();
   }
 
-  /** Sends without waiting, from behind what is known to match. */
+  /** Starts pipelining after the match index. */
   becomeReplicate(): void {
     this.#enter("replicate");
     this.next = this.match + 1;
@@ -69,7 +70,7 @@ export class Progress {
     this.sentCommit = index;
   }
 
-  /** An append with `entries` entries of `bytes` bytes from `next` on was sent: not to be called in `snapshot`. */
+  /** Records an append that starts at `next`. Must not be called in the `snapshot` state. */
   sentEntries(entries: number, bytes: number): void {
     if (this.state === "replicate") {
       if (entries > 0) {
@@ -83,17 +84,16 @@ export class Progress {
     if (entries > 0) this.flowPaused = true;
   }
 
-  /** Sending the commit index `index` could move the member's own: none under way covers all that it may know of. */
+  /** Whether sending the commit index `index` could advance the member beyond the one already in flight. */
   canBumpCommit(index: number): boolean {
     return index > this.sentCommit && this.sentCommit < this.next - 1;
   }
 
-  /** The commit index `index` was sent. */
   sentCommitIndex(index: number): void {
     this.sentCommit = index;
   }
 
-  /** The member has acknowledged `index`. False, and nothing changed, if that was known already. */
+  /** Records an acknowledgement of `index`. @returns False if it is stale and was ignored. */
   acknowledge(index: number): boolean {
     if (index <= this.match) return false;
     this.match = index;
@@ -103,13 +103,13 @@ export class Progress {
   }
 
   /**
-   * The member has refused an append that followed `rejected`, and hints that its log may match up to `hint`.
-   * False, and nothing changed, if the refusal is stale: of an index acknowledged since, or of another probe.
+   * Records that the member rejected the append after `rejected`, and that its log may match up to `hint`.
+   * @returns False if the rejection is stale and was ignored.
    */
   reject(rejected: number, hint: number): boolean {
     if (this.state === "replicate") {
       if (rejected <= this.match) return false;
-      // Not from the hint: appends sent before this one may still be acknowledged.
+      // Ignore the hint, because earlier appends may still be acknowledged.
       this.next = this.match + 1;
       this.#withdrawCommit();
       return true;
@@ -121,7 +121,6 @@ export class Progress {
     return true;
   }
 
-  /** No entries are sent now. */
   isPaused(): boolean {
     return this.state === "snapshot" || this.flowPaused;
   }
@@ -146,7 +145,7 @@ export class Progress {
     this.inflights.reset();
   }
 
-  /** What was sent beyond `next` counts as lost, and with it the commit index that it carried. */
+  /** Appends from `next` on are presumed lost, along with the commit index that they carried. */
   #withdrawCommit(): void {
     this.sentCommit = Math.min(this.sentCommit, this.next - 1);
   }

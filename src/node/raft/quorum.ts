@@ -5,14 +5,14 @@
  * acknowledgement, so counting support for each candidate is cheaper than sorting a copy.
  */
 
-/** How an election stands: `pending` while the missing votes could still win it. */
+/** An election is `pending` while the missing votes could still win it. */
 export type VoteResult = "pending" | "lost" | "won";
 
 const majorityOf = (voters: number): number => Math.floor(voters / 2) + 1;
 
 /**
  * The largest index that a majority of `voters` has acknowledged; 0 while none has been.
- * @param acked The index a voter has acknowledged; undefined if it was never heard of.
+ * @param acked The index a voter has acknowledged; undefined if it has not responded.
  * @returns Infinity for no voters at all, so that an absent half of a joint configuration decides nothing.
  */
 export function majorityCommitted<T>(voters: readonly T[], acked: (voter: T) => number | undefined): number {
@@ -39,9 +39,9 @@ export function jointCommitted<T>(
 }
 
 /**
- * How the election among `voters` stands.
- * @param vote True: granted, false: rejected, undefined: not answered yet.
- * @returns `won` for no voters at all, so that an absent half of a joint configuration decides nothing.
+ * Tallies an election.
+ * @param vote Whether a voter granted its vote. Undefined if it has not responded.
+ * @returns `won` for no voters, so that an absent half of a joint configuration decides nothing.
  */
 export function majorityVote<T>(voters: readonly T[], vote: (voter: T) => boolean | undefined): VoteResult {
   if (voters.length === 0) return "won";
@@ -57,7 +57,7 @@ export function majorityVote<T>(voters: readonly T[], vote: (voter: T) => boolea
   return granted + missing >= needed ? "pending" : "lost";
 }
 
-/** How the election in both halves of a joint configuration stands: both must be won, and one lost loses it. */
+/** Tallies an election in a joint configuration. Both halves must be won. */
 export function jointVote<T>(
   incoming: readonly T[],
   outgoing: readonly T[],

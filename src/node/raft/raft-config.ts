@@ -1,26 +1,26 @@
-/** What a core is told at its start. Pure. */
+/** The settings of a Raft core. Pure. */
 import { assert } from "../../lib/assert.ts";
 import { isLocalThread, NONE, type NodeId } from "./message.ts";
 import type { RaftLogger } from "./raft-logger.ts";
 import type { Storage } from "./storage.ts";
 
 /**
- * How a linearizable read learns that its leader is still one. `safe`: a quorum answers a heartbeat first (thesis
- * 6.4). `leaseBased`: `checkQuorum` vouches for it, which is true only while clocks drift within bounds (thesis 6.4.1).
+ * How a leader confirms its leadership for a read. `safe` waits for a quorum to answer a heartbeat (thesis 6.4).
+ * `leaseBased` relies on `checkQuorum`, which requires bounded clock drift (thesis 6.4.1).
  */
 export type ReadOnlyOption = "safe" | "leaseBased";
 
 /** Sizes are bytes as `entrySize` counts them; `Infinity` stands for no limit. */
 export interface RaftConfig {
   readonly id: NodeId;
-  /** Ticks without a leader after which a follower campaigns; each time between this and twice this, less one. */
+  /** A follower campaigns after a random `[electionTicks, 2 × electionTicks)` ticks without a leader. */
   readonly electionTicks: number;
   /** Ticks between heartbeats of a leader. */
   readonly heartbeatTicks: number;
   readonly storage: Storage;
-  /** Last index applied before a restart: nothing up to it is handed out again. 0 for a state machine that is new. */
+  /** The last index applied before a restart, or 0. Entries up to it are not handed out again. */
   readonly applied: number;
-  /** Storage is written by threads that get messages, in place of `advance` (see `raw-node.ts`). */
+  /** Requests writes with messages to storage threads instead of using `advance` (see `raw-node.ts`). */
   readonly asyncStorageWrites: boolean;
   /** Bound on the entries of one append; 0 for one entry each. */
   readonly messageBytesMax: number;
@@ -32,9 +32,9 @@ export interface RaftConfig {
   readonly inflightMessagesMax: number;
   /** Bound on the data in these appends; 0 for none. */
   readonly inflightBytesMax: number;
-  /** A leader that has not heard of a quorum for an election timeout steps down (thesis 6.2). */
+  /** A leader steps down if no quorum responds for an election timeout (thesis 6.2). */
   readonly checkQuorum: boolean;
-  /** A candidate first asks whether it could win, so that a member that was cut off disturbs nobody (thesis 9.6). */
+  /** A candidate first checks that it could win, so that a partitioned member cannot disrupt others (thesis 9.6). */
   readonly preVote: boolean;
   readonly readOnly: ReadOnlyOption;
   /** Followers drop proposals instead of passing them to the leader. */
@@ -44,11 +44,11 @@ export interface RaftConfig {
   /** A leader that is removed, or made a learner, steps down when that is applied (thesis 4.2.2). */
   readonly stepDownOnRemoval: boolean;
   readonly logger: RaftLogger;
-  /** The only chance there is: a whole number from 0 to below `limit`, evenly spread. Election timeouts come of it. */
+  /** The only source of randomness, for election timeouts. Returns a uniform integer in `[0, limit)`. */
   readonly random: (limit: number) => number;
 }
 
-/** @throws InvariantError for a configuration that cannot work: the caller has checked what people may set. */
+/** @throws InvariantError for invalid settings. The caller must validate user input first. */
 export function checkConfig(config: RaftConfig): void {
   const { id, electionTicks, heartbeatTicks, messageBytesMax, inflightBytesMax } = config;
   assert(id !== NONE && !isLocalThread(id), () => `${id} cannot be the id of a member`);

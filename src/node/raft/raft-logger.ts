@@ -1,9 +1,6 @@
-/**
- * Where the core says what it does; pure. There is no fatal level: a violated invariant is thrown (`lib/assert.ts`),
- * so that nobody can log it and go on.
- */
+/** The core's logger. Pure. It has no fatal level: a violated invariant throws, so execution cannot continue. */
 
-/** Takes lines of the core. Texts are functions, called only where a line is wanted: ids and terms in them cost time. */
+/** Texts are functions, so that a discarded line need not be formatted. */
 export interface RaftLogger {
   debug(text: () => string): void;
   info(text: () => string): void;
@@ -11,7 +8,6 @@ export interface RaftLogger {
   error(text: () => string): void;
 }
 
-/** For cores whose talk nobody wants. */
 export const SILENT: RaftLogger = {
   debug: () => undefined,
   info: () => undefined,

@@ -1,10 +1,9 @@
 /**
- * The Raft state machine: what one member knows, and how it moves between follower, candidate and leader. Pure: it
- * acts on messages and ticks only, and what it wants done waits in `messages`, `messagesAfterAppend`, `readStates`
- * and the log, for `raw-node.ts` to collect.
+ * The Raft state machine of one member. Pure: it reacts only to messages and ticks. `raw-node.ts` collects its output
+ * from `messages`, `messagesAfterAppend`, `readStates` and the log.
  *
- * Sources: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm" (the paper), Ongaro,
- * "Consensus: Bridging Theory and Practice" (the thesis), and etcd's raft, whose messages these are.
+ * Sources: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm" (the paper), Ongaro, "Consensus:
+ * Bridging Theory and Practice" (the thesis), and etcd-io/raft, which defines the messages.
  */
 import { assert, unreachable } from "../../lib/assert.ts";
 import { stepCandidate } from "./candidate.ts";
@@ -39,10 +38,10 @@ import { Tracker } from "./tracker.ts";
 
 export type Role = "follower" | "preCandidate" | "candidate" | "leader";
 
-/** `dropped`: a proposal was not taken, and never will be; its proposer may try again. */
+/** A `dropped` proposal will never be committed, so it is safe to retry. */
 export type StepResult = "accepted" | "dropped";
 
-/** A read asked for with `context` may be answered from a state machine that has applied `index`. */
+/** The read identified by `context` may be served once `index` is applied. */
 export interface ReadState {
   readonly index: number;
   readonly context: Uint8Array;
@@ -61,11 +60,11 @@ export class Raft {
   leader: NodeId = NONE;
   isLearner = false;
 
-  /** To be sent at once; all of them to others. */
+  /** Messages to peers that may be sent immediately. */
   messages: Message[] = [];
   /**
-   * Votes and acknowledgements: promises that must not leave, nor be counted by this member itself, before all that
-   * stands in the log and the hard state when they are made is durable (thesis 3.8).
+   * Votes and acknowledgements. They must not be sent, or counted locally, until the log and hard state that they
+   * reflect are durable (thesis 3.8).
    */
   messagesAfterAppend: Message[] = [];
   readStates: ReadState[] = [];
@@ -74,24 +73,24 @@ export class Raft {
   readonly readOnly: ReadOnly = new ReadOnly();
   /** Leader: reads that came before it had committed an entry of its term (thesis 6.4, step 1). */
   readsBeforeCommit: Message[] = [];
-  /** Leader: who is to become leader next; proposals are dropped meanwhile (thesis 3.10). */
+  /** Leader: the target of a leadership transfer, during which proposals are dropped (thesis 3.10). */
   transferee: NodeId = NONE;
   /**
    * Leader: an index at or after the last configuration change in the log. The next one has to wait until this one is
    * applied (thesis 4.1: one at a time).
    */
   pendingConfIndex = 0;
-  /** Leader: bytes of data not committed yet, estimated from below. */
+  /** Leader: a lower bound on the bytes of uncommitted data. */
   uncommittedBytes = 0;
 
-  /** Ticks since the leader was heard of (follower), since the election began, or since the quorum was checked. */
+  /** Ticks since the last leader contact (follower), the campaign's start (candidate) or the quorum check (leader). */
   electionElapsed = 0;
   /** Leader: ticks since the last heartbeats. */
   heartbeatElapsed = 0;
-  /** How many ticks without a leader start an election; drawn anew with each change of role or term. */
+  /** The election timeout in ticks. It is randomized on each change of role or term. */
   electionTimeout = 0;
 
-  /** @throws InvariantError where the stored state contradicts itself, RefusedError for an impossible configuration. */
+  /** @throws InvariantError if the stored state is inconsistent, RefusedError for an invalid configuration. */
   constructor(config: RaftConfig) {
     checkConfig(config);
     const { storage } = config;
@@ -118,7 +117,6 @@ export class Raft {
     return { term: this.term, vote: this.vote, commit: this.log.committed };
   }
 
-  /** One unit of time has passed. */
   tick(): void {
     if (this.role === "leader") this.#tickLeader();
     else this.#tickElection();
@@ -138,21 +136,18 @@ export class Raft {
     return result;
   }
 
-  /** Queues a message of this term to another member, from this one. */
+  /** Queues a message to a peer, in the current term. */
   send(type: MessageType, to: NodeId, fields?: MessageFields): void {
     assert(to !== this.id, () => `${messageTypeName(type)} to this member itself`);
     this.messages.push(message(type, this.id, to, this.term, fields));
   }
 
-  /** Queues the answer to an append, to be sent (or counted, if it is our own) once all before it is durable. */
+  /** Queues an append response. It is delivered, even to this member, only once earlier writes are durable. */
   acknowledge(to: NodeId, fields?: MessageFields): void {
     this.messagesAfterAppend.push(message(MessageType.appResp, this.id, to, this.term, fields));
   }
 
-  /**
-   * Passes a request on to the leader, with the name of who asked. Proposals and reads carry no term: they are as good
-   * for the next leader.
-   */
+  /** Forwards a request and keeps its sender. Proposals and reads carry no term, so any leader accepts them. */
   forwardToLeader(m: Message): void {
     const from = m.from === NONE ? this.id : m.from;
     const term = m.type === MessageType.prop || m.type === MessageType.readIndex ? 0 : this.term;
@@ -196,34 +191,34 @@ export class Raft {
     );
     own.becomeReplicate();
     own.recentActive = true;
-    // There may be a configuration change among the entries taken over; to wait for all of them spares the search.
+    // The inherited entries may hold a configuration change. Waiting for all of them avoids a search.
     this.pendingConfIndex = this.log.lastIndex();
     const appended = appendAsLeader(this, [proposal(NO_BYTES)]);
     assert(appended, () => `the first entry of term ${this.term} was refused`);
     this.logger.info(() => `${hex(this.id)} became leader at term ${this.term}`);
   }
 
-  /** True if this member may be elected: a voter that has its whole state. */
+  /** Whether this member may be elected: it must be a voter without a pending snapshot. */
   isPromotable(): boolean {
     const own = this.tracker.progress(this.id);
     return own !== undefined && !own.isLearner && !this.log.hasSnapshotPending();
   }
 
-  /** A change of the configuration has been applied by the state machine. @throws RefusedError where it cannot be. */
+  /** Call when the state machine applies a configuration change. @throws RefusedError if the change is invalid. */
   applyConfChange(change: ConfChange): ConfState {
-    // Nothing after a snapshot that waits to be stored is handed out to be applied: this change came before it, and
-    // the configuration in force is the snapshot's, which has it already.
+    // No entry after a pending snapshot is applied. So this change precedes the snapshot, whose configuration is
+    // already active and includes it.
     if (this.log.hasSnapshotPending()) return this.tracker.config;
     return this.#switchConfig(changeConfig(this.tracker.config, asV2(change)));
   }
 
-  /** Entries up to `index` have been applied; they took `bytes` of the room for entries being applied. */
+  /** Records that entries up to `index`, totalling `bytes`, were applied. */
   appliedTo(index: number, bytes: number): void {
     const applied = Math.max(index, this.log.applied);
     this.log.appliedTo(applied, bytes);
     if (!this.tracker.config.autoLeave || this.role !== "leader" || applied < this.pendingConfIndex) return;
-    // Without data, which stands for "leave", so that no limit can refuse it. A leadership transfer can: then the new
-    // leader leaves, or the transfer fails and the next entry applied brings us here again.
+    // An empty change means "leave", and no size limit can reject it. A leadership transfer can. Then either the new
+    // leader leaves the joint configuration, or the transfer fails and the next applied entry retries.
     const leave = [proposal(NO_BYTES, EntryType.confChangeV2)];
     const result = this.step(this.#local(MessageType.prop, { entries: leave }));
     const config = this.tracker.describeConfig();
@@ -237,14 +232,14 @@ export class Raft {
     }
   }
 
-  /** True once an entry of this term is committed: only then does a leader know all that is (paper, section 8). */
+  /** A leader knows the true commit index only after committing an entry of its own term (paper, section 8). */
   hasCommittedInTerm(): boolean {
     return this.log.termOrZero(this.log.committed) === this.term;
   }
 
   /**
-   * Puts a received snapshot in place of log and configuration.
-   * @returns False if it was of no use: older than what is here, or not for us.
+   * Replaces the log and the configuration with a received snapshot.
+   * @returns False if the log already covers the snapshot, or if the snapshot does not list this member.
    */
   restoreSnapshot(snapshot: Snapshot): boolean {
     const { index, term, confState } = snapshot;
@@ -258,22 +253,24 @@ export class Raft {
       );
       return false;
     }
-    const place = (): string =>
+    const position = (): string =>
       `${hex(this.id)} [commit: ${this.log.committed}, lastindex: ${this.log.lastIndex()}, lastterm: ${this.log.lastTerm()}]`;
     if (this.log.matchTerm(term, index)) {
-      this.logger.info(() => `${place()} fast-forwarded commit to snapshot [index: ${index}, term: ${term}]`);
+      this.logger.info(
+        () => `${position()} fast-forwarded commit to snapshot [index: ${index}, term: ${term}]`,
+      );
       this.log.commitTo(index);
       return false;
     }
-    // Refused before anything is touched, if there can be no such configuration.
+    // Validate the configuration before changing any state.
     const restored = restore(confState);
     this.log.restore(snapshot);
     this.#switchConfig(restored);
-    this.logger.info(() => `${place()} restored snapshot [index: ${index}, term: ${term}]`);
+    this.logger.info(() => `${position()} restored snapshot [index: ${index}, term: ${term}]`);
     return true;
   }
 
-  /** A message from this member to itself, as if it came from outside. */
+  /** Creates a message from this member to itself. */
   #local(type: MessageType, fields?: MessageFields): Message {
     return message(type, this.id, NONE, 0, fields);
   }
@@ -317,12 +314,12 @@ export class Raft {
     }
   }
 
-  /** A message of a later term ends ours (paper, 5.1). @returns False if the message is to be ignored. */
+  /** Steps down on a message with a higher term (paper, 5.1). @returns False if the message must be ignored. */
   #acceptHigherTerm(m: Message): boolean {
     const { type } = m;
     if ((type === MessageType.vote || type === MessageType.preVote) && refusesElections(this, m))
       return false;
-    // A pre-vote asks about a term that nobody has entered yet, and its grant answers about the same.
+    // Pre-votes and their grants carry a future term that no member has entered.
     if (type === MessageType.preVote || (type === MessageType.preVoteResp && !m.reject)) return true;
     this.logger.info(
       () =>
@@ -339,11 +336,11 @@ export class Raft {
     const { checkQuorum, preVote } = this.config;
     const { type } = m;
     if ((checkQuorum || preVote) && (type === MessageType.heartbeat || type === MessageType.app)) {
-      // A leader of an older term, which we cannot depose by an election while the others are in its lease: our term
-      // in the answer makes it step down (thesis 6.2, 9.6).
+      // The sender leads an older term, and its lease stops us from winning an election. Our term in the response makes
+      // it step down (thesis 6.2, 9.6).
       this.acknowledge(m.from);
     } else if (type === MessageType.preVote) {
-      // Silence could leave a candidate of an older term, the only one with a complete log, waiting for ever.
+      // Without a response, a candidate with an older term but the only complete log could wait forever.
       answerVoteRequest(this, m);
     } else if (type === MessageType.storageAppendResp) {
       // Entries written in an older term may have been replaced since, by a write that is still under way.
@@ -378,7 +375,7 @@ export class Raft {
     if (this.electionElapsed >= this.config.electionTicks) {
       this.electionElapsed = 0;
       if (this.config.checkQuorum) this.step(this.#local(MessageType.checkQuorum));
-      // A transfer that took an election timeout has failed: lead on.
+      // A transfer that took an election timeout has failed.
       this.transferee = NONE;
     }
     if (this.role === "leader" && this.heartbeatElapsed >= this.config.heartbeatTicks) {
@@ -387,7 +384,7 @@ export class Raft {
     }
   }
 
-  /** Begins a term, or a role in it: all that belonged to the one before is forgotten. */
+  /** Clears the state of the previous term or role. */
   #reset(term: number): void {
     assert(term >= this.term, () => `term would go back from ${this.term} to ${term}`);
     if (term !== this.term) {
@@ -431,7 +428,7 @@ export class Raft {
     this.appliedTo(snapshot.index, 0);
   }
 
-  /** Puts a configuration in force, and acts on what it means for this member and its role. */
+  /** Activates a configuration and adjusts this member's role to it. */
   #switchConfig(result: ConfChangeResult): ConfState {
     const { config, added } = result;
     this.tracker.adopt(config, added, this.log.lastIndex());
@@ -444,7 +441,7 @@ export class Raft {
       return config;
     }
     if (config.voters.length === 0) return config;
-    // A smaller quorum may have committed more; whoever is new is greeted without waiting for a heartbeat.
+    // A smaller quorum may commit more entries. New members are probed without waiting for a heartbeat.
     if (!commitByQuorum(this)) broadcastEntries(this);
     if (!this.tracker.voters.some((voter) => voter.id === this.transferee)) this.transferee = NONE;
     return config;

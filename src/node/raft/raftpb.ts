@@ -1,10 +1,8 @@
 /**
- * The bytes of messages, entries, hard states and snapshots, as etcd 3.4 and 3.5 write them: equal to theirs, byte for
- * byte. Pure.
+ * Encodes messages, entries, hard states and snapshots byte for byte as etcd 3.4 and 3.5 do. Pure.
  *
- * proto2 by gogo: numbers are always written, also 0; bytes only where there are some; what is absent reads as 0. A
- * decoder takes only what can be a place in a log: terms and indexes beyond 2^53 are refused. The bytes in what it
- * returns are views, not copies. Source: etcd `raft/raftpb/raft.proto`.
+ * gogo's proto2 encoding always writes numbers, even 0, but omits empty bytes. Absent fields read as 0. Decoders reject
+ * terms and indexes beyond 2^53, and return views of their input, not copies. Source: etcd `raft/raftpb/raft.proto`.
  */
 import { assert } from "../../lib/assert.ts";
 import { Reader, varintSize, varintSize64, Writer } from "../../wire/proto/wire.ts";
@@ -21,7 +19,7 @@ import {
   type Snapshot,
 } from "./message.ts";
 
-/** The highest type that etcd 3.4 and 3.5 know; all above stay on the machine. */
+/** The highest type that etcd 3.4 and 3.5 know. Higher types are never sent. */
 const LAST_TYPE = MessageType.preVoteResp;
 
 /** Every type up to LAST_TYPE is in use. */
@@ -37,7 +35,7 @@ export function encodeEntry(entry: Entry): Uint8Array {
   return writer.take();
 }
 
-/** Writes the fields of an entry, of which there are `entrySize` bytes. */
+/** Writes an entry's fields, which take `entrySize` bytes. */
 export function writeEntry(writer: Writer, entry: Entry): void {
   writer.uint(1, entry.type);
   writer.uint(2, entry.term);
@@ -188,7 +186,7 @@ function snapshotSize(snapshot: Snapshot): number {
   return data + delimited(snapshotMetadataSize(snapshot));
 }
 
-/** Bytes of a field of `length` bytes, with its head. */
+/** The size of a length-delimited field, including its tag and length. */
 const delimited = (length: number): number => 1 + varintSize(length) + length;
 
 /** @throws RefusedError malformed_message */
@@ -219,7 +217,7 @@ function readSnapshot(reader: Reader): Snapshot {
 // Message: 1 type, 2 to, 3 from, 4 term, 5 logTerm, 6 index, 7 entries, 8 commit, 9 snapshot, 10 reject,
 // 11 rejectHint, 12 context
 
-/** The snapshot in a message that has none: index 0, term 0, nobody. */
+/** The empty snapshot that a message without one carries. */
 const NO_SNAPSHOT: Uint8Array = Uint8Array.of(
   0x4a,
   0x0a,
@@ -246,14 +244,13 @@ export function messageSize(m: Message): number {
   return m.context.length === 0 ? size : size + delimited(m.context.length);
 }
 
-/** The message as it travels. Types that are for this machine alone have no bytes: an InvariantError. */
+/** @throws InvariantError for a type above `LAST_TYPE`. */
 export function encodeMessage(m: Message): Uint8Array {
   const writer = new Writer(messageSize(m));
   writeMessage(writer, m);
   return writer.take();
 }
 
-/** The same, behind what the writer has. */
 export function writeMessage(writer: Writer, m: Message): void {
   assert(isMessageType(m.type), () => `a message of type ${m.type} never leaves the machine`);
   writer.uint(1, m.type);
@@ -278,8 +275,7 @@ export function writeMessage(writer: Writer, m: Message): void {
 }
 
 /**
- * The message in `bytes`, which must stay as they are: what it holds are views of them. Whether it makes sense is for
- * the core to say (`isWellFormed`), and whether it may come from a peer for the transport (`isLocalType`).
+ * The result holds views of `bytes`, which must not change. Callers still need `isWellFormed` and `isLocalType`.
  * @throws RefusedError malformed_message
  */
 export function decodeMessage(bytes: Uint8Array): Message {
@@ -346,7 +342,7 @@ export function decodeMessage(bytes: Uint8Array): Message {
     index,
     entries,
     commit,
-    // Every message carries one; index 0 says that it is none (etcd `raft.IsEmptySnap`).
+    // Every message carries a snapshot. Index 0 marks it as empty (etcd `raft.IsEmptySnap`).
     snapshot: snapshot?.index === 0 ? undefined : snapshot,
     reject,
     rejectHint,

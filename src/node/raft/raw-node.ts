@@ -1,10 +1,9 @@
 /**
- * The core as its caller drives it: inputs in, a `Ready` out. Pure; one call at a time.
+ * The interface of the Raft core: it takes inputs and returns a `Ready`. Pure, and not reentrant.
  *
- * Plain: while `hasReady()`, take `ready()`, do what it says, call `advance()`.
- * With `asyncStorageWrites`: take `ready()` and send its messages; those to `APPEND_THREAD` and `APPLY_THREAD` are
- * done in order by whoever stands for these, who then delivers their `responses` (to other members, or to `step`).
- * So the next `ready()` need not wait for a write.
+ * Synchronous use: while `hasReady()`, process `ready()` and call `advance()`.
+ * With `asyncStorageWrites`: send the messages of `ready()`. Process those for `APPEND_THREAD` and `APPLY_THREAD` in
+ * order, then deliver their `responses` to peers or to `step`. The next `ready()` need not wait for a write.
  */
 import { assert } from "../../lib/assert.ts";
 import type { ConfChange, ConfState } from "./conf.ts";
@@ -34,21 +33,18 @@ import type { RaftConfig } from "./raft-config.ts";
 import type { Ready, SoftState } from "./ready.ts";
 import { type Status, statusOf } from "./status.ts";
 
-/**
- * What became of a message that came from outside. `local`: it pretends to come from this machine. `stranger`: an
- * answer from somebody who is no member, and was not asked. `malformed`: no member that follows the rules sends it.
- */
-export type DeliveryResult = StepResult | "local" | "stranger" | "malformed";
+/** A peer's message is ignored if it has a `local` type, is a response from an `unknownPeer`, or is `malformed`. */
+export type DeliveryResult = StepResult | "local" | "unknownPeer" | "malformed";
 
 const NO_READ_STATES: readonly ReadState[] = [];
 
 export class RawNode {
-  /** For tests and simulators, which look inside. */
+  /** Exposed for reading only. */
   readonly raft: Raft;
   readonly #isAsync: boolean;
   #softState: SoftState;
   #hardState: HardState;
-  /** What this member tells itself once the current `Ready` is done; undefined if none is out. */
+  /** The messages to deliver locally on `advance`. Undefined unless a `Ready` is outstanding. */
   #ownResponses: Message[] | undefined = undefined;
 
   constructor(config: RaftConfig) {
@@ -58,7 +54,6 @@ export class RawNode {
     this.#hardState = this.raft.hardState();
   }
 
-  /** One unit of time has passed. */
   tick(): void {
     this.raft.tick();
   }
@@ -68,12 +63,12 @@ export class RawNode {
     this.#input(MessageType.hup, NONE);
   }
 
-  /** Proposes data, each as an entry of its own, in this order and without others in between. */
+  /** Proposes consecutive entries, one for each item. */
   propose(data: readonly Uint8Array[]): StepResult {
     return this.#input(MessageType.prop, this.raft.id, { entries: data.map((each) => proposal(each)) });
   }
 
-  /** Proposes a change of the configuration. It may be accepted and still become an empty entry: another is pending. */
+  /** An accepted change still becomes an empty entry if another change is pending. */
   proposeConfChange(change: ConfChange): StepResult {
     return this.#input(MessageType.prop, NONE, { entries: [confChangeProposal(change)] });
   }
@@ -86,42 +81,40 @@ export class RawNode {
     return this.raft.applyConfChange(change);
   }
 
-  /** Asks from which index on a read is safe: answered by a read state with this context, or not at all. */
+  /** Requests a read index. The result is a read state with this context, unless the request is lost. */
   readIndex(context: Uint8Array): void {
     this.#input(MessageType.readIndex, NONE, { entries: [proposal(context)] });
   }
 
-  /** Asks the leader to hand over to a member. */
   transferLeader(to: NodeId): void {
     this.#input(MessageType.transferLeader, to);
   }
 
-  /** Lets a follower vote for another at once, where its caller knows that the leader is gone. */
+  /** Lets a follower vote immediately when its leader is known to be gone. */
   forgetLeader(): void {
     this.#input(MessageType.forgetLeader, NONE);
   }
 
-  /** A message to this member could not be sent. */
+  /** Reports that a message to `id` could not be sent. */
   reportUnreachable(id: NodeId): void {
     this.#input(MessageType.unreachable, id);
   }
 
-  /** What became of a snapshot sent to this member. */
+  /** Reports the result of sending a snapshot to `id`. */
   reportSnapshot(id: NodeId, result: "finished" | "failed"): void {
     this.#input(MessageType.snapStatus, id, { reject: result === "failed" });
   }
 
-  /** Delivers a message: of another member, or a response of a storage thread. */
+  /** Delivers a peer's message or a storage thread's response. */
   step(m: Message): DeliveryResult {
     if (!isLocalThread(m.from)) {
       if (isLocalType(m.type)) return "local";
-      if (isResponseType(m.type) && this.raft.tracker.progress(m.from) === undefined) return "stranger";
+      if (isResponseType(m.type) && this.raft.tracker.progress(m.from) === undefined) return "unknownPeer";
       if (!isWellFormed(m)) return "malformed";
     }
     return this.raft.step(m);
   }
 
-  /** True if `ready()` would say anything. */
   hasReady(): boolean {
     const { raft } = this;
     const { log } = raft;
@@ -137,7 +130,7 @@ export class RawNode {
     );
   }
 
-  /** What is to be done now. It counts as begun: it is not said again. */
+  /** Returns the pending work and marks it as in progress, so that it is returned only once. */
   ready(): Ready {
     assert(this.#ownResponses === undefined, () => "ready() again before advance()");
     const { raft } = this;
@@ -160,16 +153,15 @@ export class RawNode {
     const mustSync = entries.length > 0 || raft.vote !== before.vote || raft.term !== before.term;
 
     const responses: Message[] = [];
-    // All that is not stable is named, not only what is new: the confirmation of an earlier write may have come in a
-    // later term, and was not believed.
+    // Cover all unstable entries, not only new ones: an earlier confirmation may have been ignored after a term change.
     if (log.unstable.length > 0 || snapshot !== undefined) responses.push(this.#appendDone(snapshot));
     let messagesAfterSync: readonly Message[] = NO_MESSAGES;
     if (this.#isAsync) {
       const hasWrite = entries.length > 0 || hardState !== undefined || snapshot !== undefined;
       if (hasWrite || afterAppend.length > 0) {
-        messages.push(this.#appendOrder(hardState, entries, snapshot, [...afterAppend, ...responses]));
+        messages.push(this.#appendRequest(hardState, entries, snapshot, [...afterAppend, ...responses]));
       }
-      if (committed.length > 0) messages.push(this.#applyOrder(committed));
+      if (committed.length > 0) messages.push(this.#applyRequest(committed));
     } else {
       messagesAfterSync = afterAppend.filter((m) => m.to !== raft.id);
       this.#ownResponses = afterAppend.filter((m) => m.to === raft.id).concat(responses);
@@ -193,7 +185,7 @@ export class RawNode {
     };
   }
 
-  /** The last `Ready` is done, all of it: stored, sent and applied. Not with `asyncStorageWrites`. */
+  /** Reports that the last `Ready` is stored, sent and applied. Not used with `asyncStorageWrites`. */
   advance(): void {
     const responses = this.#ownResponses;
     assert(responses !== undefined, () => "advance() without a ready() before it");
@@ -205,7 +197,7 @@ export class RawNode {
     return statusOf(this.raft);
   }
 
-  /** A message that begins here: of no term. */
+  /** Steps a local message, which has no term. */
   #input(type: MessageType, from: NodeId, fields?: MessageFields): StepResult {
     return this.raft.step(message(type, from, NONE, 0, fields));
   }
@@ -220,8 +212,8 @@ export class RawNode {
     return term !== hardState.term || vote !== hardState.vote || log.committed !== hardState.commit;
   }
 
-  /** The order to write; a term of 0 says that there is no hard state among it. */
-  #appendOrder(
+  /** A term of 0 in the result means that the hard state is unchanged. */
+  #appendRequest(
     hardState: HardState | undefined,
     entries: readonly Entry[],
     snapshot: Ready["snapshot"],
@@ -233,8 +225,8 @@ export class RawNode {
   }
 
   /**
-   * Says that everything up to now is stored. It bears the term of now: in a later one, the entries it names may have
-   * been replaced and brought back, with the replacement still on its way to storage.
+   * Confirms that everything so far is stored. The confirmation is valid only in the current term. In a later term its
+   * entries may have been replaced and restored, with the replacement still being written.
    */
   #appendDone(snapshot: Ready["snapshot"]): Message {
     const { id, term, log } = this.raft;
@@ -246,7 +238,7 @@ export class RawNode {
     });
   }
 
-  #applyOrder(entries: readonly Entry[]): Message {
+  #applyRequest(entries: readonly Entry[]): Message {
     const fields = { entries, responses: [this.#applyDone(entries)] };
     return message(MessageType.storageApply, this.raft.id, APPLY_THREAD, 0, fields);
   }

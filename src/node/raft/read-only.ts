@@ -1,14 +1,14 @@
 /**
- * Reads that wait until a quorum has confirmed that their leader is still one (thesis 6.4); pure.
+ * Reads that wait for a quorum to confirm the leader (thesis 6.4). Pure.
  *
- * Reads are numbered in the order they come. A heartbeat carries the number of the newest one; who answers it
- * confirms that one and all before it. So any number of reads share one round.
+ * Reads are numbered on arrival. A heartbeat carries the newest number, and a response confirms all reads up to it. So
+ * any number of reads share one round.
  */
 import type { ConfState } from "./conf.ts";
 import { type Message, NO_BYTES, type NodeId } from "./message.ts";
 import { jointCommitted } from "./quorum.ts";
 
-/** A read that waits, with the commit index at the time it came: what it must see at least. */
+/** A waiting read, with the commit index at its arrival. */
 export interface PendingRead {
   readonly request: Message;
   readonly index: number;
@@ -20,7 +20,6 @@ export class ReadOnly {
   /** How many reads were confirmed; `waiting[0]` has the number after it. */
   #confirmed = 0;
 
-  /** How many reads wait. */
   get length(): number {
     return this.#waiting.length;
   }
@@ -29,7 +28,7 @@ export class ReadOnly {
     this.#waiting.push({ request, index });
   }
 
-  /** What a heartbeat must carry to confirm all reads that wait; no bytes if none does. */
+  /** Returns the heartbeat context that confirms all waiting reads. It is empty if no read waits. */
   heartbeatContext(): Uint8Array {
     if (this.#waiting.length === 0) return NO_BYTES;
     const context = new Uint8Array(8);
@@ -45,17 +44,17 @@ export class ReadOnly {
     this.#acks.set(from, Math.max(this.#acks.get(from) ?? 0, number));
   }
 
-  /** The reads that a quorum of this configuration has confirmed by now, in order; each is given once. */
+  /** Removes and returns the reads that a quorum has confirmed, in order. */
   takeConfirmed(config: ConfState): readonly PendingRead[] {
     const reached = jointCommitted(config.voters, config.votersOutgoing, (id) => this.#acks.get(id));
-    // No voters at all would confirm everything: there is nobody left to lead then.
+    // Without voters, `reached` is Infinity.
     const count = Math.min(reached - this.#confirmed, this.#waiting.length);
     if (count <= 0) return [];
     this.#confirmed += count;
     return this.#waiting.splice(0, count);
   }
 
-  /** Forgets all reads: their leader is one no more, whoever asked has to ask again. */
+  /** Drops all reads when leadership is lost. Their senders must retry. */
   reset(): void {
     this.#acks.clear();
     this.#waiting = [];

@@ -6,12 +6,11 @@ import { type Message, MessageType, NONE } from "./message.ts";
 import type { Raft } from "./raft.ts";
 
 /**
- * Reads that may wait at once, for the first commit or for a quorum: far more than a node asks for in one election
- * timeout, as it batches its own. The next ones are dropped; who asked hears nothing and asks again.
+ * Further reads are dropped, and their senders retry. Nodes batch their reads, so they request far fewer than this in
+ * an election timeout.
  */
 export const READS_WAITING_MAX = 4096;
 
-/** Somebody asks from which index on a read is safe. */
 export function readIndex(raft: Raft, request: Message): void {
   if (raft.readsBeforeCommit.length + raft.readOnly.length >= READS_WAITING_MAX) {
     raft.logger.warn(() => `${hex(raft.id)} dropping index reading msg: ${READS_WAITING_MAX} are waiting`);
@@ -23,7 +22,7 @@ export function readIndex(raft: Raft, request: Message): void {
   else raft.readsBeforeCommit.push(request);
 }
 
-/** Reads that waited for the first commit of this term go on their way. */
+/** Starts the reads that waited for the first commit of this term. */
 export function releaseReads(raft: Raft): void {
   const requests = raft.readsBeforeCommit;
   if (requests.length === 0) return;
@@ -31,7 +30,7 @@ export function releaseReads(raft: Raft): void {
   start(raft, requests);
 }
 
-/** A heartbeat was answered, and with it perhaps some reads. */
+/** Handles a heartbeat response, which may confirm reads. */
 export function confirmReads(raft: Raft, m: Message): void {
   if (raft.config.readOnly !== "safe" || m.context.length === 0) return;
   raft.readOnly.acknowledge(m.from, m.context);
@@ -40,7 +39,7 @@ export function confirmReads(raft: Raft, m: Message): void {
   }
 }
 
-/** One round of heartbeats is enough for all of them. */
+/** All the requests share one round of heartbeats. */
 function start(raft: Raft, requests: readonly Message[]): void {
   const { committed } = raft.log;
   if (raft.config.readOnly === "leaseBased" || isOnlyVoter(raft)) {
@@ -61,7 +60,7 @@ function answer(raft: Raft, request: Message, index: number): void {
   }
 }
 
-/** Nobody else could have been elected. A leader that is being removed may lead a single voter that is another. */
+/** A single voter is not enough: a leader that is being removed may not be that voter. */
 function isOnlyVoter(raft: Raft): boolean {
   return raft.tracker.isSingleton() && raft.tracker.voters[0]?.id === raft.id;
 }

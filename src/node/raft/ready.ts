@@ -1,4 +1,4 @@
-/** What the core wants done: the value that `RawNode.ready` gives. Pure. */
+/** The output of the Raft core. Pure. */
 import {
   describeEntries,
   describeHardState,
@@ -9,41 +9,38 @@ import {
 import type { Entry, HardState, Message, NodeId, Snapshot } from "./message.ts";
 import type { ReadState, Role } from "./raft.ts";
 
-/** Who leads, and what this member is: of interest to people and clients, and never stored. */
+/** Volatile state, which is never stored. */
 export interface SoftState {
   readonly leader: NodeId;
   readonly role: Role;
 }
 
 /**
- * What the caller owes the core, in the order of the fields, answered by `advance`. With asynchronous storage writes,
- * `hardState`, `entries`, `snapshot` and `committed` are for information: what is to be done about them stands in
- * storageAppend and storageApply messages among `messages`, and there is no `advance`.
+ * Work for the caller, to be done in field order and followed by `advance`. With asynchronous storage writes there is
+ * no `advance`. `hardState`, `entries`, `snapshot` and `committed` are then informational, and storageAppend and
+ * storageApply messages carry the work.
  */
 export interface Ready {
-  /** Undefined: unchanged. */
+  /** Undefined if unchanged. */
   readonly softState: SoftState | undefined;
   readonly readStates: readonly ReadState[];
-  /** May leave while what follows is being written. */
+  /** May be sent while the following fields are being written. */
   readonly messages: readonly Message[];
-  /** To be written together with `entries`, and not after them. Undefined: unchanged. */
+  /** Write this together with `entries`, not after them. Undefined if unchanged. */
   readonly hardState: HardState | undefined;
-  /** To be written: an entry replaces the stored one of its index, and all stored after it go. */
+  /** An entry replaces all stored entries at and after its index. */
   readonly entries: readonly Entry[];
-  /** To be written, in place of the whole log and the state machine. Never together with `entries` it would replace. */
+  /** Replaces the whole log and the state machine. Any `entries` follow it. */
   readonly snapshot: Snapshot | undefined;
-  /**
-   * True if `hardState` and `entries` must be durable before going on; else the next time will do. A snapshot must be
-   * in any case.
-   */
+  /** Whether `hardState` and `entries` must be durable before continuing. A snapshot always must be. */
   readonly mustSync: boolean;
-  /** To be sent once this and all earlier writes are durable: votes and acknowledgements. */
+  /** Votes and acknowledgements. Send them once this write and all earlier ones are durable. */
   readonly messagesAfterSync: readonly Message[];
-  /** To be applied, once each and in this order. */
+  /** Apply these once each, in order. */
   readonly committed: readonly Entry[];
 }
 
-/** Several lines, as etcd's scripts show it. */
+/** Formats a `Ready` as etcd's scripts do. */
 export function describeReady(ready: Ready): string {
   const { softState, hardState, readStates, entries, snapshot, committed } = ready;
   let text = "";

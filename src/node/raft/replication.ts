@@ -1,4 +1,4 @@
-/** How a leader brings its log to the others: appends and snapshots, and the answers to them (paper, 5.3, 7). Pure. */
+/** Log replication on the leader: appends, snapshots and their responses (paper, 5.3, 7). Pure. */
 import { assert } from "../../lib/assert.ts";
 import { hex } from "./describe.ts";
 import { type Message, MessageType, NO_ENTRIES, payloadSize } from "./message.ts";
@@ -8,9 +8,9 @@ import { releaseReads } from "./reads.ts";
 import { COMPACTED, UNAVAILABLE } from "./storage.ts";
 
 /**
- * Sends a member what it lacks and the commit index, unless it has to wait.
- * @param evenIfEmpty Whether an append without entries is wanted, which tells the commit index or probes.
- * @returns Whether anything was sent: if so, there may be more to send.
+ * Sends a member its missing entries and the commit index, unless it is paused.
+ * @param evenIfEmpty Sends an append even without entries, to probe or to carry the commit index.
+ * @returns Whether a message was sent, in which case there may be more to send.
  */
 export function sendAppend(raft: Raft, member: Progress, evenIfEmpty: boolean): boolean {
   if (member.isPaused()) return false;
@@ -19,7 +19,7 @@ export function sendAppend(raft: Raft, member: Progress, evenIfEmpty: boolean): 
   const previousTerm = log.term(previous);
   if (typeof previousTerm === "string") return sendSnapshot(raft, member);
 
-  // With the window full, an append without entries still goes out: were all in the window lost, its refusal tells.
+  // A full window still allows an empty append. If the whole window was lost, its rejection reveals that.
   const isWindowFull = member.state === "replicate" && member.inflights.isFull();
   const entries = isWindowFull ? NO_ENTRIES : log.entries(member.next, raft.config.messageBytesMax);
   if (entries === COMPACTED) return sendSnapshot(raft, member);
@@ -35,21 +35,21 @@ export function sendAppend(raft: Raft, member: Progress, evenIfEmpty: boolean): 
   return true;
 }
 
-/** Sends everybody else what they lack, and the commit index. */
+/** Sends every peer its missing entries and the commit index. */
 export function broadcastAppend(raft: Raft): void {
   for (const member of raft.tracker.members) {
     if (member.id !== raft.id) sendAppend(raft, member, true);
   }
 }
 
-/** Sends everybody else the entries they lack; nothing to those who lack none. */
+/** Like `broadcastAppend`, but skips peers that have all entries. */
 export function broadcastEntries(raft: Raft): void {
   for (const member of raft.tracker.members) {
     if (member.id !== raft.id) sendAppend(raft, member, false);
   }
 }
 
-/** Moves the commit index to what a quorum has of this term (paper, 5.4.2), and tells. @returns Whether it moved. */
+/** Commits this term's entries that a quorum has (paper, 5.4.2) and notifies peers. @returns Whether any were. */
 export function commitByQuorum(raft: Raft): boolean {
   if (!raft.log.maybeCommit(raft.term, raft.tracker.committed())) return false;
   releaseReads(raft);
@@ -57,22 +57,22 @@ export function commitByQuorum(raft: Raft): boolean {
   return true;
 }
 
-/** A member answered an append; or this one has stored its own entries. */
+/** Handles a peer's append response, or the leader's own acknowledgement. */
 export function handleAppendResponse(raft: Raft, member: Progress, m: Message): void {
   member.recentActive = true;
   if (m.reject) {
     handleRejection(raft, member, m);
     return;
   }
-  const isNews = member.acknowledge(m.index);
-  // A probe that is answered by what we knew already has found its place all the same.
-  if (!isNews && !(member.state === "probe" && member.match === m.index)) return;
+  const hasAdvanced = member.acknowledge(m.index);
+  // A probe succeeds even if it only confirms the known match index.
+  if (!hasAdvanced && !(member.state === "probe" && member.match === m.index)) return;
   switch (member.state) {
     case "probe":
       member.becomeReplicate();
       break;
     case "snapshot":
-      // Whatever snapshot it got, by whatever way: the log can take it from here.
+      // No matter which snapshot the member received, the log can continue from there.
       if (member.match + 1 >= raft.log.firstIndex()) {
         raft.logger.debug(
           () =>
@@ -89,7 +89,7 @@ export function handleAppendResponse(raft: Raft, member: Progress, m: Message): 
   }
   const hasCommitted = commitByQuorum(raft);
   if (m.from === raft.id) return;
-  // The next heartbeat would tell the commit index too; this is sooner.
+  // Send the commit index now instead of with the next heartbeat.
   if (!hasCommitted && member.canBumpCommit(raft.log.committed)) sendAppend(raft, member, true);
   // The answer may have opened the window for more than one message.
   while (sendAppend(raft, member, false)) {}
@@ -100,9 +100,8 @@ export function handleAppendResponse(raft: Raft, member: Progress, m: Message): 
 }
 
 /**
- * The member's log does not match at `index`. It hints at the end of what may match; if that entry's term is not
- * known here, nothing of ours with a later term can match either, so that a whole term is skipped in one round
- * (paper, 5.3, end).
+ * The member's log does not match at `index`, and its hint names the last entry that might. Our entries with a higher
+ * term than the hint cannot match either, so one round can skip a whole term (paper, end of 5.3).
  */
 function handleRejection(raft: Raft, member: Progress, m: Message): void {
   raft.logger.debug(
@@ -118,7 +117,7 @@ function handleRejection(raft: Raft, member: Progress, m: Message): void {
   sendAppend(raft, member, true);
 }
 
-/** What a member needs is compacted: sends the snapshot in its place. @returns Whether it was sent. */
+/** Sends a snapshot to a member whose next entry is compacted. @returns Whether it was sent. */
 function sendSnapshot(raft: Raft, member: Progress): boolean {
   const { log } = raft;
   if (!member.recentActive) {

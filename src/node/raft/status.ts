@@ -12,15 +12,15 @@ export interface Status {
   readonly applied: number;
   /** Index of the last entry here, whether stored or not. */
   readonly lastIndex: number;
-  /** Who the leader is handing over to; 0 for nobody. */
+  /** The target of a leadership transfer, or 0. */
   readonly transferee: NodeId;
   readonly config: ConfState;
-  /** All members by id, as their leader sees them; none if this member does not lead. */
-  readonly members: readonly MemberStatus[];
+  /** Sorted by id. Empty unless this member is the leader. */
+  readonly members: readonly MemberProgress[];
 }
 
-/** How far a member is; see `progress.ts`. */
-export interface MemberStatus {
+/** A member's replication progress (see `progress.ts`). */
+export interface MemberProgress {
   readonly id: NodeId;
   readonly isLearner: boolean;
   readonly match: number;
@@ -47,7 +47,7 @@ export function statusOf(raft: Raft): Status {
   };
 }
 
-function membersOf(raft: Raft): readonly MemberStatus[] {
+function membersOf(raft: Raft): readonly MemberProgress[] {
   return raft.tracker.members.map((member) => ({
     id: member.id,
     isLearner: member.isLearner,

@@ -1,11 +1,11 @@
-/** What the core reads of its stored log. Pure; the caller writes, by what a `Ready` says. */
+/** The core's read-only view of the stored log. Pure. The caller performs the writes that a `Ready` requests. */
 import type { ConfState } from "./conf.ts";
 import type { Entry, HardState, Snapshot } from "./message.ts";
 
-/** What was asked for lies before the first entry kept: only a snapshot can help. */
+/** The requested index precedes the first stored entry. */
 export const COMPACTED = "compacted";
 
-/** What was asked for is not there, or not yet: an entry past the end, a snapshot still being made. */
+/** The requested entry is past the end of the log, or the snapshot is still being built. */
 export const UNAVAILABLE = "unavailable";
 
 /**
@@ -13,12 +13,12 @@ export const UNAVAILABLE = "unavailable";
  * Indexes are without gaps from `firstIndex` to `lastIndex`; an empty log has `lastIndex === firstIndex - 1`.
  */
 export interface Storage {
-  /** What was stored before a restart; an empty hard state and empty configuration for a member that is new. */
+  /** Returns the state stored before a restart. Both parts are empty for a new member. */
   initialState(): { readonly hardState: HardState; readonly confState: ConfState };
 
   /**
-   * Entries `[lo, hi)`, cut to a prefix of at most `maxBytes` (see `entrySize`) but never to none.
-   * The answer may be kept: the storage never changes it later. `compacted` when `lo` is before the first entry.
+   * Returns the entries `[lo, hi)` that fit into `maxBytes` (see `entrySize`), but at least one. The caller may keep
+   * the array, because the storage never changes it.
    */
   entries(lo: number, hi: number, maxBytes: number): readonly Entry[] | typeof COMPACTED | typeof UNAVAILABLE;
 

@@ -5,7 +5,7 @@ import { Progress } from "./progress.ts";
 import { jointCommitted, jointVote, type VoteResult } from "./quorum.ts";
 
 /** The votes counted so far. The numbers are for logs: `result` alone decides. */
-export interface Tally {
+export interface VoteTally {
   readonly granted: number;
   readonly rejected: number;
   readonly result: VoteResult;
@@ -15,8 +15,8 @@ const matchOf = (voter: Progress): number => voter.match;
 const recentActiveOf = (voter: Progress): boolean => voter.recentActive;
 
 /**
- * The configuration in force, the progress of every member in it, and the votes of the election under way.
- * The lists of members are made when the configuration changes, so that nothing is looked up or sorted per message.
+ * Tracks the active configuration, each member's progress, and the votes of the current election. Member lists are
+ * built when the configuration changes, so that nothing is looked up or sorted per message.
  */
 export class Tracker {
   /** Bounds of each member's window: see Inflights. */
@@ -36,17 +36,16 @@ export class Tracker {
     this.maxInflightBytes = maxInflightBytes;
   }
 
-  /** The configuration in force. */
   get config(): ConfState {
     return this.#config;
   }
 
-  /** All members, by id. */
+  /** All members, sorted by id. */
   get members(): readonly Progress[] {
     return this.#members;
   }
 
-  /** All voters of both halves, by id. */
+  /** The voters of both halves, sorted by id. */
   get voters(): readonly Progress[] {
     return this.#voters;
   }
@@ -57,8 +56,8 @@ export class Tracker {
   }
 
   /**
-   * Puts `config` (out of confchange.ts) in force. Members that stay keep their progress; those that leave lose it.
-   * @param added Members whose progress starts anew even if they are known: see `ConfChangeResult`.
+   * Activates a configuration from confchange.ts. Remaining members keep their progress.
+   * @param added Members whose progress is reset even if they are known.
    * @param lastIndex The leader's last index, from which a new member is probed.
    */
   adopt(config: ConfState, added: ReadonlySet<bigint>, lastIndex: number): void {
@@ -67,7 +66,7 @@ export class Tracker {
     const ids = new Set([...config.voters, ...config.votersOutgoing, ...config.learners]);
     for (const id of [...ids].toSorted(compareIds)) {
       const known = added.has(id) ? undefined : this.#progress.get(id);
-      const member = known ?? this.#newcomer(id, lastIndex);
+      const member = known ?? this.#newProgress(id, lastIndex);
       member.isLearner = learners.has(id);
       progress.set(id, member);
     }
@@ -80,7 +79,7 @@ export class Tracker {
     this.#outgoing = config.votersOutgoing.map(member);
   }
 
-  /** The node is the only voter: what it has written is committed. */
+  /** Whether the configuration has exactly one voter. */
   isSingleton(): boolean {
     return this.#incoming.length === 1 && this.#outgoing.length === 0;
   }
@@ -90,28 +89,27 @@ export class Tracker {
     return jointCommitted(this.#incoming, this.#outgoing, matchOf);
   }
 
-  /** A quorum was heard since `recentActive` was last cleared (thesis §6.2). */
+  /** Whether a quorum has responded since `recentActive` was last cleared (thesis §6.2). */
   isQuorumActive(): boolean {
     return jointVote(this.#incoming, this.#outgoing, recentActiveOf) === "won";
   }
 
-  /** How an election with these votes (by voter's id; undefined: not answered yet) would stand. */
+  /** @param vote Returns undefined for a voter that has not responded. */
   voteResult(vote: (voter: bigint) => boolean | undefined): VoteResult {
     return jointVote(this.#incoming, this.#outgoing, (voter) => vote(voter.id));
   }
 
-  /** Begins the count of a new election. */
   resetVotes(): void {
     this.#votes.clear();
   }
 
-  /** Counts a vote. Only a member's first in an election counts (Raft §5.2: at most one vote a term). */
+  /** Records a member's first vote in an election and ignores later ones (Raft §5.2). */
   recordVote(id: bigint, granted: boolean): void {
     if (!this.#votes.has(id)) this.#votes.set(id, granted);
   }
 
   /** The election so far. Votes of members that have left the configuration since are not counted. */
-  tallyVotes(): Tally {
+  tallyVotes(): VoteTally {
     let granted = 0;
     let rejected = 0;
     for (const voter of this.#voters) {
@@ -122,7 +120,7 @@ export class Tracker {
     return { granted, rejected, result: this.voteResult((id) => this.#votes.get(id)) };
   }
 
-  /** One line a member, by id in decimal: `2: StateReplicate match=11 next=12`. Each line ends with a newline. */
+  /** Formats one line per member, with decimal ids: `2: StateReplicate match=11 next=12`. */
   describeMembers(): string {
     return this.#members.map((member) => `${member.id}: ${member.describe()}\n`).join("");
   }
@@ -132,8 +130,8 @@ export class Tracker {
     return describeConfig(this.#config);
   }
 
-  /** A member just added counts as active, lest the next check of the quorum misses it before it could speak. */
-  #newcomer(id: bigint, lastIndex: number): Progress {
+  /** A new member starts as active, so that a quorum check does not fail before the member can respond. */
+  #newProgress(id: bigint, lastIndex: number): Progress {
     const inflights = new Inflights(this.maxInflight, this.maxInflightBytes);
     const member = new Progress(id, Math.max(lastIndex, 1), false, inflights);
     member.recentActive = true;

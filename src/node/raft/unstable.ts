@@ -1,8 +1,8 @@
 /**
- * The end of the log that storage is not known to have: entries, and a snapshot they follow. Pure.
+ * The entries and snapshot that storage has not confirmed yet. Pure.
  *
- * What a `Ready` handed out is "in progress": not handed out again, but kept until storage has confirmed it, so that
- * the log can be read as a whole in between. Invariant: offset <= offsetInProgress <= offset + entries.length.
+ * Once a `Ready` has returned them they are "in progress": not returned again, but readable until storage confirms
+ * them. Invariant: offset <= offsetInProgress <= offset + entries.length.
  */
 import { assert, must } from "../../lib/assert.ts";
 import { countWithin, type Entry, NO_ENTRIES, type Snapshot } from "./message.ts";
@@ -11,7 +11,7 @@ import type { RaftLogger } from "./raft-logger.ts";
 export class Unstable {
   /** A snapshot received and not yet confirmed by storage. */
   snapshot: Snapshot | undefined = undefined;
-  /** Index of `entries[0]`. It may lie before the last index stored: the next write then replaces what is stored. */
+  /** The index of `entries[0]`. If storage already has that index, the next write replaces it. */
   offset: number;
   /** Index after the last entry that is being written. */
   offsetInProgress: number;
@@ -46,25 +46,24 @@ export class Unstable {
     return this.#entries.length > this.offsetInProgress - this.offset;
   }
 
-  /** Entries to be written that nobody is writing yet. */
+  /** Returns the entries that are not in progress yet. */
   nextEntries(): readonly Entry[] {
     return this.hasNextEntries() ? this.#entries.slice(this.offsetInProgress - this.offset) : NO_ENTRIES;
   }
 
-  /** The snapshot to be stored, unless somebody is storing it. */
+  /** Returns the snapshot unless it is in progress. */
   nextSnapshot(): Snapshot | undefined {
     return this.#snapshotInProgress ? undefined : this.snapshot;
   }
 
-  /** All that is here has been handed out to be written. */
+  /** Marks all entries and the snapshot as in progress. */
   acceptInProgress(): void {
     this.offsetInProgress = this.offset + this.#entries.length;
     this.#snapshotInProgress = this.snapshot !== undefined;
   }
 
   /**
-   * Storage has everything up to the entry (`term`, `index`). Ignored if that entry is no longer the one here: it was
-   * replaced while it was being written, and the replacement is still to come.
+   * Records that storage has everything up to (`term`, `index`). Ignored if that entry was replaced during the write.
    */
   stableTo(term: number, index: number): void {
     const ours = this.term(index);
@@ -84,7 +83,7 @@ export class Unstable {
       return;
     }
     const count = index + 1 - this.offset;
-    // A new array where all of it goes, so that a burst of large entries is not kept alive by its backing store.
+    // Use a new array when possible, so that the old backing store does not keep large entries alive.
     if (count === this.#entries.length) this.#entries = [];
     else this.#entries.splice(0, count);
     this.offset = index + 1;
@@ -98,7 +97,7 @@ export class Unstable {
     this.#snapshotInProgress = false;
   }
 
-  /** Puts a received snapshot in place of everything. */
+  /** Replaces everything with a received snapshot. */
   restore(snapshot: Snapshot): void {
     this.offset = snapshot.index + 1;
     this.offsetInProgress = this.offset;
@@ -107,7 +106,7 @@ export class Unstable {
     this.#snapshotInProgress = false;
   }
 
-  /** Appends entries (at least one, without gaps), replacing what stands at their indexes and after. */
+  /** Appends one or more contiguous entries, replacing any at or after their indexes. */
   truncateAndAppend(entries: readonly Entry[]): void {
     const from = must(entries[0], () => "append of no entries to the unstable log").index;
     const end = this.offset + this.#entries.length;
@@ -121,17 +120,17 @@ export class Unstable {
         this.#logger.info(() => `truncate the unstable entries before index ${from}`);
         this.#entries.length = from - this.offset;
       }
-      // What is being written is so only as far as it was not replaced.
+      // The replacements are not in progress yet.
       this.offsetInProgress = Math.min(this.offsetInProgress, from);
     }
     for (const entry of entries) {
       const next = this.offset + this.#entries.length;
-      assert(entry.index === next, () => `entry ${entry.index} appended in the place of ${next}`);
+      assert(entry.index === next, () => `entry ${entry.index} appended instead of ${next}`);
       this.#entries.push(entry);
     }
   }
 
-  /** Entries `[lo, hi)`, all of which must be here, cut to at most `maxBytes` but never to none; a copy. */
+  /** Copies the entries `[lo, hi)` that fit into `maxBytes`, but at least one. All must be unstable. */
   slice(lo: number, hi: number, maxBytes: number): readonly Entry[] {
     const end = this.offset + this.#entries.length;
     assert(

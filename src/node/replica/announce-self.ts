@@ -1,6 +1,6 @@
 /**
- * At every start a member says its name and its client URLs through the log, again and again until that is applied here: then
- * it has caught up, and clients may come. Pure. Source: etcd `server/etcdserver/server.go` (publish).
+ * Publishes this member's name and client URLs through the log at every start, with retries. Once that entry is applied
+ * locally, the member has caught up and can serve clients. Pure. Source: etcd `server/etcdserver/server.go` (publish).
  */
 
 import { EMPTY_REQUEST, type Request } from "../../wire/proto/request.ts";
@@ -17,10 +17,9 @@ export class Publication {
   readonly #pending: PendingRequests;
   readonly #outbox: Outbox;
   readonly #propose: (request: Omit<Request, "id">) => number;
-  /** A number: the ticket of the request that is on its way. */
+  /** A number is the ticket of the pending proposal. */
   #state: number | "due" | "done" = "due";
 
-  /** @param propose Through the log. @returns The ticket of its answer. */
   constructor(
     options: Pick<ReplicaSettings, "memberId" | "attributes">,
     machine: Machine,
@@ -35,32 +34,30 @@ export class Publication {
     this.#propose = propose;
   }
 
-  /** At the start, and as time passes: says it, if it is due. */
-  tell(): void {
+  proposeIfDue(): void {
     if (this.#state !== "due") return;
     const { memberId, attributes } = this.#options;
     const val = renderAttributes(attributes);
     this.#state = this.#propose({ ...EMPTY_REQUEST, method: "PUT", path: attributesKey(memberId), val });
   }
 
-  /** The time of a request is up. @returns Whether it was this one, which nobody else waits for. */
+  /** Call when a request times out. @returns Whether that request was the announcement. */
   expired(ticket: number): boolean {
     if (ticket !== this.#state) return false;
     this.#state = "due";
     return true;
   }
 
-  /** Takes its answer, if there is one. */
-  look(): void {
+  checkAnswer(): void {
     if (typeof this.#state !== "number") return;
     const outcome = this.#outbox.takeAnswer(this.#state);
     if (outcome === undefined) return;
-    // Refused where there is much to catch up with.
+    // Proposals are rejected while this member is far behind.
     if (outcome.type === "failed") this.#state = "due";
     else this.#end();
   }
 
-  /** A snapshot has taken the place of everything. Nobody tells of the entries in it, and this may have been one of them. */
+  /** Call after a snapshot was installed. It may contain the announcement, which then gets no answer. */
   installed(): void {
     const { memberId, attributes } = this.#options;
     const known = this.#machine.cluster.member(memberId);

@@ -1,6 +1,5 @@
-/** Why a member could not serve a request; both of its APIs map these reasons to their own errors. */
+/** Why a member could not serve a request. Each API maps the reason to its own error. Messages are etcd's. */
 
-/** Why something could not be done, by what the API has to tell apart; `message` has etcd's exact text. */
 export type ApiErrorReason =
   | "timeout"
   | "stopped"

@@ -1,6 +1,6 @@
 /**
- * Committed entries, done to the machine: every member does the same with each, and the one that was asked answers.
- * Pure. Source: etcd `server/etcdserver/server.go` (applyEntryNormal, applyConfChange).
+ * Applies committed entries to the replicated state. Every member applies them identically, and the proposer answers
+ * its client. Pure. Source: etcd `server/etcdserver/server.go` (applyEntryNormal, applyConfChange).
  */
 
 import { RefusedError } from "../../lib/errors.ts";
@@ -34,7 +34,6 @@ import { V3Applier, type V3ApplierPorts } from "./v3-applier.ts";
 const CHANGED: Outcome = { type: "changed" };
 const EMPTY_PUT = { ...EMPTY_REQUEST, id: 0n, method: "PUT" } as const;
 
-/** By which name the API knows a refusal. */
 const REASONS: Readonly<Record<ChangeRefusal, ApiErrorReason>> = {
   idRemoved: "idRemoved",
   idExists: "idExists",
@@ -84,7 +83,7 @@ export class Applier {
     this.#lastAtStart = { index: last.index, term: last.term };
   }
 
-  /** @param now Of this member: for times to live. */
+  /** @param now The local time, for TTLs. */
   apply(entries: readonly Entry[], now: Now): void {
     for (const entry of entries) {
       this.#v3.begin(entry);
@@ -96,12 +95,12 @@ export class Applier {
     }
   }
 
-  /** Answers those for whom something had to be done first. */
+  /** Releases the answers that waited for an alarm. */
   release(): void {
     this.#v3.release();
   }
 
-  /** Puts a received snapshot, which is stored, in place of the machine. @param v3 With its database. */
+  /** Replaces the state with a received and stored snapshot. @param v3 The state from the snapshot's database. */
   install(snapshot: Snapshot, v3: V3Machine): void {
     const { cluster } = this.#machine;
     const before = cluster.version;
@@ -114,7 +113,7 @@ export class Applier {
     this.#leaveIfRemoved();
   }
 
-  /** What the machine says at the start: to be done before anything else. */
+  /** Emits the effects of the restored state. Call before any other method. */
   begin(): void {
     this.#v3.repairMembership(this.#machine.applied);
     const { cluster } = this.#machine;
@@ -138,7 +137,7 @@ export class Applier {
     else this.#applyForeign(entry, now);
   }
 
-  /** Of another member; or of this one, by way of another that leads. */
+  /** Applies an entry that must be decoded: another member's, or one that this member forwarded to the leader. */
   #applyForeign(entry: Entry, now: Now): void {
     const payload = this.#read(entry);
     if (payload.type === "empty") return;
@@ -159,19 +158,19 @@ export class Applier {
     if (ticket !== undefined) this.#outbox.answer(ticket, { type: "applied", result });
   }
 
-  /** One that is passed over is as good as empty. */
+  /** Treats an unreadable entry as empty. */
   #read({ index, data }: Entry): EntryPayload {
     try {
       return decodePayload(data);
     } catch (error) {
       if (!(error instanceof RefusedError)) throw error;
-      // etcd stops at such an entry, and every time again that it starts.
+      // etcd crashes on such an entry at every start.
       this.#options.logger.error(() => `passed over entry ${index}: ${error.message}`);
       return { type: "empty" };
     }
   }
 
-  /** What 3.5 can ask for by the v3 API, and does by the v2 tree; but for a downgrade. */
+  /** Applies etcd 3.5's v3 membership requests. All but a downgrade become writes to the v2 tree. */
   #applyMembership(command: MembershipCommand): void {
     switch (command.kind) {
       case "clusterVersionSet":
@@ -228,16 +227,16 @@ export class Applier {
       if (ticket !== undefined) this.#outbox.answer(ticket, { type: "failed", reason, message });
       return;
     }
-    this.#tell(outcome);
+    this.#membershipChanged(outcome);
     if (ticket !== undefined) this.#outbox.answer(ticket, CHANGED);
   }
 
-  /** Raft before the cluster: it refuses what would leave no voter, which etcd's own rules do not look at. */
+  /** Updates Raft before the cluster, because only Raft rejects a change that leaves no voter. */
   #change(change: ConfChangeV1, now: Nanoseconds): ChangeOutcome {
     const { cluster } = this.#machine;
     const reason = cluster.check(change, now);
     if (reason !== undefined) {
-      // The change is over for raft too, and has done nothing.
+      // Raft must still see the change, as a no-op.
       this.#core.applyConfChange({ ...change, nodeId: NONE });
       return { type: "refused", reason };
     }
@@ -252,7 +251,7 @@ export class Applier {
     return cluster.applyChecked(change, now);
   }
 
-  /** Undefined for one that cannot be done: etcd stops there, as it does with a joint change. */
+  /** Returns undefined for an unreadable or joint change. etcd crashes on both. */
   #readChange({ index, type, data }: Entry): ConfChangeV1 | undefined {
     const { logger } = this.#options;
     try {
@@ -266,7 +265,7 @@ export class Applier {
     return undefined;
   }
 
-  #tell(outcome: Exclude<ChangeOutcome, { type: "refused" }>): void {
+  #membershipChanged(outcome: Exclude<ChangeOutcome, { type: "refused" }>): void {
     if (outcome.type === "removed") {
       this.#v3.removed(outcome.id);
       if (outcome.id === this.#options.memberId) this.#leaveIfRemoved();
@@ -287,8 +286,8 @@ export class Applier {
   }
 
   /**
-   * Undefined for a request that nobody here waits for. One that was in the log at the start is of an earlier life,
-   * whose numbers may come again where the clock was set back.
+   * Returns undefined if no local request waits for the entry. Entries that were in the log at start-up never match,
+   * because their ids can recur if the clock was set back.
    */
   #ticketOf(id: bigint, { index, term }: Entry): number | undefined {
     if (index <= this.#lastAtStart.index && term <= this.#lastAtStart.term) return undefined;

@@ -1,53 +1,53 @@
 /**
- * Which revision goes by itself, and when: of a leader (`--auto-compaction-mode`, `--auto-compaction-retention`). Source:
- * etcd `server/etcdserver/api/v3compactor/{periodic,revision}.go`.
+ * Decides when the leader compacts, and to which revision (`--auto-compaction-mode`, `--auto-compaction-retention`).
+ * Source: etcd `server/etcdserver/api/v3compactor/{periodic,revision}.go`.
  */
 import type { AutoCompaction } from "../config/v3-config.ts";
 
 const HOUR_MS = 3_600_000;
 const REVISION_MS = 300_000;
-/** Revisions are noted so often in a period. */
-const NOTES = 10;
+/** How many times the revision is sampled between two compactions. */
+const SAMPLES = 10;
 
 export interface CompactionPlan {
-  /** Between two looks. */
+  /** How often to call `poll`. */
   readonly intervalMs: number;
-  /** @returns What may be compacted now; undefined: nothing. */
-  look(now: number, revision: number, isLeader: boolean): number | undefined;
-  /** What `look` gave is compacted. */
+  /** @returns The revision to compact now, if any. */
+  poll(now: number, revision: number, isLeader: boolean): number | undefined;
+  /** Records that the revision from `poll` was compacted. */
   done(now: number, revision: number): void;
 }
 
-/** @param now Monotonic milliseconds, as everywhere here. @param revision The current one. */
+/** All times are monotonic milliseconds. @param revision The current revision. */
 export function compactionPlan(options: AutoCompaction, now: number, revision: number): CompactionPlan {
   return options.mode === "periodic"
     ? new Periodic(options.periodMs, now, revision)
     : new ByRevision(options.revisions);
 }
 
-/** To the revision of a period ago: once a period, and once an hour where that is longer. */
+/** Compacts to the revision of one period ago. Runs once per period, but at least hourly. */
 class Periodic implements CompactionPlan {
   readonly intervalMs: number;
-  readonly #notesMax: number;
+  readonly #samplesMax: number;
   readonly #compactMs: number;
   #waitMs: number;
-  /** Revisions of the last looks, oldest first. */
-  #notes: readonly number[];
+  /** The sampled revisions, oldest first. */
+  #samples: readonly number[];
   #doneAt: number;
   #doneRevision = 0;
 
   constructor(periodMs: number, now: number, revision: number) {
     this.#compactMs = Math.min(periodMs, HOUR_MS);
-    this.intervalMs = this.#compactMs / NOTES;
-    this.#notesMax = Math.trunc(periodMs / this.intervalMs) + 1;
+    this.intervalMs = this.#compactMs / SAMPLES;
+    this.#samplesMax = Math.trunc(periodMs / this.intervalMs) + 1;
     this.#waitMs = periodMs;
     this.#doneAt = now;
-    this.#notes = [revision];
+    this.#samples = [revision];
   }
 
-  look(now: number, revision: number, isLeader: boolean): number | undefined {
-    const [oldest = 0] = this.#notes;
-    this.#notes = [...this.#notes, revision].slice(-this.#notesMax);
+  poll(now: number, revision: number, isLeader: boolean): number | undefined {
+    const [oldest = 0] = this.#samples;
+    this.#samples = [...this.#samples, revision].slice(-this.#samplesMax);
     if (!isLeader || now - this.#doneAt < this.#waitMs || oldest === this.#doneRevision) return undefined;
     this.#waitMs = this.#compactMs;
     return oldest;
@@ -59,7 +59,7 @@ class Periodic implements CompactionPlan {
   }
 }
 
-/** All but the last so many revisions. */
+/** Keeps a fixed number of revisions. */
 class ByRevision implements CompactionPlan {
   readonly intervalMs = REVISION_MS;
   readonly #kept: number;
@@ -69,7 +69,7 @@ class ByRevision implements CompactionPlan {
     this.#kept = kept;
   }
 
-  look(_now: number, revision: number, isLeader: boolean): number | undefined {
+  poll(_now: number, revision: number, isLeader: boolean): number | undefined {
     const next = revision - this.#kept;
     return !isLeader || next <= 0 || next === this.#doneRevision ? undefined : next;
   }

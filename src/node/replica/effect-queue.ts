@@ -1,4 +1,4 @@
-/** What has gathered to be done, and is taken as one list. Pure. */
+/** Collects the effects of one turn. Pure. */
 import type { Message } from "../raft/message.ts";
 import type { Answer, Effect, Outcome } from "./effects.ts";
 
@@ -19,15 +19,15 @@ export class Outbox {
     this.#answers.push({ ticket, outcome });
   }
 
-  /** Takes one answer back, which is for the replica itself. */
+  /** Removes and returns the answer to one of the replica's own requests. */
   takeAnswer(ticket: number): Outcome | undefined {
     const at = this.#answers.findIndex((answer) => answer.ticket === ticket);
     return at === -1 ? undefined : this.#answers.splice(at, 1)[0]?.outcome;
   }
 
   /**
-   * Effects in their order; then, in one each, what is to be sent and who is to be answered: then all members are known
-   * who are sent something, and what can be written is on its way to the disk.
+   * Drains the queue. Messages and answers come last, as one effect each. By then new peers are known to the transport,
+   * and writes have started.
    */
   take(): readonly Effect[] {
     const effects = this.#effects;

@@ -1,6 +1,6 @@
 /**
- * What a replica wants done, as values in the order in which they are to be done (`replica.ts`). Pure: whoever drives
- * the replica (the shell, or a simulation) owns the disk, the network and the clients.
+ * The work that a replica requests, as values. Pure: the driver (the engine or a simulator) owns the disk, the network
+ * and the clients.
  */
 
 import type { RpcError } from "../../wire/proto/rpc-error.ts";
@@ -11,58 +11,56 @@ import type { Event } from "../state/v2store/event.ts";
 import type { V2Error } from "../state/v2store/v2-error.ts";
 import type { ApiErrorReason } from "./api-error.ts";
 
-/** One piece of work for the disk. Orders are carried out, and reported done, in the order in which they are given. */
+/** Writes are performed and reported in the order in which they were issued. */
 export interface DiskOrder {
   /**
-   * Received from the leader, in place of everything: its file first, then its mark in the log, then the fields below,
-   * and at last the database that came with it is put in its place (etcd `server/storage/storage.go`), to be given with
-   * the report.
+   * A snapshot from the leader. Store its file, then its WAL mark, then the fields below. Finally install its database
+   * and pass that to `Replica.written` (etcd `server/storage/storage.go`).
    */
   readonly snapshot: Snapshot | undefined;
-  /** To be appended: an entry replaces the stored one of its index, and all stored after it go. */
+  /** An entry replaces all stored entries at and after its index. */
   readonly entries: readonly Entry[];
-  /** After the entries. Undefined: unchanged. */
+  /** Written after the entries. Undefined if unchanged. */
   readonly hardState: HardState | undefined;
   /**
-   * True: to be reported by `Replica.written` when it, and all before it, is durable. False: not to be reported, nor to
-   * be waited for (a commit index alone: it can be learned again); but to be written in its place.
+   * If true, call `Replica.written` once this write and all earlier ones are durable. If false, write it in order but
+   * do not report it: it holds only a commit index, which can be learned again.
    */
   readonly mustSync: boolean;
-  /** The core's, for `Replica.written`. */
+  /** The Raft messages that `Replica.written` delivers. */
   readonly responses: readonly Message[];
 }
 
-/** What became of a request that this member was asked for. */
+/** The result of a local request. */
 export type Outcome =
-  /** Applied here; the tree may have refused it. Undefined where there is nothing to say (`applyRequest`). */
+  /** A v2 request was applied. `result` is undefined for internal requests. */
   | { readonly type: "applied"; readonly result: Event | V2Error | undefined }
-  /** A request of the v3 API, applied here. */
+  /** A v3 request was applied. */
   | { readonly type: "responded"; readonly response: V3Response }
-  /** A request of the v3 API, which the state machines refused. */
+  /** A v3 request was rejected. */
   | { readonly type: "refused"; readonly error: RpcError }
-  /** A membership change is in force here. */
+  /** A membership change was applied. */
   | { readonly type: "changed" }
-  /** A linearizable read may read the tree now. */
+  /** A linearizable read may proceed. */
   | { readonly type: "readable" }
   /** `message` is etcd's text. A request that timed out may still be applied later. */
   | { readonly type: "failed"; readonly reason: ApiErrorReason; readonly message: string };
 
 export interface Answer {
-  /** As `propose` and its like gave it. */
+  /** The ticket that `Requests` returned. */
   readonly ticket: number;
   readonly outcome: Outcome;
 }
 
 export type Effect =
   | { readonly type: "write"; readonly order: DiskOrder }
-  /** To other members; may leave at once. */
+  /** These messages may be sent immediately. */
   | { readonly type: "send"; readonly messages: readonly Message[] }
-  /** A snapshot for a member that lacks what is compacted; `Replica.reportSnapshot` says what became of it. */
+  /** Send a snapshot to a peer, then call `Replica.reportSnapshot`. */
   | { readonly type: "sendSnapshot"; readonly message: Message }
   /**
-   * The applied tree is to be put together from these pieces, in as many turns as it takes, and given back by
-   * `Replica.snapshotGathered`. One at a time. One for peers is of `index`, and so has to be the database that is sent
-   * with it: the backend is there now.
+   * Concatenate the pieces, over any number of turns, then call `Replica.snapshotGathered`. Only one is in progress at
+   * a time. If `isForPeers` is set, take a view of the backend now, while it is at `index`.
    */
   | {
       readonly type: "gatherSnapshot";
@@ -70,34 +68,31 @@ export type Effect =
       readonly pieces: Iterable<Uint8Array>;
       readonly isForPeers: boolean;
     }
-  /** One for peers, of `index`, will not be sent any more; what is on its way goes on. */
+  /** The peer snapshot at `index` will not be sent again. Transfers in progress continue. */
   | { readonly type: "dropSnapshot"; readonly index: number }
   /**
-   * To be kept: the backend made durable, then the file, and then the mark in the log; answered by
-   * `Replica.snapshotSaved`. One at a time.
+   * Make the backend durable, write the snapshot file and the WAL mark, then call `Replica.snapshotSaved`. Only one is
+   * in progress at a time.
    */
   | { readonly type: "saveSnapshot"; readonly snapshot: Snapshot }
-  /** Entries up to `index` are needed on disk no longer. */
+  /** Entries up to `index` are no longer needed on disk. */
   | { readonly type: "release"; readonly index: number }
   | { readonly type: "addPeer"; readonly id: NodeId; readonly peerUrls: readonly string[] }
   | { readonly type: "updatePeer"; readonly id: NodeId; readonly peerUrls: readonly string[] }
   | { readonly type: "removePeer"; readonly id: NodeId }
-  /** The tree was replaced by the snapshot of `index`: all connections are made anew, to these members. */
+  /** The snapshot at `index` was installed. Drop all peer connections and connect to these members. */
   | { readonly type: "resetPeers"; readonly index: number; readonly members: readonly Member[] }
   | { readonly type: "answers"; readonly answers: readonly Answer[] }
-  /** Another leader, or none (0). */
+  /** The leader changed. 0 means that no leader is known. */
   | { readonly type: "leader"; readonly leader: NodeId; readonly term: number; readonly isSelf: boolean }
-  /** The cluster knows this member's name and client URLs: clients may come. Once. */
+  /** This member has published its name and client URLs and can serve clients. Emitted once. */
   | { readonly type: "published" }
-  /** The leader wants to know what versions the others have: `Replica.versionsSeen`. */
+  /** Fetch these members' versions, then call `Replica.versionsSeen`. */
   | { readonly type: "fetchVersions"; readonly members: readonly Member[] }
   | { readonly type: "clusterVersion"; readonly from: string | undefined; readonly to: string }
-  /** This member's version is below the cluster's: it must not go on. */
+  /** This member must stop, because it is older than the cluster version. */
   | { readonly type: "versionTooLow"; readonly clusterVersion: string }
-  /**
-   * `revision` was compacted, after `before`, and is to be removed bit by bit: `Replica.compactSlice`, until there is
-   * nothing left.
-   */
+  /** Call `KeySpace.compactSlice` until `revision` is removed. `before` is the previous compact revision. */
   | { readonly type: "compact"; readonly revision: number; readonly before: number }
-  /** This member was removed from the cluster: it has to stop. Once. */
+  /** This member was removed from the cluster and must stop. Emitted once. */
   | { readonly type: "removed" };

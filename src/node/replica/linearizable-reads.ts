@@ -1,63 +1,63 @@
 /**
- * Reads that see all that was committed when they were asked for (ReadIndex, thesis 6.4). All that come while one
- * question is out share the next one. Pure. Source: etcd `server/etcdserver/v3_server.go` (linearizableReadLoop).
+ * Batches linearizable reads (ReadIndex, thesis 6.4). Reads that arrive during one round share the next round. Pure.
+ * Source: etcd `server/etcdserver/v3_server.go` (linearizableReadLoop).
  */
 import { NONE } from "../raft/message.ts";
 import type { ReadState } from "../raft/raft.ts";
 import type { RawNode } from "../raft/raw-node.ts";
 import type { RequestIds } from "./request-ids.ts";
 
-/** A question is asked again after this time: there may be no leader yet, and messages get lost. */
+/** A round is retried after this time, because messages can be lost. */
 const RETRY_MS = 500;
 
 const CONTEXT_BYTES = 8;
 
-interface Question {
-  /** What the answer is known by, unique among all members. */
+interface Round {
+  /** Matches the response to the round. Unique in the cluster. */
   readonly id: bigint;
   readonly tickets: readonly number[];
-  /** The last time; undefined: there was no leader to ask. */
-  readonly askedAt: number | undefined;
+  /** The time of the last attempt. Undefined until a leader is known. */
+  readonly sentAt: number | undefined;
 }
 
 export class LinearizableReads {
   #waiting: number[] = [];
-  #asked: Question | undefined = undefined;
+  #round: Round | undefined = undefined;
   #confirmed: { readonly index: number; readonly tickets: readonly number[] }[] = [];
 
   add(ticket: number): void {
     this.#waiting.push(ticket);
   }
 
-  /** Asks the leader for those that wait, unless a question is out that may still be answered. */
-  ask(core: RawNode, now: number, ids: RequestIds): void {
-    if (this.#asked === undefined) {
+  /** Starts a round for the waiting reads, or retries the current round if it is overdue. */
+  flush(core: RawNode, now: number, ids: RequestIds): void {
+    if (this.#round === undefined) {
       if (this.#waiting.length === 0) return;
-      this.#asked = { id: ids.idOf(ids.next()), tickets: this.#waiting, askedAt: undefined };
+      this.#round = { id: ids.idOf(ids.next()), tickets: this.#waiting, sentAt: undefined };
       this.#waiting = [];
     }
-    const { id, askedAt } = this.#asked;
-    if (core.raft.leader === NONE || (askedAt !== undefined && now - askedAt < RETRY_MS)) return;
-    this.#asked = { ...this.#asked, askedAt: now };
+    const { id, sentAt } = this.#round;
+    if (core.raft.leader === NONE || (sentAt !== undefined && now - sentAt < RETRY_MS)) return;
+    this.#round = { ...this.#round, sentAt: now };
     core.readIndex(contextOf(id));
   }
 
-  /** There is another leader. @returns those who had a question out: they have to ask anew. */
+  /** Abandons the current round. @returns Its tickets, which the caller must fail. */
   leaderChanged(): readonly number[] {
-    const asked = this.#asked;
-    this.#asked = undefined;
-    return asked?.tickets ?? [];
+    const round = this.#round;
+    this.#round = undefined;
+    return round?.tickets ?? [];
   }
 
-  /** The leader says from which index on it is safe to read. */
+  /** Records the index that the current round must wait for. */
   confirm({ index, context }: ReadState): void {
-    const asked = this.#asked;
-    if (asked === undefined || idIn(context) !== asked.id) return;
-    this.#asked = undefined;
-    this.#confirmed.push({ index, tickets: asked.tickets });
+    const round = this.#round;
+    if (round === undefined || idIn(context) !== round.id) return;
+    this.#round = undefined;
+    this.#confirmed.push({ index, tickets: round.tickets });
   }
 
-  /** Those that may be answered from a tree that has `applied`. */
+  /** Removes and returns the tickets whose index is applied. */
   takeReadable(applied: number): readonly number[] {
     if (this.#confirmed.length === 0) return [];
     const readable = this.#confirmed.filter(({ index }) => index <= applied);
@@ -65,11 +65,11 @@ export class LinearizableReads {
     return readable.flatMap(({ tickets }) => tickets);
   }
 
-  /** Forgets those that nobody waits for. */
+  /** Drops reads that have timed out. */
   prune(isPending: (ticket: number) => boolean): void {
     if (this.#waiting.length > 0) this.#waiting = this.#waiting.filter(isPending);
-    if (this.#asked !== undefined) {
-      this.#asked = { ...this.#asked, tickets: this.#asked.tickets.filter(isPending) };
+    if (this.#round !== undefined) {
+      this.#round = { ...this.#round, tickets: this.#round.tickets.filter(isPending) };
     }
   }
 }
@@ -80,7 +80,7 @@ function contextOf(id: bigint): Uint8Array {
   return bytes;
 }
 
-/** Undefined for a context that is not one of ours: of an earlier life, or another member's mistake. */
+/** Returns undefined for a malformed context. */
 function idIn(context: Uint8Array): bigint | undefined {
   if (context.length !== CONTEXT_BYTES) return undefined;
   return new DataView(context.buffer, context.byteOffset).getBigUint64(0);

@@ -1,7 +1,7 @@
 /**
- * What etcd's tools find about the cluster in its database: buckets `members`, `members_removed` and `cluster`, and the
- * configuration of Raft in `meta`. The node itself reads little from there: the v2 tree has what counts.
- * Pure. Source: etcd `server/etcdserver/api/membership/store.go`, `server/mvcc/buckets`, `server/etcdserver/backend.go`.
+ * Mirrors the membership into the database for etcd and its tools: the buckets `members`, `members_removed` and
+ * `cluster`, and the Raft configuration in `meta`. The v2 tree remains the source of truth. Pure. Source: etcd
+ * `server/etcdserver/api/membership/store.go`, `server/mvcc/buckets`, `server/etcdserver/backend.go`.
  */
 
 import { goString } from "../../lib/go-json.ts";
@@ -18,10 +18,10 @@ const DOWNGRADE = "downgrade";
 const CONF_STATE = "confState";
 const REMOVED = utf8Encode("removed");
 
-/** What is set for a downgrade of the whole cluster. */
+/** The state of a cluster downgrade. */
 export interface Downgrade {
   readonly isEnabled: boolean;
-  /** `3.4.0`; empty where it is not enabled. */
+  /** For example `3.4.0`. Empty unless enabled. */
   readonly targetVersion: string;
 }
 
@@ -64,7 +64,7 @@ export function keepDowngrade(backend: Backend, { isEnabled, targetVersion }: Do
   backend.put("cluster", DOWNGRADE, utf8Encode(json));
 }
 
-/** What cannot be read counts as nothing, as in etcd where it is not there. */
+/** Treats an unreadable record as absent. */
 export function readDowngrade(backend: Backend): Downgrade {
   const bytes = backend.get("cluster", DOWNGRADE);
   if (bytes === undefined) return NO_DOWNGRADE;
@@ -78,7 +78,7 @@ export function readDowngrade(backend: Backend): Downgrade {
   }
 }
 
-/** As Go writes the type to JSON. */
+/** Stores the configuration in Go's JSON encoding. */
 export function keepConfState(backend: Backend, state: ConfState): void {
   const { voters, learners, votersOutgoing, learnersNext, autoLeave } = state;
   const lists = { voters, learners, voters_outgoing: votersOutgoing, learners_next: learnersNext };

@@ -2,17 +2,17 @@
 import type { Request } from "../../wire/proto/request.ts";
 
 /**
- * The same request, or one with U+FFFD for halves of surrogate pairs that stand alone, and times that fit 64 bits: the
- * bytes cannot say anything else, and who proposed it must not apply something other than the other members.
+ * Returns the request as other members will decode it: lone surrogates become U+FFFD, and times wrap to 64 bits. The
+ * proposer skips decoding, and must still apply the same request as the others.
  */
 export function wellFormed(request: Request): Request {
   const { path, val, prevValue, expiration } = request;
-  const isWhole =
+  const isNormal =
     path.isWellFormed() &&
     val.isWellFormed() &&
     prevValue.isWellFormed() &&
     (expiration === 0n || BigInt.asIntN(64, expiration) === expiration);
-  if (isWhole) return request;
+  if (isNormal) return request;
   return {
     ...request,
     path: path.toWellFormed(),

@@ -1,16 +1,16 @@
 /**
- * What this member was asked for and has not answered: by ticket, and by the bytes that went into the log. Pure.
+ * The unanswered local requests, indexed by ticket and by their encoded bytes. Pure.
  *
- * A leader meets its own bytes again, the very same array, when they are committed: so it need not decode them, nor
- * compare ids. A follower's come back from the leader as other arrays, and are found by their id.
+ * On the leader, a committed entry holds the very array that was proposed, so it needs no decoding. A follower gets a
+ * copy back from the leader and finds the request by its id.
  */
 import type { InternalRaftRequest } from "../../wire/proto/gen/raft-internal.ts";
 import type { Request } from "../../wire/proto/request.ts";
 
-/** Requests that may wait at once: beyond them, who asks is told that there are too many. */
+/** Requests beyond this number fail with tooManyRequests. */
 const PENDING_MAX = 131_072;
 
-/** Bytes for the log that may wait at once: without a quorum they wait until their time is up. */
+/** The same limit in bytes. Without a quorum, requests accumulate until they time out. */
 const PENDING_BYTES_MAX: number = 2 ** 28;
 
 export interface Pending {
@@ -18,9 +18,9 @@ export interface Pending {
   /** Monotonic milliseconds. */
   readonly startedAt: number;
   readonly deadline: number;
-  /** What goes, or went, into the log. Empty for a read, which does not. */
+  /** The encoded proposal. Empty for reads and membership changes. */
   readonly data: Uint8Array;
-  /** Of the v2 API, or of the v3 API. Neither for a membership change, and for a read. */
+  /** The decoded v2 or v3 request. Reads and membership changes have neither. */
   readonly request: Request | undefined;
   readonly v3: InternalRaftRequest | undefined;
 }
@@ -28,13 +28,12 @@ export interface Pending {
 export class PendingRequests {
   readonly #byTicket = new Map<number, Pending>();
   readonly #byData = new Map<Uint8Array, Pending>();
-  /** Those whose time is up before that of requests asked for earlier. */
-  readonly #hurried = new Set<Pending>();
-  /** The latest deadline of those that are not hurried: they are in order. */
+  /** Requests that expire before an earlier request does. */
+  readonly #outOfOrder = new Set<Pending>();
+  /** The latest deadline of the other requests, which expire in insertion order. */
   #lastDeadline = 0;
   #dataBytes = 0;
 
-  /** Whether it may wait, too. */
   hasRoomFor(data: Uint8Array): boolean {
     return this.size < PENDING_MAX && this.#dataBytes + data.length <= PENDING_BYTES_MAX;
   }
@@ -51,11 +50,11 @@ export class PendingRequests {
     this.#byTicket.set(pending.ticket, pending);
     this.#dataBytes += pending.data.length;
     if (pending.data.length > 0) this.#byData.set(pending.data, pending);
-    if (pending.deadline < this.#lastDeadline) this.#hurried.add(pending);
+    if (pending.deadline < this.#lastDeadline) this.#outOfOrder.add(pending);
     else this.#lastDeadline = pending.deadline;
   }
 
-  /** Finds by the array itself, not by what is in it. It is pending no longer. */
+  /** Removes a request by the identity of its array, not by content. */
   takeByData(data: Uint8Array): Pending | undefined {
     const pending = this.#byData.get(data);
     if (pending !== undefined) this.#remove(pending);
@@ -68,12 +67,11 @@ export class PendingRequests {
     return pending;
   }
 
-  /** Those whose time is up; they are pending no longer. */
   takeExpired(now: number): readonly Pending[] {
     const expired: Pending[] = [];
-    for (const pending of this.#hurried) if (pending.deadline <= now) expired.push(pending);
+    for (const pending of this.#outOfOrder) if (pending.deadline <= now) expired.push(pending);
     for (const pending of this.#byTicket.values()) {
-      if (this.#hurried.has(pending)) continue;
+      if (this.#outOfOrder.has(pending)) continue;
       if (pending.deadline > now) break;
       expired.push(pending);
     }
@@ -85,6 +83,6 @@ export class PendingRequests {
     this.#byTicket.delete(pending.ticket);
     this.#dataBytes -= pending.data.length;
     if (pending.data.length > 0) this.#byData.delete(pending.data);
-    if (this.#hurried.size > 0) this.#hurried.delete(pending);
+    if (this.#outOfOrder.size > 0) this.#outOfOrder.delete(pending);
   }
 }

@@ -1,15 +1,15 @@
 /**
- * Proposals on their way into the core, in the order in which they came. They wait here while there is no leader or
- * leadership is being handed over: then the core would drop them, and who asked would wait in vain. Pure.
+ * Queues proposals for the Raft core, in order. They wait here while there is no leader or leadership is being
+ * transferred, because the core would drop them. Pure.
  */
 import type { ConfChangeV1 } from "../raft/conf.ts";
 import { NO_BYTES, NONE } from "../raft/message.ts";
 import type { RawNode } from "../raft/raw-node.ts";
 import type { PendingRequests } from "./pending-requests.ts";
 
-/** Bytes that go into the core at once; it takes or drops them together. At least one proposal does. */
+/** The core accepts or drops a batch as a whole. A batch holds at least one proposal. */
 const BATCH_BYTES_MAX = 2 ** 20;
-/** In one turn: on its way to a leader more might be dropped (`src/node/peer/stream-writer.ts`). The others follow soon. */
+/** Batches per turn. The transport might drop more on the way to the leader (`src/node/peer/stream-writer.ts`). */
 const BATCHES_MAX = 16;
 
 interface Waiting {
@@ -20,7 +20,7 @@ interface Waiting {
 
 export class Proposals {
   #waiting: Waiting[] = [];
-  /** The core has dropped some: they are tried again when `retry` says so, and not before. */
+  /** Set when the core drops a batch. Nothing is proposed until `retry`. */
   #isHeld = false;
 
   addData(ticket: number, data: Uint8Array): void {
@@ -31,18 +31,18 @@ export class Proposals {
     this.#waiting.push({ ticket, data: NO_BYTES, change });
   }
 
-  /** Whether the core has not taken it yet; it takes them in their order. */
+  /** Whether the proposal is still queued. Tickets leave the queue in ascending order. */
   isWaiting(ticket: number): boolean {
     const [first] = this.#waiting;
     return first !== undefined && ticket >= first.ticket;
   }
 
-  /** Something has changed: what was dropped may be taken now. */
+  /** Call when the core may accept proposals again. */
   retry(): void {
     this.#isHeld = false;
   }
 
-  /** Gives the core what waits, but for requests that are pending no longer. */
+  /** Passes queued proposals to the core, except those that are no longer pending. */
   flush(core: RawNode, pending: PendingRequests): void {
     if (this.#waiting.length === 0 || this.#isHeld || core.raft.leader === NONE) return;
     const waiting = this.#waiting;
@@ -55,12 +55,12 @@ export class Proposals {
     this.#waiting = at === waiting.length ? [] : waiting.slice(at);
   }
 
-  /** Forgets requests that are pending no longer: nobody waits for what becomes of them. */
+  /** Drops proposals that are no longer pending. */
   prune(pending: PendingRequests): void {
     if (this.#waiting.length > 0) this.#waiting = this.#waiting.filter(({ ticket }) => pending.has(ticket));
   }
 
-  /** @returns The place after the batch that begins at `from`; undefined if the core did not take it. */
+  /** @returns The position after the batch that starts at `from`, or undefined if the core dropped the batch. */
   #takeBatch(core: RawNode, pending: PendingRequests, from: number): number | undefined {
     const batch: Uint8Array[] = [];
     let bytes = 0;

@@ -1,9 +1,8 @@
 /**
- * The stored log as the Raft core reads it, in memory. Pure.
+ * The in-memory copy of the stored log that the Raft core reads. Pure.
  *
- * A snapshot to be sent is one of now, not the last that was kept: the member that gets it then needs few entries, and
- * nobody has to hold the bytes of the last one (etcd `server/etcdserver/snapshot_merge.go`). It takes a while to put
- * together, so the core is told to ask again.
+ * A peer gets a fresh snapshot, not the last saved one. The peer then needs fewer entries, and the saved snapshot need
+ * not stay in memory (etcd `server/etcdserver/snapshot_merge.go`). The core retries while the snapshot is being built.
  */
 import type { ConfState } from "../raft/conf.ts";
 import { MemoryStorage } from "../raft/memory-storage.ts";
@@ -11,15 +10,15 @@ import { type Entry, type HardState, NO_BYTES, type Snapshot } from "../raft/mes
 import { type COMPACTED, type Storage, UNAVAILABLE } from "../raft/storage.ts";
 import type { StoredState } from "./replica-options.ts";
 
-/** Ticks after which a snapshot that nobody asks for again is let go. */
+/** An offered snapshot is dropped after this many ticks without a request for it. */
 const OFFER_TICKS = 20;
 
 export class ReplicaLog implements Storage {
   readonly #memory = new MemoryStorage();
-  /** To be sent; undefined until one is wanted and made. */
+  /** The snapshot for peers, once it has been requested and built. */
   #offered: Snapshot | undefined = undefined;
-  #ticksSinceAsked = 0;
-  /** The core has asked for a snapshot, and there was none. */
+  #idleTicks = 0;
+  /** Set when the core requests a snapshot that is not available. */
   isSnapshotWanted = false;
   #dropped: number[] = [];
 
@@ -55,20 +54,20 @@ export class ReplicaLog implements Storage {
 
   snapshot(): Snapshot | typeof UNAVAILABLE {
     const offered = this.#offered;
-    this.#ticksSinceAsked = 0;
+    this.#idleTicks = 0;
     if (offered !== undefined && offered.index + 1 >= this.firstIndex()) return offered;
     this.isSnapshotWanted = true;
     return UNAVAILABLE;
   }
 
-  /** Of snapshots that were let go since the last time that this was asked: what was kept for them may go, too. */
+  /** Returns the indexes of the snapshots dropped since the last call, so that their database views can be closed. */
   takeDropped(): readonly number[] {
     const dropped = this.#dropped;
     if (dropped.length > 0) this.#dropped = [];
     return dropped;
   }
 
-  /** Takes a snapshot to be sent, if one is wanted. */
+  /** Offers a snapshot to the core, if it still wants one. */
   offer(snapshot: Snapshot): void {
     this.withdraw();
     if (!this.isSnapshotWanted) {
@@ -76,26 +75,25 @@ export class ReplicaLog implements Storage {
       return;
     }
     this.isSnapshotWanted = false;
-    this.#ticksSinceAsked = 0;
+    this.#idleTicks = 0;
     this.#offered = snapshot;
   }
 
-  /** Lets go of the snapshot to be sent: whoever needs one gets another. */
+  /** Drops the offered snapshot. */
   withdraw(): void {
     if (this.#offered === undefined) return;
     this.#dropped.push(this.#offered.index);
     this.#offered = undefined;
   }
 
-  /** The same with one of another configuration: a member that was added since can take none in which it is not. */
-  withdrawUnlessOf(confState: ConfState): void {
+  /** Drops a snapshot with an outdated configuration. A new member rejects a snapshot that does not list it. */
+  withdrawIfOutdated(confState: ConfState): void {
     if (this.#offered?.confState !== confState) this.withdraw();
   }
 
-  /** Time passes: bytes that nobody needs are let go. */
   tick(): void {
-    this.#ticksSinceAsked += 1;
-    if (this.#ticksSinceAsked <= OFFER_TICKS) return;
+    this.#idleTicks += 1;
+    if (this.#idleTicks <= OFFER_TICKS) return;
     this.withdraw();
     this.isSnapshotWanted = false;
   }
@@ -104,15 +102,15 @@ export class ReplicaLog implements Storage {
     this.#memory.append(entries);
   }
 
-  /** A received snapshot in place of everything. */
+  /** Replaces the whole log with a snapshot. */
   replaceBy(snapshot: Snapshot): void {
     this.withdraw();
     this.isSnapshotWanted = false;
-    // The tree has what was in it.
+    // The data is already in the tree.
     this.#memory.applySnapshot({ ...snapshot, data: NO_BYTES });
   }
 
-  /** Forgets entries up to `index`, as far as they are still here. */
+  /** Discards any entries up to `index`. */
   compact(index: number): void {
     if (index >= this.firstIndex()) this.#memory.compact(index);
   }

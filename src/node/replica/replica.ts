@@ -1,13 +1,12 @@
 /**
- * One member of the cluster as a value that reacts: the Raft core, the v2 tree, the membership, the state machines of
- * the v3 API and the log in memory, behind inputs that return at once and effects that are taken in order. Pure and deterministic: the same inputs lead
- * to the same effects, so that a simulation can run whole nodes.
+ * One member as a state machine: the Raft core, the in-memory log and the replicated state. Pure and deterministic: the
+ * same inputs produce the same effects, so a simulator can run whole nodes.
  *
- * To drive it: give inputs, as many as there are; take the effects and do them in order; report what has come of
- * them as further inputs. `setTime` comes before the inputs of a turn.
+ * In each turn, call `setTime`, deliver the inputs, then perform the result of `takeEffects` in order. Report completed
+ * effects as further inputs.
  *
- * Invariant: what is applied is stored here, and the hard state that commits it was ordered to be. So a snapshot is
- * never ahead of the stored commit index, as long as its mark goes into the log after the orders before it.
+ * Invariant: an applied entry is stored locally, and the write of the hard state that commits it has been issued. So a
+ * snapshot never exceeds the stored commit index, provided that its WAL mark follows the earlier writes.
  */
 
 import { assert } from "../../lib/assert.ts";
@@ -46,13 +45,10 @@ import { Requests, requestTimeoutMs } from "./requests.ts";
 import { SnapshotKeeper } from "./snapshot-keeper.ts";
 import { timedOut } from "./timeout-reason.ts";
 
-/** As etcd sets them (`server/etcdserver/raft.go`). */
+/** etcd's values (`server/etcdserver/raft.go`). */
 const MESSAGE_BYTES_MAX = 2 ** 20;
 const INFLIGHT_MESSAGES_MAX = 512;
-/**
- * Bounds where etcd has none: what a member lacks of the log, proposals, or committed entries wait until those before them
- * are through.
- */
+/** Limits that etcd lacks. When one is reached, further appends, proposals or committed entries wait. */
 const INFLIGHT_BYTES_MAX = 2 ** 24;
 const UNCOMMITTED_BYTES_MAX = 2 ** 28;
 const APPLYING_BYTES_MAX = 2 ** 26;
@@ -70,19 +66,19 @@ export class Replica {
   readonly #pending = new PendingRequests();
   readonly #proposals = new Proposals();
   readonly #reads = new LinearizableReads();
-  readonly #publication: Publication;
+  readonly #announcement: Publication;
   readonly #chores: Chores;
   readonly #leases: LeaseChores;
   #now: Now;
 
   readonly #outbox = new Outbox();
-  /** Orders that are not done, oldest first. One that need not be durable is here only behind one that must. */
-  #owed: DiskOrder[] = [];
-  /** Monotonic milliseconds, of the last time that this member became the leader. */
+  /** Unfinished writes, oldest first. A write without `mustSync` is listed only after one with it. */
+  #writes: DiskOrder[] = [];
+  /** When this member last became the leader, in monotonic milliseconds. */
   #electedAt: number | undefined = undefined;
-  #leaderTold: NodeId = NONE;
+  #reportedLeader: NodeId = NONE;
 
-  /** @throws InvariantError, RefusedError where what was stored contradicts itself. */
+  /** @throws InvariantError, RefusedError if the stored state is inconsistent. */
   constructor({ stored, v3, initialMembers, now, ...options }: ReplicaOptions) {
     const { memberId } = options;
     this.#options = options;
@@ -140,16 +136,16 @@ export class Replica {
       (kind, request) => this.requests.proposeV3(kind, request),
       (at) => this.#leases.began(at.monotonicMs),
     );
-    this.#publication = new Publication(options, this.#machine, this.#pending, this.#outbox, (request) =>
+    this.#announcement = new Publication(options, this.#machine, this.#pending, this.#outbox, (request) =>
       this.requests.proposeV2(request),
     );
     this.#chores = new Chores(options, this.#machine);
     this.#leases = new LeaseChores(this.#machine, this.#electionMs, {
       propose: (kind, request, caller) =>
-        this.#proposeUnasked(this.requests.unaskedV3(kind, request, caller)),
+        this.#proposeUnasked(this.requests.encodeUntrackedV3(kind, request, caller)),
     });
     this.#applier.begin();
-    this.#publication.tell();
+    this.#announcement.proposeIfDue();
   }
 
   /** The applied tree. */
@@ -162,12 +158,11 @@ export class Replica {
     return this.#machine.cluster;
   }
 
-  /** The applied state of the v3 API. A snapshot of the leader puts another one in its place. */
+  /** The applied v3 state. A snapshot from the leader replaces this object. */
   get v3(): V3Machine {
     return this.#machine.v3;
   }
 
-  /** What is set for a downgrade of the whole cluster. */
   get downgrade(): Downgrade {
     return this.#machine.downgrade;
   }
@@ -185,27 +180,27 @@ export class Replica {
     return this.#core.raft.term;
   }
 
-  /** 0: none is known. */
+  /** 0 if no leader is known. */
   get leader(): NodeId {
     return this.#core.raft.leader;
   }
 
-  /** Who leadership is being handed over to; 0 for nobody. */
+  /** The target of a leadership transfer, or 0. */
   get transferee(): NodeId {
     return this.#core.raft.transferee;
   }
 
-  /** A copy, for operators; the above are for the hot path. */
+  /** Copies the Raft status. Use the getters on hot paths. */
   status(): Status {
     return this.#core.status();
   }
 
-  /** The time of all inputs until the next call; requests whose time is up are answered. */
+  /** Sets the time for the following inputs, and fails the requests that have timed out. */
   setTime(now: Now): void {
     this.#now = now;
     this.requests.now = now.monotonicMs;
     for (const { ticket, startedAt, v3 } of this.#pending.takeExpired(now.monotonicMs)) {
-      if (this.#publication.expired(ticket)) continue;
+      if (this.#announcement.expired(ticket)) continue;
       if (v3 !== undefined && this.#proposals.isWaiting(ticket)) this.#outbox.answer(ticket, NOT_PROPOSED);
       else this.#outbox.answer(ticket, this.#timedOut(startedAt));
     }
@@ -219,16 +214,16 @@ export class Replica {
     this.#proposals.prune(this.#pending);
     this.#proposals.retry();
     this.#reads.prune((ticket) => this.#pending.has(ticket));
-    this.#publication.tell();
+    this.#announcement.proposeIfDue();
     if (this.#isLeader) this.#lead();
   }
 
-  /** Starts an election now: for a member that nobody can stand in the way of. */
+  /** Starts an election now. */
   campaign(): void {
     this.#core.campaign();
   }
 
-  /** A message of another member. One that no member that follows the rules would send is dropped. */
+  /** Handles a peer's message. Drops messages that a correct member would not send. */
   step(m: Message): void {
     const { logger } = this.#options;
     if (this.cluster.isRemoved(m.from)) {
@@ -240,10 +235,10 @@ export class Replica {
       logger.error(() => `dropped a proposal of ${hex(m.from)}: it holds a ConfChangeV2`);
       return;
     }
-    // Else it would be on disk before anybody looks at it.
-    const objection = m.snapshot === undefined ? undefined : objectionTo(m.snapshot.data);
-    if (objection !== undefined) {
-      logger.error(() => `dropped a snapshot of ${hex(m.from)}: ${objection}`);
+    // Validate a snapshot before it reaches the disk.
+    const problem = m.snapshot === undefined ? undefined : objectionTo(m.snapshot.data);
+    if (problem !== undefined) {
+      logger.error(() => `dropped a snapshot of ${hex(m.from)}: ${problem}`);
       return;
     }
     try {
@@ -254,56 +249,55 @@ export class Replica {
     }
   }
 
-  /** Hands leadership over; nothing happens where another leads. */
   transferLeadership(to: NodeId): void {
     this.#core.transferLeader(to);
   }
 
   /**
-   * An order with `mustSync` is done, in the order in which they were given.
-   * @param v3 Of an order with a snapshot: with the database that came with it.
+   * Reports that a write with `mustSync` is durable. Writes must be reported in order.
+   * @param v3 The state from the received database, if the write has a snapshot.
    */
   written(order: DiskOrder, v3?: V3Machine): void {
-    assert(this.#owed[0] === order, () => "a disk order was reported done out of its turn, or twice");
-    let done = this.#owed.shift();
+    assert(this.#writes[0] === order, () => "a disk order was reported done out of its turn, or twice");
+    let done = this.#writes.shift();
     while (done !== undefined) {
       this.#complete(done, v3);
-      const [next] = this.#owed;
-      done = next === undefined || next.mustSync ? undefined : this.#owed.shift();
+      const [next] = this.#writes;
+      done = next === undefined || next.mustSync ? undefined : this.#writes.shift();
     }
   }
 
-  /** The pieces of `gatherSnapshot` in one. */
+  /** Completes a `gatherSnapshot` effect. */
   snapshotGathered(data: Uint8Array): void {
     this.#snapshots.gathered(data);
   }
 
-  /** The snapshot asked for by `saveSnapshot` is durable, with its mark. */
+  /** Completes a `saveSnapshot` effect. */
   snapshotSaved(index: number): void {
     this.#snapshots.saved(index);
   }
 
-  /** A message to this member could not be sent. */
+  /** Reports that a message to `id` could not be sent. */
   reportUnreachable(id: NodeId): void {
     this.#core.reportUnreachable(id);
   }
 
-  /** What became of a snapshot sent to this member. */
+  /** Completes a `sendSnapshot` effect. */
   reportSnapshot(id: NodeId, result: "finished" | "failed"): void {
-    // Its database may be what was missing, and would be kept for as long as it is tried: the next one is of then.
+    // The snapshot's database view may be missing. Retries would keep it on offer, so build a new snapshot.
     if (result === "failed") this.#log.withdraw();
     this.#core.reportSnapshot(id, result);
   }
 
-  /** What the members said to `fetchVersions`; undefined for one that did not answer. */
+  /** Completes a `fetchVersions` effect. A member that did not respond maps to undefined. */
   versionsSeen(versions: ReadonlyMap<NodeId, string | undefined>): void {
     const request = this.#isLeader ? this.#chores.version(versions) : undefined;
-    if (request !== undefined) this.#proposeUnasked(this.requests.unasked(request));
+    if (request !== undefined) this.#proposeUnasked(this.requests.encodeUntrackedV2(request));
   }
 
-  /** What is to be done, in order. Each is given once. */
+  /** Processes pending Raft work and returns the new effects, in order. */
   takeEffects(): readonly Effect[] {
-    this.#crank();
+    this.#advance();
     return this.#outbox.take();
   }
 
@@ -315,26 +309,26 @@ export class Replica {
     return this.#options.electionTicks * this.#options.heartbeatMs;
   }
 
-  #crank(): void {
+  #advance(): void {
     this.#proposals.flush(this.#core, this.#pending);
-    this.#reads.ask(this.#core, this.#now.monotonicMs, this.#ids);
-    while (this.#core.hasReady()) this.#take(this.#core.ready());
+    this.#reads.flush(this.#core, this.#now.monotonicMs, this.#ids);
+    while (this.#core.hasReady()) this.#handleReady(this.#core.ready());
     this.#applier.release();
     for (const ticket of this.#reads.takeReadable(this.applied)) {
       if (this.#pending.take(ticket) !== undefined) this.#outbox.answer(ticket, READABLE);
     }
-    this.#publication.look();
+    this.#announcement.checkAnswer();
     if (this.#isLeader && this.#core.raft.hasCommittedInTerm()) {
       this.#chores.fetchVersions(this.#now, this.#outbox);
     }
     this.#snapshots.begin();
   }
 
-  #take(ready: Ready): void {
+  #handleReady(ready: Ready): void {
     if (ready.softState !== undefined) this.#leadershipChanged(ready.softState);
     for (const state of ready.readStates) this.#reads.confirm(state);
     for (const m of ready.messages) {
-      if (m.to === APPEND_THREAD) this.#order(m, ready.mustSync);
+      if (m.to === APPEND_THREAD) this.#write(m, ready.mustSync);
       else if (m.to === APPLY_THREAD) this.#apply(m);
       else this.#send(m);
     }
@@ -343,8 +337,8 @@ export class Replica {
   #leadershipChanged({ leader, role }: SoftState): void {
     this.#proposals.retry();
     if (role !== "leader") this.#leases.ended();
-    if (leader === this.#leaderTold) return;
-    this.#leaderTold = leader;
+    if (leader === this.#reportedLeader) return;
+    this.#reportedLeader = leader;
     const isSelf = role === "leader";
     if (leader !== NONE) this.#refuseReads();
     if (isSelf) {
@@ -354,20 +348,20 @@ export class Replica {
     this.#outbox.add({ type: "leader", leader, term: this.term, isSelf });
   }
 
-  /** Those that the leader before was to confirm. */
+  /** Fails the reads that waited for the previous leader. */
   #refuseReads(): void {
     for (const ticket of this.#reads.leaderChanged()) {
       if (this.#pending.take(ticket) !== undefined) this.#outbox.answer(ticket, LEADER_CHANGED);
     }
   }
 
-  /** @param m Its term is 0 where it has no hard state. */
-  #order(m: Message, mustSync: boolean): void {
+  /** @param m A term of 0 means that the hard state is unchanged. */
+  #write(m: Message, mustSync: boolean): void {
     const { term, vote, commit, entries, snapshot, responses } = m;
     const hardState = term === 0 ? undefined : { term, vote, commit };
     const order = { snapshot, entries, hardState, mustSync: mustSync || snapshot !== undefined, responses };
     if (order.mustSync || hardState !== undefined) this.#outbox.add({ type: "write", order });
-    if (order.mustSync || this.#owed.length > 0) this.#owed.push(order);
+    if (order.mustSync || this.#writes.length > 0) this.#writes.push(order);
     else this.#complete(order, undefined);
   }
 
@@ -377,7 +371,7 @@ export class Replica {
       this.#log.replaceBy(snapshot);
       this.#applier.install(snapshot, v3);
       this.#snapshots.installed(snapshot.index);
-      this.#publication.installed();
+      this.#announcement.installed();
     }
     this.#log.append(entries);
     this.#respond(responses);
@@ -416,7 +410,7 @@ export class Replica {
   /** What a leader does as time passes. */
   #lead(): void {
     const request = this.#chores.expiration(this.#now);
-    if (request !== undefined) this.#proposeUnasked(this.requests.unasked(request));
+    if (request !== undefined) this.#proposeUnasked(this.requests.encodeUntrackedV2(request));
     this.#leases.look(this.#now.monotonicMs);
   }
 
@@ -427,7 +421,7 @@ export class Replica {
 }
 
 const READABLE: Outcome = { type: "readable" };
-/** There was no leader to send it to: etcd's v3 API passes on what Go says, its v2 API does not. */
+/** The proposal timed out before a leader took it. etcd's v3 API, unlike v2, returns Go's error text. */
 const NOT_PROPOSED: Outcome = { type: "failed", reason: "timeout", message: "context deadline exceeded" };
 const LEADER_CHANGED: Outcome = {
   type: "failed",

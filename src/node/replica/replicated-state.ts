@@ -1,6 +1,6 @@
 /**
- * The replicated state, as of one entry of the log: the v2 tree with the membership in it, and what the v3 API has. Pure.
- * It changes by what `applier.ts` and `v3-applier.ts` do, and by snapshots.
+ * The replicated state at one log index: the v2 tree, which holds the membership, and the v3 state. Pure. Only the
+ * appliers and snapshots change it.
  */
 
 import { assert } from "../../lib/assert.ts";
@@ -16,22 +16,15 @@ import { type Downgrade, readDowngrade } from "./member-buckets.ts";
 export class Machine {
   readonly store: TreeStore = new TreeStore();
   readonly cluster: Cluster;
-  /**
-   * It may be ahead of the tree: its backend says by how much, and what is in it already is not done again. A snapshot
-   * puts another one in its place.
-   */
+  /** May be more recent than the tree (see `v3-applier.ts`). A snapshot replaces this object. */
   v3: V3Machine;
-  /** What is set for a downgrade of the whole cluster. */
   downgrade: Downgrade;
   applied = 0;
   appliedTerm = 0;
-  /** As of `applied`: the core's may be that of a snapshot which is not installed yet. */
+  /** The configuration at `applied`. The core may already use that of a snapshot that is not installed yet. */
   confState: ConfState = EMPTY_CONF_STATE;
 
-  /**
-   * @param initialMembers Those of a cluster that is new or joined, before the log says so.
-   * @throws RefusedError v2_snapshot
-   */
+  /** @param initialMembers The members known from bootstrap. @throws RefusedError v2_snapshot */
   constructor(
     clusterId: bigint,
     initialMembers: readonly Member[],
@@ -44,7 +37,7 @@ export class Machine {
     if (snapshot !== undefined) this.restore(snapshot, v3);
   }
 
-  /** @param v3 With the database of the snapshot. @throws RefusedError v2_snapshot */
+  /** @param v3 The state from the snapshot's database. @throws RefusedError v2_snapshot */
   restore({ index, term, confState, data }: Snapshot, v3: V3Machine): void {
     assert(
       v3.backend.consistentIndex >= index,
@@ -60,7 +53,7 @@ export class Machine {
   }
 }
 
-/** What speaks against restoring from this data; undefined: nothing does. It is read as a whole for that. */
+/** Parses a snapshot's data in full. @returns Why it cannot be restored, or undefined if it can. */
 export function objectionTo(data: Uint8Array): string | undefined {
   const store = new TreeStore();
   try {

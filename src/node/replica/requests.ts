@@ -1,6 +1,4 @@
-/**
- * What this member is asked for: made into what goes through the log, given a ticket, and let in or refused. Pure.
- */
+/** Encodes local requests and admits or rejects them. Each gets a ticket that identifies its answer. Pure. */
 
 import {
   encodeInternalRaftRequest,
@@ -23,10 +21,10 @@ import type { PendingRequests } from "./pending-requests.ts";
 import type { Proposals } from "./proposal-queue.ts";
 import type { RequestIds } from "./request-ids.ts";
 
-/** Committed entries that wait to be applied above which no more requests are taken (etcd maxGapBetweenApplyAndCommitIndex). */
+/** Proposals are rejected while more committed entries are unapplied (etcd maxGapBetweenApplyAndCommitIndex). */
 const APPLY_GAP_MAX = 5_000;
 
-/** A WAL of etcd 3.4 cannot be read again with a record of 10 MiB: nothing that large enters the log. */
+/** Larger proposals are rejected, because etcd 3.4 cannot read a WAL record of 10 MiB. */
 const PROPOSAL_BYTES_MAX = 10 * 2 ** 20 - 2 ** 12;
 
 const TOO_LARGE: Outcome = { type: "refused", error: RPC_ERRORS.requestTooLarge };
@@ -34,86 +32,85 @@ const TOO_LARGE: Outcome = { type: "refused", error: RPC_ERRORS.requestTooLarge 
 /** etcd's request timeout (`server/config/config.go`, ReqTimeout). */
 export const requestTimeoutMs = (electionMs: number): number => 5_000 + 2 * electionMs;
 
-export interface RequestsPorts {
+export interface RequestsOptions {
   readonly ids: RequestIds;
   readonly pending: PendingRequests;
   readonly proposals: Proposals;
   readonly reads: LinearizableReads;
   readonly outbox: Outbox;
   readonly timeoutMs: number;
-  /** Of the v3 API. */
+  /** Applies to v3 requests only. */
   readonly requestBytesMax: number;
-  /** Committed entries that wait to be applied. */
+  /** Returns the number of committed entries that are not applied yet. */
   readonly applyGap: () => number;
 }
 
 export class Requests {
-  readonly #ports: RequestsPorts;
-  /** Monotonic milliseconds of all that is asked until it is set again. */
+  readonly #options: RequestsOptions;
+  /** The start time for new requests, in monotonic milliseconds. */
   now = 0;
 
-  constructor(ports: RequestsPorts) {
-    this.#ports = ports;
+  constructor(options: RequestsOptions) {
+    this.#options = options;
   }
 
-  /** Of the v2 API. @returns The ticket of its answer. */
-  proposeV2(request: Omit<Request, "id">, timeoutMs: number = this.#ports.timeoutMs): number {
-    const { ids, proposals } = this.#ports;
+  proposeV2(request: Omit<Request, "id">, timeoutMs: number = this.#options.timeoutMs): number {
+    const { ids, proposals } = this.#options;
     const ticket = ids.next();
-    const whole = wellFormed({ ...request, id: ids.idOf(ticket) });
-    const data = encodeRequest(whole);
+    const full = wellFormed({ ...request, id: ids.idOf(ticket) });
+    const data = encodeRequest(full);
     if (data.length > PROPOSAL_BYTES_MAX) {
       this.#refuse(ticket, "tooLarge", "etcdserver: request is too large");
-    } else if (this.#admit(ticket, data, timeoutMs, whole)) {
+    } else if (this.#admit(ticket, data, timeoutMs, full)) {
       proposals.addData(ticket, data);
     }
     return ticket;
   }
 
-  /** @param caller On whose behalf; undefined: of nobody. @returns The ticket of its answer. */
   proposeV3<K extends V3Kind>(kind: K, request: V3Requests[K], caller?: Caller): number {
-    const { ids, proposals, outbox, requestBytesMax, timeoutMs } = this.#ports;
+    const { ids, proposals, outbox, requestBytesMax, timeoutMs } = this.#options;
     const ticket = ids.next();
-    const whole = this.#v3Request(ticket, kind, request, caller);
-    const data = encodeInternalRaftRequest(whole);
+    const full = this.#v3Request(ticket, kind, request, caller);
+    const data = encodeInternalRaftRequest(full);
     if (data.length > requestBytesMax || data.length > PROPOSAL_BYTES_MAX) {
       outbox.answer(ticket, TOO_LARGE);
-    } else if (this.#admit(ticket, data, timeoutMs, undefined, whole)) {
+    } else if (this.#admit(ticket, data, timeoutMs, undefined, full)) {
       proposals.addData(ticket, data);
     }
     return ticket;
   }
 
-  /** A membership change; its `id` is given here. @returns The ticket of its answer. */
   proposeConfChange(change: Pick<ConfChangeV1, "type" | "nodeId" | "context">): number {
-    const { ids, proposals } = this.#ports;
+    const { ids, proposals } = this.#options;
     const ticket = ids.next();
-    if (this.#admit(ticket, NO_BYTES, this.#ports.timeoutMs))
+    if (this.#admit(ticket, NO_BYTES, this.#options.timeoutMs))
       proposals.addChange(ticket, { version: 1, id: ids.idOf(ticket), ...change });
     return ticket;
   }
 
-  /** @returns The ticket of its answer. */
-  readIndex(timeoutMs: number = this.#ports.timeoutMs): number {
-    const ticket = this.#ports.ids.next();
-    if (this.#admit(ticket, NO_BYTES, timeoutMs)) this.#ports.reads.add(ticket);
+  readIndex(timeoutMs: number = this.#options.timeoutMs): number {
+    const ticket = this.#options.ids.next();
+    if (this.#admit(ticket, NO_BYTES, timeoutMs)) this.#options.reads.add(ticket);
     return ticket;
   }
 
   /** Returns an id that is unique in the cluster. */
   nextId(): bigint {
-    const { ids } = this.#ports;
+    const { ids } = this.#options;
     return ids.idOf(ids.next());
   }
 
-  /** The bytes of a request that nobody waits for: if it gets lost, it is made again in its time. */
-  unasked(request: Omit<Request, "id">): Uint8Array {
+  /** Encodes a request that gets no ticket. The leader's periodic tasks repeat such a request if it is lost. */
+  encodeUntrackedV2(request: Omit<Request, "id">): Uint8Array {
     return encodeRequest({ ...request, id: this.nextId() });
   }
 
-  /** The same of the v3 API. */
-  unaskedV3<K extends V3Kind>(kind: K, request: V3Requests[K], caller: Caller | undefined): Uint8Array {
-    return encodeInternalRaftRequest(this.#v3Request(this.#ports.ids.next(), kind, request, caller));
+  encodeUntrackedV3<K extends V3Kind>(
+    kind: K,
+    request: V3Requests[K],
+    caller: Caller | undefined,
+  ): Uint8Array {
+    return encodeInternalRaftRequest(this.#v3Request(this.#options.ids.next(), kind, request, caller));
   }
 
   #v3Request<K extends V3Kind>(
@@ -123,11 +120,11 @@ export class Requests {
     caller: Caller | undefined,
   ): InternalRaftRequest {
     const { username = "", authRevision = 0 } = caller ?? {};
-    const header = { id: this.#ports.ids.idOf(ticket), username, authRevision };
+    const header = { id: this.#options.ids.idOf(ticket), username, authRevision };
     return newInternalRaftRequest({ header, [kind]: request });
   }
 
-  /** @returns False if it was refused, and answered. */
+  /** @returns False if the request was rejected. Its answer is then already queued. */
   #admit(
     ticket: number,
     data: Uint8Array,
@@ -135,8 +132,8 @@ export class Requests {
     request?: Request,
     v3?: InternalRaftRequest,
   ): boolean {
-    const { pending, applyGap } = this.#ports;
-    // Reads, which put nothing into the log, wait until this member has caught up.
+    const { pending, applyGap } = this.#options;
+    // Reads add nothing to the log, so they may wait until this member has caught up.
     const isBehind = data.length > 0 && applyGap() > APPLY_GAP_MAX;
     if (isBehind || !pending.hasRoomFor(data)) {
       this.#refuse(ticket, "tooManyRequests", "etcdserver: too many requests");
@@ -148,6 +145,6 @@ export class Requests {
   }
 
   #refuse(ticket: number, reason: ApiErrorReason, message: string): void {
-    this.#ports.outbox.answer(ticket, { type: "failed", reason, message });
+    this.#options.outbox.answer(ticket, { type: "failed", reason, message });
   }
 }

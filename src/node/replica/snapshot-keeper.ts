@@ -1,9 +1,8 @@
 /**
- * When a snapshot is made, what for, and which entries may go after it. Pure. Sources: etcd `server/etcdserver/
- * server.go` (triggerSnapshot, snapshot), `snapshot_merge.go`.
+ * Decides when to take a snapshot and how far to compact the log. Pure. Source: etcd `server/etcdserver/server.go`
+ * (triggerSnapshot, snapshot), `snapshot_merge.go`.
  *
- * One snapshot is put together at a time, over some turns. It serves both ends: to be kept, so that the log can be
- * cut, and to be sent to a member that needs what was cut.
+ * One snapshot is built at a time, over several turns. It may be saved to disk, sent to a lagging peer, or both.
  */
 import { assert } from "../../lib/assert.ts";
 import type { Snapshot } from "../raft/message.ts";
@@ -14,8 +13,8 @@ import type { Machine } from "./replicated-state.ts";
 
 interface Gathering {
   readonly head: Omit<Snapshot, "data">;
-  readonly isToKeep: boolean;
-  /** It goes with a database of the very same index, which is kept for it. */
+  readonly shouldSave: boolean;
+  /** If set, the driver holds a database view at the same index. */
   readonly isForPeers: boolean;
 }
 
@@ -24,14 +23,14 @@ export class SnapshotKeeper {
   readonly #machine: Machine;
   readonly #log: ReplicaLog;
   readonly #outbox: Outbox;
-  /** Of the last one that was begun to be kept, or installed. */
+  /** The index of the last snapshot that was installed, or started in order to be saved. */
   #lastIndex: number;
   #gathering: Gathering | undefined = undefined;
   #isSaving = false;
-  /** Entries in memory up to here may go, when no snapshot is on its way to a member. */
+  /** The index to compact the log to once no snapshot is being sent, or 0. */
   #compactTo = 0;
 
-  /** @param lastIndex Of the one that was there at the start; 0: none was. */
+  /** @param lastIndex The index of the stored snapshot, or 0. */
   constructor(
     options: ReplicaSettings,
     machine: Machine,
@@ -46,18 +45,18 @@ export class SnapshotKeeper {
     this.#lastIndex = lastIndex;
   }
 
-  /** Begins one where enough was applied since the last, or where a member waits for one. */
+  /** Starts a snapshot if enough entries were applied since the last one, or if a peer needs one. */
   begin(): void {
     const { applied, appliedTerm, confState } = this.#machine;
-    this.#log.withdrawUnlessOf(confState);
-    // First: the next one may be of the same index.
+    this.#log.withdrawIfOutdated(confState);
+    // Drop old snapshots first, because the next one may have the same index.
     for (const index of this.#log.takeDropped()) this.#outbox.add({ type: "dropSnapshot", index });
     if (this.#gathering !== undefined) return;
-    const isToKeep = !this.#isSaving && applied - this.#lastIndex > this.#options.snapshotCount;
+    const shouldSave = !this.#isSaving && applied - this.#lastIndex > this.#options.snapshotCount;
     const isForPeers = this.#log.isSnapshotWanted;
-    if (!isToKeep && !isForPeers) return;
-    if (isToKeep) this.#lastIndex = applied;
-    this.#gathering = { head: { index: applied, term: appliedTerm, confState }, isToKeep, isForPeers };
+    if (!shouldSave && !isForPeers) return;
+    if (shouldSave) this.#lastIndex = applied;
+    this.#gathering = { head: { index: applied, term: appliedTerm, confState }, shouldSave, isForPeers };
     const pieces = this.#machine.store.saveChunks();
     this.#outbox.add({ type: "gatherSnapshot", index: applied, pieces, isForPeers });
   }
@@ -68,27 +67,27 @@ export class SnapshotKeeper {
     this.#gathering = undefined;
     const snapshot = { ...gathering.head, data };
     if (gathering.isForPeers) this.#log.offer(snapshot);
-    // One that was received meanwhile is newer, and stored.
-    if (!gathering.isToKeep || snapshot.index < this.#lastIndex) return;
+    // A newer snapshot may have been received and stored in the meantime.
+    if (!gathering.shouldSave || snapshot.index < this.#lastIndex) return;
     this.#isSaving = true;
     this.#outbox.add({ type: "saveSnapshot", snapshot });
   }
 
   saved(index: number): void {
     this.#isSaving = false;
-    // To 1 at least: a member that starts with nothing must not be given the founders' entries once there is more.
+    // Compact at least entry 1, so that an empty member gets a snapshot rather than the founding entries.
     this.#compactTo = Math.max(1, index - this.#options.snapshotCatchUpEntries);
     this.compact();
     this.#outbox.add({ type: "release", index });
   }
 
-  /** A snapshot of the leader has taken the place of everything. */
+  /** Call after a snapshot from the leader was installed. */
   installed(index: number): void {
     this.#lastIndex = index;
     this.#compactTo = 0;
   }
 
-  /** Cuts the log in memory, unless a member that is being sent a snapshot will need what follows it. */
+  /** Compacts the in-memory log, unless a peer is receiving a snapshot and will need the entries after it. */
   compact(): void {
     if (this.#compactTo === 0 || this.#options.connections.snapshotsInFlight > 0) return;
     this.#log.compact(this.#compactTo);

@@ -1,6 +1,6 @@
 /**
- * Why a request's time was up, as far as this member can tell, in etcd's words. Pure. Source: etcd
- * `server/etcdserver/server.go` (parseProposeCtxErr), `errors.go`.
+ * Gives a timeout its likely cause, in etcd's words. Pure. Source: etcd `server/etcdserver/server.go`
+ * (parseProposeCtxErr), `errors.go`.
  */
 import type { Member } from "../membership/member.ts";
 import { NONE, type NodeId } from "../raft/message.ts";
@@ -10,7 +10,7 @@ import type { Connections } from "./replica-options.ts";
 export interface TimeOutCircumstances {
   readonly memberId: NodeId;
   readonly leader: NodeId;
-  /** Monotonic milliseconds, of the last time that this member became the leader; undefined: it never has. */
+  /** When this member last became the leader, if ever, in monotonic milliseconds. */
   readonly electedAt: number | undefined;
   readonly electionMs: number;
   readonly members: readonly Member[];
@@ -18,14 +18,14 @@ export interface TimeOutCircumstances {
 }
 
 /** @param startedAt When the request was made, in monotonic milliseconds. */
-export function timedOut(startedAt: number, circumstances: TimeOutCircumstances): Outcome {
-  const suffix = reasonFor(startedAt, circumstances);
+export function timedOut(startedAt: number, context: TimeOutCircumstances): Outcome {
+  const suffix = reasonFor(startedAt, context);
   return { type: "failed", reason: "timeout", message: `etcdserver: request timed out${suffix}` };
 }
 
-function reasonFor(startedAt: number, circumstances: TimeOutCircumstances): string {
-  const { memberId, leader, electedAt, electionMs, members, connections } = circumstances;
-  // The leader before was lost some time before this one was elected.
+function reasonFor(startedAt: number, context: TimeOutCircumstances): string {
+  const { memberId, leader, electedAt, electionMs, members, connections } = context;
+  // The previous leader failed some time before this member was elected.
   if (electedAt !== undefined && startedAt > electedAt - 2 * electionMs && startedAt < electedAt) {
     return ", possibly due to previous leader failure";
   }

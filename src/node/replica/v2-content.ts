@@ -1,9 +1,9 @@
-/** `--v2-deprecation` from `write-only` on: a snapshot may hold no v2 keys of clients. Pure. */
+/** Rejects snapshots with client v2 data when `--v2-deprecation` is `write-only` or later. Pure. */
 import { RefusedError } from "../../lib/errors.ts";
 import { utf8Decode } from "../../lib/utf8.ts";
 
-/** The cluster's own folder; the others are those of clients (`/1`) and of the v2 API's users (`/2`). */
-const OF_THE_CLUSTER = "0";
+/** The membership's directory. The others hold client keys (`/1`) and v2 users (`/2`). */
+const CLUSTER_DIRECTORY = "0";
 
 interface SavedNode {
   /** Null for a file. */
@@ -17,9 +17,9 @@ interface SavedNode {
 export function refuseV2Content(tree: Uint8Array, stage: string): void {
   const { Root: root } = JSON.parse(utf8Decode(tree)) as { readonly Root?: SavedNode };
   for (const [name, folder] of Object.entries(root?.Children ?? {})) {
-    // A key that begins with an underscore is hidden, also from this.
+    // Hidden keys, which begin with an underscore, are ignored.
     const visible = Object.keys(folder.Children ?? {}).filter((key) => !key.startsWith("_"));
-    if (name === OF_THE_CLUSTER || visible.length === 0) continue;
+    if (name === CLUSTER_DIRECTORY || visible.length === 0) continue;
     throw new RefusedError(
       "v2_content",
       `detected disallowed custom content in v2store for stage --v2-deprecation=${stage}; start with ` +

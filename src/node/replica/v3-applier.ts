@@ -1,7 +1,7 @@
 /**
- * The v3 part of applying committed entries. The backend may be ahead of the v2 tree: after a restart, and behind a
- * snapshot. So each effect is done only if its entry is not in the backend yet, while the tree is brought up to date.
- * Pure. Source: etcd `server/etcdserver/server.go` (applyEntryNormal), `apply.go`.
+ * Applies committed entries to the v3 state. After a restart or a snapshot, the backend may be more recent than the v2
+ * tree. Entries that the backend already contains then update only the tree. Pure. Source: etcd
+ * `server/etcdserver/server.go` (applyEntryNormal), `apply.go`.
  */
 
 import type { InternalRaftRequest } from "../../wire/proto/gen/raft-internal.ts";
@@ -41,9 +41,9 @@ export class V3Applier {
   readonly #machine: Machine;
   readonly #outbox: Outbox;
   readonly #ports: V3ApplierPorts;
-  /** Answers that wait until the alarm is raised which they are about, by the alarm's ticket. */
+  /** Answers that wait for a NOSPACE alarm to be raised, by the alarm's ticket. */
   readonly #heldBack = new Map<number, { readonly ticket: number; readonly outcome: Outcome }>();
-  /** Of the entry that is being applied. */
+  /** Whether the backend lacks the current entry. */
   #isNew = false;
 
   constructor(options: ReplicaSettings, machine: Machine, outbox: Outbox, ports: V3ApplierPorts) {
@@ -57,7 +57,7 @@ export class V3Applier {
     this.#isNew = index > this.#backend.consistentIndex;
   }
 
-  /** The entry is applied; also one that has done nothing. */
+  /** Call after every entry, even one that changed nothing. */
   end({ index, term }: Entry): void {
     if (this.#isNew) this.#backend.setConsistentIndex(index, term);
     else this.repairMembership(index);
@@ -73,10 +73,10 @@ export class V3Applier {
     keepConfState(this.#backend, this.#machine.confState);
   }
 
-  /** @param ticket Of the one who waits here for the answer; undefined: nobody does. */
+  /** @param ticket The local request that waits for the answer, if any. */
   apply(request: InternalRaftRequest, index: number, ticket: number | undefined, now: Milliseconds): void {
     if (!this.#isNew) {
-      // Who the members are is in the tree, too.
+      // Membership requests also change the tree.
       const command = commandIn(request);
       if (command !== undefined && isMembership(command)) this.#ports.applyMembership(command);
       return;
@@ -87,11 +87,11 @@ export class V3Applier {
     const hasOldMembers = mayHaveOldMembers(this.#machine.cluster.version);
     const entry = { index, now, isServing: ticket !== undefined, hasOldMembers };
     const outcome = this.#machine.v3.apply(request, entry);
-    const isGood = outcome.type === "answered" || outcome.type === "membership";
-    applyMeter?.applyEnds("v3", operationIn(request), isGood);
+    const succeeded = outcome.type === "answered" || outcome.type === "membership";
+    applyMeter?.applyEnds("v3", operationIn(request), succeeded);
     switch (outcome.type) {
       case "answered":
-        this.#tellCompaction(before);
+        this.#emitCompaction(before);
         this.#answer(ticket, { type: "responded", response: outcome.response });
         break;
       case "refused":
@@ -115,7 +115,7 @@ export class V3Applier {
     }
   }
 
-  /** Answers those who waited for an alarm that is raised now, or whose time was up. */
+  /** Releases the answers whose alarm was raised or has timed out. */
   release(): void {
     for (const [alarm, { ticket, outcome }] of this.#heldBack) {
       if (this.#outbox.takeAnswer(alarm) === undefined) continue;
@@ -144,7 +144,7 @@ export class V3Applier {
     if (this.#isNew) keepConfState(this.#backend, confState);
   }
 
-  #tellCompaction(before: number): void {
+  #emitCompaction(before: number): void {
     const { compactRevision: revision } = this.#machine.v3.kv;
     if (revision !== before) this.#outbox.add({ type: "compact", revision, before });
   }
@@ -157,7 +157,7 @@ export class V3Applier {
     if (ticket !== undefined) this.#outbox.answer(ticket, outcome);
   }
 
-  /** Whoever was asked raises the alarm before it answers, so that the next write is refused everywhere. */
+  /** The proposer raises the alarm before it answers, so that every member rejects the next write. */
   #outOfSpace(ticket: number | undefined, outcome: Outcome): void {
     if (ticket === undefined) return;
     if (this.#machine.v3.alarms.isActive(AlarmType.nospace)) {

@@ -194,7 +194,7 @@ describe("the gate for messages from outside", () => {
     MessageType.preVoteResp,
   ])("an answer (%i) of somebody who is no member is not looked at, whatever its term", (type) => {
     const member = new Member(1n);
-    expect(member.receive(type, 9n, 99)).toBe("stranger");
+    expect(member.receive(type, 9n, 99)).toBe("unknownPeer");
     expect(member.node.raft.term).toBe(0);
   });
 

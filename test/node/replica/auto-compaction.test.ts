@@ -12,7 +12,7 @@ function compactions(
 ): string[] {
   const done: string[] = [];
   for (let now = plan.intervalMs; now <= untilMs; now += plan.intervalMs) {
-    const revision = plan.look(now, Math.floor(now / MINUTE) + 1, isLeader(now));
+    const revision = plan.poll(now, Math.floor(now / MINUTE) + 1, isLeader(now));
     if (revision === undefined) continue;
     plan.done(now, revision);
     done.push(`${now / MINUTE} min: ${revision}`);
@@ -45,7 +45,7 @@ test("what nobody has written to since is left alone", () => {
   const plan = compactionPlan({ mode: "periodic", periodMs: HOUR }, 0, 7);
   const looks = Array.from({ length: 50 }, (_, at) => {
     const now = (at + 1) * plan.intervalMs;
-    const revision = plan.look(now, 7, true);
+    const revision = plan.poll(now, 7, true);
     if (revision !== undefined) plan.done(now, revision);
     return revision;
   });
@@ -54,15 +54,15 @@ test("what nobody has written to since is left alone", () => {
 
 test("a failed one is tried again at the next look", () => {
   const plan = compactionPlan({ mode: "periodic", periodMs: HOUR }, 0, 1);
-  for (let at = 1; at < 10; at += 1) expect(plan.look(at * plan.intervalMs, at, true)).toBeUndefined();
-  expect(plan.look(HOUR, 10, true)).toBe(1);
-  expect(plan.look(HOUR + plan.intervalMs, 11, true)).toBe(1);
+  for (let at = 1; at < 10; at += 1) expect(plan.poll(at * plan.intervalMs, at, true)).toBeUndefined();
+  expect(plan.poll(HOUR, 10, true)).toBe(1);
+  expect(plan.poll(HOUR + plan.intervalMs, 11, true)).toBe(1);
 });
 
 test("by revisions, all but the last so many go every five minutes", () => {
   const plan = compactionPlan({ mode: "revision", revisions: 10 }, 0, 1);
   expect(plan.intervalMs).toBe(5 * MINUTE);
   expect(compactions(plan, 20 * MINUTE)).toEqual(["10 min: 1", "15 min: 6", "20 min: 11"]);
-  expect(plan.look(21 * MINUTE, 21, true)).toBeUndefined();
-  expect(plan.look(26 * MINUTE, 30, false)).toBeUndefined();
+  expect(plan.poll(21 * MINUTE, 21, true)).toBeUndefined();
+  expect(plan.poll(26 * MINUTE, 30, false)).toBeUndefined();
 });
