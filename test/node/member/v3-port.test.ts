@@ -339,7 +339,7 @@ describe("three members", () => {
     );
     const second = await put(leader, "k", "1");
     await until(() => seen.length === 1);
-    const { machine } = follower.v3;
+    const { machine } = follower.v3.node;
     lab.isolate(placeOf(follower), follower);
     for (let at = 0; at < 60; at += 1) await put(leader, "k", `v${at}`);
     lab.rejoin();

@@ -340,7 +340,10 @@ describe("time to live", () => {
   });
 });
 
-const add = (name: string, isLearner = false): Parameters<Node["replica"]["proposeConfChange"]>[0] => {
+const add = (
+  name: string,
+  isLearner = false,
+): Parameters<Node["replica"]["requests"]["proposeConfChange"]>[0] => {
   const member = addedMember([`http://${name}:2380`], isLearner, 1);
   const type = isLearner ? "addLearnerNode" : "addNode";
   return { type, nodeId: member.id, context: encodeMemberContext(member) };

@@ -65,7 +65,7 @@ export const REFUSALS: Readonly<Record<DeliveryResult, string | undefined>> = {
   accepted: undefined,
   dropped: "raft proposal dropped",
   local: "raft: cannot step raft local message",
-  stranger: "raft: cannot step as peer not found",
+  unknownPeer: "raft: cannot step as peer not found",
   malformed: "raft: malformed message",
 };
 

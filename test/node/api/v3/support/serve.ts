@@ -41,7 +41,7 @@ export async function serveV3(
     stopsOnDefragment: false,
     isExtensive: false,
     ...options,
-    node,
+    ports: { node, leases: node, cluster: node, database: node, leadership: node, downgrades: node },
     tokens: node.tokens,
     registry,
     logger,
