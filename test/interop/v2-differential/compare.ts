@@ -107,7 +107,6 @@ function plainBody(ask: Ask, answer: Answer, identity: Identity): Plain {
   const text = masked(answer.body.toString("utf8"), identity);
   const path = ask.target.replace(/\?.*$/s, "");
   if (path === "/metrics") return { text: metricFamilies(text), times: [] };
-  if (path === "/debug/vars") return { text: keysOf(text), times: [] };
   if (path === "/v2/stats/self") return { text: withoutFigures(text), times: [] };
   if (path === "/v2/stats/store") return { text: text.replace(/"watchers":\d+/, '"watchers":N'), times: [] };
   const times: number[] = [];
@@ -159,13 +158,6 @@ function metricFamilies(text: string): string {
     .filter((line) => /^# TYPE etcd_(?:debugging_store|http|server_health)_/.test(line))
     .toSorted()
     .join("\n");
-}
-
-function keysOf(text: string): string {
-  if (!text.startsWith("{")) return text;
-  return Object.keys(JSON.parse(text) as object)
-    .toSorted()
-    .join(" ");
 }
 
 function withoutFigures(text: string): string {

@@ -372,7 +372,6 @@ export class Generator {
       "/version",
       "/health",
       "/metrics",
-      "/debug/vars",
       "/config/local/log",
       "/v2/auth/enable",
     ]);

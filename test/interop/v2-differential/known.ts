@@ -34,11 +34,6 @@ const METRICS: Known = {
 
 export const ETCD_35: readonly Known[] = [HEALTH, VERSION, LOG_LEVEL, METRICS];
 
-const VARS: Known = {
-  why: "/debug/vars has other variables, and is shorter",
-  matches: (ask, { field }) =>
-    at("/debug/vars")(ask) && (field === "header content-length" || field === "header transfer-encoding"),
-};
 const PARSER: Known = {
   why: "methods that no RFC names, and bytes above 7f in a request line, are refused before they are looked at: 400",
   matches: ({ method, target }) => method === "FOO" || method === "get" || /[\u0080-\u00ff]/.test(target),
@@ -62,4 +57,4 @@ const FAILED_TOTALS: Known = {
 };
 
 /** A node answers as etcd 3.4 does, but is an etcd 3.5 to whoever asks what it is and how it fares. */
-export const QUORATE: readonly Known[] = [HEALTH, VERSION, VARS, PARSER, HUGE_INDEX, FAILED_TOTALS];
+export const QUORATE: readonly Known[] = [HEALTH, VERSION, PARSER, HUGE_INDEX, FAILED_TOTALS];

@@ -86,7 +86,6 @@ async function edges(lockstep: Lockstep): Promise<void> {
     "GET /version",
     "GET /health",
     "GET /metrics",
-    "GET /debug/vars",
     "FOO /v2/keys/edge",
     "PUT /v2/keys/edge value=1",
     "PUT /v2/keys/edge value=2&prevIndex=18446744073709551615",

@@ -45,7 +45,6 @@ import { createMembers } from "./members.ts";
 import { type NodePort } from "./node-port.ts";
 import { createMachines, createStats, createV2Disabled, createVersion } from "./pages.ts";
 import { createRoutes, type Routes } from "./routes.ts";
-import { createVars } from "./vars.ts";
 
 /** For `node:http`, `node:https` and the compatibility API of `node:http2`. */
 export type RequestListener = (
@@ -115,7 +114,6 @@ export function createV2Api(options: V2ApiOptions): V2Api {
   const clientTable = new Map<string, Handler>([
     ["/version", createVersion(node)],
     ["/metrics", metricsPage],
-    ["/debug/vars", createVars(node)],
     ["/config/local/log", createLogLevel(setLogLevel, logger)],
     ["/health", enableV2 ? createHealth(v2Probe(node), health) : rangeHealth],
     ...(enableV2 ? [] : checks),
@@ -238,7 +236,7 @@ export function createV2Api(options: V2ApiOptions): V2Api {
   return {
     listener: guarded((incoming, outgoing) => {
       const url = incoming.url ?? "";
-      const target = url === "*" ? WHOLE_SERVER : withoutBeta(parseTarget(url));
+      const target = url === "*" ? WHOLE_SERVER : parseTarget(url);
       if (target === undefined) {
         sendBadRequest(outgoing);
         return;
@@ -280,13 +278,6 @@ export function createV2Api(options: V2ApiOptions): V2Api {
 }
 
 const GATEWAY_PREFIX = "/v3/";
-/** Where etcd 3.3 had it. */
-const BETA_PREFIX = "/v3beta/";
-
-function withoutBeta(target: Target | undefined): Target | undefined {
-  if (target?.path.startsWith(BETA_PREFIX) !== true) return target;
-  return { ...target, path: `${GATEWAY_PREFIX}${target.path.slice(BETA_PREFIX.length)}` };
-}
 
 /** `OPTIONS *`, RFC 9110 §9.3.7. */
 const WHOLE_SERVER: Target = { path: "*", query: "", host: undefined };

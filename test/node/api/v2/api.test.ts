@@ -109,7 +109,6 @@ test("without the v2 API its paths are not there, and the health pages of 3.5 ar
     "/version",
     "/health",
     "/metrics",
-    "/debug/vars",
     "/livez",
     "/readyz/linearizable_read",
   ])
@@ -120,7 +119,7 @@ test("the metrics listener serves metrics and health only", async () => {
   const { metricsUrl } = await serveApi();
   const get = (path: string): Promise<Response> => fetch(`${metricsUrl}${path}`);
   for (const path of ["/metrics", "/health", "/livez", "/readyz"]) expect((await get(path)).status).toBe(200);
-  for (const path of ["/version", "/v2/keys", "/debug/vars"]) {
+  for (const path of ["/version", "/v2/keys", "/config/local/log"]) {
     const response = await get(path);
     expect([response.status, corsOf(response)]).toEqual([404, {}]);
   }

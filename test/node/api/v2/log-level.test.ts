@@ -1,0 +1,16 @@
+import { expect, test } from "vitest";
+import type { LogLevel } from "../../../../src/lib/logger.ts";
+import { serveApi } from "./support/serve.ts";
+
+test("the log level is set to what stands nearest", async () => {
+  const levels: LogLevel[] = [];
+  const { url } = await serveApi({ setLogLevel: (level) => levels.push(level) });
+  for (const Level of ["CRITICAL", "error", "Warning", "NOTICE", "I", "DEBUG", "5"]) {
+    const response = await fetch(`${url}/config/local/log`, {
+      method: "PUT",
+      body: JSON.stringify({ Level }),
+    });
+    expect(response.status).toBe(204);
+  }
+  expect(levels).toEqual(["error", "error", "warn", "info", "info", "debug", "debug"]);
+});
