@@ -1,9 +1,9 @@
-/** For each message its type, its default, a constructor, and its codec as plain code on `src/wire/proto/wire.ts`. */
+/** Generates the type, default value, constructor and codec of each message, using `src/wire/proto/wire.ts`. */
 import protobuf from "protobufjs";
 import { camel, enumName, generatedName, isCount, type ProtoFile, upper } from "./files.ts";
 import { serviceText } from "./methods.ts";
 
-/** A message that may be given as its bytes wherever another holds it: what the store keeps goes out as it is. */
+/** Other messages may hold this message in encoded form, so that stored values are sent without decoding. */
 const ENCODED = ".mvccpb.KeyValue";
 
 /** One field, and how it is written in TypeScript. */
@@ -18,7 +18,7 @@ interface Field {
   readonly absent: string;
   readonly method: string;
   readonly message: protobuf.Type | undefined;
-  /** Goes before what is written, given the expression of the value; undefined: always written. */
+  /** Given the expression for a value, returns the condition under which the field is written. */
   readonly isSet: (value: string) => string;
 }
 
@@ -35,7 +35,7 @@ const NUMBERS: typeof SCALARS = {
   int64: { type: "number", absent: "0", method: "safeInt" },
   uint64: { type: "number", absent: "0", method: "safeUint" },
 };
-/** How Writer calls what Reader calls otherwise. */
+/** Maps Reader methods to the Writer methods that have a different name. */
 const WRITES: Readonly<Record<string, string>> = {
   int32: "int",
   uint32: "uint",
@@ -44,7 +44,7 @@ const WRITES: Readonly<Record<string, string>> = {
   safeUint: "uint",
 };
 
-/** @throws Error for what no message of ours has: maps, groups, fixed and floating numbers. */
+/** @throws Error for types that etcd's messages do not use: maps, groups, fixed-size and floating-point numbers. */
 function scalarOf(field: protobuf.Field): Pick<Field, "type" | "absent" | "method"> {
   const type = field.resolvedType;
   if (type instanceof protobuf.Enum) return { type: enumName(type), absent: "0", method: "int32" };
@@ -103,7 +103,7 @@ const comment = (text: string | null, indent: string): string =>
 function enumText(type: protobuf.Enum): string {
   const name = enumName(type);
   const values = Object.entries(type.values).map(([key, value]) => `  ${camel(key)}: ${value},\n`);
-  return `${comment(type.comment, "")}export const ${name} = {\n${values.join("")}} as const;\n/** A number of ${name}, or one of a later version. */\nexport type ${name} = number;\n`;
+  return `${comment(type.comment, "")}export const ${name} = {\n${values.join("")}} as const;\n/** A value of ${name}, or an unknown value from a later version. */\nexport type ${name} = number;\n`;
 }
 
 /** One `case` of a decoder. */
@@ -202,13 +202,13 @@ function messageText(type: protobuf.Type): string {
           )
           .join("")}  };\n}\n`,
     `\n/** @throws RefusedError malformed_message */\nexport function decode${name}(bytes: Uint8Array): ${name} {\n  return read${name}(new Reader(bytes, "${name}"), ${upper(name)});\n}\n`,
-    `\n/** Reads the fields of one message over those of \`base\`, as a field of it that comes twice is read. */\nexport ${read}`,
+    `\n/** Merges the fields into a copy of \`base\`, as protobuf requires for a message field that occurs twice. */\nexport ${read}`,
     `\nexport function encode${name}(message: ${name}): Uint8Array {\n${writeLarge}  const writer = emptyWriter();\n  write${name}(writer, message);\n  return slab.copy(writer.view());\n}\n`,
     `\nexport function write${name}(${isEmpty ? "_writer: Writer, _message" : "writer: Writer, message"}: ${name}): void {${isEmpty ? "" : "\n"}${fields.map(writeText).join("")}}\n`,
   ].join("");
 }
 
-/** All that a file of generated code uses of others. */
+/** Generates the imports of one file. */
 function importsText(
   types: readonly protobuf.Type[],
   protoOf: ReadonlyMap<string, string>,
@@ -255,7 +255,7 @@ export function codecsText(file: ProtoFile, protoOf: ReadonlyMap<string, string>
     .join("\n");
   const head = `/** Messages of \`${file.name}.proto\`, written by \`scripts/generate-proto.ts\`: do not edit. Pure. */\n`;
   const slab =
-    "\n// Messages of one file live about as long: those of the log, of the store, of a call.\nconst slab = new Slab();\n";
+    "\n// Each file has its own slab, because its messages have similar lifetimes.\nconst slab = new Slab();\n";
   const services = file.services.map(serviceText).join("");
   const methodImport = services === "" ? "" : 'import type { RpcMethod } from "../rpc-method.ts";\n';
   return `${head}${methodImport}${importsText(types, protoOf, file.name, body)}${slab}\n${body}${services}`;

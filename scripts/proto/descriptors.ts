@@ -1,8 +1,8 @@
-/** Tables of what the messages of services look like, for who knows no message by name: the JSON gateway. */
+/** Generates the message descriptors, for code that handles any message, such as the JSON gateway. */
 import protobuf from "protobufjs";
 import { camel, ETCD_API_FILES, fullName, generatedName, isCount, type ProtoFile } from "./files.ts";
 
-/** protoc's: what is before an underscore is joined to what is after it. */
+/** Like protoc, removes each underscore and capitalizes the next letter. */
 const jsonName = (name: string): string =>
   name.replaceAll(/_(.)/g, (_, letter: string) => letter.toUpperCase());
 
@@ -25,7 +25,7 @@ function fieldText(field: protobuf.Field): string {
   return `      { ${[...names, ...shape].join(", ")} },\n`;
 }
 
-/** All messages that a service sends or takes, and what they are made of. */
+/** Returns all messages and enums that the services use, directly or indirectly. */
 function reached(files: readonly ProtoFile[]): { types: protobuf.Type[]; enums: protobuf.Enum[] } {
   const types = new Set<protobuf.Type>();
   const enums = new Set<protobuf.Enum>();
@@ -73,12 +73,12 @@ export function descriptorsText(all: readonly ProtoFile[], protoOf: ReadonlyMap<
     ),
   );
   return [
-    "/** What the messages of services look like, written by `scripts/generate-proto.ts`: do not edit. Pure. */\n",
+    "/** Descriptors of the services' messages, written by `scripts/generate-proto.ts`: do not edit. Pure. */\n",
     'import { type MessageDescriptor, message, type MethodDescriptor } from "../descriptor.ts";\n',
     imports,
-    "\n/** By full name. */\n",
+    "\n/** Messages keyed by full name. */\n",
     `export const MESSAGES: Readonly<Record<string, MessageDescriptor>> = {\n${messages.join("")}};\n`,
-    "\n/** By full name: numbers by the names of values. */\n",
+    "\n/** The values of each enum, keyed by the enum's full name. */\n",
     `export const ENUMS: Readonly<Record<string, Readonly<Record<string, number>>>> = {\n${values.join("")}};\n`,
     "\n/** By path: full names of messages. */\n",
     `export const METHODS: Readonly<Record<string, MethodDescriptor>> = {\n${methods.join("")}};\n`,

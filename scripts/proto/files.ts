@@ -1,11 +1,11 @@
-/** The .proto files of `src/wire/proto`, parsed, and the rules of names (src/wire/proto/README.md). */
+/** Parses the .proto files of `src/wire/proto`, and implements the naming rules in that folder's README. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import protobuf from "protobufjs";
 
 export const PROTO: string = join(import.meta.dirname, "../../src/wire/proto");
 
-/** In the order of what imports what. */
+/** Each file comes after the files that it imports. */
 export const PROTO_FILES: readonly string[] = [
   "kv",
   "auth",
@@ -24,7 +24,7 @@ export const ETCD_API_FILES: ReadonlySet<string> = new Set(["rpc", "lock", "elec
 /** Returns the full name without protobufjs's leading dot. */
 export const fullName = (object: protobuf.ReflectionObject): string => object.fullName.slice(1);
 
-/** Names of enums that say nothing without the message that they are in. */
+/** An enum with this name is prefixed with the name of its message. */
 const BARE_ENUM = "Type";
 
 const words = (name: string): string[] => name.match(/[A-Z]+s?(?![a-z])|[A-Z]?[a-z0-9]+/g) ?? [name];
@@ -38,24 +38,24 @@ export const camel = (name: string): string =>
 /** `RangeRequest` -> `RANGE_REQUEST`. */
 export const upper = (name: string): string => words(name).join("_").toUpperCase();
 
-/** Of what is generated for a .proto file. */
+/** Returns the name of the file that is generated for a .proto file. */
 export const generatedName = (proto: string): string => `${proto.replaceAll("_", "-")}.ts`;
 
 export const enumName = (type: protobuf.Enum): string =>
   type.name === BARE_ENUM ? `${type.parent?.name}${type.name}` : type.name;
 
-/** Whether 64 bits are a number of ours, and not a bigint. */
+/** Whether a 64-bit field is represented as a number instead of a bigint. */
 export const isCount = (field: protobuf.Field): boolean =>
   (field.options as { jstype?: string } | undefined)?.jstype === "JS_NUMBER";
 
-/** All that one .proto file declares, in its order. */
+/** The declarations of one .proto file, in source order. */
 export interface ProtoFile {
   readonly name: string;
   readonly types: readonly (protobuf.Type | protobuf.Enum)[];
   readonly services: readonly protobuf.Service[];
 }
 
-/** The parser, with the name of the file that it reads next: types leave it out. */
+/** protobufjs's types omit `filename`, which names the file that is parsed next. */
 const parser: typeof protobuf.parse & { filename?: string } = protobuf.parse;
 
 export function loadProtoFiles(): ProtoFile[] {

@@ -1,23 +1,23 @@
 /**
- * Checks and hashes passwords off the main thread, so that nobody who guesses passwords can hold up the log. A
- * password that was right is remembered for a while, by a keyed digest: every request carries it again.
+ * Checks and hashes passwords off the main thread, so that password guessing cannot stall Raft. Correct passwords are
+ * cached for a while as keyed digests, because v2 clients send the password with every request.
  */
 import { createHmac, randomBytes } from "node:crypto";
 import { LRUCache } from "lru-cache";
 import { rawOfText } from "../../lib/raw-text.ts";
 import { hashPasswordAsync, isPassword } from "../state/auth/bcrypt.ts";
 
-/** Orders that wait for the thread; more are refused. */
+/** The limit on queued hash operations. Further ones are rejected. */
 const WAITING_MAX = 128;
-/** Right passwords that are remembered. */
+/** The limit on cached passwords. */
 const REMEMBERED_MAX = 1000;
 const REMEMBERED_MS = 10 * 60 * 1000;
 
-/** What an API says in its own words. */
+/** Creates the errors of the API that uses the passwords. */
 export interface PasswordRefusals {
-  /** More wait than may. */
+  /** The queue is full. */
   readonly tooMany: () => Error;
-  /** It is closed. */
+  /** `close` was called. */
   readonly stopped: () => Error;
 }
 

@@ -1,39 +1,37 @@
-/**
- * What a message looks like, for who knows none by name: the JSON gateway. Tables are in `gen/descriptors.ts`. Pure.
- */
+/** Describes messages for code that handles any of them, such as the JSON gateway. See `gen/descriptors.ts`. Pure. */
 
-/** Kinds of fields that are no messages and no enums, as .proto files name them. */
+/** The scalar field types, by their names in .proto files. */
 export type ScalarKind = "bool" | "string" | "bytes" | "int32" | "uint32" | "int64" | "uint64";
 
 export interface FieldDescriptor {
-  /** As in the .proto file: `range_end`. */
+  /** The name in the .proto file: `range_end`. */
   readonly name: string;
-  /** As protoc makes it for JSON: `rangeEnd`. */
+  /** The name that protoc derives for JSON: `rangeEnd`. */
   readonly jsonName: string;
-  /** In our type. */
+  /** The name in the generated TypeScript type. */
   readonly property: string;
   readonly kind: ScalarKind | "message" | "enum";
   /** Full name of the message or enum; absent for others. */
   readonly type?: string;
-  /** 64 bits that are a number in our type, and not a bigint. */
+  /** True for a 64-bit field that is represented as a number instead of a bigint. */
   readonly isCount?: boolean;
   readonly isRepeated?: boolean;
-  /** Full name of the oneof that it is a member of. */
+  /** Full name of the oneof that contains the field. */
   readonly oneof?: string;
 }
 
 export interface MessageDescriptor {
-  /** Full: `etcdserverpb.RangeRequest`. */
+  /** Full name, for example `etcdserverpb.RangeRequest`. */
   readonly name: string;
-  /** In the order of the .proto file. */
+  /** The fields in the order of the .proto file. */
   readonly fields: readonly FieldDescriptor[];
-  /** By `name`, and by `jsonName`. */
+  /** Each field under both its `name` and its `jsonName`. */
   readonly byName: ReadonlyMap<string, FieldDescriptor>;
   /** @throws RefusedError malformed_message */
   readonly decode: (bytes: Uint8Array) => object;
-  /** @param fields By `property`; what is left out is not set. */
+  /** @param fields Values keyed by `property`. Omitted fields get their defaults. */
   readonly encode: (fields: Readonly<Record<string, unknown>>) => Uint8Array;
-  /** The value of our type. */
+  /** Builds a value of the generated type. */
   readonly create: (fields: Readonly<Record<string, unknown>>) => object;
 }
 
@@ -43,7 +41,7 @@ export interface MethodDescriptor {
   readonly response: string;
 }
 
-/** A message by its codec. The table says that the fields are those of the type: both are made of one .proto file. */
+/** Builds a descriptor. Its cast is safe because `fields` and the codecs are generated from the same .proto file. */
 export function message<T extends object>(
   name: string,
   decode: (bytes: Uint8Array) => T,
@@ -54,6 +52,6 @@ export function message<T extends object>(
   const byName = new Map(
     fields.flatMap((field) => [[field.name, field] as const, [field.jsonName, field] as const]),
   );
-  const made = (given: Readonly<Record<string, unknown>>): T => create(given as Partial<T>);
-  return { name, fields, byName, decode, encode: (given) => encode(made(given)), create: made };
+  const build = (values: Readonly<Record<string, unknown>>): T => create(values as Partial<T>);
+  return { name, fields, byName, decode, encode: (values) => encode(build(values)), create: build };
 }

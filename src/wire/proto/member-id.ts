@@ -12,7 +12,7 @@ const ID_BYTES = 8;
  * token. The name is not hashed.
  * @param clusterToken `--initial-cluster-token`, or the whole discovery URL exactly as it was given, or empty for a
  * member added at run time.
- * @param addedAtSeconds Unix seconds, only of a member added at run time.
+ * @param addedAtSeconds Unix seconds, given only for a member added at run time.
  */
 export function memberId(peerUrls: readonly string[], clusterToken: string, addedAtSeconds?: number): bigint {
   // Go sorts by bytes. URLs are ASCII after parsing, so the order of UTF-16 units is the same.

@@ -1,4 +1,4 @@
-/** Whose log it is, at the head of each of its files (etcdserverpb.Metadata, proto2). Pure. */
+/** The member and cluster ids at the start of each WAL file (etcdserverpb.Metadata, proto2). Pure. */
 import { Reader, Writer } from "./wire.ts";
 
 export interface Metadata {

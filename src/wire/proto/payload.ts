@@ -1,10 +1,10 @@
 /**
- * What the data of a normal log entry is: nothing, a request to the v2 store, or a request of the v3 API. Pure.
+ * Decodes the data of a normal log entry, which is empty, a v2 request or a v3 request. Pure.
  *
- * etcd writes either a bare `Request` or an `InternalRaftRequest`, without saying which; it tries to read the one and
- * then the other. They tell themselves apart by field 2, which every bare request has in second place: there it is the
- * name of a method, in the other the request itself, which begins with its own field 1. Sources: etcd
- * `api/etcdserverpb/raft_internal.proto`, `server/etcdserver/server.go` (applyEntryNormal).
+ * etcd writes either a bare `Request` or an `InternalRaftRequest` without a marker, and tries both decoders. Field 2
+ * distinguishes them. In a bare request it always comes second and holds the method name. In an `InternalRaftRequest`
+ * it holds a nested request, which starts with its own field 1. Sources: etcd `api/etcdserverpb/raft_internal.proto`,
+ * `server/etcdserver/server.go` (applyEntryNormal).
  */
 import { decodeInternalRaftRequest, type InternalRaftRequest } from "./gen/raft-internal.ts";
 import type { Request } from "./request.ts";
@@ -12,13 +12,13 @@ import { decodeRequest } from "./request-codec.ts";
 import { Reader } from "./wire.ts";
 
 export type EntryPayload =
-  /** What a leader opens its term with, or a change of members that was refused. */
+  /** The first entry of a leader's term, or a rejected membership change. */
   | { readonly type: "empty" }
   | { readonly type: "v2"; readonly request: Request }
   | {
       readonly type: "v3";
       readonly id: bigint;
-      /** The field that comes first of those that ask for something, `field_1234` for one not known, "" for none. */
+      /** Name of the first field that holds a request: `field_1234` if it is unknown, and "" if it is missing. */
       readonly name: string;
       readonly request: InternalRaftRequest;
     };
@@ -62,7 +62,7 @@ export function decodePayload(data: Uint8Array): EntryPayload {
   return isBareRequest(data) ? { type: "v2", request: decodeRequest(data) } : decodeInternal(data);
 }
 
-/** The tag that a request begins with: field 1, a number. No name of a method begins with this byte. */
+/** The first tag of a request: field 1, varint. No method name starts with this byte. */
 const FIRST_TAG = 0x08;
 
 function isBareRequest(data: Uint8Array): boolean {

@@ -1,6 +1,6 @@
 /**
- * The bytes of a request to the v2 store (etcdserverpb.Request, proto2), as etcd 3.4 and 3.5 write them: every field is
- * written always but the two that may be unset. Pure.
+ * Encodes and decodes v2 requests (etcdserverpb.Request, proto2). Like etcd 3.4 and 3.5, the encoder writes every
+ * field, except that `prevExist` and `refresh` may be unset. Pure.
  */
 
 import type { Request, RequestMethod } from "./request.ts";
@@ -11,7 +11,7 @@ const METHODS: readonly string[] = ["GET", "PUT", "POST", "DELETE", "QGET", "SYN
 
 const writer = new Writer();
 
-/** A log holds many thousands of them. */
+/** Blocks are large because a log holds many thousands of requests. */
 const slab = new Slab(64 * 1024);
 
 export function encodeRequest(request: Request): Uint8Array {
@@ -35,10 +35,7 @@ export function encodeRequest(request: Request): Uint8Array {
   return slab.copy(writer.view());
 }
 
-/**
- * What is absent is zero, empty or unset.
- * @throws RefusedError malformed_message
- */
+/** Absent fields are zero, empty or unset. @throws RefusedError malformed_message */
 export function decodeRequest(bytes: Uint8Array): Request {
   const reader = new Reader(bytes, "v2 request");
   let id = 0n;

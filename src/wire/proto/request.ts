@@ -1,25 +1,24 @@
 /**
- * A request to the v2 store, as it goes through the log (etcdserverpb.Request, proto2). Members of every kind apply
- * the same bytes, so a field means here what it means in etcd. Source: etcd `api/etcdserverpb/etcdserver.proto`,
- * `server/etcdserver/apply_v2.go`. Pure.
+ * A request to the v2 store in the Raft log (etcdserverpb.Request, proto2). etcd members apply the same bytes, so every
+ * field has etcd's meaning. Source: etcd `api/etcdserverpb/etcdserver.proto`, `server/etcdserver/apply_v2.go`. Pure.
  */
 
-/** `SYNC` expires what is due at `time`; `QGET` is a read that waits its turn in the log. */
+/** `SYNC` expires the keys that are due at `time`. `QGET` is a read that goes through the log. */
 export type RequestMethod = "GET" | "PUT" | "POST" | "DELETE" | "QGET" | "SYNC";
 
 export interface Request {
   /** Unique among the requests that one member waits for (etcd `pkg/idutil`). */
   readonly id: bigint;
   readonly method: RequestMethod;
-  /** With its root: `/1/...` for users' keys, `/0/...` for the cluster's own. */
+  /** The path including its root: `/1/...` for users' keys, `/0/...` for cluster data. */
   readonly path: string;
   readonly val: string;
   readonly dir: boolean;
-  /** Empty: not compared. */
+  /** The value to compare with. An empty value is not compared. */
   readonly prevValue: string;
-  /** 0: not compared. */
+  /** The index to compare with. Zero is not compared. */
   readonly prevIndex: number;
-  /** Undefined: does not matter. False creates, true updates. */
+  /** False only creates, true only updates, and undefined does either. */
   readonly prevExist: boolean | undefined;
   /** Nanoseconds since 1970; 0: never. */
   readonly expiration: bigint;
@@ -28,13 +27,13 @@ export interface Request {
   readonly recursive: boolean;
   readonly sorted: boolean;
   readonly quorum: boolean;
-  /** Nanoseconds since 1970, by the clock of who proposed it; SYNC only. */
+  /** The proposer's clock in nanoseconds since 1970. Only SYNC sets it. */
   readonly time: bigint;
   readonly stream: boolean;
   readonly refresh: boolean | undefined;
 }
 
-/** A request that asks for nothing in particular: what is given goes over it. */
+/** The default values of a request's fields. */
 export const EMPTY_REQUEST: Omit<Request, "id" | "method" | "path"> = {
   val: "",
   dir: false,

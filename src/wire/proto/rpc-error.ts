@@ -1,7 +1,6 @@
 /**
- * What a v3 call is refused with: a gRPC code and a text. Clients compare the text to the letter, and it goes through
- * the state machines unchanged, so each is written once, here. Pure. Source: etcd
- * `api/v3rpc/rpctypes/error.go@v3.5.16`, `server/etcdserver/api/v3rpc/util.go@v3.5.16`.
+ * The errors of the v3 API, each a gRPC code and a message. Clients compare the messages exactly, so each is defined
+ * only here. Pure. Source: etcd `api/v3rpc/rpctypes/error.go@v3.5.16`, `server/etcdserver/api/v3rpc/util.go@v3.5.16`.
  */
 
 /** gRPC status codes (github.com/grpc/grpc `doc/statuscodes.md`). */
@@ -26,7 +25,7 @@ export const Code = {
 } as const;
 export type Code = (typeof Code)[keyof typeof Code];
 
-/** A refusal of the protocol, not a bug: one value serves all calls that it refuses, and its stack says nothing. */
+/** An expected error of the protocol. Calls share instances, so the stack trace is meaningless. */
 export class RpcError extends Error {
   readonly code: Code;
 
@@ -37,7 +36,7 @@ export class RpcError extends Error {
   }
 }
 
-/** By code, and by what went wrong. */
+/** The messages, grouped by code. */
 const TEXTS = {
   invalidArgument: {
     emptyKey: "etcdserver: key is not provided",
@@ -122,7 +121,7 @@ const TEXTS = {
     watchCanceled: "etcdserver: watch canceled",
     requestCanceled: "etcdserver: request canceled",
   },
-  // By slips of etcd's that clients have come to know.
+  // etcd fails to map these to specific codes, and clients now expect that.
   unknown: {
     notEnoughStarted: "etcdserver: re-configuration failed due to not enough started members",
     tooManyRequests: "etcdserver: too many requests",
@@ -144,7 +143,6 @@ const TEXTS = {
 type Texts = typeof TEXTS;
 type RpcErrorName = { [Name in keyof Texts]: keyof Texts[Name] }[keyof Texts];
 
-/** By what went wrong. */
 export const RPC_ERRORS: Readonly<Record<RpcErrorName, RpcError>> = Object.fromEntries(
   Object.entries(TEXTS).flatMap(([code, texts]) =>
     Object.entries(texts).map(([name, text]) => [name, new RpcError(Code[code as keyof Texts], text)]),

@@ -1,9 +1,9 @@
 /**
- * Small arrays of bytes out of shared blocks of memory: an allocation of its own costs a short message more than its
- * bytes do. A block lives as long as the last that was cut from it, so what shares one should live about as long. Pure.
+ * Allocates small byte arrays from shared blocks, because a separate allocation costs more than copying a short
+ * message. Each array keeps its whole block alive, so the arrays of one slab should have similar lifetimes. Pure.
  */
 
-/** What is longer than one in so many of a block gets memory of its own. */
+/** An array longer than the block size divided by this number gets its own allocation. */
 const SHARE = 8;
 
 export class Slab {
@@ -11,12 +11,11 @@ export class Slab {
   #block: Uint8Array = new Uint8Array(0);
   #used = 0;
 
-  /** @param size Bytes of a block. */
+  /** @param size Block size in bytes. */
   constructor(size: number = 16 * 1024) {
     this.#size = size;
   }
 
-  /** A copy of `bytes`. */
   copy(bytes: Uint8Array): Uint8Array {
     const { length } = bytes;
     if (length * SHARE > this.#size) return bytes.slice();

@@ -1,7 +1,4 @@
-/**
- * What can be asked through the log by the v3 API: kinds, by the fields of InternalRaftRequest, what is asked, and what
- * is answered. Pure.
- */
+/** The types of the v3 requests in the Raft log and of their responses, keyed by InternalRaftRequest field. Pure. */
 import type { EmptyResponse, InternalRaftRequest } from "./gen/raft-internal.ts";
 import type {
   AlarmResponse,

@@ -1,8 +1,8 @@
 /**
- * Protocol buffers, as far as etcd's messages need them: varints, bytes and strings. Pure.
+ * The part of the protocol buffers encoding that etcd's messages need: varints, bytes and strings. Pure.
  *
- * A number that counts something (term, index, length) is a JavaScript number and must be a safe integer; an id of 64
- * bits is a bigint, put together from two halves of 32 bits. Source: protobuf.dev/programming-guides/encoding.
+ * A count (term, index, length) is a JavaScript number and must be a safe integer. A 64-bit id is a bigint, assembled
+ * from two 32-bit halves. Source: protobuf.dev/programming-guides/encoding.
  */
 import { RefusedError } from "../../lib/errors.ts";
 import { rawOfText, textOfRaw } from "../../lib/raw-text.ts";
@@ -12,32 +12,31 @@ const WIRE_VARINT = 0;
 const WIRE_FIXED64 = 1;
 const WIRE_BYTES = 2;
 const WIRE_FIXED32 = 5;
-/** One bit for each. Groups (3 and 4) were given up before etcd began. */
+/** A bit mask of the supported wire types. Groups (3 and 4) were deprecated before etcd existed. */
 const WIRE_TYPES = (1 << WIRE_VARINT) | (1 << WIRE_FIXED64) | (1 << WIRE_BYTES) | (1 << WIRE_FIXED32);
 
-/** The highest field number there is. */
+/** The highest valid field number. */
 const FIELD_MAX = 0x1fff_ffff;
 
 /**
- * How deep messages may lie in each other: twice as deep as the deepest transaction that etcd takes (128 operations,
- * each in two messages), and far from the end of the stack.
+ * Messages that are nested more deeply are rejected, well before the stack overflows. This is twice the depth of the
+ * deepest transaction that etcd accepts (128 operations of two messages each).
  */
 const DEPTH_MAX = 600;
 
-/** No bytes. */
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
 
-/** A message that is given as its bytes: a Writer takes them as they are. */
+/** An already encoded message, which a Writer copies unchanged. */
 export interface Encoded {
   readonly encoded: Uint8Array;
 }
 
-/** What was decoded, or undefined where only bytes are there. */
+/** Returns the message, or undefined if it is only available in encoded form. */
 export function decoded<T extends object>(message: T | Encoded | undefined): T | undefined {
   return message === undefined || "encoded" in message ? undefined : message;
 }
 
-// One number of 64 bits seen as two of 32: no arithmetic on bigints. Which half comes first is up to the machine.
+// Viewing a 64-bit number as two 32-bit halves avoids bigint arithmetic. Their order depends on endianness.
 const wide = new BigUint64Array(1);
 const halves = new Uint32Array(wide.buffer);
 wide[0] = 1n;
@@ -55,13 +54,13 @@ const HIGH = 1 - LOW;
  * }
  * ```
  *
- * It never reads past its end. Every method throws RefusedError `malformed_message` where the bytes are no such field.
+ * It never reads past its end. Every method throws RefusedError `malformed_message` for invalid input.
  */
 export class Reader {
-  /** Of the field that `next` found. */
+  /** Number of the current field. */
   field = 0;
   readonly #bytes: Uint8Array;
-  readonly #what: string;
+  readonly #messageName: string;
   readonly #end: number;
   readonly #depth: number;
   #at: number;
@@ -70,16 +69,16 @@ export class Reader {
   #low = 0;
   #high = 0;
 
-  /** @param what The kind of message, for those who read that it is malformed. */
-  constructor(bytes: Uint8Array, what: string, start = 0, end: number = bytes.length, depth = 0) {
+  /** @param messageName The kind of message, for error messages. */
+  constructor(bytes: Uint8Array, messageName: string, start = 0, end: number = bytes.length, depth = 0) {
     this.#bytes = bytes;
-    this.#what = what;
+    this.#messageName = messageName;
     this.#at = start;
     this.#end = end;
     this.#depth = depth;
   }
 
-  /** Goes to the next field; false at the end of the message. */
+  /** Advances to the next field. Returns false at the end of the message. */
   next(): boolean {
     if (this.#at >= this.#end) return false;
     this.#varint();
@@ -92,7 +91,7 @@ export class Reader {
     return true;
   }
 
-  /** A number that is a safe integer. */
+  /** Reads an unsigned number, which must be a safe integer. */
   uint(): number {
     this.#expect(WIRE_VARINT, "a number");
     this.#varint();
@@ -100,7 +99,6 @@ export class Reader {
     return this.#high * 0x1_0000_0000 + this.#low;
   }
 
-  /** A number of 64 bits without a sign. */
   uint64(): bigint {
     this.#expect(WIRE_VARINT, "a number");
     this.#varint();
@@ -109,19 +107,18 @@ export class Reader {
     return wide[0] ?? 0n;
   }
 
-  /** A number of 64 bits with a sign. */
   int64(): bigint {
     return BigInt.asIntN(64, this.uint64());
   }
 
-  /** A number of 64 bits without a sign, or the highest safe integer where it is beyond. */
+  /** Reads a uint64 and clamps it to the safe integers. */
   safeUint(): number {
     this.#expect(WIRE_VARINT, "a number");
     this.#varint();
     return this.#high > 0x1f_ffff ? Number.MAX_SAFE_INTEGER : this.#high * 0x1_0000_0000 + this.#low;
   }
 
-  /** A number of 64 bits with a sign, or the safe integer that is next to it where it is beyond. */
+  /** Reads an int64 and clamps it to the safe integers. */
   safeInt(): number {
     this.#expect(WIRE_VARINT, "a number");
     this.#varint();
@@ -130,21 +127,21 @@ export class Reader {
     return value < Number.MIN_SAFE_INTEGER ? Number.MIN_SAFE_INTEGER : value;
   }
 
-  /** A number of 32 bits with a sign, which a value of an enum is, too; bits above are dropped. */
+  /** Reads an int32 or an enum value. Higher bits are dropped. */
   int32(): number {
     this.#expect(WIRE_VARINT, "a number");
     this.#varint();
     return this.#low | 0;
   }
 
-  /** A number of 32 bits without a sign; bits above are dropped. */
+  /** Higher bits are dropped. */
   uint32(): number {
     this.#expect(WIRE_VARINT, "a number");
     this.#varint();
     return this.#low;
   }
 
-  /** One number of 32 bits with a sign, or any of them in one field: to the end of `list`. */
+  /** Appends a single int32, or a packed list of them, to `list`. */
   int32s(list: number[]): void {
     if (this.#wireType !== WIRE_BYTES) {
       list.push(this.int32());
@@ -166,32 +163,31 @@ export class Reader {
     return this.#low !== 0 || this.#high !== 0;
   }
 
-  /** A view into the bytes that are read, not a copy. */
+  /** Returns a view into the input without copying. */
   bytes(): Uint8Array {
     const length = this.#length();
     return this.#bytes.subarray(this.#at - length, this.#at);
   }
 
-  /** Any bytes, of which none is lost (`src/lib/raw-text.ts`). */
+  /** Reads a string and preserves bytes that are not valid UTF-8 (`src/lib/raw-text.ts`). */
   string(): string {
     const length = this.#length();
     return textOfRaw(this.#bytes, this.#at - length, this.#at);
   }
 
-  /** Text for JSON: what is not UTF-8 becomes U+FFFD. */
+  /** Reads a string and replaces invalid UTF-8 with U+FFFD. */
   wellFormed(): string {
     const length = this.#length();
     return utf8Decode(this.#bytes, this.#at - length, this.#at);
   }
 
-  /** The message that this field is. */
-  message(what: string): Reader {
+  /** Returns a reader for the nested message in the current field. */
+  message(messageName: string): Reader {
     const length = this.#length();
     if (this.#depth === DEPTH_MAX) throw this.refused(`messages lie in each other ${DEPTH_MAX} deep`);
-    return new Reader(this.#bytes, what, this.#at - length, this.#at, this.#depth + 1);
+    return new Reader(this.#bytes, messageName, this.#at - length, this.#at, this.#depth + 1);
   }
 
-  /** Passes over the field: one of a later version. */
   skip(): void {
     switch (this.#wireType) {
       case WIRE_VARINT:
@@ -201,37 +197,37 @@ export class Reader {
         this.#length();
         break;
       case WIRE_FIXED64:
-        this.#pass(8);
+        this.#advance(8);
         break;
       default:
-        this.#pass(4);
+        this.#advance(4);
     }
   }
 
-  /** What to throw where a field says what it cannot. */
-  refused(why: string): RefusedError {
-    return new RefusedError("malformed_message", `malformed ${this.#what}: ${why}`);
+  /** Creates the error for a malformed message. */
+  refused(reason: string): RefusedError {
+    return new RefusedError("malformed_message", `malformed ${this.#messageName}: ${reason}`);
   }
 
   #expect(wireType: number, kind: string): void {
     if (this.#wireType !== wireType) throw this.refused(`field ${this.field} is not ${kind}`);
   }
 
-  /** Reads a length and passes over as many bytes. */
+  /** Reads a length and skips that many bytes. */
   #length(): number {
     this.#expect(WIRE_BYTES, "bytes");
     this.#varint();
     const length = this.#high * 0x1_0000_0000 + this.#low;
-    this.#pass(length);
+    this.#advance(length);
     return length;
   }
 
-  #pass(length: number): void {
+  #advance(length: number): void {
     if (length > this.#end - this.#at) throw this.refused("it ends within a field");
     this.#at += length;
   }
 
-  /** At most ten bytes; what is beyond 64 bits is dropped, as Go's generated code drops it. */
+  /** Reads at most ten bytes. Like Go's generated code, it drops bits beyond the 64th. */
   #varint(): void {
     let byte = this.#byte();
     if (byte < 0x80) {
@@ -266,7 +262,7 @@ export class Reader {
   }
 }
 
-/** Bytes that the varint of an unsigned number takes. */
+/** Returns the size in bytes of an unsigned varint. */
 export function varintSize(value: number): number {
   if (value < 0x80) return 1;
   let size = 1;
@@ -274,7 +270,6 @@ export function varintSize(value: number): number {
   return size;
 }
 
-/** Bytes that the varint of an unsigned number of 64 bits takes. */
 export function varintSize64(value: bigint): number {
   wide[0] = value;
   const high = halves[HIGH] ?? 0;
@@ -282,27 +277,25 @@ export function varintSize64(value: bigint): number {
   return high === 0 ? varintSize(low) : varintSize(high * 0x1_0000_0000 + low);
 }
 
-/** What a Writer keeps between messages; a larger buffer is given back. */
+/** A Writer releases a buffer larger than this after each message. */
 const KEPT_BYTES = 1024 * 1024;
 
-/** The most that one number takes with its tag. */
+/** The maximum size of a number with its tag. */
 const FIELD_BYTES = 20;
 
 /**
- * Writes the fields of one message after the other into a buffer that grows. There are two ways to use it: one writer
- * for many small messages (`finish` hands out a copy, `view` what is there, and it starts over), or one of a known size
- * for one message, which `take` hands out as it is.
+ * Writes fields into a growing buffer. Either reuse one writer for many small messages with `finish` or `view`, or
+ * create a writer of the right size for a single message and call `take`.
  */
 export class Writer {
   #bytes: Uint8Array;
   #at = 0;
 
-  /** @param size Bytes of the message, where they are known. */
+  /** @param size The expected size of the message in bytes. */
   constructor(size = 256) {
     this.#bytes = new Uint8Array(size + FIELD_BYTES);
   }
 
-  /** Drops what was written. */
   clear(): void {
     this.#at = 0;
   }
@@ -312,27 +305,27 @@ export class Writer {
     return this.#at;
   }
 
-  /** A number of any kind that is a safe integer, not below 0. */
+  /** Writes a non-negative safe integer. */
   uint(field: number, value: number): void {
     this.#room(FIELD_BYTES);
     this.#varint(field * 8);
     this.#varint(value);
   }
 
-  /** A number of 64 bits, with a sign or without: bits above are dropped. */
+  /** Writes a signed or unsigned 64-bit number. Higher bits are dropped. */
   uint64(field: number, value: bigint): void {
     this.#room(FIELD_BYTES);
     this.#varint(field * 8);
     this.#varint64(value);
   }
 
-  /** A number with a sign that is a safe integer. Below 0 it takes ten bytes, also where it has only 32 bits. */
+  /** Writes a signed safe integer. A negative number takes ten bytes, even in a 32-bit field. */
   int(field: number, value: number): void {
     if (value < 0) this.uint64(field, BigInt(value));
     else this.uint(field, value);
   }
 
-  /** Numbers with a sign in one field; none is no field. */
+  /** Writes a packed list, or nothing if the list is empty. */
   int32s(field: number, values: readonly number[]): void {
     if (values.length === 0) return;
     const body = this.begin(field);
@@ -363,7 +356,7 @@ export class Writer {
     for (let i = 0; i < value.length; i += 1) {
       const code = value.charCodeAt(i);
       if (code >= 0x80) {
-        // The length was a guess: back to where it was written.
+        // The length assumed ASCII, so write the field again.
         this.#at = start - varintSize(value.length) - varintSize(field * 8);
         this.bytes(field, rawOfText(value));
         return;
@@ -373,14 +366,14 @@ export class Writer {
     this.#at = start + value.length;
   }
 
-  /** The head of a field of `length` bytes, which the caller writes next. */
+  /** Writes the tag and length of a field. The caller must write `length` bytes next. */
   head(field: number, length: number): void {
     this.#room(FIELD_BYTES);
     this.#varint(field * 8 + WIRE_BYTES);
     this.#varint(length);
   }
 
-  /** Opens a field whose length is not known yet. @returns What `end` wants. */
+  /** Opens a field whose length is not known yet. @returns The position to pass to `end`. */
   begin(field: number): number {
     this.#room(FIELD_BYTES);
     this.#varint(field * 8 + WIRE_BYTES);
@@ -388,11 +381,11 @@ export class Writer {
     return this.#at;
   }
 
-  /** Closes the field that `begin` opened: all that was written since is in it. */
+  /** Closes the field that `begin` opened. */
   end(start: number): void {
     const length = this.#at - start;
     if (length >= 0x80) {
-      // One byte was kept for the length: make room for the rest of it.
+      // Only one byte was reserved for the length.
       const more = varintSize(length) - 1;
       this.#room(more);
       this.#bytes.copyWithin(start + more, start, this.#at);
@@ -402,19 +395,19 @@ export class Writer {
     } else this.#bytes[start - 1] = length;
   }
 
-  /** Bytes as they are. */
+  /** Appends bytes without a tag or length. */
   raw(value: Uint8Array): void {
     this.#room(value.length);
     this.#bytes.set(value, this.#at);
     this.#at += value.length;
   }
 
-  /** A copy of what was written; the writer starts over. */
+  /** Returns a copy of the message and resets the writer. */
   finish(): Uint8Array {
     return this.view().slice();
   }
 
-  /** What was written, as a view that is good until the next write; the writer starts over. */
+  /** Returns a view of the message, valid until the next write, and resets the writer. */
   view(): Uint8Array {
     const message = this.#bytes.subarray(0, this.#at);
     this.#at = 0;
@@ -422,7 +415,7 @@ export class Writer {
     return message;
   }
 
-  /** What was written, without a copy; the writer must not be used any more. */
+  /** Returns the message without copying. The writer must not be used afterwards. */
   take(): Uint8Array {
     return this.#bytes.subarray(0, this.#at);
   }
@@ -461,15 +454,15 @@ export class Writer {
   }
 }
 
-/** The most that a tag and a length take in front of bytes. */
+/** The maximum size of the tag and length of a list item. */
 const HEAD_BYTES = 6;
 
-/** What a message with a long list has besides: a header, a count. */
+/** Room for the other fields of a message with a long list, such as its header and count. */
 const REST_BYTES = 256;
 
 /**
- * For a message with this list in it, if that is more than the shared writer keeps room for: it need not grow, and what
- * was written can be taken without a copy.
+ * Returns a dedicated writer if the list is too large for the shared writer's buffer. The new writer does not have to
+ * grow, and its message can be taken without a copy.
  */
 export function listWriter(list: readonly (object | Encoded)[]): Writer | undefined {
   let bytes = 0;
@@ -479,7 +472,7 @@ export function listWriter(list: readonly (object | Encoded)[]): Writer | undefi
 
 const shared = new Writer();
 
-/** The one writer of those who write a message and `finish` it at once. */
+/** Returns the shared writer. The caller must finish its message before anything else is encoded. */
 export function emptyWriter(): Writer {
   shared.clear();
   return shared;

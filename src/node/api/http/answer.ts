@@ -1,44 +1,44 @@
 /**
- * Answers as values, in the forms that etcd has them: a body of JSON, a line of text, a stream of events. Pure. Header
- * names are spelled as Go spells them. Source: etcd `server/etcdserver/api/v2http/httptypes/errors.go`, Go `net/http`.
+ * HTTP responses as values, in the formats that etcd uses. Header names have Go's capitalization. Pure. Source: etcd
+ * `server/etcdserver/api/v2http/httptypes/errors.go`, Go `net/http`.
  */
 import { goString } from "../../../lib/go-json.ts";
 import { renderError } from "../../state/v2store/render.ts";
 import { V2_ERRORS, type V2Error } from "../../state/v2store/v2-error.ts";
 import { locationOf, movedPage } from "./go-path.ts";
 
-/** Names and values in turns. */
+/** Alternating names and values. */
 export type Headers = readonly string[];
 
 export interface Answer {
   readonly status: number;
   readonly headers: Headers;
-  /** Nothing in the headers comes from a client: they need not be looked at before they are sent. */
+  /** True if no header contains client input, so that the headers need no validation. */
   readonly isOurs?: boolean;
   readonly body: string;
 }
 
-/** An answer that is too long to be made at once. */
+/** A response that is too long to build at once. */
 export interface LongAnswer {
   /** Measures the memory kept for the part that is not written yet. */
   readonly heldBytes?: () => number;
   readonly status: number;
   readonly headers: Headers;
-  /** Made as the client takes them. */
+  /** Pieces are generated only as fast as the client reads them. */
   readonly pieces: Iterator<string, void, void>;
 }
 
-/** An answer of unknown length: its headers leave at once. */
+/** A response of unknown length. Its headers are sent immediately. */
 export interface StreamAnswer {
   /** Measures the memory kept for the part that is not written yet. */
   readonly heldBytes?: () => number;
   readonly headers: Headers;
-  /** Called once the headers are out. @returns what to do when the client is gone, or takes no more. */
+  /** Called after the headers are sent. @returns A function to call when the response is closed. */
   start(sink: StreamSink): () => void;
 }
 
 export interface StreamSink {
-  /** @returns false when the client is behind: `drained` is called when it has caught up. */
+  /** @returns False if the client reads too slowly. The `onDrained` listener is called when it has caught up. */
   write(text: string): boolean;
   end(text: string): void;
   onDrained(drained: () => void): void;
@@ -52,7 +52,7 @@ export function jsonAnswer(status: number, body: string, headers: Headers = []):
   return { status, headers: [...headers, ...JSON_HEADERS], body };
 }
 
-/** What Go makes of a body whose type the handler did not say. */
+/** Uses the content type that Go detects for text when a handler does not set one. */
 export function textAnswer(body: string): Answer {
   return { status: 200, headers: TEXT_HEADERS, body };
 }
@@ -70,7 +70,7 @@ export function notFound(): Answer {
   return plainError(404, "404 page not found");
 }
 
-/** To the clean form of a path. Go shows a page only to who asked for one. @param path Decoded. */
+/** Like Go, includes an HTML body only for GET. @param path The decoded target path. */
 export function redirect(method: string, path: string, query: string): Answer {
   const location = locationOf(path, query);
   const isRead = method === "GET" || method === "HEAD";
@@ -81,17 +81,17 @@ export function redirect(method: string, path: string, query: string): Answer {
   };
 }
 
-/** @param allow Comma-separated without spaces; empty: not said. */
+/** @param allow The allowed methods, separated by commas. If empty, the header is omitted. */
 export function methodNotAllowed(allow: string, headers: Headers = []): Answer {
   return plainError(405, "Method Not Allowed", allow === "" ? headers : [...headers, "Allow", allow]);
 }
 
-/** etcd's error outside of keys, without a newline. */
+/** etcd's error format outside `/v2/keys`. It has no trailing newline. */
 export function messageError(status: number, message: string, headers: Headers = []): Answer {
   return jsonAnswer(status, `{"message":${goString(message)}}`, headers);
 }
 
-/** etcd's error of keys. */
+/** etcd's error format for `/v2/keys`. */
 export function v2ErrorAnswer(error: V2Error, headers: Headers = []): Answer {
   return {
     status: V2_ERRORS[error.name].status,

@@ -1,4 +1,4 @@
-/** A request as the handlers see it, whatever it came by: HTTP/1.1 or one stream of an HTTP/2 connection. */
+/** The handlers' view of an HTTP/1.1 or HTTP/2 request. */
 import type { IncomingMessage } from "node:http";
 import type { Http2ServerRequest } from "node:http2";
 import type { Socket } from "node:net";
@@ -8,29 +8,29 @@ import type { Answer } from "./answer.ts";
 
 export interface Exchange {
   readonly method: string;
-  /** Decoded and clean, as Go's `ServeMux` hands it on. */
+  /** The decoded and cleaned path, as Go's `ServeMux` provides it. */
   readonly path: string;
-  /** As it was sent, without `?`. */
+  /** The raw query, without `?`. */
   readonly query: string;
-  /** @param name In lower case. @returns empty when it was not sent. */
+  /** Returns a header by its lower-case name, or "" if it is missing. */
   header(name: string): string;
   /**
-   * Reads the whole body, once.
-   * @param done Given it, or undefined when it is longer than `bytesMax`: no more than that is ever kept.
-   * @param lost The client went away in the middle of it.
+   * Reads the whole body. Call it only once.
+   * @param done Receives the body, or undefined if it is longer than `bytesMax`. No more than that is buffered.
+   * @param lost Called if the client disconnects before the end of the body.
    */
   readBody(
     bytesMax: number,
     done: (body: Buffer | undefined) => void,
     lost: (error: BodyLostError) => void,
   ): void;
-  /** The common names of the certificates by which the client has proved who it is, its own first. */
+  /** Returns the common names in the client's verified certificate chain, leaf first. */
   certificateNames(): readonly string[];
 }
 
 export type Handler = (exchange: Exchange) => Answer | Promise<Answer>;
 
-/** The client went away in the middle of its request: nobody reads the answer. */
+/** The client disconnected in the middle of its request, so no response is needed. */
 export class BodyLostError extends Error {
   constructor(options?: ErrorOptions) {
     super("the client went away before its request was complete", options);
@@ -70,12 +70,12 @@ export class NodeExchange implements Exchange {
     lost: (error: BodyLostError) => void,
   ): void {
     const incoming = this.#incoming;
-    // Who sends no body need not wait for its end (`optimizeEmptyRequests`).
+    // A request without a body has already ended (`optimizeEmptyRequests`).
     if (incoming.readableEnded) {
       done(EMPTY);
       return;
     }
-    // Gone before it was asked for, as while a password was being checked: nothing more will be heard of it.
+    // The client has already disconnected, perhaps during a password check, so no more events will fire.
     if (incoming.destroyed) {
       lost(new BodyLostError());
       return;
@@ -83,10 +83,10 @@ export class NodeExchange implements Exchange {
     const body = new BodyBuffer();
     let bytes = 0;
     let turnBytes = 0;
-    let isOver = false;
+    let isFinished = false;
     incoming.on("data", (chunk: Buffer) => {
       bytes += chunk.length;
-      // What still comes is read and thrown away, so that the answer can be taken.
+      // Read and discard the excess, so that the client can receive the response.
       if (bytes > bytesMax) body.clear();
       else body.push(chunk);
       turnBytes += Math.max(chunk.length, CHUNK_COST_MIN);
@@ -96,13 +96,13 @@ export class NodeExchange implements Exchange {
       setImmediate(() => incoming.resume());
     });
     incoming.on("end", () => {
-      isOver = true;
+      isFinished = true;
       if (bytes > bytesMax) done(undefined);
       else done(body.take());
     });
     const fail = (cause?: Error): void => {
-      if (isOver) return;
-      isOver = true;
+      if (isFinished) return;
+      isFinished = true;
       lost(new BodyLostError(cause === undefined ? undefined : { cause }));
     };
     incoming.on("error", fail);
@@ -116,7 +116,7 @@ export class NodeExchange implements Exchange {
     let certificate: DetailedPeerCertificate | undefined = socket.getPeerCertificate(true);
     while (certificate?.subject !== undefined && names.length < CHAIN_LENGTH_MAX) {
       const name: string | string[] = certificate.subject.CN ?? "";
-      // Of several the last one, as in Go.
+      // Like Go, use the last of several common names.
       names.push(typeof name === "string" ? name : (name.at(-1) ?? ""));
       const issuer: DetailedPeerCertificate | undefined = certificate.issuerCertificate;
       certificate = issuer === certificate ? undefined : issuer;
@@ -125,13 +125,13 @@ export class NodeExchange implements Exchange {
   }
 }
 
-/** The host that the client means, with its port; HTTP/2 has a name of its own for that header. */
+/** Returns the requested host and port from `:authority` (HTTP/2) or `Host`. */
 export function hostOf({ headers }: IncomingMessage | Http2ServerRequest): string {
   const authority = headers[":authority"];
   return typeof authority === "string" ? authority : (headers.host ?? "");
 }
 
-/** Over HTTP/2 the socket is a stand-in for the real one. */
+/** With HTTP/2 the socket is a proxy object, so this tests a property instead of the class. */
 export function isEncrypted(socket: Socket | TLSSocket): socket is TLSSocket {
   return "encrypted" in socket && socket.encrypted;
 }

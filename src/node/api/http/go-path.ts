@@ -1,38 +1,38 @@
 /**
- * Request targets as Go's server and its `ServeMux` read them: paths are decoded, and one that is not clean is
- * answered with the way to the clean one. Pure. Source: Go `net/http/server.go` cleanPath, Redirect; `net/url/url.go`.
+ * Parses and cleans request targets like Go's server and its `ServeMux`, which redirects to the cleaned path. Pure.
+ * Source: Go `net/http/server.go` cleanPath, Redirect; `net/url/url.go`.
  */
 import { cleanPath } from "../../state/v2store/path.ts";
 import { unescapePercent } from "./go-query.ts";
 
 export interface Target {
-  /** Decoded. */
+  /** The decoded path. */
   readonly path: string;
-  /** As it was sent, without `?`. */
+  /** The raw query, without `?`. */
   readonly query: string;
-  /** Of the form `http://HOST/…`, which counts more than the header; undefined: it had none. */
+  /** The host of an absolute target (`http://HOST/…`), which overrides the Host header. */
   readonly host: string | undefined;
 }
 
 const ABSOLUTE = /^[a-z][a-z0-9+.-]*:\/\/([^/?]*)/i;
 
-/** @returns undefined for what is no target: a broken escape, or neither a path nor a URL. */
-export function parseTarget(given: string): Target | undefined {
-  const host = given.startsWith("/") ? undefined : ABSOLUTE.exec(given);
-  const text = host === undefined || host === null ? given : given.slice(host[0].length);
+/** @returns undefined if the target has an invalid escape, or is neither a path nor a URL. */
+export function parseTarget(target: string): Target | undefined {
+  const host = target.startsWith("/") ? undefined : ABSOLUTE.exec(target);
+  const text = host === undefined || host === null ? target : target.slice(host[0].length);
   const end = text.indexOf("?");
   const path = unescapePercent(end === -1 ? text : text.slice(0, end));
   if (typeof path !== "string" || host === null) return undefined;
   return { path, query: end === -1 ? "" : text.slice(end + 1), host: host?.[1] };
 }
 
-/** As `ServeMux` wants a path: clean, but for a slash at the end. */
+/** Cleans a path like `ServeMux`, which keeps a trailing slash. */
 export function muxPath(path: string): string {
   const clean = cleanPath(path);
   return path.endsWith("/") && clean !== "/" ? `${clean}/` : clean;
 }
 
-/** What `Location` says of a decoded path. */
+/** Builds a `Location` header from a decoded path. */
 export function locationOf(path: string, query: string): string {
   // Go escapes a few characters that `encodeURI` keeps.
   const text = encodeURI(path.toWellFormed()).replace(

@@ -1,12 +1,12 @@
 /**
- * Parameters as Go's `net/url`, `net/http`, `mime` and `strconv` read them, with their words for what is wrong: v2
- * clients are shown those. Pure. Source: Go `net/url/url.go` parseQuery, `net/http/request.go` parsePostForm.
+ * Parses parameters like Go's `net/url`, `net/http`, `mime` and `strconv`. Error messages are Go's, because v2 clients
+ * see them. Pure. Source: Go `net/url/url.go` parseQuery, `net/http/request.go` parsePostForm.
  */
 
 import { decodeLikeGo } from "../../../lib/raw-text.ts";
 import { utf8Decode, utf8Encode } from "../../../lib/utf8.ts";
 
-/** Names to their first values; `error` is in Go's words. */
+/** The first value of each parameter, and the parse error if there was one. */
 export interface Parameters {
   readonly values: ReadonlyMap<string, string>;
   readonly error: string | undefined;
@@ -17,7 +17,7 @@ const PARAMETERS_MAX = 1000;
 
 const NONE: Parameters = { values: new Map(), error: undefined };
 
-/** `a=1&b=2`, as in a query or an urlencoded body. */
+/** Parses a query or a URL-encoded body, such as `a=1&b=2`. */
 export function parseParameters(text: string): Parameters {
   if (text === "") return NONE;
   const pieces = text.split("&", PARAMETERS_MAX + 1);
@@ -40,7 +40,7 @@ export function parseParameters(text: string): Parameters {
   return { values, error };
 }
 
-/** All values of one name in a query, as far as it can be read. */
+/** Returns all values of one parameter, skipping malformed pairs. */
 export function parameterValues(query: string, name: string): readonly string[] {
   return query
     .split("&", PARAMETERS_MAX)
@@ -48,7 +48,7 @@ export function parameterValues(query: string, name: string): readonly string[] 
     .filter((value) => value !== undefined);
 }
 
-/** The body's parameters come before the query's, and so does what is wrong with them. */
+/** The body's parameters and error take precedence over the query's. */
 export function joinParameters(body: Parameters, query: Parameters): Parameters {
   if (body.values.size === 0 && body.error === undefined) return query;
   if (query.values.size === 0 && query.error === undefined) return body;
@@ -62,7 +62,7 @@ export interface BrokenEscape {
 
 const BROKEN_ESCAPE = /%(?![0-9a-f]{2})/i;
 
-/** A part of a query: `+` is a space. */
+/** Decodes a name or value of a query, in which `+` means a space. */
 function unescapeQuery(text: string): string | BrokenEscape {
   return unescapePercent(text.includes("+") ? plusToSpace(text) : text, text);
 }
@@ -74,13 +74,13 @@ function plusToSpace(text: string): string {
   return utf8Decode(bytes);
 }
 
-/** @param shown What a broken escape is quoted from. Bytes that are no UTF-8 become U+FFFD. */
-export function unescapePercent(text: string, shown: string = text): string | BrokenEscape {
+/** Invalid UTF-8 becomes U+FFFD. @param original The text that an error message quotes. */
+export function unescapePercent(text: string, original: string = text): string | BrokenEscape {
   if (!text.includes("%")) return text;
   const broken = BROKEN_ESCAPE.exec(text);
   if (broken !== null) {
     return {
-      message: `invalid URL escape ${quoteBytes(utf8Encode(shown.slice(broken.index, broken.index + 4)).subarray(0, 3))}`,
+      message: `invalid URL escape ${quoteBytes(utf8Encode(original.slice(broken.index, broken.index + 4)).subarray(0, 3))}`,
     };
   }
   try {
@@ -143,7 +143,7 @@ function quoteBytes(bytes: Uint8Array): string {
 
 const UINT64_MAX = 2n ** 64n - 1n;
 
-/** `strconv.ParseUint(text, 10, 64)`; undefined where it fails. */
+/** Go's `strconv.ParseUint(text, 10, 64)`. Returns undefined for invalid input. */
 export function parseUint(text: string): bigint | undefined {
   if (!/^\d+$/.test(text)) return undefined;
   const value = BigInt(text.length > 32 ? text.replace(/^0+(?=\d)/, "").slice(0, 32) : text);
@@ -155,7 +155,7 @@ const MEDIA_TYPE = new RegExp(`^\\s*(${TOKEN})?`);
 const MEDIA_SUBTYPE = new RegExp(`^/(${TOKEN})?`);
 const MEDIA_PARAMETER = new RegExp(`^\\s*;\\s*(${TOKEN})\\s*=\\s*(?:${TOKEN}|"(?:[^"\\\\\\r\\n]|\\\\.)*")`);
 
-/** The type without its parameters, in lower case, of a `Content-Type`; `error` is in the words of Go's `mime`. */
+/** Returns the lower-case type of a `Content-Type` header without its parameters. */
 export function parseMediaType(header: string): {
   readonly type: string;
   readonly error: string | undefined;
@@ -177,12 +177,12 @@ function mediaTypeError(base: string): string | undefined {
   return rest.length > subtype.length + 1 ? "mime: unexpected content after media subtype" : undefined;
 }
 
-function parametersError(given: string): string | undefined {
+function parametersError(parameters: string): string | undefined {
   const seen = new Set<string>();
-  let rest = given;
+  let rest = parameters;
   while (rest !== "") {
     const match = MEDIA_PARAMETER.exec(rest);
-    // A last semicolon with nothing behind it is let pass.
+    // Go tolerates a trailing semicolon.
     if (match === null) return ["", ";"].includes(rest.trim()) ? undefined : "mime: invalid media parameter";
     const name = (match[1] ?? "").toLowerCase();
     if (seen.has(name)) return "mime: duplicate parameter name";

@@ -1,6 +1,6 @@
 /**
- * Who may ask at all, before any path is looked at: the host that was meant, and the pages that may use the API from a
- * browser. Pure. Source: etcd `server/embed/serve.go` accessController, `server/etcdserver/server_access_control.go`.
+ * The host whitelist and CORS, which apply before routing. Pure. Source: etcd `server/embed/serve.go` accessController,
+ * `server/etcdserver/server_access_control.go`.
  */
 import { type Answer, type Headers, plainError } from "./answer.ts";
 
@@ -42,7 +42,7 @@ function corsHeadersFor(origin: string): Headers {
   ];
 }
 
-/** Without the port, as Go's `net.SplitHostPort` takes it off; what it cannot split stays whole. */
+/** Removes the port like Go's `net.SplitHostPort`. A host that cannot be split is returned unchanged. */
 function hostName(host: string): string {
   const match = /^(?:\[([^[\]]*)\]|([^:[\]]*)):[^:[\]]*$/.exec(host);
   return match === null ? host : (match[1] ?? match[2] ?? "");

@@ -1,4 +1,4 @@
-/** Puts answers on the wire as Go's server does: which headers there are besides those that handlers set. */
+/** Sends responses with the framing and the implicit headers of Go's server. */
 import type { ServerResponse } from "node:http";
 import type { Http2ServerResponse } from "node:http2";
 import type { Writable } from "node:stream";
@@ -9,13 +9,13 @@ import type { Answer, Headers, LongAnswer, StreamAnswer } from "./answer.ts";
 
 export type Outgoing = ServerResponse | Http2ServerResponse;
 
-/** Told without the class, for which each member would load all of node:http2. */
+/** Avoids `instanceof`, which would make every member load node:http2. */
 const isHttp2 = (outgoing: Outgoing): outgoing is Http2ServerResponse => "stream" in outgoing;
 
-/** Go's server knows the length of an answer that fits its buffer; a longer one is chunked. */
+/** Go's server sets Content-Length if the body fits its buffer of this many bytes, and uses chunks otherwise. */
 const KNOWN_LENGTH_MAX = 2048;
 
-/** @param extra Headers that every answer has. */
+/** @param extra Headers that are added to every response. */
 export function sendAnswer(outgoing: Outgoing, answer: Answer, extra: Headers): void {
   const { status, headers, body } = answer;
   const bytes = Buffer.byteLength(body);
@@ -25,7 +25,7 @@ export function sendAnswer(outgoing: Outgoing, answer: Answer, extra: Headers): 
   }
   const isHead = outgoing.req.method === "HEAD";
   const all = [...extra, ...headers];
-  // Go's HEAD has no length where its GET's handler wrote nothing.
+  // Go omits the length for HEAD if the handler wrote nothing.
   if (status !== 204 && bytes <= KNOWN_LENGTH_MAX && !(isHead && bytes === 0)) {
     all.push("Content-Length", String(bytes));
   }
@@ -72,7 +72,7 @@ function sendAtOnce(outgoing: WithHead, answer: Answer, bytes: number, extra: He
 let linesFor: Headers = [];
 let lines = "";
 
-/** Remembers the last one, which is mostly the next. */
+/** Caches the last result, because the CORS headers rarely differ between responses. */
 function linesOf(headers: Headers): string {
   if (headers === linesFor) return lines;
   linesFor = headers;
@@ -84,7 +84,7 @@ function linesOf(headers: Headers): string {
 let second = 0;
 let date = "";
 
-/** Of `Date`, made once a second. */
+/** Returns the value of the `Date` header, which is formatted once per second. */
 function httpDate(): string {
   const now = Date.now();
   if (now < second || now >= second + 1000) {
@@ -94,7 +94,7 @@ function httpDate(): string {
   return date;
 }
 
-/** Sends piece after piece, as there is time to make them and as the client takes them. */
+/** Sends the pieces one by one, limited by the time share and by how fast the client reads. */
 export function sendLong(outgoing: Outgoing, answer: LongAnswer, extra: Headers, share: TimeShare): void {
   writeHead(outgoing, answer.status, [...extra, ...answer.headers]);
   const body: Writable = outgoing;
@@ -118,10 +118,10 @@ export function sendLong(outgoing: Outgoing, answer: LongAnswer, extra: Headers,
   next();
 }
 
-/** Sends the headers at once, and what the answer gives from then on. */
+/** Sends the headers immediately and then starts the stream. */
 export function sendStream(outgoing: Outgoing, answer: StreamAnswer, extra: Headers): void {
   writeHead(outgoing, 200, [...extra, ...answer.headers]);
-  // Over HTTP/2 they have left already.
+  // HTTP/2 has already sent them.
   if (!isHttp2(outgoing)) outgoing.flushHeaders();
   const body: Writable = outgoing;
   chargeHeldBytes(outgoing, answer);
@@ -142,27 +142,27 @@ function chargeHeldBytes({ req }: Outgoing, { heldBytes }: LongAnswer | StreamAn
   if (meter !== undefined) meter.heldBytes = heldBytes;
 }
 
-/** Once it is answered or its client is gone: at once where that was before, as while a password was being checked. */
+/** Calls back when the response is complete or the client is gone, immediately if that has already happened. */
 export function whenClosed(outgoing: Outgoing, then: () => void): void {
   if (isHttp2(outgoing) ? outgoing.stream.destroyed : outgoing.destroyed) then();
   else outgoing.once("close", then);
 }
 
-/** As Go writes it. @param headers Names and values in turns. */
+/** Writes the status and headers like Go's server. */
 export function writeHead(outgoing: Outgoing, status: number, headers: readonly string[]): void {
   if (isHttp2(outgoing)) {
-    // HTTP/2 has no such header: what is said by it is HTTP/1.1's (RFC 9113 §8.2.2).
+    // HTTP/2 forbids the Connection header (RFC 9113 §8.2.2).
     const at = headers.indexOf("Connection");
     const allowed = at === -1 ? headers : headers.toSpliced(at, 2);
     outgoing.writeHead(status, allowed as unknown as string[]);
     return;
   }
-  // Go says nothing of a connection that stays, and HTTP/1.0 clients must be told.
+  // Go sends `Connection: keep-alive` only to HTTP/1.0 clients.
   if (outgoing.shouldKeepAlive && outgoing.req.httpVersionMinor === 1) outgoing.removeHeader("Connection");
   outgoing.writeHead(status, headers as unknown as string[]);
 }
 
-/** What Go's server says to a request that it cannot read, before any handler sees it. */
+/** Sends the response of Go's server to a request that it cannot parse. */
 export function sendBadRequest(outgoing: Outgoing): void {
   if (isHttp2(outgoing)) {
     outgoing.writeHead(400);
@@ -171,7 +171,7 @@ export function sendBadRequest(outgoing: Outgoing): void {
   }
   const body = "400 Bad Request";
   outgoing.sendDate = false;
-  // It ends where the connection ends.
+  // Closing the connection marks the end of the body.
   outgoing.removeHeader("Transfer-Encoding");
   outgoing.writeHead(400, ["Content-Type", "text/plain; charset=utf-8", "Connection", "close"]);
   outgoing.end(body);

@@ -1,27 +1,27 @@
-/** What a member has done lately, for its charts: looked at while somebody looks at it, and forgotten after. Pure. */
+/** Recent samples for the charts of the status page. Samples are taken only while the page is open. Pure. */
 
 export interface Sample {
   /** Milliseconds, on any clock. */
   readonly at: number;
-  /** Bytes of the database. */
+  /** Database size in bytes. */
   readonly size: number;
-  /** Changes of keys so far. */
+  /** Total number of key changes. */
   readonly changes: number;
-  /** Reads so far, at this member. */
+  /** Total number of reads on this member. */
   readonly reads: number;
 }
 
-/** Three minutes of a page that is open, where a sample is taken every two seconds. */
+/** Three minutes of samples, at one sample every two seconds. */
 export const SAMPLES_MAX = 90;
-/** Pages may open in between; a rate of less time than this says little. */
+/** A sample that follows sooner than this is dropped, because rates over short intervals are noisy. */
 const APART_MS = 1000;
-/** After this nobody has looked: what is older says nothing about now. */
+/** After a longer gap between samples, the older ones are discarded. */
 const GAP_MS = 10_000;
 
 export interface Rates {
-  /** Oldest first, as all here. */
+  /** Database sizes in bytes. All series have their oldest value first. */
   readonly size: readonly number[];
-  /** A second. */
+  /** Changes per second. */
   readonly changes: readonly number[];
   readonly reads: readonly number[];
 }
@@ -33,7 +33,7 @@ export class History {
     const last = this.#samples.at(-1);
     if (last !== undefined && sample.at - last.at < APART_MS) return;
     const kept = last === undefined || sample.at - last.at > GAP_MS ? [] : this.#samples;
-    // One more than is shown: a rate is between two.
+    // Keep one extra sample, because each rate needs two.
     this.#samples = [...kept, sample].slice(-SAMPLES_MAX - 1);
   }
 
@@ -41,7 +41,7 @@ export class History {
     const perSecond = (of: (sample: Sample) => number): number[] =>
       this.#samples.slice(1).map((sample, before) => {
         const from = this.#samples[before] ?? sample;
-        // A snapshot of the leader may set a counter back.
+        // Restoring a snapshot from the leader may reset a counter.
         return Math.max(0, ((of(sample) - of(from)) * 1000) / (sample.at - from.at));
       });
     return {

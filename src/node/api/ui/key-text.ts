@@ -1,7 +1,4 @@
-/**
- * Keys and values, which are any bytes, as text that people read, type and find in an address. What is no text is written as
- * in Go: `\x00`. Pure.
- */
+/** Converts between binary keys or values and readable text. Unprintable bytes use Go's escapes: `\x00`. Pure. */
 import { quoted, unquoted } from "../../../lib/go-quote.ts";
 import { rawOfText, textOfRaw } from "../../../lib/raw-text.ts";
 
@@ -9,12 +6,12 @@ export function textOfKey(key: Uint8Array): string {
   return quoted(textOfRaw(key)).slice(1, -1).replaceAll('\\"', '"');
 }
 
-/** What `textOfKey` has made, or somebody typed: a backslash that begins nothing is itself. */
+/** The inverse of `textOfKey`. Text with an invalid escape is taken literally. */
 export function keyOfText(text: string): Uint8Array {
   return rawOfText(unquoted(`"${text.replaceAll('"', '\\"')}"`) ?? text);
 }
 
-/** @returns undefined for what is no text: not UTF-8, or with characters that have no shape. */
+/** @returns undefined if the value is not valid UTF-8 or contains control characters other than white space. */
 export function textOfValue(value: Uint8Array): string | undefined {
   const text = textOfRaw(value);
   return /[\udc80-\udcff](?<![\ud800-\udbff].)|[^\P{Cc}\t\n\r]/u.test(text) ? undefined : text;

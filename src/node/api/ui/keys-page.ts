@@ -1,4 +1,4 @@
-/** Keys, level by level, and one with its value; for either API. */
+/** The pages of the key browser for both APIs: a folder listing and a single key. */
 import { html } from "hono/html";
 import { humanBytes } from "../../../lib/human-bytes.ts";
 import { truncate } from "../../../lib/truncate.ts";
@@ -10,7 +10,7 @@ export interface Content {
   readonly main: Markup;
 }
 
-/** Characters of a value that are shown; only what is shown whole can be changed here. */
+/** A value with more characters is truncated and cannot be edited. */
 const SHOWN_MAX = 16_000;
 /** Each link to a parent folder repeats the path before it, so only this many of the nearest folders get one. */
 const CRUMBS_MAX = 12;
@@ -36,13 +36,13 @@ ${mayWrite ? newKey(folder) : ""}`,
   };
 }
 
-/** @param note What has become of a change. */
+/** @param note The reason why a change was not saved. */
 export function keyPage(view: KeyView, mayWrite: boolean, note?: string): Content {
   const { key, text, bytes, facts, revision } = view;
   const shown = text?.slice(0, SHOWN_MAX);
   const isWhole = shown !== undefined && shown.length === text?.length;
   const size = html`<div><dt>Size</dt><dd>${humanBytes(bytes)}</dd></div>`;
-  // A form sends every end of a line as two characters: a value that has such itself cannot be told from one.
+  // Forms send every line break as CRLF, so a value that contains CR would not survive editing.
   const value =
     mayWrite && isWhole && !shown.includes("\r")
       ? changeForms(key, shown, revision)
@@ -65,7 +65,7 @@ export function missingPage(key: string, mayWrite: boolean): Content {
   };
 }
 
-/** Each folder above, as a way back. */
+/** Renders links to the parent folders. */
 function crumbs(key: string): Markup {
   const above = [
     ...key
@@ -84,7 +84,7 @@ function finder(folder: string): Markup {
 
 function changeForms(key: string, text: string, revision: number): Markup {
   const hidden = html`<input type="hidden" name="key" value="${key}"><input type="hidden" name="revision" value="${revision}">`;
-  // A browser takes the first newline of a text area for its own.
+  // Browsers drop the first newline in a textarea.
   return html`<form method="post" class="fields">${hidden}<label>Value<textarea name="value" rows="8" spellcheck="false">
 ${text}</textarea></label><button>Save</button></form>
 <form method="post"><details id="deletion"><summary>Delete this key</summary>${hidden}<button name="delete" value="yes">Delete it for good</button></details></form>`;
@@ -94,7 +94,7 @@ function newKey(folder: string): Markup {
   return html`<details id="new"><summary>New key</summary><form method="post" class="fields"><input type="hidden" name="revision" value="0"><label>Key<input name="key" value="${folder}" required autocapitalize="off" spellcheck="false"></label><label>Value<textarea name="value" rows="4" spellcheck="false"></textarea></label><button>Save</button></form></details>`;
 }
 
-/** Within the page of the same API. */
+/** Returns a link relative to the current page, so that it stays within the same API. */
 export function addressOf(parameters: Readonly<Record<string, string>>): string {
   return `?${new URLSearchParams(parameters).toString()}`;
 }

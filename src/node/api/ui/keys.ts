@@ -1,43 +1,43 @@
-/** Keys as a page shows them, whichever API has them. Keys are text here: see `key-text.ts`. */
+/** The key browser's interface to either API. Keys are in the text form of `key-text.ts`. */
 
 export interface Level {
   readonly entries: readonly { readonly key: string; readonly isFolder: boolean }[];
-  /** Where the next page of this level begins; undefined: that was all. */
+  /** The start of the next page, if there is one. */
   readonly next: string | undefined;
 }
 
 export interface KeyView {
   readonly key: string;
-  /** Undefined: it is no text. */
+  /** The value, or undefined if it is binary. */
   readonly text: string | undefined;
   readonly bytes: number;
-  /** By which a change knows that nobody else has changed it. */
+  /** The revision that `change` uses to detect concurrent changes. */
   readonly revision: number;
-  /** Names and values to be shown beside it. */
+  /** Metadata to show next to the value. */
   readonly facts: readonly (readonly [name: string, value: string])[];
 }
 
-/** All of it: @throws KeysRefusal. */
+/** Every method may throw KeysRefusal. */
 export interface Keys {
-  /** @param folder What the keys begin with; empty: all. @param from As `next` was; empty: from the beginning. */
+  /** @param folder A key prefix, or "" for all keys. @param from The previous page's `next`, or "". */
   level(folder: string, from: string): Promise<Level>;
-  /** @returns undefined where there is none. */
   find(key: string): Promise<KeyView | undefined>;
   /**
-   * @param revision Of the key that is changed; 0: there is none yet. @param value Undefined: delete it.
-   * @returns false where somebody else was first.
+   * Writes a key, or deletes it if `value` is undefined.
+   * @param revision The key's expected revision, or 0 if the key must not exist.
+   * @returns False if another client changed the key first.
    */
   change(key: string, revision: number, value: string | undefined): Promise<boolean>;
 }
 
-/** Entries of a level on one page. */
+/** The number of entries per page. */
 export const LEVEL_MAX = 100;
 
 /** A key with more characters is listed in part, and cannot be opened or changed on a page. */
 export const KEY_LENGTH_MAX = 4096;
 
 export class KeysRefusal extends Error {
-  /** `signIn`: nobody is signed in, or not any more; `denied`: this user may not. */
+  /** `signIn` means that credentials are missing or expired, and `denied` that the user lacks permission. */
   readonly reason: "signIn" | "denied" | "failed";
 
   constructor(reason: KeysRefusal["reason"], message: string, options?: ErrorOptions) {

@@ -1,19 +1,19 @@
 /**
- * Who reads a page: signed in by a token of the v3 API, which the browser keeps in a cookie. The node keeps nothing; a token
- * ends as any other does.
+ * Identifies the user of a page by a v3 auth token in a cookie. The node stores no sessions, and the token expires like
+ * any other.
  */
 import type { IncomingMessage } from "node:http";
 import { hostOf, isEncrypted, NodeExchange } from "../http/exchange.ts";
 
 export interface Session {
-  /** Empty: nobody has signed in. */
+  /** The user name, or "" for an anonymous user. */
   readonly user: string;
   readonly token: string | undefined;
-  /** Whom the client's certificate names. */
+  /** The common name of the client's certificate. */
   readonly commonName: string | undefined;
 }
 
-/** @param clusterId Cookies know no ports: of two nodes on one machine each has its own. */
+/** @param clusterId Part of the cookie name. Cookies ignore ports, so clusters on one host would otherwise collide. */
 export function sessionOf(incoming: IncomingMessage, clusterId: bigint): Session {
   const [commonName] = new NodeExchange(incoming, "", "").certificateNames();
   const pairs = (incoming.headers.cookie ?? "").split(/; */);
@@ -24,7 +24,7 @@ export function sessionOf(incoming: IncomingMessage, clusterId: bigint): Session
     : { user, token, commonName };
 }
 
-/** The header that remembers a session, or with an empty token ends it. Scripts, and other sites, never see it. */
+/** Returns the Set-Cookie value, which scripts and other sites cannot use. An empty token ends the session. */
 export function sessionCookie(
   incoming: IncomingMessage,
   clusterId: bigint,
@@ -34,7 +34,7 @@ export function sessionCookie(
   const value = [user, token].map(encodeURIComponent).join(":");
   const secure = isEncrypted(incoming.socket) ? "; Secure" : "";
   const end = token === "" ? "; Max-Age=0" : "";
-  // Without a path: it goes to the pages beside the one that set it, and not to the API.
+  // Without a Path, the browser sends the cookie to `/ui/` only and not to the API.
   return `${nameOf(clusterId)}=${value}; HttpOnly; SameSite=Strict${secure}${end}`;
 }
 
@@ -48,7 +48,7 @@ function decoded(text: string): string {
   }
 }
 
-/** Whether one of our own pages has made this request: a browser says on every POST where it comes from. */
+/** Protects against cross-site requests by checking Origin, which browsers send with every POST. */
 export function isOwnPage(incoming: IncomingMessage): boolean {
   const { origin = "" } = incoming.headers;
   const own = `http://${hostOf(incoming)}`;

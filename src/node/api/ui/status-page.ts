@@ -1,4 +1,4 @@
-/** A member as it sees itself and its cluster: who leads, who is behind, what is wrong, how much there is to do. */
+/** The status page: leader, lagging members, alarms and load, as this member sees them. */
 import { html } from "hono/html";
 import { humanBytes } from "../../../lib/human-bytes.ts";
 import { formatId } from "../../../wire/proto/member-id.ts";
@@ -13,18 +13,18 @@ import type { Rates } from "./history.ts";
 export interface StatusView {
   readonly node: NodePort;
   readonly v3: V3NodePort;
-  /** Bytes; infinite: as many as there are. */
+  /** The backend quota, or infinity if it is disabled. */
   readonly quotaBytes: number;
   readonly rates: Rates;
 }
 
-/** Entries that any member may lack for a moment, while others are written. */
+/** A lag of fewer entries is normal under load and is not shown. */
 const BEHIND_MIN = 100;
 
-const ALARMS: Readonly<Record<string, { readonly title: string; readonly cure: Markup }>> = {
+const ALARMS: Readonly<Record<string, { readonly title: string; readonly remedy: Markup }>> = {
   NOSPACE: {
     title: "The database is full: writes are refused",
-    cure: html`<p>Delete what is not needed, then make room, on each member, and let writes in again:</p>${copyable(
+    remedy: html`<p>Delete what is not needed, then make room, on each member, and let writes in again:</p>${copyable(
       `REVISION=$(etcdctl endpoint status -w json | grep -o '"revision":[0-9]*' | head -1 | cut -d: -f2)
 etcdctl compaction $REVISION
 etcdctl defrag --cluster
@@ -34,11 +34,10 @@ etcdctl alarm disarm`,
   },
   CORRUPT: {
     title: "The data of a member differ from the others’",
-    cure: html`<p>Find out which one it is (<code>etcdctl alarm list</code>), replace that member, then <code>etcdctl alarm disarm</code>.</p>`,
+    remedy: html`<p>Find out which one it is (<code>etcdctl alarm list</code>), replace that member, then <code>etcdctl alarm disarm</code>.</p>`,
   },
 };
 
-/** @returns the headline, which is the page's title too, and what stands in `main`. */
 export function statusPage(view: StatusView): { readonly title: string; readonly main: Markup } {
   const { node, v3, quotaBytes, rates } = view;
   const title = titleOf(node);
@@ -48,7 +47,7 @@ export function statusPage(view: StatusView): { readonly title: string; readonly
   return {
     title,
     main: html`<h1>${title}</h1>
-<section id="alarms"${node.alarms.length === 0 ? html` hidden` : ""}>${[...new Set(node.alarms)].map((alarm) => ALARMS[alarm]?.cure ?? alarm)}</section>
+<section id="alarms"${node.alarms.length === 0 ? html` hidden` : ""}>${[...new Set(node.alarms)].map((alarm) => ALARMS[alarm]?.remedy ?? alarm)}</section>
 <section id="members" aria-label="Members"><ol class="members">${membersOf(node).map((member) => rowOf(member, node))}</ol></section>
 <section id="trouble" aria-label="What to do"${trouble === undefined ? html` hidden` : ""}>${trouble}</section>
 <section id="load" aria-label="Load of this member"><div id="charts">
@@ -70,15 +69,15 @@ function titleOf(node: NodePort): string {
   const [alarm] = node.alarms;
   if (node.leader === 0n) return "There is no leader: nothing can be written";
   if (alarm !== undefined) return ALARMS[alarm]?.title ?? `Alarm ${alarm}`;
-  const away = node.members.filter(({ id, name }) => name !== "" && !node.isConnected(id));
-  if (away.length > 0) return `${away.map(({ name }) => name).join(", ")} cannot be reached`;
+  const unreachable = node.members.filter(({ id, name }) => name !== "" && !node.isConnected(id));
+  if (unreachable.length > 0) return `${unreachable.map(({ name }) => name).join(", ")} cannot be reached`;
   const own = nameOf(node, node.memberId);
   if (node.leader !== node.memberId) return `${own} follows ${nameOf(node, node.leader)}`;
   const { length } = node.members;
   return length === 1 ? `${own} is the only member` : `${own} leads ${length} members`;
 }
 
-/** What it means that members are missing, and what to do; undefined while all are here. */
+/** Explains missing members or a missing leader. Returns undefined if the cluster is healthy. */
 function troubleOf(node: NodePort): Markup | undefined {
   const voters = node.members.filter(({ isLearner }) => !isLearner);
   const here = voters.filter(({ id }) => node.isConnected(id)).length;
@@ -111,19 +110,19 @@ function rowOf({ id, name, clientUrls, isLearner }: Member, node: NodePort): Mar
   const lag = lagOf(id, node);
   const [url] = clientUrls;
   const isOwn = id === node.memberId;
-  const isHere = node.isConnected(id);
+  const isConnected = node.isConnected(id);
   const isBehind = lag !== undefined && lag >= BEHIND_MIN;
-  const what = [
+  const notes = [
     ...(id === node.leader ? ["leader"] : []),
     ...(isLearner ? ["learner"] : []),
-    ...(isHere ? [] : [name === "" ? "has not started yet" : "cannot be reached"]),
+    ...(isConnected ? [] : [name === "" ? "has not started yet" : "cannot be reached"]),
     ...(isBehind ? [`${lag} entries behind`] : []),
   ].join(", ");
   const shown = name === "" ? formatId(id) : name;
-  return html`<li class="${isHere && !isBehind ? "here" : "missing"}"><b>${isOwn || url?.startsWith("http") !== true ? shown : html`<a href="${url}/ui/">${shown}</a>`}</b><span class="url">${clientUrls.join(" ")}</span><span class="when">${what}</span></li>`;
+  return html`<li class="${isConnected && !isBehind ? "here" : "missing"}"><b>${isOwn || url?.startsWith("http") !== true ? shown : html`<a href="${url}/ui/">${shown}</a>`}</b><span class="url">${clientUrls.join(" ")}</span><span class="when">${notes}</span></li>`;
 }
 
-/** Entries; undefined where this member cannot know. */
+/** Returns a member's lag in entries. Only the leader knows the lag of other members. */
 function lagOf(id: bigint, node: NodePort): number | undefined {
   const { commit, applied, progress } = node.raftStatus();
   if (id === node.memberId) return commit - applied;

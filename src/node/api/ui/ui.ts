@@ -1,4 +1,4 @@
-/** The routes below `/ui/`. What is asked, and refused, goes by the APIs; here are addresses, forms and who has signed in. */
+/** The routes under `/ui/`: URLs, forms and sign-in. The APIs perform and authorize every access to keys. */
 import type { IncomingMessage } from "node:http";
 import type { Http2ServerRequest } from "node:http2";
 import { getRequestListener, type HttpBindings } from "@hono/node-server";
@@ -34,7 +34,7 @@ export interface UiOptions extends CallsOptions {
   readonly v3: V3NodePort;
   /** `--ui-write`. */
   readonly mayWrite: boolean;
-  /** Bytes; infinite: as many as there are. */
+  /** The backend quota, or infinity if it is disabled. */
   readonly quotaBytes: number;
   readonly logger: Logger;
 }
@@ -46,10 +46,10 @@ export interface Ui {
 
 type UiContext = Context<{ Bindings: HttpBindings }>;
 
-/** An open page is brought up to date this often, and a sample taken. */
+/** How often an open status page is refreshed and a sample is taken. */
 const REFRESH_MS = 2000;
 const STREAMS_MAX = 100;
-/** Of a form: a value that can be changed here has 16,000 characters, each of which may be sent as nine. */
+/** An editable value has up to 16,000 characters, and URL encoding can turn each into nine bytes. */
 const FORM_BYTES_MAX = 160_000;
 
 const KEY_TOO_LONG = `These pages handle keys of up to ${KEY_LENGTH_MAX} characters. Use etcdctl for longer keys.`;
@@ -83,7 +83,7 @@ export function createUi(options: UiOptions, v2: V2Access | undefined): Ui {
       ...content,
       ...(token === undefined ? {} : { aside: signedIn(user) }),
       ...more,
-      // Of its own pages a browser says where a form comes from only if it may (`isOwnPage`).
+      // With a stricter policy, browsers would withhold the Origin that `isOwnPage` checks.
       headers: { "Referrer-Policy": "same-origin", ...more.headers },
     });
   };
@@ -161,12 +161,12 @@ export function createUi(options: UiOptions, v2: V2Access | undefined): Ui {
     );
   };
 
-  /** Says who has to sign in, and shows who may not what they may. */
+  /** Responds to a rejection with a sign-in prompt, or with the list of keys that the user may read. */
   const explain = async (c: UiContext, api: "keys" | "v2", error: unknown): Promise<Response> => {
     if (!(error instanceof KeysRefusal)) throw error;
     if (error.reason === "failed") return refuse(c, 503, error.message);
     if (api === "v2") {
-      // The browser asks for name and password by itself, and sends them with each request.
+      // The browser then prompts for name and password, and sends them with each request.
       const headers = { "WWW-Authenticate": 'Basic realm="v2 keys", charset="UTF-8"' };
       const title = "Sign in";
       return answer(
@@ -190,8 +190,8 @@ export function createUi(options: UiOptions, v2: V2Access | undefined): Ui {
   app.get("/ui/", (c) => {
     if (wantedBy(c.req.header("accept")) !== "events" || c.req.method !== "GET")
       return answer(c, status(), { live: "seen" });
-    const look = async (): Promise<View> => ({ content: String(await status().main), over: false });
-    return streams.open(STATUS, "", look, (end) => {
+    const render = async (): Promise<View> => ({ content: String(await status().main), over: false });
+    return streams.open(STATUS, "", render, (end) => {
       ends.add(end);
       return () => ends.delete(end);
     });

@@ -1,4 +1,4 @@
-/** The keys of the v2 API, for pages. Who may see them is asked of the same gate, by password or certificate. */
+/** The key browser's access to v2 keys, with the same authorization as the v2 API. */
 
 import { deferred } from "../../../lib/deferred.ts";
 import type { TimeShare } from "../../../lib/time-share.ts";
@@ -29,7 +29,8 @@ const USERS_ROOT = "/1";
 export function v2Keys(node: NodePort, { gate, keys, share }: V2Access, exchange: Exchange): Keys {
   const read = async (given: string): Promise<Event | undefined> => {
     const key = muxPath(given);
-    if (!(await gate.mayAccessKey(as(exchange, "GET"), key, false))) throw unauthorized(exchange);
+    if (!(await gate.mayAccessKey(withCredentials(exchange, "GET"), key, false)))
+      throw unauthorized(exchange);
     const found = await deferred(
       (run) => share.whenTime(run),
       () => node.store.get(USERS_ROOT + key, false, true, nowNanoseconds()),
@@ -69,14 +70,14 @@ export function v2Keys(node: NodePort, { gate, keys, share }: V2Access, exchange
       const query = new URLSearchParams({
         ...(value === undefined ? {} : { value }),
         ...(revision === 0 ? { prevExist: "false" } : { prevIndex: String(revision) }),
-        // A write without one would make it stay.
+        // A write without a TTL would make the key permanent.
         ...(ttl === 0 || value === undefined ? {} : { ttl: String(ttl) }),
       });
       const method = value === undefined ? "DELETE" : "PUT";
       const path = KEYS_PREFIX + muxPath(key);
-      const { status, body } = await answerTo(keys, as(exchange, method, path, String(query)));
+      const { status, body } = await answerTo(keys, withCredentials(exchange, method, path, String(query)));
       if (status === 401) throw unauthorized(exchange);
-      // Compare failed, key already exists; or it has gone meanwhile.
+      // The comparison failed, the key already exists, or the key was deleted.
       if (status === 412 || status === 404) return false;
       if (status >= 400) throw new KeysRefusal("failed", body);
       return true;
@@ -84,8 +85,8 @@ export function v2Keys(node: NodePort, { gate, keys, share }: V2Access, exchange
   };
 }
 
-/** The page's request as one of the API. */
-function as(exchange: Exchange, method: string, path = "", query = ""): Exchange {
+/** Builds an API request with the credentials of the page's request. */
+function withCredentials(exchange: Exchange, method: string, path = "", query = ""): Exchange {
   return {
     method,
     path,

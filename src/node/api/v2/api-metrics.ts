@@ -1,5 +1,5 @@
 /**
- * What the API counts, and what `/metrics` tells of the node by just looking at it, by etcd's names. Source: etcd
+ * The metrics of the HTTP API, and node metrics that are read at scrape time. Names are etcd's. Source: etcd
  * `server/etcdserver/api/v2http/metrics.go`, `etcdhttp/health.go`, `v2store/metrics.go`, `etcdserver/metrics.go`.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
@@ -16,12 +16,12 @@ import type { OperationCount, StoreMetrics } from "../../state/v2store/store.ts"
 import { isLearner, type NodePort } from "./node-port.ts";
 
 export interface ApiMetrics {
-  /** A request on keys that is well-formed and allowed. @param method Or `QGET`. */
+  /** Counts a valid and authorized request for keys. @param method The HTTP method, or `QGET`. */
   received(method: string): void;
   completed(method: string, seconds: number): void;
   failed(method: string, status: number): void;
   healthChecked(isHealthy: boolean): void;
-  healthCheckDone(type: string, name: string, isGood: boolean): void;
+  healthCheckDone(type: string, name: string, succeeded: boolean): void;
 }
 
 export function createApiMetrics(registry: Registry, node: NodePort): ApiMetrics {
@@ -73,29 +73,29 @@ export function createApiMetrics(registry: Registry, node: NodePort): ApiMetrics
     registers,
   });
 
-  // Looking labels up costs more than counting: methods are few, so what was looked up is kept.
-  const receivedBy = kept((method: string) => received.labels(method));
-  const durationsBy = kept((method: string) => durations.labels(method));
+  // Looking up labels costs more than counting, and there are only a few methods.
+  const receivedBy = memoize((method: string) => received.labels(method));
+  const durationsBy = memoize((method: string) => durations.labels(method));
 
   return {
     received: (method) => receivedBy(method).inc(),
     completed: (method, seconds) => durationsBy(method).observe(seconds),
     failed: (method, status) => failed.labels(String(status), method).inc(),
     healthChecked: (isHealthy) => (isHealthy ? healthy : unhealthy).inc(),
-    healthCheckDone(type, name, isGood) {
-      check.labels(name, type).set(isGood ? 1 : 0);
-      checks.labels(name, isGood ? "success" : "error", type).inc();
+    healthCheckDone(type, name, succeeded) {
+      check.labels(name, type).set(succeeded ? 1 : 0);
+      checks.labels(name, succeeded ? "success" : "error", type).inc();
     },
   };
 }
 
-function kept<T>(make: (name: string) => T): (name: string) => T {
-  const made = new Map<string, T>();
+function memoize<T>(make: (name: string) => T): (name: string) => T {
+  const cache = new Map<string, T>();
   return (name) => {
-    let found = made.get(name);
+    let found = cache.get(name);
     if (found === undefined) {
       found = make(name);
-      made.set(name, found);
+      cache.set(name, found);
     }
     return found;
   };
@@ -262,7 +262,7 @@ function registerStoreMetrics(registers: Registry[], node: NodePort): void {
   );
 }
 
-/** Of this process, where there is a /proc. Source: etcd `pkg/runtime/fds_linux.go`. */
+/** Registers file descriptor metrics on systems with /proc. Source: etcd `pkg/runtime/fds_linux.go`. */
 function registerFiles(registers: Registry[]): void {
   if (!existsSync("/proc/self/fd")) return;
   gauge(

@@ -1,6 +1,6 @@
 /**
- * The door of the client API: what a node's client and metrics listeners are given. The order is etcd's: host, origin,
- * OPTIONS, path cleaning, routes. Source: etcd `server/embed/serve.go` accessController.
+ * The HTTP entry point for a node's client and metrics listeners. Checks run in etcd's order: host, origin, OPTIONS,
+ * path cleaning, routes. Source: etcd `server/embed/serve.go` accessController.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Http2ServerRequest, Http2ServerResponse } from "node:http2";
@@ -42,11 +42,11 @@ import { createHealth, createHealthChecks, rangeProbe, v2Probe } from "./health.
 import { createKeys, KEYS_PREFIX } from "./keys.ts";
 import { createLogLevel } from "./log-level.ts";
 import { createMembers } from "./members.ts";
-import { type NodePort } from "./node-port.ts";
+import type { NodePort } from "./node-port.ts";
 import { createMachines, createStats, createV2Disabled, createVersion } from "./pages.ts";
 import { createRoutes, type Routes } from "./routes.ts";
 
-/** For `node:http`, `node:https` and the compatibility API of `node:http2`. */
+/** A listener for `node:http`, `node:https` and the compatibility API of `node:http2`. */
 export type RequestListener = (
   incoming: IncomingMessage | Http2ServerRequest,
   outgoing: ServerResponse | Http2ServerResponse,
@@ -54,19 +54,19 @@ export type RequestListener = (
 
 export interface V2ApiOptions {
   readonly node: NodePort;
-  /** `--enable-v2`: false leaves `/v2/*` a 404. */
+  /** `--enable-v2`. If false, `/v2/*` returns 404. */
   readonly enableV2: boolean;
   /** `--cors`. */
   readonly cors: readonly string[];
   /** `--host-whitelist`. */
   readonly hostWhitelist: readonly string[];
-  /** `--client-cert-auth`: who sends no password is who the certificate names. */
+  /** `--client-cert-auth`: a client without a password is identified by its certificate. */
   readonly clientCertAuth: boolean;
-  /** Holds what the node measures, too; `/metrics` prints all of it. */
+  /** The registry that `/metrics` prints. It also holds the node's own metrics. */
   readonly registry: Registry;
-  /** What serves paths below `/v3/`; undefined: nothing does. */
+  /** Serves `/v3/`, if enabled. */
   readonly gateway: Gateway | undefined;
-  /** What serves the pages below `/ui/`; undefined: nothing does. */
+  /** Serves `/ui/`, if enabled. */
   readonly ui: LazyUi | undefined;
   /** `PUT /config/local/log`. */
   readonly setLogLevel: (level: LogLevel) => void;

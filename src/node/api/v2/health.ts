@@ -1,6 +1,6 @@
 /**
- * `/health` in the form of etcd 3.5, and `/livez` and `/readyz` where it has them: without the v2 API. Source: etcd
- * `server/etcdserver/api/etcdhttp/health.go`.
+ * `/health`, `/livez` and `/readyz` in the format of etcd 3.5. Like etcd, a node serves the last two on its client port
+ * only if the v2 API is disabled. Source: etcd `server/etcdserver/api/etcdhttp/health.go`.
  */
 import { goString } from "../../../lib/go-json.ts";
 import type { Logger } from "../../../lib/logger.ts";
@@ -15,7 +15,7 @@ import { isLearner, type NodePort } from "./node-port.ts";
 /** How long the probe of the v2 API may take. */
 const PROBE_MS = 1000;
 
-/** @returns why the node is not healthy; undefined where it is. */
+/** Resolves to the reason why the node is unhealthy, or to undefined. */
 type Probe = (serializable: boolean) => Promise<string | undefined>;
 
 export interface HealthOptions {
@@ -24,7 +24,6 @@ export interface HealthOptions {
   readonly logger: Logger;
 }
 
-/** @param probe Of the API that is served: v2, or v3 alone. */
 export function createHealth(probe: Probe, { node, metrics, logger }: HealthOptions): Handler {
   const check = async (query: string): Promise<string | undefined> => {
     const excluded = parameterValues(query, "exclude");
@@ -48,7 +47,7 @@ export function createHealth(probe: Probe, { node, metrics, logger }: HealthOpti
   };
 }
 
-/** A read through the log; a linearizable one where the log may have none of v2. */
+/** Reads through the log, or does a linearizable read if the cluster cannot accept v2 entries. */
 export function v2Probe(node: NodePort): Probe {
   const read = async (): Promise<unknown> => {
     try {
@@ -61,24 +60,24 @@ export function v2Probe(node: NodePort): Probe {
   return () => reasonOf("QGET", read());
 }
 
-/** A linearizable read, or with `serializable` what this member can say alone. */
+/** Does a linearizable read. With `serializable`, the probe always succeeds. */
 export function rangeProbe(node: NodePort): Probe {
   return async (serializable) => (serializable ? undefined : reasonOf("RANGE", node.linearize()));
 }
 
-async function reasonOf(what: string, reading: Promise<unknown>): Promise<string | undefined> {
+async function reasonOf(operation: string, reading: Promise<unknown>): Promise<string | undefined> {
   try {
     await reading;
     return undefined;
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
-    return `${what} ERROR:${error.message}`;
+    return `${operation} ERROR:${error.message}`;
   }
 }
 
 // ---- /livez, /readyz
 
-/** @returns what is wrong. */
+/** Resolves to the reason for a failure, or to undefined. */
 type Check = () => Promise<string | undefined>;
 
 const CHECKS = {
@@ -113,17 +112,17 @@ export function createHealthChecks({ node, metrics, logger }: HealthOptions): Re
       let reason = "";
       let isFailed = false;
       for (const name of names.filter((each) => !excluded.includes(each))) {
-        const wrong = await checks[name]();
-        metrics.healthCheckDone(type, name, wrong === undefined);
-        reason += wrong === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${wrong}\n`;
-        isFailed ||= wrong !== undefined;
+        const failure = await checks[name]();
+        metrics.healthCheckDone(type, name, failure === undefined);
+        reason += failure === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${failure}\n`;
+        isFailed ||= failure !== undefined;
       }
       if (isFailed) {
         logger.error("Health check error", { path, reason, "status-code": 503 });
         return plainError(503, reason);
       }
-      const shown = parameterValues(query, "verbose").length > 0 ? reason : "";
-      return { ...plainError(200, ""), body: `${shown}ok\n` };
+      const details = parameterValues(query, "verbose").length > 0 ? reason : "";
+      return { ...plainError(200, ""), body: `${details}ok\n` };
     };
 
   const handlers = new Map<string, Handler>();

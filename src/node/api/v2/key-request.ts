@@ -1,7 +1,6 @@
 /**
- * From the parameters of a request on `/v2/keys` to the request that goes through the log or to the tree; what is
- * wrong with them is looked for in etcd's order. Pure. Source: etcd `server/etcdserver/api/v2http/client.go`
- * parseKeyRequest.
+ * Converts the parameters of `/v2/keys` to a store request, and validates them in etcd's order. Pure. Source: etcd
+ * `server/etcdserver/api/v2http/client.go` parseKeyRequest.
  */
 
 import { parseGoBool } from "../../../lib/go-bool.ts";
@@ -13,13 +12,13 @@ import { type Parameters, parseUint } from "../http/go-query.ts";
 export type KeyMethod = "GET" | "HEAD" | "PUT" | "POST" | "DELETE";
 
 export interface KeyRequest {
-  /** A quorum read is a `QGET`; a HEAD is a GET whose body nobody sees. */
+  /** A quorum read has the method `QGET`, and HEAD becomes `GET`. */
   readonly request: Omit<Request, "id">;
-  /** Of a change, answer with what was done only, without the node. */
+  /** Whether the response to a successful write contains only the action. */
   readonly noValueOnSuccess: boolean;
 }
 
-/** The tree counts nanoseconds in 64 bits, as Go does, and so does what is computed here. */
+/** Nanoseconds per second. */
 const NANOSECONDS = 1_000_000_000n;
 const MAX_SAFE = BigInt(Number.MAX_SAFE_INTEGER);
 
@@ -30,8 +29,8 @@ const MAX_SAFE = BigInt(Number.MAX_SAFE_INTEGER);
 const PARENT_PATHS_LENGTH_MAX = 256 * 1024;
 
 /**
- * @param path Below the users' root: `/1/foo`.
- * @param now Nanoseconds since 1970; asked for only where there is a time to live.
+ * @param path The store path, for example `/1/foo`.
+ * @param now Returns nanoseconds since 1970. It is called only if the request has a TTL.
  */
 export function parseKeyRequest(
   method: KeyMethod,
@@ -47,7 +46,7 @@ export function parseKeyRequest(
     );
   if (parameters.values.size === 0)
     return { request: { ...EMPTY_REQUEST, method: methodOf(method, false), path }, noValueOnSuccess: false };
-  const reader = new Reader(parameters.values);
+  const reader = new ParameterReader(parameters.values);
 
   const prevIndex = reader.index("prevIndex");
   const since = reader.index("waitIndex");
@@ -108,8 +107,8 @@ function refuse(name: V2ErrorName, cause: string): V2Error {
   return new V2Error(name, cause, 0);
 }
 
-/** Reads parameters one after the other, and keeps the first refusal. */
-class Reader {
+/** Reads parameters and remembers the first error. */
+class ParameterReader {
   refused: V2Error | undefined;
   readonly #values: ReadonlyMap<string, string>;
 
@@ -129,37 +128,37 @@ class Reader {
     this.refused ??= refuse(name, cause);
   }
 
-  /** Beyond what a number holds exactly it is the greatest such number: no index ever gets there. */
+  /** Clamps the value to the safe integers, which no real index exceeds. */
   index(name: string): number {
-    const given = this.#values.get(name);
-    if (given === undefined) return 0;
-    const value = parseUint(given);
+    const text = this.#values.get(name);
+    if (text === undefined) return 0;
+    const value = parseUint(text);
     if (value === undefined) this.refuse("indexNotANumber", `invalid value for "${name}"`);
     return value === undefined ? 0 : Number(value > MAX_SAFE ? MAX_SAFE : value);
   }
 
   flag(name: string): boolean {
-    const given = this.#values.get(name);
-    if (given === undefined) return false;
-    const value = parseGoBool(given);
+    const text = this.#values.get(name);
+    if (text === undefined) return false;
+    const value = parseGoBool(text);
     if (value === undefined) this.refuse("invalidField", `invalid value for "${name}"`);
     return value ?? false;
   }
 
-  /** etcd does not quote the names of these. */
+  /** etcd does not quote the name in this error message. */
   optionalFlag(name: string): boolean | undefined {
-    const given = this.#values.get(name);
-    if (given === undefined) return undefined;
-    const value = parseGoBool(given);
+    const text = this.#values.get(name);
+    if (text === undefined) return undefined;
+    const value = parseGoBool(text);
     if (value === undefined) this.refuse("invalidField", `invalid value for ${name}`);
     return value;
   }
 
-  /** An empty `ttl` is none. 64 bits overflow as they do in Go; the tree takes what lies before 2000 for never. */
+  /** An empty `ttl` is ignored. The result overflows like Go's int64. Times before 2000 never expire in the store. */
   expiration(now: () => bigint): bigint | undefined {
-    const given = this.text("ttl");
-    if (given === "") return undefined;
-    const seconds = parseUint(given);
+    const text = this.text("ttl");
+    if (text === "") return undefined;
+    const seconds = parseUint(text);
     if (seconds === undefined) {
       this.refuse("ttlNotANumber", 'invalid value for "ttl"');
       return undefined;

@@ -1,5 +1,5 @@
 /**
- * `?wait=true`: the headers leave at once, events as they come. Source: etcd
+ * Serves `?wait=true`. Headers are sent immediately, and events as they occur. Source: etcd
  * `server/etcdserver/api/v2http/client.go` handleKeyWatch.
  */
 import type { Request } from "../../../wire/proto/request.ts";
@@ -10,38 +10,37 @@ import { V2Error } from "../../state/v2store/v2-error.ts";
 import type { Headers, StreamAnswer, StreamSink } from "../http/answer.ts";
 import type { NodePort } from "./node-port.ts";
 
-/** Events that wait for a reader that is behind; one more ends its stream, as in etcd. */
+/** The limit on events queued for a slow client. Like etcd, exceeding it ends the stream. */
 const WAITING_MAX = 100;
 
-/** @param headersOf Given the index at which the watch began. */
 export function watchKey(
   { store }: NodePort,
   request: Omit<Request, "id">,
   headersOf: (startIndex: number) => Headers,
 ): StreamAnswer | V2Error {
-  const reader = new Reader(request.stream);
+  const queue = new EventQueue(request.stream);
   const watch = store.watch({
     path: request.path,
     recursive: request.recursive,
     stream: request.stream,
     since: request.since,
-    onEvent: (event) => reader.take(event),
-    onEnd: () => reader.end(),
+    onEvent: (event) => queue.push(event),
+    onEnd: () => queue.end(),
   });
   if (watch instanceof V2Error) return watch;
-  reader.watch = watch;
+  queue.watch = watch;
   return {
     headers: headersOf(watch.startIndex),
-    heldBytes: () => reader.waitingBytes,
+    heldBytes: () => queue.waitingBytes,
     start: (sink) => {
-      reader.start(sink);
+      queue.start(sink);
       return () => watch.cancel();
     },
   };
 }
 
-/** Holds what comes before the headers are out, and while the client is behind. */
-class Reader {
+/** Queues events until the headers are sent, and while the client reads slowly. */
+class EventQueue {
   watch: Watch | undefined;
   readonly #isStream: boolean;
   readonly #waiting: string[] = [];
@@ -57,7 +56,7 @@ class Reader {
     return this.#waiting.reduce((sum, { length }) => sum + length, 0);
   }
 
-  take(event: Event): void {
+  push(event: Event): void {
     if (this.#ended) return;
     this.#waiting.push(lineOf(event));
     if (!this.#isStream) this.#ended = true;
@@ -96,13 +95,13 @@ class Reader {
     if (!this.#isBehind) this.#writeWaiting(sink);
   }
 
-  /** Line by line: joined, the lines could exceed the longest string that the runtime allows. */
+  /** Writes line by line, because the joined lines could exceed the runtime's maximum string length. */
   #writeWaiting(sink: StreamSink): void {
     for (const line of this.#waiting.splice(0)) this.#isBehind = !sink.write(line);
   }
 }
 
-/** Hundreds may watch one key: the last event's line is kept. */
+/** The last event is cached, because hundreds of clients may watch the same key. */
 let last: { readonly event: Event; readonly line: string } | undefined;
 
 function lineOf(event: Event): string {

@@ -1,5 +1,5 @@
 /**
- * `/v2/keys`: the path that matters most, so what a plain read or write does not need is not done for it. Source: etcd
+ * `/v2/keys`. This is the hot path of the v2 API, so plain reads and writes skip all optional work. Source: etcd
  * `server/etcdserver/api/v2http/client.go` keysHandler.
  */
 import type { Logger } from "../../../lib/logger.ts";
@@ -24,7 +24,7 @@ import type { ApiMetrics } from "./api-metrics.ts";
 import type { Gate } from "./auth/gate.ts";
 import { type KeyMethod, type KeyRequest, parseKeyRequest } from "./key-request.ts";
 import { watchKey } from "./key-watch.ts";
-import { type NodePort } from "./node-port.ts";
+import type { NodePort } from "./node-port.ts";
 import { nowNanoseconds, ttlStartNanoseconds } from "./wall-clock.ts";
 
 export const KEYS_PREFIX = "/v2/keys";
@@ -39,7 +39,7 @@ export interface KeysOptions {
   readonly node: NodePort;
   readonly gate: Gate;
   readonly metrics: ApiMetrics;
-  /** For reading directories: the tree does not know beforehand how long it takes. */
+  /** Limits the time spent on reads, because the cost of listing a directory is not known in advance. */
   readonly share: TimeShare;
   readonly logger: Logger;
 }
@@ -178,7 +178,7 @@ export function createKeys({ node, gate, metrics, share, logger }: KeysOptions):
     unexpected: throttledLog((msg, fields) => logger.warn(msg, fields)),
   };
 
-  /** @throws whatever is no refusal of the node's: our own bug. */
+  /** Converts an ApiError to a response. Any other error is a bug and is rethrown. */
   const internal = (error: unknown): Answer => {
     if (!(error instanceof ApiError)) throw error;
     const isExpected = error.reason === "timeout" && error.message.includes("possibly due to");
@@ -214,7 +214,7 @@ function catching<T>(callback: (value: T) => void, fail: Fail): (value: T) => vo
   };
 }
 
-/** What was found in a directory: in one piece, where that is short. */
+/** Renders a directory listing, in one piece if it is short. */
 function listing(found: Event, headers: Headers): Answer | LongAnswer {
   const pieces = renderPieces(found);
   const first = pieces.next().value ?? "";
@@ -253,7 +253,7 @@ function isKeyMethod(method: string): method is KeyMethod {
 
 const FORM: ReturnType<typeof parseMediaType> = { type: FORM_TYPE, error: undefined };
 
-/** Go takes a body without a type for bytes. */
+/** Go treats a body without a content type as binary data. */
 function mediaTypeOf(header: string): ReturnType<typeof parseMediaType> {
   if (header === FORM_TYPE) return FORM;
   return parseMediaType(header === "" ? "application/octet-stream" : header);

@@ -5,7 +5,7 @@ import type { Handler } from "../http/exchange.ts";
 import { readJsonBody } from "../http/json-body.ts";
 import { fieldOf, isObject, scanJson } from "./go-json-scan.ts";
 
-/** Names, letters and numbers of capnslog's levels, and ours in their place. */
+/** Maps the names, letters and numbers of capnslog's levels to the nearest log level. */
 const LEVELS: ReadonlyMap<string, LogLevel> = new Map<string, LogLevel>([
   ["CRITICAL", "error"],
   ["C", "error"],

@@ -17,7 +17,7 @@ import { readJsonBody } from "../http/json-body.ts";
 import { parsePeerUrls } from "../peer-urls.ts";
 import type { Gate } from "./auth/gate.ts";
 import { fieldOf, isObject, type Json, kindOf, unmarshalJson } from "./go-json-scan.ts";
-import { type NodePort } from "./node-port.ts";
+import type { NodePort } from "./node-port.ts";
 
 const PREFIX = "/v2/members";
 const METHODS = ["GET", "POST", "DELETE", "PUT"];
@@ -75,16 +75,16 @@ export function createMembers({ node, gate, logger }: MembersOptions): Handler {
     }
   };
 
-  /** @throws whatever is no refusal of the node's. */
+  /** Converts an ApiError to a response, and rethrows any other error. */
   const failed = (error: unknown, msg: string, id: bigint | undefined, isRemoval = false): Answer => {
     if (!(error instanceof ApiError)) throw error;
-    const shown = id?.toString(16) ?? "";
+    const hexId = id?.toString(16) ?? "";
     if ((error.reason === "idExists" || error.reason === "peerUrlExists") && !isRemoval) {
       if (id === undefined || error.reason === "peerUrlExists") return refuse(409, error.message);
     }
-    if (error.reason === "idNotFound" && id !== undefined) return refuse(404, `No such member: ${shown}`);
-    if (error.reason === "idRemoved" && isRemoval) return refuse(410, `Member permanently removed: ${shown}`);
-    logger.warn(msg, { ...(id === undefined ? {} : { "member-id": shown }), error: error.message });
+    if (error.reason === "idNotFound" && id !== undefined) return refuse(404, `No such member: ${hexId}`);
+    if (error.reason === "idRemoved" && isRemoval) return refuse(410, `Member permanently removed: ${hexId}`);
+    logger.warn(msg, { ...(id === undefined ? {} : { "member-id": hexId }), error: error.message });
     return refuse(500, "Internal Server Error");
   };
 
@@ -140,7 +140,7 @@ async function peerUrlsOf(exchange: Exchange): Promise<string[] | BadBody> {
   return checkedUrls(result.value);
 }
 
-/** Only what has parameters is trimmed and read in any case. */
+/** Like etcd, trims and lower-cases the type only if it has parameters. */
 function mediaTypeOf(header: string): string {
   const end = header.indexOf(";");
   return end === -1 ? header : header.slice(0, end).toLowerCase().trim();

@@ -1,7 +1,6 @@
 /**
- * What a node counts and measures, by etcd's names. The node calls these as things happen; `/metrics` prints them.
- * Source: etcd `server/etcdserver/metrics.go`, `server/wal/metrics.go`, `server/mvcc/metrics.go`,
- * `server/etcdserver/api/snap/metrics.go`.
+ * The metrics that a node records as events occur. Names are etcd's. Source: etcd `server/etcdserver/metrics.go`,
+ * `server/wal/metrics.go`, `server/mvcc/metrics.go`, `server/etcdserver/api/snap/metrics.go`.
  */
 
 import { exponentialBounds, PlainHistogram } from "../../../lib/plain-histogram.ts";
@@ -9,51 +8,39 @@ import { Counter, exponentialBuckets, Gauge, Histogram, type Registry } from "..
 import { type Labelled, registerTallies } from "./tally-metric.ts";
 
 export interface NodeMetrics {
-  /** A leader was seen that was not the last one (`etcd_server_leader_changes_seen_total`). */
   leaderChanged(): void;
-  /** `etcd_server_proposals_pending`. */
   proposalStarted(): void;
   proposalEnded(): void;
-  /** `etcd_server_proposals_failed_total`: it timed out or was dropped. */
+  /** A proposal timed out or was dropped. */
   proposalFailed(): void;
-  /** `etcd_server_slow_apply_total`. */
   slowApply(): void;
-  /** `etcd_server_heartbeat_send_failures_total`: the leader was too late with its heartbeats. */
+  /** The leader sent its heartbeats too late. */
   heartbeatSendFailed(): void;
-  /** `etcd_disk_wal_fsync_duration_seconds`. */
   walSynced(seconds: number): void;
-  /** `etcd_disk_wal_write_bytes_total`, `etcd_disk_wal_write_duration_seconds`: a write and its sync are one here. */
+  /** The duration includes the sync. */
   walWritten(bytes: number, seconds: number): void;
-  /** `etcd_disk_backend_commit_duration_seconds`. */
   backendCommitted(seconds: number): void;
-  /** `etcd_snap_fsync_duration_seconds`: a snapshot file was written and synced. */
+  /** A snapshot file was written and synced. */
   snapshotSynced(seconds: number): void;
-  /** `etcd_debugging_snap_save_marshalling_duration_seconds`. */
   snapshotMarshalled(seconds: number): void;
-  /** `etcd_debugging_snap_save_total_duration_seconds`. */
   snapshotSaved(seconds: number): void;
-  /** `etcd_snap_db_fsync_duration_seconds`: of a database that was received. */
+  /** A database received from the leader was synced. */
   databaseSynced(seconds: number): void;
-  /** `etcd_snap_db_save_total_duration_seconds`. */
   databaseSaved(seconds: number): void;
-  /** `etcd_server_snapshot_apply_in_progress_total`. */
   snapshotApplying(isApplying: boolean): void;
-  /** `etcd_server_slow_read_indexes_total`: nobody vouched for a read in its time. */
+  /** A read index was not confirmed in time. */
   readIndexSlow(): void;
-  /** `etcd_server_read_indexes_failed_total`: for another reason. */
+  /** A read index failed for a reason other than a timeout. */
   readIndexFailed(): void;
-  /** `etcd_server_learner_promote_successes`, by this member as the leader. */
+  /** This member promoted a learner while it was the leader. */
   learnerPromoted(): void;
-  /** `etcd_server_learner_promote_failures`. @param reason The error's text. */
+  /** @param reason The error message. */
   learnerNotPromoted(reason: string): void;
-  /** `etcd_debugging_mvcc_{db,index}_compaction_pause_duration_milliseconds`. */
-  compactionPaused(what: "database" | "index", ms: number): void;
-  /** `etcd_debugging_mvcc_db_compaction_{total_duration_milliseconds,last}`. */
+  compactionPaused(part: "database" | "index", ms: number): void;
   compactionFinished(ms: number): void;
-  /** `etcd_server_apply_duration_seconds`: something is applied now. */
   applyBegins(): void;
-  /** @param operation `PUT` of the v2 API, `Put` of v3. */
-  applyEnds(version: "v2" | "v3", operation: string, isGood: boolean): void;
+  /** @param operation For example `PUT` in the v2 API, or `Put` in v3. */
+  applyEnds(version: "v2" | "v3", operation: string, succeeded: boolean): void;
 }
 
 export function createNodeMetrics(registry: Registry): NodeMetrics {
@@ -91,7 +78,7 @@ export function createNodeMetrics(registry: Registry): NodeMetrics {
     buckets: exponentialBuckets(0.001, 2, 14),
     registers,
   });
-  // A gauge in etcd, too.
+  // Despite its name, this is a gauge in etcd.
   const walBytes = gauge("etcd_disk_wal_write_bytes_total", "Total number of bytes written in WAL.");
   const backendCommits = new Histogram({
     name: "etcd_disk_backend_commit_duration_seconds",
@@ -222,7 +209,7 @@ function compactionMetrics(
     registers: [registry],
   });
   return {
-    compactionPaused: (what, ms) => pauses[what].observe(ms),
+    compactionPaused: (part, ms) => pauses[part].observe(ms),
     compactionFinished(ms) {
       totals.observe(ms);
       last.set(Math.floor(Date.now() / 1000));
@@ -230,7 +217,7 @@ function compactionMetrics(
   };
 }
 
-/** Every write comes by here: so plain numbers, by operation. */
+/** Uses plain histograms, because this runs for every write. */
 function applyMeter(registry: Registry): Pick<NodeMetrics, "applyBegins" | "applyEnds"> {
   const all: Labelled[] = [];
   const makeMap = (): Map<string, PlainHistogram> => new Map();
@@ -246,13 +233,13 @@ function applyMeter(registry: Registry): Pick<NodeMetrics, "applyBegins" | "appl
     applyBegins() {
       startedAt = performance.now();
     },
-    applyEnds(version, operation, isGood) {
-      const byOperation = (isGood ? good : bad)[version];
+    applyEnds(version, operation, succeeded) {
+      const byOperation = (succeeded ? good : bad)[version];
       let tally = byOperation.get(operation);
       if (tally === undefined) {
         tally = new PlainHistogram(exponentialBounds(0.0001, 2, 20));
         byOperation.set(operation, tally);
-        all.push({ labels: { op: operation, success: String(isGood), version }, tally });
+        all.push({ labels: { op: operation, success: String(succeeded), version }, tally });
       }
       tally.add((performance.now() - startedAt) / 1000);
     },

@@ -1,4 +1,4 @@
-/** Prints tallies (`src/lib/plain-histogram.ts`) as a histogram of Prometheus. */
+/** Exposes the histograms of `src/lib/plain-histogram.ts` to Prometheus. */
 import type { MetricObjectWithValues, MetricValueWithName } from "prom-client";
 import type { PlainHistogram } from "../../../lib/plain-histogram.ts";
 import { Histogram, type Registry } from "../../../lib/prom-client.ts";
@@ -11,7 +11,7 @@ export interface Labelled {
 export interface TallyMetric {
   readonly name: string;
   readonly help: string;
-  /** As they are when somebody asks. */
+  /** Called at every scrape. */
   readonly tallies: () => Iterable<Labelled>;
 }
 
@@ -32,12 +32,12 @@ class TallyHistogram extends Histogram {
   override get(): Promise<Values> {
     const values = [...this.#metric.tallies()].flatMap((each) => lines(this.#metric.name, each));
     const { name, help } = this.#metric;
-    // The type of the library is an enum of its declarations, which is not there when it runs.
+    // The library declares this type as an enum that does not exist at run time.
     const type = "histogram" as unknown as Values["type"];
     return Promise.resolve({ name, help, type, values, aggregator: "sum", collect: () => undefined });
   }
 
-  /** What a registry asks for in place of `get`, where it is there. */
+  /** A registry calls this method instead of `get` if it exists. */
   getForPromString(): Promise<Values> {
     return this.get();
   }

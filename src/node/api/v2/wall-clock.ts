@@ -1,7 +1,7 @@
-/** The clock that expirations are computed by. */
+/** The clock for the expiration of v2 keys. */
 import { wallClock } from "../../../lib/wall-clock.ts";
 
-/** Nanoseconds since 1970, as fine as the machine tells. */
+/** Nanoseconds since 1970, with millisecond resolution. */
 export function nowNanoseconds(): bigint {
   return BigInt(wallClock.read().earliest) * 1_000_000n;
 }

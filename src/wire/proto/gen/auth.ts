@@ -2,7 +2,7 @@
 import { Slab } from "../slab.ts";
 import { EMPTY_BYTES, emptyWriter, Reader, type Writer } from "../wire.ts";
 
-// Messages of one file live about as long: those of the log, of the store, of a call.
+// Each file has its own slab, because its messages have similar lifetimes.
 const slab = new Slab();
 
 export interface UserAddOptions {
@@ -24,7 +24,7 @@ export function decodeUserAddOptions(bytes: Uint8Array): UserAddOptions {
   return readUserAddOptions(new Reader(bytes, "UserAddOptions"), USER_ADD_OPTIONS);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readUserAddOptions(reader: Reader, base: UserAddOptions): UserAddOptions {
   let noPassword = base.noPassword;
   while (reader.next()) {
@@ -77,7 +77,7 @@ export function decodeUser(bytes: Uint8Array): User {
   return readUser(new Reader(bytes, "User"), USER);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readUser(reader: Reader, base: User): User {
   let name = base.name;
   let password = base.password;
@@ -126,7 +126,7 @@ export const PermissionType = {
   write: 1,
   readwrite: 2,
 } as const;
-/** A number of PermissionType, or one of a later version. */
+/** A value of PermissionType, or an unknown value from a later version. */
 export type PermissionType = number;
 
 export interface Permission {
@@ -154,7 +154,7 @@ export function decodePermission(bytes: Uint8Array): Permission {
   return readPermission(new Reader(bytes, "Permission"), PERMISSION);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readPermission(reader: Reader, base: Permission): Permission {
   let permType = base.permType;
   let key = base.key;
@@ -211,7 +211,7 @@ export function decodeRole(bytes: Uint8Array): Role {
   return readRole(new Reader(bytes, "Role"), ROLE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readRole(reader: Reader, base: Role): Role {
   let name = base.name;
   const keyPermission = base.keyPermission.slice();

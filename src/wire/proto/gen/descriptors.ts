@@ -1,4 +1,4 @@
-/** What the messages of services look like, written by `scripts/generate-proto.ts`: do not edit. Pure. */
+/** Descriptors of the services' messages, written by `scripts/generate-proto.ts`: do not edit. Pure. */
 import { type MessageDescriptor, message, type MethodDescriptor } from "../descriptor.ts";
 import * as auth from "./auth.ts";
 import * as election from "./election.ts";
@@ -6,7 +6,7 @@ import * as kv from "./kv.ts";
 import * as lock from "./lock.ts";
 import * as rpc from "./rpc.ts";
 
-/** By full name. */
+/** Messages keyed by full name. */
 export const MESSAGES: Readonly<Record<string, MessageDescriptor>> = {
   "etcdserverpb.RangeRequest": message(
     "etcdserverpb.RangeRequest",
@@ -895,7 +895,7 @@ export const MESSAGES: Readonly<Record<string, MessageDescriptor>> = {
   ),
 };
 
-/** By full name: numbers by the names of values. */
+/** The values of each enum, keyed by the enum's full name. */
 export const ENUMS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   "etcdserverpb.RangeRequest.SortOrder": { NONE: 0, ASCEND: 1, DESCEND: 2 },
   "etcdserverpb.RangeRequest.SortTarget": { KEY: 0, VERSION: 1, CREATE: 2, MOD: 3, VALUE: 4 },

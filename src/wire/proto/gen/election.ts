@@ -15,7 +15,7 @@ import {
   writeResponseHeader,
 } from "./rpc.ts";
 
-// Messages of one file live about as long: those of the log, of the store, of a call.
+// Each file has its own slab, because its messages have similar lifetimes.
 const slab = new Slab();
 
 export interface CampaignRequest {
@@ -43,7 +43,7 @@ export function decodeCampaignRequest(bytes: Uint8Array): CampaignRequest {
   return readCampaignRequest(new Reader(bytes, "CampaignRequest"), CAMPAIGN_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readCampaignRequest(reader: Reader, base: CampaignRequest): CampaignRequest {
   let name = base.name;
   let lease = base.lease;
@@ -100,7 +100,7 @@ export function decodeCampaignResponse(bytes: Uint8Array): CampaignResponse {
   return readCampaignResponse(new Reader(bytes, "CampaignResponse"), CAMPAIGN_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readCampaignResponse(reader: Reader, base: CampaignResponse): CampaignResponse {
   let header = base.header;
   let leader = base.leader;
@@ -166,7 +166,7 @@ export function decodeLeaderKey(bytes: Uint8Array): LeaderKey {
   return readLeaderKey(new Reader(bytes, "LeaderKey"), LEADER_KEY);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readLeaderKey(reader: Reader, base: LeaderKey): LeaderKey {
   let name = base.name;
   let key = base.key;
@@ -225,7 +225,7 @@ export function decodeLeaderRequest(bytes: Uint8Array): LeaderRequest {
   return readLeaderRequest(new Reader(bytes, "LeaderRequest"), LEADER_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readLeaderRequest(reader: Reader, base: LeaderRequest): LeaderRequest {
   let name = base.name;
   while (reader.next()) {
@@ -272,7 +272,7 @@ export function decodeLeaderResponse(bytes: Uint8Array): LeaderResponse {
   return readLeaderResponse(new Reader(bytes, "LeaderResponse"), LEADER_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readLeaderResponse(reader: Reader, base: LeaderResponse): LeaderResponse {
   let header = base.header;
   let kv = base.kv;
@@ -332,7 +332,7 @@ export function decodeResignRequest(bytes: Uint8Array): ResignRequest {
   return readResignRequest(new Reader(bytes, "ResignRequest"), RESIGN_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readResignRequest(reader: Reader, base: ResignRequest): ResignRequest {
   let leader = base.leader;
   while (reader.next()) {
@@ -380,7 +380,7 @@ export function decodeResignResponse(bytes: Uint8Array): ResignResponse {
   return readResignResponse(new Reader(bytes, "ResignResponse"), RESIGN_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readResignResponse(reader: Reader, base: ResignResponse): ResignResponse {
   let header = base.header;
   while (reader.next()) {
@@ -431,7 +431,7 @@ export function decodeProclaimRequest(bytes: Uint8Array): ProclaimRequest {
   return readProclaimRequest(new Reader(bytes, "ProclaimRequest"), PROCLAIM_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readProclaimRequest(reader: Reader, base: ProclaimRequest): ProclaimRequest {
   let leader = base.leader;
   let value = base.value;
@@ -484,7 +484,7 @@ export function decodeProclaimResponse(bytes: Uint8Array): ProclaimResponse {
   return readProclaimResponse(new Reader(bytes, "ProclaimResponse"), PROCLAIM_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readProclaimResponse(reader: Reader, base: ProclaimResponse): ProclaimResponse {
   let header = base.header;
   while (reader.next()) {

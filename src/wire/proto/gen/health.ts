@@ -3,7 +3,7 @@ import type { RpcMethod } from "../rpc-method.ts";
 import { Slab } from "../slab.ts";
 import { emptyWriter, Reader, type Writer } from "../wire.ts";
 
-// Messages of one file live about as long: those of the log, of the store, of a call.
+// Each file has its own slab, because its messages have similar lifetimes.
 const slab = new Slab();
 
 export interface HealthCheckRequest {
@@ -25,7 +25,7 @@ export function decodeHealthCheckRequest(bytes: Uint8Array): HealthCheckRequest 
   return readHealthCheckRequest(new Reader(bytes, "HealthCheckRequest"), HEALTH_CHECK_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readHealthCheckRequest(reader: Reader, base: HealthCheckRequest): HealthCheckRequest {
   let service = base.service;
   while (reader.next()) {
@@ -56,7 +56,7 @@ export const ServingStatus = {
   notServing: 2,
   serviceUnknown: 3,
 } as const;
-/** A number of ServingStatus, or one of a later version. */
+/** A value of ServingStatus, or an unknown value from a later version. */
 export type ServingStatus = number;
 
 export interface HealthCheckResponse {
@@ -78,7 +78,7 @@ export function decodeHealthCheckResponse(bytes: Uint8Array): HealthCheckRespons
   return readHealthCheckResponse(new Reader(bytes, "HealthCheckResponse"), HEALTH_CHECK_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readHealthCheckResponse(reader: Reader, base: HealthCheckResponse): HealthCheckResponse {
   let status = base.status;
   while (reader.next()) {

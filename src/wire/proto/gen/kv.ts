@@ -2,7 +2,7 @@
 import { Slab } from "../slab.ts";
 import { decoded, EMPTY_BYTES, type Encoded, emptyWriter, Reader, type Writer } from "../wire.ts";
 
-// Messages of one file live about as long: those of the log, of the store, of a call.
+// Each file has its own slab, because its messages have similar lifetimes.
 const slab = new Slab();
 
 export interface KeyValue {
@@ -39,7 +39,7 @@ export function decodeKeyValue(bytes: Uint8Array): KeyValue {
   return readKeyValue(new Reader(bytes, "KeyValue"), KEY_VALUE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readKeyValue(reader: Reader, base: KeyValue): KeyValue {
   let key = base.key;
   let createRevision = base.createRevision;
@@ -93,7 +93,7 @@ export const EventType = {
   put: 0,
   delete: 1,
 } as const;
-/** A number of EventType, or one of a later version. */
+/** A value of EventType, or an unknown value from a later version. */
 export type EventType = number;
 
 export interface Event {
@@ -121,7 +121,7 @@ export function decodeEvent(bytes: Uint8Array): Event {
   return readEvent(new Reader(bytes, "Event"), EVENT);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readEvent(reader: Reader, base: Event): Event {
   let type = base.type;
   let kv = base.kv;

@@ -12,7 +12,7 @@ import {
   writeLeaseTimeToLiveResponse,
 } from "./rpc.ts";
 
-// Messages of one file live about as long: those of the log, of the store, of a call.
+// Each file has its own slab, because its messages have similar lifetimes.
 const slab = new Slab();
 
 export interface Lease {
@@ -40,7 +40,7 @@ export function decodeLease(bytes: Uint8Array): Lease {
   return readLease(new Reader(bytes, "Lease"), LEASE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readLease(reader: Reader, base: Lease): Lease {
   let id = base.id;
   let ttl = base.ttl;
@@ -94,7 +94,7 @@ export function decodeLeaseInternalRequest(bytes: Uint8Array): LeaseInternalRequ
   return readLeaseInternalRequest(new Reader(bytes, "LeaseInternalRequest"), LEASE_INTERNAL_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readLeaseInternalRequest(reader: Reader, base: LeaseInternalRequest): LeaseInternalRequest {
   let leaseTimeToLiveRequest = base.leaseTimeToLiveRequest;
   while (reader.next()) {
@@ -142,7 +142,7 @@ export function decodeLeaseInternalResponse(bytes: Uint8Array): LeaseInternalRes
   return readLeaseInternalResponse(new Reader(bytes, "LeaseInternalResponse"), LEASE_INTERNAL_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readLeaseInternalResponse(reader: Reader, base: LeaseInternalResponse): LeaseInternalResponse {
   let leaseTimeToLiveResponse = base.leaseTimeToLiveResponse;
   while (reader.next()) {

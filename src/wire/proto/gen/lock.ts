@@ -9,7 +9,7 @@ import {
   writeResponseHeader,
 } from "./rpc.ts";
 
-// Messages of one file live about as long: those of the log, of the store, of a call.
+// Each file has its own slab, because its messages have similar lifetimes.
 const slab = new Slab();
 
 export interface LockRequest {
@@ -34,7 +34,7 @@ export function decodeLockRequest(bytes: Uint8Array): LockRequest {
   return readLockRequest(new Reader(bytes, "LockRequest"), LOCK_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readLockRequest(reader: Reader, base: LockRequest): LockRequest {
   let name = base.name;
   let lease = base.lease;
@@ -86,7 +86,7 @@ export function decodeLockResponse(bytes: Uint8Array): LockResponse {
   return readLockResponse(new Reader(bytes, "LockResponse"), LOCK_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readLockResponse(reader: Reader, base: LockResponse): LockResponse {
   let header = base.header;
   let key = base.key;
@@ -139,7 +139,7 @@ export function decodeUnlockRequest(bytes: Uint8Array): UnlockRequest {
   return readUnlockRequest(new Reader(bytes, "UnlockRequest"), UNLOCK_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readUnlockRequest(reader: Reader, base: UnlockRequest): UnlockRequest {
   let key = base.key;
   while (reader.next()) {
@@ -183,7 +183,7 @@ export function decodeUnlockResponse(bytes: Uint8Array): UnlockResponse {
   return readUnlockResponse(new Reader(bytes, "UnlockResponse"), UNLOCK_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readUnlockResponse(reader: Reader, base: UnlockResponse): UnlockResponse {
   let header = base.header;
   while (reader.next()) {

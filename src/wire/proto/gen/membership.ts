@@ -2,7 +2,7 @@
 import { Slab } from "../slab.ts";
 import { emptyWriter, Reader, type Writer } from "../wire.ts";
 
-// Messages of one file live about as long: those of the log, of the store, of a call.
+// Each file has its own slab, because its messages have similar lifetimes.
 const slab = new Slab();
 
 export interface RaftAttributes {
@@ -27,7 +27,7 @@ export function decodeRaftAttributes(bytes: Uint8Array): RaftAttributes {
   return readRaftAttributes(new Reader(bytes, "RaftAttributes"), RAFT_ATTRIBUTES);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readRaftAttributes(reader: Reader, base: RaftAttributes): RaftAttributes {
   const peerUrls = base.peerUrls.slice();
   let isLearner = base.isLearner;
@@ -79,7 +79,7 @@ export function decodeAttributes(bytes: Uint8Array): Attributes {
   return readAttributes(new Reader(bytes, "Attributes"), ATTRIBUTES);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAttributes(reader: Reader, base: Attributes): Attributes {
   let name = base.name;
   const clientUrls = base.clientUrls.slice();
@@ -134,7 +134,7 @@ export function decodeMember(bytes: Uint8Array): Member {
   return readMember(new Reader(bytes, "Member"), MEMBER);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readMember(reader: Reader, base: Member): Member {
   let id = base.id;
   let raftAttributes = base.raftAttributes;
@@ -196,7 +196,7 @@ export function decodeClusterVersionSetRequest(bytes: Uint8Array): ClusterVersio
   return readClusterVersionSetRequest(new Reader(bytes, "ClusterVersionSetRequest"), CLUSTER_VERSION_SET_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readClusterVersionSetRequest(reader: Reader, base: ClusterVersionSetRequest): ClusterVersionSetRequest {
   let ver = base.ver;
   while (reader.next()) {
@@ -243,7 +243,7 @@ export function decodeClusterMemberAttrSetRequest(bytes: Uint8Array): ClusterMem
   return readClusterMemberAttrSetRequest(new Reader(bytes, "ClusterMemberAttrSetRequest"), CLUSTER_MEMBER_ATTR_SET_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readClusterMemberAttrSetRequest(reader: Reader, base: ClusterMemberAttrSetRequest): ClusterMemberAttrSetRequest {
   let memberId = base.memberId;
   let memberAttributes = base.memberAttributes;
@@ -299,7 +299,7 @@ export function decodeDowngradeInfoSetRequest(bytes: Uint8Array): DowngradeInfoS
   return readDowngradeInfoSetRequest(new Reader(bytes, "DowngradeInfoSetRequest"), DOWNGRADE_INFO_SET_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readDowngradeInfoSetRequest(reader: Reader, base: DowngradeInfoSetRequest): DowngradeInfoSetRequest {
   let enabled = base.enabled;
   let ver = base.ver;

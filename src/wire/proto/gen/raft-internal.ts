@@ -118,7 +118,7 @@ import {
   writeTxnRequest,
 } from "./rpc.ts";
 
-// Messages of one file live about as long: those of the log, of the store, of a call.
+// Each file has its own slab, because its messages have similar lifetimes.
 const slab = new Slab();
 
 export interface RequestHeader {
@@ -146,7 +146,7 @@ export function decodeRequestHeader(bytes: Uint8Array): RequestHeader {
   return readRequestHeader(new Reader(bytes, "RequestHeader"), REQUEST_HEADER);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readRequestHeader(reader: Reader, base: RequestHeader): RequestHeader {
   let id = base.id;
   let username = base.username;
@@ -290,7 +290,7 @@ export function decodeInternalRaftRequest(bytes: Uint8Array): InternalRaftReques
   return readInternalRaftRequest(new Reader(bytes, "InternalRaftRequest"), INTERNAL_RAFT_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readInternalRaftRequest(reader: Reader, base: InternalRaftRequest): InternalRaftRequest {
   let id = base.id;
   let range = base.range;
@@ -598,7 +598,7 @@ export function decodeEmptyResponse(bytes: Uint8Array): EmptyResponse {
   return readEmptyResponse(new Reader(bytes, "EmptyResponse"), EMPTY_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readEmptyResponse(reader: Reader, base: EmptyResponse): EmptyResponse {
   while (reader.next()) reader.skip();
   return base;
@@ -637,7 +637,7 @@ export function decodeInternalAuthenticateRequest(bytes: Uint8Array): InternalAu
   return readInternalAuthenticateRequest(new Reader(bytes, "InternalAuthenticateRequest"), INTERNAL_AUTHENTICATE_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readInternalAuthenticateRequest(reader: Reader, base: InternalAuthenticateRequest): InternalAuthenticateRequest {
   let name = base.name;
   let password = base.password;

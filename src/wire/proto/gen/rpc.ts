@@ -23,7 +23,7 @@ import {
   writeKeyValue,
 } from "./kv.ts";
 
-// Messages of one file live about as long: those of the log, of the store, of a call.
+// Each file has its own slab, because its messages have similar lifetimes.
 const slab = new Slab();
 
 export interface ResponseHeader {
@@ -54,7 +54,7 @@ export function decodeResponseHeader(bytes: Uint8Array): ResponseHeader {
   return readResponseHeader(new Reader(bytes, "ResponseHeader"), RESPONSE_HEADER);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readResponseHeader(reader: Reader, base: ResponseHeader): ResponseHeader {
   let clusterId = base.clusterId;
   let memberId = base.memberId;
@@ -99,7 +99,7 @@ export const SortOrder = {
   ascend: 1,
   descend: 2,
 } as const;
-/** A number of SortOrder, or one of a later version. */
+/** A value of SortOrder, or an unknown value from a later version. */
 export type SortOrder = number;
 
 export const SortTarget = {
@@ -109,7 +109,7 @@ export const SortTarget = {
   mod: 3,
   value: 4,
 } as const;
-/** A number of SortTarget, or one of a later version. */
+/** A value of SortTarget, or an unknown value from a later version. */
 export type SortTarget = number;
 
 export interface RangeRequest {
@@ -167,7 +167,7 @@ export function decodeRangeRequest(bytes: Uint8Array): RangeRequest {
   return readRangeRequest(new Reader(bytes, "RangeRequest"), RANGE_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readRangeRequest(reader: Reader, base: RangeRequest): RangeRequest {
   let key = base.key;
   let rangeEnd = base.rangeEnd;
@@ -280,7 +280,7 @@ export function decodeRangeResponse(bytes: Uint8Array): RangeResponse {
   return readRangeResponse(new Reader(bytes, "RangeResponse"), RANGE_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readRangeResponse(reader: Reader, base: RangeResponse): RangeResponse {
   let header = base.header;
   const kvs = base.kvs.slice();
@@ -370,7 +370,7 @@ export function decodePutRequest(bytes: Uint8Array): PutRequest {
   return readPutRequest(new Reader(bytes, "PutRequest"), PUT_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readPutRequest(reader: Reader, base: PutRequest): PutRequest {
   let key = base.key;
   let value = base.value;
@@ -442,7 +442,7 @@ export function decodePutResponse(bytes: Uint8Array): PutResponse {
   return readPutResponse(new Reader(bytes, "PutResponse"), PUT_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readPutResponse(reader: Reader, base: PutResponse): PutResponse {
   let header = base.header;
   let prevKv = base.prevKv;
@@ -508,7 +508,7 @@ export function decodeDeleteRangeRequest(bytes: Uint8Array): DeleteRangeRequest 
   return readDeleteRangeRequest(new Reader(bytes, "DeleteRangeRequest"), DELETE_RANGE_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readDeleteRangeRequest(reader: Reader, base: DeleteRangeRequest): DeleteRangeRequest {
   let key = base.key;
   let rangeEnd = base.rangeEnd;
@@ -568,7 +568,7 @@ export function decodeDeleteRangeResponse(bytes: Uint8Array): DeleteRangeRespons
   return readDeleteRangeResponse(new Reader(bytes, "DeleteRangeResponse"), DELETE_RANGE_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readDeleteRangeResponse(reader: Reader, base: DeleteRangeResponse): DeleteRangeResponse {
   let header = base.header;
   let deleted = base.deleted;
@@ -647,7 +647,7 @@ export function decodeRequestOp(bytes: Uint8Array): RequestOp {
   return readRequestOp(new Reader(bytes, "RequestOp"), REQUEST_OP);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readRequestOp(reader: Reader, base: RequestOp): RequestOp {
   let requestRange = base.requestRange;
   let requestPut = base.requestPut;
@@ -743,7 +743,7 @@ export function decodeResponseOp(bytes: Uint8Array): ResponseOp {
   return readResponseOp(new Reader(bytes, "ResponseOp"), RESPONSE_OP);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readResponseOp(reader: Reader, base: ResponseOp): ResponseOp {
   let responseRange = base.responseRange;
   let responsePut = base.responsePut;
@@ -817,7 +817,7 @@ export const CompareResult = {
   less: 2,
   notEqual: 3,
 } as const;
-/** A number of CompareResult, or one of a later version. */
+/** A value of CompareResult, or an unknown value from a later version. */
 export type CompareResult = number;
 
 export const CompareTarget = {
@@ -827,7 +827,7 @@ export const CompareTarget = {
   value: 3,
   lease: 4,
 } as const;
-/** A number of CompareTarget, or one of a later version. */
+/** A value of CompareTarget, or an unknown value from a later version. */
 export type CompareTarget = number;
 
 export interface Compare {
@@ -873,7 +873,7 @@ export function decodeCompare(bytes: Uint8Array): Compare {
   return readCompare(new Reader(bytes, "Compare"), COMPARE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readCompare(reader: Reader, base: Compare): Compare {
   let result = base.result;
   let target = base.target;
@@ -983,7 +983,7 @@ export function decodeTxnRequest(bytes: Uint8Array): TxnRequest {
   return readTxnRequest(new Reader(bytes, "TxnRequest"), TXN_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readTxnRequest(reader: Reader, base: TxnRequest): TxnRequest {
   const compare = base.compare.slice();
   const success = base.success.slice();
@@ -1055,7 +1055,7 @@ export function decodeTxnResponse(bytes: Uint8Array): TxnResponse {
   return readTxnResponse(new Reader(bytes, "TxnResponse"), TXN_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readTxnResponse(reader: Reader, base: TxnResponse): TxnResponse {
   let header = base.header;
   let succeeded = base.succeeded;
@@ -1120,7 +1120,7 @@ export function decodeCompactionRequest(bytes: Uint8Array): CompactionRequest {
   return readCompactionRequest(new Reader(bytes, "CompactionRequest"), COMPACTION_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readCompactionRequest(reader: Reader, base: CompactionRequest): CompactionRequest {
   let revision = base.revision;
   let physical = base.physical;
@@ -1169,7 +1169,7 @@ export function decodeCompactionResponse(bytes: Uint8Array): CompactionResponse 
   return readCompactionResponse(new Reader(bytes, "CompactionResponse"), COMPACTION_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readCompactionResponse(reader: Reader, base: CompactionResponse): CompactionResponse {
   let header = base.header;
   while (reader.next()) {
@@ -1211,7 +1211,7 @@ export function decodeHashRequest(bytes: Uint8Array): HashRequest {
   return readHashRequest(new Reader(bytes, "HashRequest"), HASH_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readHashRequest(reader: Reader, base: HashRequest): HashRequest {
   while (reader.next()) reader.skip();
   return base;
@@ -1244,7 +1244,7 @@ export function decodeHashKVRequest(bytes: Uint8Array): HashKVRequest {
   return readHashKVRequest(new Reader(bytes, "HashKVRequest"), HASH_KV_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readHashKVRequest(reader: Reader, base: HashKVRequest): HashKVRequest {
   let revision = base.revision;
   while (reader.next()) {
@@ -1294,7 +1294,7 @@ export function decodeHashKVResponse(bytes: Uint8Array): HashKVResponse {
   return readHashKVResponse(new Reader(bytes, "HashKVResponse"), HASH_KV_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readHashKVResponse(reader: Reader, base: HashKVResponse): HashKVResponse {
   let header = base.header;
   let hash = base.hash;
@@ -1355,7 +1355,7 @@ export function decodeHashResponse(bytes: Uint8Array): HashResponse {
   return readHashResponse(new Reader(bytes, "HashResponse"), HASH_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readHashResponse(reader: Reader, base: HashResponse): HashResponse {
   let header = base.header;
   let hash = base.hash;
@@ -1402,7 +1402,7 @@ export function decodeSnapshotRequest(bytes: Uint8Array): SnapshotRequest {
   return readSnapshotRequest(new Reader(bytes, "SnapshotRequest"), SNAPSHOT_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readSnapshotRequest(reader: Reader, base: SnapshotRequest): SnapshotRequest {
   while (reader.next()) reader.skip();
   return base;
@@ -1441,7 +1441,7 @@ export function decodeSnapshotResponse(bytes: Uint8Array): SnapshotResponse {
   return readSnapshotResponse(new Reader(bytes, "SnapshotResponse"), SNAPSHOT_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readSnapshotResponse(reader: Reader, base: SnapshotResponse): SnapshotResponse {
   let header = base.header;
   let remainingBytes = base.remainingBytes;
@@ -1505,7 +1505,7 @@ export function decodeWatchRequest(bytes: Uint8Array): WatchRequest {
   return readWatchRequest(new Reader(bytes, "WatchRequest"), WATCH_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readWatchRequest(reader: Reader, base: WatchRequest): WatchRequest {
   let createRequest = base.createRequest;
   let cancelRequest = base.cancelRequest;
@@ -1562,7 +1562,7 @@ export const FilterType = {
   noput: 0,
   nodelete: 1,
 } as const;
-/** A number of FilterType, or one of a later version. */
+/** A value of FilterType, or an unknown value from a later version. */
 export type FilterType = number;
 
 export interface WatchCreateRequest {
@@ -1605,7 +1605,7 @@ export function decodeWatchCreateRequest(bytes: Uint8Array): WatchCreateRequest 
   return readWatchCreateRequest(new Reader(bytes, "WatchCreateRequest"), WATCH_CREATE_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readWatchCreateRequest(reader: Reader, base: WatchCreateRequest): WatchCreateRequest {
   let key = base.key;
   let rangeEnd = base.rangeEnd;
@@ -1684,7 +1684,7 @@ export function decodeWatchCancelRequest(bytes: Uint8Array): WatchCancelRequest 
   return readWatchCancelRequest(new Reader(bytes, "WatchCancelRequest"), WATCH_CANCEL_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readWatchCancelRequest(reader: Reader, base: WatchCancelRequest): WatchCancelRequest {
   let watchId = base.watchId;
   while (reader.next()) {
@@ -1722,7 +1722,7 @@ export function decodeWatchProgressRequest(bytes: Uint8Array): WatchProgressRequ
   return readWatchProgressRequest(new Reader(bytes, "WatchProgressRequest"), WATCH_PROGRESS_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readWatchProgressRequest(reader: Reader, base: WatchProgressRequest): WatchProgressRequest {
   while (reader.next()) reader.skip();
   return base;
@@ -1776,7 +1776,7 @@ export function decodeWatchResponse(bytes: Uint8Array): WatchResponse {
   return readWatchResponse(new Reader(bytes, "WatchResponse"), WATCH_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readWatchResponse(reader: Reader, base: WatchResponse): WatchResponse {
   let header = base.header;
   let watchId = base.watchId;
@@ -1866,7 +1866,7 @@ export function decodeLeaseGrantRequest(bytes: Uint8Array): LeaseGrantRequest {
   return readLeaseGrantRequest(new Reader(bytes, "LeaseGrantRequest"), LEASE_GRANT_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readLeaseGrantRequest(reader: Reader, base: LeaseGrantRequest): LeaseGrantRequest {
   let ttl = base.ttl;
   let id = base.id;
@@ -1924,7 +1924,7 @@ export function decodeLeaseGrantResponse(bytes: Uint8Array): LeaseGrantResponse 
   return readLeaseGrantResponse(new Reader(bytes, "LeaseGrantResponse"), LEASE_GRANT_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readLeaseGrantResponse(reader: Reader, base: LeaseGrantResponse): LeaseGrantResponse {
   let header = base.header;
   let id = base.id;
@@ -1987,7 +1987,7 @@ export function decodeLeaseRevokeRequest(bytes: Uint8Array): LeaseRevokeRequest 
   return readLeaseRevokeRequest(new Reader(bytes, "LeaseRevokeRequest"), LEASE_REVOKE_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readLeaseRevokeRequest(reader: Reader, base: LeaseRevokeRequest): LeaseRevokeRequest {
   let id = base.id;
   while (reader.next()) {
@@ -2031,7 +2031,7 @@ export function decodeLeaseRevokeResponse(bytes: Uint8Array): LeaseRevokeRespons
   return readLeaseRevokeResponse(new Reader(bytes, "LeaseRevokeResponse"), LEASE_REVOKE_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readLeaseRevokeResponse(reader: Reader, base: LeaseRevokeResponse): LeaseRevokeResponse {
   let header = base.header;
   while (reader.next()) {
@@ -2082,7 +2082,7 @@ export function decodeLeaseCheckpoint(bytes: Uint8Array): LeaseCheckpoint {
   return readLeaseCheckpoint(new Reader(bytes, "LeaseCheckpoint"), LEASE_CHECKPOINT);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readLeaseCheckpoint(reader: Reader, base: LeaseCheckpoint): LeaseCheckpoint {
   let id = base.id;
   let remainingTtl = base.remainingTtl;
@@ -2131,7 +2131,7 @@ export function decodeLeaseCheckpointRequest(bytes: Uint8Array): LeaseCheckpoint
   return readLeaseCheckpointRequest(new Reader(bytes, "LeaseCheckpointRequest"), LEASE_CHECKPOINT_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readLeaseCheckpointRequest(reader: Reader, base: LeaseCheckpointRequest): LeaseCheckpointRequest {
   const checkpoints = base.checkpoints.slice();
   while (reader.next()) {
@@ -2179,7 +2179,7 @@ export function decodeLeaseCheckpointResponse(bytes: Uint8Array): LeaseCheckpoin
   return readLeaseCheckpointResponse(new Reader(bytes, "LeaseCheckpointResponse"), LEASE_CHECKPOINT_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readLeaseCheckpointResponse(reader: Reader, base: LeaseCheckpointResponse): LeaseCheckpointResponse {
   let header = base.header;
   while (reader.next()) {
@@ -2227,7 +2227,7 @@ export function decodeLeaseKeepAliveRequest(bytes: Uint8Array): LeaseKeepAliveRe
   return readLeaseKeepAliveRequest(new Reader(bytes, "LeaseKeepAliveRequest"), LEASE_KEEP_ALIVE_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readLeaseKeepAliveRequest(reader: Reader, base: LeaseKeepAliveRequest): LeaseKeepAliveRequest {
   let id = base.id;
   while (reader.next()) {
@@ -2277,7 +2277,7 @@ export function decodeLeaseKeepAliveResponse(bytes: Uint8Array): LeaseKeepAliveR
   return readLeaseKeepAliveResponse(new Reader(bytes, "LeaseKeepAliveResponse"), LEASE_KEEP_ALIVE_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readLeaseKeepAliveResponse(reader: Reader, base: LeaseKeepAliveResponse): LeaseKeepAliveResponse {
   let header = base.header;
   let id = base.id;
@@ -2338,7 +2338,7 @@ export function decodeLeaseTimeToLiveRequest(bytes: Uint8Array): LeaseTimeToLive
   return readLeaseTimeToLiveRequest(new Reader(bytes, "LeaseTimeToLiveRequest"), LEASE_TIME_TO_LIVE_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readLeaseTimeToLiveRequest(reader: Reader, base: LeaseTimeToLiveRequest): LeaseTimeToLiveRequest {
   let id = base.id;
   let keys = base.keys;
@@ -2399,7 +2399,7 @@ export function decodeLeaseTimeToLiveResponse(bytes: Uint8Array): LeaseTimeToLiv
   return readLeaseTimeToLiveResponse(new Reader(bytes, "LeaseTimeToLiveResponse"), LEASE_TIME_TO_LIVE_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readLeaseTimeToLiveResponse(reader: Reader, base: LeaseTimeToLiveResponse): LeaseTimeToLiveResponse {
   let header = base.header;
   let id = base.id;
@@ -2461,7 +2461,7 @@ export function decodeLeaseLeasesRequest(bytes: Uint8Array): LeaseLeasesRequest 
   return readLeaseLeasesRequest(new Reader(bytes, "LeaseLeasesRequest"), LEASE_LEASES_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readLeaseLeasesRequest(reader: Reader, base: LeaseLeasesRequest): LeaseLeasesRequest {
   while (reader.next()) reader.skip();
   return base;
@@ -2494,7 +2494,7 @@ export function decodeLeaseStatus(bytes: Uint8Array): LeaseStatus {
   return readLeaseStatus(new Reader(bytes, "LeaseStatus"), LEASE_STATUS);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readLeaseStatus(reader: Reader, base: LeaseStatus): LeaseStatus {
   let id = base.id;
   while (reader.next()) {
@@ -2541,7 +2541,7 @@ export function decodeLeaseLeasesResponse(bytes: Uint8Array): LeaseLeasesRespons
   return readLeaseLeasesResponse(new Reader(bytes, "LeaseLeasesResponse"), LEASE_LEASES_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readLeaseLeasesResponse(reader: Reader, base: LeaseLeasesResponse): LeaseLeasesResponse {
   let header = base.header;
   const leases = base.leases.slice();
@@ -2610,7 +2610,7 @@ export function decodeMember(bytes: Uint8Array): Member {
   return readMember(new Reader(bytes, "Member"), MEMBER);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readMember(reader: Reader, base: Member): Member {
   let id = base.id;
   let name = base.name;
@@ -2677,7 +2677,7 @@ export function decodeMemberAddRequest(bytes: Uint8Array): MemberAddRequest {
   return readMemberAddRequest(new Reader(bytes, "MemberAddRequest"), MEMBER_ADD_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readMemberAddRequest(reader: Reader, base: MemberAddRequest): MemberAddRequest {
   const peerUrls = base.peerUrls.slice();
   let isLearner = base.isLearner;
@@ -2732,7 +2732,7 @@ export function decodeMemberAddResponse(bytes: Uint8Array): MemberAddResponse {
   return readMemberAddResponse(new Reader(bytes, "MemberAddResponse"), MEMBER_ADD_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readMemberAddResponse(reader: Reader, base: MemberAddResponse): MemberAddResponse {
   let header = base.header;
   let member = base.member;
@@ -2798,7 +2798,7 @@ export function decodeMemberRemoveRequest(bytes: Uint8Array): MemberRemoveReques
   return readMemberRemoveRequest(new Reader(bytes, "MemberRemoveRequest"), MEMBER_REMOVE_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readMemberRemoveRequest(reader: Reader, base: MemberRemoveRequest): MemberRemoveRequest {
   let id = base.id;
   while (reader.next()) {
@@ -2845,7 +2845,7 @@ export function decodeMemberRemoveResponse(bytes: Uint8Array): MemberRemoveRespo
   return readMemberRemoveResponse(new Reader(bytes, "MemberRemoveResponse"), MEMBER_REMOVE_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readMemberRemoveResponse(reader: Reader, base: MemberRemoveResponse): MemberRemoveResponse {
   let header = base.header;
   const members = base.members.slice();
@@ -2905,7 +2905,7 @@ export function decodeMemberUpdateRequest(bytes: Uint8Array): MemberUpdateReques
   return readMemberUpdateRequest(new Reader(bytes, "MemberUpdateRequest"), MEMBER_UPDATE_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readMemberUpdateRequest(reader: Reader, base: MemberUpdateRequest): MemberUpdateRequest {
   let id = base.id;
   const peerUrls = base.peerUrls.slice();
@@ -2957,7 +2957,7 @@ export function decodeMemberUpdateResponse(bytes: Uint8Array): MemberUpdateRespo
   return readMemberUpdateResponse(new Reader(bytes, "MemberUpdateResponse"), MEMBER_UPDATE_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readMemberUpdateResponse(reader: Reader, base: MemberUpdateResponse): MemberUpdateResponse {
   let header = base.header;
   const members = base.members.slice();
@@ -3014,7 +3014,7 @@ export function decodeMemberListRequest(bytes: Uint8Array): MemberListRequest {
   return readMemberListRequest(new Reader(bytes, "MemberListRequest"), MEMBER_LIST_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readMemberListRequest(reader: Reader, base: MemberListRequest): MemberListRequest {
   let linearizable = base.linearizable;
   while (reader.next()) {
@@ -3061,7 +3061,7 @@ export function decodeMemberListResponse(bytes: Uint8Array): MemberListResponse 
   return readMemberListResponse(new Reader(bytes, "MemberListResponse"), MEMBER_LIST_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readMemberListResponse(reader: Reader, base: MemberListResponse): MemberListResponse {
   let header = base.header;
   const members = base.members.slice();
@@ -3118,7 +3118,7 @@ export function decodeMemberPromoteRequest(bytes: Uint8Array): MemberPromoteRequ
   return readMemberPromoteRequest(new Reader(bytes, "MemberPromoteRequest"), MEMBER_PROMOTE_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readMemberPromoteRequest(reader: Reader, base: MemberPromoteRequest): MemberPromoteRequest {
   let id = base.id;
   while (reader.next()) {
@@ -3165,7 +3165,7 @@ export function decodeMemberPromoteResponse(bytes: Uint8Array): MemberPromoteRes
   return readMemberPromoteResponse(new Reader(bytes, "MemberPromoteResponse"), MEMBER_PROMOTE_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readMemberPromoteResponse(reader: Reader, base: MemberPromoteResponse): MemberPromoteResponse {
   let header = base.header;
   const members = base.members.slice();
@@ -3216,7 +3216,7 @@ export function decodeDefragmentRequest(bytes: Uint8Array): DefragmentRequest {
   return readDefragmentRequest(new Reader(bytes, "DefragmentRequest"), DEFRAGMENT_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readDefragmentRequest(reader: Reader, base: DefragmentRequest): DefragmentRequest {
   while (reader.next()) reader.skip();
   return base;
@@ -3249,7 +3249,7 @@ export function decodeDefragmentResponse(bytes: Uint8Array): DefragmentResponse 
   return readDefragmentResponse(new Reader(bytes, "DefragmentResponse"), DEFRAGMENT_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readDefragmentResponse(reader: Reader, base: DefragmentResponse): DefragmentResponse {
   let header = base.header;
   while (reader.next()) {
@@ -3297,7 +3297,7 @@ export function decodeMoveLeaderRequest(bytes: Uint8Array): MoveLeaderRequest {
   return readMoveLeaderRequest(new Reader(bytes, "MoveLeaderRequest"), MOVE_LEADER_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readMoveLeaderRequest(reader: Reader, base: MoveLeaderRequest): MoveLeaderRequest {
   let targetId = base.targetId;
   while (reader.next()) {
@@ -3341,7 +3341,7 @@ export function decodeMoveLeaderResponse(bytes: Uint8Array): MoveLeaderResponse 
   return readMoveLeaderResponse(new Reader(bytes, "MoveLeaderResponse"), MOVE_LEADER_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readMoveLeaderResponse(reader: Reader, base: MoveLeaderResponse): MoveLeaderResponse {
   let header = base.header;
   while (reader.next()) {
@@ -3375,7 +3375,7 @@ export const AlarmType = {
   nospace: 1,
   corrupt: 2,
 } as const;
-/** A number of AlarmType, or one of a later version. */
+/** A value of AlarmType, or an unknown value from a later version. */
 export type AlarmType = number;
 
 export const AlarmAction = {
@@ -3383,7 +3383,7 @@ export const AlarmAction = {
   activate: 1,
   deactivate: 2,
 } as const;
-/** A number of AlarmAction, or one of a later version. */
+/** A value of AlarmAction, or an unknown value from a later version. */
 export type AlarmAction = number;
 
 export interface AlarmRequest {
@@ -3411,7 +3411,7 @@ export function decodeAlarmRequest(bytes: Uint8Array): AlarmRequest {
   return readAlarmRequest(new Reader(bytes, "AlarmRequest"), ALARM_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAlarmRequest(reader: Reader, base: AlarmRequest): AlarmRequest {
   let action = base.action;
   let memberId = base.memberId;
@@ -3468,7 +3468,7 @@ export function decodeAlarmMember(bytes: Uint8Array): AlarmMember {
   return readAlarmMember(new Reader(bytes, "AlarmMember"), ALARM_MEMBER);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAlarmMember(reader: Reader, base: AlarmMember): AlarmMember {
   let memberId = base.memberId;
   let alarm = base.alarm;
@@ -3520,7 +3520,7 @@ export function decodeAlarmResponse(bytes: Uint8Array): AlarmResponse {
   return readAlarmResponse(new Reader(bytes, "AlarmResponse"), ALARM_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAlarmResponse(reader: Reader, base: AlarmResponse): AlarmResponse {
   let header = base.header;
   const alarms = base.alarms.slice();
@@ -3563,7 +3563,7 @@ export const DowngradeAction = {
   enable: 1,
   cancel: 2,
 } as const;
-/** A number of DowngradeAction, or one of a later version. */
+/** A value of DowngradeAction, or an unknown value from a later version. */
 export type DowngradeAction = number;
 
 export interface DowngradeRequest {
@@ -3588,7 +3588,7 @@ export function decodeDowngradeRequest(bytes: Uint8Array): DowngradeRequest {
   return readDowngradeRequest(new Reader(bytes, "DowngradeRequest"), DOWNGRADE_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readDowngradeRequest(reader: Reader, base: DowngradeRequest): DowngradeRequest {
   let action = base.action;
   let version = base.version;
@@ -3640,7 +3640,7 @@ export function decodeDowngradeResponse(bytes: Uint8Array): DowngradeResponse {
   return readDowngradeResponse(new Reader(bytes, "DowngradeResponse"), DOWNGRADE_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readDowngradeResponse(reader: Reader, base: DowngradeResponse): DowngradeResponse {
   let header = base.header;
   let version = base.version;
@@ -3687,7 +3687,7 @@ export function decodeStatusRequest(bytes: Uint8Array): StatusRequest {
   return readStatusRequest(new Reader(bytes, "StatusRequest"), STATUS_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readStatusRequest(reader: Reader, base: StatusRequest): StatusRequest {
   while (reader.next()) reader.skip();
   return base;
@@ -3747,7 +3747,7 @@ export function decodeStatusResponse(bytes: Uint8Array): StatusResponse {
   return readStatusResponse(new Reader(bytes, "StatusResponse"), STATUS_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readStatusResponse(reader: Reader, base: StatusResponse): StatusResponse {
   let header = base.header;
   let version = base.version;
@@ -3834,7 +3834,7 @@ export function decodeAuthEnableRequest(bytes: Uint8Array): AuthEnableRequest {
   return readAuthEnableRequest(new Reader(bytes, "AuthEnableRequest"), AUTH_ENABLE_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthEnableRequest(reader: Reader, base: AuthEnableRequest): AuthEnableRequest {
   while (reader.next()) reader.skip();
   return base;
@@ -3861,7 +3861,7 @@ export function decodeAuthDisableRequest(bytes: Uint8Array): AuthDisableRequest 
   return readAuthDisableRequest(new Reader(bytes, "AuthDisableRequest"), AUTH_DISABLE_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthDisableRequest(reader: Reader, base: AuthDisableRequest): AuthDisableRequest {
   while (reader.next()) reader.skip();
   return base;
@@ -3888,7 +3888,7 @@ export function decodeAuthStatusRequest(bytes: Uint8Array): AuthStatusRequest {
   return readAuthStatusRequest(new Reader(bytes, "AuthStatusRequest"), AUTH_STATUS_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthStatusRequest(reader: Reader, base: AuthStatusRequest): AuthStatusRequest {
   while (reader.next()) reader.skip();
   return base;
@@ -3924,7 +3924,7 @@ export function decodeAuthenticateRequest(bytes: Uint8Array): AuthenticateReques
   return readAuthenticateRequest(new Reader(bytes, "AuthenticateRequest"), AUTHENTICATE_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthenticateRequest(reader: Reader, base: AuthenticateRequest): AuthenticateRequest {
   let name = base.name;
   let password = base.password;
@@ -3982,7 +3982,7 @@ export function decodeAuthUserAddRequest(bytes: Uint8Array): AuthUserAddRequest 
   return readAuthUserAddRequest(new Reader(bytes, "AuthUserAddRequest"), AUTH_USER_ADD_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthUserAddRequest(reader: Reader, base: AuthUserAddRequest): AuthUserAddRequest {
   let name = base.name;
   let password = base.password;
@@ -4045,7 +4045,7 @@ export function decodeAuthUserGetRequest(bytes: Uint8Array): AuthUserGetRequest 
   return readAuthUserGetRequest(new Reader(bytes, "AuthUserGetRequest"), AUTH_USER_GET_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthUserGetRequest(reader: Reader, base: AuthUserGetRequest): AuthUserGetRequest {
   let name = base.name;
   while (reader.next()) {
@@ -4089,7 +4089,7 @@ export function decodeAuthUserDeleteRequest(bytes: Uint8Array): AuthUserDeleteRe
   return readAuthUserDeleteRequest(new Reader(bytes, "AuthUserDeleteRequest"), AUTH_USER_DELETE_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthUserDeleteRequest(reader: Reader, base: AuthUserDeleteRequest): AuthUserDeleteRequest {
   let name = base.name;
   while (reader.next()) {
@@ -4139,7 +4139,7 @@ export function decodeAuthUserChangePasswordRequest(bytes: Uint8Array): AuthUser
   return readAuthUserChangePasswordRequest(new Reader(bytes, "AuthUserChangePasswordRequest"), AUTH_USER_CHANGE_PASSWORD_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthUserChangePasswordRequest(reader: Reader, base: AuthUserChangePasswordRequest): AuthUserChangePasswordRequest {
   let name = base.name;
   let password = base.password;
@@ -4196,7 +4196,7 @@ export function decodeAuthUserGrantRoleRequest(bytes: Uint8Array): AuthUserGrant
   return readAuthUserGrantRoleRequest(new Reader(bytes, "AuthUserGrantRoleRequest"), AUTH_USER_GRANT_ROLE_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthUserGrantRoleRequest(reader: Reader, base: AuthUserGrantRoleRequest): AuthUserGrantRoleRequest {
   let user = base.user;
   let role = base.role;
@@ -4248,7 +4248,7 @@ export function decodeAuthUserRevokeRoleRequest(bytes: Uint8Array): AuthUserRevo
   return readAuthUserRevokeRoleRequest(new Reader(bytes, "AuthUserRevokeRoleRequest"), AUTH_USER_REVOKE_ROLE_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthUserRevokeRoleRequest(reader: Reader, base: AuthUserRevokeRoleRequest): AuthUserRevokeRoleRequest {
   let name = base.name;
   let role = base.role;
@@ -4297,7 +4297,7 @@ export function decodeAuthRoleAddRequest(bytes: Uint8Array): AuthRoleAddRequest 
   return readAuthRoleAddRequest(new Reader(bytes, "AuthRoleAddRequest"), AUTH_ROLE_ADD_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthRoleAddRequest(reader: Reader, base: AuthRoleAddRequest): AuthRoleAddRequest {
   let name = base.name;
   while (reader.next()) {
@@ -4341,7 +4341,7 @@ export function decodeAuthRoleGetRequest(bytes: Uint8Array): AuthRoleGetRequest 
   return readAuthRoleGetRequest(new Reader(bytes, "AuthRoleGetRequest"), AUTH_ROLE_GET_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthRoleGetRequest(reader: Reader, base: AuthRoleGetRequest): AuthRoleGetRequest {
   let role = base.role;
   while (reader.next()) {
@@ -4379,7 +4379,7 @@ export function decodeAuthUserListRequest(bytes: Uint8Array): AuthUserListReques
   return readAuthUserListRequest(new Reader(bytes, "AuthUserListRequest"), AUTH_USER_LIST_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthUserListRequest(reader: Reader, base: AuthUserListRequest): AuthUserListRequest {
   while (reader.next()) reader.skip();
   return base;
@@ -4406,7 +4406,7 @@ export function decodeAuthRoleListRequest(bytes: Uint8Array): AuthRoleListReques
   return readAuthRoleListRequest(new Reader(bytes, "AuthRoleListRequest"), AUTH_ROLE_LIST_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthRoleListRequest(reader: Reader, base: AuthRoleListRequest): AuthRoleListRequest {
   while (reader.next()) reader.skip();
   return base;
@@ -4439,7 +4439,7 @@ export function decodeAuthRoleDeleteRequest(bytes: Uint8Array): AuthRoleDeleteRe
   return readAuthRoleDeleteRequest(new Reader(bytes, "AuthRoleDeleteRequest"), AUTH_ROLE_DELETE_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthRoleDeleteRequest(reader: Reader, base: AuthRoleDeleteRequest): AuthRoleDeleteRequest {
   let role = base.role;
   while (reader.next()) {
@@ -4486,7 +4486,7 @@ export function decodeAuthRoleGrantPermissionRequest(bytes: Uint8Array): AuthRol
   return readAuthRoleGrantPermissionRequest(new Reader(bytes, "AuthRoleGrantPermissionRequest"), AUTH_ROLE_GRANT_PERMISSION_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthRoleGrantPermissionRequest(reader: Reader, base: AuthRoleGrantPermissionRequest): AuthRoleGrantPermissionRequest {
   let name = base.name;
   let perm = base.perm;
@@ -4545,7 +4545,7 @@ export function decodeAuthRoleRevokePermissionRequest(bytes: Uint8Array): AuthRo
   return readAuthRoleRevokePermissionRequest(new Reader(bytes, "AuthRoleRevokePermissionRequest"), AUTH_ROLE_REVOKE_PERMISSION_REQUEST);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthRoleRevokePermissionRequest(reader: Reader, base: AuthRoleRevokePermissionRequest): AuthRoleRevokePermissionRequest {
   let role = base.role;
   let key = base.key;
@@ -4599,7 +4599,7 @@ export function decodeAuthEnableResponse(bytes: Uint8Array): AuthEnableResponse 
   return readAuthEnableResponse(new Reader(bytes, "AuthEnableResponse"), AUTH_ENABLE_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthEnableResponse(reader: Reader, base: AuthEnableResponse): AuthEnableResponse {
   let header = base.header;
   while (reader.next()) {
@@ -4647,7 +4647,7 @@ export function decodeAuthDisableResponse(bytes: Uint8Array): AuthDisableRespons
   return readAuthDisableResponse(new Reader(bytes, "AuthDisableResponse"), AUTH_DISABLE_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthDisableResponse(reader: Reader, base: AuthDisableResponse): AuthDisableResponse {
   let header = base.header;
   while (reader.next()) {
@@ -4701,7 +4701,7 @@ export function decodeAuthStatusResponse(bytes: Uint8Array): AuthStatusResponse 
   return readAuthStatusResponse(new Reader(bytes, "AuthStatusResponse"), AUTH_STATUS_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthStatusResponse(reader: Reader, base: AuthStatusResponse): AuthStatusResponse {
   let header = base.header;
   let enabled = base.enabled;
@@ -4762,7 +4762,7 @@ export function decodeAuthenticateResponse(bytes: Uint8Array): AuthenticateRespo
   return readAuthenticateResponse(new Reader(bytes, "AuthenticateResponse"), AUTHENTICATE_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthenticateResponse(reader: Reader, base: AuthenticateResponse): AuthenticateResponse {
   let header = base.header;
   let token = base.token;
@@ -4815,7 +4815,7 @@ export function decodeAuthUserAddResponse(bytes: Uint8Array): AuthUserAddRespons
   return readAuthUserAddResponse(new Reader(bytes, "AuthUserAddResponse"), AUTH_USER_ADD_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthUserAddResponse(reader: Reader, base: AuthUserAddResponse): AuthUserAddResponse {
   let header = base.header;
   while (reader.next()) {
@@ -4866,7 +4866,7 @@ export function decodeAuthUserGetResponse(bytes: Uint8Array): AuthUserGetRespons
   return readAuthUserGetResponse(new Reader(bytes, "AuthUserGetResponse"), AUTH_USER_GET_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthUserGetResponse(reader: Reader, base: AuthUserGetResponse): AuthUserGetResponse {
   let header = base.header;
   const roles = base.roles.slice();
@@ -4919,7 +4919,7 @@ export function decodeAuthUserDeleteResponse(bytes: Uint8Array): AuthUserDeleteR
   return readAuthUserDeleteResponse(new Reader(bytes, "AuthUserDeleteResponse"), AUTH_USER_DELETE_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthUserDeleteResponse(reader: Reader, base: AuthUserDeleteResponse): AuthUserDeleteResponse {
   let header = base.header;
   while (reader.next()) {
@@ -4967,7 +4967,7 @@ export function decodeAuthUserChangePasswordResponse(bytes: Uint8Array): AuthUse
   return readAuthUserChangePasswordResponse(new Reader(bytes, "AuthUserChangePasswordResponse"), AUTH_USER_CHANGE_PASSWORD_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthUserChangePasswordResponse(reader: Reader, base: AuthUserChangePasswordResponse): AuthUserChangePasswordResponse {
   let header = base.header;
   while (reader.next()) {
@@ -5015,7 +5015,7 @@ export function decodeAuthUserGrantRoleResponse(bytes: Uint8Array): AuthUserGran
   return readAuthUserGrantRoleResponse(new Reader(bytes, "AuthUserGrantRoleResponse"), AUTH_USER_GRANT_ROLE_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthUserGrantRoleResponse(reader: Reader, base: AuthUserGrantRoleResponse): AuthUserGrantRoleResponse {
   let header = base.header;
   while (reader.next()) {
@@ -5063,7 +5063,7 @@ export function decodeAuthUserRevokeRoleResponse(bytes: Uint8Array): AuthUserRev
   return readAuthUserRevokeRoleResponse(new Reader(bytes, "AuthUserRevokeRoleResponse"), AUTH_USER_REVOKE_ROLE_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthUserRevokeRoleResponse(reader: Reader, base: AuthUserRevokeRoleResponse): AuthUserRevokeRoleResponse {
   let header = base.header;
   while (reader.next()) {
@@ -5111,7 +5111,7 @@ export function decodeAuthRoleAddResponse(bytes: Uint8Array): AuthRoleAddRespons
   return readAuthRoleAddResponse(new Reader(bytes, "AuthRoleAddResponse"), AUTH_ROLE_ADD_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthRoleAddResponse(reader: Reader, base: AuthRoleAddResponse): AuthRoleAddResponse {
   let header = base.header;
   while (reader.next()) {
@@ -5162,7 +5162,7 @@ export function decodeAuthRoleGetResponse(bytes: Uint8Array): AuthRoleGetRespons
   return readAuthRoleGetResponse(new Reader(bytes, "AuthRoleGetResponse"), AUTH_ROLE_GET_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthRoleGetResponse(reader: Reader, base: AuthRoleGetResponse): AuthRoleGetResponse {
   let header = base.header;
   const perm = base.perm.slice();
@@ -5222,7 +5222,7 @@ export function decodeAuthRoleListResponse(bytes: Uint8Array): AuthRoleListRespo
   return readAuthRoleListResponse(new Reader(bytes, "AuthRoleListResponse"), AUTH_ROLE_LIST_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthRoleListResponse(reader: Reader, base: AuthRoleListResponse): AuthRoleListResponse {
   let header = base.header;
   const roles = base.roles.slice();
@@ -5278,7 +5278,7 @@ export function decodeAuthUserListResponse(bytes: Uint8Array): AuthUserListRespo
   return readAuthUserListResponse(new Reader(bytes, "AuthUserListResponse"), AUTH_USER_LIST_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthUserListResponse(reader: Reader, base: AuthUserListResponse): AuthUserListResponse {
   let header = base.header;
   const users = base.users.slice();
@@ -5331,7 +5331,7 @@ export function decodeAuthRoleDeleteResponse(bytes: Uint8Array): AuthRoleDeleteR
   return readAuthRoleDeleteResponse(new Reader(bytes, "AuthRoleDeleteResponse"), AUTH_ROLE_DELETE_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthRoleDeleteResponse(reader: Reader, base: AuthRoleDeleteResponse): AuthRoleDeleteResponse {
   let header = base.header;
   while (reader.next()) {
@@ -5379,7 +5379,7 @@ export function decodeAuthRoleGrantPermissionResponse(bytes: Uint8Array): AuthRo
   return readAuthRoleGrantPermissionResponse(new Reader(bytes, "AuthRoleGrantPermissionResponse"), AUTH_ROLE_GRANT_PERMISSION_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthRoleGrantPermissionResponse(reader: Reader, base: AuthRoleGrantPermissionResponse): AuthRoleGrantPermissionResponse {
   let header = base.header;
   while (reader.next()) {
@@ -5427,7 +5427,7 @@ export function decodeAuthRoleRevokePermissionResponse(bytes: Uint8Array): AuthR
   return readAuthRoleRevokePermissionResponse(new Reader(bytes, "AuthRoleRevokePermissionResponse"), AUTH_ROLE_REVOKE_PERMISSION_RESPONSE);
 }
 
-/** Reads the fields of one message over those of `base`, as a field of it that comes twice is read. */
+/** Merges the fields into a copy of `base`, as protobuf requires for a message field that occurs twice. */
 export function readAuthRoleRevokePermissionResponse(reader: Reader, base: AuthRoleRevokePermissionResponse): AuthRoleRevokePermissionResponse {
   let header = base.header;
   while (reader.next()) {

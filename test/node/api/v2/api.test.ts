@@ -105,13 +105,7 @@ test("without the v2 API its paths are not there, and the health pages of 3.5 ar
     "/v2/machines",
   ])
     expect(await status(path)).toBe(404);
-  for (const path of [
-    "/version",
-    "/health",
-    "/metrics",
-    "/livez",
-    "/readyz/linearizable_read",
-  ])
+  for (const path of ["/version", "/health", "/metrics", "/livez", "/readyz/linearizable_read"])
     expect(await status(path)).toBe(200);
 });
 

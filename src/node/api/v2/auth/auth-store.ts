@@ -1,6 +1,6 @@
 /**
- * Users and roles, kept in the tree at `/2` through the log, as etcd keeps them: the same requests, so that members of
- * either kind serve them. Source: etcd `server/etcdserver/api/v2auth/{auth,auth_requests}.go`.
+ * Stores v2 users and roles under `/2` in the v2 store. It proposes the same requests as etcd, so that every member of
+ * a mixed cluster can serve them. Source: etcd `server/etcdserver/api/v2auth/{auth,auth_requests}.go`.
  */
 import { RefusedError } from "../../../../lib/errors.ts";
 import type { Logger } from "../../../../lib/logger.ts";
@@ -32,7 +32,7 @@ import {
 
 const ROOT_PATH = "/2";
 
-/** The tree refused what auth asked of it. */
+/** The v2 store rejected a request for an auth record. */
 export class TreeRefusal extends Error {
   readonly error: V2Error;
   constructor(error: V2Error) {
@@ -43,9 +43,9 @@ export class TreeRefusal extends Error {
 }
 
 export interface AuthStore {
-  /** By what this member has applied. */
+  /** By record this member has applied. */
   readonly enabled: boolean;
-  /** By what this member has applied; undefined: there is none that can be read. */
+  /** By record this member has applied; undefined: there is none that can be read. */
   user(name: string): User | undefined;
   role(name: string): Role | undefined;
   /** Sorted. */
@@ -71,7 +71,7 @@ export function createAuthStore(node: NodePort, passwords: Passwords, logger: Lo
   const read = (path: string): Event | V2Error =>
     node.store.get(`${ROOT_PATH}${path}`, false, false, nowNanoseconds());
 
-  /** A name with a slash is nobody's: it would lead to keys that others may write (`../../1/key`). */
+  /** Names with a slash are never found. They could otherwise reach keys that any client may write (`../../1/key`). */
   const recordOf = (kind: "users" | "roles", name: string): string | undefined => {
     const event = name.includes("/") ? undefined : read(`/${kind}/${name}`);
     return event === undefined || event instanceof V2Error ? undefined : (event.node.value ?? "");
@@ -83,7 +83,7 @@ export function createAuthStore(node: NodePort, passwords: Passwords, logger: Lo
     return result;
   };
 
-  /** A read that waits its turn in the log. @returns undefined where there is nothing. */
+  /** @returns undefined if the key does not exist. */
   const readThroughLog = async (path: string): Promise<string | undefined> => {
     try {
       const event = await propose({ method: "QGET", path: `${ROOT_PATH}${path}` });
@@ -265,7 +265,7 @@ function roleOf(json: string): Role | undefined {
   return scanned.type === "value" ? decodeRole(scanned.value) : undefined;
 }
 
-/** Somebody else wrote to `/2`. */
-function unreadable(what: string): never {
-  throw new RefusedError("auth_record", `the JSON of ${what} below ${ROOT_PATH} cannot be read`);
+/** A record can only be unreadable if another program wrote to `/2`. */
+function unreadable(record: string): never {
+  throw new RefusedError("auth_record", `the JSON of ${record} below ${ROOT_PATH} cannot be read`);
 }

@@ -1,5 +1,5 @@
 /**
- * Who may do what, once auth is on: by password, by certificate, or as a guest. Source: etcd
+ * Authorizes v2 requests by password, by client certificate or with the guest role. Source: etcd
  * `server/etcdserver/api/v2http/client_auth.go`.
  */
 import type { Logger } from "../../../../lib/logger.ts";
@@ -28,18 +28,18 @@ export function createGate(
   const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
 
   const fromPassword = (header: string): User | undefined | Promise<User | undefined> => {
-    const given = basicAuthOf(header);
-    if (given === undefined) {
+    const credentials = basicAuthOf(header);
+    if (credentials === undefined) {
       warn("malformed basic auth encoding");
       return undefined;
     }
-    const user = store.user(given.name);
+    const user = store.user(credentials.name);
     if (user === undefined) return undefined;
     const settle = (matches: boolean): User | undefined => {
-      if (!matches) warn("incorrect password", { "user-name": given.name });
+      if (!matches) warn("incorrect password", { "user-name": credentials.name });
       return matches ? user : undefined;
     };
-    const matches = passwords.matches(given.password, user.password);
+    const matches = passwords.matches(credentials.password, user.password);
     return typeof matches === "boolean" ? settle(matches) : matches.then(settle);
   };
 
@@ -59,19 +59,19 @@ export function createGate(
       const certified = header === "" && clientCertAuth ? fromCertificate(exchange) : undefined;
       if (header === "" && certified === undefined) {
         const guest = store.role(GUEST);
-        // Of a guest's patterns none has to cover what is below the key.
-        const is = guest !== undefined && roleAllows(guest, key, isWrite, false);
-        if (!is) warn("invalid access for a guest role on key", { "role-name": GUEST, key });
-        return is;
+        // Like etcd, do not require a guest's pattern to cover the keys below a recursive request.
+        const isAllowed = guest !== undefined && roleAllows(guest, key, isWrite, false);
+        if (!isAllowed) warn("invalid access for a guest role on key", { "role-name": GUEST, key });
+        return isAllowed;
       }
       const decide = (user: User | undefined): boolean => {
         if (user === undefined) return false;
-        const is = (user.roles ?? []).some((name) => {
+        const isAllowed = (user.roles ?? []).some((name) => {
           const role = store.role(name);
           return role !== undefined && roleAllows(role, key, isWrite, isRecursive);
         });
-        if (!is) warn("invalid access for user on key", { "user-name": user.user, key });
-        return is;
+        if (!isAllowed) warn("invalid access for user on key", { "user-name": user.user, key });
+        return isAllowed;
       };
       const user = certified ?? fromPassword(header);
       return user instanceof Promise ? user.then(decide) : decide(user);
@@ -81,15 +81,15 @@ export function createGate(
       const header = exchange.header("authorization");
       const decide = (found: User | undefined): boolean => {
         if (found === undefined) return false;
-        const is = found.roles?.includes(ROOT) === true;
-        if (!is) {
+        const isAllowed = found.roles?.includes(ROOT) === true;
+        if (!isAllowed) {
           warn("a user does not have root role for resource", {
             "root-user": found.user,
             "root-role-name": ROOT,
             "resource-path": exchange.path,
           });
         }
-        return is;
+        return isAllowed;
       };
       const user = header === "" && clientCertAuth ? fromCertificate(exchange) : fromPassword(header);
       return user instanceof Promise ? user.then(decide) : decide(user);

@@ -1,6 +1,7 @@
 /**
- * Users, roles and their patterns as values, and how they change. Pure. What is null in etcd's JSON (Go's nil) is kept
- * apart from an empty list: it decides what counts as a change. Source: etcd `server/etcdserver/api/v2auth/auth.go`.
+ * The users, roles and key patterns of v2 auth, and the rules for changing them. Pure. A null list (Go's nil) differs
+ * from an empty list, because etcd treats that difference as a change. Source: etcd
+ * `server/etcdserver/api/v2auth/auth.go`.
  */
 import { goString } from "../../../../lib/go-json.ts";
 import { compareAsBytes } from "../../../state/v2store/path.ts";
@@ -22,18 +23,18 @@ export interface Role {
 
 export interface User {
   readonly user: string;
-  /** In the tree it is the hash of it; empty: not given. */
+  /** The password in a request, or its hash in a stored record. Empty if it was omitted. */
   readonly password: string;
   readonly roles: Names;
   readonly grant: Names;
   readonly revoke: Names;
 }
 
-/** What is wrong with a change to users or roles, in etcd's words. */
+/** A rejected change to users or roles, with etcd's status and message. */
 export class AuthRefusal extends Error {
   readonly status: number;
-  constructor(status: number, what: string) {
-    super(`auth: ${what}`);
+  constructor(status: number, reason: string) {
+    super(`auth: ${reason}`);
     this.name = "AuthRefusal";
     this.status = status;
   }
@@ -46,7 +47,7 @@ const EVERYTHING: KeyPatterns = { read: ["/*"], write: ["/*"] };
 export const ROOT_ROLE: Role = { role: ROOT, permissions: EVERYTHING, grant: undefined, revoke: undefined };
 export const GUEST_ROLE: Role = { ...ROOT_ROLE, role: GUEST };
 
-/** The user `root` has the role `root`, whatever was asked for. */
+/** The user `root` always has the role `root`. */
 export function withRootRole(user: User): User {
   if (user.user !== ROOT || user.roles?.includes(ROOT) === true) return user;
   return { ...user, roles: [...(user.roles ?? []), ROOT] };
@@ -54,7 +55,7 @@ export function withRootRole(user: User): User {
 
 // ---- access
 
-/** @param isRecursive The pattern then has to cover all below the key, too. */
+/** @param isRecursive Whether the pattern must also cover all keys below `key`. */
 export function roleAllows(role: Role, key: string, isWrite: boolean, isRecursive: boolean): boolean {
   if (role.role === ROOT) return true;
   const patterns = (isWrite ? role.permissions.write : role.permissions.read) ?? [];
@@ -67,7 +68,7 @@ export function roleAllows(role: Role, key: string, isWrite: boolean, isRecursiv
 
 // ---- changes
 
-/** @param passwordHash Of the new password; empty: it stays. @throws AuthRefusal */
+/** @param passwordHash The new hash, or "" to keep the password. @throws AuthRefusal */
 export function mergeUser(old: User, change: User, passwordHash: string): User {
   const roles = new Set(old.roles ?? []);
   for (const role of change.grant ?? []) {
@@ -108,11 +109,11 @@ function grant(old: KeyPatterns, added: KeyPatterns): KeyPatterns {
   return { read: add("read"), write: add("write") };
 }
 
-/** What was not granted is not revoked, and nobody is told. */
-function revoke(old: KeyPatterns, taken: KeyPatterns): KeyPatterns {
+/** Patterns that were never granted are silently ignored. */
+function revoke(old: KeyPatterns, toRevoke: KeyPatterns): KeyPatterns {
   const take = (kind: "read" | "write"): Names => {
     const patterns = new Set(old[kind] ?? []);
-    for (const pattern of taken[kind] ?? []) patterns.delete(pattern);
+    for (const pattern of toRevoke[kind] ?? []) patterns.delete(pattern);
     return [...patterns].toSorted(compareAsBytes);
   };
   return { read: take("read"), write: take("write") };
@@ -148,7 +149,7 @@ export function encodeNames(names: Names): string {
   return names === null ? "null" : `[${names.map(goString).join(",")}]`;
 }
 
-/** @returns undefined for what Go would not read into a user. */
+/** @returns undefined if Go could not decode the value as a user. */
 export function decodeUser(json: Json): User | undefined {
   if (json !== null && !isObject(json)) return undefined;
   const user = textOf(fieldOf(json, "user"));
@@ -161,22 +162,22 @@ export function decodeUser(json: Json): User | undefined {
   return { user, password, roles, grant: granted, revoke: revoked };
 }
 
-/** @returns undefined for what Go would not read into a role. */
+/** @returns undefined if Go could not decode the value as a role. */
 export function decodeRole(json: Json): Role | undefined {
   if (json !== null && !isObject(json)) return undefined;
   const role = textOf(fieldOf(json, "role"));
   const permissions = patternsOf(fieldOf(json, "permissions") ?? {});
-  const given = fieldOf(json, "grant") ?? null;
-  const taken = fieldOf(json, "revoke") ?? null;
-  const granted = given === null ? undefined : patternsOf(given);
-  const revoked = taken === null ? undefined : patternsOf(taken);
+  const toGrant = fieldOf(json, "grant") ?? null;
+  const toRevoke = fieldOf(json, "revoke") ?? null;
+  const granted = toGrant === null ? undefined : patternsOf(toGrant);
+  const revoked = toRevoke === null ? undefined : patternsOf(toRevoke);
   if (role === undefined || permissions === undefined) return undefined;
-  if ((given !== null && granted === undefined) || (taken !== null && revoked === undefined))
+  if ((toGrant !== null && granted === undefined) || (toRevoke !== null && revoked === undefined))
     return undefined;
   return { role, permissions, grant: granted, revoke: revoked };
 }
 
-/** Go reads null as nothing, whatever is expected. */
+/** Go decodes null as the zero value of any type. */
 function textOf(json: Json | undefined): string | undefined {
   if (json === undefined || json === null) return "";
   return typeof json === "string" ? json : undefined;

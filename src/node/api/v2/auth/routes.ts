@@ -50,7 +50,7 @@ export function createAuthRoutes({ store, gate, clusterId, logger }: AuthRoutesO
   const ok = (body: string, status = 200): Answer => jsonAnswer(status, `${body}\n`, clusterHeaders);
   const done = (): Answer => emptyAnswer(200, [...clusterHeaders, ...JSON_HEADERS]);
 
-  /** Runs what root may do, and answers what it throws. */
+  /** Runs an action that requires the root role, and converts its errors to responses. */
   const asRoot = async (exchange: Exchange, run: () => Answer | Promise<Answer>): Promise<Answer> => {
     try {
       if (!(await gate.isRoot(exchange))) return messageError(401, "Insufficient credentials");
@@ -76,7 +76,7 @@ export function createAuthRoutes({ store, gate, clusterId, logger }: AuthRoutesO
     return scanned?.type === "value" ? scanned.value : undefined;
   };
 
-  /** What a list has to do with the query: it has to be one. */
+  /** No parameter is used, but etcd rejects a malformed query. */
   const checkQuery = (exchange: Exchange): void => {
     const { error } = parseParameters(exchange.query);
     if (error !== undefined) throw new RefusedError("bad_query", error);
@@ -102,7 +102,7 @@ export function createAuthRoutes({ store, gate, clusterId, logger }: AuthRoutesO
     return ok(`{"users":${users.length === 0 ? "null" : `[${users.join(",")}]`}}`);
   };
 
-  /** @param missing What to do about a role that is not there (any more). */
+  /** @param missing How to treat a role that does not exist. */
   const withRoles = ({ user, roles }: User, missing: "skip" | "refuse"): string => {
     const found: string[] = [];
     for (const name of roles ?? []) {
@@ -125,18 +125,18 @@ export function createAuthRoutes({ store, gate, clusterId, logger }: AuthRoutesO
       return done();
     }
     const json = await bodyOf(exchange);
-    const given = json === undefined ? undefined : decodeUser(json);
-    if (given === undefined) return refuse("Invalid JSON in request body.");
-    if (given.user !== name) return refuse("User JSON name does not match the name in the URL");
-    const shown = (user: User): string => encodeUser({ ...user, password: "" });
-    const hasRoles = (given.roles?.length ?? 0) > 0;
-    if ((given.grant?.length ?? 0) > 0 || (given.revoke?.length ?? 0) > 0) {
+    const requested = json === undefined ? undefined : decodeUser(json);
+    if (requested === undefined) return refuse("Invalid JSON in request body.");
+    if (requested.user !== name) return refuse("User JSON name does not match the name in the URL");
+    const withoutPassword = (user: User): string => encodeUser({ ...user, password: "" });
+    const hasRoles = (requested.roles?.length ?? 0) > 0;
+    if ((requested.grant?.length ?? 0) > 0 || (requested.revoke?.length ?? 0) > 0) {
       if (hasRoles) return refuse("User JSON contains both roles and grant/revoke");
-      return ok(shown(await store.updateUser(given)));
+      return ok(withoutPassword(await store.updateUser(requested)));
     }
-    if (hasRoles) return ok(shown(await store.createUser(given)));
-    const { user, created } = await store.createOrUpdateUser(given);
-    return ok(shown(user), created ? 201 : 200);
+    if (hasRoles) return ok(withoutPassword(await store.createUser(requested)));
+    const { user, created } = await store.createOrUpdateUser(requested);
+    return ok(withoutPassword(user), created ? 201 : 200);
   };
 
   const oneRole = async (exchange: Exchange, name: string): Promise<Answer> => {
@@ -150,15 +150,16 @@ export function createAuthRoutes({ store, gate, clusterId, logger }: AuthRoutesO
       return done();
     }
     const json = await bodyOf(exchange);
-    const given = json === undefined ? undefined : decodeRole(json);
-    if (given === undefined) return refuse("Invalid JSON in request body.");
-    if (given.role !== name) return refuse("Role JSON name does not match the name in the URL");
-    if (isEmpty(given.grant) && isEmpty(given.revoke)) {
-      await store.createRole(given);
-      return ok(encodeRole(given), 201);
+    const requested = json === undefined ? undefined : decodeRole(json);
+    if (requested === undefined) return refuse("Invalid JSON in request body.");
+    if (requested.role !== name) return refuse("Role JSON name does not match the name in the URL");
+    if (isEmpty(requested.grant) && isEmpty(requested.revoke)) {
+      await store.createRole(requested);
+      return ok(encodeRole(requested), 201);
     }
-    if (!isEmpty(given.permissions)) return refuse("Role JSON contains both permissions and grant/revoke");
-    return ok(encodeRole(await store.updateRole(given)));
+    if (!isEmpty(requested.permissions))
+      return refuse("Role JSON contains both permissions and grant/revoke");
+    return ok(encodeRole(await store.updateRole(requested)));
   };
 
   const collection =
@@ -184,7 +185,7 @@ export function createAuthRoutes({ store, gate, clusterId, logger }: AuthRoutesO
     if (exchange.method === "GET") return ok(`{"enabled":${store.enabled}}`);
     if (exchange.method !== "PUT" && exchange.method !== "DELETE") return methodNotAllowed(NAMED_ALLOW);
     return asRoot(exchange, async () => {
-      // etcd looks here too, and `/v2/stats/store` counts every look.
+      // etcd also reads the flag here, and `/v2/stats/store` counts every read.
       void store.enabled;
       await (exchange.method === "PUT" ? store.enable() : store.disable());
       return done();

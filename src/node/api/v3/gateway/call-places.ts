@@ -1,6 +1,6 @@
 /**
- * How many calls the gateway's clients have open together. To an etcd they are all one client, whose connection takes no more
- * than `--max-concurrent-streams`: who finds no place waits for one, first come, first served.
+ * Limits the number of concurrent calls. Further calls wait in order of arrival. etcd's gateway has the same limit,
+ * because all its clients share one gRPC connection with `--max-concurrent-streams`.
  */
 export class CallPlaces {
   #free: number;
@@ -10,7 +10,7 @@ export class CallPlaces {
     this.#free = max;
   }
 
-  /** Runs it when there is a place for it, and keeps that until `leave`. */
+  /** Calls `run` as soon as a slot is free. The slot stays occupied until `leave`. */
   enter(run: () => void): void {
     if (this.#free === 0) {
       this.#waiting.add(run);
@@ -20,7 +20,7 @@ export class CallPlaces {
     run();
   }
 
-  /** @param run What entered: it is over, or waits no longer. */
+  /** Frees the slot of `run`, or removes it from the queue. */
   leave(run: () => void): void {
     if (this.#waiting.delete(run)) return;
     const [next] = this.#waiting;
@@ -29,7 +29,7 @@ export class CallPlaces {
       return;
     }
     this.#waiting.delete(next);
-    // In a turn of its own: of thousands that are over at once, none runs within the other.
+    // A direct call would recurse deeply if thousands of waiting calls finished synchronously.
     setImmediate(next);
   }
 }

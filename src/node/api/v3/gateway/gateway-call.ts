@@ -1,4 +1,4 @@
-/** A call that came as JSON, or by a page, as handlers see it: the same for one answer and for a stream of them. */
+/** The `Call` that handlers see for a unary or streaming request from the JSON gateway or the web UI. */
 
 import { timerMs } from "../../../../lib/timer-ms.ts";
 import type { MethodMetrics } from "../../../../wire/grpc/metrics.ts";
@@ -10,14 +10,14 @@ import type { Metadata } from "./gateway-metadata.ts";
 const CANCELED = new RpcError(Code.canceled, "context canceled");
 
 export interface GatewayCallOptions {
-  /** Of the method: `/etcdserverpb.KV/Range`. */
+  /** The method's path, for example `/etcdserverpb.KV/Range`. */
   readonly path: string;
   readonly metadata: Metadata;
-  /** With its port. */
+  /** The client's address and port. */
   readonly remoteAddress: string;
-  /** As in `Call`. None for JSON: etcd's gateway calls under its own certificate. */
+  /** See `Call`. The JSON gateway omits it, because etcd's gateway calls with its own certificate. */
   readonly commonName?: string | undefined;
-  /** Milliseconds; 0: as long as it takes. */
+  /** Zero means no timeout. */
   readonly timeoutMs: number;
   readonly metrics: MethodMetrics;
   readonly places: CallPlaces;
@@ -37,7 +37,7 @@ export class GatewayCall implements Call {
   readonly #onCancel: ((reason: RpcError) => void)[] = [];
   #run: (() => void) | undefined;
   #isOver = false;
-  #loss: RpcError | undefined;
+  #cancelReason: RpcError | undefined;
   #aborter: AbortController | undefined;
 
   /** @param sendError Answers a call that is aborted, for example at its deadline. */
@@ -56,13 +56,13 @@ export class GatewayCall implements Call {
   }
 
   get isCanceled(): boolean {
-    return this.#loss !== undefined;
+    return this.#cancelReason !== undefined;
   }
 
   get signal(): AbortSignal {
     if (this.#aborter === undefined) {
       this.#aborter = new AbortController();
-      if (this.#loss !== undefined) this.#aborter.abort(this.#loss);
+      if (this.#cancelReason !== undefined) this.#aborter.abort(this.#cancelReason);
     }
     return this.#aborter.signal;
   }
@@ -76,11 +76,11 @@ export class GatewayCall implements Call {
   }
 
   onCancel(listener: (reason: RpcError) => void): void {
-    if (this.#loss === undefined) this.#onCancel.push(listener);
-    else listener(this.#loss);
+    if (this.#cancelReason === undefined) this.#onCancel.push(listener);
+    else listener(this.#cancelReason);
   }
 
-  /** Has the method run as soon as the gateway has a place for it; never, where the call is over by then. */
+  /** Calls `run` as soon as the limiter allows it, unless the call has finished by then. */
   start(run: () => void): void {
     this.#run = () => {
       if (!this.#isOver) run();
@@ -92,7 +92,7 @@ export class GatewayCall implements Call {
     return this.#isOver;
   }
 
-  /** It has its status. @returns false where it had one before. */
+  /** Records the final status. @returns False if the call had already finished. */
   over(code: Code): boolean {
     if (this.#isOver) return false;
     this.#isOver = true;
@@ -102,20 +102,20 @@ export class GatewayCall implements Call {
     return true;
   }
 
-  /** Nobody waits for the answer any more. */
+  /** Cancels the call because the client has disconnected. */
   lost(): void {
-    if (this.over(CANCELED.code)) this.#lose(CANCELED);
+    if (this.over(CANCELED.code)) this.#cancel(CANCELED);
   }
 
   /** Ends the call with a status that its handler has not chosen, so the handler sees a cancellation. */
   abort(status: RpcError): void {
     if (!this.over(status.code)) return;
     this.#sendError(status);
-    this.#lose(status);
+    this.#cancel(status);
   }
 
-  #lose(reason: RpcError): void {
-    this.#loss = reason;
+  #cancel(reason: RpcError): void {
+    this.#cancelReason = reason;
     this.#aborter?.abort(reason);
     for (const listener of this.#onCancel.splice(0)) listener(reason);
   }

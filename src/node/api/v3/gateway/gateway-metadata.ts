@@ -1,13 +1,13 @@
 /**
- * What of an HTTP request goes with its call as metadata: `Grpc-Metadata-X` as `x`, the usual headers as
- * `grpcgateway-…`, and a token. Source: grpc-gateway `runtime/context.go`, `runtime/mux.go` (DefaultHeaderMatcher).
+ * Converts HTTP headers to gRPC metadata. `Grpc-Metadata-X` becomes `x`, standard headers get the prefix
+ * `grpcgateway-`, and `Authorization` is also kept. Source: grpc-gateway `runtime/context.go`, `runtime/mux.go`
+ * (DefaultHeaderMatcher).
  */
 import type { IncomingHttpHeaders } from "node:http";
 
 const METADATA_PREFIX = "grpc-metadata-";
 
-/** Headers that are handed on under another name. */
-const HANDED_ON: ReadonlySet<string> = new Set([
+const STANDARD_HEADERS: ReadonlySet<string> = new Set([
   "accept",
   "accept-charset",
   "accept-language",
@@ -36,7 +36,7 @@ const HANDED_ON: ReadonlySet<string> = new Set([
 
 export type Metadata = ReadonlyMap<string, readonly string[]>;
 
-/** @param address Of the client, without its port. */
+/** @param address The client's address, without the port. */
 export function metadataOf(headers: IncomingHttpHeaders, address: string): Metadata {
   const metadata = new Map<string, readonly string[]>();
   const add = (name: string, values: readonly string[]): void => {
@@ -46,7 +46,7 @@ export function metadataOf(headers: IncomingHttpHeaders, address: string): Metad
     const values = typeof value === "string" ? [value] : value;
     if (name === "authorization") add(name, values);
     if (name.startsWith(METADATA_PREFIX)) add(name.slice(METADATA_PREFIX.length), values);
-    else if (HANDED_ON.has(name)) add(`grpcgateway-${name}`, values);
+    else if (STANDARD_HEADERS.has(name)) add(`grpcgateway-${name}`, values);
   }
   const host = headers["x-forwarded-host"] ?? headers.host;
   if (host !== undefined) add("x-forwarded-host", [host].flat());

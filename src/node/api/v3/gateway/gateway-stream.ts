@@ -1,5 +1,5 @@
 /**
- * A stream of messages as JSON: values one after the other in the body of the request, a line for each answer. Source:
+ * A gRPC stream as JSON. The request body is a sequence of JSON values, and each response message is one line. Source:
  * grpc-gateway `runtime/handler.go` (ForwardResponseStream).
  */
 import type { Readable, Writable } from "node:stream";
@@ -16,7 +16,7 @@ import { httpStatusOf } from "./http-status.ts";
 import { fieldsOfJson, requestScanner } from "./json-message.ts";
 import { errorChunk, resultLine } from "./message-json.ts";
 
-/** Unsent bytes of one stream at which a client that reads too slowly is left. */
+/** A slow client is disconnected when its stream has this many unsent bytes. */
 const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
 
 /** One WebSocket message can hold millions of requests. After this many, other clients get a turn. */
@@ -33,11 +33,11 @@ const ERROR_HEADERS: Headers = ["Content-Type", "application/json"];
 export interface GatewayStreamOptions extends GatewayCallOptions {
   readonly request: MessageDescriptor;
   readonly response: MessageDescriptor;
-  /** Of one value in the body. */
+  /** The size limit for one JSON value in the body. */
   readonly jsonBytesMax: number;
   /** Called whenever no part of a value is buffered any more. */
   readonly onConsumed: () => void;
-  /** Before the first line. */
+  /** Called once, before the first line is written. */
   readonly sendHead: (status: number, headers: Headers) => void;
   readonly logger: Logger;
 }
@@ -48,14 +48,14 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
   readonly #body: Writable;
   readonly #incoming: Readable;
   readonly #scanner: GoJsonScanner;
-  /** Of the value that has begun. */
+  /** The start of an incomplete value. */
   readonly #pieces = new BodyBuffer();
-  /** What came and was not looked at. */
+  /** Input that has not been scanned yet. */
   #rest: Uint8Array = new Uint8Array(0);
   #hasHead = false;
   #hasMessages = false;
   #isEnded = false;
-  #isEndTold = false;
+  #isEndReported = false;
   #isPaused = false;
   #isReading = false;
   #onMessage: ((message: Uint8Array) => void) | undefined;
@@ -80,7 +80,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
       this.#isEnded = true;
       this.#read();
     });
-    // What it means for the call is told by the answer's end.
+    // The response's `close` event cancels the call.
     incoming.on("error", () => undefined);
   }
 
@@ -127,7 +127,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
   }
 
   sendHeaders(): void {
-    // They leave with the first line, as etcd's do.
+    // Like etcd, send the headers with the first line.
   }
 
   end(): void {
@@ -160,7 +160,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     this.#hasHead = true;
   }
 
-  /** Hands on what has come, as long as it is wanted, and asks for more. */
+  /** Delivers the buffered messages unless the stream is paused, and then reads more input. */
   #read(): void {
     if (this.#isReading || this.#onMessage === undefined) return;
     this.#isReading = true;
@@ -182,8 +182,8 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
       if (isWhole(this.#scanner)) this.#deliver(value);
       else this.#stopReading(UNEXPECTED_END);
       this.#read();
-    } else if (!this.#isEndTold && this.#onEnd !== undefined) {
-      this.#isEndTold = true;
+    } else if (!this.#isEndReported && this.#onEnd !== undefined) {
+      this.#isEndReported = true;
       this.guard(this.#onEnd);
     }
   }
@@ -226,7 +226,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     this.guard(() => this.#onMessage?.(message));
   }
 
-  /** As etcd, which hears no more; but who has said nothing else is told what is wrong. */
+  /** Like etcd, ignores the rest of the body. Unlike etcd, reports the error if no message was exchanged yet. */
   #stopReading(error: RpcError): void {
     this.#rest = new Uint8Array(0);
     this.#pieces.clear();

@@ -1,4 +1,4 @@
-/** Which HTTP status a refused call has. Source: grpc-gateway `runtime/errors.go` (HTTPStatusFromCode). */
+/** Maps gRPC codes to HTTP statuses. Source: grpc-gateway `runtime/errors.go` (HTTPStatusFromCode). */
 import { Code } from "../../../../wire/proto/rpc-error.ts";
 
 const STATUSES: Readonly<Record<Code, number>> = {

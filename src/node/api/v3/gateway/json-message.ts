@@ -1,7 +1,8 @@
 /**
- * JSON as messages, as etcd's gateway reads it: fields by either name, numbers as text, too, bytes in base64, enums by name or
- * number; what is not known is passed over, and of two the last one counts. What is wrong is said in Go's words, since clients
- * are shown those. Source: github.com/golang/protobuf `jsonpb/decode.go`; Go `encoding/json/decode.go`, `encoding/base64`.
+ * Converts JSON to messages like etcd's gateway. Fields may use their proto or JSON name, numbers may be quoted, bytes
+ * are base64, and enums are names or numbers. Unknown fields are ignored, and the last of duplicate fields wins. Type
+ * errors have Go's wording. Source: github.com/golang/protobuf `jsonpb/decode.go`; Go `encoding/json/decode.go`,
+ * `encoding/base64`.
  */
 
 import { must } from "../../../../lib/assert.ts";
@@ -18,7 +19,7 @@ import {
   quoteByte,
 } from "../../http/go-json-scanner.ts";
 
-/** Messages within messages; as deep as bytes of messages are read (src/wire/proto/wire.ts). */
+/** The limit on nested messages. It equals that of the binary decoder (src/wire/proto/wire.ts). */
 const DEPTH_MAX = 600;
 
 /** Characters of an unknown name that an error message repeats. */
@@ -65,7 +66,7 @@ class JsonMessage {
       return {};
     }
     this.#enter("{", "map[string]json.RawMessage");
-    /** By property, and one for each oneof. */
+    /** The members of a oneof share one map key, so that the last member wins. */
     const fields = new Map<string, readonly [property: string, value: unknown]>();
     while (this.#next("}")) {
       const field = byName.get(textOf(this.#string()));
@@ -95,7 +96,7 @@ class JsonMessage {
     return descriptor.create(this.#message(descriptor, depth + 1));
   }
 
-  /** As it is written; of an object or an array, how it begins. */
+  /** Returns the source text of a scalar, or the opening bracket of an object or array. */
   #scalar(): string {
     const first = this.#text.charAt(this.#at);
     if (first === '"') return this.#string();
@@ -106,7 +107,7 @@ class JsonMessage {
     return raw;
   }
 
-  /** Passes over a value, however deep it is. */
+  /** Skips a value of any depth without recursion. */
   #skip(): void {
     let depth = 0;
     do {
@@ -123,13 +124,13 @@ class JsonMessage {
     return this.#text[this.#at] === "n";
   }
 
-  /** @param goType What etcd reads such a thing into. */
+  /** @param goType The Go type that etcd decodes into, for the error message. */
   #enter(start: string, goType: string): void {
     if (this.#text[this.#at] !== start) throw mismatch(this.#scalar(), goType);
     this.#at += 1;
   }
 
-  /** To the next member or element. @returns false at the end. */
+  /** Advances to the next member or element. @returns False at the closing bracket. */
   #next(end: string): boolean {
     this.#space();
     if (this.#text[this.#at] === ",") {
@@ -141,7 +142,7 @@ class JsonMessage {
     return false;
   }
 
-  /** With its quotes, as it is written. */
+  /** Returns the source text of a string, including its quotes. */
   #string(): string {
     const start = this.#at;
     let end = start;
@@ -163,14 +164,14 @@ class JsonMessage {
 }
 
 const SPACE = /[ \t\r\n]+/y;
-/** A number, or a word. */
+/** A number, `true`, `false` or `null`. */
 const WORD = /[-+.\w]+/y;
 
-/** What a string says. @param raw With its quotes. */
+/** Decodes the source text of a string. */
 const textOf = (raw: string): string =>
   raw.includes("\\") ? (JSON.parse(raw) as string).toWellFormed() : raw.slice(1, -1);
 
-/** Go's types, which are in what it says. */
+/** The Go type names that appear in error messages. */
 const GO_TYPES = {
   bool: "bool",
   string: "string",
@@ -182,7 +183,7 @@ const GO_TYPES = {
   enum: "protoreflect.EnumNumber",
 } as const;
 
-/** The lowest and the highest number. */
+/** The minimum and maximum of each integer type. */
 const RANGES = {
   int32: [-(2n ** 31n), 2n ** 31n - 1n],
   enum: [-(2n ** 31n), 2n ** 31n - 1n],
@@ -191,7 +192,7 @@ const RANGES = {
   uint64: [0n, 2n ** 64n - 1n],
 } as const;
 
-/** @param raw As it is written. */
+/** @param raw The source text of the value. */
 function scalarOf(raw: string, field: FieldDescriptor): unknown {
   const kind = field.kind === "message" ? "bytes" : field.kind;
   const isText = raw.startsWith('"');
@@ -226,7 +227,7 @@ function numberOfName(raw: string, type = ""): number {
   return number;
 }
 
-/** What is in quotes is read as if it were not. */
+/** The content of a string is parsed as if it were not quoted. */
 function integerOf(raw: string, kind: keyof typeof RANGES): bigint {
   if (raw.length > NUMBER_LENGTH_MAX) throw refused(NUMBER_TOO_LONG);
   const json = raw.startsWith('"') ? valueOf(raw.slice(1, -1)) : raw;
@@ -260,7 +261,7 @@ function saturated(value: bigint): number {
   return Math.max(min, Math.min(max, Number(value)));
 }
 
-/** Line breaks are passed over. */
+/** Line breaks are ignored. */
 function bytesOfBase64(text: string): Uint8Array {
   const fault = faultOfBase64(text);
   if (fault !== undefined) throw refused(`illegal base64 data at input byte ${fault}`);
@@ -290,11 +291,11 @@ function countLineBreaks(text: string): number {
   return count;
 }
 
-/** @param raw As it is written. @param detail Behind the word for it. */
+/** @param raw The source text of the value. @param detail Text to append to the name of its JSON type. */
 function mismatch(raw: string, goType: string, detail = ""): RpcError {
-  const what =
+  const jsonType =
     { "{": "object", "[": "array", '"': "string", t: "bool", f: "bool" }[raw.charAt(0)] ?? "number";
-  return refused(`json: cannot unmarshal ${what}${detail} into Go value of type ${goType}`);
+  return refused(`json: cannot unmarshal ${jsonType}${detail} into Go value of type ${goType}`);
 }
 
 const refused = (message: string): RpcError => new RpcError(Code.invalidArgument, message);

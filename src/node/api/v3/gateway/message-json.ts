@@ -1,7 +1,7 @@
 /**
- * Messages as JSON, as etcd's gateway writes them: proto names, what is zero or empty left out, 64 bits as text, bytes in
- * base64. Source: protobuf.dev/programming-guides/json; github.com/golang/protobuf `jsonpb/encode.go`; grpc-gateway 1.16
- * `runtime/errors.go`, `runtime/handler.go`, `internal/errors.proto`.
+ * Converts messages to JSON like etcd's gateway. Fields use their proto names, default values are omitted, 64-bit
+ * numbers are strings, and bytes are base64. Source: protobuf.dev/programming-guides/json; github.com/golang/protobuf
+ * `jsonpb/encode.go`; grpc-gateway 1.16 `runtime/errors.go`, `runtime/handler.go`, `internal/errors.proto`.
  */
 import { must } from "../../../../lib/assert.ts";
 import { goString } from "../../../../lib/go-json.ts";
@@ -11,7 +11,7 @@ import { ENUMS, MESSAGES } from "../../../../wire/proto/gen/descriptors.ts";
 import type { RpcError } from "../../../../wire/proto/rpc-error.ts";
 import { httpStatusOf } from "./http-status.ts";
 
-/** As the gateway answers a call that was refused. */
+/** The response body of a failed unary call. */
 export function errorJson({ code, message }: RpcError): string {
   const text = goString(message);
   return message === "" ? `{"code":${code}}` : `{"error":${text},"code":${code},"message":${text}}`;
@@ -22,7 +22,7 @@ export function resultLine(message: object, descriptor: MessageDescriptor): stri
   return `{"result":${messageJson(message, descriptor)}}\n`;
 }
 
-/** The end of a stream that was refused; no line end comes behind it. */
+/** The last chunk of a failed stream. It has no trailing newline. */
 export function errorChunk({ code, message }: RpcError): string {
   const status = httpStatusOf(code);
   const text = message === "" ? "" : `"message":${goString(message)},`;

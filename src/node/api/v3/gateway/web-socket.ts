@@ -1,7 +1,7 @@
 /**
- * WebSockets to the gateway, for browsers, which cannot stream a request: what its messages say is the request's body, and
- * each line of the answer is a message. Source: github.com/tmc/grpc-websocket-proxy `wsproxy/websocket_proxy.go@e5319fd`,
- * which etcd 3.5 puts before its gateway.
+ * WebSocket access to the gateway, for browsers that cannot stream a request. Incoming messages form the request body,
+ * and each response line is sent as a message. Source: github.com/tmc/grpc-websocket-proxy
+ * `wsproxy/websocket_proxy.go@e5319fd`, which etcd 3.5 wraps around its gateway.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { Readable, Writable } from "node:stream";
@@ -11,11 +11,10 @@ import { accountOf } from "../../../../lib/slow-client-budget.ts";
 import { refuse } from "../../../../wire/net/refusal.ts";
 import type { Upgrade } from "../../../../wire/net/upgrade.ts";
 
-/** The two halves of a stream. */
 export interface WebSocketStream {
-  /** Messages, each with a newline behind it. */
+  /** The client's messages, each followed by a newline. */
   readonly incoming: Readable;
-  /** Takes text, a line at a time. Its end is that of the connection, without a word of farewell, as in etcd. */
+  /** Accepts one line per write. Like etcd, ending it closes the connection without a close frame. */
   readonly body: Writable;
 }
 
@@ -31,7 +30,7 @@ export function createWebSockets(messageBytesMax: number): WebSockets {
   let server: WebSocketServer | undefined;
   return {
     async accept({ request, socket, head }, open) {
-      // Until the library listens to it. What was wrong, `close` tells then.
+      // The library has no error listener yet. A `close` event follows every error.
       socket.on("error", () => undefined);
       try {
         server ??= await openServer(messageBytesMax);
@@ -59,12 +58,12 @@ export function createWebSockets(messageBytesMax: number): WebSockets {
           },
         });
         accountOf(socket)?.meter(() => body.writableLength);
-        // It is over then, and `close` tells so.
+        // The `close` event that follows ends the call.
         body.on("error", () => undefined);
         webSocket.on("message", (message: Buffer) => {
           if (!incoming.push(Buffer.concat([message, NEWLINE]))) webSocket.pause();
         });
-        // What was wrong with it is told to the client by the code that it is closed with.
+        // The library reports the error to the client in the close code.
         webSocket.on("error", () => undefined);
         webSocket.on("close", () => body.destroy());
         open({ incoming, body });
@@ -73,7 +72,7 @@ export function createWebSockets(messageBytesMax: number): WebSockets {
   };
 }
 
-/** For the first one who asks: with the library comes Node's whole web client (see `lib/node-http.ts`). */
+/** The library is loaded on first use, because it pulls in Node's whole web client (see `lib/node-http.ts`). */
 async function openServer(messageBytesMax: number): Promise<WebSocketServer> {
   const { WebSocketServer: Server } = await loadLate(() => import("ws"));
   return new Server({
@@ -86,8 +85,8 @@ async function openServer(messageBytesMax: number): Promise<WebSocketServer> {
 }
 
 /**
- * The headers that go with the call: browsers can set none but a protocol and cookies, so the token is in one of these. To a
- * real etcd it is no token as `Bearer TOKEN`, and nobody gets in by it.
+ * Returns the headers to use for the call. Browsers can only set the subprotocol and cookies, so the token comes from
+ * one of those. etcd forwards it as `Bearer TOKEN` and then fails to recognize it.
  */
 export function headersOfWebSocket(headers: IncomingHttpHeaders): IncomingHttpHeaders {
   const { origin, referer, cookie = "", "sec-websocket-protocol": protocols = "" } = headers;
