@@ -1,9 +1,10 @@
 /**
  * Fuzzes the JSON that clients send. A valid request must survive the trip to JSON and back. For a damaged request the
- * scanner must agree with `JSON.parse`, and the gateway must either read it or reject it with an RpcError.
+ * splitter must agree with `JSON.parse`, and the gateway must either read it or reject it with an RpcError.
  */
 import { deepStrictEqual, strictEqual } from "node:assert";
-import { unmarshalJson } from "../../src/node/api/v2/go-json-scan.ts";
+import { JsonError } from "../../src/node/api/http/json-splitter.ts";
+import { onlyJsonValue } from "../../src/node/api/v2/json-value.ts";
 import { fieldsOfJson } from "../../src/node/api/v3/gateway/json-message.ts";
 import { messageJson } from "../../src/node/api/v3/gateway/message-json.ts";
 import type { MessageDescriptor } from "../../src/wire/proto/descriptor.ts";
@@ -55,9 +56,8 @@ function damage(random: Random, json: string): string {
 }
 
 function checkDamaged(json: string, descriptor: MessageDescriptor): void {
-  const isValid = unmarshalJson(json).type === "value";
-  strictEqual(isValid, parses(json), "the scanner and JSON.parse disagree");
-  if (!isValid) return;
+  const isValid = !(onlyJsonValue(json) instanceof JsonError);
+  strictEqual(isValid, parses(json), "the splitter and JSON.parse disagree");
   try {
     descriptor.decode(descriptor.encode(fieldsOfJson(Buffer.from(json), descriptor)));
   } catch (error) {

@@ -1,4 +1,6 @@
 /** Holds the answers of two servers to one request against each other. */
+
+import { maskJsonSyntaxErrors } from "../../node/api/support/json-errors.ts";
 import { type Ask, type Identity, masked } from "./ask.ts";
 import { type Answer, headerOf } from "./raw-http.ts";
 
@@ -104,7 +106,7 @@ interface Plain {
 
 /** What two servers must have in common of a body. */
 function plainBody(ask: Ask, answer: Answer, identity: Identity): Plain {
-  const text = masked(answer.body.toString("utf8"), identity);
+  const text = masked(maskJsonSyntaxErrors(answer.body.toString("utf8")), identity);
   const path = ask.target.replace(/\?.*$/s, "");
   if (path === "/metrics") return { text: metricFamilies(text), times: [] };
   if (path === "/v2/stats/self") return { text: withoutFigures(text), times: [] };

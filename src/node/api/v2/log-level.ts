@@ -3,7 +3,7 @@ import type { Logger, LogLevel } from "../../../lib/logger.ts";
 import { emptyAnswer, messageError, methodNotAllowed } from "../http/answer.ts";
 import type { Handler } from "../http/exchange.ts";
 import { readJsonBody } from "../http/json-body.ts";
-import { fieldOf, isObject, scanJson } from "./go-json-scan.ts";
+import { fieldOf, firstJsonValue, isObject } from "./json-value.ts";
 
 /** Maps the names, letters and numbers of capnslog's levels to the nearest log level. */
 const LEVELS: ReadonlyMap<string, LogLevel> = new Map<string, LogLevel>([
@@ -33,10 +33,9 @@ export function createLogLevel(setLogLevel: (level: LogLevel) => void, logger: L
   return async (exchange) => {
     if (exchange.method !== "PUT") return methodNotAllowed("PUT");
     const body = await readJsonBody(exchange);
-    const json = body instanceof Buffer ? scanJson(body.toString()) : undefined;
-    if (json?.type !== "value" || (json.value !== null && !isObject(json.value)))
-      return messageError(400, "Invalid json body");
-    const given = fieldOf(json.value, "Level") ?? "";
+    const json = body instanceof Buffer ? firstJsonValue(body.toString()) : undefined;
+    if (json !== null && !isObject(json)) return messageError(400, "Invalid json body");
+    const given = fieldOf(json, "Level") ?? "";
     if (typeof given !== "string") return messageError(400, "Invalid json body");
     const level = LEVELS.get(given.toUpperCase());
     if (level === undefined) return messageError(400, `Invalid log level ${given}`);

@@ -14,9 +14,10 @@ import {
 } from "../http/answer.ts";
 import type { Exchange, Handler } from "../http/exchange.ts";
 import { readJsonBody } from "../http/json-body.ts";
+import { type Json, JsonError } from "../http/json-splitter.ts";
 import { parsePeerUrls } from "../peer-urls.ts";
 import type { Gate } from "./auth/gate.ts";
-import { fieldOf, isObject, type Json, kindOf, unmarshalJson } from "./go-json-scan.ts";
+import { fieldOf, isObject, kindOf, onlyJsonValue } from "./json-value.ts";
 import type { NodePort } from "./node-port.ts";
 
 const PREFIX = "/v2/members";
@@ -114,13 +115,9 @@ function encodeMember({ id, name, peerUrls, clientUrls }: Member): string {
   return `{"id":"${id.toString(16)}","name":${goString(name)},"peerURLs":${list(peerUrls)},"clientURLs":${list(clientUrls)}}`;
 }
 
-const ID_MAX = 2n ** 64n - 1n;
-
 function memberIdOf(text: string): bigint | undefined {
   const digits = text.replace(/^0+(?=.)/, "");
-  if (!/^[0-9a-f]{1,16}$/i.test(digits)) return undefined;
-  const id = BigInt(`0x${digits}`);
-  return id > ID_MAX ? undefined : id;
+  return /^[0-9a-f]{1,16}$/i.test(digits) ? BigInt(`0x${digits}`) : undefined;
 }
 
 interface BadBody {
@@ -135,9 +132,9 @@ async function peerUrlsOf(exchange: Exchange): Promise<string[] | BadBody> {
   }
   const body = await readJsonBody(exchange);
   if (body === undefined) return { status: 400, message: "http: request body too large" };
-  const result = unmarshalJson(body.toString());
-  if (result.type === "error") return { status: 400, message: result.message };
-  return checkedUrls(result.value);
+  const result = onlyJsonValue(body.toString());
+  if (result instanceof JsonError) return { status: 400, message: result.message };
+  return checkedUrls(result);
 }
 
 /** Like etcd, trims and lower-cases the type only if it has parameters. */

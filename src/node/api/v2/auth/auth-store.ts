@@ -10,7 +10,7 @@ import type { Event } from "../../../state/v2store/event.ts";
 import { compareAsBytes, nameOf } from "../../../state/v2store/path.ts";
 import { V2Error } from "../../../state/v2store/v2-error.ts";
 import type { Passwords } from "../../passwords.ts";
-import { scanJson } from "../go-json-scan.ts";
+import { firstJsonValue } from "../json-value.ts";
 import type { NodePort } from "../node-port.ts";
 import { nowNanoseconds } from "../wall-clock.ts";
 import {
@@ -255,14 +255,12 @@ function namesIn(event: Event | V2Error): string[] {
 }
 
 function userOf(json: string): User | undefined {
-  const scanned = scanJson(json);
-  const user = scanned.type === "value" ? decodeUser(scanned.value) : undefined;
+  const user = decodeUser(firstJsonValue(json));
   return user === undefined ? undefined : withRootRole(user);
 }
 
 function roleOf(json: string): Role | undefined {
-  const scanned = scanJson(json);
-  return scanned.type === "value" ? decodeRole(scanned.value) : undefined;
+  return decodeRole(firstJsonValue(json));
 }
 
 /** A record can only be unreadable if another program wrote to `/2`. */

@@ -5,7 +5,8 @@
  */
 import { goString } from "../../../../lib/go-json.ts";
 import { compareAsBytes } from "../../../state/v2store/path.ts";
-import { fieldOf, isObject, type Json } from "../go-json-scan.ts";
+import type { Json } from "../../http/json-splitter.ts";
+import { fieldOf, isObject } from "../json-value.ts";
 
 export type Names = readonly string[] | null;
 
@@ -150,7 +151,7 @@ export function encodeNames(names: Names): string {
 }
 
 /** @returns undefined if Go could not decode the value as a user. */
-export function decodeUser(json: Json): User | undefined {
+export function decodeUser(json: Json | undefined): User | undefined {
   if (json !== null && !isObject(json)) return undefined;
   const user = textOf(fieldOf(json, "user"));
   const password = textOf(fieldOf(json, "password"));
@@ -163,7 +164,7 @@ export function decodeUser(json: Json): User | undefined {
 }
 
 /** @returns undefined if Go could not decode the value as a role. */
-export function decodeRole(json: Json): Role | undefined {
+export function decodeRole(json: Json | undefined): Role | undefined {
   if (json !== null && !isObject(json)) return undefined;
   const role = textOf(fieldOf(json, "role"));
   const permissions = patternsOf(fieldOf(json, "permissions") ?? {});

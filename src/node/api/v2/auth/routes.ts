@@ -17,7 +17,8 @@ import {
 import type { Exchange, Handler } from "../../http/exchange.ts";
 import { parseParameters } from "../../http/go-query.ts";
 import { readJsonBody } from "../../http/json-body.ts";
-import { type Json, scanJson } from "../go-json-scan.ts";
+import type { Json } from "../../http/json-splitter.ts";
+import { firstJsonValue } from "../json-value.ts";
 import { type AuthStore, TreeRefusal } from "./auth-store.ts";
 import type { Gate } from "./gate.ts";
 import {
@@ -72,8 +73,7 @@ export function createAuthRoutes({ store, gate, clusterId, logger }: AuthRoutesO
 
   const bodyOf = async (exchange: Exchange): Promise<Json | undefined> => {
     const body = await readJsonBody(exchange);
-    const scanned = body === undefined ? undefined : scanJson(body.toString());
-    return scanned?.type === "value" ? scanned.value : undefined;
+    return body === undefined ? undefined : firstJsonValue(body.toString());
   };
 
   /** No parameter is used, but etcd rejects a malformed query. */
@@ -124,8 +124,7 @@ export function createAuthRoutes({ store, gate, clusterId, logger }: AuthRoutesO
       await store.deleteUser(name);
       return done();
     }
-    const json = await bodyOf(exchange);
-    const requested = json === undefined ? undefined : decodeUser(json);
+    const requested = decodeUser(await bodyOf(exchange));
     if (requested === undefined) return refuse("Invalid JSON in request body.");
     if (requested.user !== name) return refuse("User JSON name does not match the name in the URL");
     const withoutPassword = (user: User): string => encodeUser({ ...user, password: "" });
@@ -149,8 +148,7 @@ export function createAuthRoutes({ store, gate, clusterId, logger }: AuthRoutesO
       await store.deleteRole(name);
       return done();
     }
-    const json = await bodyOf(exchange);
-    const requested = json === undefined ? undefined : decodeRole(json);
+    const requested = decodeRole(await bodyOf(exchange));
     if (requested === undefined) return refuse("Invalid JSON in request body.");
     if (requested.role !== name) return refuse("Role JSON name does not match the name in the URL");
     if (isEmpty(requested.grant) && isEmpty(requested.revoke)) {

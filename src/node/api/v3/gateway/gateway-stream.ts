@@ -10,10 +10,10 @@ import { statusOfError } from "../../../../wire/grpc/status-of-error.ts";
 import type { MessageDescriptor } from "../../../../wire/proto/descriptor.ts";
 import { Code, RpcError } from "../../../../wire/proto/rpc-error.ts";
 import type { Headers } from "../../http/answer.ts";
-import { GoJsonError, type GoJsonScanner } from "../../http/go-json-scanner.ts";
+import { JsonError, type JsonSplitter } from "../../http/json-splitter.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import { httpStatusOf } from "./http-status.ts";
-import { fieldsOfJson, requestScanner } from "./json-message.ts";
+import { fieldsOfJson, requestSplitter } from "./json-message.ts";
 import { errorChunk, resultLine } from "./message-json.ts";
 
 /** A slow client is disconnected when its stream has this many unsent bytes. */
@@ -47,7 +47,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
   readonly #options: GatewayStreamOptions;
   readonly #body: Writable;
   readonly #incoming: Readable;
-  readonly #scanner: GoJsonScanner;
+  readonly #splitter: JsonSplitter;
   /** The start of an incomplete value. */
   readonly #pieces = new BodyBuffer();
   /** Input that has not been scanned yet. */
@@ -64,7 +64,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
 
   constructor(incoming: Readable, body: Writable, options: GatewayStreamOptions) {
     this.#options = options;
-    this.#scanner = requestScanner(options.jsonBytesMax);
+    this.#splitter = requestSplitter(options.jsonBytesMax);
     this.#incoming = incoming;
     this.#body = body;
     this.call = new GatewayCall(options, (error) => this.#sendError(error));
@@ -178,9 +178,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     if (this.#isPaused || this.call.isOver) return;
     if (!this.#isEnded) this.#incoming.resume();
     else if (this.#pieces.length > 0) {
-      const value = this.#pieces.take();
-      if (isWhole(this.#scanner)) this.#deliver(value);
-      else this.#stopReading(UNEXPECTED_END);
+      this.#deliver(this.#pieces.take());
       this.#read();
     } else if (!this.#isEndReported && this.#onEnd !== undefined) {
       this.#isEndReported = true;
@@ -192,9 +190,9 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     const rest = this.#rest;
     let end: number;
     try {
-      end = this.#scanner.scan(rest, 0);
+      end = this.#splitter.scan(rest);
     } catch (error) {
-      if (!(error instanceof GoJsonError)) throw error;
+      if (!(error instanceof JsonError)) throw error;
       this.#stopReading(new RpcError(Code.invalidArgument, error.message));
       return;
     }
@@ -206,7 +204,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
       this.#stopReading(new RpcError(Code.resourceExhausted, text));
       return;
     }
-    if (end === -1 && !this.#scanner.isBetween) return;
+    if (end === -1 && !this.#splitter.isBetweenValues) return;
     const value = this.#pieces.take();
     this.#options.onConsumed();
     if (end !== -1) this.#deliver(value);
@@ -234,17 +232,5 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     this.#incoming.removeAllListeners("data");
     this.#incoming.resume();
     if (!this.#hasMessages) this.call.abort(error);
-  }
-}
-
-export const UNEXPECTED_END: RpcError = new RpcError(Code.invalidArgument, "unexpected EOF");
-
-/** Whether what a scanner has been given is a value though nothing comes behind it: a number. */
-export function isWhole(scanner: GoJsonScanner): boolean {
-  try {
-    return scanner.finish();
-  } catch (error) {
-    if (error instanceof GoJsonError) return false;
-    throw error;
   }
 }

@@ -19,14 +19,14 @@ import { MESSAGES, METHODS } from "../../../../wire/proto/gen/descriptors.ts";
 import { Code, RpcError } from "../../../../wire/proto/rpc-error.ts";
 import { type Answer, type Headers, jsonAnswer, plainError } from "../../http/answer.ts";
 import { NodeExchange } from "../../http/exchange.ts";
-import { GoJsonError } from "../../http/go-json-scanner.ts";
+import { JsonError } from "../../http/json-splitter.ts";
 import { type Outgoing, sendAnswer, writeHead } from "../../http/send.ts";
 import { CallPlaces } from "./call-places.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import { metadataOf } from "./gateway-metadata.ts";
-import { GatewayStream, isWhole, UNEXPECTED_END } from "./gateway-stream.ts";
+import { GatewayStream } from "./gateway-stream.ts";
 import { httpStatusOf } from "./http-status.ts";
-import { fieldsOfJson, requestScanner } from "./json-message.ts";
+import { fieldsOfJson, requestSplitter } from "./json-message.ts";
 import { errorJson, messageJson } from "./message-json.ts";
 import { GATEWAY_ROUTES } from "./routes.ts";
 import { createWebSockets, headersOfWebSocket, type WebSocketStream } from "./web-socket.ts";
@@ -297,16 +297,15 @@ function firstValue(
   request: MessageDescriptor,
   jsonBytesMax: number,
 ): Readonly<Record<string, unknown>> {
-  const scanner = requestScanner(jsonBytesMax);
+  const splitter = requestSplitter(jsonBytesMax);
   let end: number;
   try {
-    end = scanner.scan(body, 0);
+    end = splitter.scan(body);
   } catch (error) {
-    if (!(error instanceof GoJsonError)) throw error;
+    if (!(error instanceof JsonError)) throw error;
     throw new RpcError(Code.invalidArgument, error.message, { cause: error });
   }
-  if (end === -1 && scanner.isBetween) return {};
-  if (end === -1 && !isWhole(scanner)) throw UNEXPECTED_END;
+  if (end === -1 && splitter.isBetweenValues) return {};
   return fieldsOfJson(end === -1 ? body : body.subarray(0, end), request);
 }
 

@@ -7,17 +7,16 @@
 
 import { must } from "../../../../lib/assert.ts";
 import { truncate } from "../../../../lib/truncate.ts";
-import { utf8Encode } from "../../../../lib/utf8.ts";
 import type { FieldDescriptor, MessageDescriptor } from "../../../../wire/proto/descriptor.ts";
 import { ENUMS, MESSAGES } from "../../../../wire/proto/gen/descriptors.ts";
 import { Code, RpcError } from "../../../../wire/proto/rpc-error.ts";
 import {
-  GoJsonError,
-  GoJsonScanner,
+  JsonError,
+  JsonSplitter,
   NUMBER_LENGTH_MAX,
   NUMBER_TOO_LONG,
-  quoteByte,
-} from "../../http/go-json-scanner.ts";
+  parseJson,
+} from "../../http/json-splitter.ts";
 
 /** The limit on nested messages. It equals that of the binary decoder (src/wire/proto/wire.ts). */
 const DEPTH_MAX = 600;
@@ -29,23 +28,24 @@ const QUOTED_LENGTH_MAX = 100;
 const BYTES_PER_VALUE = 128;
 const VALUES_MIN = 1024;
 
-/** A scanner for requests of up to `jsonBytesMax` bytes. */
-export function requestScanner(jsonBytesMax: number): GoJsonScanner {
-  return new GoJsonScanner(Math.max(VALUES_MIN, Math.floor(jsonBytesMax / BYTES_PER_VALUE)));
+/** A splitter for requests of up to `jsonBytesMax` bytes. */
+export function requestSplitter(jsonBytesMax: number): JsonSplitter {
+  return new JsonSplitter(Math.max(VALUES_MIN, Math.floor(jsonBytesMax / BYTES_PER_VALUE)));
 }
 
 type Fields = Readonly<Record<string, unknown>>;
 
 /**
- * @param bytes One value of JSON, known to be one (GoJsonScanner).
- * @returns Its fields, by the properties of our type.
+ * @param bytes One value that has passed the limits of a `JsonSplitter`.
+ * @returns The fields of the message, keyed by the property names of its generated type.
  * @throws RpcError invalidArgument
  */
 export function fieldsOfJson(bytes: Uint8Array, descriptor: MessageDescriptor): Fields {
   const { buffer, byteOffset, byteLength } = bytes;
-  return new JsonMessage(Buffer.from(buffer, byteOffset, byteLength).toString()).read(descriptor);
+  return new JsonMessage(validated(Buffer.from(buffer, byteOffset, byteLength).toString())).read(descriptor);
 }
 
+/** Reads valid JSON from its source text, because `JSON.parse` would round 64-bit numbers. */
 class JsonMessage {
   readonly #text: string;
   #at = 0;
@@ -230,7 +230,7 @@ function numberOfName(raw: string, type = ""): number {
 /** The content of a string is parsed as if it were not quoted. */
 function integerOf(raw: string, kind: keyof typeof RANGES): bigint {
   if (raw.length > NUMBER_LENGTH_MAX) throw refused(NUMBER_TOO_LONG);
-  const json = raw.startsWith('"') ? valueOf(raw.slice(1, -1)) : raw;
+  const json = raw.startsWith('"') ? validated(raw.slice(1, -1)).trim() : raw;
   if (json === "null") return 0n;
   if (!/^[-\d]/.test(json)) throw mismatch(json, GO_TYPES[kind]);
   const [min, max] = RANGES[kind];
@@ -239,21 +239,15 @@ function integerOf(raw: string, kind: keyof typeof RANGES): bigint {
   return value;
 }
 
-/** The one value in a text, without the blanks around it. @throws RpcError invalidArgument */
-function valueOf(text: string): string {
-  const bytes = utf8Encode(text);
-  const scanner = new GoJsonScanner();
+/** @throws RpcError invalidArgument unless the text is exactly one JSON value. */
+function validated(text: string): string {
   try {
-    const end = scanner.scan(bytes, 0);
-    if (end === -1 && !scanner.finish()) throw new GoJsonError("unexpected end of JSON input");
-    const behind = text.slice(end === -1 ? text.length : end).trimStart();
-    if (behind !== "")
-      throw new GoJsonError(`invalid character ${quoteByte(behind.charCodeAt(0))} after top-level value`);
+    parseJson(text);
   } catch (error) {
-    if (error instanceof GoJsonError) throw refused(error.message);
+    if (error instanceof JsonError) throw refused(error.message);
     throw error;
   }
-  return text.trim();
+  return text;
 }
 
 function saturated(value: bigint): number {

@@ -14,6 +14,7 @@
  * leaves when it has as many lines as `| Lines: N` says. `$TOKEN` is the last token that was handed out.
  */
 import { request } from "node:http";
+import { maskJsonSyntaxErrors } from "../../support/json-errors.ts";
 
 export interface Place {
   readonly port: number;
@@ -125,7 +126,7 @@ function answerTo(ask: Ask, place: Place, tokens: string[]): Promise<string> {
 
 function masked(text: string, { clusterId, memberId, peerUrl, clientUrl, masks = [] }: Place): string {
   return masks
-    .reduce((rest, [pattern, shown]) => rest.replaceAll(pattern, shown), text)
+    .reduce((rest, [pattern, shown]) => rest.replaceAll(pattern, shown), maskJsonSyntaxErrors(text))
     .replaceAll(clusterId, "$CLUSTER")
     .replaceAll(memberId, "$MEMBER")
     .replaceAll(peerUrl, "$PEER")

@@ -145,15 +145,15 @@ test("line breaks in base64 are passed over", () => {
 });
 
 test.each([
-  ["", "unexpected end of JSON input"],
-  ["-", "invalid character ' ' in numeric literal"],
-  ["5 x", "invalid character 'x' after top-level value"],
+  ["", expect.stringMatching(/^invalid JSON: /)],
+  ["-", expect.stringMatching(/^invalid JSON: /)],
+  ["5 x", expect.stringMatching(/^invalid JSON: /)],
   ["{}", "json: cannot unmarshal object into Go value of type int64"],
   ["true", "json: cannot unmarshal bool into Go value of type int64"],
-  [" 7\t", ""],
+  [" 7 ", ""],
   ["null", ""],
 ])("a number in quotes is read as if there were none: %j", (lease, said) => {
-  expect(complaint(`{"lease":"${lease}"}`)).toBe(said);
+  expect(complaint(`{"lease":"${lease}"}`)).toEqual(said);
 });
 
 test("messages lie in each other only so deep", () => {

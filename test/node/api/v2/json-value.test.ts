@@ -1,8 +1,9 @@
-/** The scanner takes what `JSON.parse` takes, and nothing else; its words are in the transcripts. */
+/** The splitter must not reject any input that `JSON.parse` accepts. */
 import { isDeepStrictEqual } from "node:util";
 import { assert, constantFrom, json, nat, property, tuple } from "fast-check";
 import { expect, test } from "vitest";
-import { fieldOf, scanJson, unmarshalJson } from "../../../../src/node/api/v2/go-json-scan.ts";
+import { JsonError } from "../../../../src/node/api/http/json-splitter.ts";
+import { fieldOf, firstJsonValue, onlyJsonValue } from "../../../../src/node/api/v2/json-value.ts";
 
 const parse = (text: string): { value: unknown } | undefined => {
   try {
@@ -14,11 +15,11 @@ const parse = (text: string): { value: unknown } | undefined => {
 
 /** What both make of a text: the same value, or none. */
 function isReadAlike(text: string): boolean {
-  const result = unmarshalJson(text);
+  const result = onlyJsonValue(text);
   const expected = parse(text);
-  if (result.type === "error" || expected === undefined)
-    return result.type === "error" && expected === undefined;
-  return isDeepStrictEqual(result.value, expected.value);
+  if (result instanceof JsonError || expected === undefined)
+    return result instanceof JsonError && expected === undefined;
+  return isDeepStrictEqual(result, expected.value);
 }
 
 test("any JSON is read as it is", () => {
@@ -40,14 +41,14 @@ test("JSON with a mistake in it is refused", () => {
 });
 
 test("what stands behind the first value is left", () => {
-  expect(scanJson(' {"a":1} rest')).toEqual({ type: "value", value: { a: 1 }, rest: " rest" });
+  expect(firstJsonValue(' {"a":1} rest')).toEqual({ a: 1 });
 });
 
 test("values within values have an end", () => {
   const nested = (depth: number): string => "[".repeat(depth) + "]".repeat(depth);
-  expect(unmarshalJson(nested(10_000)).type).toBe("value");
-  expect(unmarshalJson(nested(10_001))).toEqual({ type: "error", message: "exceeded max depth" });
-  expect(unmarshalJson("[".repeat(1_000_000)).type).toBe("error");
+  expect(onlyJsonValue(nested(10_000)) instanceof JsonError).toBe(false);
+  expect(onlyJsonValue(nested(10_001))).toEqual(new JsonError("exceeded max depth"));
+  expect(onlyJsonValue("[".repeat(1_000_000))).toBeInstanceOf(JsonError);
 });
 
 test("a field is found in any case, and the last one counts", () => {

@@ -1,0 +1,64 @@
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import { utf8Encode } from "../../../../src/lib/utf8.ts";
+import { JsonError, JsonSplitter } from "../../../../src/node/api/http/json-splitter.ts";
+
+/** Ends of the values of a text that comes in pieces of these lengths, or what is wrong. */
+function ends(text: string, pieces: readonly number[] = []): readonly number[] | string {
+  const bytes = utf8Encode(text);
+  const splitter = new JsonSplitter();
+  const found: number[] = [];
+  let from = 0;
+  try {
+    for (const length of [...pieces, bytes.length]) {
+      const piece = bytes.subarray(from, from + length);
+      let at = 0;
+      while (at < piece.length) {
+        const end = splitter.scan(piece.subarray(at));
+        if (end === -1) break;
+        at += end;
+        found.push(from + at);
+      }
+      from += piece.length;
+    }
+    return found;
+  } catch (error) {
+    if (error instanceof JsonError) return error.message;
+    throw error;
+  }
+}
+
+test("values stand one after the other", () => {
+  expect(ends('{"a":[1,{}]}{} []')).toEqual([12, 14, 17]);
+  expect(ends('"a"true 12 -0.5e+7 ')).toEqual([3, 7, 10, 18]);
+  expect(ends("  ")).toEqual([]);
+  expect(ends('{"a":1')).toEqual([]);
+  expect(ends("12")).toEqual([]);
+});
+
+test("it does not matter in which pieces they come", () => {
+  const lengths = fc.array(fc.nat({ max: 5 }), { maxLength: 40 });
+  const text = fc.array(fc.json(), { maxLength: 4 }).map((values) => values.join(" "));
+  fc.assert(
+    fc.property(text, lengths, (values, pieces) => {
+      expect(ends(values, pieces)).toEqual(ends(values));
+    }),
+  );
+});
+
+test("a piece may end anywhere in an escape", () => {
+  const text = String.raw`["\\","\"]"]`;
+  for (let cut = 0; cut < text.length; cut++) expect(ends(text, [cut, 0, 1])).toEqual([text.length]);
+});
+
+test.each(["x", "é", "\u0001", "'a'", "{a", "[1}", '"a\n', "trux", "1.x", "[,", "[1 2", '{"a":1:', "]"])(
+  "%j is rejected without waiting for more input",
+  (text) => expect(ends(text)).toMatch(/^invalid JSON: unexpected /),
+);
+
+test("the limit on values applies to each top-level value, and keys do not count", () => {
+  const splitter = new JsonSplitter(4);
+  const four = utf8Encode('{"a":[1],"b":"c"}');
+  expect([splitter.scan(four), splitter.scan(four)]).toEqual([four.length, four.length]);
+  expect(() => splitter.scan(utf8Encode('{"a":[1,2],"b":"c"}'))).toThrow("max of 4 values");
+});
