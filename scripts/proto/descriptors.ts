@@ -63,24 +63,13 @@ export function descriptorsText(all: readonly ProtoFile[], protoOf: ReadonlyMap<
     const pairs = Object.entries(type.values).map(([name, number]) => `${name}: ${number}`);
     return `  "${fullName(type)}": { ${pairs.join(", ")} },\n`;
   });
-  const methods = files.flatMap(({ services }) =>
-    services.flatMap((service) =>
-      service.methodsArray.map((method) => {
-        const [request, response] = [method.resolvedRequestType, method.resolvedResponseType];
-        if (request === null || response === null) throw new Error(`${method.fullName} is not resolved`);
-        return `  "/${fullName(service)}/${method.name}": { request: "${fullName(request)}", response: "${fullName(response)}" },\n`;
-      }),
-    ),
-  );
   return [
     "/** Descriptors of the services' messages, written by `scripts/generate-proto.ts`: do not edit. Pure. */\n",
-    'import { type MessageDescriptor, message, type MethodDescriptor } from "../descriptor.ts";\n',
+    'import { type MessageDescriptor, message } from "../descriptor.ts";\n',
     imports,
     "\n/** Messages keyed by full name. */\n",
     `export const MESSAGES: Readonly<Record<string, MessageDescriptor>> = {\n${messages.join("")}};\n`,
     "\n/** The values of each enum, keyed by the enum's full name. */\n",
     `export const ENUMS: Readonly<Record<string, Readonly<Record<string, number>>>> = {\n${values.join("")}};\n`,
-    "\n/** By path: full names of messages. */\n",
-    `export const METHODS: Readonly<Record<string, MethodDescriptor>> = {\n${methods.join("")}};\n`,
   ].join("");
 }

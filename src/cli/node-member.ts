@@ -7,11 +7,11 @@ import type { Logger } from "../lib/logger.ts";
 import { Registry } from "../lib/prom-client.ts";
 import { KEYSPACE_LIMITS, SlowClientBudget } from "../lib/slow-client-budget.ts";
 import { VERSION } from "../lib/version.ts";
-import { createLazyUi, type LazyUi } from "../node/api/ui/lazy-ui.ts";
-import { createV2Api, type V2Api } from "../node/api/v2/api.ts";
+import { LazyUi } from "../node/api/ui/lazy-ui.ts";
+import { V2Api } from "../node/api/v2/api.ts";
 import { createNodeMetrics } from "../node/api/v2/node-metrics.ts";
 import { createV3Api, GRPC_OVERHEAD_BYTES, type V3Api } from "../node/api/v3/api.ts";
-import { createGateway, type Gateway } from "../node/api/v3/gateway/gateway.ts";
+import { Gateway } from "../node/api/v3/gateway/gateway.ts";
 import type { AskCluster } from "../node/bootstrap/ask-cluster.ts";
 import { type Bootstrap, bootstrap } from "../node/bootstrap/bootstrap.ts";
 import type { NodeConfig } from "../node/config/node-config.ts";
@@ -137,7 +137,7 @@ class MemberLifecycle {
     });
     this.#node = node;
     const v3Api = this.#openV3(node, tokens, registry);
-    const api = createV2Api({
+    const api = new V2Api({
       node: node.port,
       enableV2: config.enableV2,
       cors: config.cors,
@@ -191,7 +191,7 @@ class MemberLifecycle {
   #openGateway(node: RunningNode, v3Api: V3Api): Gateway | undefined {
     const { v3, clientTls, maxRequestBytes } = this.#config;
     if (!v3.enableGrpcGateway) return undefined;
-    return createGateway({
+    return new Gateway({
       methods: v3Api.methods,
       metrics: v3Api.ofMethod,
       receiveBytesMax: maxRequestBytes + GRPC_OVERHEAD_BYTES,
@@ -203,7 +203,7 @@ class MemberLifecycle {
   }
 
   #openUi(node: RunningNode, v3Api: V3Api): LazyUi {
-    return createLazyUi({
+    return new LazyUi({
       node: node.port,
       v3: node.v3.node,
       methods: v3Api.methods,

@@ -8,7 +8,7 @@ import { onlyJsonValue } from "../../src/node/api/v2/json-value.ts";
 import { fieldsOfJson } from "../../src/node/api/v3/gateway/json-message.ts";
 import { messageJson } from "../../src/node/api/v3/gateway/message-json.ts";
 import type { MessageDescriptor } from "../../src/wire/proto/descriptor.ts";
-import { METHODS } from "../../src/wire/proto/gen/descriptors.ts";
+import { METHODS } from "../../src/wire/proto/gen/methods.ts";
 import { RpcError } from "../../src/wire/proto/rpc-error.ts";
 import { Random } from "../sim/random.ts";
 import { descriptorOf, randomFields } from "./random-message.ts";
@@ -30,7 +30,7 @@ const REPLACEMENTS = [
 
 export function fuzzJson(seed: number): Promise<number> {
   const random = new Random(seed);
-  const descriptors = Object.values(METHODS).map(({ request }) => descriptorOf(request));
+  const descriptors = METHODS.map(({ requestName }) => descriptorOf(requestName));
   for (let count = 0; count < REQUESTS; count += 1) {
     const descriptor = random.chance(200)
       ? descriptorOf("etcdserverpb.TxnRequest")

@@ -11,7 +11,7 @@ import { messageJson } from "../../src/node/api/v3/gateway/message-json.ts";
 import type { RunningNode } from "../../src/node/member/start.ts";
 import { SimpleTokens } from "../../src/node/state/auth/simple-tokens.ts";
 import type { Methods } from "../../src/wire/grpc/service.ts";
-import { METHODS } from "../../src/wire/proto/gen/descriptors.ts";
+import { METHODS } from "../../src/wire/proto/gen/methods.ts";
 import {
   AlarmAction,
   encodeRangeResponse,
@@ -85,7 +85,7 @@ async function sendCalls(random: Random, { v3: ports }: RunningNode): Promise<vo
     registry: new Registry(),
     logger: createLogger("error", (line) => findings.push(line)),
   });
-  const paths = Object.keys(METHODS).flatMap((path) => Array.from({ length: weightOf(path) }, () => path));
+  const paths = METHODS.flatMap(({ path }) => Array.from({ length: weightOf(path) }, () => path));
   const open: TestCall[] = [];
   for (let count = 0; count < CALLS && findings.length === 0; count += 1) {
     const path = random.pick(paths);
@@ -110,8 +110,9 @@ async function disarmAlarms(node: RunningNode["v3"]["node"]): Promise<void> {
 
 async function sendCall(random: Random, methods: Methods, call: TestCall): Promise<void> {
   const method = must(methods.get(call.path), () => `${call.path} is not served`);
-  const request = descriptorOf(METHODS[call.path]?.request);
-  const response = descriptorOf(METHODS[call.path]?.response);
+  const info = METHODS.find(({ path }) => path === call.path);
+  const request = descriptorOf(info?.requestName);
+  const response = descriptorOf(info?.responseName);
   // A second voting member would never start, and the cluster would lose its quorum.
   const nextRequest = (): Uint8Array => request.encode({ ...randomFields(random, request), isLearner: true });
   const stream = new TestStream(call);

@@ -21,58 +21,56 @@ export interface PasswordRefusals {
   readonly stopped: () => Error;
 }
 
-export interface Passwords {
-  /** True where the hash is the password's. @throws PasswordRefusals */
-  matches(password: string, hash: string): boolean | Promise<boolean>;
-  /** With the prefix that Go writes. @throws PasswordRefusals */
-  hash(password: string): Promise<string>;
-  close(): Promise<void>;
-}
-
 /** The end of the process's queue. Hashes run one at a time, because the log's writes share the thread pool. */
 let queue: Promise<unknown> = Promise.resolve();
 
-/** @param cost Of new hashes: 4 to 31, each twice the work of the one before. */
-export function createPasswords(cost: number, refusals: PasswordRefusals): Passwords {
-  const key = randomBytes(32);
-  const right = new LRUCache<string, true>({ max: REMEMBERED_MAX, ttl: REMEMBERED_MS });
-  const waiting = new Set<(error: Error) => void>();
-  let closed = false;
+/** Promises may reject with the errors of `PasswordRefusals`. */
+export class Passwords {
+  readonly #cost: number;
+  readonly #refusals: PasswordRefusals;
+  readonly #key = randomBytes(32);
+  readonly #verified = new LRUCache<string, true>({ max: REMEMBERED_MAX, ttl: REMEMBERED_MS });
+  readonly #waiting = new Set<(error: Error) => void>();
+  #isClosed = false;
 
-  const enqueue = <T>(work: () => Promise<T>): Promise<T> =>
-    new Promise((resolve, reject) => {
-      if (closed) {
-        reject(refusals.stopped());
-        return;
-      }
-      if (waiting.size >= WAITING_MAX) {
-        reject(refusals.tooMany());
-        return;
-      }
-      waiting.add(reject);
-      queue = queue
-        .then(() => (closed ? undefined : work().then(resolve)))
-        .catch(reject)
-        .finally(() => waiting.delete(reject));
+  /** @param cost The bcrypt cost of new hashes, from 4 to 31. Each step doubles the work. */
+  constructor(cost: number, refusals: PasswordRefusals) {
+    this.#cost = cost;
+    this.#refusals = refusals;
+  }
+
+  matches(password: string, hash: string): boolean | Promise<boolean> {
+    const digest = createHmac("sha256", this.#key)
+      .update(`${hash}\n`)
+      .update(rawOfText(password))
+      .digest("base64");
+    if (this.#verified.has(digest)) return true;
+    return this.#enqueue(() => isPassword(password, hash)).then((matches) => {
+      if (matches) this.#verified.set(digest, true);
+      return matches;
     });
+  }
 
-  return {
-    matches(password, hash) {
-      const digest = createHmac("sha256", key)
-        .update(`${hash}\n`)
-        .update(rawOfText(password))
-        .digest("base64");
-      if (right.has(digest)) return true;
-      return enqueue(() => isPassword(password, hash)).then((matches) => {
-        if (matches) right.set(digest, true);
-        return matches;
-      });
-    },
-    hash: (password) => enqueue(() => hashPasswordAsync(password, cost)),
-    close() {
-      closed = true;
-      for (const reject of waiting) reject(refusals.stopped());
-      return Promise.resolve();
-    },
-  };
+  /** The hash has the version prefix that Go's bcrypt writes. */
+  hash(password: string): Promise<string> {
+    return this.#enqueue(() => hashPasswordAsync(password, this.#cost));
+  }
+
+  close(): Promise<void> {
+    this.#isClosed = true;
+    for (const reject of this.#waiting) reject(this.#refusals.stopped());
+    return Promise.resolve();
+  }
+
+  #enqueue<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#isClosed) return Promise.reject(this.#refusals.stopped());
+    if (this.#waiting.size >= WAITING_MAX) return Promise.reject(this.#refusals.tooMany());
+    return new Promise((resolve, reject) => {
+      this.#waiting.add(reject);
+      queue = queue
+        .then(() => (this.#isClosed ? undefined : work().then(resolve)))
+        .catch(reject)
+        .finally(() => this.#waiting.delete(reject));
+    });
+  }
 }

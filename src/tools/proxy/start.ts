@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import type { Logger } from "../../lib/logger.ts";
 import { KEYSPACE_LIMITS, SlowClientBudget } from "../../lib/slow-client-budget.ts";
-import { createAccess } from "../../node/api/http/host-and-origin.ts";
+import { Access } from "../../node/api/http/host-and-origin.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
 import { openClientDoors } from "../../node/member/listeners.ts";
 import { isEmpty, openTlsSide } from "../../node/member/node-tls.ts";
@@ -75,7 +75,7 @@ export async function startProxy(
   const onRequest = createHandler({
     forward: createForward({ endpoints, upstream, metrics, logger }),
     endpoints,
-    access: createAccess(config.cors, []),
+    access: new Access(config.cors, []),
     metrics,
     isReadonly,
     logger,

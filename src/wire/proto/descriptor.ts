@@ -35,12 +35,6 @@ export interface MessageDescriptor {
   readonly create: (fields: Readonly<Record<string, unknown>>) => object;
 }
 
-/** Full names of messages. */
-export interface MethodDescriptor {
-  readonly request: string;
-  readonly response: string;
-}
-
 /** Builds a descriptor. Its cast is safe because `fields` and the codecs are generated from the same .proto file. */
 export function message<T extends object>(
   name: string,

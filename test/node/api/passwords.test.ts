@@ -1,6 +1,6 @@
 /** Hashes: those of a real etcd, our own, and how many are computed. */
 import { expect, test } from "vitest";
-import { createPasswords } from "../../../src/node/api/passwords.ts";
+import { Passwords } from "../../../src/node/api/passwords.ts";
 import { DEFAULT_COST } from "../../../src/node/state/auth/bcrypt.ts";
 import { openPasswords, REFUSALS } from "./support/passwords.ts";
 
@@ -38,7 +38,7 @@ test("the cost of a hash is what it was asked for", async () => {
 });
 
 test("more than can be checked are refused, and those that wait when it closes", async () => {
-  const passwords = createPasswords(DEFAULT_COST, REFUSALS);
+  const passwords = new Passwords(DEFAULT_COST, REFUSALS);
   const all = Array.from({ length: 200 }, async (_, at) => passwords.matches(`guess ${at}`, ETCD_HASH));
   const closed = passwords.close();
   const results = await Promise.allSettled(all);

@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { type AddressInfo, connect, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
 import { silentLogger } from "../../../src/lib/logger.ts";
-import { createAccess } from "../../../src/node/api/http/host-and-origin.ts";
+import { Access } from "../../../src/node/api/http/host-and-origin.ts";
 import { connectTo } from "../../../src/tools/proxy/connect.ts";
 import type { Endpoint } from "../../../src/tools/proxy/endpoints.ts";
 import { createHandler } from "../../../src/tools/proxy/handler.ts";
@@ -94,7 +94,7 @@ export async function openProxy(urls: readonly string[], options: TestProxyOptio
   const onRequest = createHandler({
     forward: createForward({ endpoints, upstream, metrics, logger: silentLogger }),
     endpoints,
-    access: createAccess(["*"], []),
+    access: new Access(["*"], []),
     metrics,
     isReadonly,
     logger: silentLogger,

@@ -6,6 +6,8 @@ import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 import { BodyBuffer } from "../../../lib/body-buffer.ts";
 import type { Answer } from "./answer.ts";
 
+export type Incoming = IncomingMessage | Http2ServerRequest;
+
 export interface Exchange {
   readonly method: string;
   /** The decoded and cleaned path, as Go's `ServeMux` provides it. */
@@ -50,9 +52,9 @@ export class NodeExchange implements Exchange {
   readonly method: string;
   readonly path: string;
   readonly query: string;
-  readonly #incoming: IncomingMessage | Http2ServerRequest;
+  readonly #incoming: Incoming;
 
-  constructor(incoming: IncomingMessage | Http2ServerRequest, path: string, query: string) {
+  constructor(incoming: Incoming, path = "", query = "") {
     this.method = incoming.method ?? "GET";
     this.path = path;
     this.query = query;
@@ -125,8 +127,18 @@ export class NodeExchange implements Exchange {
   }
 }
 
+/** The size limit for the JSON bodies of the v2 API: members, users, roles and the log level. */
+const JSON_BYTES_MAX = 1024 * 1024;
+
+/** @returns undefined if the body is longer than `JSON_BYTES_MAX`. @throws BodyLostError */
+export function readJsonBody(exchange: Exchange): Promise<Buffer | undefined> {
+  return new Promise((resolve, reject) => {
+    exchange.readBody(JSON_BYTES_MAX, resolve, reject);
+  });
+}
+
 /** Returns the requested host and port from `:authority` (HTTP/2) or `Host`. */
-export function hostOf({ headers }: IncomingMessage | Http2ServerRequest): string {
+export function hostOf({ headers }: Incoming): string {
   const authority = headers[":authority"];
   return typeof authority === "string" ? authority : (headers.host ?? "");
 }

@@ -4,31 +4,30 @@
  */
 import { type Answer, type Headers, plainError } from "./answer.ts";
 
-export interface Access {
-  /** An answer for a host that is not ours to serve (DNS rebinding, CVE-2018-5702). @param host As in the header. */
-  refuseHost(host: string): Answer | undefined;
-  /** The headers that every answer to a request from `origin` has. */
-  corsHeaders(origin: string): Headers;
-}
+const ANY_ORIGIN = corsHeadersFor("*");
 
-/** @param hostWhitelist Empty or with `*`: any. @param cors Likewise. */
-export function createAccess(cors: readonly string[], hostWhitelist: readonly string[]): Access {
-  const hosts = new Set(hostWhitelist);
-  const anyHost = hosts.size === 0 || hosts.has("*");
-  const origins = new Set(cors);
-  const anyOrigin = origins.size === 0 || origins.has("*");
-  const forAll = corsHeadersFor("*");
-  return {
-    refuseHost(host) {
-      if (anyHost) return undefined;
-      const name = hostName(host);
-      return hosts.has(name) ? undefined : plainError(421, unrecognizedHost(name));
-    },
-    corsHeaders(origin) {
-      if (anyOrigin) return forAll;
-      return origins.has(origin) ? corsHeadersFor(origin) : [];
-    },
-  };
+export class Access {
+  readonly #origins: ReadonlySet<string> | undefined;
+  readonly #hosts: ReadonlySet<string> | undefined;
+
+  /** A list that is empty or contains `*` allows everything. */
+  constructor(cors: readonly string[], hostWhitelist: readonly string[]) {
+    [this.#origins, this.#hosts] = [cors, hostWhitelist].map((list) =>
+      list.length === 0 || list.includes("*") ? undefined : new Set(list),
+    );
+  }
+
+  /** Returns an error response if the Host header is not whitelisted (DNS rebinding, CVE-2018-5702). */
+  refuseHost(host: string): Answer | undefined {
+    if (this.#hosts === undefined) return undefined;
+    const name = hostName(host);
+    return this.#hosts.has(name) ? undefined : plainError(421, unrecognizedHost(name));
+  }
+
+  corsHeaders(origin: string): Headers {
+    if (this.#origins === undefined) return ANY_ORIGIN;
+    return this.#origins.has(origin) ? corsHeadersFor(origin) : [];
+  }
 }
 
 function corsHeadersFor(origin: string): Headers {

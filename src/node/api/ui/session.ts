@@ -15,7 +15,7 @@ export interface Session {
 
 /** @param clusterId Part of the cookie name. Cookies ignore ports, so clusters on one host would otherwise collide. */
 export function sessionOf(incoming: IncomingMessage, clusterId: bigint): Session {
-  const [commonName] = new NodeExchange(incoming, "", "").certificateNames();
+  const [commonName] = new NodeExchange(incoming).certificateNames();
   const pairs = (incoming.headers.cookie ?? "").split(/; */);
   const value = pairs.find((pair) => pair.startsWith(`${nameOf(clusterId)}=`))?.split("=")[1] ?? "";
   const [user = "", token] = value.split(":").map(decoded);

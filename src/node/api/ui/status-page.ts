@@ -7,8 +7,7 @@ import type { Markup } from "../../../wire/web/page.ts";
 import type { Member } from "../../membership/member.ts";
 import type { NodePort } from "../v2/node-port.ts";
 import type { V3NodePort } from "../v3/node-port.ts";
-import { chart } from "./chart.ts";
-import type { Rates } from "./history.ts";
+import { type Rates, SAMPLES_MAX } from "./history.ts";
 
 export interface StatusView {
   readonly node: NodePort;
@@ -134,3 +133,20 @@ const perSecond = (value: number): string =>
   `${value > 0 && value < 10 ? value.toFixed(1) : Math.round(value)}/s`;
 
 const pair = (name: string, value: string): Markup => html`<div><dt>${name}</dt><dd>${value}</dd></div>`;
+
+/** The size of a chart in SVG units. The page scales it. */
+const CHART_WIDTH = SAMPLES_MAX - 1;
+const CHART_HEIGHT = 40;
+
+/** Draws a line chart with a text alternative. The newest value comes last and is drawn at the right edge. */
+function chart(name: string, values: readonly number[], format: (value: number) => string): Markup {
+  const shown = values.slice(-SAMPLES_MAX);
+  const top = Math.max(...shown, 0);
+  const last = shown.at(-1);
+  const points = shown.map((value, at) => {
+    const height = top === 0 ? 0 : (value / top) * (CHART_HEIGHT - 2);
+    return `${CHART_WIDTH - shown.length + 1 + at},${(CHART_HEIGHT - 1 - height).toFixed(1)}`;
+  });
+  const summary = last === undefined ? "no value yet" : `now ${format(last)}, at most ${format(top)}`;
+  return html`<figure><figcaption>${name} <b>${last === undefined ? "…" : format(last)}</b></figcaption><svg viewBox="0 0 ${CHART_WIDTH} ${CHART_HEIGHT}" preserveAspectRatio="none" role="img" aria-label="${name} of the last minutes: ${summary}"><polyline points="${points.join(" ")}"/></svg></figure>`;
+}

@@ -7,11 +7,11 @@ import { V2_ERRORS, V2Error } from "../../state/v2store/v2-error.ts";
 import type { Exchange } from "../http/exchange.ts";
 import { muxPath } from "../http/go-path.ts";
 import type { Gate } from "../v2/auth/gate.ts";
-import { KEYS_PREFIX, type KeysHandler } from "../v2/keys.ts";
+import { KEYS_PREFIX, type KeysHandler, USERS_ROOT } from "../v2/keys.ts";
 import type { NodePort } from "../v2/node-port.ts";
 import { nowNanoseconds } from "../v2/wall-clock.ts";
 import { textOfValue } from "./key-text.ts";
-import { type Keys, KeysRefusal, LEVEL_MAX } from "./keys.ts";
+import { type Keys, KeysRefusal, type KeyView, LEVEL_MAX, type Level } from "./keys.ts";
 
 export interface V2Access {
   readonly gate: Gate;
@@ -19,70 +19,81 @@ export interface V2Access {
   readonly share: TimeShare;
 }
 
-const USERS_ROOT = "/1";
-
 /**
- * Keys are cleaned before anybody is asked about them, as the API's paths are: with `..` in it one would lead out of what its
- * reader may see, or out of the users' keys.
- * @param exchange The request of the page: who asks is in it.
+ * Like the API, cleans each key before authorizing it. A key with `..` could otherwise escape the user's permissions, or
+ * the clients' part of the store.
  */
-export function v2Keys(node: NodePort, { gate, keys, share }: V2Access, exchange: Exchange): Keys {
-  const read = async (given: string): Promise<Event | undefined> => {
-    const key = muxPath(given);
-    if (!(await gate.mayAccessKey(withCredentials(exchange, "GET"), key, false)))
-      throw unauthorized(exchange);
+export class V2Keys implements Keys {
+  readonly #node: NodePort;
+  readonly #v2: V2Access;
+  readonly #exchange: Exchange;
+
+  constructor(node: NodePort, v2: V2Access, exchange: Exchange) {
+    this.#node = node;
+    this.#v2 = v2;
+    this.#exchange = exchange;
+  }
+
+  async level(folder: string, from: string): Promise<Level> {
+    const { nodes = [] } = (await this.#read(folder))?.node ?? {};
+    const entries = nodes.map(({ key, dir }) => ({
+      key: key.slice(USERS_ROOT.length) + (dir ? "/" : ""),
+      isFolder: dir,
+    }));
+    const rest = entries.filter(({ key }) => key >= from);
+    return { entries: rest.slice(0, LEVEL_MAX), next: rest[LEVEL_MAX]?.key };
+  }
+
+  async find(key: string): Promise<KeyView | undefined> {
+    const found = (await this.#read(key))?.node;
+    if (found?.value === undefined) return undefined;
+    const bytes = Buffer.from(found.value);
+    return {
+      key,
+      text: textOfValue(bytes),
+      bytes: bytes.length,
+      revision: found.modifiedIndex,
+      facts: [
+        ["Changed at index", String(found.modifiedIndex)],
+        ["Made at index", String(found.createdIndex)],
+        ...(found.ttl === 0 ? [] : [["Ends in", `${found.ttl} s`] as const]),
+      ],
+    };
+  }
+
+  async change(key: string, revision: number, value: string | undefined): Promise<boolean> {
+    const ttl = revision === 0 ? 0 : ((await this.#read(key))?.node.ttl ?? 0);
+    const query = new URLSearchParams({
+      ...(value === undefined ? {} : { value }),
+      ...(revision === 0 ? { prevExist: "false" } : { prevIndex: String(revision) }),
+      // A write without a TTL would make the key permanent.
+      ...(ttl === 0 || value === undefined ? {} : { ttl: String(ttl) }),
+    });
+    const method = value === undefined ? "DELETE" : "PUT";
+    const path = KEYS_PREFIX + muxPath(key);
+    const { status, body } = await callHandler(
+      this.#v2.keys,
+      withCredentials(this.#exchange, method, path, String(query)),
+    );
+    if (status === 401) throw unauthorized(this.#exchange);
+    // The comparison failed, the key already exists, or the key was deleted.
+    if (status === 412 || status === 404) return false;
+    if (status >= 400) throw new KeysRefusal("failed", body);
+    return true;
+  }
+
+  async #read(path: string): Promise<Event | undefined> {
+    const key = muxPath(path);
+    if (!(await this.#v2.gate.mayAccessKey(withCredentials(this.#exchange, "GET"), key, false)))
+      throw unauthorized(this.#exchange);
     const found = await deferred(
-      (run) => share.whenTime(run),
-      () => node.store.get(USERS_ROOT + key, false, true, nowNanoseconds()),
+      (run) => this.#v2.share.whenTime(run),
+      () => this.#node.store.get(USERS_ROOT + key, false, true, nowNanoseconds()),
     );
     if (!(found instanceof V2Error)) return found;
     if (found.name === "keyNotFound") return undefined;
     throw new KeysRefusal("failed", V2_ERRORS[found.name].message);
-  };
-  return {
-    async level(folder, from) {
-      const { nodes = [] } = (await read(folder))?.node ?? {};
-      const entries = nodes.map(({ key, dir }) => ({
-        key: key.slice(USERS_ROOT.length) + (dir ? "/" : ""),
-        isFolder: dir,
-      }));
-      const rest = entries.filter(({ key }) => key >= from);
-      return { entries: rest.slice(0, LEVEL_MAX), next: rest[LEVEL_MAX]?.key };
-    },
-    async find(key) {
-      const found = (await read(key))?.node;
-      if (found?.value === undefined) return undefined;
-      const bytes = Buffer.from(found.value);
-      return {
-        key,
-        text: textOfValue(bytes),
-        bytes: bytes.length,
-        revision: found.modifiedIndex,
-        facts: [
-          ["Changed at index", String(found.modifiedIndex)],
-          ["Made at index", String(found.createdIndex)],
-          ...(found.ttl === 0 ? [] : [["Ends in", `${found.ttl} s`] as const]),
-        ],
-      };
-    },
-    async change(key, revision, value) {
-      const ttl = revision === 0 ? 0 : ((await read(key))?.node.ttl ?? 0);
-      const query = new URLSearchParams({
-        ...(value === undefined ? {} : { value }),
-        ...(revision === 0 ? { prevExist: "false" } : { prevIndex: String(revision) }),
-        // A write without a TTL would make the key permanent.
-        ...(ttl === 0 || value === undefined ? {} : { ttl: String(ttl) }),
-      });
-      const method = value === undefined ? "DELETE" : "PUT";
-      const path = KEYS_PREFIX + muxPath(key);
-      const { status, body } = await answerTo(keys, withCredentials(exchange, method, path, String(query)));
-      if (status === 401) throw unauthorized(exchange);
-      // The comparison failed, the key already exists, or the key was deleted.
-      if (status === 412 || status === 404) return false;
-      if (status >= 400) throw new KeysRefusal("failed", body);
-      return true;
-    },
-  };
+  }
 }
 
 /** Builds an API request with the credentials of the page's request. */
@@ -97,9 +108,9 @@ function withCredentials(exchange: Exchange, method: string, path = "", query = 
   };
 }
 
-function answerTo(keys: KeysHandler, exchange: Exchange): Promise<{ status: number; body: string }> {
+function callHandler(keys: KeysHandler, exchange: Exchange): Promise<{ status: number; body: string }> {
   return new Promise((resolve, reject) => {
-    keys(
+    keys.handle(
       exchange,
       (answer) => {
         if ("body" in answer) resolve(answer);

@@ -1,58 +1,80 @@
-/** The keys of the v3 API, for pages. */
+/** The key browser's access to v3 keys. */
 import { bytesOfLatin1, latin1Of } from "../../../lib/latin1.ts";
 import { rawOfText } from "../../../lib/raw-text.ts";
+import * as rpc from "../../../wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
+import type { RpcMethod } from "../../../wire/proto/rpc-method.ts";
 import { plain } from "../v3/in-process-client.ts";
 import { listLevel } from "./folders.ts";
 import { keyOfText, textOfKey, textOfValue } from "./key-text.ts";
-import { KEY_LENGTH_MAX, type Keys, KeysRefusal, LEVEL_MAX } from "./keys.ts";
+import { KEY_LENGTH_MAX, type Keys, KeysRefusal, type KeyView, LEVEL_MAX, type Level } from "./keys.ts";
 import type { OwnCalls } from "./own-calls.ts";
 
-export function v3Keys(calls: OwnCalls): Keys {
-  return {
-    level: (folder, from) =>
-      refusing(async () => {
-        const [prefix, start] = [folder, from].map((text) => latin1Of(keyOfText(text)));
-        const ask = calls.range.bind(calls);
-        const { entries, next } = await listLevel(ask, prefix ?? "", start ?? "", LEVEL_MAX);
-        const text = (key: string): string => textOfKey(bytesOfLatin1(key.slice(0, KEY_LENGTH_MAX + 1)));
-        return {
-          entries: entries.map(({ key, isFolder }) => ({ key: text(key), isFolder })),
-          next: next === undefined ? undefined : text(next),
-        };
-      }),
-    find: (key) =>
-      refusing(async () => {
-        const [found] = (await calls.range({ key: keyOfText(key) })).kvs;
-        if (found === undefined) return undefined;
-        const { value, version, createRevision, modRevision, lease } = plain(found);
-        return {
-          key,
-          text: textOfValue(value),
-          bytes: value.length,
-          revision: modRevision,
-          facts: [
-            ["Changed at revision", String(modRevision)],
-            ["Made at revision", String(createRevision)],
-            ["Version", String(version)],
-            ...(lease === 0n ? [] : [["Lease", lease.toString(16)] as const]),
-          ],
-        };
-      }),
-    change: (key, revision, value) =>
-      refusing(() =>
-        calls.change(keyOfText(key), revision, value === undefined ? undefined : rawOfText(value)),
-      ),
-  };
-}
+export class V3Keys implements Keys {
+  readonly #client: OwnCalls;
 
-async function refusing<T>(ask: () => Promise<T>): Promise<T> {
-  try {
-    return await ask();
-  } catch (error) {
-    if (!(error instanceof RpcError)) throw error;
-    const isUnknown = error.code === Code.unauthenticated || error === RPC_ERRORS.userEmpty;
-    const reason = isUnknown ? "signIn" : error.code === Code.permissionDenied ? "denied" : "failed";
-    throw new KeysRefusal(reason, error.message, { cause: error });
+  constructor(client: OwnCalls) {
+    this.#client = client;
+  }
+
+  async level(folder: string, from: string): Promise<Level> {
+    const [prefix, start] = [folder, from].map((text) => latin1Of(keyOfText(text)));
+    const range = this.#range.bind(this);
+    const { entries, next } = await listLevel(range, prefix ?? "", start ?? "", LEVEL_MAX);
+    const text = (key: string): string => textOfKey(bytesOfLatin1(key.slice(0, KEY_LENGTH_MAX + 1)));
+    return {
+      entries: entries.map(({ key, isFolder }) => ({ key: text(key), isFolder })),
+      next: next === undefined ? undefined : text(next),
+    };
+  }
+
+  async find(key: string): Promise<KeyView | undefined> {
+    const [found] = (await this.#range({ key: keyOfText(key) })).kvs;
+    if (found === undefined) return undefined;
+    const { value, version, createRevision, modRevision, lease } = plain(found);
+    return {
+      key,
+      text: textOfValue(value),
+      bytes: value.length,
+      revision: modRevision,
+      facts: [
+        ["Changed at revision", String(modRevision)],
+        ["Made at revision", String(createRevision)],
+        ["Version", String(version)],
+        ...(lease === 0n ? [] : [["Lease", lease.toString(16)] as const]),
+      ],
+    };
+  }
+
+  /** An existing key keeps its lease. */
+  async change(text: string, modRevision: number, value: string | undefined): Promise<boolean> {
+    const key = keyOfText(text);
+    const result = rpc.CompareResult.equal;
+    const compare = rpc.newCompare({ result, target: rpc.CompareTarget.mod, key, modRevision });
+    const change =
+      value === undefined
+        ? { requestDeleteRange: rpc.newDeleteRangeRequest({ key }) }
+        : { requestPut: rpc.newPutRequest({ key, value: rawOfText(value), ignoreLease: modRevision !== 0 }) };
+    const request = rpc.newTxnRequest({ compare: [compare], success: [rpc.newRequestOp(change)] });
+    return (await this.#call(rpc.KV.Txn, request)).succeeded;
+  }
+
+  /** Reads are serializable, so that the key browser works without a leader. */
+  #range(fields: Partial<rpc.RangeRequest>): Promise<rpc.RangeResponse> {
+    return this.#call(rpc.KV.Range, rpc.newRangeRequest({ ...fields, serializable: true }));
+  }
+
+  async #call<Request, Response>(
+    method: RpcMethod<Request, Response, "unary">,
+    request: Request,
+  ): Promise<Response> {
+    try {
+      return await this.#client.call(method, request);
+    } catch (error) {
+      if (!(error instanceof RpcError)) throw error;
+      const isAnonymous = error.code === Code.unauthenticated || error === RPC_ERRORS.userEmpty;
+      const reason = isAnonymous ? "signIn" : error.code === Code.permissionDenied ? "denied" : "failed";
+      throw new KeysRefusal(reason, error.message, { cause: error });
+    }
   }
 }

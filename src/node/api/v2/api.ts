@@ -2,55 +2,58 @@
  * The HTTP entry point for a node's client and metrics listeners. Checks run in etcd's order: host, origin, OPTIONS,
  * path cleaning, routes. Source: etcd `server/embed/serve.go` accessController.
  */
-import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Http2ServerRequest, Http2ServerResponse } from "node:http2";
+
+import { RegExpRouter } from "hono/router/reg-exp-router";
 import type { Logger, LogLevel } from "../../../lib/logger.ts";
 import type { Registry } from "../../../lib/prom-client.ts";
 import { throttledLog } from "../../../lib/throttled-log.ts";
 import { TimeShare } from "../../../lib/time-share.ts";
 import { failRequest } from "../../../wire/net/fail-request.ts";
+import { ETCD_VERSION } from "../../../wire/proto/etcd-version.ts";
 import { ApiError } from "../../replica/api-error.ts";
 import { DEFAULT_COST } from "../../state/auth/bcrypt.ts";
 import {
   type Answer,
   emptyAnswer,
   type Headers,
+  jsonAnswer,
   type LongAnswer,
+  messageError,
+  methodNotAllowed,
   notFound,
+  plainError,
   redirect,
   type StreamAnswer,
+  textAnswer,
 } from "../http/answer.ts";
 import {
   BodyLostError,
   type Exchange,
   type Handler,
   hostOf,
+  type Incoming,
   isEncrypted,
   NodeExchange,
 } from "../http/exchange.ts";
 import { muxPath, parseTarget, type Target } from "../http/go-path.ts";
-import { createAccess } from "../http/host-and-origin.ts";
+import { Access } from "../http/host-and-origin.ts";
 import { type Outgoing, sendAnswer, sendBadRequest, sendLong, sendStream, whenClosed } from "../http/send.ts";
-import { createPasswords, type PasswordRefusals } from "../passwords.ts";
-import { type LazyUi, UI_PREFIX } from "../ui/lazy-ui.ts";
+import { type PasswordRefusals, Passwords } from "../passwords.ts";
+import type { LazyUi } from "../ui/lazy-ui.ts";
+import { UI_PREFIX } from "../ui/ui-prefix.ts";
 import type { Gateway } from "../v3/gateway/gateway.ts";
 import { createApiMetrics } from "./api-metrics.ts";
-import { createAuthStore } from "./auth/auth-store.ts";
-import { createGate } from "./auth/gate.ts";
-import { createAuthRoutes } from "./auth/routes.ts";
+import { AuthStore } from "./auth/auth-store.ts";
+import { Gate } from "./auth/gate.ts";
+import { AuthRoutes } from "./auth/routes.ts";
 import { createHealth, createHealthChecks, rangeProbe, v2Probe } from "./health.ts";
-import { createKeys, KEYS_PREFIX } from "./keys.ts";
+import { KEYS_PREFIX, KeysHandler } from "./keys.ts";
 import { createLogLevel } from "./log-level.ts";
-import { createMembers } from "./members.ts";
+import { MembersHandler } from "./members.ts";
 import type { NodePort } from "./node-port.ts";
-import { createMachines, createStats, createV2Disabled, createVersion } from "./pages.ts";
-import { createRoutes, type Routes } from "./routes.ts";
 
 /** A listener for `node:http`, `node:https` and the compatibility API of `node:http2`. */
-export type RequestListener = (
-  incoming: IncomingMessage | Http2ServerRequest,
-  outgoing: ServerResponse | Http2ServerResponse,
-) => void;
+export type RequestListener = (incoming: Incoming, outgoing: Outgoing) => void;
 
 export interface V2ApiOptions {
   readonly node: NodePort;
@@ -73,207 +76,254 @@ export interface V2ApiOptions {
   readonly logger: Logger;
 }
 
-export interface V2Api {
-  /** For the client listeners. */
-  readonly listener: RequestListener;
-  /** For `--listen-metrics-urls`: `/metrics` and the health pages only. */
-  readonly metricsListener: RequestListener;
-  /** Ends all watches and what is being authenticated; other answers go on. */
-  close(): Promise<void>;
-}
-
 const PASSWORD_REFUSALS: PasswordRefusals = {
   tooMany: () => new ApiError("tooManyRequests", "etcdserver: too many requests"),
   stopped: () => new ApiError("stopped", "etcdserver: server stopped"),
 };
 
-type AnyAnswer = Answer | LongAnswer | StreamAnswer;
+/** Pairs of path and handler. A path that ends in `/*` also matches everything below it. */
+type Routes = readonly (readonly [path: string, handler: Handler])[];
 
-export function createV2Api(options: V2ApiOptions): V2Api {
-  const { node, enableV2, registry, gateway, ui, setLogLevel } = options;
-  const logger = options.logger.named("v2http/client");
-  const metrics = createApiMetrics(registry, node);
-  const share = new TimeShare();
-  const passwords = createPasswords(DEFAULT_COST, PASSWORD_REFUSALS);
-  const store = createAuthStore(node, passwords, logger);
-  const gate = createGate(store, passwords, options.clientCertAuth, logger);
-  const access = createAccess(options.cors, options.hostWhitelist);
-  const warnOfHost = throttledLog((msg, fields) => logger.warn(msg, fields));
-  const streams = new Set<Outgoing>();
-  let isClosed = false;
+export class V2Api {
+  readonly #gateway: Gateway | undefined;
+  readonly #ui: LazyUi | undefined;
+  readonly #logger: Logger;
+  readonly #access: Access;
+  readonly #warnOfHost = throttledLog((msg, fields) => this.#logger.warn(msg, fields));
+  readonly #passwords = new Passwords(DEFAULT_COST, PASSWORD_REFUSALS);
+  readonly #share = new TimeShare();
+  readonly #gate: Gate;
+  readonly #keys: KeysHandler | undefined;
+  readonly #clientRouter: RegExpRouter<Handler>;
+  readonly #metricsRouter: RegExpRouter<Handler>;
+  readonly #streams = new Set<Outgoing>();
+  #isClosed = false;
 
-  const health = { node, metrics, logger };
-  const rangeHealth = createHealth(rangeProbe(node), health);
-  const checks = createHealthChecks(health);
-  const metricsPage: Handler = async () => ({
+  constructor(options: V2ApiOptions) {
+    const { node, enableV2, registry } = options;
+    const logger = options.logger.named("v2http/client");
+    const metrics = createApiMetrics(registry, node);
+    const store = new AuthStore(node, this.#passwords, logger);
+    const gate = new Gate(store, this.#passwords, options.clientCertAuth, logger);
+    this.#gateway = options.gateway;
+    this.#ui = options.ui;
+    this.#logger = logger;
+    this.#access = new Access(options.cors, options.hostWhitelist);
+    this.#gate = gate;
+    this.#keys = enableV2 ? new KeysHandler({ node, gate, metrics, share: this.#share, logger }) : undefined;
+
+    const health = { node, metrics, logger };
+    const v3Health: Routes = [
+      ["/health", createHealth(rangeProbe(node), health)],
+      ...createHealthChecks(health),
+    ];
+    const apiRoutes: Routes = enableV2
+      ? [["/health", createHealth(v2Probe(node), health)], ...v2Routes(node, store, gate, logger)]
+      : [...v3Health, ["/v2/*", createV2Disabled(logger)]];
+    this.#metricsRouter = routerOf([["/metrics", createMetrics(registry)], ...v3Health]);
+    this.#clientRouter = routerOf([
+      ["/version", createVersion(node)],
+      ["/metrics", createMetrics(registry)],
+      ["/config/local/log", createLogLevel(options.setLogLevel, logger)],
+      ...apiRoutes,
+    ]);
+  }
+
+  /** Serves the client URLs. */
+  readonly listener: RequestListener = this.#guarded((incoming, outgoing) => {
+    const url = incoming.url ?? "";
+    const target = url === "*" ? WHOLE_SERVER : parseTarget(url);
+    if (target === undefined) {
+      sendBadRequest(outgoing);
+      return;
+    }
+    if (!isEncrypted(incoming.socket)) {
+      const host = target.host ?? hostOf(incoming);
+      const refusal = this.#access.refuseHost(host);
+      if (refusal !== undefined) {
+        this.#warnOfHost("rejecting HTTP request to prevent DNS rebinding attacks", { host });
+        sendAnswer(outgoing, refusal, []);
+        return;
+      }
+    } else if (this.#gateway !== undefined && target.path.startsWith(GATEWAY_PREFIX)) {
+      const refusal = this.#gateway.refuseNames(new NodeExchange(incoming).certificateNames());
+      if (refusal !== undefined) {
+        sendAnswer(outgoing, refusal, []);
+        return;
+      }
+    }
+    const extra = this.#access.corsHeaders(incoming.headers.origin ?? "");
+    if (incoming.method === "OPTIONS") sendAnswer(outgoing, emptyAnswer(200), extra);
+    else if (target === WHOLE_SERVER) sendAnswer(outgoing, emptyAnswer(400, ["Connection", "close"]), extra);
+    else if (!redirectIfUnclean(outgoing, target, extra))
+      this.#routeClient(incoming, outgoing, target, extra);
+  });
+
+  /** Serves `--listen-metrics-urls`, which has only `/metrics` and the health checks. */
+  readonly metricsListener: RequestListener = this.#guarded((incoming, outgoing) => {
+    const target = parseTarget(incoming.url ?? "");
+    if (target === undefined) sendBadRequest(outgoing);
+    else if (!redirectIfUnclean(outgoing, target, []))
+      this.#route(this.#metricsRouter, new NodeExchange(incoming, target.path, target.query), outgoing, []);
+  });
+
+  /** Ends all watches and pending password checks. Other requests continue. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    // Clients mistake a watch that ends cleanly for an empty event. Like etcd, break the connection instead.
+    for (const outgoing of this.#streams) outgoing.destroy();
+    this.#ui?.close();
+    await this.#passwords.close();
+  }
+
+  #routeClient(incoming: Incoming, outgoing: Outgoing, { path, query }: Target, extra: Headers): void {
+    if (this.#gateway !== undefined && `${path}/`.startsWith(GATEWAY_PREFIX)) {
+      if (path.startsWith(GATEWAY_PREFIX)) this.#gateway.handle(incoming, outgoing, path, extra);
+      else sendAnswer(outgoing, redirect(incoming.method ?? "", GATEWAY_PREFIX, query), extra);
+      return;
+    }
+    const keys = this.#keys;
+    const exchange = new NodeExchange(incoming, path, query);
+    if (keys !== undefined && isKeyPath(path)) {
+      keys.handle(
+        exchange,
+        (response) => this.#send(outgoing, response, extra),
+        (error) => this.#fail(outgoing, error),
+      );
+    } else if (this.#ui !== undefined && `${path}/`.startsWith(UI_PREFIX)) {
+      const v2 = keys && { gate: this.#gate, keys, share: this.#share };
+      if (path.startsWith(UI_PREFIX)) this.#ui.handle(incoming, outgoing, v2, extra);
+      else sendAnswer(outgoing, redirect(exchange.method, UI_PREFIX, query), extra);
+    } else this.#route(this.#clientRouter, exchange, outgoing, extra);
+  }
+
+  #route(router: RegExpRouter<Handler>, exchange: Exchange, outgoing: Outgoing, extra: Headers): void {
+    const [[match]] = router.match("ALL", exchange.path);
+    const response = match === undefined ? notFound() : match[0](exchange);
+    if (response instanceof Promise)
+      response
+        .then((settled) => sendAnswer(outgoing, settled, extra))
+        .catch((error: unknown) => this.#fail(outgoing, error));
+    else sendAnswer(outgoing, response, extra);
+  }
+
+  #send(outgoing: Outgoing, response: Answer | LongAnswer | StreamAnswer, extra: Headers): void {
+    if ("start" in response) {
+      this.#streams.add(outgoing);
+      whenClosed(outgoing, () => this.#streams.delete(outgoing));
+      sendStream(outgoing, response, extra);
+      if (this.#isClosed) outgoing.destroy();
+    } else if ("pieces" in response)
+      sendLong(
+        outgoing,
+        { ...response, pieces: this.#guardedPieces(outgoing, response) },
+        extra,
+        this.#share,
+      );
+    else sendAnswer(outgoing, response, extra);
+  }
+
+  #fail(outgoing: Outgoing, error: unknown): void {
+    if (error instanceof BodyLostError) outgoing.destroy();
+    else failRequest(this.#logger, outgoing, error);
+  }
+
+  /** The listeners are also called for HTTP/2 requests, and for requests that waited for the start. */
+  #guarded(listener: RequestListener): RequestListener {
+    return (incoming, outgoing) => {
+      try {
+        listener(incoming, outgoing);
+      } catch (error) {
+        this.#fail(outgoing, error);
+      }
+    };
+  }
+
+  /** The pieces of a long answer are made in later turns of the event loop. */
+  *#guardedPieces(outgoing: Outgoing, { pieces }: LongAnswer): Generator<string, void, void> {
+    try {
+      yield* { [Symbol.iterator]: () => pieces };
+    } catch (error) {
+      this.#fail(outgoing, error);
+    }
+  }
+}
+
+/** Only hono's router is used. Its Request and Response cannot reproduce Go's headers, lengths and HEAD responses. */
+function routerOf(routes: Routes): RegExpRouter<Handler> {
+  const router = new RegExpRouter<Handler>();
+  // Handlers check the method themselves, because each path has its own response to a wrong method.
+  for (const [path, handler] of routes) router.add("ALL", path, handler);
+  return router;
+}
+
+/** Source: etcd `server/etcdserver/api/v2http/client.go`. */
+function v2Routes(node: NodePort, store: AuthStore, gate: Gate, logger: Logger): Routes {
+  const members = new MembersHandler(node, gate, logger);
+  const auth = new AuthRoutes({ store, gate, clusterId: node.clusterId, logger });
+  return [
+    ["/v2/members/*", (exchange) => members.handle(exchange)],
+    ["/v2/machines", createMachines(node)],
+    ["/v2/stats/self", createStats(() => node.stats.self())],
+    ["/v2/stats/leader", createStats(() => node.stats.leader())],
+    ["/v2/stats/store", createStats(() => node.stats.store())],
+    ["/v2/auth/users/*", (exchange) => auth.records("users", exchange)],
+    ["/v2/auth/roles/*", (exchange) => auth.records("roles", exchange)],
+    ["/v2/auth/enable", (exchange) => auth.enable(exchange)],
+  ];
+}
+
+/** @returns Whether a redirect to the cleaned path was sent. */
+function redirectIfUnclean(outgoing: Outgoing, { path, query }: Target, extra: Headers): boolean {
+  const clean = muxPath(path);
+  if (clean !== path) sendAnswer(outgoing, redirect(outgoing.req.method ?? "", clean, query), extra);
+  return clean !== path;
+}
+
+function createMetrics(registry: Registry): Handler {
+  return async () => ({
     status: 200,
     headers: ["Content-Type", registry.contentType],
     body: await registry.metrics(),
   });
+}
 
-  const clientTable = new Map<string, Handler>([
-    ["/version", createVersion(node)],
-    ["/metrics", metricsPage],
-    ["/config/local/log", createLogLevel(setLogLevel, logger)],
-    ["/health", enableV2 ? createHealth(v2Probe(node), health) : rangeHealth],
-    ...(enableV2 ? [] : checks),
-  ]);
-  if (enableV2) {
-    const { clusterId } = node;
-    const auth = createAuthRoutes({ store, gate, clusterId, logger });
-    clientTable
-      .set("/v2/members/*", createMembers({ node, gate, logger }))
-      .set("/v2/machines", createMachines(node))
-      .set(
-        "/v2/stats/self",
-        createStats(() => node.stats.self()),
-      )
-      .set(
-        "/v2/stats/leader",
-        createStats(() => node.stats.leader()),
-      )
-      .set(
-        "/v2/stats/store",
-        createStats(() => node.stats.store()),
-      )
-      .set("/v2/auth/users/*", auth.users)
-      .set("/v2/auth/roles/*", auth.roles)
-      .set("/v2/auth/enable", auth.enable);
-  } else clientTable.set("/v2/*", createV2Disabled(logger));
-  const keys = enableV2 ? createKeys({ node, gate, metrics, share, logger }) : undefined;
-  const clientRoutes = createRoutes(clientTable);
-  const metricsRoutes = createRoutes(
-    new Map([["/metrics", metricsPage], ["/health", rangeHealth], ...checks]),
-  );
-
-  const fail = (outgoing: Outgoing, error: unknown): void => {
-    if (error instanceof BodyLostError) outgoing.destroy();
-    else failRequest(logger, outgoing, error);
+/** Source: etcd `server/etcdserver/api/etcdhttp/version.go`. */
+function createVersion(node: NodePort): Handler {
+  return ({ method }) => {
+    if (method !== "GET") return methodNotAllowed("GET");
+    const cluster = node.clusterVersion ?? "not_decided";
+    return jsonAnswer(200, `{"etcdserver":"${ETCD_VERSION}","etcdcluster":"${cluster}"}`);
   };
+}
 
-  /** The listeners are also called for HTTP/2 requests, and for requests that waited for the start. */
-  const guarded =
-    (listener: RequestListener): RequestListener =>
-    (incoming, outgoing) => {
-      try {
-        listener(incoming, outgoing);
-      } catch (error) {
-        fail(outgoing, error);
-      }
-    };
-
-  /** The pieces of a long answer are made in later turns of the event loop. */
-  function* guardedPieces(outgoing: Outgoing, { pieces }: LongAnswer): Generator<string, void, void> {
-    try {
-      yield* { [Symbol.iterator]: () => pieces };
-    } catch (error) {
-      fail(outgoing, error);
-    }
-  }
-
-  const send = (outgoing: Outgoing, made: AnyAnswer, extra: Headers): void => {
-    if ("start" in made) {
-      streams.add(outgoing);
-      whenClosed(outgoing, () => streams.delete(outgoing));
-      sendStream(outgoing, made, extra);
-      if (isClosed) outgoing.destroy();
-    } else if ("pieces" in made)
-      sendLong(outgoing, { ...made, pieces: guardedPieces(outgoing, made) }, extra, share);
-    else sendAnswer(outgoing, made, extra);
+/** All members' client URLs, sorted. */
+function createMachines(node: NodePort): Handler {
+  return ({ method }) => {
+    if (method !== "GET" && method !== "HEAD") return methodNotAllowed("GET,HEAD");
+    const urls = node.members.flatMap(({ clientUrls }) => clientUrls);
+    return textAnswer(urls.toSorted().join(", "));
   };
+}
 
-  /** Runs a handler and sends what it answers. */
-  const answer = (outgoing: Outgoing, exchange: Exchange, handler: Handler, extra: Headers): void => {
-    const made = handler(exchange);
-    if (!(made instanceof Promise)) sendAnswer(outgoing, made, extra);
-    else {
-      const sendSettled = (settled: Answer): void => sendAnswer(outgoing, settled, extra);
-      made.then(sendSettled).catch((error: unknown) => fail(outgoing, error));
-    }
+/** @param read Returns undefined on a follower for statistics that only the leader has. */
+function createStats(read: () => string | undefined): Handler {
+  return ({ method }) => {
+    if (method !== "GET") return methodNotAllowed("GET");
+    const body = read();
+    return body === undefined ? messageError(403, "not current leader") : jsonAnswer(200, body);
   };
+}
 
-  /** @returns undefined where the request has its answer already. */
-  const cleaned = (
-    outgoing: Outgoing,
-    method: string,
-    target: Target,
-    extra: Headers,
-  ): string | undefined => {
-    const path = muxPath(target.path);
-    if (path === target.path) return path;
-    sendAnswer(outgoing, redirect(method, path, target.query), extra);
-    return undefined;
-  };
-
-  const byRoute = (
-    routes: Routes,
-    incoming: IncomingMessage | Http2ServerRequest,
-    outgoing: Outgoing,
-    target: Target,
-    extra: Headers,
-  ): void => {
-    const path = cleaned(outgoing, incoming.method ?? "", target, extra);
-    if (path === undefined) return;
-    if (gateway !== undefined && routes === clientRoutes && `${path}/`.startsWith(GATEWAY_PREFIX)) {
-      if (path.startsWith(GATEWAY_PREFIX)) gateway.handle(incoming, outgoing, path, extra);
-      else sendAnswer(outgoing, redirect(incoming.method ?? "", GATEWAY_PREFIX, target.query), extra);
-      return;
-    }
-    const exchange = new NodeExchange(incoming, path, target.query);
-    if (keys !== undefined && routes === clientRoutes && isKeyPath(path)) {
-      keys(
-        exchange,
-        (made) => send(outgoing, made, extra),
-        (error) => fail(outgoing, error),
-      );
-    } else if (ui !== undefined && routes === clientRoutes && `${path}/`.startsWith(UI_PREFIX)) {
-      const v2 = keys === undefined ? undefined : { gate, keys, share };
-      if (path.startsWith(UI_PREFIX)) ui.handle(incoming, outgoing, v2, extra);
-      else sendAnswer(outgoing, redirect(exchange.method, UI_PREFIX, target.query), extra);
-    } else answer(outgoing, exchange, routes.find(path) ?? notFound, extra);
-  };
-
-  return {
-    listener: guarded((incoming, outgoing) => {
-      const url = incoming.url ?? "";
-      const target = url === "*" ? WHOLE_SERVER : parseTarget(url);
-      if (target === undefined) {
-        sendBadRequest(outgoing);
-        return;
-      }
-      if (!isEncrypted(incoming.socket)) {
-        const host = target.host ?? hostOf(incoming);
-        const refusal = access.refuseHost(host);
-        if (refusal !== undefined) {
-          warnOfHost("rejecting HTTP request to prevent DNS rebinding attacks", { host });
-          sendAnswer(outgoing, refusal, []);
-          return;
-        }
-      } else if (gateway !== undefined && target.path.startsWith(GATEWAY_PREFIX)) {
-        const refusal = gateway.refuseNames(new NodeExchange(incoming, "", "").certificateNames());
-        if (refusal !== undefined) {
-          sendAnswer(outgoing, refusal, []);
-          return;
-        }
-      }
-      const extra = access.corsHeaders(incoming.headers.origin ?? "");
-      if (incoming.method === "OPTIONS") sendAnswer(outgoing, emptyAnswer(200), extra);
-      else if (target === WHOLE_SERVER)
-        sendAnswer(outgoing, emptyAnswer(400, ["Connection", "close"]), extra);
-      else byRoute(clientRoutes, incoming, outgoing, target, extra);
-    }),
-    metricsListener: guarded((incoming, outgoing) => {
-      const target = parseTarget(incoming.url ?? "");
-      if (target === undefined) sendBadRequest(outgoing);
-      else byRoute(metricsRoutes, incoming, outgoing, target, []);
-    }),
-    async close() {
-      isClosed = true;
-      // Clients take a watch that ends in order for an empty event. Like etcd, break the connection instead.
-      for (const outgoing of streams) outgoing.destroy();
-      ui?.close();
-      await passwords.close();
-    },
+/** Answers `/v2/*` without `--enable-v2`. The status and the first line are etcd's. */
+function createV2Disabled(logger: Logger): Handler {
+  const advice = "the v2 API is disabled; start the members with --enable-v2, or use the v3 API";
+  let isLogged = false;
+  return (exchange) => {
+    if (!isLogged)
+      logger.warn(`rejected a request: ${advice}`, { "user-agent": exchange.header("user-agent") });
+    isLogged = true;
+    return plainError(404, `404 page not found\n${advice}`);
   };
 }
 

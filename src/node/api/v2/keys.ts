@@ -28,7 +28,8 @@ import type { NodePort } from "./node-port.ts";
 import { nowNanoseconds, ttlStartNanoseconds } from "./wall-clock.ts";
 
 export const KEYS_PREFIX = "/v2/keys";
-const USERS_ROOT = "/1";
+/** The directory of the v2 store that holds the clients' keys. */
+export const USERS_ROOT = "/1";
 /** Go's limit on a form (`net/http` maxFormSize). */
 const FORM_BYTES_MAX = 10 * 1024 * 1024;
 const FORM_TYPE = "application/x-www-form-urlencoded";
@@ -49,47 +50,59 @@ type Send = (answer: KeysAnswer) => void;
 /** Takes a BodyLostError or an unexpected exception. */
 type Fail = (error: unknown) => void;
 
-/** Calls `send` or `fail`. Callbacks are faster here than a promise for every step. */
-export type KeysHandler = (exchange: Exchange, send: Send, fail: Fail) => void;
+export class KeysHandler {
+  readonly #node: NodePort;
+  readonly #gate: Gate;
+  readonly #metrics: ApiMetrics;
+  readonly #share: TimeShare;
+  readonly #clusterHeaders: Headers;
+  readonly #warnExpected: ReturnType<typeof throttledLog>;
+  readonly #warnUnexpected: ReturnType<typeof throttledLog>;
 
-export function createKeys({ node, gate, metrics, share, logger }: KeysOptions): KeysHandler {
-  const clusterHeaders: Headers = ["X-Etcd-Cluster-Id", node.clusterId.toString(16)];
+  constructor({ node, gate, metrics, share, logger }: KeysOptions) {
+    this.#node = node;
+    this.#gate = gate;
+    this.#metrics = metrics;
+    this.#share = share;
+    this.#clusterHeaders = ["X-Etcd-Cluster-Id", node.clusterId.toString(16)];
+    this.#warnExpected = throttledLog((msg, fields) => logger.warn(msg, fields));
+    this.#warnUnexpected = throttledLog((msg, fields) => logger.warn(msg, fields));
+  }
 
-  const refuse = (error: V2Error): Answer => v2ErrorAnswer(error, clusterHeaders);
-
-  const handle: KeysHandler = (exchange, send, fail) => {
+  /** Calls `send` or `fail`. Callbacks are faster here than a promise for every step. */
+  handle(exchange: Exchange, send: Send, fail: Fail): void {
     const { method } = exchange;
     if (!isKeyMethod(method)) {
       send(methodNotAllowed(ALLOW));
       return;
     }
     if (method !== "PUT" && method !== "POST") {
-      proceed(exchange, method, undefined, send, fail);
+      this.#proceed(exchange, method, undefined, send, fail);
       return;
     }
     const { type, error } = mediaTypeOf(exchange.header("content-type"));
     if (type !== FORM_TYPE) {
-      proceed(exchange, method, { values: new Map(), error }, send, fail);
+      this.#proceed(exchange, method, { values: new Map(), error }, send, fail);
       return;
     }
     const take = (body: Buffer | undefined): void => {
       if (body === undefined) {
-        send(v2ErrorAnswer(TOO_LARGE, [...clusterHeaders, "Connection", "close"]));
+        send(v2ErrorAnswer(TOO_LARGE, [...this.#clusterHeaders, "Connection", "close"]));
       } else {
         const form = parseParameters(body.toString());
-        proceed(exchange, method, error === undefined ? form : { ...form, error }, send, fail);
+        this.#proceed(exchange, method, error === undefined ? form : { ...form, error }, send, fail);
       }
     };
     exchange.readBody(FORM_BYTES_MAX, catching(take, fail), fail);
-  };
+  }
 
-  const proceed = (
+  #proceed(
     exchange: Exchange,
     method: KeyMethod,
     form: Parameters | undefined,
     send: Send,
     fail: Fail,
-  ): void => {
+  ): void {
     const query = parseParameters(exchange.query);
     const key = exchange.path.slice(KEYS_PREFIX.length);
     const parsed = parseKeyRequest(
@@ -99,64 +112,64 @@ export function createKeys({ node, gate, metrics, share, logger }: KeysOptions):
       ttlStartNanoseconds,
     );
     if (parsed instanceof V2Error) {
-      send(refuse(parsed));
+      send(this.#refuse(parsed));
       return;
     }
     const label = parsed.request.method === "QGET" ? "QGET" : method;
-    const allowed = gate.mayAccessKey(exchange, key, parsed.request.recursive);
-    const decide = (is: boolean): void => {
-      if (is) perform(parsed, label, send, fail);
-      else send(refuse(UNAUTHORIZED));
+    const allowed = this.#gate.mayAccessKey(exchange, key, parsed.request.recursive);
+    const decide = (isAllowed: boolean): void => {
+      if (isAllowed) this.#perform(parsed, label, send, fail);
+      else send(this.#refuse(UNAUTHORIZED));
     };
     if (typeof allowed === "boolean") decide(allowed);
-    else allowed.then(decide, (error: unknown) => send(internal(error))).catch(fail);
-  };
+    else allowed.then(decide, (error: unknown) => send(this.#internal(error))).catch(fail);
+  }
 
-  const perform = (parsed: KeyRequest, label: string, send: Send, fail: Fail): void => {
+  #perform(parsed: KeyRequest, label: string, send: Send, fail: Fail): void {
     const { request } = parsed;
     if (request.method !== "GET") {
       const startedAt = performance.now();
-      metrics.received(label);
-      node
+      this.#metrics.received(label);
+      this.#node
         .propose(request)
         .then(
-          (result) => send(finish(parsed, label, startedAt, result)),
+          (result) => send(this.#finish(parsed, label, startedAt, result)),
           (error: unknown) => {
-            metrics.failed(label, 500);
-            send(internal(error));
+            this.#metrics.failed(label, 500);
+            send(this.#internal(error));
           },
         )
         .catch(fail);
       return;
     }
     if (request.wait) {
-      const answer = watchKey(node, request, eventHeaders);
-      send(answer instanceof V2Error ? failed(label, answer) : answer);
+      const answer = watchKey(this.#node, request, this.#eventHeaders);
+      send(answer instanceof V2Error ? this.#failed(label, answer) : answer);
       return;
     }
-    metrics.received(label);
-    if (share.hasTime) send(read(parsed, label));
-    else share.whenTime(catching<void>(() => send(read(parsed, label)), fail));
-  };
+    this.#metrics.received(label);
+    if (this.#share.hasTime) send(this.#read(parsed, label));
+    else this.#share.whenTime(catching<void>(() => send(this.#read(parsed, label)), fail));
+  }
 
-  const read = (parsed: KeyRequest, label: string): Answer | LongAnswer => {
+  #read(parsed: KeyRequest, label: string): Answer | LongAnswer {
     const startedAt = performance.now();
     const { path, recursive, sorted } = parsed.request;
-    const result = node.store.get(path, recursive, sorted, nowNanoseconds());
-    const answer = finish(parsed, label, startedAt, result);
-    share.spent(performance.now() - startedAt);
+    const result = this.#node.store.get(path, recursive, sorted, nowNanoseconds());
+    const answer = this.#finish(parsed, label, startedAt, result);
+    this.#share.spent(performance.now() - startedAt);
     return answer;
-  };
+  }
 
-  const finish = (
+  #finish(
     { noValueOnSuccess }: KeyRequest,
     label: string,
     startedAt: number,
     result: Event | V2Error,
-  ): Answer | LongAnswer => {
-    if (result instanceof V2Error) return failed(label, result);
-    metrics.completed(label, (performance.now() - startedAt) / 1000);
-    const headers = eventHeaders(result.etcdIndex);
+  ): Answer | LongAnswer {
+    if (result instanceof V2Error) return this.#failed(label, result);
+    this.#metrics.completed(label, (performance.now() - startedAt) / 1000);
+    const headers = this.#eventHeaders(result.etcdIndex);
     if ((result.node.nodes?.length ?? 0) > 0) return listing(result, headers);
     const isShort = noValueOnSuccess && WITHOUT_VALUE.has(result.action);
     return {
@@ -165,42 +178,39 @@ export function createKeys({ node, gate, metrics, share, logger }: KeysOptions):
       isOurs: true,
       body: isShort ? `{"action":"${result.action}"}\n` : `${renderEvent(result)}\n`,
     };
-  };
+  }
 
-  const failed = (label: string, error: V2Error): Answer => {
-    const answer = refuse(error);
-    metrics.failed(label, answer.status);
+  #failed(label: string, error: V2Error): Answer {
+    const answer = this.#refuse(error);
+    this.#metrics.failed(label, answer.status);
     return answer;
-  };
-
-  const warn = {
-    expected: throttledLog((msg, fields) => logger.warn(msg, fields)),
-    unexpected: throttledLog((msg, fields) => logger.warn(msg, fields)),
-  };
+  }
 
   /** Converts an ApiError to a response. Any other error is a bug and is rethrown. */
-  const internal = (error: unknown): Answer => {
+  #internal(error: unknown): Answer {
     if (!(error instanceof ApiError)) throw error;
     const isExpected = error.reason === "timeout" && error.message.includes("possibly due to");
     const fields = { "internal-server-error": error.message };
-    if (isExpected) warn.expected("v2 response error", fields);
-    else warn.unexpected("unexpected v2 response error", fields);
-    return refuse(new V2Error("raftInternal", error.message, 0));
-  };
+    if (isExpected) this.#warnExpected("v2 response error", fields);
+    else this.#warnUnexpected("unexpected v2 response error", fields);
+    return this.#refuse(new V2Error("raftInternal", error.message, 0));
+  }
 
-  const eventHeaders = (index: number): Headers => [
+  readonly #eventHeaders = (index: number): Headers => [
     "Content-Type",
     "application/json",
-    ...clusterHeaders,
+    ...this.#clusterHeaders,
     "X-Etcd-Index",
     String(index),
     "X-Raft-Index",
-    String(node.committed),
+    String(this.#node.committed),
     "X-Raft-Term",
-    String(node.term),
+    String(this.#node.term),
   ];
 
-  return handle;
+  #refuse(error: V2Error): Answer {
+    return v2ErrorAnswer(error, this.#clusterHeaders);
+  }
 }
 
 /** Wraps a callback that runs in a later turn, where no caller would catch its exception. */
@@ -242,7 +252,6 @@ function* rest(first: string, pieces: Iterable<string>): Generator<string, void,
   yield "\n";
 }
 
-export const TOO_MANY_REQUESTS = "etcdserver: too many requests";
 const UNAUTHORIZED = new V2Error("unauthorized", "Insufficient credentials", 0);
 const TOO_LARGE = new V2Error("invalidForm", "http: POST too large", 0);
 const WITHOUT_VALUE: ReadonlySet<string> = new Set(["set", "create", "update", "compareAndSwap"]);

@@ -1,8 +1,7 @@
 /** `PUT /config/local/log`, as etcd 3.4 has it. Source: etcd `etcdserver/api/etcdhttp/base.go` logHandleFunc. */
 import type { Logger, LogLevel } from "../../../lib/logger.ts";
 import { emptyAnswer, messageError, methodNotAllowed } from "../http/answer.ts";
-import type { Handler } from "../http/exchange.ts";
-import { readJsonBody } from "../http/json-body.ts";
+import { type Handler, readJsonBody } from "../http/exchange.ts";
 import { fieldOf, firstJsonValue, isObject } from "./json-value.ts";
 
 /** Maps the names, letters and numbers of capnslog's levels to the nearest log level. */

@@ -12,8 +12,7 @@ import {
   messageError,
   methodNotAllowed,
 } from "../http/answer.ts";
-import type { Exchange, Handler } from "../http/exchange.ts";
-import { readJsonBody } from "../http/json-body.ts";
+import { type Exchange, readJsonBody } from "../http/exchange.ts";
 import { type Json, JsonError } from "../http/json-splitter.ts";
 import { parsePeerUrls } from "../peer-urls.ts";
 import type { Gate } from "./auth/gate.ts";
@@ -23,91 +22,100 @@ import type { NodePort } from "./node-port.ts";
 const PREFIX = "/v2/members";
 const METHODS = ["GET", "POST", "DELETE", "PUT"];
 
-export interface MembersOptions {
-  readonly node: NodePort;
-  readonly gate: Gate;
-  readonly logger: Logger;
-}
+export class MembersHandler {
+  readonly #node: NodePort;
+  readonly #gate: Gate;
+  readonly #clusterHeaders: Headers;
+  readonly #logger: Logger;
 
-export function createMembers({ node, gate, logger }: MembersOptions): Handler {
-  const clusterHeaders: Headers = ["X-Etcd-Cluster-Id", node.clusterId.toString(16)];
-  const refuse = (status: number, message: string): Answer => messageError(status, message, clusterHeaders);
+  constructor(node: NodePort, gate: Gate, logger: Logger) {
+    this.#node = node;
+    this.#gate = gate;
+    this.#clusterHeaders = ["X-Etcd-Cluster-Id", node.clusterId.toString(16)];
+    this.#logger = logger;
+  }
 
-  const list = (name: string): Answer => {
-    if (name === "") {
-      const members = node.members.toSorted((a, b) => (a.id < b.id ? -1 : 1)).map(encodeMember);
-      return jsonAnswer(200, `{"members":[${members.join(",")}]}\n`, clusterHeaders);
+  async handle(exchange: Exchange): Promise<Answer> {
+    if (!METHODS.includes(exchange.method)) return methodNotAllowed(METHODS.join(","));
+    if (exchange.method === "GET") return this.#serve(exchange);
+    try {
+      if (!(await this.#gate.isRoot(exchange))) return messageError(401, "Insufficient credentials");
+    } catch (error) {
+      return this.#failed(error, "failed to check who changes a member", undefined);
     }
-    if (name !== "leader") return refuse(404, "Not found");
-    const { leader } = node;
-    const member = leader === 0n ? undefined : node.members.find(({ id }) => id === leader);
-    if (member === undefined) return refuse(503, "During election");
-    return jsonAnswer(200, `${encodeMember(member)}\n`, clusterHeaders);
-  };
+    return this.#serve(exchange);
+  }
 
-  const add = async (exchange: Exchange): Promise<Answer> => {
+  #refuse(status: number, message: string): Answer {
+    return messageError(status, message, this.#clusterHeaders);
+  }
+
+  #list(name: string): Answer {
+    if (name === "") {
+      const members = this.#node.members.toSorted((a, b) => (a.id < b.id ? -1 : 1)).map(encodeMember);
+      return jsonAnswer(200, `{"members":[${members.join(",")}]}\n`, this.#clusterHeaders);
+    }
+    if (name !== "leader") return this.#refuse(404, "Not found");
+    const { leader } = this.#node;
+    const member = leader === 0n ? undefined : this.#node.members.find(({ id }) => id === leader);
+    if (member === undefined) return this.#refuse(503, "During election");
+    return jsonAnswer(200, `${encodeMember(member)}\n`, this.#clusterHeaders);
+  }
+
+  async #add(exchange: Exchange): Promise<Answer> {
     try {
       const urls = await peerUrlsOf(exchange);
-      if (!Array.isArray(urls)) return refuse(urls.status, urls.message);
-      const member = await node.addMember(urls, false);
-      return jsonAnswer(201, `${encodeMember(member)}\n`, clusterHeaders);
+      if (!Array.isArray(urls)) return this.#refuse(urls.status, urls.message);
+      const member = await this.#node.addMember(urls, false);
+      return jsonAnswer(201, `${encodeMember(member)}\n`, this.#clusterHeaders);
     } catch (error) {
-      return failed(error, "failed to add a member", undefined);
+      return this.#failed(error, "failed to add a member", undefined);
     }
-  };
+  }
 
-  const change = async (exchange: Exchange, id: bigint): Promise<Answer> => {
+  async #change(exchange: Exchange, id: bigint): Promise<Answer> {
     const isRemoval = exchange.method === "DELETE";
     try {
-      if (isRemoval) await node.removeMember(id);
+      if (isRemoval) await this.#node.removeMember(id);
       else {
         const urls = await peerUrlsOf(exchange);
-        if (!Array.isArray(urls)) return refuse(urls.status, urls.message);
-        await node.updateMember(id, urls);
+        if (!Array.isArray(urls)) return this.#refuse(urls.status, urls.message);
+        await this.#node.updateMember(id, urls);
       }
-      return emptyAnswer(204, clusterHeaders);
+      return emptyAnswer(204, this.#clusterHeaders);
     } catch (error) {
-      return failed(
+      return this.#failed(
         error,
         isRemoval ? "failed to remove a member" : "failed to update a member",
         id,
         isRemoval,
       );
     }
-  };
+  }
 
   /** Converts an ApiError to a response, and rethrows any other error. */
-  const failed = (error: unknown, msg: string, id: bigint | undefined, isRemoval = false): Answer => {
+  #failed(error: unknown, msg: string, id: bigint | undefined, isRemoval = false): Answer {
     if (!(error instanceof ApiError)) throw error;
     const hexId = id?.toString(16) ?? "";
     if ((error.reason === "idExists" || error.reason === "peerUrlExists") && !isRemoval) {
-      if (id === undefined || error.reason === "peerUrlExists") return refuse(409, error.message);
+      if (id === undefined || error.reason === "peerUrlExists") return this.#refuse(409, error.message);
     }
-    if (error.reason === "idNotFound" && id !== undefined) return refuse(404, `No such member: ${hexId}`);
-    if (error.reason === "idRemoved" && isRemoval) return refuse(410, `Member permanently removed: ${hexId}`);
-    logger.warn(msg, { ...(id === undefined ? {} : { "member-id": hexId }), error: error.message });
-    return refuse(500, "Internal Server Error");
-  };
+    if (error.reason === "idNotFound" && id !== undefined)
+      return this.#refuse(404, `No such member: ${hexId}`);
+    if (error.reason === "idRemoved" && isRemoval)
+      return this.#refuse(410, `Member permanently removed: ${hexId}`);
+    this.#logger.warn(msg, { ...(id === undefined ? {} : { "member-id": hexId }), error: error.message });
+    return this.#refuse(500, "Internal Server Error");
+  }
 
-  const serve = (exchange: Exchange): Answer | Promise<Answer> => {
+  #serve(exchange: Exchange): Answer | Promise<Answer> {
     const name = exchange.path.slice(PREFIX.length).replace(/^\//, "");
-    if (exchange.method === "GET") return list(name);
-    if (exchange.method === "POST") return add(exchange);
-    if (name === "") return methodNotAllowed("", clusterHeaders);
+    if (exchange.method === "GET") return this.#list(name);
+    if (exchange.method === "POST") return this.#add(exchange);
+    if (name === "") return methodNotAllowed("", this.#clusterHeaders);
     const id = memberIdOf(name);
-    return id === undefined ? refuse(404, `No such member: ${name}`) : change(exchange, id);
-  };
-
-  return async (exchange) => {
-    if (!METHODS.includes(exchange.method)) return methodNotAllowed(METHODS.join(","));
-    if (exchange.method === "GET") return serve(exchange);
-    try {
-      if (!(await gate.isRoot(exchange))) return messageError(401, "Insufficient credentials");
-    } catch (error) {
-      return failed(error, "failed to check who changes a member", undefined);
-    }
-    return serve(exchange);
-  };
+    return id === undefined ? this.#refuse(404, `No such member: ${name}`) : this.#change(exchange, id);
+  }
 }
 
 function encodeMember({ id, name, peerUrls, clientUrls }: Member): string {

@@ -8,7 +8,7 @@ import type { Registry } from "../../../lib/prom-client.ts";
 import type { Methods } from "../../../wire/grpc/service.ts";
 import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
 import type { AuthTokens } from "../../state/auth/auth-tokens.ts";
-import { createPasswords } from "../passwords.ts";
+import { Passwords } from "../passwords.ts";
 import { Auth } from "./auth.ts";
 import { Callers } from "./authenticator.ts";
 import { Gate } from "./call-checks.ts";
@@ -76,7 +76,7 @@ export function createV3Api(options: V3ApiOptions): V3Api {
     options.isExtensive,
     options.logger.named("v3rpc/interceptor.go"),
   );
-  const passwords = createPasswords(options.bcryptCost, {
+  const passwords = new Passwords(options.bcryptCost, {
     tooMany: () => RPC_ERRORS.tooManyRequests,
     stopped: () => RPC_ERRORS.stopped,
   });

@@ -1,5 +1,5 @@
 /** Descriptors of the services' messages, written by `scripts/generate-proto.ts`: do not edit. Pure. */
-import { type MessageDescriptor, message, type MethodDescriptor } from "../descriptor.ts";
+import { type MessageDescriptor, message } from "../descriptor.ts";
 import * as auth from "./auth.ts";
 import * as election from "./election.ts";
 import * as kv from "./kv.ts";
@@ -907,56 +907,4 @@ export const ENUMS: Readonly<Record<string, Readonly<Record<string, number>>>> =
   "etcdserverpb.AlarmType": { NONE: 0, NOSPACE: 1, CORRUPT: 2 },
   "etcdserverpb.DowngradeRequest.DowngradeAction": { VALIDATE: 0, ENABLE: 1, CANCEL: 2 },
   "authpb.Permission.Type": { READ: 0, WRITE: 1, READWRITE: 2 },
-};
-
-/** By path: full names of messages. */
-export const METHODS: Readonly<Record<string, MethodDescriptor>> = {
-  "/etcdserverpb.KV/Range": { request: "etcdserverpb.RangeRequest", response: "etcdserverpb.RangeResponse" },
-  "/etcdserverpb.KV/Put": { request: "etcdserverpb.PutRequest", response: "etcdserverpb.PutResponse" },
-  "/etcdserverpb.KV/DeleteRange": { request: "etcdserverpb.DeleteRangeRequest", response: "etcdserverpb.DeleteRangeResponse" },
-  "/etcdserverpb.KV/Txn": { request: "etcdserverpb.TxnRequest", response: "etcdserverpb.TxnResponse" },
-  "/etcdserverpb.KV/Compact": { request: "etcdserverpb.CompactionRequest", response: "etcdserverpb.CompactionResponse" },
-  "/etcdserverpb.Watch/Watch": { request: "etcdserverpb.WatchRequest", response: "etcdserverpb.WatchResponse" },
-  "/etcdserverpb.Lease/LeaseGrant": { request: "etcdserverpb.LeaseGrantRequest", response: "etcdserverpb.LeaseGrantResponse" },
-  "/etcdserverpb.Lease/LeaseRevoke": { request: "etcdserverpb.LeaseRevokeRequest", response: "etcdserverpb.LeaseRevokeResponse" },
-  "/etcdserverpb.Lease/LeaseKeepAlive": { request: "etcdserverpb.LeaseKeepAliveRequest", response: "etcdserverpb.LeaseKeepAliveResponse" },
-  "/etcdserverpb.Lease/LeaseTimeToLive": { request: "etcdserverpb.LeaseTimeToLiveRequest", response: "etcdserverpb.LeaseTimeToLiveResponse" },
-  "/etcdserverpb.Lease/LeaseLeases": { request: "etcdserverpb.LeaseLeasesRequest", response: "etcdserverpb.LeaseLeasesResponse" },
-  "/etcdserverpb.Cluster/MemberAdd": { request: "etcdserverpb.MemberAddRequest", response: "etcdserverpb.MemberAddResponse" },
-  "/etcdserverpb.Cluster/MemberRemove": { request: "etcdserverpb.MemberRemoveRequest", response: "etcdserverpb.MemberRemoveResponse" },
-  "/etcdserverpb.Cluster/MemberUpdate": { request: "etcdserverpb.MemberUpdateRequest", response: "etcdserverpb.MemberUpdateResponse" },
-  "/etcdserverpb.Cluster/MemberList": { request: "etcdserverpb.MemberListRequest", response: "etcdserverpb.MemberListResponse" },
-  "/etcdserverpb.Cluster/MemberPromote": { request: "etcdserverpb.MemberPromoteRequest", response: "etcdserverpb.MemberPromoteResponse" },
-  "/etcdserverpb.Maintenance/Alarm": { request: "etcdserverpb.AlarmRequest", response: "etcdserverpb.AlarmResponse" },
-  "/etcdserverpb.Maintenance/Status": { request: "etcdserverpb.StatusRequest", response: "etcdserverpb.StatusResponse" },
-  "/etcdserverpb.Maintenance/Defragment": { request: "etcdserverpb.DefragmentRequest", response: "etcdserverpb.DefragmentResponse" },
-  "/etcdserverpb.Maintenance/Hash": { request: "etcdserverpb.HashRequest", response: "etcdserverpb.HashResponse" },
-  "/etcdserverpb.Maintenance/HashKV": { request: "etcdserverpb.HashKVRequest", response: "etcdserverpb.HashKVResponse" },
-  "/etcdserverpb.Maintenance/Snapshot": { request: "etcdserverpb.SnapshotRequest", response: "etcdserverpb.SnapshotResponse" },
-  "/etcdserverpb.Maintenance/MoveLeader": { request: "etcdserverpb.MoveLeaderRequest", response: "etcdserverpb.MoveLeaderResponse" },
-  "/etcdserverpb.Maintenance/Downgrade": { request: "etcdserverpb.DowngradeRequest", response: "etcdserverpb.DowngradeResponse" },
-  "/etcdserverpb.Auth/AuthEnable": { request: "etcdserverpb.AuthEnableRequest", response: "etcdserverpb.AuthEnableResponse" },
-  "/etcdserverpb.Auth/AuthDisable": { request: "etcdserverpb.AuthDisableRequest", response: "etcdserverpb.AuthDisableResponse" },
-  "/etcdserverpb.Auth/AuthStatus": { request: "etcdserverpb.AuthStatusRequest", response: "etcdserverpb.AuthStatusResponse" },
-  "/etcdserverpb.Auth/Authenticate": { request: "etcdserverpb.AuthenticateRequest", response: "etcdserverpb.AuthenticateResponse" },
-  "/etcdserverpb.Auth/UserAdd": { request: "etcdserverpb.AuthUserAddRequest", response: "etcdserverpb.AuthUserAddResponse" },
-  "/etcdserverpb.Auth/UserGet": { request: "etcdserverpb.AuthUserGetRequest", response: "etcdserverpb.AuthUserGetResponse" },
-  "/etcdserverpb.Auth/UserList": { request: "etcdserverpb.AuthUserListRequest", response: "etcdserverpb.AuthUserListResponse" },
-  "/etcdserverpb.Auth/UserDelete": { request: "etcdserverpb.AuthUserDeleteRequest", response: "etcdserverpb.AuthUserDeleteResponse" },
-  "/etcdserverpb.Auth/UserChangePassword": { request: "etcdserverpb.AuthUserChangePasswordRequest", response: "etcdserverpb.AuthUserChangePasswordResponse" },
-  "/etcdserverpb.Auth/UserGrantRole": { request: "etcdserverpb.AuthUserGrantRoleRequest", response: "etcdserverpb.AuthUserGrantRoleResponse" },
-  "/etcdserverpb.Auth/UserRevokeRole": { request: "etcdserverpb.AuthUserRevokeRoleRequest", response: "etcdserverpb.AuthUserRevokeRoleResponse" },
-  "/etcdserverpb.Auth/RoleAdd": { request: "etcdserverpb.AuthRoleAddRequest", response: "etcdserverpb.AuthRoleAddResponse" },
-  "/etcdserverpb.Auth/RoleGet": { request: "etcdserverpb.AuthRoleGetRequest", response: "etcdserverpb.AuthRoleGetResponse" },
-  "/etcdserverpb.Auth/RoleList": { request: "etcdserverpb.AuthRoleListRequest", response: "etcdserverpb.AuthRoleListResponse" },
-  "/etcdserverpb.Auth/RoleDelete": { request: "etcdserverpb.AuthRoleDeleteRequest", response: "etcdserverpb.AuthRoleDeleteResponse" },
-  "/etcdserverpb.Auth/RoleGrantPermission": { request: "etcdserverpb.AuthRoleGrantPermissionRequest", response: "etcdserverpb.AuthRoleGrantPermissionResponse" },
-  "/etcdserverpb.Auth/RoleRevokePermission": { request: "etcdserverpb.AuthRoleRevokePermissionRequest", response: "etcdserverpb.AuthRoleRevokePermissionResponse" },
-  "/v3lockpb.Lock/Lock": { request: "v3lockpb.LockRequest", response: "v3lockpb.LockResponse" },
-  "/v3lockpb.Lock/Unlock": { request: "v3lockpb.UnlockRequest", response: "v3lockpb.UnlockResponse" },
-  "/v3electionpb.Election/Campaign": { request: "v3electionpb.CampaignRequest", response: "v3electionpb.CampaignResponse" },
-  "/v3electionpb.Election/Proclaim": { request: "v3electionpb.ProclaimRequest", response: "v3electionpb.ProclaimResponse" },
-  "/v3electionpb.Election/Leader": { request: "v3electionpb.LeaderRequest", response: "v3electionpb.LeaderResponse" },
-  "/v3electionpb.Election/Observe": { request: "v3electionpb.LeaderRequest", response: "v3electionpb.LeaderResponse" },
-  "/v3electionpb.Election/Resign": { request: "v3electionpb.ResignRequest", response: "v3electionpb.ResignResponse" },
 };

@@ -19,7 +19,7 @@ test.runIf(HAS_OPENSSL)(
     const server = createServer(
       { ...filesOf(authority.issue("server")), ca, requestCert: true },
       (incoming, outgoing) => {
-        outgoing.end(JSON.stringify(new NodeExchange(incoming, "", "").certificateNames()));
+        outgoing.end(JSON.stringify(new NodeExchange(incoming).certificateNames()));
       },
     );
     onTestFinished(() => void server.close());
@@ -47,7 +47,7 @@ test("the body of a client that has gone is lost, and not waited for", async () 
   socket.write("PUT / HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nhalf");
   const outcome = new Promise((resolve) => {
     server.on("request", (incoming) => {
-      incoming.once("close", () => new NodeExchange(incoming, "", "").readBody(100, resolve, resolve));
+      incoming.once("close", () => new NodeExchange(incoming).readBody(100, resolve, resolve));
       socket.destroy();
     });
   });

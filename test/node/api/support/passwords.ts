@@ -1,10 +1,6 @@
 /** The thread that computes hashes, for the time of one test. */
 import { onTestFinished } from "vitest";
-import {
-  createPasswords,
-  type PasswordRefusals,
-  type Passwords,
-} from "../../../../src/node/api/passwords.ts";
+import { type PasswordRefusals, Passwords } from "../../../../src/node/api/passwords.ts";
 import { DEFAULT_COST } from "../../../../src/node/state/auth/bcrypt.ts";
 
 export const REFUSALS: PasswordRefusals = {
@@ -13,7 +9,7 @@ export const REFUSALS: PasswordRefusals = {
 };
 
 export function openPasswords(cost: number = DEFAULT_COST): Passwords {
-  const passwords = createPasswords(cost, REFUSALS);
+  const passwords = new Passwords(cost, REFUSALS);
   onTestFinished(() => passwords.close());
   return passwords;
 }

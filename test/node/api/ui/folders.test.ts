@@ -2,7 +2,7 @@
 import { array, assert, asyncProperty, constantFrom } from "fast-check";
 import { expect, test } from "vitest";
 import { bytesOfLatin1, latin1Of } from "../../../../src/lib/latin1.ts";
-import { type Listed, listLevel } from "../../../../src/node/api/ui/folders.ts";
+import { type ListEntry, listLevel } from "../../../../src/node/api/ui/folders.ts";
 import { newKeyValue } from "../../../../src/wire/proto/gen/kv.ts";
 import { newRangeResponse } from "../../../../src/wire/proto/gen/rpc.ts";
 
@@ -22,8 +22,12 @@ function keyspace(keys: readonly string[]): { ask: Parameters<typeof listLevel>[
   };
 }
 
-async function all(ask: Parameters<typeof listLevel>[0], prefix: string, limit: number): Promise<Listed[]> {
-  const entries: Listed[] = [];
+async function all(
+  ask: Parameters<typeof listLevel>[0],
+  prefix: string,
+  limit: number,
+): Promise<ListEntry[]> {
+  const entries: ListEntry[] = [];
   for (let from = ""; ; ) {
     const level = await listLevel(ask, prefix, from, limit);
     entries.push(...level.entries);

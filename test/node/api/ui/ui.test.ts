@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { must } from "../../../../src/lib/assert.ts";
 import { createLogger } from "../../../../src/lib/logger.ts";
-import { createLazyUi } from "../../../../src/node/api/ui/lazy-ui.ts";
+import { LazyUi } from "../../../../src/node/api/ui/lazy-ui.ts";
 import type { UiOptions } from "../../../../src/node/api/ui/ui.ts";
 import type { V2Api } from "../../../../src/node/api/v2/api.ts";
 import { newPutRequest } from "../../../../src/wire/proto/gen/rpc.ts";
@@ -38,7 +38,7 @@ async function serveUi(
 ): Promise<Served> {
   const v3 = openApi();
   const node = createOneMemberNode();
-  const ui = createLazyUi({
+  const ui = new LazyUi({
     node,
     v3: v3.node,
     methods: v3.api.methods,

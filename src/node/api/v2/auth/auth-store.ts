@@ -42,204 +42,205 @@ export class TreeRefusal extends Error {
   }
 }
 
-export interface AuthStore {
-  /** By record this member has applied. */
-  readonly enabled: boolean;
-  /** By record this member has applied; undefined: there is none that can be read. */
-  user(name: string): User | undefined;
-  role(name: string): Role | undefined;
-  /** Sorted. */
-  userNames(): readonly string[];
-  roleNames(): readonly string[];
+/**
+ * Synchronous methods read this member's applied state. Asynchronous methods go through the log, and may throw
+ * AuthRefusal, TreeRefusal or ApiError.
+ */
+export class AuthStore {
+  readonly #node: NodePort;
+  readonly #passwords: Passwords;
+  readonly #logger: Logger;
+  #hasDirectories = false;
 
-  // All of these: @throws AuthRefusal, TreeRefusal, ApiError.
-  createUser(user: User): Promise<User>;
-  /** Of an existing one the password is changed. */
-  createOrUpdateUser(user: User): Promise<{ readonly user: User; readonly created: boolean }>;
-  updateUser(user: User): Promise<User>;
-  deleteUser(name: string): Promise<void>;
-  createRole(role: Role): Promise<void>;
-  updateRole(role: Role): Promise<Role>;
-  deleteRole(name: string): Promise<void>;
-  enable(): Promise<void>;
-  disable(): Promise<void>;
-}
+  constructor(node: NodePort, passwords: Passwords, logger: Logger) {
+    this.#node = node;
+    this.#passwords = passwords;
+    this.#logger = logger;
+  }
 
-export function createAuthStore(node: NodePort, passwords: Passwords, logger: Logger): AuthStore {
-  let areDirectoriesMade = false;
+  get enabled(): boolean {
+    const event = this.#read("/enabled");
+    if (event instanceof V2Error) return false;
+    const { value } = event.node;
+    if (value !== "true" && value !== "false")
+      this.#logger.warn("internal bookkeeping value for enabled isn't valid JSON", { value });
+    return value === "true";
+  }
 
-  const read = (path: string): Event | V2Error =>
-    node.store.get(`${ROOT_PATH}${path}`, false, false, nowNanoseconds());
+  /** @returns undefined if the record is missing or unreadable. */
+  user(name: string): User | undefined {
+    const json = this.#recordOf("users", name);
+    return json === undefined ? undefined : userOf(json);
+  }
+
+  role(name: string): Role | undefined {
+    if (name === ROOT) return ROOT_ROLE;
+    const json = this.#recordOf("roles", name);
+    return json === undefined ? undefined : roleOf(json);
+  }
+
+  userNames(): readonly string[] {
+    return namesIn(this.#read("/users/")).toSorted(compareAsBytes);
+  }
+
+  roleNames(): readonly string[] {
+    return [ROOT, ...namesIn(this.#read("/roles/"))].toSorted(compareAsBytes);
+  }
+
+  async createUser(requested: User): Promise<User> {
+    const user = withRootRole(requested);
+    if (user.password === "")
+      throw new AuthRefusal(400, `Cannot create user ${user.user} with an empty password`);
+    const hashed = { ...user, password: await this.#passwords.hash(user.password) };
+    await this.#write(`/users/${user.user}`, encodeUser(hashed), false).catch((error: unknown) => {
+      throw isRefused(error, "nodeExist") ? new AuthRefusal(409, `User ${user.user} already exists.`) : error;
+    });
+    this.#logger.info("created a user", { "user-name": user.user });
+    return hashed;
+  }
+
+  async createOrUpdateUser(user: User): Promise<{ readonly user: User; readonly created: boolean }> {
+    const exists = await this.#currentUser(user.user).then(
+      () => true,
+      () => false,
+    );
+    if (exists) return { user: await this.updateUser(user), created: false };
+    return { user: await this.createUser(user), created: true };
+  }
+
+  async updateUser(change: User): Promise<User> {
+    const old = await this.#currentUser(change.user);
+    const hash = change.password === "" ? "" : await this.#passwords.hash(change.password);
+    const updated = mergeUser(old, change, hash);
+    if (encodeUser(updated) === encodeUser(old)) {
+      throw new AuthRefusal(400, "User not updated. Use grant/revoke/password to update the user.");
+    }
+    await this.#write(`/users/${change.user}`, encodeUser(updated), true);
+    this.#logger.info("updated a user", { "user-name": change.user });
+    return updated;
+  }
+
+  async deleteUser(name: string): Promise<void> {
+    if (this.enabled && name === ROOT)
+      throw new AuthRefusal(403, "Cannot delete root user while auth is enabled.");
+    await this.#remove(`/users/${name}`).catch((error: unknown) => {
+      throw isRefused(error, "keyNotFound") ? new AuthRefusal(404, `User ${name} does not exist`) : error;
+    });
+    this.#logger.info("deleted a user", { "user-name": name });
+  }
+
+  async createRole(role: Role): Promise<void> {
+    refuseRoot(role.role);
+    await this.#write(`/roles/${role.role}`, encodeRole(role), false).catch((error: unknown) => {
+      throw isRefused(error, "nodeExist") ? new AuthRefusal(409, `Role ${role.role} already exists.`) : error;
+    });
+    this.#logger.info("created a new role", { "role-name": role.role });
+  }
+
+  async updateRole(change: Role): Promise<Role> {
+    refuseRoot(change.role);
+    const old = await this.#currentRole(change.role);
+    const updated = mergeRole(old, change);
+    if (encodeRole(updated) === encodeRole(old)) {
+      throw new AuthRefusal(400, "Role not updated. Use grant/revoke to update the role.");
+    }
+    await this.#write(`/roles/${change.role}`, encodeRole(updated), true);
+    this.#logger.info("updated a new role", { "role-name": change.role });
+    return updated;
+  }
+
+  async deleteRole(name: string): Promise<void> {
+    refuseRoot(name);
+    await this.#remove(`/roles/${name}`).catch((error: unknown) => {
+      throw isRefused(error, "keyNotFound") ? new AuthRefusal(404, `Role ${name} doesn't exist.`) : error;
+    });
+    this.#logger.info("delete a new role", { "role-name": name });
+  }
+
+  async enable(): Promise<void> {
+    if (this.enabled) throw new AuthRefusal(409, "already enabled");
+    await this.#currentUser(ROOT).catch(() => {
+      throw new AuthRefusal(409, "No root user available, please create one");
+    });
+    await this.#currentRole(GUEST).catch(async () => {
+      this.#logger.info("no guest role access found; creating default", { "role-name": GUEST });
+      await this.createRole(GUEST_ROLE);
+    });
+    await this.#write("/enabled", "true", true);
+    this.#logger.info("enabled auth");
+  }
+
+  async disable(): Promise<void> {
+    if (!this.enabled) throw new AuthRefusal(409, "already disabled");
+    await this.#write("/enabled", "false", true);
+    this.#logger.info("disabled auth");
+  }
+
+  #read(path: string): Event | V2Error {
+    return this.#node.store.get(`${ROOT_PATH}${path}`, false, false, nowNanoseconds());
+  }
 
   /** Names with a slash are never found. They could otherwise reach keys that any client may write (`../../1/key`). */
-  const recordOf = (kind: "users" | "roles", name: string): string | undefined => {
-    const event = name.includes("/") ? undefined : read(`/${kind}/${name}`);
+  #recordOf(kind: "users" | "roles", name: string): string | undefined {
+    const event = name.includes("/") ? undefined : this.#read(`/${kind}/${name}`);
     return event === undefined || event instanceof V2Error ? undefined : (event.node.value ?? "");
-  };
+  }
 
-  const propose = async (request: Partial<Request> & Pick<Request, "method" | "path">): Promise<Event> => {
-    const result = await node.propose({ ...EMPTY_REQUEST, ...request });
+  async #propose(request: Partial<Request> & Pick<Request, "method" | "path">): Promise<Event> {
+    const result = await this.#node.propose({ ...EMPTY_REQUEST, ...request });
     if (result instanceof V2Error) throw new TreeRefusal(result);
     return result;
-  };
+  }
 
   /** @returns undefined if the key does not exist. */
-  const readThroughLog = async (path: string): Promise<string | undefined> => {
+  async #readThroughLog(path: string): Promise<string | undefined> {
     try {
-      const event = await propose({ method: "QGET", path: `${ROOT_PATH}${path}` });
+      const event = await this.#propose({ method: "QGET", path: `${ROOT_PATH}${path}` });
       return event.node.value ?? "";
     } catch (error) {
       if (isRefused(error, "keyNotFound")) return undefined;
       throw error;
     }
-  };
+  }
 
-  const create = async (request: Partial<Request> & Pick<Request, "path">): Promise<void> => {
+  async #create(request: Partial<Request> & Pick<Request, "path">): Promise<void> {
     try {
-      await propose({ ...request, method: "PUT", prevExist: false });
+      await this.#propose({ ...request, method: "PUT", prevExist: false });
     } catch (error) {
       if (!isRefused(error, "nodeExist")) throw error;
     }
-  };
+  }
 
-  const makeDirectories = async (): Promise<void> => {
-    if (areDirectoriesMade) return;
+  async #makeDirectories(): Promise<void> {
+    if (this.#hasDirectories) return;
     for (const path of [ROOT_PATH, `${ROOT_PATH}/users/`, `${ROOT_PATH}/roles/`]) {
-      await create({ path, dir: true });
+      await this.#create({ path, dir: true });
     }
-    await create({ path: `${ROOT_PATH}/enabled`, val: "false" });
-    areDirectoriesMade = true;
-  };
+    await this.#create({ path: `${ROOT_PATH}/enabled`, val: "false" });
+    this.#hasDirectories = true;
+  }
 
-  const write = async (path: string, val: string, prevExist: boolean): Promise<void> => {
-    await makeDirectories();
-    await propose({ method: "PUT", path: `${ROOT_PATH}${path}`, val, prevExist });
-  };
+  async #write(path: string, val: string, prevExist: boolean): Promise<void> {
+    await this.#makeDirectories();
+    await this.#propose({ method: "PUT", path: `${ROOT_PATH}${path}`, val, prevExist });
+  }
 
-  const remove = async (path: string): Promise<void> => {
-    await makeDirectories();
-    await propose({ method: "DELETE", path: `${ROOT_PATH}${path}`, prevExist: true });
-  };
+  async #remove(path: string): Promise<void> {
+    await this.#makeDirectories();
+    await this.#propose({ method: "DELETE", path: `${ROOT_PATH}${path}`, prevExist: true });
+  }
 
-  const currentUser = async (name: string): Promise<User> => {
-    const json = await readThroughLog(`/users/${name}`);
+  async #currentUser(name: string): Promise<User> {
+    const json = await this.#readThroughLog(`/users/${name}`);
     if (json === undefined) throw new AuthRefusal(404, `User ${name} does not exist.`);
     return userOf(json) ?? unreadable(`user ${name}`);
-  };
+  }
 
-  const currentRole = async (name: string): Promise<Role> => {
-    const json = await readThroughLog(`/roles/${name}`);
+  async #currentRole(name: string): Promise<Role> {
+    const json = await this.#readThroughLog(`/roles/${name}`);
     if (json === undefined) throw new AuthRefusal(404, `Role ${name} does not exist.`);
     return roleOf(json) ?? unreadable(`role ${name}`);
-  };
-
-  const store: AuthStore = {
-    get enabled() {
-      const event = read("/enabled");
-      if (event instanceof V2Error) return false;
-      const { value } = event.node;
-      if (value !== "true" && value !== "false")
-        logger.warn("internal bookkeeping value for enabled isn't valid JSON", { value });
-      return value === "true";
-    },
-    user(name) {
-      const json = recordOf("users", name);
-      return json === undefined ? undefined : userOf(json);
-    },
-    role(name) {
-      if (name === ROOT) return ROOT_ROLE;
-      const json = recordOf("roles", name);
-      return json === undefined ? undefined : roleOf(json);
-    },
-    userNames: () => namesIn(read("/users/")).toSorted(compareAsBytes),
-    roleNames: () => [ROOT, ...namesIn(read("/roles/"))].toSorted(compareAsBytes),
-
-    async createUser(given) {
-      const user = withRootRole(given);
-      if (user.password === "")
-        throw new AuthRefusal(400, `Cannot create user ${user.user} with an empty password`);
-      const hashed = { ...user, password: await passwords.hash(user.password) };
-      await write(`/users/${user.user}`, encodeUser(hashed), false).catch((error: unknown) => {
-        throw isRefused(error, "nodeExist")
-          ? new AuthRefusal(409, `User ${user.user} already exists.`)
-          : error;
-      });
-      logger.info("created a user", { "user-name": user.user });
-      return hashed;
-    },
-    async createOrUpdateUser(user) {
-      const exists = await currentUser(user.user).then(
-        () => true,
-        () => false,
-      );
-      if (exists) return { user: await store.updateUser(user), created: false };
-      return { user: await store.createUser(user), created: true };
-    },
-    async updateUser(change) {
-      const old = await currentUser(change.user);
-      const hash = change.password === "" ? "" : await passwords.hash(change.password);
-      const updated = mergeUser(old, change, hash);
-      if (encodeUser(updated) === encodeUser(old)) {
-        throw new AuthRefusal(400, "User not updated. Use grant/revoke/password to update the user.");
-      }
-      await write(`/users/${change.user}`, encodeUser(updated), true);
-      logger.info("updated a user", { "user-name": change.user });
-      return updated;
-    },
-    async deleteUser(name) {
-      if (store.enabled && name === ROOT)
-        throw new AuthRefusal(403, "Cannot delete root user while auth is enabled.");
-      await remove(`/users/${name}`).catch((error: unknown) => {
-        throw isRefused(error, "keyNotFound") ? new AuthRefusal(404, `User ${name} does not exist`) : error;
-      });
-      logger.info("deleted a user", { "user-name": name });
-    },
-    async createRole(role) {
-      refuseRoot(role.role);
-      await write(`/roles/${role.role}`, encodeRole(role), false).catch((error: unknown) => {
-        throw isRefused(error, "nodeExist")
-          ? new AuthRefusal(409, `Role ${role.role} already exists.`)
-          : error;
-      });
-      logger.info("created a new role", { "role-name": role.role });
-    },
-    async updateRole(change) {
-      refuseRoot(change.role);
-      const old = await currentRole(change.role);
-      const updated = mergeRole(old, change);
-      if (encodeRole(updated) === encodeRole(old)) {
-        throw new AuthRefusal(400, "Role not updated. Use grant/revoke to update the role.");
-      }
-      await write(`/roles/${change.role}`, encodeRole(updated), true);
-      logger.info("updated a new role", { "role-name": change.role });
-      return updated;
-    },
-    async deleteRole(name) {
-      refuseRoot(name);
-      await remove(`/roles/${name}`).catch((error: unknown) => {
-        throw isRefused(error, "keyNotFound") ? new AuthRefusal(404, `Role ${name} doesn't exist.`) : error;
-      });
-      logger.info("delete a new role", { "role-name": name });
-    },
-    async enable() {
-      if (store.enabled) throw new AuthRefusal(409, "already enabled");
-      await currentUser(ROOT).catch(() => {
-        throw new AuthRefusal(409, "No root user available, please create one");
-      });
-      await currentRole(GUEST).catch(async () => {
-        logger.info("no guest role access found; creating default", { "role-name": GUEST });
-        await store.createRole(GUEST_ROLE);
-      });
-      await write("/enabled", "true", true);
-      logger.info("enabled auth");
-    },
-    async disable() {
-      if (!store.enabled) throw new AuthRefusal(409, "already disabled");
-      await write("/enabled", "false", true);
-      logger.info("disabled auth");
-    },
-  };
-  return store;
+  }
 }
 
 function refuseRoot(name: string): void {

@@ -10,91 +10,89 @@ import type { Passwords } from "../../passwords.ts";
 import type { AuthStore } from "./auth-store.ts";
 import { GUEST, ROOT, roleAllows, type User } from "./permissions.ts";
 
-/** An answer at once wherever no password has to be checked. The promises: @throws ApiError tooManyRequests, stopped. */
-export interface Gate {
-  /** @param key Below `/v2/keys`, as it was asked for. */
-  mayAccessKey(exchange: Exchange, key: string, isRecursive: boolean): boolean | Promise<boolean>;
-  /** For everything but keys. */
-  isRoot(exchange: Exchange): boolean | Promise<boolean>;
-}
+/** Decides synchronously unless a password must be hashed. Promises may reject with ApiError tooManyRequests or stopped. */
+export class Gate {
+  readonly #store: AuthStore;
+  readonly #passwords: Passwords;
+  readonly #clientCertAuth: boolean;
+  readonly #warn: ReturnType<typeof throttledLog>;
 
-/** @param clientCertAuth `--client-cert-auth`. */
-export function createGate(
-  store: AuthStore,
-  passwords: Passwords,
-  clientCertAuth: boolean,
-  logger: Logger,
-): Gate {
-  const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
+  constructor(store: AuthStore, passwords: Passwords, clientCertAuth: boolean, logger: Logger) {
+    this.#store = store;
+    this.#passwords = passwords;
+    this.#clientCertAuth = clientCertAuth;
+    this.#warn = throttledLog((msg, fields) => logger.warn(msg, fields));
+  }
 
-  const fromPassword = (header: string): User | undefined | Promise<User | undefined> => {
+  /** @param key The requested path after `/v2/keys`. */
+  mayAccessKey(exchange: Exchange, key: string, isRecursive: boolean): boolean | Promise<boolean> {
+    if (!this.#store.enabled) return true;
+    const isWrite = exchange.method !== "GET" && exchange.method !== "HEAD";
+    const header = exchange.header("authorization");
+    const certified = header === "" && this.#clientCertAuth ? this.#fromCertificate(exchange) : undefined;
+    if (header === "" && certified === undefined) {
+      const guest = this.#store.role(GUEST);
+      // Like etcd, do not require a guest's pattern to cover the keys below a recursive request.
+      const isAllowed = guest !== undefined && roleAllows(guest, key, isWrite, false);
+      if (!isAllowed) this.#warn("invalid access for a guest role on key", { "role-name": GUEST, key });
+      return isAllowed;
+    }
+    const decide = (user: User | undefined): boolean => {
+      if (user === undefined) return false;
+      const isAllowed = (user.roles ?? []).some((name) => {
+        const role = this.#store.role(name);
+        return role !== undefined && roleAllows(role, key, isWrite, isRecursive);
+      });
+      if (!isAllowed) this.#warn("invalid access for user on key", { "user-name": user.user, key });
+      return isAllowed;
+    };
+    const user = certified ?? this.#fromPassword(header);
+    return user instanceof Promise ? user.then(decide) : decide(user);
+  }
+
+  isRoot(exchange: Exchange): boolean | Promise<boolean> {
+    if (!this.#store.enabled) return true;
+    const header = exchange.header("authorization");
+    const decide = (found: User | undefined): boolean => {
+      if (found === undefined) return false;
+      const isAllowed = found.roles?.includes(ROOT) === true;
+      if (!isAllowed) {
+        this.#warn("a user does not have root role for resource", {
+          "root-user": found.user,
+          "root-role-name": ROOT,
+          "resource-path": exchange.path,
+        });
+      }
+      return isAllowed;
+    };
+    const user =
+      header === "" && this.#clientCertAuth ? this.#fromCertificate(exchange) : this.#fromPassword(header);
+    return user instanceof Promise ? user.then(decide) : decide(user);
+  }
+
+  #fromPassword(header: string): User | undefined | Promise<User | undefined> {
     const credentials = basicAuthOf(header);
     if (credentials === undefined) {
-      warn("malformed basic auth encoding");
+      this.#warn("malformed basic auth encoding");
       return undefined;
     }
-    const user = store.user(credentials.name);
+    const user = this.#store.user(credentials.name);
     if (user === undefined) return undefined;
     const settle = (matches: boolean): User | undefined => {
-      if (!matches) warn("incorrect password", { "user-name": credentials.name });
+      if (!matches) this.#warn("incorrect password", { "user-name": credentials.name });
       return matches ? user : undefined;
     };
-    const matches = passwords.matches(credentials.password, user.password);
+    const matches = this.#passwords.matches(credentials.password, user.password);
     return typeof matches === "boolean" ? settle(matches) : matches.then(settle);
-  };
+  }
 
-  const fromCertificate = (exchange: Exchange): User | undefined => {
+  #fromCertificate(exchange: Exchange): User | undefined {
     for (const name of exchange.certificateNames()) {
-      const user = name === "" ? undefined : store.user(name);
+      const user = name === "" ? undefined : this.#store.user(name);
       if (user !== undefined) return user;
     }
     return undefined;
-  };
-
-  return {
-    mayAccessKey(exchange, key, isRecursive) {
-      if (!store.enabled) return true;
-      const isWrite = exchange.method !== "GET" && exchange.method !== "HEAD";
-      const header = exchange.header("authorization");
-      const certified = header === "" && clientCertAuth ? fromCertificate(exchange) : undefined;
-      if (header === "" && certified === undefined) {
-        const guest = store.role(GUEST);
-        // Like etcd, do not require a guest's pattern to cover the keys below a recursive request.
-        const isAllowed = guest !== undefined && roleAllows(guest, key, isWrite, false);
-        if (!isAllowed) warn("invalid access for a guest role on key", { "role-name": GUEST, key });
-        return isAllowed;
-      }
-      const decide = (user: User | undefined): boolean => {
-        if (user === undefined) return false;
-        const isAllowed = (user.roles ?? []).some((name) => {
-          const role = store.role(name);
-          return role !== undefined && roleAllows(role, key, isWrite, isRecursive);
-        });
-        if (!isAllowed) warn("invalid access for user on key", { "user-name": user.user, key });
-        return isAllowed;
-      };
-      const user = certified ?? fromPassword(header);
-      return user instanceof Promise ? user.then(decide) : decide(user);
-    },
-    isRoot(exchange) {
-      if (!store.enabled) return true;
-      const header = exchange.header("authorization");
-      const decide = (found: User | undefined): boolean => {
-        if (found === undefined) return false;
-        const isAllowed = found.roles?.includes(ROOT) === true;
-        if (!isAllowed) {
-          warn("a user does not have root role for resource", {
-            "root-user": found.user,
-            "root-role-name": ROOT,
-            "resource-path": exchange.path,
-          });
-        }
-        return isAllowed;
-      };
-      const user = header === "" && clientCertAuth ? fromCertificate(exchange) : fromPassword(header);
-      return user instanceof Promise ? user.then(decide) : decide(user);
-    },
-  };
+  }
 }
 
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;

@@ -14,9 +14,8 @@ import {
   methodNotAllowed,
   v2ErrorAnswer,
 } from "../../http/answer.ts";
-import type { Exchange, Handler } from "../../http/exchange.ts";
+import { type Exchange, readJsonBody } from "../../http/exchange.ts";
 import { parseParameters } from "../../http/go-query.ts";
-import { readJsonBody } from "../../http/json-body.ts";
 import type { Json } from "../../http/json-splitter.ts";
 import { firstJsonValue } from "../json-value.ts";
 import { type AuthStore, TreeRefusal } from "./auth-store.ts";
@@ -38,161 +37,164 @@ export interface AuthRoutesOptions {
   readonly logger: Logger;
 }
 
-export interface AuthRoutes {
-  readonly users: Handler;
-  readonly roles: Handler;
-  readonly enable: Handler;
-}
-
 const NAMED_ALLOW = "GET,PUT,DELETE";
 
-export function createAuthRoutes({ store, gate, clusterId, logger }: AuthRoutesOptions): AuthRoutes {
-  const clusterHeaders: Headers = ["X-Etcd-Cluster-Id", clusterId.toString(16)];
-  const ok = (body: string, status = 200): Answer => jsonAnswer(status, `${body}\n`, clusterHeaders);
-  const done = (): Answer => emptyAnswer(200, [...clusterHeaders, ...JSON_HEADERS]);
+export class AuthRoutes {
+  readonly #store: AuthStore;
+  readonly #gate: Gate;
+  readonly #clusterHeaders: Headers;
+  readonly #logger: Logger;
+
+  constructor({ store, gate, clusterId, logger }: AuthRoutesOptions) {
+    this.#store = store;
+    this.#gate = gate;
+    this.#clusterHeaders = ["X-Etcd-Cluster-Id", clusterId.toString(16)];
+    this.#logger = logger;
+  }
+
+  /** Serves the list of users or roles, or a single one. */
+  records(kind: "users" | "roles", exchange: Exchange): Answer | Promise<Answer> {
+    const [name = "", ...deeper] = cleanPath(exchange.path).slice(`/v2/auth/${kind}/`.length).split("/");
+    if (deeper.length > 0) return messageError(400, "Invalid path");
+    if (name === "") {
+      if (exchange.method !== "GET") return methodNotAllowed("GET");
+      return this.#asRoot(exchange, () =>
+        kind === "users" ? this.#allUsers(exchange) : this.#allRoles(exchange),
+      );
+    }
+    if (!NAMED_ALLOW.split(",").includes(exchange.method)) return methodNotAllowed(NAMED_ALLOW);
+    return this.#asRoot(exchange, () =>
+      kind === "users" ? this.#oneUser(exchange, name) : this.#oneRole(exchange, name),
+    );
+  }
+
+  enable(exchange: Exchange): Answer | Promise<Answer> {
+    if (exchange.method === "GET") return this.#ok(`{"enabled":${this.#store.enabled}}`);
+    if (exchange.method !== "PUT" && exchange.method !== "DELETE") return methodNotAllowed(NAMED_ALLOW);
+    return this.#asRoot(exchange, async () => {
+      // etcd also reads the flag here, and `/v2/stats/store` counts every read.
+      void this.#store.enabled;
+      await (exchange.method === "PUT" ? this.#store.enable() : this.#store.disable());
+      return this.#done();
+    });
+  }
+
+  #ok(body: string, status = 200): Answer {
+    return jsonAnswer(status, `${body}\n`, this.#clusterHeaders);
+  }
+
+  #done(): Answer {
+    return emptyAnswer(200, [...this.#clusterHeaders, ...JSON_HEADERS]);
+  }
 
   /** Runs an action that requires the root role, and converts its errors to responses. */
-  const asRoot = async (exchange: Exchange, run: () => Answer | Promise<Answer>): Promise<Answer> => {
+  async #asRoot(exchange: Exchange, run: () => Answer | Promise<Answer>): Promise<Answer> {
     try {
-      if (!(await gate.isRoot(exchange))) return messageError(401, "Insufficient credentials");
+      if (!(await this.#gate.isRoot(exchange))) return messageError(401, "Insufficient credentials");
       return await run();
     } catch (error) {
-      return failure(error);
+      return this.#failure(error);
     }
-  };
+  }
 
-  const failure = (error: unknown): Answer => {
-    if (error instanceof AuthRefusal) return messageError(error.status, error.message, clusterHeaders);
-    if (error instanceof TreeRefusal) return v2ErrorAnswer(error.error, clusterHeaders);
+  #failure(error: unknown): Answer {
+    if (error instanceof AuthRefusal) return messageError(error.status, error.message, this.#clusterHeaders);
+    if (error instanceof TreeRefusal) return v2ErrorAnswer(error.error, this.#clusterHeaders);
     if (!(error instanceof ApiError) && !(error instanceof RefusedError)) throw error;
-    logger.warn("unexpected v2 response error", { "internal-server-error": error.message });
-    return messageError(500, "Internal Server Error", clusterHeaders);
-  };
+    this.#logger.warn("unexpected v2 response error", { "internal-server-error": error.message });
+    return messageError(500, "Internal Server Error", this.#clusterHeaders);
+  }
 
-  const refuse = (message: string): Answer => messageError(400, message, clusterHeaders);
+  #refuse(message: string): Answer {
+    return messageError(400, message, this.#clusterHeaders);
+  }
 
-  const bodyOf = async (exchange: Exchange): Promise<Json | undefined> => {
+  async #bodyOf(exchange: Exchange): Promise<Json | undefined> {
     const body = await readJsonBody(exchange);
     return body === undefined ? undefined : firstJsonValue(body.toString());
-  };
+  }
 
   /** No parameter is used, but etcd rejects a malformed query. */
-  const checkQuery = (exchange: Exchange): void => {
+  #checkQuery(exchange: Exchange): void {
     const { error } = parseParameters(exchange.query);
     if (error !== undefined) throw new RefusedError("bad_query", error);
-  };
+  }
 
-  const allRoles = (exchange: Exchange): Answer => {
-    const roles = store.roleNames().map((name) => {
-      const role = store.role(name);
-      if (role === undefined) throw new AuthRefusal(404, `Role ${name} does not exist.`);
+  #allRoles(exchange: Exchange): Answer {
+    const roles = this.#store.roleNames().map((name) => {
+      const role = this.#store.role(name) ?? missingRecord("Role", name);
       return encodeRole(role);
     });
-    checkQuery(exchange);
-    return ok(`{"roles":[${roles.join(",")}]}`);
-  };
+    this.#checkQuery(exchange);
+    return this.#ok(`{"roles":[${roles.join(",")}]}`);
+  }
 
-  const allUsers = (exchange: Exchange): Answer => {
-    checkQuery(exchange);
-    const users = store.userNames().map((name) => {
-      const user = store.user(name);
-      if (user === undefined) throw new AuthRefusal(404, `User ${name} does not exist.`);
-      return withRoles(user, "skip");
+  #allUsers(exchange: Exchange): Answer {
+    this.#checkQuery(exchange);
+    const users = this.#store.userNames().map((name) => {
+      const user = this.#store.user(name) ?? missingRecord("User", name);
+      return this.#withRoles(user, "skip");
     });
-    return ok(`{"users":${users.length === 0 ? "null" : `[${users.join(",")}]`}}`);
-  };
+    return this.#ok(`{"users":${users.length === 0 ? "null" : `[${users.join(",")}]`}}`);
+  }
 
   /** @param missing How to treat a role that does not exist. */
-  const withRoles = ({ user, roles }: User, missing: "skip" | "refuse"): string => {
+  #withRoles({ user, roles }: User, missing: "skip" | "refuse"): string {
     const found: string[] = [];
     for (const name of roles ?? []) {
-      const role = store.role(name);
+      const role = this.#store.role(name);
       if (role !== undefined) found.push(encodeRole(role));
-      else if (missing === "refuse") throw new AuthRefusal(404, `Role ${name} does not exist.`);
+      else if (missing === "refuse") missingRecord("Role", name);
     }
     return `{"user":${goString(user)}${found.length === 0 ? "" : `,"roles":[${found.join(",")}]`}}`;
-  };
+  }
 
-  const oneUser = async (exchange: Exchange, name: string): Promise<Answer> => {
+  async #oneUser(exchange: Exchange, name: string): Promise<Answer> {
     if (exchange.method === "GET") {
-      const user = store.user(name);
-      if (user === undefined) throw new AuthRefusal(404, `User ${name} does not exist.`);
-      checkQuery(exchange);
-      return ok(withRoles(user, "refuse"));
+      const user = this.#store.user(name) ?? missingRecord("User", name);
+      this.#checkQuery(exchange);
+      return this.#ok(this.#withRoles(user, "refuse"));
     }
     if (exchange.method === "DELETE") {
-      await store.deleteUser(name);
-      return done();
+      await this.#store.deleteUser(name);
+      return this.#done();
     }
-    const requested = decodeUser(await bodyOf(exchange));
-    if (requested === undefined) return refuse("Invalid JSON in request body.");
-    if (requested.user !== name) return refuse("User JSON name does not match the name in the URL");
+    const requested = decodeUser(await this.#bodyOf(exchange));
+    if (requested === undefined) return this.#refuse("Invalid JSON in request body.");
+    if (requested.user !== name) return this.#refuse("User JSON name does not match the name in the URL");
     const withoutPassword = (user: User): string => encodeUser({ ...user, password: "" });
     const hasRoles = (requested.roles?.length ?? 0) > 0;
     if ((requested.grant?.length ?? 0) > 0 || (requested.revoke?.length ?? 0) > 0) {
-      if (hasRoles) return refuse("User JSON contains both roles and grant/revoke");
-      return ok(withoutPassword(await store.updateUser(requested)));
+      if (hasRoles) return this.#refuse("User JSON contains both roles and grant/revoke");
+      return this.#ok(withoutPassword(await this.#store.updateUser(requested)));
     }
-    if (hasRoles) return ok(withoutPassword(await store.createUser(requested)));
-    const { user, created } = await store.createOrUpdateUser(requested);
-    return ok(withoutPassword(user), created ? 201 : 200);
-  };
+    if (hasRoles) return this.#ok(withoutPassword(await this.#store.createUser(requested)));
+    const { user, created } = await this.#store.createOrUpdateUser(requested);
+    return this.#ok(withoutPassword(user), created ? 201 : 200);
+  }
 
-  const oneRole = async (exchange: Exchange, name: string): Promise<Answer> => {
+  async #oneRole(exchange: Exchange, name: string): Promise<Answer> {
     if (exchange.method === "GET") {
-      const role = store.role(name);
-      if (role === undefined) throw new AuthRefusal(404, `Role ${name} does not exist.`);
-      return ok(encodeRole(role));
+      const role = this.#store.role(name) ?? missingRecord("Role", name);
+      return this.#ok(encodeRole(role));
     }
     if (exchange.method === "DELETE") {
-      await store.deleteRole(name);
-      return done();
+      await this.#store.deleteRole(name);
+      return this.#done();
     }
-    const requested = decodeRole(await bodyOf(exchange));
-    if (requested === undefined) return refuse("Invalid JSON in request body.");
-    if (requested.role !== name) return refuse("Role JSON name does not match the name in the URL");
+    const requested = decodeRole(await this.#bodyOf(exchange));
+    if (requested === undefined) return this.#refuse("Invalid JSON in request body.");
+    if (requested.role !== name) return this.#refuse("Role JSON name does not match the name in the URL");
     if (isEmpty(requested.grant) && isEmpty(requested.revoke)) {
-      await store.createRole(requested);
-      return ok(encodeRole(requested), 201);
+      await this.#store.createRole(requested);
+      return this.#ok(encodeRole(requested), 201);
     }
     if (!isEmpty(requested.permissions))
-      return refuse("Role JSON contains both permissions and grant/revoke");
-    return ok(encodeRole(await store.updateRole(requested)));
-  };
+      return this.#refuse("Role JSON contains both permissions and grant/revoke");
+    return this.#ok(encodeRole(await this.#store.updateRole(requested)));
+  }
+}
 
-  const collection =
-    (
-      prefix: string,
-      all: (exchange: Exchange) => Answer,
-      one: (exchange: Exchange, name: string) => Promise<Answer>,
-    ): Handler =>
-    (exchange) => {
-      const [name = "", ...deeper] = cleanPath(exchange.path)
-        .slice(prefix.length + 1)
-        .split("/");
-      if (deeper.length > 0) return messageError(400, "Invalid path");
-      if (name === "") {
-        if (exchange.method !== "GET") return methodNotAllowed("GET");
-        return asRoot(exchange, () => all(exchange));
-      }
-      if (!NAMED_ALLOW.split(",").includes(exchange.method)) return methodNotAllowed(NAMED_ALLOW);
-      return asRoot(exchange, () => one(exchange, name));
-    };
-
-  const enable: Handler = (exchange) => {
-    if (exchange.method === "GET") return ok(`{"enabled":${store.enabled}}`);
-    if (exchange.method !== "PUT" && exchange.method !== "DELETE") return methodNotAllowed(NAMED_ALLOW);
-    return asRoot(exchange, async () => {
-      // etcd also reads the flag here, and `/v2/stats/store` counts every read.
-      void store.enabled;
-      await (exchange.method === "PUT" ? store.enable() : store.disable());
-      return done();
-    });
-  };
-
-  return {
-    users: collection("/v2/auth/users", allUsers, oneUser),
-    roles: collection("/v2/auth/roles", allRoles, oneRole),
-    enable,
-  };
+function missingRecord(kind: "User" | "Role", name: string): never {
+  throw new AuthRefusal(404, `${kind} ${name} does not exist.`);
 }

@@ -1,9 +1,8 @@
 /**
- * The JSON gateway: the v3 API over HTTP/1.1, for who has no gRPC. It calls the methods in the same process. Source: etcd
+ * The JSON gateway: the v3 API over HTTP/1.1, for clients without gRPC. It calls the methods directly. Source: etcd
  * `server/embed/serve.go` (registerGateway, createAccessController); grpc-gateway `runtime/mux.go`, `runtime/handler.go`.
  */
-import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
-import type { Http2ServerRequest } from "node:http2";
+import type { IncomingHttpHeaders } from "node:http";
 import type { Readable, Writable } from "node:stream";
 import { must } from "../../../../lib/assert.ts";
 import { Http1Meter } from "../../../../lib/http1-meter.ts";
@@ -15,10 +14,10 @@ import { statusOfError } from "../../../../wire/grpc/status-of-error.ts";
 import { parseTimeout } from "../../../../wire/grpc/timeout.ts";
 import { takeUpgrade } from "../../../../wire/net/upgrade.ts";
 import type { MessageDescriptor } from "../../../../wire/proto/descriptor.ts";
-import { MESSAGES, METHODS } from "../../../../wire/proto/gen/descriptors.ts";
+import { MESSAGES } from "../../../../wire/proto/gen/descriptors.ts";
 import { Code, RpcError } from "../../../../wire/proto/rpc-error.ts";
 import { type Answer, type Headers, jsonAnswer, plainError } from "../../http/answer.ts";
-import { NodeExchange } from "../../http/exchange.ts";
+import { type Incoming, NodeExchange } from "../../http/exchange.ts";
 import { JsonError } from "../../http/json-splitter.ts";
 import { type Outgoing, sendAnswer, writeHead } from "../../http/send.ts";
 import { CallPlaces } from "./call-places.ts";
@@ -29,10 +28,10 @@ import { httpStatusOf } from "./http-status.ts";
 import { fieldsOfJson, requestSplitter } from "./json-message.ts";
 import { errorJson, messageJson } from "./message-json.ts";
 import { GATEWAY_ROUTES } from "./routes.ts";
-import { createWebSockets, headersOfWebSocket, type WebSocketStream } from "./web-socket.ts";
+import { headersOfWebSocket, type WebSocketStream, WebSockets } from "./web-socket.ts";
 
-/** How much longer than its message JSON may be: base64 takes a third more, names and blanks some. */
-const JSON_SHARE = 4;
+/** JSON may be this many times larger than its message, to allow for base64, field names and white space. */
+const JSON_SIZE_FACTOR = 4;
 
 /**
  * The rejection of a body that is larger than any message is delayed at this rate, by half a second for 8 MiB. Just
@@ -43,7 +42,7 @@ const REJECTED_BYTES_PER_MS = 16 * 1024;
 export interface GatewayOptions {
   readonly methods: Methods;
   readonly metrics: (path: string, type: MethodType) => MethodMetrics;
-  /** Of one message in bytes, as gRPC has it. */
+  /** The gRPC server's size limit for one message. */
   readonly receiveBytesMax: number;
   /** Calls that all clients together may have open: `--max-concurrent-streams`. */
   readonly concurrentStreamsMax: number;
@@ -53,27 +52,14 @@ export interface GatewayOptions {
   readonly logger: Logger;
 }
 
-export interface Gateway {
-  /**
-   * etcd refuses those who might think that their certificate says who they are.
-   * @param names Of the client's certificates, its own first.
-   */
-  refuseNames(names: readonly string[]): Answer | undefined;
-  /** @param path Clean, below `/v3/`. @param extra Headers that every answer has. */
-  handle(incoming: Incoming, outgoing: Outgoing, path: string, extra: Headers): void;
-}
-
-type Incoming = IncomingMessage | Http2ServerRequest;
-
-/** How the one answer to a call is given. */
+/** Sends the result of a unary call over HTTP or a WebSocket. */
 interface Reply {
   readonly refuse: (error: RpcError) => void;
   readonly send: (body: string) => void;
   readonly onClose: (listener: () => void) => void;
 }
 
-/** One method, with all that is known of it. */
-interface Served {
+interface Route {
   readonly path: string;
   readonly method: Method;
   readonly request: MessageDescriptor;
@@ -81,33 +67,72 @@ interface Served {
   readonly metrics: MethodMetrics;
 }
 
-export function createGateway(options: GatewayOptions): Gateway {
-  const jsonBytesMax = options.receiveBytesMax * JSON_SHARE;
-  const webSockets = createWebSockets(jsonBytesMax);
-  const places = new CallPlaces(options.concurrentStreamsMax);
-  const routes = new Map<string, Served>();
-  for (const [route, path] of GATEWAY_ROUTES) {
-    const method = must(options.methods.get(path), () => `no method ${path}`);
-    routes.set(route, servedOf(path, method, options.metrics(path, method.type)));
+export class Gateway {
+  readonly #options: GatewayOptions;
+  readonly #jsonBytesMax: number;
+  readonly #webSockets: WebSockets;
+  readonly #places: CallPlaces;
+  readonly #routes = new Map<string, Route>();
+
+  constructor(options: GatewayOptions) {
+    this.#options = options;
+    this.#jsonBytesMax = options.receiveBytesMax * JSON_SIZE_FACTOR;
+    this.#webSockets = new WebSockets(this.#jsonBytesMax);
+    this.#places = new CallPlaces(options.concurrentStreamsMax);
+    for (const [url, { path, type, requestName, responseName }] of Object.entries(GATEWAY_ROUTES))
+      this.#routes.set(url, {
+        path,
+        method: must(options.methods.get(path), () => `no method ${path}`),
+        request: must(MESSAGES[requestName], () => `no message ${requestName}`),
+        response: must(MESSAGES[responseName], () => `no message ${responseName}`),
+        metrics: options.metrics(path, type),
+      });
   }
 
-  const unary = (
-    incoming: Incoming,
-    outgoing: Outgoing,
-    served: Served,
-    method: UnaryMethod,
-    extra: Headers,
-  ): void => {
-    const call = callOptions(incoming, incoming.headers, served, places);
+  /**
+   * Like etcd, rejects a client whose certificate has a common name, because the gateway would ignore that identity.
+   * @param names The common names in the client's certificate chain, leaf first.
+   */
+  refuseNames(names: readonly string[]): Answer | undefined {
+    if (!this.#options.clientCertAuth || !this.#options.isAuthEnabled() || (names[0] ?? "") === "")
+      return undefined;
+    return plainError(400, NAME_IGNORED);
+  }
+
+  /** @param path A clean path under `/v3/`. @param extra Headers that are added to every response. */
+  handle(incoming: Incoming, outgoing: Outgoing, path: string, extra: Headers): void {
+    const route = this.#routes.get(path);
+    const upgrade = takeUpgrade(incoming, outgoing);
+    if (upgrade !== undefined)
+      this.#webSockets
+        .accept(upgrade, (opened) => this.#overWebSocket(incoming, opened, route))
+        .catch((error: unknown) => {
+          logBug(this.#options.logger, `WebSocket ${path}`, error);
+          upgrade.socket.destroy();
+        });
+    else if (route === undefined) sendAnswer(outgoing, plainError(404, "Not Found"), extra);
+    else if (incoming.method !== "POST") sendAnswer(outgoing, plainError(405, "Method Not Allowed"), extra);
+    else this.#overHttp(incoming, outgoing, route, extra);
+  }
+
+  #overHttp(incoming: Incoming, outgoing: Outgoing, route: Route, extra: Headers): void {
+    const call = callOptionsOf(incoming, incoming.headers, route, this.#places);
     const refuse = (error: RpcError): void => sendAnswer(outgoing, errorAnswer(error), extra);
     if (call instanceof RpcError) {
       refuse(call);
       return;
     }
+    const { method } = route;
+    if (method.type !== "unary") {
+      this.#openStream(incoming, incoming, outgoing, route, call, (status, headers) =>
+        writeHead(outgoing, status, [...extra, ...headers]),
+      );
+      return;
+    }
     let bodyBytes = 0;
     const reply: Reply = {
-      refuse(error) {
-        if (bodyBytes <= options.receiveBytesMax) refuse(error);
+      refuse: (error) => {
+        if (bodyBytes <= this.#options.receiveBytesMax) refuse(error);
         else {
           const timer = setTimeout(refuse, bodyBytes / REJECTED_BYTES_PER_MS, error);
           outgoing.once("close", () => clearTimeout(timer));
@@ -116,35 +141,36 @@ export function createGateway(options: GatewayOptions): Gateway {
       send: (body) => sendMessage(outgoing, body, extra),
       onClose: (listener) => outgoing.once("close", listener),
     };
-    new NodeExchange(incoming, "", "").readBody(
-      jsonBytesMax,
+    new NodeExchange(incoming).readBody(
+      this.#jsonBytesMax,
       (body) => {
-        bodyBytes = body?.length ?? jsonBytesMax;
+        bodyBytes = body?.length ?? this.#jsonBytesMax;
         if (body === undefined)
-          reply.refuse(tooLarge(Number(incoming.headers["content-length"] ?? jsonBytesMax + 1)));
-        else answer(reply, served, method, body, call);
+          reply.refuse(this.#tooLarge(Number(incoming.headers["content-length"] ?? this.#jsonBytesMax + 1)));
+        else this.#callUnary(reply, route, method, body, call);
       },
       () => outgoing.destroy(),
     );
-  };
+  }
 
-  const tooLarge = (bytes: number): RpcError =>
-    new RpcError(
+  #tooLarge(bytes: number): RpcError {
+    return new RpcError(
       Code.resourceExhausted,
-      `grpc: received message larger than max (${bytes} vs. ${options.receiveBytesMax})`,
+      `grpc: received message larger than max (${bytes} vs. ${this.#options.receiveBytesMax})`,
     );
+  }
 
-  const answer = (
+  #callUnary(
     { refuse, send, onClose }: Reply,
-    { request, response }: Served,
+    { request, response }: Route,
     method: UnaryMethod,
     body: Uint8Array,
-    given: GatewayCallOptions,
-  ): void => {
-    const call = new GatewayCall(given, refuse);
+    callOptions: GatewayCallOptions,
+  ): void {
+    const call = new GatewayCall(callOptions, refuse);
     onClose(() => call.lost());
     const failed = (error: unknown): void => {
-      const status = statusOfError(options.logger, call.path, error);
+      const status = statusOfError(this.#options.logger, call.path, error);
       if (call.over(status.code)) refuse(status);
     };
     const succeeded = (bytes: Uint8Array): void => {
@@ -156,45 +182,34 @@ export function createGateway(options: GatewayOptions): Gateway {
     };
     call.start(() => {
       try {
-        const message = request.encode(firstValue(body, request, jsonBytesMax));
-        if (message.length > options.receiveBytesMax) throw tooLarge(message.length);
+        const message = request.encode(firstValue(body, request, this.#jsonBytesMax));
+        if (message.length > this.#options.receiveBytesMax) throw this.#tooLarge(message.length);
         call.metrics.received(message.length);
-        const answered = method.answer(message, call);
-        if (answered instanceof Promise) answered.then(succeeded).catch(failed);
-        else succeeded(answered);
+        const result = method.answer(message, call);
+        if (result instanceof Promise) result.then(succeeded).catch(failed);
+        else succeeded(result);
       } catch (error) {
         failed(error);
       }
     });
-  };
+  }
 
-  const stream = (incoming: Incoming, outgoing: Outgoing, served: Served, extra: Headers): void => {
-    const given = callOptions(incoming, incoming.headers, served, places);
-    if (given instanceof RpcError) {
-      sendAnswer(outgoing, errorAnswer(given), extra);
-      return;
-    }
-    const sendHead = (status: number, headers: Headers): void =>
-      writeHead(outgoing, status, [...extra, ...headers]);
-    openStream(incoming, incoming, outgoing, served, given, sendHead);
-  };
-
-  const openStream = (
+  #openStream(
     { socket }: Incoming,
     incoming: Readable,
     body: Writable,
-    { method, request, response }: Served,
-    given: GatewayCallOptions,
+    { method, request, response }: Route,
+    callOptions: GatewayCallOptions,
     sendHead: (status: number, headers: Headers) => void,
-  ): void => {
+  ): void {
     const onConsumed = (): void => Http1Meter.of(socket)?.consumed();
     const opened = new GatewayStream(incoming, body, {
-      ...given,
+      ...callOptions,
       request,
       response,
-      jsonBytesMax,
+      jsonBytesMax: this.#jsonBytesMax,
       sendHead,
-      logger: options.logger,
+      logger: this.#options.logger,
       onConsumed,
     });
     opened.call.start(() => {
@@ -206,27 +221,23 @@ export function createGateway(options: GatewayOptions): Gateway {
         });
       else if (method.type !== "unary") opened.guard(() => method.open(opened));
     });
-  };
+  }
 
-  /** All methods are served so, as by etcd; those with one answer take one message. */
-  const overWebSocket = (
-    request: Incoming,
-    { incoming, body }: WebSocketStream,
-    served: Served | undefined,
-  ): void => {
+  /** Like etcd, serves every method over a WebSocket. A unary method takes only the first message. */
+  #overWebSocket(request: Incoming, { incoming, body }: WebSocketStream, route: Route | undefined): void {
     const refuse = (error: RpcError): unknown => body.end(errorJson(error));
-    if (served === undefined) {
+    if (route === undefined) {
       body.end("Not Found");
       return;
     }
-    const given = callOptions(request, headersOfWebSocket(request.headers), served, places);
-    if (given instanceof RpcError) {
-      refuse(given);
+    const callOptions = callOptionsOf(request, headersOfWebSocket(request.headers), route, this.#places);
+    if (callOptions instanceof RpcError) {
+      refuse(callOptions);
       return;
     }
-    const { method } = served;
+    const { method } = route;
     if (method.type !== "unary") {
-      openStream(request, incoming, body, served, given, () => undefined);
+      this.#openStream(request, incoming, body, route, callOptions, () => undefined);
       return;
     }
     const reply: Reply = {
@@ -234,46 +245,20 @@ export function createGateway(options: GatewayOptions): Gateway {
       send: (text) => body.end(text),
       onClose: (listener) => body.once("close", listener),
     };
-    incoming.once("data", (message: Uint8Array) => answer(reply, served, method, message, given));
-  };
-
-  return {
-    refuseNames(names) {
-      if (!options.clientCertAuth || !options.isAuthEnabled() || (names[0] ?? "") === "") return undefined;
-      return plainError(400, NAME_IGNORED);
-    },
-    handle(incoming, outgoing, path, extra) {
-      const served = routes.get(path);
-      const upgrade = takeUpgrade(incoming, outgoing);
-      if (upgrade !== undefined)
-        webSockets
-          .accept(upgrade, (opened) => overWebSocket(incoming, opened, served))
-          .catch((error: unknown) => {
-            logBug(options.logger, `WebSocket ${path}`, error);
-            upgrade.socket.destroy();
-          });
-      else if (served === undefined) sendAnswer(outgoing, plainError(404, "Not Found"), extra);
-      else if (incoming.method !== "POST") sendAnswer(outgoing, plainError(405, "Method Not Allowed"), extra);
-      else if (served.method.type === "unary") unary(incoming, outgoing, served, served.method, extra);
-      else stream(incoming, outgoing, served, extra);
-    },
-  };
+    incoming.once("data", (message: Uint8Array) =>
+      this.#callUnary(reply, route, method, message, callOptions),
+    );
+  }
 }
 
 const NAME_IGNORED =
   "CommonName of client sending a request against gateway will be ignored and not used as expected";
 
-function servedOf(path: string, method: Method, metrics: MethodMetrics): Served {
-  const { request, response } = must(METHODS[path], () => `nothing is known of ${path}`);
-  const of = (name: string): MessageDescriptor => must(MESSAGES[name], () => `no message ${name}`);
-  return { path, method, request: of(request), response: of(response), metrics };
-}
-
-/** @returns RpcError where the headers are wrong. */
-function callOptions(
+/** @returns An RpcError if the timeout header is invalid. */
+function callOptionsOf(
   { socket }: Incoming,
   headers: IncomingHttpHeaders,
-  { path, metrics }: Served,
+  { path, metrics }: Route,
   places: CallPlaces,
 ): GatewayCallOptions | RpcError {
   const { "grpc-timeout": timeout = "" } = headers;
@@ -291,7 +276,7 @@ function callOptions(
   };
 }
 
-/** Of the first value in a body; an empty body has no fields. @throws RpcError invalidArgument */
+/** Returns the fields of the first value in a body. An empty body has no fields. @throws RpcError invalidArgument */
 function firstValue(
   body: Uint8Array,
   request: MessageDescriptor,

@@ -5,7 +5,7 @@
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { Readable, Writable } from "node:stream";
-import type { WebSocketServer } from "ws";
+import type { WebSocket, WebSocketServer } from "ws";
 import { InstallationChangedError, loadLate } from "../../../../lib/installation.ts";
 import { accountOf } from "../../../../lib/slow-client-budget.ts";
 import { refuse } from "../../../../wire/net/refusal.ts";
@@ -18,58 +18,60 @@ export interface WebSocketStream {
   readonly body: Writable;
 }
 
-export interface WebSockets {
-  accept(upgrade: Upgrade, open: (stream: WebSocketStream) => void): Promise<void>;
-}
-
 const NEWLINE = Buffer.from("\n");
 const BEARER = "Bearer";
 
-/** @param messageBytesMax Of one that a client sends; who sends more is left, with the code 1009. */
-export function createWebSockets(messageBytesMax: number): WebSockets {
-  let server: WebSocketServer | undefined;
-  return {
-    async accept({ request, socket, head }, open) {
-      // The library has no error listener yet. A `close` event follows every error.
-      socket.on("error", () => undefined);
-      try {
-        server ??= await openServer(messageBytesMax);
-      } catch (error) {
-        if (!(error instanceof InstallationChangedError)) throw error;
-        refuse(socket, {
-          status: "503 Service Unavailable",
-          contentType: "text/plain; charset=utf-8",
-          body: `${error.message}\n`,
-        });
-        return;
-      }
-      server.handleUpgrade(request, socket, head, (webSocket) => {
-        const incoming = new Readable({ read: () => webSocket.resume() });
-        const body = new Writable({
-          decodeStrings: false,
-          write: (line: string, _encoding, done) => webSocket.send(line.trimEnd(), done),
-          final(done) {
-            socket.destroySoon();
-            done();
-          },
-          destroy(error, done) {
-            if (error !== null || !body.writableFinished) socket.destroy();
-            done(null);
-          },
-        });
-        accountOf(socket)?.meter(() => body.writableLength);
-        // The `close` event that follows ends the call.
-        body.on("error", () => undefined);
-        webSocket.on("message", (message: Buffer) => {
-          if (!incoming.push(Buffer.concat([message, NEWLINE]))) webSocket.pause();
-        });
-        // The library reports the error to the client in the close code.
-        webSocket.on("error", () => undefined);
-        webSocket.on("close", () => body.destroy());
-        open({ incoming, body });
+export class WebSockets {
+  readonly #messageBytesMax: number;
+  #server: WebSocketServer | undefined;
+
+  /** @param messageBytesMax A client that sends a larger message is disconnected with close code 1009. */
+  constructor(messageBytesMax: number) {
+    this.#messageBytesMax = messageBytesMax;
+  }
+
+  async accept({ request, socket, head }: Upgrade, open: (stream: WebSocketStream) => void): Promise<void> {
+    // The library has no error listener yet. A `close` event follows every error.
+    socket.on("error", () => undefined);
+    try {
+      this.#server ??= await openServer(this.#messageBytesMax);
+    } catch (error) {
+      if (!(error instanceof InstallationChangedError)) throw error;
+      refuse(socket, {
+        status: "503 Service Unavailable",
+        contentType: "text/plain; charset=utf-8",
+        body: `${error.message}\n`,
       });
+      return;
+    }
+    this.#server.handleUpgrade(request, socket, head, (webSocket) => open(streamOf(webSocket, socket)));
+  }
+}
+
+function streamOf(webSocket: WebSocket, socket: Upgrade["socket"]): WebSocketStream {
+  const incoming = new Readable({ read: () => webSocket.resume() });
+  const body = new Writable({
+    decodeStrings: false,
+    write: (line: string, _encoding, done) => webSocket.send(line.trimEnd(), done),
+    final(done) {
+      socket.destroySoon();
+      done();
     },
-  };
+    destroy(error, done) {
+      if (error !== null || !body.writableFinished) socket.destroy();
+      done(null);
+    },
+  });
+  accountOf(socket)?.meter(() => body.writableLength);
+  // The `close` event that follows ends the call.
+  body.on("error", () => undefined);
+  webSocket.on("message", (message: Buffer) => {
+    if (!incoming.push(Buffer.concat([message, NEWLINE]))) webSocket.pause();
+  });
+  // The library reports the error to the client in the close code.
+  webSocket.on("error", () => undefined);
+  webSocket.on("close", () => body.destroy());
+  return { incoming, body };
 }
 
 /** The library is loaded on first use, because it pulls in Node's whole web client (see `lib/node-http.ts`). */

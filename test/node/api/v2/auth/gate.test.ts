@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import { createLogger } from "../../../../../src/lib/logger.ts";
 import type { Exchange } from "../../../../../src/node/api/http/exchange.ts";
-import { createAuthStore } from "../../../../../src/node/api/v2/auth/auth-store.ts";
-import { createGate, type Gate } from "../../../../../src/node/api/v2/auth/gate.ts";
+import { AuthStore } from "../../../../../src/node/api/v2/auth/auth-store.ts";
+import { Gate } from "../../../../../src/node/api/v2/auth/gate.ts";
 import { createOneMemberNode } from "../../../../support/one-member-node.ts";
 import { openPasswords } from "../../support/passwords.ts";
 
@@ -17,13 +17,13 @@ const role = (name: string, permissions: { read: string[]; write: string[] }) =>
 
 async function open(clientCertAuth: boolean): Promise<Gate> {
   const passwords = openPasswords();
-  const store = createAuthStore(createOneMemberNode(), passwords, logger);
+  const store = new AuthStore(createOneMemberNode(), passwords, logger);
   await store.createUser(user("root", []));
   await store.createUser(user("bob", ["reader"]));
   await store.createRole(role("reader", kv(["/a/*"], [])));
   await store.createRole(role("guest", kv(["/open"], [])));
   await store.enable();
-  return createGate(store, passwords, clientCertAuth, logger);
+  return new Gate(store, passwords, clientCertAuth, logger);
 }
 
 function from(names: readonly string[], authorization = "", method = "GET"): Exchange {

@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { Registry } from "prom-client";
 import { onTestFinished } from "vitest";
 import { createLogger } from "../../../../../src/lib/logger.ts";
-import { createV2Api, type V2Api, type V2ApiOptions } from "../../../../../src/node/api/v2/api.ts";
+import { V2Api, type V2ApiOptions } from "../../../../../src/node/api/v2/api.ts";
 import { CHOOSES_UPGRADES, serveUpgrades } from "../../../../../src/wire/net/upgrade.ts";
 import { createOneMemberNode, type OneMemberNode } from "../../../../support/one-member-node.ts";
 
@@ -24,7 +24,7 @@ export async function serveApi(
   node: OneMemberNode = createOneMemberNode(),
 ): Promise<Served> {
   const logged: string[] = [];
-  const api = createV2Api({
+  const api = new V2Api({
     enableV2: true,
     cors: ["*"],
     hostWhitelist: ["*"],

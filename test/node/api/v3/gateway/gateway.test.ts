@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { type ClientRequest, type IncomingMessage, request } from "node:http";
 import { expect, test } from "vitest";
 import { silentLogger } from "../../../../../src/lib/logger.ts";
-import { createGateway } from "../../../../../src/node/api/v3/gateway/gateway.ts";
+import { Gateway } from "../../../../../src/node/api/v3/gateway/gateway.ts";
 import {
   bidiStream,
   type Call,
@@ -196,7 +196,7 @@ test("a message is as long as gRPC allows, and its JSON not much longer", async 
 test("whose certificate has a name is refused while auth is on, since it would not count", () => {
   const { api } = openApi();
   let isAuthEnabled = true;
-  const gateway = createGateway({
+  const gateway = new Gateway({
     logger: silentLogger,
     methods: api.methods,
     metrics: api.ofMethod,

@@ -9,8 +9,10 @@ import {
   messageJson,
   resultLine,
 } from "../../../../../src/node/api/v3/gateway/message-json.ts";
+import { GATEWAY_ROUTES } from "../../../../../src/node/api/v3/gateway/routes.ts";
 import type { FieldDescriptor, MessageDescriptor } from "../../../../../src/wire/proto/descriptor.ts";
-import { ENUMS, MESSAGES, METHODS } from "../../../../../src/wire/proto/gen/descriptors.ts";
+import { ENUMS, MESSAGES } from "../../../../../src/wire/proto/gen/descriptors.ts";
+import { METHODS } from "../../../../../src/wire/proto/gen/methods.ts";
 import { newWatchResponse } from "../../../../../src/wire/proto/gen/rpc.ts";
 import { Code, RpcError } from "../../../../../src/wire/proto/rpc-error.ts";
 
@@ -69,10 +71,11 @@ function messages(descriptor: MessageDescriptor, depth = 0): fc.Arbitrary<object
 const read = (json: string, descriptor: MessageDescriptor): object =>
   descriptor.create(fieldsOfJson(utf8Encode(json), descriptor));
 
-test("all methods have their messages", () => {
-  expect(Object.keys(METHODS)).toHaveLength(48);
-  for (const { request, response } of Object.values(METHODS))
-    expect([of(request), of(response)]).toHaveLength(2);
+test("all methods have their messages and a route", () => {
+  expect(METHODS).toHaveLength(48);
+  expect(new Set(Object.values(GATEWAY_ROUTES))).toEqual(new Set(METHODS));
+  for (const { requestName, responseName } of METHODS)
+    expect([of(requestName), of(responseName)]).toHaveLength(2);
 });
 
 test.each(Object.values(MESSAGES).map((descriptor) => [descriptor.name, descriptor] as const))(

@@ -1,7 +1,7 @@
 /** The gateway in front of the v3 API of a cluster of one member in memory, on a real port. */
 
 import { silentLogger } from "../../../../../../src/lib/logger.ts";
-import { createGateway, type GatewayOptions } from "../../../../../../src/node/api/v3/gateway/gateway.ts";
+import { Gateway, type GatewayOptions } from "../../../../../../src/node/api/v3/gateway/gateway.ts";
 import type { Methods, MethodType } from "../../../../../../src/wire/grpc/service.ts";
 import type { Code } from "../../../../../../src/wire/proto/rpc-error.ts";
 import { serveApi } from "../../../v2/support/serve.ts";
@@ -41,7 +41,7 @@ export async function serveGateway(
       handled: (code: Code) => void counts.handled.push(code),
     };
   };
-  const gateway = createGateway({
+  const gateway = new Gateway({
     methods: new Map([...api.methods, ...methods]),
     metrics,
     receiveBytesMax: 2_097_152,
