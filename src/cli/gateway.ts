@@ -1,7 +1,7 @@
 /** `quorate gateway start`: etcd's L4 gateway. Source: etcd `server/etcdmain/gateway.go`. */
 
 import { createLogger } from "../lib/logger.ts";
-import { startGateway } from "../tools/proxy/gateway.ts";
+import { TcpGateway } from "../tools/proxy/gateway.ts";
 import { GATEWAY_FLAGS, readGatewayOptions } from "../tools/proxy/gateway-flags.ts";
 import { srvEndpoints } from "../tools/proxy/srv-endpoints.ts";
 import type { Command } from "./run.ts";
@@ -21,7 +21,7 @@ export const gateway: Command = startCommand({
     const given = options.endpoints.map((endpoint) => ({ ...endpoint, priority: 0, weight: 0 }));
     const { listen, retryDelayMs } = options;
     const targets = found.length > 0 ? found : given;
-    const running = await startGateway(
+    const running = await TcpGateway.start(
       { listen, targets, retryDelayMs },
       logger.named("tcpproxy/userspace.go"),
     );

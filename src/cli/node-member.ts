@@ -17,9 +17,9 @@ import { type Bootstrap, bootstrap } from "../node/bootstrap/bootstrap.ts";
 import type { NodeConfig } from "../node/config/node-config.ts";
 import type { StopReason } from "../node/member/engine.ts";
 import {
-  openClientDoors,
-  openMetricsDoors,
-  openPeerDoors,
+  openClientListeners,
+  openMetricsListeners,
+  openPeerListeners,
   warnOfIgnoredTls,
 } from "../node/member/listeners.ts";
 import { isEmpty, openTlsSide } from "../node/member/node-tls.ts";
@@ -28,7 +28,7 @@ import { getDowngradeEnabled, getMembers, getVersion } from "../node/peer/cluste
 import { type AuthTokens, openAuthTokens } from "../node/state/auth/auth-tokens.ts";
 import { GrpcServer } from "../wire/grpc/server.ts";
 import type { ConnectTls } from "../wire/net/dial.ts";
-import type { Door } from "../wire/net/listener.ts";
+import type { Listener } from "../wire/net/listener.ts";
 import { systemResolver } from "../wire/net/resolver.ts";
 import type { TlsSide } from "../wire/pki/tls.ts";
 import { ETCD_VERSION } from "../wire/proto/etcd-version.ts";
@@ -77,8 +77,8 @@ class MemberLifecycle {
   readonly #config: NodeConfig;
   readonly #log: NodeLog;
   readonly #logger: Logger;
-  readonly #peerDoors: Door[] = [];
-  readonly #clientDoors: Door[] = [];
+  readonly #peerListeners: Listener[] = [];
+  readonly #clientListeners: Listener[] = [];
   /** Requests that arrived before their handlers were ready. */
   readonly #held = { peers: holdRequests(), clients: holdRequests(), metrics: holdRequests() };
   #api: V2Api | undefined = undefined;
@@ -104,15 +104,20 @@ class MemberLifecycle {
     this.#logger.info("configuring peer listeners", { "listen-peer-urls": texts(config.listenPeerUrls) });
     const budget = new SlowClientBudget(KEYSPACE_LIMITS, this.#logger);
     const serving = { budget, onHttp2: calls.onHttp2, endsEmptyBodies: true, ...clients };
-    this.#peerDoors.push(
-      ...(await openPeerDoors(config, peerTls, { onHttp2: undefined, ...peers }, this.#logger)),
+    this.#peerListeners.push(
+      ...(await openPeerListeners(config, peerTls, { onHttp2: undefined, ...peers }, this.#logger)),
     );
     this.#logger.info("configuring client listeners", {
       "listen-client-urls": texts(config.listenClientUrls),
     });
-    this.#clientDoors.push(...(await openClientDoors(config, clientTls, serving, this.#logger)));
-    this.#clientDoors.push(
-      ...(await openMetricsDoors(config, clientTls, { onRequest: metrics.onRequest, budget }, this.#logger)),
+    this.#clientListeners.push(...(await openClientListeners(config, clientTls, serving, this.#logger)));
+    this.#clientListeners.push(
+      ...(await openMetricsListeners(
+        config,
+        clientTls,
+        { onRequest: metrics.onRequest, budget },
+        this.#logger,
+      )),
     );
 
     const connectTls: ConnectTls = acceptingDomain(() => peerTls.client.options(), config);
@@ -317,14 +322,14 @@ class MemberLifecycle {
       "local-member-id": formatId(node.port.memberId),
       ...this.#urls(),
     });
-    for (const address of this.#peerDoors.flatMap(({ urls }) => urls))
+    for (const address of this.#peerListeners.flatMap(({ urls }) => urls))
       this.#logger.info("serving peer traffic", { address });
   }
 
   #logReady(): void {
     const logger = this.#log.logger.named("embed/serve.go");
     logger.info("ready to serve client requests");
-    for (const address of this.#clientDoors.flatMap(({ urls }) => urls)) {
+    for (const address of this.#clientListeners.flatMap(({ urls }) => urls)) {
       const isPlaintext = address.startsWith("http:") || address.startsWith("unix:");
       logger.info(
         isPlaintext
@@ -361,8 +366,8 @@ class MemberLifecycle {
   async #closeClients(): Promise<void> {
     this.#held.clients.giveUp();
     this.#held.metrics.giveUp();
-    const doors = this.#clientDoors.splice(0);
-    const closed = Promise.all(doors.map((door) => door.close(CLIENTS_DEADLINE_MS)));
+    const listeners = this.#clientListeners.splice(0);
+    const closed = Promise.all(listeners.map((listener) => listener.close(CLIENTS_DEADLINE_MS)));
     this.#calls?.close();
     const [grpc, v3Api] = [this.#grpc, this.#v3Api];
     this.#grpc = undefined;
@@ -378,7 +383,7 @@ class MemberLifecycle {
     await this.#closeClients();
     this.#held.peers.giveUp();
     await this.#node?.stop();
-    await Promise.all(this.#peerDoors.splice(0).map((door) => door.close(PEERS_DEADLINE_MS)));
+    await Promise.all(this.#peerListeners.splice(0).map((listener) => listener.close(PEERS_DEADLINE_MS)));
   }
 }
 

@@ -11,14 +11,14 @@ import { expect, test } from "vitest";
 import { bytesOfLatin1 } from "../../src/lib/latin1.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
 import { type Methods, unary } from "../../src/wire/grpc/service.ts";
-import { type DoorLimits, openDoor } from "../../src/wire/net/listener.ts";
+import { Listener, type ListenerLimits } from "../../src/wire/net/listener.ts";
 import { openServerTls } from "../../src/wire/pki/server-tls.ts";
 import { HAS_OPENSSL, makeAuthority } from "../support/certificates.ts";
 import { RECEIVE_BYTES_MAX, serve } from "../wire/grpc/support/serving.ts";
 import { both, type Found, findProgram } from "./support/binaries.ts";
 import { type Lab, openLab } from "./support/lab.ts";
 
-const LIMITS: DoorLimits = {
+const LIMITS: ListenerLimits = {
   headerBytesMax: 4096,
   headerCountMax: 100,
   connectionsMax: 100,
@@ -136,7 +136,7 @@ const WHO: Methods = new Map([
   ],
 ]);
 
-test("over TLS, gRPC and plain pages share a door, and certificates tell who asks", async (context) => {
+test("over TLS, gRPC and plain pages share a listener, and certificates tell who asks", async (context) => {
   const openssl: Found<string> = HAS_OPENSSL
     ? findProgram("curl")
     : { type: "missing", reason: "openssl is not installed" };
@@ -146,7 +146,7 @@ test("over TLS, gRPC and plain pages share a door, and certificates tell who ask
   const files = { certFile: own.certFile, keyFile: own.keyFile };
   const tls = await openServerTls({ files, trustedCaFile: authority.caFile }, silentLogger);
   const { server } = await serve({ methods: WHO, fallback: describe });
-  const door = await openDoor({
+  const listener = await Listener.open({
     address: { host: "127.0.0.1", port: 0 },
     namedBy: "--test",
     plain: true,
@@ -157,8 +157,8 @@ test("over TLS, gRPC and plain pages share a door, and certificates tell who ask
     onRejected: () => {},
     logger: silentLogger,
   });
-  lab.onClose(() => door.close(0));
-  const address = door.urls[0]?.split("//")[1] ?? "";
+  lab.onClose(() => listener.close(0));
+  const address = listener.urls[0]?.split("//")[1] ?? "";
 
   const [ca, key, cert] = [authority.caFile, root.keyFile, root.certFile].map((file) => readFileSync(file));
   const secure = credentials.createSsl(ca ?? null, key ?? null, cert ?? null);

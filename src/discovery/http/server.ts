@@ -13,9 +13,9 @@ import { type ClientSlots, PerClientLimit } from "../../lib/per-client-limit.ts"
 import type { SlowClientBudget } from "../../lib/slow-client-budget.ts";
 import { GrpcServer } from "../../wire/grpc/server.ts";
 import { connectionLimit, warnOfLowConnectionLimit } from "../../wire/net/connection-limit.ts";
-import { createHttp2 } from "../../wire/net/http2.ts";
-import { splitHttp2 } from "../../wire/net/http2-split.ts";
-import { type Door, type DoorLimits, openDoor } from "../../wire/net/listener.ts";
+import { Http2Server } from "../../wire/net/http2.ts";
+import { Http2Splitter } from "../../wire/net/http2-split.ts";
+import { Listener, type ListenerLimits } from "../../wire/net/listener.ts";
 import { type Refusal, type RefusalReason, statusOf } from "../../wire/net/refusal.ts";
 import type { ServerTls } from "../../wire/pki/tls.ts";
 import type { V3Face } from "../v3/service.ts";
@@ -30,7 +30,7 @@ import { JSON_TYPE, type V2ErrorName, v2Error, v2ErrorBody } from "./v2-error.ts
 const HEADER_BYTES_MAX = 16 * 1024;
 const HEADER_COUNT_MAX = 100;
 /** How long a client may take to send a request. */
-export type RequestTimeouts = Pick<DoorLimits, "headersMs" | "requestMs" | "checkMs">;
+export type RequestTimeouts = Pick<ListenerLimits, "headersMs" | "requestMs" | "checkMs">;
 
 /** These timeouts are generous, since etcd itself gives up on a request after 5 s. */
 const TIMEOUTS: RequestTimeouts = { headersMs: 10_000, requestMs: 30_000, checkMs: 2_000 };
@@ -137,7 +137,7 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
     return false;
   };
 
-  const http2 = createHttp2({
+  const http2 = new Http2Server({
     onRequest: respond,
     onFlood: (socket) => grpc.serve(socket),
     // This matches HTTP/1.1, which has one active request per connection.
@@ -160,12 +160,12 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
     logger,
   });
   let drained: Promise<void> | undefined;
-  const split = splitHttp2({
+  const split = new Http2Splitter({
     grpc: (socket) => grpc.serve(socket),
     http: (socket) => http2.serve(socket),
     headersMs: timeouts.headersMs,
   });
-  const limits: DoorLimits = {
+  const limits: ListenerLimits = {
     headerBytesMax: HEADER_BYTES_MAX,
     headerCountMax: HEADER_COUNT_MAX,
     connectionsMax: Math.min(CONNECTIONS_MAX, connectionLimit()),
@@ -177,12 +177,12 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
   };
 
   warnOfLowConnectionLimit(logger);
-  const doors: Door[] = [];
+  const listeners: Listener[] = [];
   try {
     for (const { scheme, host, port } of options.listen) {
       const secure = scheme === "https";
       if (secure && options.tls === undefined) throw new Error("an https address without certificate files");
-      const door = await openDoor({
+      const listener = await Listener.open({
         address: { host, port },
         namedBy: `--listen-http ${scheme}://${joinHostPort(host, port)}`,
         plain: !secure,
@@ -198,17 +198,17 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
         onRejected: (fields) => logger.debug("TLS handshake failed", fields),
         logger,
       });
-      doors.push(door);
+      listeners.push(listener);
     }
   } catch (error) {
-    await Promise.all(doors.map((door) => door.close(0)));
+    await Promise.all(listeners.map((listener) => listener.close(0)));
     throw error;
   }
 
   return {
-    addresses: doors.flatMap(({ urls }) => urls),
+    addresses: listeners.flatMap(({ urls }) => urls),
     async close(deadlineMs) {
-      const closed = Promise.all(doors.map((door) => door.close(deadlineMs)));
+      const closed = Promise.all(listeners.map((listener) => listener.close(deadlineMs)));
       options.polls.endAll();
       split.close();
       http2.close();

@@ -7,7 +7,7 @@
 import { RefusedError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import type { NameResolver } from "../../wire/net/resolver.ts";
-import { createPatientResolver, type PatientResolver } from "../../wire/net/retrying-resolver.ts";
+import { RetryingResolver } from "../../wire/net/retrying-resolver.ts";
 import { formatId, memberId } from "../../wire/proto/member-id.ts";
 import type { DiscoveryV3Config } from "../config/discovery-v3.ts";
 import type { NodeConfig } from "../config/node-config.ts";
@@ -47,7 +47,7 @@ const FOUNDED_TIMEOUT_MS = 1000;
 
 /** @throws RefusedError with etcd's text and a remedy, or the abort reason of `signal`. */
 export async function bootstrap(config: NodeConfig, tools: BootstrapTools): Promise<Bootstrap> {
-  const addresses = createPatientResolver(tools.names, tools.logger, tools.signal);
+  const addresses = new RetryingResolver(tools.names, tools.logger, tools.signal);
   checkJoinsWithoutToken(config);
   if (config.initialClusterState === "existing") {
     const cluster = await givenCluster(config, "member", addresses, tools);
@@ -93,7 +93,7 @@ export function registrationOf(config: NodeConfig): RegistrationMark {
 
 /** Finds the peer URLs for a proxy's first start. It throws the same errors as `bootstrap`. */
 export async function proxyPeerUrls(config: NodeConfig, tools: BootstrapTools): Promise<readonly string[]> {
-  const addresses = createPatientResolver(tools.names, tools.logger, tools.signal);
+  const addresses = new RetryingResolver(tools.names, tools.logger, tools.signal);
   const cluster =
     config.discovery === ""
       ? await givenCluster(config, "proxy", addresses, tools)
@@ -111,7 +111,7 @@ const byTokenModule = (): Promise<typeof import("./by-token.ts")> => import("./b
 function givenCluster(
   config: NodeConfig,
   role: "member" | "proxy",
-  addresses: PatientResolver,
+  addresses: RetryingResolver,
   { names, logger }: BootstrapTools,
 ): Promise<InitialCluster> | InitialCluster {
   const token = config.initialClusterToken;

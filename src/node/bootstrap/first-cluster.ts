@@ -5,7 +5,7 @@
 
 import { messageOf, RefusedError } from "../../lib/errors.ts";
 import { formatUrlsMap, parseUrlsMap } from "../../lib/flags/go-url.ts";
-import type { PatientResolver } from "../../wire/net/retrying-resolver.ts";
+import type { AddressResolver } from "../../wire/net/resolver.ts";
 import type { InitialCluster } from "./initial-cluster.ts";
 import { differenceOfUrls } from "./same-urls.ts";
 
@@ -58,7 +58,7 @@ export async function checkAdvertised(
   cluster: InitialCluster,
   name: string,
   advertised: readonly string[],
-  resolver: PatientResolver,
+  resolver: AddressResolver,
 ): Promise<void> {
   const listed = ownUrls(cluster, name);
   const difference = await differenceOfUrls(advertised.toSorted(), listed, resolver);

@@ -4,7 +4,7 @@
  */
 import { RefusedError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
-import type { PatientResolver } from "../../wire/net/retrying-resolver.ts";
+import type { AddressResolver } from "../../wire/net/resolver.ts";
 import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "../../wire/proto/etcd-version.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";
@@ -24,7 +24,7 @@ export interface ExistingCluster {
 
 export interface ExistingTools {
   readonly ask: AskCluster;
-  readonly resolver: PatientResolver;
+  readonly resolver: AddressResolver;
   readonly logger: Logger;
 }
 
@@ -70,7 +70,7 @@ async function fetchMembers(urls: readonly string[], { ask, logger }: ExistingTo
 export async function matchMembers(
   remote: readonly Member[],
   { members }: InitialCluster,
-  resolver: PatientResolver,
+  resolver: AddressResolver,
 ): Promise<ReadonlyMap<Member, string>> {
   if (remote.length !== members.size) {
     throw differ(
@@ -91,7 +91,7 @@ async function matchByAddress(
   member: Member,
   remote: readonly Member[],
   members: InitialCluster["members"],
-  resolver: PatientResolver,
+  resolver: AddressResolver,
 ): Promise<string> {
   let last = "";
   for (const [name, urls] of members) {

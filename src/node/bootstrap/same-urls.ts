@@ -6,7 +6,7 @@
 import { messageOf } from "../../lib/errors.ts";
 import { parseUrl } from "../../lib/flags/go-url.ts";
 import { joinHostPort } from "../../lib/host-port.ts";
-import type { PatientResolver } from "../../wire/net/retrying-resolver.ts";
+import type { AddressResolver } from "../../wire/net/resolver.ts";
 
 /**
  * @returns undefined if the lists match, or etcd's text for the difference or the failed lookup.
@@ -15,7 +15,7 @@ import type { PatientResolver } from "../../wire/net/retrying-resolver.ts";
 export async function differenceOfUrls(
   some: readonly string[],
   others: readonly string[],
-  resolver: PatientResolver,
+  resolver: AddressResolver,
 ): Promise<string | undefined> {
   if (some.length !== others.length) return `len(${quoted(some)}) != len(${quoted(others)})`;
   if (firstDifference(some, others) === undefined) return undefined;
@@ -46,7 +46,7 @@ function firstDifference(some: readonly string[], others: readonly string[]): st
 }
 
 /** Converts `http://NAME:PORT` to `http://ADDRESS:PORT`. */
-async function resolveUrl(text: string, resolver: PatientResolver): Promise<string> {
+async function resolveUrl(text: string, resolver: AddressResolver): Promise<string> {
   const { scheme, host, port } = parseUrl(text);
   if (scheme === "unix" || scheme === "unixs" || host === "localhost") return text;
   try {

@@ -11,8 +11,8 @@ import { messageOf, RefusedError } from "../../lib/errors.ts";
 import { formatUrlsMap, parseUrl } from "../../lib/flags/go-url.ts";
 import { joinHostPort } from "../../lib/host-port.ts";
 import type { Logger } from "../../lib/logger.ts";
+import type { AddressResolver } from "../../wire/net/resolver.ts";
 import { lookupFailure, type NameResolver, type ServiceRecord } from "../../wire/net/resolver.ts";
-import type { PatientResolver } from "../../wire/net/retrying-resolver.ts";
 import type { InitialCluster } from "./initial-cluster.ts";
 
 export interface SrvRequest {
@@ -28,7 +28,7 @@ export interface SrvRequest {
 
 export interface SrvTools {
   readonly names: NameResolver;
-  readonly addresses: PatientResolver;
+  readonly addresses: AddressResolver;
   readonly logger: Logger;
 }
 
@@ -163,7 +163,7 @@ function unique(records: readonly ServiceRecord[]): readonly ServiceRecord[] {
 /** Maps each resolved address of this node to its advertised URL. */
 async function urlsByAddress(
   urls: readonly string[],
-  resolver: PatientResolver,
+  resolver: AddressResolver,
 ): Promise<ReadonlyMap<string, string>> {
   const resolved = new Map<string, string>();
   for (const text of urls) {
@@ -174,7 +174,7 @@ async function urlsByAddress(
   return resolved;
 }
 
-async function ownAddresses(host: string, resolver: PatientResolver): Promise<readonly string[]> {
+async function ownAddresses(host: string, resolver: AddressResolver): Promise<readonly string[]> {
   try {
     return await resolver.addresses(host);
   } catch (error) {

@@ -11,8 +11,8 @@ import type { Logger } from "../../lib/logger.ts";
 import type { SlowClientBudget } from "../../lib/slow-client-budget.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
 import { connectionLimit, warnOfLowConnectionLimit } from "../../wire/net/connection-limit.ts";
-import type { DoorAddress } from "../../wire/net/listen.ts";
-import { type Door, type DoorLimits, type DoorOptions, openDoor } from "../../wire/net/listener.ts";
+import type { ListenAddress } from "../../wire/net/listen.ts";
+import { Listener, type ListenerLimits, type ListenerOptions } from "../../wire/net/listener.ts";
 import type { Refusal, RefusalReason } from "../../wire/net/refusal.ts";
 import type { TlsSide } from "../../wire/pki/tls.ts";
 import type { NodeConfig } from "../config/node-config.ts";
@@ -22,7 +22,7 @@ const HEADER_BYTES_MAX = 1024 * 1024 + 4096;
 const HEADER_COUNT_MAX = 2000;
 
 /** Go's server has no such timeouts. A client that exceeds them is broken or hostile. */
-const CLIENT_LIMITS: Omit<DoorLimits, "connectionsMax"> = {
+const CLIENT_LIMITS: Omit<ListenerLimits, "connectionsMax"> = {
   headerBytesMax: HEADER_BYTES_MAX,
   headerCountMax: HEADER_COUNT_MAX,
   headersMs: 10_000,
@@ -43,14 +43,14 @@ export interface Serving {
   readonly onRequest: (incoming: IncomingMessage, outgoing: ServerResponse) => void;
   /** Receives raw HTTP/2 connections: gRPC, and any HTTP/2 under TLS. Undefined means HTTP/1.1 only. */
   readonly onHttp2: ((socket: Socket) => void) | undefined;
-  /** See `DoorOptions`. */
+  /** See `ListenerOptions`. */
   readonly endsEmptyBodies?: boolean;
   readonly budget?: SlowClientBudget;
   readonly preferHttp1?: boolean;
   readonly refusal?: (reason: RefusalReason) => Refusal;
 }
 
-type DoorsConfig = Pick<
+type ListenersConfig = Pick<
   NodeConfig,
   | "listenClientUrls"
   | "listenClientHttpUrls"
@@ -62,8 +62,8 @@ type DoorsConfig = Pick<
 >;
 
 /** The protocols to serve at one address. */
-export interface DoorPlan {
-  readonly address: DoorAddress;
+export interface ListenerPlan {
+  readonly address: ListenAddress;
   readonly namedBy: string;
   readonly plain: boolean;
   readonly secure: boolean;
@@ -75,11 +75,11 @@ export interface DoorPlan {
  * Groups the client URLs by address. An http and an https URL may share one.
  * @throws UsageError for an https URL without a certificate, or an address that is in both flags.
  */
-export function planClientDoors(
-  config: Pick<DoorsConfig, "listenClientUrls" | "listenClientHttpUrls">,
+export function planClientListeners(
+  config: Pick<ListenersConfig, "listenClientUrls" | "listenClientHttpUrls">,
   hasCertificate: boolean,
-): DoorPlan[] {
-  const plans = new Map<string, DoorPlan>();
+): ListenerPlan[] {
+  const plans = new Map<string, ListenerPlan>();
   const add = (url: ListenUrl, httpOnly: boolean): void => {
     const secure = isSecure(url);
     if (secure && !hasCertificate) {
@@ -113,15 +113,15 @@ const flagOf = (httpOnly: boolean): string => (httpOnly ? "listen-client-http-ur
 /**
  * Opens all of `--listen-client-urls` and `--listen-client-http-urls`, or none. With the latter, the former serve gRPC
  * only.
- * @throws UsageError as `planClientDoors`; EnvironmentError for an address that cannot be listened on.
+ * @throws UsageError as `planClientListeners`; EnvironmentError for an address that cannot be listened on.
  */
-export async function openClientDoors(
-  config: DoorsConfig,
+export async function openClientListeners(
+  config: ListenersConfig,
   tls: TlsSide,
   serving: Serving,
   logger: Logger,
-): Promise<Door[]> {
-  const plans = planClientDoors(config, tls.server !== undefined);
+): Promise<Listener[]> {
+  const plans = planClientListeners(config, tls.server !== undefined);
   warnOfLowConnectionLimit(logger);
   const isSplit = plans.some(({ httpOnly }) => httpOnly);
   const limits = { ...CLIENT_LIMITS, connectionsMax: connectionLimit() };
@@ -148,14 +148,14 @@ export async function openClientDoors(
  * Opens all of `--listen-peer-urls`, or none; each read and each write has its deadline.
  * @throws UsageError for an https URL without a certificate; EnvironmentError as above.
  */
-export async function openPeerDoors(
-  config: DoorsConfig,
+export async function openPeerListeners(
+  config: ListenersConfig,
   tls: TlsSide,
   serving: Serving,
   logger: Logger,
-): Promise<Door[]> {
+): Promise<Listener[]> {
   const { raftReadTimeoutMs: readMs, raftWriteTimeoutMs: writeMs } = config;
-  const limits: DoorLimits = {
+  const limits: ListenerLimits = {
     ...CLIENT_LIMITS,
     connectionsMax: connectionLimit(),
     headersMs: readMs,
@@ -192,12 +192,12 @@ export async function openPeerDoors(
  * Opens all of `--listen-metrics-urls`, or none.
  * @throws UsageError for an https URL without a certificate; EnvironmentError as above.
  */
-export async function openMetricsDoors(
-  config: DoorsConfig,
+export async function openMetricsListeners(
+  config: ListenersConfig,
   tls: TlsSide,
   serving: Pick<Serving, "onRequest" | "budget">,
   logger: Logger,
-): Promise<Door[]> {
+): Promise<Listener[]> {
   const limits = { ...CLIENT_LIMITS, connectionsMax: connectionLimit() };
   const onRejected = logRejected("rejected connection on client endpoint", logger);
   return openAll(
@@ -224,13 +224,13 @@ export async function openMetricsDoors(
   );
 }
 
-async function openAll(options: readonly DoorOptions[]): Promise<Door[]> {
-  const doors: Door[] = [];
+async function openAll(options: readonly ListenerOptions[]): Promise<Listener[]> {
+  const listeners: Listener[] = [];
   try {
-    for (const each of options) doors.push(await openDoor(each));
-    return doors;
+    for (const each of options) listeners.push(await Listener.open(each));
+    return listeners;
   } catch (error) {
-    await Promise.all(doors.map((door) => door.close(0)));
+    await Promise.all(listeners.map((listener) => listener.close(0)));
     throw error;
   }
 }
@@ -261,7 +261,7 @@ export function warnOfIgnoredTls(
   }
 }
 
-function logRejected(text: string, logger: Logger): DoorOptions["onRejected"] {
+function logRejected(text: string, logger: Logger): ListenerOptions["onRejected"] {
   const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
   return (fields) => warn(text, fields);
 }
@@ -270,6 +270,6 @@ function isSecure({ scheme }: ListenUrl): boolean {
   return scheme === "https" || scheme === "unixs";
 }
 
-export function addressOf({ scheme, host, port }: ListenUrl): DoorAddress {
+export function addressOf({ scheme, host, port }: ListenUrl): ListenAddress {
   return scheme === "unix" || scheme === "unixs" ? { path: host } : { host, port };
 }

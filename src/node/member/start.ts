@@ -10,7 +10,7 @@ import type { V3Ports } from "../api/v3/node-port.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import type { PeerSink, PeerTransport } from "../peer/ports.ts";
 import { PeerStats } from "../peer/stats.ts";
-import { createPeerTransport } from "../peer/transport.ts";
+import { HttpTransport } from "../peer/transport.ts";
 import { readMembers } from "../replica/member-buckets.ts";
 import { Replica } from "../replica/replica.ts";
 import type { AuthTokens } from "../state/auth/auth-tokens.ts";
@@ -150,7 +150,7 @@ function assembleEngine(options: StartOptions, data: MemberData): Engine {
   const { memberId, clusterId } = data;
   const peerStats = new PeerStats(memberId, config.name, Date.now());
   registerPeerMetrics(options.registry, memberId, peerStats);
-  const transport = createPeerTransport({
+  const transport = new HttpTransport({
     memberId,
     clusterId,
     peerUrls: config.advertisePeerUrls,

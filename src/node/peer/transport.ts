@@ -19,11 +19,7 @@ const REMOTES_MAX = 64;
 /** Keep-alive frames per read timeout. */
 const BEATS = 3;
 
-export function createPeerTransport(options: PeerTransportOptions): PeerTransport {
-  return new Transport(options);
-}
-
-class Transport implements PeerTransport, PeerDirectory {
+export class HttpTransport implements PeerTransport, PeerDirectory {
   readonly #local: Local;
   readonly #handler: RaftHandler;
   readonly #snapshots: SnapshotSender;

@@ -1,7 +1,7 @@
 /** Finds the processes that hold a port or a data directory, using Linux's /proc. Only root sees other users' processes. */
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
-import type { DoorAddress } from "../../wire/net/listen.ts";
+import type { ListenAddress } from "../../wire/net/listen.ts";
 
 export interface Process {
   readonly pid: number;
@@ -14,7 +14,7 @@ export interface Process {
 
 const TCP_LISTEN = "0A";
 
-export const listensOn = (process: Process, address: DoorAddress): boolean =>
+export const listensOn = (process: Process, address: ListenAddress): boolean =>
   process.listensOn.includes("path" in address ? address.path : address.port);
 
 /** @param dataDir Undefined if it is not visible on this machine. */

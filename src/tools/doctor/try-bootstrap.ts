@@ -7,8 +7,8 @@ import { matchMembers } from "../../node/bootstrap/join-existing.ts";
 import { differenceOfUrls } from "../../node/bootstrap/same-urls.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
 import type { RemoteCluster } from "../../node/peer/cluster-http.ts";
+import type { AddressResolver } from "../../wire/net/resolver.ts";
 import { systemResolver } from "../../wire/net/resolver.ts";
-import type { PatientResolver } from "../../wire/net/retrying-resolver.ts";
 import { clusterId, formatId, memberId } from "../../wire/proto/member-id.ts";
 import { SAMPLE_ADDRESS, type Site } from "./files/launch.ts";
 import { error, type Finding } from "./finding.ts";
@@ -114,7 +114,7 @@ export async function tryJoin(config: NodeConfig, running: RemoteCluster): Promi
 }
 
 /** Names of another network cannot be resolved here. Such a name is assumed to match, so that only scheme and port can differ. */
-function resolverFor({ network, hosts }: Site, urls: readonly string[]): PatientResolver {
+function resolverFor({ network, hosts }: Site, urls: readonly string[]): AddressResolver {
   if (network === "local") return systemResolver;
   const isKnown = urls
     .map(hostOf)

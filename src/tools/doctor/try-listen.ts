@@ -2,7 +2,7 @@
 import { existsSync, lstatSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import type { NodeConfig } from "../../node/config/node-config.ts";
-import { addressOf, type DoorPlan, planClientDoors } from "../../node/member/listeners.ts";
+import { addressOf, type ListenerPlan, planClientListeners } from "../../node/member/listeners.ts";
 import { listen } from "../../wire/net/listen.ts";
 import type { DiskFacts } from "./ask-disk.ts";
 import { error, type Finding, unchecked } from "./finding.ts";
@@ -23,7 +23,7 @@ export interface MemberState {
   readonly isRegistered: boolean;
 }
 
-type Listener = Pick<DoorPlan, "address" | "namedBy">;
+type Listener = Pick<ListenerPlan, "address" | "namedBy">;
 
 export async function tryListen(
   config: NodeConfig,
@@ -118,7 +118,7 @@ function listenersOf(config: NodeConfig, isProxy: boolean): readonly Listener[] 
     urls.map((url) => ({ address: addressOf(url), namedBy: `${flag} ${url.text}` }));
   return [
     ...named("--listen-peer-urls", isProxy ? [] : config.listenPeerUrls),
-    ...planClientDoors(config, true),
+    ...planClientListeners(config, true),
     ...named("--listen-metrics-urls", config.listenMetricsUrls),
   ];
 }

@@ -4,11 +4,7 @@ import { boolean, type FlagGroups, list, text } from "../../lib/flags/flags.ts";
 import { goDuration } from "../../lib/flags/go-values.ts";
 import { parseFlags, refuseArguments } from "../../lib/flags/parse.ts";
 import { decodeZone } from "../../lib/ipv6-zone.ts";
-
-export interface HostPort {
-  readonly host: string;
-  readonly port: number;
-}
+import { type HostPort } from "../../wire/net/listen.ts";
 
 export interface GatewayOptions {
   readonly listen: HostPort;

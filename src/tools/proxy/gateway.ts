@@ -2,16 +2,17 @@
  * etcd's L4 gateway: relays each TCP connection to a reachable member, without terminating TLS. Unlike etcd, it times
  * out when dialing a member and supports half-closed connections. Source: etcd `server/proxy/tcpproxy/userspace.go`.
  */
-import { lookup } from "node:dns/promises";
-import { connect, createServer, isIP, type Socket } from "node:net";
-import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
+import { createServer, type Socket } from "node:net";
+import { EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
 import { formatGoDuration } from "../../lib/go-duration.ts";
 import { joinHostPort } from "../../lib/host-port.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
 import { connectionLimit, warnOfLowConnectionLimit } from "../../wire/net/connection-limit.ts";
+import { dial } from "../../wire/net/dial.ts";
+import type { HostPort } from "../../wire/net/listen.ts";
 import { boundTo, listen } from "../../wire/net/listen.ts";
-import type { HostPort } from "./gateway-flags.ts";
+import { systemResolver } from "../../wire/net/resolver.ts";
 import { join } from "./join.ts";
 import { type Remote, Remotes, type Target } from "./remotes.ts";
 
@@ -22,108 +23,100 @@ export interface GatewayConfig {
   readonly retryDelayMs: number;
 }
 
-export interface Gateway {
-  /** As bound: `127.0.0.1:23790`. */
-  readonly address: string;
-  /** Ends all connections: their clients find another way. */
-  close(): Promise<void>;
-}
-
 /** etcd's usual dial timeout. */
 const DIAL_MS = 5000;
-const KEEP_ALIVE_MS = 30_000;
 
-/**
- * @throws RefusedError gateway_to_itself; EnvironmentError host_unknown, and for an address that cannot be listened on.
- */
-export async function startGateway(config: GatewayConfig, logger: Logger): Promise<Gateway> {
-  await refuseItself(config);
-  const remotes = new Remotes(config.targets, Math.random);
-  const clients = new Set<Socket>();
-  const interval = formatGoDuration(config.retryDelayMs);
-  const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
+export class TcpGateway {
+  readonly #remotes: Remotes;
+  readonly #logger: Logger;
+  /** The retry delay, formatted for the log. */
+  readonly #interval: string;
+  readonly #server = createServer({ allowHalfOpen: true, noDelay: true, keepAlive: true });
+  readonly #clients = new Set<Socket>();
+  readonly #warn = throttledLog((msg, fields) => this.#logger.warn(msg, fields));
+  #retryTimer: NodeJS.Timeout | undefined;
 
-  const serve = async (client: Socket): Promise<void> => {
-    for (let remote = remotes.pick(); remote !== undefined; remote = remotes.pick()) {
+  /** @throws RefusedError gateway_to_itself; EnvironmentError host_unknown, listen_failed */
+  static async start(config: GatewayConfig, logger: Logger): Promise<TcpGateway> {
+    await refuseItself(config);
+    warnOfLowConnectionLimit(logger);
+    const gateway = new TcpGateway(config, logger);
+    const namedBy = `--listen-addr ${addressOf(config.listen)}`;
+    await listen(gateway.#server, {
+      address: { ...config.listen, host: config.listen.host || "::" },
+      namedBy,
+    });
+    gateway.#server.on("error", (error) => logger.error("a listener failed", { address: namedBy, error }));
+    gateway.#retryTimer = setInterval(() => {
+      for (const remote of gateway.#remotes.all) if (!remote.isActive) void gateway.#reactivate(remote);
+    }, config.retryDelayMs);
+    logger.info("ready to proxy client requests", { endpoints: config.targets.map(addressOf) });
+    return gateway;
+  }
+
+  constructor(config: GatewayConfig, logger: Logger) {
+    this.#remotes = new Remotes(config.targets, Math.random);
+    this.#logger = logger;
+    this.#interval = formatGoDuration(config.retryDelayMs);
+    this.#server.maxConnections = connectionLimit();
+    this.#server.on("connection", (client) => void this.#serve(client));
+    this.#server.on("drop", () => this.#warn("too many open connections; new ones are closed"));
+  }
+
+  /** The bound address, such as `127.0.0.1:23790`. */
+  get address(): string {
+    return boundTo(this.#server);
+  }
+
+  async close(): Promise<void> {
+    clearInterval(this.#retryTimer);
+    const closed = new Promise((resolve) => this.#server.close(resolve));
+    for (const client of this.#clients) client.destroy();
+    await closed;
+  }
+
+  async #serve(client: Socket): Promise<void> {
+    const interval = this.#interval;
+    this.#clients.add(client);
+    client.once("close", () => this.#clients.delete(client));
+    client.on("error", () => client.destroy());
+    for (let remote = this.#remotes.pick(); remote !== undefined; remote = this.#remotes.pick()) {
       try {
-        join(client, await dial(remote));
+        const member = await dialMember(remote);
+        member.allowHalfOpen = true;
+        join(client, member);
         return;
       } catch (error) {
         if (remote.isActive)
-          logger.warn("deactivated endpoint", { address: addressOf(remote), interval, error });
+          this.#logger.warn("deactivated endpoint", { address: addressOf(remote), interval, error });
         remote.isActive = false;
       }
       if (client.destroyed) return;
     }
-    warn("no endpoint can be reached; closed a connection", { interval });
+    this.#warn("no endpoint can be reached; closed a connection", { interval });
     client.destroy();
-  };
-  const server = createServer({ allowHalfOpen: true, noDelay: true, keepAlive: true }, (client) => {
-    clients.add(client);
-    client.once("close", () => clients.delete(client));
-    client.on("error", () => client.destroy());
-    void serve(client);
-  });
-  warnOfLowConnectionLimit(logger);
-  server.maxConnections = connectionLimit();
-  server.on("drop", () => warn("too many open connections; new ones are closed"));
-  const namedBy = `--listen-addr ${addressOf(config.listen)}`;
-  // Without a host, every address of this machine.
-  await listen(server, { address: { ...config.listen, host: config.listen.host || "::" }, namedBy });
-  server.on("error", (error) => logger.error("a listener failed", { address: namedBy, error }));
+  }
 
-  const retrying = setInterval(() => {
-    for (const remote of remotes.all) if (!remote.isActive) void reactivate(remote, interval, logger);
-  }, config.retryDelayMs);
-  logger.info("ready to proxy client requests", { endpoints: config.targets.map(addressOf) });
-  return {
-    address: boundTo(server),
-    async close() {
-      clearInterval(retrying);
-      const closed = new Promise((resolve) => server.close(resolve));
-      for (const client of clients) client.destroy();
-      await closed;
-    },
-  };
-}
-
-async function reactivate(remote: Remote, interval: string, logger: Logger): Promise<void> {
-  const address = addressOf(remote);
-  try {
-    (await dial(remote)).on("error", () => undefined).destroy();
-    remote.isActive = true;
-    logger.info("activated", { address });
-  } catch (error) {
-    logger.warn("failed to activate endpoint (stay inactive for another interval)", {
-      address,
-      interval,
-      error,
-    });
+  async #reactivate(remote: Remote): Promise<void> {
+    const address = addressOf(remote);
+    try {
+      (await dialMember(remote)).on("error", () => undefined).destroy();
+      remote.isActive = true;
+      this.#logger.info("activated", { address });
+    } catch (error) {
+      const fields = { address, interval: this.#interval, error };
+      this.#logger.warn("failed to activate endpoint (stay inactive for another interval)", fields);
+    }
   }
 }
 
-/** The connection is the caller's to listen to for errors from then on. */
-function dial({ host, port }: HostPort): Promise<Socket> {
-  return new Promise((resolve, reject) => {
-    const member = connect({
-      host,
-      port,
-      allowHalfOpen: true,
-      noDelay: true,
-      keepAlive: true,
-      keepAliveInitialDelay: KEEP_ALIVE_MS,
-    });
-    const timer = setTimeout(() => member.destroy(new Error("i/o timeout")), DIAL_MS);
-    const onError = (error: Error): void => {
-      clearTimeout(timer);
-      reject(new Error(`dial tcp ${addressOf({ host, port })}: ${error.message}`, { cause: error }));
-    };
-    member.once("error", onError).once("connect", () => {
-      clearTimeout(timer);
-      member.off("error", onError);
-      resolve(member);
-    });
-  });
+async function dialMember({ host, port }: HostPort): Promise<Socket> {
+  const text = joinHostPort(host, port);
+  try {
+    return await dial({ text, host, port, secure: false, socketPath: undefined }, { dialTimeoutMs: DIAL_MS });
+  } catch (error) {
+    throw new Error(`dial tcp ${text}: ${messageOf(error)}`, { cause: error });
+  }
 }
 
 /** A gateway that is one of its own endpoints would loop. */
@@ -141,9 +134,8 @@ async function refuseItself({ listen: own, targets }: GatewayConfig): Promise<vo
 }
 
 async function addressesOf(host: string, what: string): Promise<readonly string[]> {
-  if (isIP(host) !== 0) return [host];
   try {
-    return (await lookup(host, { all: true })).map(({ address }) => address);
+    return await systemResolver.addresses(host);
   } catch (error) {
     throw new EnvironmentError("host_unknown", `failed to resolve ${what}: ${host}`, { cause: error });
   }

@@ -11,11 +11,12 @@ import { throttledLog } from "../../lib/throttled-log.ts";
 import { type Answer, messageError } from "../../node/api/http/answer.ts";
 import { parseTarget } from "../../node/api/http/go-path.ts";
 import { sendAnswer } from "../../node/api/http/send.ts";
+import { authorityOf } from "../../wire/net/dial-target.ts";
 import { BODY_BYTES_MAX, type Body, readRequestBody } from "./body.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
 import type { ProxyMetrics } from "./metrics.ts";
 import { requestHeaders, responseHeaders } from "./request-headers.ts";
-import { hostOf, type Outbound, type Upstream } from "./upstream.ts";
+import type { Outbound, Upstream } from "./upstream.ts";
 
 export interface ReverseOptions {
   readonly endpoints: Pick<Endpoints, "available">;
@@ -70,7 +71,7 @@ export function createForward(options: ReverseOptions): Forward {
     const { signal, remote } = watchDisconnect(outgoing);
     const response = await sendToAny(
       available,
-      ({ url }) => outboundOf(incoming, hostOf(url), body.bytes, signal),
+      ({ url }) => outboundOf(incoming, authorityOf(url), body.bytes, signal),
       signal,
     );
     if (response !== undefined) {
@@ -125,7 +126,7 @@ function outboundOf(
   });
   return {
     method,
-    target: isAbsolute ? pathOf(url) : url,
+    path: isAbsolute ? pathOf(url) : url,
     headers: passed,
     body: body.length === 0 ? undefined : body,
     signal,

@@ -3,18 +3,20 @@
  * (discoverEndpoints), `client/pkg/transport/tls.go` (ValidateSecureEndpoints).
  */
 
-import { messageOf } from "../../lib/errors.ts";
+import { toError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { type ClientService, clientServices, type SrvRecord } from "../../node/bootstrap/client-services.ts";
+import { dial } from "../../wire/net/dial.ts";
 import type { DialTarget } from "../../wire/net/dial-target.ts";
 import { openClientTls } from "../../wire/pki/client-tls.ts";
 import type { ClientTls } from "../../wire/pki/tls.ts";
-import { connectTo } from "./connect.ts";
+import { tlsErrorText } from "../../wire/pki/tls-error.ts";
 import type { SrvOptions } from "./gateway-flags.ts";
 
 export type SrvEndpoint = ClientService;
 
 const DIAL_MS = 5000;
+const HANDSHAKE_MS = 10_000;
 
 /**
  * @returns an empty list if no domain is set or no endpoint is valid.
@@ -77,16 +79,14 @@ async function problemOf(endpoint: SrvEndpoint, tls: ClientTls | undefined): Pro
   if (!url.startsWith("https://")) return `${JSON.stringify(url)} is insecure`;
   const target: DialTarget = { text: url, secure: tls !== undefined, host, port, socketPath: undefined };
   try {
-    const socket = await connectTo(target, {
-      tls: tls ?? NO_TLS,
+    const socket = await dial(target, {
+      tls: () => ({ ...tls?.options(), ALPNProtocols: ["h2"] }),
       dialTimeoutMs: DIAL_MS,
-      protocols: ["h2"],
+      handshakeTimeoutMs: HANDSHAKE_MS,
     });
     socket.on("error", () => undefined).destroy();
     return undefined;
   } catch (error) {
-    return `${JSON.stringify(url)} failed to dial (${messageOf(error)})`;
+    return `${JSON.stringify(url)} failed to dial (dial: ${tlsErrorText(toError(error))})`;
   }
 }
-
-const NO_TLS: ClientTls = { options: () => ({}) };

@@ -7,19 +7,18 @@ import type { Logger } from "../../lib/logger.ts";
 import { KEYSPACE_LIMITS, SlowClientBudget } from "../../lib/slow-client-budget.ts";
 import { Access } from "../../node/api/http/host-and-origin.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
-import { openClientDoors } from "../../node/member/listeners.ts";
+import { openClientListeners } from "../../node/member/listeners.ts";
 import { isEmpty, openTlsSide } from "../../node/member/node-tls.ts";
 import { plainRefusal, type Refusal, type RefusalReason } from "../../wire/net/refusal.ts";
 import type { ClientTls } from "../../wire/pki/tls.ts";
 import { ClusterFile } from "./cluster-file.ts";
-import { connectTo } from "./connect.ts";
 import { Endpoints } from "./endpoints.ts";
 import { createHandler } from "./handler.ts";
 import { createMemberList } from "./members.ts";
 import { createProxyMetrics } from "./metrics.ts";
 import { createForward } from "./reverse.ts";
-import { createTunnels } from "./tunnel.ts";
-import { createUpstream } from "./upstream.ts";
+import { Tunnels } from "./tunnel.ts";
+import { Upstream } from "./upstream.ts";
 
 /** A running proxy. */
 export interface Proxy {
@@ -59,16 +58,16 @@ export async function startProxy(
     failureWaitMs: config.proxyFailureWaitMs,
     logger,
   });
-  const upstream = createUpstream({
+  const upstream = new Upstream({
     tls: memberTls,
     dialTimeoutMs,
     writeTimeoutMs: config.proxyWriteTimeoutMs,
     readTimeoutMs: config.proxyReadTimeoutMs,
   });
   const metrics = createProxyMetrics();
-  const tunnels = createTunnels({
+  const tunnels = new Tunnels({
     endpoints,
-    connect: (url) => connectTo(url, { tls: memberTls, dialTimeoutMs, protocols: ["h2"] }),
+    upstream,
     isReadonly,
     logger,
   });
@@ -89,14 +88,14 @@ export async function startProxy(
   };
   try {
     const budget = new SlowClientBudget(KEYSPACE_LIMITS, logger);
-    const doors = await openClientDoors(config, front, { ...serving, budget }, logger);
-    const clientUrls = doors.flatMap(({ urls }) => urls);
+    const listeners = await openClientListeners(config, front, { ...serving, budget }, logger);
+    const clientUrls = listeners.flatMap(({ urls }) => urls);
     for (const host of clientUrls) logger.info("v2 proxy started listening on client requests", { host });
     return {
       clientUrls,
       async close(deadlineMs) {
         endpoints.close();
-        const closed = Promise.all(doors.map((door) => door.close(deadlineMs)));
+        const closed = Promise.all(listeners.map((listener) => listener.close(deadlineMs)));
         tunnels.close();
         await closed;
         upstream.close();

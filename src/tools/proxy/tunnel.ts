@@ -7,44 +7,55 @@
 import type { Socket } from "node:net";
 import type { Logger } from "../../lib/logger.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
-import type { DialTarget } from "../../wire/net/dial-target.ts";
 import type { Endpoints } from "./endpoints.ts";
 import { join } from "./join.ts";
+import { type Upstream } from "./upstream.ts";
 
 export interface TunnelsOptions {
   readonly endpoints: Pick<Endpoints, "available">;
-  readonly connect: (url: DialTarget) => Promise<Socket>;
+  readonly upstream: Upstream;
   /** A read-only proxy relays nothing, because it cannot tell writes from reads. */
   readonly isReadonly: boolean;
   readonly logger: Logger;
 }
 
-export interface Tunnels {
-  /** Takes a connection over, from its first byte on. */
-  readonly take: (client: Socket) => void;
-  /** Ends all: their clients find another way. */
-  close(): void;
-}
+export class Tunnels {
+  readonly #options: TunnelsOptions;
+  readonly #clients = new Set<Socket>();
+  readonly #info = throttledLog((msg, fields) => this.#options.logger.info(msg, fields));
 
-export function createTunnels({ endpoints, connect, isReadonly, logger }: TunnelsOptions): Tunnels {
-  const clients = new Set<Socket>();
-  const info = throttledLog((msg, fields) => logger.info(msg, fields));
+  constructor(options: TunnelsOptions) {
+    this.#options = options;
+  }
 
-  const forward = async (client: Socket): Promise<void> => {
+  /** Takes over an unread connection. */
+  readonly take = (client: Socket): void => {
+    this.#clients.add(client);
+    client.once("close", () => this.#clients.delete(client));
+    client.on("error", () => client.destroy());
+    void this.#forward(client);
+  };
+
+  close(): void {
+    for (const client of this.#clients) client.destroy();
+  }
+
+  async #forward(client: Socket): Promise<void> {
+    const { endpoints, upstream, isReadonly } = this.#options;
     if (isReadonly) {
-      info("a read-only proxy forwards HTTP/1.1 only");
+      this.#info("a read-only proxy forwards HTTP/1.1 only");
       client.destroy();
       return;
     }
     const available = endpoints.available();
     for (const endpoint of available) {
       try {
-        const member = await connect(endpoint.url);
+        const member = await upstream.dialHttp2(endpoint.url);
         join(client, member);
         return;
       } catch (error) {
         if (client.destroyed) return;
-        info("failed to direct connection", { url: endpoint.url.text, error });
+        this.#info("failed to direct connection", { url: endpoint.url.text, error });
         endpoint.fail();
       }
     }
@@ -52,19 +63,7 @@ export function createTunnels({ endpoints, connect, isReadonly, logger }: Tunnel
       available.length === 0
         ? "zero endpoints currently available"
         : `unable to get response from ${available.length} endpoint(s)`;
-    info(message);
+    this.#info(message);
     client.destroy();
-  };
-
-  return {
-    take(client) {
-      clients.add(client);
-      client.once("close", () => clients.delete(client));
-      client.on("error", () => client.destroy());
-      void forward(client);
-    },
-    close() {
-      for (const client of clients) client.destroy();
-    },
-  };
+  }
 }

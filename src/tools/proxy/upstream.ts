@@ -1,135 +1,80 @@
 /**
- * HTTP/1.1 requests to members over connections that are used again. Source: etcd `client/pkg/transport`
- * `NewTimeoutTransport`, `server/proxy/httpproxy/proxy.go`.
+ * The v2 proxy's connections to members. Source: etcd `client/pkg/transport` `NewTimeoutTransport`,
+ * `server/proxy/httpproxy/proxy.go`.
  */
-import type { ClientRequest, IncomingMessage } from "node:http";
-import type { Duplex } from "node:stream";
-import { callbackify } from "node:util";
-import { joinHostPort } from "../../lib/host-port.ts";
-import { withoutZone } from "../../lib/ipv6-zone.ts";
-import { http } from "../../lib/node-http.ts";
+import type { IncomingMessage } from "node:http";
+import type { Socket } from "node:net";
+import { codeOf } from "../../lib/errors.ts";
 import { holdToDeadlines } from "../../wire/net/deadlines.ts";
+import { type DialOptions, dial } from "../../wire/net/dial.ts";
 import type { DialTarget } from "../../wire/net/dial-target.ts";
+import {
+  ConnectionPool,
+  finishRequest,
+  type RequestOptions,
+  startRequest,
+} from "../../wire/net/http-request.ts";
 import type { ClientTls } from "../../wire/pki/tls.ts";
-import { connectTo } from "./connect.ts";
 
-/** Idle connections kept to one member. */
+/** Per member. */
 const IDLE_CONNECTIONS_MAX = 128;
-/** An idle one is closed after this. */
+/** The defaults of Go's HTTP transport. */
 const IDLE_MS = 90_000;
-/** Bytes of an answer's head, as Go's transport takes them. */
+const HANDSHAKE_MS = 10_000;
 const HEADER_BYTES_MAX = 10 * 1024 * 1024;
 
 export interface UpstreamOptions {
   readonly tls: ClientTls;
   readonly dialTimeoutMs: number;
-  /** A write has to be taken within this time; 0: whenever. */
+  /** The longest time that a write may stall; 0 means no limit. */
   readonly writeTimeoutMs: number;
-  /** An answer has to go on within this time; 0: whenever, as watches need it. */
+  /** The longest pause in a response; 0 means no limit, which watches need. */
   readonly readTimeoutMs: number;
 }
 
-export interface Outbound {
-  readonly method: string;
-  readonly target: string;
-  /** Names and values in turns. */
-  readonly headers: readonly string[];
+export interface Outbound extends Pick<RequestOptions, "method" | "path" | "headers" | "signal"> {
   readonly body: Buffer | undefined;
-  /** Breaks the request off. */
-  readonly signal: AbortSignal;
 }
 
-export interface Upstream {
-  /** Resolves with the head of the answer, whatever its status. Rejects when there is none. */
-  send(url: DialTarget, outbound: Outbound): Promise<IncomingMessage>;
-  close(): void;
-}
+export class Upstream {
+  readonly #pool = new ConnectionPool(IDLE_CONNECTIONS_MAX, IDLE_MS);
+  readonly #http1: Partial<RequestOptions>;
+  readonly #http2: DialOptions;
 
-export function createUpstream(options: UpstreamOptions): Upstream {
-  const pools = new Map<string, MemberAgent>();
-  const poolOf = (url: DialTarget): MemberAgent => {
-    let pool = pools.get(url.text);
-    if (pool === undefined) {
-      pool = new MemberAgent(url, options);
-      pools.set(url.text, pool);
-    }
-    return pool;
-  };
-  return {
-    async send(url, outbound) {
-      const pool = poolOf(url);
-      try {
-        return await sendOver(pool, outbound);
-      } catch (error) {
-        // The member had closed the idle connection while the request was on its way: that says nothing of the member.
-        if (!(error instanceof StaleConnectionError)) throw error;
-        return sendOver(undefined, outbound, pool);
-      }
-    },
-    close() {
-      for (const pool of pools.values()) pool.destroy();
-    },
-  };
-}
-
-/** An idle connection turned out to be closed. */
-class StaleConnectionError extends Error {}
-
-/** @param fresh Makes a connection for this request alone, where no pool is given. */
-function sendOver(
-  pool: MemberAgent | undefined,
-  { method, target, headers, body, signal }: Outbound,
-  fresh?: MemberAgent,
-): Promise<IncomingMessage> {
-  return new Promise((resolve, reject) => {
-    const outgoing: ClientRequest = http.request({
-      method,
-      path: target,
-      headers: headers as unknown as string[],
-      signal,
-      maxHeaderSize: HEADER_BYTES_MAX,
-      ...(pool === undefined
-        ? { createConnection: (_options, done) => fresh?.createConnection({}, done) }
-        : { agent: pool }),
+  constructor({ tls, dialTimeoutMs, writeTimeoutMs: writeMs, readTimeoutMs: readMs }: UpstreamOptions) {
+    const offering = (protocol: string): DialOptions => ({
+      tls: () => ({ ...tls.options(), ALPNProtocols: [protocol] }),
+      dialTimeoutMs,
+      handshakeTimeoutMs: HANDSHAKE_MS,
     });
-    outgoing.once("response", resolve);
-    outgoing.on("error", (error: NodeJS.ErrnoException) => {
-      const isStale = outgoing.reusedSocket && (error.code === "ECONNRESET" || error.code === "EPIPE");
-      reject(isStale ? new StaleConnectionError(error.message, { cause: error }) : error);
-    });
-    outgoing.end(body);
-  });
-}
-
-/** Connections to one member. */
-class MemberAgent extends http.Agent {
-  readonly #url: DialTarget;
-  readonly #options: UpstreamOptions;
-
-  constructor(url: DialTarget, options: UpstreamOptions) {
-    super({ keepAlive: true, maxFreeSockets: IDLE_CONNECTIONS_MAX, timeout: IDLE_MS });
-    this.#url = url;
-    this.#options = options;
-  }
-
-  override createConnection(
-    _options: unknown,
-    done?: (error: Error | null, socket: Duplex) => void,
-  ): Duplex | null | undefined {
-    const { tls, dialTimeoutMs, writeTimeoutMs, readTimeoutMs } = this.#options;
-    const open = async (): Promise<Duplex> => {
-      const socket = await connectTo(this.#url, { tls, dialTimeoutMs, protocols: ["http/1.1"] });
-      // As in Go, silence counts on idle connections, too.
-      holdToDeadlines(socket, { writeMs: writeTimeoutMs, readMs: readTimeoutMs, reading: () => true });
-      return socket;
+    this.#http2 = offering("h2");
+    this.#http1 = {
+      ...offering("http/1.1"),
+      headerBytesMax: HEADER_BYTES_MAX,
+      // As in Go, the read deadline also applies to idle connections.
+      onConnect: (socket) => holdToDeadlines(socket, { writeMs, readMs, reading: () => true }),
     };
-    const callback = callbackify(open);
-    callback((error, socket) => done?.(error, socket));
-    return undefined;
   }
-}
 
-/** What stands in the Host header of a request that came without one. */
-export function hostOf({ host, port, socketPath }: DialTarget): string {
-  return socketPath ?? joinHostPort(withoutZone(host), port);
+  /** Resolves when the response's headers arrive, whatever its status. */
+  async send(target: DialTarget, { body, ...head }: Outbound): Promise<IncomingMessage> {
+    const options = { ...this.#http1, ...head, target, pool: this.#pool };
+    const request = startRequest(options);
+    try {
+      return await finishRequest(request, body);
+    } catch (error) {
+      // A member that has just closed an idle connection may still be healthy.
+      const code = codeOf(error);
+      if (!request.reusedSocket || (code !== "ECONNRESET" && code !== "EPIPE")) throw error;
+      return finishRequest(startRequest({ ...options, pool: undefined }), body);
+    }
+  }
+
+  dialHttp2(target: DialTarget): Promise<Socket> {
+    return dial(target, this.#http2);
+  }
+
+  close(): void {
+    this.#pool.close();
+  }
 }

@@ -37,27 +37,27 @@ export interface SplitOptions {
   readonly headersMs: number;
 }
 
-export interface Http2Split {
-  /** Takes a connection over, from its first byte on. */
-  serve(socket: Socket): void;
-  /** Sends away whoever has asked nothing yet. */
-  close(): void;
-}
+export class Http2Splitter {
+  readonly #options: SplitOptions;
+  readonly #unrouted = new Set<() => void>();
+  #isClosing = false;
 
-export function splitHttp2(options: SplitOptions): Http2Split {
-  const silent = new Set<() => void>();
-  let isClosing = false;
-  return {
-    serve(socket) {
-      const disconnect = route(socket, options, () => silent.delete(disconnect));
-      if (isClosing) disconnect();
-      else silent.add(disconnect);
-    },
-    close() {
-      isClosing = true;
-      for (const disconnect of silent) disconnect();
-    },
-  };
+  constructor(options: SplitOptions) {
+    this.#options = options;
+  }
+
+  /** Takes over an unread connection. */
+  serve(socket: Socket): void {
+    const disconnect = route(socket, this.#options, () => this.#unrouted.delete(disconnect));
+    if (this.#isClosing) disconnect();
+    else this.#unrouted.add(disconnect);
+  }
+
+  /** Disconnects the clients that have not sent a request. */
+  close(): void {
+    this.#isClosing = true;
+    for (const disconnect of this.#unrouted) disconnect();
+  }
 }
 
 /** @returns a function that closes the connection while it is still unrouted. */

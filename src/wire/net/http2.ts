@@ -8,6 +8,7 @@ import {
   type Http2ServerRequest,
   type Http2ServerResponse,
   type Http2Session,
+  type Http2Server as NodeServer,
   type ServerHttp2Session,
   type ServerHttp2Stream,
 } from "node:http2";
@@ -58,92 +59,97 @@ export interface Http2Options {
   readonly logger: Logger;
 }
 
-export interface Http2 {
-  /** Takes a connection over, from its first byte on. */
-  serve(socket: Socket): void;
-  /** Takes no more requests; each connection is closed when what is in flight on it has been answered. */
-  close(): void;
-}
+export class Http2Server {
+  readonly #options: Http2Options;
+  /** This server never listens. Connections are passed to it. */
+  readonly #server: NodeServer;
+  readonly #connections = new WeakMap<Http2Session, { socket: Socket; slots: ClientSlots | undefined }>();
+  readonly #abandoned = new LRUCache<string, TokenBucket>(CLIENTS);
+  readonly #flooders = new LRUCache<string, true>(CLIENTS);
+  readonly #closers = new Set<() => void>();
+  #requests = 0;
+  #isClosing = false;
 
-export function createHttp2(options: Http2Options): Http2 {
-  let requests = 0;
-  const connections = new WeakMap<Http2Session, { socket: Socket; places: ClientSlots | undefined }>();
-  const allowances = new LRUCache<string, TokenBucket>(CLIENTS);
-  const flooders = new LRUCache<string, true>(CLIENTS);
-  /** @returns false if the client has abandoned too many requests. */
-  const countAbandoned = (client: string): boolean => {
-    const now = performance.now();
-    const allowance = allowances.get(client) ?? new TokenBucket(ABANDONED.burst, ABANDONED.perSecond, now);
-    allowances.set(client, allowance);
-    if (allowance.take(now)) return true;
-    flooders.set(client, true);
-    return false;
-  };
-  // Never listens: connections are handed to it.
-  const server = createServer(
-    {
+  constructor(options: Http2Options) {
+    this.#options = options;
+    this.#server = createServer({
       maxSessionMemory: SESSION_MEGABYTES_MAX,
       maxHeaderListPairs: options.headerCountMax,
       settings: { maxConcurrentStreams: STREAMS_MAX, maxHeaderListSize: options.headerBytesMax },
-    },
-    (incoming, outgoing) => {
-      const { stream } = outgoing;
-      // node holds a client to the announced size only from when it has acknowledged it.
-      if (headerListBytes(incoming.rawHeaders) > options.headerBytesMax) {
-        stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
-        return;
-      }
-      const { socket, places } = (stream.session && connections.get(stream.session)) ?? {};
-      if (requests >= options.requestsMax || places?.take() === false) {
-        stream.close(constants.NGHTTP2_REFUSED_STREAM);
-      } else {
-        requests++;
-        const meter = socket && accountOf(socket)?.meter(() => debtOf(stream));
-        stream.once("close", () => {
-          requests--;
-          places?.release();
-          meter?.close();
-        });
-        void Promise.resolve(options.onRequest(incoming, outgoing)).then(() => meter?.update());
-      }
-    },
-  );
-  server.on("sessionError", (error) => options.logger.debug("an HTTP/2 connection failed", { error }));
+    });
+    this.#server.on("request", (incoming, outgoing) => this.#onRequest(incoming, outgoing));
+    this.#server.on("sessionError", (error) =>
+      options.logger.debug("an HTTP/2 connection failed", { error }),
+    );
+  }
 
-  const retirements = new Set<() => void>();
-  let closing = false;
-  return {
-    serve(socket) {
-      const client = clientKey(socket.remoteAddress ?? "");
-      if (options.onFlood !== undefined && flooders.has(client)) {
-        options.onFlood(socket);
-        return;
-      }
-      // A client that has said all cannot be told anything either: HTTP/2 has no use for half a connection.
-      socket.allowHalfOpen = false;
-      const begin = (session: ServerHttp2Session): void => {
-        connections.set(session, { socket, places: options.placesOf?.(socket) });
-        const retire = closeWhenIdle(session, socket, options);
-        session.on("stream", (stream) =>
-          stream.once("close", () => {
-            const isAbandoned = stream.aborted || stream.rstCode !== constants.NGHTTP2_NO_ERROR;
-            if (isAbandoned && !countAbandoned(client)) retire();
-          }),
-        );
-        retirements.add(retire);
-        socket.once("close", () => retirements.delete(retire));
-        if (closing) retire();
-      };
-      server.once("session", begin);
-      server.emit("connection", socket);
-      // node refuses a TLS client that has not chosen HTTP/2: the next session is another's.
-      server.off("session", begin);
-    },
-    close() {
-      closing = true;
-      for (const retire of retirements) retire();
-    },
-  };
+  /** Takes over an unread connection. */
+  serve(socket: Socket): void {
+    const client = clientKey(socket.remoteAddress ?? "");
+    if (this.#options.onFlood !== undefined && this.#flooders.has(client)) {
+      this.#options.onFlood(socket);
+      return;
+    }
+    // HTTP/2 cannot work over a half-closed connection.
+    socket.allowHalfOpen = false;
+    const onSession = (session: ServerHttp2Session): void => this.#onSession(session, socket, client);
+    this.#server.once("session", onSession);
+    this.#server.emit("connection", socket);
+    // Node creates no session for a TLS client that did not choose h2, and the next session belongs to another socket.
+    this.#server.off("session", onSession);
+  }
+
+  /** Refuses new requests, and closes each connection after its last response. */
+  close(): void {
+    this.#isClosing = true;
+    for (const close of this.#closers) close();
+  }
+
+  #onSession(session: ServerHttp2Session, socket: Socket, client: string): void {
+    this.#connections.set(session, { socket, slots: this.#options.placesOf?.(socket) });
+    const close = closeWhenIdle(session, socket, this.#options);
+    session.on("stream", (stream) =>
+      stream.once("close", () => {
+        const isAbandoned = stream.aborted || stream.rstCode !== constants.NGHTTP2_NO_ERROR;
+        if (isAbandoned && !this.#countAbandoned(client)) close();
+      }),
+    );
+    this.#closers.add(close);
+    socket.once("close", () => this.#closers.delete(close));
+    if (this.#isClosing) close();
+  }
+
+  #onRequest(incoming: Http2ServerRequest, outgoing: Http2ServerResponse): void {
+    const { stream } = outgoing;
+    // Node enforces the announced size only after the client has acknowledged it.
+    if (headerListBytes(incoming.rawHeaders) > this.#options.headerBytesMax) {
+      stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
+      return;
+    }
+    const { socket, slots } = (stream.session && this.#connections.get(stream.session)) ?? {};
+    if (this.#requests >= this.#options.requestsMax || slots?.take() === false) {
+      stream.close(constants.NGHTTP2_REFUSED_STREAM);
+      return;
+    }
+    this.#requests++;
+    const meter = socket && accountOf(socket)?.meter(() => debtOf(stream));
+    stream.once("close", () => {
+      this.#requests--;
+      slots?.release();
+      meter?.close();
+    });
+    void Promise.resolve(this.#options.onRequest(incoming, outgoing)).then(() => meter?.update());
+  }
+
+  /** @returns false if the client has abandoned too many requests. */
+  #countAbandoned(client: string): boolean {
+    const now = performance.now();
+    const bucket = this.#abandoned.get(client) ?? new TokenBucket(ABANDONED.burst, ABANDONED.perSecond, now);
+    this.#abandoned.set(client, bucket);
+    if (bucket.take(now)) return true;
+    this.#flooders.set(client, true);
+    return false;
+  }
 }
 
 /** node:http2 does not count the bytes that a stream has received, so an unfinished body counts as a full window. */
@@ -160,7 +166,7 @@ function closeWhenIdle(session: ServerHttp2Session, socket: Socket, options: Htt
     // Streams may briefly outlive their socket, and must not leave a timer behind.
     if (!socket.destroyed) idle = setTimeout(then, ms);
   };
-  function retire(): void {
+  function close(): void {
     session.close();
     if (streams === 0) setIdleTimer(LINGER_MS, () => socket.destroy());
   }
@@ -171,13 +177,13 @@ function closeWhenIdle(session: ServerHttp2Session, socket: Socket, options: Htt
     if (!stream.endAfterHeaders) limitFragments(stream, socket, SMALL_BODIES);
     stream.once("close", () => {
       streams--;
-      if (session.closed) retire();
-      else if (streams === 0) setIdleTimer(options.keepAliveMs, retire);
+      if (session.closed) close();
+      else if (streams === 0) setIdleTimer(options.keepAliveMs, close);
     });
   });
-  setIdleTimer(options.headersMs, retire);
+  setIdleTimer(options.headersMs, close);
   socket.once("close", () => clearTimeout(idle));
-  return retire;
+  return close;
 }
 
 function limitStreamTime(stream: ServerHttp2Stream, { requestMs, stalledMs }: Http2Options): void {

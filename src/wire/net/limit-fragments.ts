@@ -26,13 +26,13 @@ export const SMALL_BODIES: FragmentLimit = {
 /** The limit for nodes, where a body may be an endless stream of short JSON messages. */
 export const STREAMED_BODIES: FragmentLimit = { burst: 2000, perSecond: 1000, freeBytes: 32 };
 
-const allowances = new WeakMap<Socket, TokenBucket>();
+const buckets = new WeakMap<Socket, TokenBucket>();
 
 /**
  * Counts the fragments that a parser pushes into `body`, whether or not a handler reads them.
  *
  * Node internals: `push`, `_dump` and `readableBuffer`. No public event reports the fragments of an unread body.
- * `test/wire/net/node-internals.test.ts` fails if they change.
+ * `test/discovery/http/floods.test.ts` fails if they change.
  */
 export function limitFragments(
   body: Readable & { readonly readableBuffer?: ArrayLike<unknown> },
@@ -63,7 +63,7 @@ export function limitFragments(
 
 function countFragment(socket: Socket, { burst, perSecond }: FragmentLimit): boolean {
   const now = performance.now();
-  const allowance = allowances.get(socket) ?? new TokenBucket(burst, perSecond, now);
-  allowances.set(socket, allowance);
-  return allowance.take(now);
+  const bucket = buckets.get(socket) ?? new TokenBucket(burst, perSecond, now);
+  buckets.set(socket, bucket);
+  return bucket.take(now);
 }

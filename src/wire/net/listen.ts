@@ -1,22 +1,23 @@
 /** Binds a server to an address, and explains failures. */
 
 import { lookup } from "node:dns/promises";
+import { once } from "node:events";
 import { lstatSync, unlinkSync } from "node:fs";
 import { type AddressInfo, connect, isIP, type Server } from "node:net";
 import { EnvironmentError } from "../../lib/errors.ts";
 import { joinHostPort } from "../../lib/host-port.ts";
 
+export interface HostPort {
+  /** A name or an address; IPv6 without brackets. */
+  readonly host: string;
+  readonly port: number;
+}
+
 /** A TCP port (0 picks a free one) or a Unix socket. */
-export type DoorAddress =
-  | {
-      /** Name or address, IPv6 without brackets. */
-      readonly host: string;
-      readonly port: number;
-    }
-  | { readonly path: string };
+export type ListenAddress = HostPort | { readonly path: string };
 
 export interface ListenOptions {
-  readonly address: DoorAddress;
+  readonly address: ListenAddress;
   /** The flag that set the address, for error messages: `--listen-client-urls http://127.0.0.1:2379`. */
   readonly namedBy: string;
   /** Lets several processes share the port (`SO_REUSEPORT`). `SO_REUSEADDR` is always set. */
@@ -33,14 +34,8 @@ export async function listen(server: Server, options: ListenOptions): Promise<vo
   const { address, reusePort = false } = options;
   try {
     const where = "path" in address ? { path: await freeSocketFile(address.path) } : await bindable(address);
-    await new Promise<void>((resolve, reject) => {
-      server.once("error", reject);
-      const only = reusePort && !("path" in address) ? { reusePort } : {};
-      server.listen({ ...where, ...only, backlog: BACKLOG }, () => {
-        server.off("error", reject);
-        resolve();
-      });
-    });
+    const sharing = reusePort && !("path" in address) ? { reusePort } : {};
+    await once(server.listen({ ...where, ...sharing, backlog: BACKLOG }), "listening");
   } catch (error) {
     throw listenError(options.namedBy, error);
   }
@@ -53,13 +48,7 @@ export function boundTo(server: Server): string {
 }
 
 /** Prefers a name's IPv4 address, like Go's `net.Listen`. */
-async function bindable({
-  host,
-  port,
-}: {
-  host: string;
-  port: number;
-}): Promise<{ host: string; port: number }> {
+async function bindable({ host, port }: HostPort): Promise<HostPort> {
   if (isIP(host) !== 0) return { host, port };
   const { address } = await lookup(host, { order: "ipv4first" });
   return { host: address, port };

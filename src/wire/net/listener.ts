@@ -16,13 +16,13 @@ import { holdToDeadlines } from "./deadlines.ts";
 import { failRequest } from "./fail-request.ts";
 import { whenProtocolIsKnown } from "./first-bytes.ts";
 import { limitFragments, SMALL_BODIES, STREAMED_BODIES } from "./limit-fragments.ts";
-import { boundTo, type DoorAddress, listen } from "./listen.ts";
+import { boundTo, type ListenOptions, listen } from "./listen.ts";
 import { admit, inTurn } from "./pipeline.ts";
 import { plainRefusal, type Refusal, type RefusalReason, reasonOf, refuse } from "./refusal.ts";
-import { createTlsEnd, rawOf } from "./tls-handshake.ts";
+import { rawOf, TlsAcceptor } from "./tls-handshake.ts";
 import { CHOOSES_UPGRADES, serveUpgrades } from "./upgrade.ts";
 
-export interface DoorLimits {
+export interface ListenerLimits {
   /** The size of the request line and headers together. */
   readonly headerBytesMax: number;
   readonly headerCountMax: number;
@@ -46,18 +46,14 @@ export interface DoorLimits {
   readonly writeMs: number;
 }
 
-export interface DoorOptions {
-  readonly address: DoorAddress;
-  /** What named the address, for errors: `--listen-client-urls http://127.0.0.1:2379`. */
-  readonly namedBy: string;
+export interface ListenerOptions extends ListenOptions {
   /** Serves without TLS. */
   readonly plain: boolean;
   /** Serves with TLS; with `plain`, the first byte of each connection decides. */
   readonly tls: ServerTls | undefined;
-  readonly reusePort?: boolean;
   /** Called for each new connection. If it returns false, the connection is closed. */
   readonly admits?: (socket: Socket) => boolean;
-  readonly limits: DoorLimits;
+  readonly limits: ListenerLimits;
   /** Charged with the bytes that wait for these connections. Connections between members have their own limits. */
   readonly budget?: SlowClientBudget | undefined;
   /** The HTTP/1.1 handler. Without it, HTTP/1.1 connections are closed. */
@@ -84,17 +80,6 @@ export interface DoorOptions {
   readonly logger: Logger;
 }
 
-export interface Door {
-  /** As bound, as URLs, one for each scheme that is served: `http://127.0.0.1:2379`. */
-  readonly urls: readonly string[];
-  /**
-   * Takes no new connection, answers what is in flight, and resolves when all connections are closed. Those that were
-   * given away by `onHttp2` are for whoever took them to end.
-   * @param deadlineMs What is still open then is cut.
-   */
-  close(deadlineMs: number): Promise<void>;
-}
-
 /** How often a closing listener looks for connections that have become idle. */
 const DRAIN_CHECK_MS = 20;
 /** A documented option since Node 24, which the types of Node 22 lack. */
@@ -102,173 +87,205 @@ const OPTIMIZE_EMPTY_REQUESTS: object = { optimizeEmptyRequests: true };
 /** etcd's TCP keep-alive interval. Probes find connections whose client has vanished. */
 const PROBE_MS = 30_000;
 
-/** @throws EnvironmentError when the address cannot be listened on. */
-export async function openDoor(options: DoorOptions): Promise<Door> {
-  const { limits, tls, plain, onHttp2, budget, logger } = options;
-  const refusalOf = options.refusal ?? plainRefusal;
-  const sockets = new Set<Socket>();
-  /** Of those, the ones on which nothing was asked yet, not even in which protocol. */
-  const silent = new Set<Socket>();
-  let closing = false;
+export class Listener {
+  readonly #options: ListenerOptions;
+  readonly #server: Server;
+  readonly #parseHttp1: (socket: Socket) => void;
+  readonly #tls: TlsAcceptor | undefined;
+  readonly #refusal: (reason: RefusalReason) => Refusal;
+  readonly #sockets = new Set<Socket>();
+  /** The sockets whose protocol is not known yet. */
+  readonly #undetected = new Set<Socket>();
+  readonly #latestRequests = new WeakMap<Socket, IncomingMessage>();
+  #isClosing = false;
+  /** The bound address with each scheme that is served, such as `http://127.0.0.1:2379`. */
+  urls: readonly string[] = [];
 
-  const serveRequest = (incoming: IncomingMessage, outgoing: ServerResponse): void => {
-    try {
-      if (options.hostOptional !== true && lacksHost(incoming)) writeRefusal(outgoing, refusalOf("noHost"));
-      else options.onRequest?.(incoming, outgoing);
-    } catch (error) {
-      failRequest(logger, outgoing, error);
-    }
-  };
-  const admitRequest = (incoming: IncomingMessage, outgoing: ServerResponse): boolean => {
-    if (options.hasSmallBodies !== true) {
-      if (mayBeChunked(incoming, limits)) limitFragments(incoming, incoming.socket, STREAMED_BODIES);
-    } else if (mayBeChunked(incoming, limits) || "content-length" in incoming.headers) {
-      limitFragments(incoming, incoming.socket, SMALL_BODIES);
-    }
-    return admit(incoming.socket, outgoing);
-  };
-  const server = http.createServer(
-    {
-      ...(options.webSockets === true && CHOOSES_UPGRADES),
-      ...(options.endsEmptyBodies === true && OPTIMIZE_EMPTY_REQUESTS),
-      ServerResponse: MeteredResponse,
-      maxHeaderSize: limits.headerBytesMax,
-      headersTimeout: limits.headersMs,
-      requestTimeout: limits.requestMs,
-      connectionsCheckingInterval: limits.checkMs,
-      keepAliveTimeout: limits.keepAliveMs,
-      // Refused below, in the words of the API.
-      requireHostHeader: false,
-      noDelay: true,
-      keepAlive: true,
-      keepAliveInitialDelay: PROBE_MS,
-    },
-    (incoming, outgoing) => {
-      const { socket } = incoming;
-      if (!admitRequest(incoming, outgoing)) return;
-      if (closing) outgoing.shouldKeepAlive = false;
-      if (limits.readMs > 0) reading.set(socket, incoming);
-      inTurn(outgoing, () => serveRequest(incoming, outgoing));
-    },
-  );
-  /** The request that a connection brought last. */
-  const reading = new WeakMap<Socket, IncomingMessage>();
-  const http1 = listenerOf(server);
-  if (options.webSockets === true) serveUpgrades(server, serveRequest);
-  server.maxHeadersCount = limits.headerCountMax;
-  server.maxConnections = limits.connectionsMax;
-  server.timeout = limits.stalledMs;
+  /** @throws EnvironmentError if the address cannot be bound. */
+  static async open(options: ListenerOptions): Promise<Listener> {
+    const listener = new Listener(options);
+    const server = listener.#server;
+    await listen(server, options);
+    server.on("error", (error) =>
+      options.logger.error("a listener failed", { address: options.namedBy, error }),
+    );
+    listener.urls = schemesOf(options).map((scheme) => `${scheme}://${boundTo(server)}`);
+    return listener;
+  }
 
-  const serveHttp1 = (socket: Socket): void => {
-    if (options.onRequest === undefined) {
-      socket.destroy();
+  /** Does not bind the address; use `open`. */
+  constructor(options: ListenerOptions) {
+    const { tls, limits, onRejected, logger } = options;
+    const server = createHttp1Server(options);
+    this.#options = options;
+    this.#server = server;
+    this.#refusal = options.refusal ?? plainRefusal;
+    this.#parseHttp1 = takeConnectionHandler(server);
+    this.#tls =
+      tls &&
+      new TlsAcceptor({
+        tls,
+        protocols: protocolsOf(options),
+        handshakeMs: limits.headersMs,
+        onRejected,
+        onSecure: (socket) => this.#serveSecure(socket),
+      });
+
+    server.on("connection", (socket: Socket) => this.#accept(socket));
+    server.on("request", (incoming, outgoing) => this.#onRequest(incoming, outgoing));
+    if (options.webSockets === true) serveUpgrades(server, this.#handle.bind(this));
+    server.on("clientError", (error: NodeJS.ErrnoException, socket) => {
+      if (!socket.writable || error.code === "ECONNRESET") socket.destroy();
+      else refuse(socket as Socket, this.#refusal(reasonOf(error)));
+    });
+    // Without a handler, Node sends this response itself, and the request escapes the limits.
+    server.on("checkExpectation", (incoming, outgoing) => {
+      if (this.#admit(incoming, outgoing)) outgoing.writeHead(417).end();
+    });
+    server.on("connect", (_incoming, socket) => refuse(socket as Socket, this.#refusal("connect")));
+    const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
+    const limit = { address: options.namedBy, "connections-max": limits.connectionsMax };
+    server.on("drop", () => warn("too many open connections; new ones are closed", limit));
+  }
+
+  /**
+   * Stops accepting, finishes the requests in flight, and resolves when all connections are closed. The `onHttp2`
+   * handler must end the connections that it took over.
+   * @param deadlineMs Connections that are still open after this time are destroyed.
+   */
+  async close(deadlineMs: number): Promise<void> {
+    this.#isClosing = true;
+    const closed = new Promise((resolve) => this.#server.close(resolve));
+    const closeIdle = setInterval(() => {
+      this.#server.closeIdleConnections();
+      for (const socket of this.#undetected) socket.destroy();
+    }, DRAIN_CHECK_MS);
+    const deadline = setTimeout(() => {
+      this.#options.logger.warn("connections were still open at the end of the shutdown; closing them");
+      for (const socket of this.#sockets) socket.destroy();
+    }, deadlineMs);
+    await closed;
+    clearInterval(closeIdle);
+    clearTimeout(deadline);
+  }
+
+  #accept(socket: Socket): void {
+    if (this.#options.admits?.(socket) === false) {
+      socket.on("error", () => undefined).destroy();
       return;
     }
-    holdToDeadlines(socket, { ...limits, reading: () => awaitsBody(reading.get(socket)) });
-    if (budget !== undefined) Http1Meter.attach(socket, budget.open(socket));
-    http1(socket);
-    // Looking at the first bytes has paused it; TLS and HTTP/2 take what is there, and then the handle below.
-    socket.resume();
-  };
-  const serveHttp2 = (socket: Socket): void => {
+    this.#sockets.add(socket);
+    this.#undetected.add(socket);
+    socket.once("close", () => {
+      this.#sockets.delete(socket);
+      this.#undetected.delete(socket);
+    });
+    if (this.#options.plain || this.#tls === undefined) this.#detect(socket);
+    else this.#tls.accept(socket);
+  }
+
+  /** @param socket A new connection, or the decrypted side of a TLS connection. */
+  #detect(socket: Socket): void {
+    const raw = rawOf(socket);
+    this.#undetected.add(raw);
+    whenProtocolIsKnown(socket, this.#options.limits.headersMs, (protocol) => {
+      this.#undetected.delete(raw);
+      if (protocol === "http2") this.#serveHttp2(socket);
+      // The HTTP parser rejects TLS inside TLS as a malformed request.
+      else if (protocol === "http1" || socket !== raw || this.#tls === undefined) this.#serveHttp1(socket);
+      else this.#tls.accept(socket);
+    });
+  }
+
+  #serveSecure(socket: TLSSocket): void {
+    this.#undetected.delete(rawOf(socket));
+    if (socket.alpnProtocol === "h2") this.#serveHttp2(socket);
+    else this.#detect(socket);
+  }
+
+  #serveHttp2(socket: Socket): void {
+    const { budget, onHttp2 } = this.#options;
     budget?.open(socket);
     if (onHttp2 === undefined) socket.destroy();
     else onHttp2(socket);
-  };
-  /** Plain, or what is left when TLS is taken off. */
-  const serve = (socket: Socket): void => {
-    const raw = rawOf(socket);
-    silent.add(raw);
-    whenProtocolIsKnown(socket, limits.headersMs, (protocol) => {
-      silent.delete(raw);
-      if (protocol === "http2") serveHttp2(socket);
-      // TLS within TLS is no HTTP either, and HTTP says so.
-      else if (protocol === "http1" || socket !== raw || tlsEnd === undefined) serveHttp1(socket);
-      else tlsEnd(socket);
-    });
-  };
-  const serveSecure = (socket: TLSSocket): void => {
-    silent.delete(rawOf(socket));
-    if (socket.alpnProtocol === "h2") serveHttp2(socket);
-    else serve(socket);
-  };
-  const tlsEnd =
-    tls &&
-    createTlsEnd({
-      tls,
-      protocols: protocolsOf(options),
-      handshakeMs: limits.headersMs,
-      onRejected: options.onRejected,
-      onSecure: serveSecure,
-    });
+  }
 
-  server.on("connection", (socket: Socket) => {
-    if (options.admits?.(socket) === false) {
-      socket.on("error", () => socket.destroy());
+  #serveHttp1(socket: Socket): void {
+    const { budget, limits, onRequest } = this.#options;
+    if (onRequest === undefined) {
       socket.destroy();
       return;
     }
-    sockets.add(socket);
-    silent.add(socket);
-    socket.once("close", () => {
-      sockets.delete(socket);
-      silent.delete(socket);
-    });
-    if (plain || tlsEnd === undefined) serve(socket);
-    else tlsEnd(socket);
-  });
-  server.on("clientError", (error: NodeJS.ErrnoException, socket) => {
-    if (!socket.writable || error.code === "ECONNRESET") socket.destroy();
-    else refuse(socket as Socket, refusalOf(reasonOf(error)));
-  });
-  // Without a listener, Node sends this response itself, and the request escapes the limits.
-  server.on("checkExpectation", (incoming, outgoing) => {
-    if (admitRequest(incoming, outgoing)) outgoing.writeHead(417).end();
-  });
-  server.on("connect", (_incoming, socket) => refuse(socket as Socket, refusalOf("connect")));
-  const warnOfDrop = throttledLog((msg, fields) => logger.warn(msg, fields));
-  server.on("drop", () =>
-    warnOfDrop("too many open connections; new ones are closed", {
-      address: options.namedBy,
-      "connections-max": limits.connectionsMax,
-    }),
-  );
+    holdToDeadlines(socket, { ...limits, reading: () => awaitsBody(this.#latestRequests.get(socket)) });
+    if (budget !== undefined) Http1Meter.attach(socket, budget.open(socket));
+    this.#parseHttp1(socket);
+    // Protocol detection paused the socket. Unlike TLS and HTTP/2, the HTTP/1.1 server does not drain it by itself.
+    socket.resume();
+  }
 
-  await listen(server, options);
-  server.on("error", (error) => logger.error("a listener failed", { address: options.namedBy, error }));
+  #onRequest(incoming: IncomingMessage, outgoing: ServerResponse): void {
+    if (!this.#admit(incoming, outgoing)) return;
+    if (this.#isClosing) outgoing.shouldKeepAlive = false;
+    if (this.#options.limits.readMs > 0) this.#latestRequests.set(incoming.socket, incoming);
+    inTurn(outgoing, () => this.#handle(incoming, outgoing));
+  }
 
-  return {
-    urls: schemesOf(options).map((scheme) => `${scheme}://${boundTo(server)}`),
-    async close(deadlineMs) {
-      closing = true;
-      const closed = new Promise((resolve) => server.close(resolve));
-      const closeIdle = setInterval(() => {
-        server.closeIdleConnections();
-        for (const socket of silent) socket.destroy();
-      }, DRAIN_CHECK_MS);
-      const deadline = setTimeout(() => {
-        logger.warn("connections were still open at the end of the shutdown; closing them");
-        for (const socket of sockets) socket.destroy();
-      }, deadlineMs);
-      await closed;
-      clearInterval(closeIdle);
-      clearTimeout(deadline);
-    },
-  };
+  #admit(incoming: IncomingMessage, outgoing: ServerResponse): boolean {
+    const { limits, hasSmallBodies = false } = this.#options;
+    if (mayBeChunked(incoming, limits) || (hasSmallBodies && "content-length" in incoming.headers))
+      limitFragments(incoming, incoming.socket, hasSmallBodies ? SMALL_BODIES : STREAMED_BODIES);
+    return admit(incoming.socket, outgoing);
+  }
+
+  #handle(incoming: IncomingMessage, outgoing: ServerResponse): void {
+    const { hostOptional, onRequest, logger } = this.#options;
+    try {
+      if (hostOptional !== true && lacksHost(incoming)) writeRefusal(outgoing, this.#refusal("noHost"));
+      else onRequest?.(incoming, outgoing);
+    } catch (error) {
+      failRequest(logger, outgoing, error);
+    }
+  }
 }
 
-function protocolsOf({ onHttp2, preferHttp1 }: DoorOptions): string[] {
+function createHttp1Server({ limits, webSockets, endsEmptyBodies }: ListenerOptions): Server {
+  const server = http.createServer({
+    ...(webSockets === true && CHOOSES_UPGRADES),
+    ...(endsEmptyBodies === true && OPTIMIZE_EMPTY_REQUESTS),
+    ServerResponse: MeteredResponse,
+    maxHeaderSize: limits.headerBytesMax,
+    headersTimeout: limits.headersMs,
+    requestTimeout: limits.requestMs,
+    connectionsCheckingInterval: limits.checkMs,
+    keepAliveTimeout: limits.keepAliveMs,
+    // The listener checks this itself, so that each API can word the error.
+    requireHostHeader: false,
+    noDelay: true,
+    keepAlive: true,
+    keepAliveInitialDelay: PROBE_MS,
+  });
+  server.maxHeadersCount = limits.headerCountMax;
+  server.maxConnections = limits.connectionsMax;
+  server.timeout = limits.stalledMs;
+  return server;
+}
+
+function protocolsOf({ onHttp2, preferHttp1 }: ListenerOptions): string[] {
   if (onHttp2 === undefined) return ["http/1.1"];
   return preferHttp1 === true ? ["http/1.1", "h2"] : ["h2", "http/1.1"];
 }
 
-function schemesOf({ address, plain, tls }: DoorOptions): string[] {
+function schemesOf({ address, plain, tls }: ListenerOptions): string[] {
   const [open, secure] = "path" in address ? ["unix", "unixs"] : ["http", "https"];
   return [...(plain ? [open] : []), ...(tls === undefined ? [] : [secure])];
 }
 
-/** Takes node's own listener, which serves HTTP/1.1, off the server, so that a choice can be put before it. */
-function listenerOf(server: Server): (socket: Socket) => void {
+/**
+ * Node internal: removes the server's own connection handler, so that protocol detection can run first. A separate TCP
+ * server would not do, because an HTTP server enforces its timeouts only while it listens. The assertion fails every
+ * listener test if Node changes this.
+ */
+function takeConnectionHandler(server: Server): (socket: Socket) => void {
   const [listener, ...others] = server.listeners("connection");
   assert(listener !== undefined && others.length === 0, () => "node serves connections in another way now");
   server.removeAllListeners("connection");
@@ -276,7 +293,7 @@ function listenerOf(server: Server): (socket: Socket) => void {
 }
 
 /** Node drops the headers beyond the limit, but its parser still obeys them. */
-function mayBeChunked({ headers, rawHeaders }: IncomingMessage, { headerCountMax }: DoorLimits): boolean {
+function mayBeChunked({ headers, rawHeaders }: IncomingMessage, { headerCountMax }: ListenerLimits): boolean {
   return "transfer-encoding" in headers || rawHeaders.length >= headerCountMax * 2;
 }
 

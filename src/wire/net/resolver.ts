@@ -1,7 +1,7 @@
 /** The system's DNS resolver, behind an interface that tests can fake. */
 import dns from "node:dns/promises";
 import { isIP } from "node:net";
-import { codeOf } from "../../lib/errors.ts";
+import { codeOf, messageOf } from "../../lib/errors.ts";
 
 export interface ServiceRecord {
   /** Lower values come first. */
@@ -16,6 +16,8 @@ export interface NameResolver {
   /** Returns at least one address, in the system's order, or throws. An IP address resolves to itself. */
   addresses(host: string): Promise<readonly string[]>;
 }
+
+export type AddressResolver = Pick<NameResolver, "addresses">;
 
 export const systemResolver: NameResolver = {
   async services(name) {
@@ -32,16 +34,14 @@ export const systemResolver: NameResolver = {
 
 /** Describes a failed lookup in Go's wording, which etcd's users know. */
 export function lookupFailure(host: string, error: unknown): string {
-  const code = codeOf(error);
-  const why =
-    code === "ENOTFOUND" || code === "ENODATA"
-      ? "no such host"
-      : code === "ESERVFAIL" || code === "EREFUSED"
-        ? "server misbehaving"
-        : code === "ETIMEOUT" || code === "EAI_AGAIN"
-          ? "i/o timeout"
-          : error instanceof Error
-            ? error.message
-            : String(error);
-  return `lookup ${host}: ${why}`;
+  return `lookup ${host}: ${LOOKUP_FAILURES[codeOf(error) ?? ""] ?? messageOf(error)}`;
 }
+
+const LOOKUP_FAILURES: Readonly<Record<string, string>> = {
+  ENOTFOUND: "no such host",
+  ENODATA: "no such host",
+  ESERVFAIL: "server misbehaving",
+  EREFUSED: "server misbehaving",
+  ETIMEOUT: "i/o timeout",
+  EAI_AGAIN: "i/o timeout",
+};

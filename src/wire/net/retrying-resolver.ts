@@ -7,45 +7,44 @@ import { lookupFailure, type NameResolver } from "./resolver.ts";
 const RESOLVE_FOR_MS = 30_000;
 const RESOLVE_AGAIN_MS = 1000;
 
-export interface PatientResolver {
-  /** At least one address. Each host is asked for once, and again while there is none. @throws Error in Go's words. */
-  addresses(host: string): Promise<readonly string[]>;
-}
+export class RetryingResolver {
+  readonly #resolver: NameResolver;
+  readonly #logger: Logger;
+  readonly #signal: AbortSignal;
+  readonly #deadline: number;
+  readonly #lookups = new Map<string, Promise<readonly string[]>>();
 
-/** @param signal Ends the waiting. */
-export function createPatientResolver(
-  resolver: NameResolver,
-  logger: Logger,
-  signal: AbortSignal,
-  waitMs: number = RESOLVE_FOR_MS,
-): PatientResolver {
-  const deadline = performance.now() + waitMs;
-  const asked = new Map<string, Promise<readonly string[]>>();
+  constructor(resolver: NameResolver, logger: Logger, signal: AbortSignal, waitMs: number = RESOLVE_FOR_MS) {
+    this.#resolver = resolver;
+    this.#logger = logger;
+    this.#signal = signal;
+    this.#deadline = performance.now() + waitMs;
+  }
 
-  const ask = async (host: string): Promise<readonly string[]> => {
+  /** Returns at least one address, and caches the result. @throws Error in Go's wording. */
+  addresses(host: string): Promise<readonly string[]> {
+    const lookup = this.#lookups.get(host) ?? this.#lookUp(host);
+    this.#lookups.set(host, lookup);
+    return lookup;
+  }
+
+  async #lookUp(host: string): Promise<readonly string[]> {
     for (;;) {
       try {
-        const found = await resolver.addresses(host);
-        logger.info("resolved URL Host", { host, "resolved-addr": found });
+        const found = await this.#resolver.addresses(host);
+        this.#logger.info("resolved URL Host", { host, "resolved-addr": found });
         return found;
       } catch (error) {
         const why = lookupFailure(host, error);
-        const isLast = performance.now() + RESOLVE_AGAIN_MS > deadline;
-        logger.warn(isLast ? "failed to resolve URL Host; returning" : "failed to resolve URL Host", {
+        const isLast = performance.now() + RESOLVE_AGAIN_MS > this.#deadline;
+        this.#logger.warn(isLast ? "failed to resolve URL Host; returning" : "failed to resolve URL Host", {
           host,
           "retry-interval": "1s",
           error: why,
         });
         if (isLast) throw new Error(why, { cause: error });
-        await sleep(RESOLVE_AGAIN_MS, undefined, { signal });
+        await sleep(RESOLVE_AGAIN_MS, undefined, { signal: this.#signal });
       }
     }
-  };
-  return {
-    addresses(host) {
-      const found = asked.get(host) ?? ask(host);
-      asked.set(host, found);
-      return found;
-    },
-  };
+  }
 }

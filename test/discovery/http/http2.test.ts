@@ -4,7 +4,7 @@ import { constants } from "node:http2";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { createLogger } from "../../../src/lib/logger.ts";
-import { createHttp2, type Http2Options } from "../../../src/wire/net/http2.ts";
+import { type Http2Options, Http2Server } from "../../../src/wire/net/http2.ts";
 import { openServerTls } from "../../../src/wire/pki/server-tls.ts";
 import { HAS_OPENSSL, makeAuthority } from "../../support/certificates.ts";
 import { FLAG, FRAME, type Frame, fields, frame, framesOf, get, PREFACE, reset } from "./frames.ts";
@@ -319,7 +319,7 @@ describe("bounds", () => {
     times: Partial<Http2Options>,
     prepare: (socket: Socket) => void = () => undefined,
   ): Promise<{ port: number; accepted: Promise<Socket> }> {
-    const http2 = createHttp2({
+    const http2 = new Http2Server({
       onRequest: (_incoming, outgoing) => outgoing.end("x".repeat(100)),
       requestsMax: 100,
       headerBytesMax: 1000,

@@ -5,7 +5,7 @@ import {
   ownUrls,
   staticCluster,
 } from "../../../src/node/bootstrap/first-cluster.ts";
-import { createPatientResolver } from "../../../src/wire/net/retrying-resolver.ts";
+import { RetryingResolver } from "../../../src/wire/net/retrying-resolver.ts";
 import { recordingLogger, zone } from "./support.ts";
 
 const cluster = (text: string) => staticCluster(text, "t");
@@ -38,7 +38,7 @@ test("no URL twice", () => {
 describe("what is advertised must be what is listed", () => {
   const check = (text: string, advertised: string[]) => {
     const names = zone({}, { h: ["192.0.2.1"], alias: ["192.0.2.1"] });
-    const resolver = createPatientResolver(names, recordingLogger().logger, new AbortController().signal, 0);
+    const resolver = new RetryingResolver(names, recordingLogger().logger, new AbortController().signal, 0);
     return checkAdvertised(cluster(text), "a", advertised, resolver);
   };
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { staticCluster } from "../../../src/node/bootstrap/first-cluster.ts";
 import { joinExisting } from "../../../src/node/bootstrap/join-existing.ts";
-import { createPatientResolver } from "../../../src/wire/net/retrying-resolver.ts";
+import { RetryingResolver } from "../../../src/wire/net/retrying-resolver.ts";
 import { member, type Running, recordingLogger, running, zone } from "./support.ts";
 
 const A = "http://a:2380";
@@ -14,7 +14,7 @@ const TEXT = `a=${A},b=${B},c=${C}`;
 async function join(at: Record<string, Running>, text = TEXT, name = "c") {
   const { logger, lines } = recordingLogger();
   const ask = running(at);
-  const resolver = createPatientResolver(
+  const resolver = new RetryingResolver(
     zone({}, { c: ["192.0.2.3"] }),
     logger,
     new AbortController().signal,

@@ -1,14 +1,13 @@
 import { expect, test } from "vitest";
 import { differenceOfUrls } from "../../../src/node/bootstrap/same-urls.ts";
-import { createPatientResolver } from "../../../src/wire/net/retrying-resolver.ts";
+import { RetryingResolver } from "../../../src/wire/net/retrying-resolver.ts";
 import { recordingLogger, zone } from "./support.ts";
 
 const HOSTS = zone(
   {},
   { a: ["192.0.2.1"], alias: ["192.0.2.1", "192.0.2.9"], b: ["192.0.2.2"], six: ["2001:db8::1"] },
 );
-const resolver = () =>
-  createPatientResolver(HOSTS, recordingLogger().logger, new AbortController().signal, 0);
+const resolver = () => new RetryingResolver(HOSTS, recordingLogger().logger, new AbortController().signal, 0);
 const difference = (some: string[], others: string[]) => differenceOfUrls(some, others, resolver());
 
 test.each([
@@ -49,7 +48,7 @@ test.each([
 
 test("ended waiting is no difference", async () => {
   const controller = new AbortController();
-  const patient = createPatientResolver(HOSTS, recordingLogger().logger, controller.signal);
+  const patient = new RetryingResolver(HOSTS, recordingLogger().logger, controller.signal);
   const asked = differenceOfUrls(["http://a:1"], ["http://c:1"], patient);
   controller.abort();
   await expect(asked).rejects.toThrow(/abort/i);

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { RefusedError } from "../../../src/lib/errors.ts";
 import { type SrvRequest, srvCluster } from "../../../src/node/bootstrap/srv.ts";
-import { createPatientResolver } from "../../../src/wire/net/retrying-resolver.ts";
+import { RetryingResolver } from "../../../src/wire/net/retrying-resolver.ts";
 import { recordingLogger, zone } from "./support.ts";
 
 const HTTP = "_etcd-server._tcp.d.test";
@@ -16,7 +16,7 @@ const HOSTS = {
 async function find(services: Record<string, string[]>, request: Partial<SrvRequest> = {}) {
   const names = zone(services, HOSTS);
   const { logger, lines } = recordingLogger();
-  const addresses = createPatientResolver(names, logger, new AbortController().signal, 0);
+  const addresses = new RetryingResolver(names, logger, new AbortController().signal, 0);
   const cluster = await srvCluster(
     {
       domain: "d.test",

@@ -1,4 +1,4 @@
-/** A node's doors by its listen URLs. */
+/** A node's listeners by its listen URLs. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { request } from "node:http";
 import { connect } from "node:net";
@@ -8,15 +8,15 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
 import type { NodeConfig } from "../../../src/node/config/node-config.ts";
 import {
-  openClientDoors,
-  openMetricsDoors,
-  openPeerDoors,
-  planClientDoors,
+  openClientListeners,
+  openMetricsListeners,
+  openPeerListeners,
+  planClientListeners,
   type Serving,
   warnOfIgnoredTls,
 } from "../../../src/node/member/listeners.ts";
 import { openTlsSide } from "../../../src/node/member/node-tls.ts";
-import type { Door } from "../../../src/wire/net/listener.ts";
+import type { Listener } from "../../../src/wire/net/listener.ts";
 import type { TlsSide } from "../../../src/wire/pki/tls.ts";
 import { nodeConfig } from "../../support/node-config.ts";
 
@@ -33,15 +33,15 @@ const SERVING: Serving = {
   onHttp2: (socket) => socket.end("h2"),
 };
 
-async function kept(doors: Promise<Door[]>): Promise<readonly string[]> {
-  const opened = await doors;
+async function kept(listeners: Promise<Listener[]>): Promise<readonly string[]> {
+  const opened = await listeners;
   onTestFinished(async () => {
-    await Promise.all(opened.map((door) => door.close(0)));
+    await Promise.all(opened.map((listener) => listener.close(0)));
   });
   return opened.flatMap(({ urls }) => urls);
 }
 
-/** What the door at this URL answers. */
+/** What the listener at this URL answers. */
 async function answerOf(url: string, bytes: string): Promise<string> {
   const { hostname, port } = new URL(url);
   const socket = connect(Number(port), hostname.replaceAll(/[[\]]/g, ""));
@@ -58,8 +58,8 @@ const GET = "GET /a HTTP/1.1\r\nHost: q\r\nConnection: close\r\n\r\n";
 const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 describe("plans", () => {
-  const plan = (...flags: string[]): ReturnType<typeof planClientDoors> =>
-    planClientDoors(config(...flags), true);
+  const plan = (...flags: string[]): ReturnType<typeof planClientListeners> =>
+    planClientListeners(config(...flags), true);
 
   test("http and https of one address share it", () => {
     const urls = "https://127.0.0.1:1,http://127.0.0.1:1,http://127.0.0.1:2";
@@ -95,13 +95,13 @@ describe("plans", () => {
       "--listen-peer-urls=https://127.0.0.1:1",
       "--listen-metrics-urls=https://127.0.0.1:1",
     );
-    expect(() => planClientDoors(secure, false)).toThrow(
+    expect(() => planClientListeners(secure, false)).toThrow(
       "TLS key/cert (--cert-file, --key-file) must be provided for client url https://127.0.0.1:1 with HTTPS scheme",
     );
-    await expect(openPeerDoors(secure, NO_TLS, SERVING, silentLogger)).rejects.toThrow(
+    await expect(openPeerListeners(secure, NO_TLS, SERVING, silentLogger)).rejects.toThrow(
       "cannot listen on TLS for https://127.0.0.1:1: KeyFile and CertFile are not presented",
     );
-    await expect(openMetricsDoors(secure, NO_TLS, SERVING, silentLogger)).rejects.toThrow(
+    await expect(openMetricsListeners(secure, NO_TLS, SERVING, silentLogger)).rejects.toThrow(
       "client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url",
     );
   });
@@ -109,7 +109,7 @@ describe("plans", () => {
 
 test("clients: both protocols on one port", async () => {
   const [url = ""] = await kept(
-    openClientDoors(config("--listen-client-urls=http://127.0.0.1:0"), NO_TLS, SERVING, silentLogger),
+    openClientListeners(config("--listen-client-urls=http://127.0.0.1:0"), NO_TLS, SERVING, silentLogger),
   );
   expect(await answerOf(url, GET)).toContain("h1 /a");
   expect(await answerOf(url, PREFACE)).toBe("h2");
@@ -117,7 +117,9 @@ test("clients: both protocols on one port", async () => {
 
 test("clients: with URLs for HTTP alone, the others are for gRPC alone", async () => {
   const flags = ["--listen-client-urls=http://127.0.0.1:0", "--listen-client-http-urls=http://[::1]:0"];
-  const [grpc = "", http = ""] = await kept(openClientDoors(config(...flags), NO_TLS, SERVING, silentLogger));
+  const [grpc = "", http = ""] = await kept(
+    openClientListeners(config(...flags), NO_TLS, SERVING, silentLogger),
+  );
   expect(await answerOf(grpc, GET)).toBe("");
   expect(await answerOf(grpc, PREFACE)).toBe("h2");
   expect(await answerOf(http, GET)).toContain("h1 /a");
@@ -126,15 +128,15 @@ test("clients: with URLs for HTTP alone, the others are for gRPC alone", async (
 
 test("when one of several addresses fails, none is left open", async () => {
   const [taken = ""] = await kept(
-    openClientDoors(config("--listen-client-urls=http://127.0.0.1:0"), NO_TLS, SERVING, silentLogger),
+    openClientListeners(config("--listen-client-urls=http://127.0.0.1:0"), NO_TLS, SERVING, silentLogger),
   );
-  const folder = mkdtempSync(join(tmpdir(), "quorate-doors-"));
+  const folder = mkdtempSync(join(tmpdir(), "quorate-listeners-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const file = `unix://${folder}/a.sock`;
   const both = config(`--listen-client-urls=${taken},${file}`);
   const urls = [...both.listenClientUrls].toSorted((a) => (a.scheme === "unix" ? -1 : 1));
   await expect(
-    openClientDoors({ ...both, listenClientUrls: urls }, NO_TLS, SERVING, silentLogger),
+    openClientListeners({ ...both, listenClientUrls: urls }, NO_TLS, SERVING, silentLogger),
   ).rejects.toThrow(`cannot listen on --listen-client-urls ${taken}: the port is in use`);
   const gone = new Promise((resolve) => {
     request({ socketPath: `${folder}/a.sock` })
@@ -146,15 +148,15 @@ test("when one of several addresses fails, none is left open", async () => {
 
 test("peers and metrics", async () => {
   const flags = ["--listen-peer-urls=http://127.0.0.1:0", "--listen-metrics-urls=http://127.0.0.1:0"];
-  const [peer = ""] = await kept(openPeerDoors(config(...flags), NO_TLS, SERVING, silentLogger));
-  const [metrics = ""] = await kept(openMetricsDoors(config(...flags), NO_TLS, SERVING, silentLogger));
+  const [peer = ""] = await kept(openPeerListeners(config(...flags), NO_TLS, SERVING, silentLogger));
+  const [metrics = ""] = await kept(openMetricsListeners(config(...flags), NO_TLS, SERVING, silentLogger));
   expect(await answerOf(peer, GET)).toContain("h1 /a");
   expect(await answerOf(metrics, GET)).toContain("h1 /a");
   expect(await answerOf(metrics, PREFACE)).toBe("");
 });
 
 test("who is refused by TLS is in the log as etcd has it", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "quorate-doors-"));
+  const folder = mkdtempSync(join(tmpdir(), "quorate-listeners-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const lines: string[] = [];
   const logger = createLogger("warn", (line) => lines.push(line));
@@ -167,8 +169,8 @@ test("who is refused by TLS is in the log as etcd has it", async () => {
     "--listen-peer-urls=https://127.0.0.1:0",
   );
   const side = await openTlsSide("client", secure, silentLogger);
-  const [client = ""] = await kept(openClientDoors(secure, side, SERVING, logger));
-  const [peer = ""] = await kept(openPeerDoors(secure, side, SERVING, logger));
+  const [client = ""] = await kept(openClientListeners(secure, side, SERVING, logger));
+  const [peer = ""] = await kept(openPeerListeners(secure, side, SERVING, logger));
   expect(client).toMatch(/^https:/);
   await answerOf(client, GET);
   await answerOf(peer, GET);

@@ -7,7 +7,7 @@ import { connect, type TLSSocket } from "node:tls";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { createLogger } from "../../../src/lib/logger.ts";
 import { openTlsSide, type SideOptions } from "../../../src/node/member/node-tls.ts";
-import { createTlsEnd } from "../../../src/wire/net/tls-handshake.ts";
+import { TlsAcceptor } from "../../../src/wire/net/tls-handshake.ts";
 import type { ServerTls, TlsSide } from "../../../src/wire/pki/tls.ts";
 import { tlsErrorText } from "../../../src/wire/pki/tls-error.ts";
 import { HAS_OPENSSL, type Issued, makeAuthority, type TestAuthority } from "../../support/certificates.ts";
@@ -41,18 +41,17 @@ const HELLO = "let in";
 /** A server with this TLS. */
 async function serve(tls: ServerTls): Promise<{ readonly port: number; readonly refused: Promise<string> }> {
   const rejection = Promise.withResolvers<string>();
-  const server = createServer(
-    createTlsEnd({
-      tls,
-      protocols: ["http/1.1"],
-      handshakeMs: 10_000,
-      onRejected: ({ error }) => rejection.resolve(String(error)),
-      onSecure: (socket) => {
-        socket.on("error", () => undefined);
-        socket.end(HELLO);
-      },
-    }),
-  );
+  const acceptor = new TlsAcceptor({
+    tls,
+    protocols: ["http/1.1"],
+    handshakeMs: 10_000,
+    onRejected: ({ error }) => rejection.resolve(String(error)),
+    onSecure: (socket) => {
+      socket.on("error", () => undefined);
+      socket.end(HELLO);
+    },
+  });
+  const server = createServer((socket) => acceptor.accept(socket));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   onTestFinished(() => {
     server.close();

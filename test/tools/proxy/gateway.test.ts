@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { afterEach, expect, test } from "vitest";
 import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
-import { type Gateway, type GatewayConfig, startGateway } from "../../../src/tools/proxy/gateway.ts";
+import { type GatewayConfig, TcpGateway } from "../../../src/tools/proxy/gateway.ts";
 import { freePort } from "../../support/ports.ts";
 
 const closers: (() => unknown)[] = [];
@@ -28,9 +28,9 @@ async function gateway(
   ports: readonly number[],
   more: Partial<GatewayConfig> = {},
   logger = silentLogger,
-): Promise<Gateway> {
+): Promise<TcpGateway> {
   const targets = ports.map((port) => ({ host: "127.0.0.1", port, priority: 0, weight: 0 }));
-  const started = await startGateway(
+  const started = await TcpGateway.start(
     { listen: { host: "127.0.0.1", port: 0 }, targets, retryDelayMs: 60_000, ...more },
     logger,
   );
@@ -38,14 +38,14 @@ async function gateway(
   return started;
 }
 
-function open({ address }: Gateway): Socket {
+function open({ address }: TcpGateway): Socket {
   const socket = connect({ port: Number(address.split(":").at(-1)), host: "127.0.0.1", allowHalfOpen: true });
   socket.on("error", () => socket.destroy());
   closers.push(() => socket.destroy());
   return socket;
 }
 
-async function ask(through: Gateway, text: string): Promise<string> {
+async function ask(through: TcpGateway, text: string): Promise<string> {
   const socket = open(through);
   let heard = "";
   socket.on("data", (chunk) => (heard += String(chunk)));
@@ -106,7 +106,7 @@ test("it is none of its own endpoints", async () => {
     "should not resolve to the gateway listen addr",
   );
   await expect(
-    startGateway(
+    TcpGateway.start(
       {
         listen: { host: "127.0.0.1", port: 0 },
         targets: [{ host: "no.such.host.invalid", port: 1, priority: 0, weight: 0 }],

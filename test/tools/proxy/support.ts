@@ -4,15 +4,14 @@ import { type AddressInfo, connect, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
 import { silentLogger } from "../../../src/lib/logger.ts";
 import { Access } from "../../../src/node/api/http/host-and-origin.ts";
-import { connectTo } from "../../../src/tools/proxy/connect.ts";
 import type { Endpoint } from "../../../src/tools/proxy/endpoints.ts";
 import { createHandler } from "../../../src/tools/proxy/handler.ts";
 import { createProxyMetrics, type ProxyMetrics } from "../../../src/tools/proxy/metrics.ts";
 import { createForward } from "../../../src/tools/proxy/reverse.ts";
-import { createTunnels, type Tunnels } from "../../../src/tools/proxy/tunnel.ts";
-import { createUpstream, type UpstreamOptions } from "../../../src/tools/proxy/upstream.ts";
+import { Tunnels } from "../../../src/tools/proxy/tunnel.ts";
+import { Upstream, type UpstreamOptions } from "../../../src/tools/proxy/upstream.ts";
 import { dialTarget } from "../../../src/wire/net/dial-target.ts";
-import { openDoor } from "../../../src/wire/net/listener.ts";
+import { Listener } from "../../../src/wire/net/listener.ts";
 
 export interface FakeMember {
   readonly url: string;
@@ -83,11 +82,11 @@ export async function openProxy(urls: readonly string[], options: TestProxyOptio
   const { isReadonly = false } = options;
   const tls = { options: () => ({}) };
   const timeouts = { dialTimeoutMs: 1000, writeTimeoutMs: 5000, readTimeoutMs: 0, ...options };
-  const upstream = createUpstream({ tls, ...timeouts });
+  const upstream = new Upstream({ tls, ...timeouts });
   const metrics = createProxyMetrics();
-  const tunnels = createTunnels({
+  const tunnels = new Tunnels({
     endpoints,
-    connect: (url) => connectTo(url, { tls, dialTimeoutMs: timeouts.dialTimeoutMs, protocols: ["h2"] }),
+    upstream,
     isReadonly,
     logger: silentLogger,
   });
@@ -99,7 +98,7 @@ export async function openProxy(urls: readonly string[], options: TestProxyOptio
     isReadonly,
     logger: silentLogger,
   });
-  const door = await openDoor({
+  const listener = await Listener.open({
     address: { host: "127.0.0.1", port: 0 },
     namedBy: "--test",
     plain: true,
@@ -124,9 +123,9 @@ export async function openProxy(urls: readonly string[], options: TestProxyOptio
   onTestFinished(async () => {
     tunnels.close();
     upstream.close();
-    await door.close(0);
+    await listener.close(0);
   });
-  const [url = ""] = door.urls;
+  const [url = ""] = listener.urls;
   return { url, port: Number(new URL(url).port), metrics, tunnels, failed };
 }
 

@@ -2,7 +2,7 @@ import { connect as connectHttp2 } from "node:http2";
 import { connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { must } from "../../../src/lib/assert.ts";
-import { splitHttp2 } from "../../../src/wire/net/http2-split.ts";
+import { Http2Splitter } from "../../../src/wire/net/http2-split.ts";
 import { data, grpcHeaders, HELLO, headers, settings } from "../grpc/support/frames.ts";
 
 const SETTINGS_ACK = Buffer.from([0, 0, 0, 4, 1, 0, 0, 0, 0]);
@@ -32,7 +32,7 @@ async function open(headersMs = 10_000): Promise<{
     if (taker === undefined) came.push(taken);
     else taker(taken);
   };
-  const split = splitHttp2({ grpc: take("grpc"), http: take("http"), headersMs });
+  const split = new Http2Splitter({ grpc: take("grpc"), http: take("http"), headersMs });
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {
     sockets.add(socket);
@@ -153,7 +153,7 @@ test("who asks nothing is sent away with a GOAWAY, after a while or when the ser
 test("a client of another make finds nothing wrong with two SETTINGS", async () => {
   const { createServer: createHttp2Server } = await import("node:http2");
   const http2 = createHttp2Server((_incoming, outgoing) => outgoing.end("hello"));
-  const split = splitHttp2({
+  const split = new Http2Splitter({
     grpc: (socket) => socket.destroy(),
     http: (socket) => http2.emit("connection", socket),
     headersMs: 10_000,

@@ -5,9 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { joinHostPort } from "../../../src/lib/host-port.ts";
-import { boundTo, type DoorAddress, listen } from "../../../src/wire/net/listen.ts";
+import { boundTo, type ListenAddress, listen } from "../../../src/wire/net/listen.ts";
 
-async function open(address: DoorAddress, reusePort = false): Promise<Server> {
+async function open(address: ListenAddress, reusePort = false): Promise<Server> {
   const server = createServer();
   await listen(server, { address, namedBy: "--flag URL", reusePort });
   onTestFinished(() => {

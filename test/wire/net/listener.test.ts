@@ -1,4 +1,4 @@
-/** A door: what comes in, in which protocol, and what is kept out. */
+/** A listener: what comes in, in which protocol, and what is kept out. */
 import { readFileSync } from "node:fs";
 import { type IncomingMessage, request, type ServerResponse } from "node:http";
 import { connect as connectHttp2 } from "node:http2";
@@ -8,12 +8,12 @@ import { type ConnectionOptions, connect as connectTls, type TLSSocket } from "n
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { LogFields } from "../../../src/lib/logger.ts";
 import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
-import { createHttp2 } from "../../../src/wire/net/http2.ts";
-import { type Door, type DoorLimits, type DoorOptions, openDoor } from "../../../src/wire/net/listener.ts";
+import { Http2Server } from "../../../src/wire/net/http2.ts";
+import { Listener, type ListenerLimits, type ListenerOptions } from "../../../src/wire/net/listener.ts";
 import { openServerTls, type ServerTlsOptions } from "../../../src/wire/pki/server-tls.ts";
 import { HAS_OPENSSL, makeAuthority } from "../../support/certificates.ts";
 
-const LIMITS: DoorLimits = {
+const LIMITS: ListenerLimits = {
   headerBytesMax: 4096,
   headerCountMax: 100,
   connectionsMax: 100,
@@ -26,14 +26,14 @@ const LIMITS: DoorLimits = {
   writeMs: 0,
 };
 
-interface Opened extends Door {
+interface Opened extends Listener {
   readonly port: number;
   readonly rejected: LogFields[];
 }
 
-async function open(options: Partial<DoorOptions> = {}): Promise<Opened> {
+async function open(options: Partial<ListenerOptions> = {}): Promise<Opened> {
   const rejected: LogFields[] = [];
-  const door = await openDoor({
+  const listener = await Listener.open({
     address: { host: "127.0.0.1", port: 0 },
     namedBy: "--test",
     plain: options.tls === undefined,
@@ -45,14 +45,14 @@ async function open(options: Partial<DoorOptions> = {}): Promise<Opened> {
     logger: silentLogger,
     ...options,
   });
-  onTestFinished(() => door.close(0));
-  return { ...door, rejected, port: Number(door.urls[0]?.split(":").at(-1)) };
+  onTestFinished(() => listener.close(0));
+  return Object.assign(listener, { rejected, port: Number(listener.urls[0]?.split(":").at(-1)) });
 }
 
 interface Wire {
   readonly socket: Socket;
   readonly until: (pattern: RegExp) => Promise<string>;
-  /** Everything that came, when the door has closed the connection. */
+  /** Everything that came, when the listener has closed the connection. */
   readonly closed: Promise<string>;
 }
 
@@ -91,15 +91,15 @@ const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 describe("plain", () => {
   test("HTTP/1.1 is served, and HTTP/2 is handed over with all its bytes", async () => {
     const taken = Promise.withResolvers<string>();
-    const door = await open({
+    const listener = await open({
       onHttp2: (socket) => {
         socket.once("data", (chunk: Buffer) => taken.resolve(chunk.toString())).resume();
       },
     });
-    const one = wire(door);
+    const one = wire(listener);
     one.socket.write(GET);
     expect(await one.until(/served GET \/a$/)).toMatch(/^HTTP\/1\.1 200 OK/);
-    wire(door).socket.write(`${PREFACE}and more`);
+    wire(listener).socket.write(`${PREFACE}and more`);
     expect(await taken.promise).toBe(`${PREFACE}and more`);
   });
 
@@ -124,11 +124,11 @@ describe("plain", () => {
       "400 Bad Request",
     ],
   ])("%s is answered as Go's server does", async (what, bytes, status) => {
-    const door = await open({
+    const listener = await open({
       onRequest: what.includes("body") ? (incoming) => incoming.resume() : undefined,
     });
     const served = await open();
-    const one = wire(what.includes("body") ? door : served);
+    const one = wire(what.includes("body") ? listener : served);
     one.socket.write(bytes, "latin1");
     if (what.includes("body")) one.socket.end();
     const text = await one.closed;
@@ -144,8 +144,8 @@ describe("plain", () => {
   });
 
   test("who says nothing, or too slowly, is sent away", async () => {
-    const door = await open({ limits: { ...LIMITS, headersMs: 50 } });
-    const [silent, slow] = [wire(door), wire(door)];
+    const listener = await open({ limits: { ...LIMITS, headersMs: 50 } });
+    const [silent, slow] = [wire(listener), wire(listener)];
     slow.socket.write("GET / HTTP/1.1\r\nHost");
     expect(await silent.closed).toBe("");
     expect(await slow.closed).toContain("408 Request Timeout");
@@ -178,7 +178,7 @@ describe("plain", () => {
 
   test("an answer that is not taken ends its connection, though more of it comes", async () => {
     const gone = Promise.withResolvers<boolean>();
-    const door = await open({
+    const listener = await open({
       limits: { ...LIMITS, writeMs: 60 },
       onRequest: (_incoming, outgoing) => {
         const more = setInterval(() => outgoing.write(Buffer.alloc(1024 * 1024)), 5);
@@ -188,7 +188,7 @@ describe("plain", () => {
         });
       },
     });
-    const one = wire(door);
+    const one = wire(listener);
     one.socket.pause();
     one.socket.write(GET);
     expect(await gone.promise).toBe(false);
@@ -197,19 +197,19 @@ describe("plain", () => {
   test("connections above the limit are closed, and the log says so", async () => {
     const lines: string[] = [];
     const logger = createLogger("warn", (line) => lines.push(line));
-    const door = await open({ limits: { ...LIMITS, connectionsMax: 1 }, logger });
-    const one = wire(door);
+    const listener = await open({ limits: { ...LIMITS, connectionsMax: 1 }, logger });
+    const one = wire(listener);
     one.socket.write(GET);
     await one.until(/served/);
-    expect(await wire(door).closed).toBe("");
+    expect(await wire(listener).closed).toBe("");
     expect(lines.join("")).toContain("too many open connections; new ones are closed");
   });
 
   test("a socket file", async () => {
     const { folder } = HAS_OPENSSL ? makeAuthority() : { folder: process.cwd() };
-    const path = join(folder, "door.sock");
-    const door = await open({ address: { path } });
-    expect(door.urls).toEqual([`unix://${path}`]);
+    const path = join(folder, "listener.sock");
+    const listener = await open({ address: { path } });
+    expect(listener.urls).toEqual([`unix://${path}`]);
     const text = await new Promise((resolve, reject) => {
       const asked = request({ socketPath: path, path: "/a" }, (answer: IncomingMessage) => {
         answer.setEncoding("utf8").once("data", resolve);
@@ -223,15 +223,15 @@ describe("plain", () => {
 test("what a connection asks for is done in its order, one after the other", async () => {
   const begun: (string | undefined)[] = [];
   const answers: (() => void)[] = [];
-  const door = await open({
+  const listener = await open({
     onRequest: ({ url }, outgoing) => {
       begun.push(url);
       answers.push(() => outgoing.end(`answer to ${url}`));
     },
   });
-  const { socket, until } = wire(door);
+  const { socket, until } = wire(listener);
   socket.write(["/1", "/2", "/3"].map((path) => `GET ${path} HTTP/1.1\r\nHost: q\r\n\r\n`).join(""));
-  const other = wire(door);
+  const other = wire(listener);
   other.socket.write(GET);
   await expect.poll(() => begun).toEqual(["/1", "/a"]);
   answers[0]?.();
@@ -240,7 +240,7 @@ test("what a connection asks for is done in its order, one after the other", asy
   answers[2]?.();
   await expect.poll(() => begun).toEqual(["/1", "/a", "/2", "/3"]);
   // Who has gone gets nothing done.
-  const gone = wire(door);
+  const gone = wire(listener);
   gone.socket.write(GET + GET.replace("/a", "/never"));
   await expect.poll(() => begun.length).toBe(5);
   gone.socket.destroy();
@@ -258,7 +258,7 @@ describe("close", () => {
       release = resolve;
     });
     let answer: ServerResponse | undefined;
-    const door = await open({
+    const listener = await open({
       onRequest: (incoming, outgoing) => {
         if (incoming.url === "/idle") outgoing.end("done");
         else {
@@ -267,12 +267,12 @@ describe("close", () => {
         }
       },
     });
-    const [idle, silent, busy] = [wire(door), wire(door), wire(door)];
+    const [idle, silent, busy] = [wire(listener), wire(listener), wire(listener)];
     idle.socket.write(GET.replace("/a", "/idle"));
     await idle.until(/done/);
     busy.socket.write(GET);
     await arrived;
-    const closed = door.close(10_000);
+    const closed = listener.close(10_000);
     await Promise.all([idle.closed, silent.closed]);
     answer?.end("finished");
     expect(await busy.closed).toMatch(/finished$/);
@@ -281,45 +281,48 @@ describe("close", () => {
 
   test("cuts what is open at the deadline", async () => {
     const arrived = Promise.withResolvers<void>();
-    const door = await open({ onRequest: () => arrived.resolve() });
-    const one = wire(door);
+    const listener = await open({ onRequest: () => arrived.resolve() });
+    const one = wire(listener);
     one.socket.write(GET);
     await arrived.promise;
-    await door.close(20);
+    await listener.close(20);
     expect(await one.closed).toBe("");
   });
 });
 
 describe.skipIf(!HAS_OPENSSL)("TLS (needs openssl)", () => {
   async function secured(
-    options: Partial<DoorOptions> = {},
+    options: Partial<ListenerOptions> = {},
     more: Partial<ServerTlsOptions> & { readonly mutual?: boolean } = {},
   ): Promise<{
-    readonly door: Opened;
+    readonly listener: Opened;
     readonly authority: ReturnType<typeof makeAuthority>;
     readonly ca: Buffer;
   }> {
     const authority = makeAuthority();
     const trustedCaFile = more.mutual === true ? authority.caFile : undefined;
-    const tls = await openServerTls({ files: authority.issue("door"), trustedCaFile, ...more }, silentLogger);
-    const door = await open({ tls, plain: false, ...options });
-    return { door, authority, ca: readFileSync(authority.caFile) };
+    const tls = await openServerTls(
+      { files: authority.issue("listener"), trustedCaFile, ...more },
+      silentLogger,
+    );
+    const listener = await open({ tls, plain: false, ...options });
+    return { listener, authority, ca: readFileSync(authority.caFile) };
   }
 
   test("http and https on one port", async () => {
-    const { door, ca } = await secured({ plain: true });
-    expect(door.urls.map((url) => url.replace(/\d+$/, ""))).toEqual([
+    const { listener, ca } = await secured({ plain: true });
+    expect(listener.urls.map((url) => url.replace(/\d+$/, ""))).toEqual([
       "http://127.0.0.1:",
       "https://127.0.0.1:",
     ]);
-    for (const one of [wire(door), secureWire(door, { ca })]) {
+    for (const one of [wire(listener), secureWire(listener, { ca })]) {
       one.socket.write(GET);
       expect(await one.until(/served GET \/a$/)).toContain("200 OK");
     }
   });
 
   test("HTTP/2 by ALPN", async () => {
-    const http2 = createHttp2({
+    const http2 = new Http2Server({
       onRequest: (incoming, outgoing) => outgoing.end(`second ${incoming.url}`),
       requestsMax: 10,
       headerBytesMax: 4096,
@@ -330,8 +333,8 @@ describe.skipIf(!HAS_OPENSSL)("TLS (needs openssl)", () => {
       stalledMs: 10_000,
       logger: silentLogger,
     });
-    const { door, ca } = await secured({ onHttp2: (socket) => http2.serve(socket) });
-    const session = connectHttp2(`https://127.0.0.1:${door.port}`, { ca });
+    const { listener, ca } = await secured({ onHttp2: (socket) => http2.serve(socket) });
+    const session = connectHttp2(`https://127.0.0.1:${listener.port}`, { ca });
     onTestFinished(() => session.destroy());
     const stream = session.request({ ":path": "/b" });
     stream.setEncoding("utf8");
@@ -347,8 +350,8 @@ describe.skipIf(!HAS_OPENSSL)("TLS (needs openssl)", () => {
     const onHttp2 = (socket: Socket): void => {
       socket.once("data", (chunk: Buffer) => taken.resolve(chunk.toString())).resume();
     };
-    const { door, ca } = await secured({ onHttp2 });
-    secureWire(door, { ca }).socket.write(`${PREFACE}and more`);
+    const { listener, ca } = await secured({ onHttp2 });
+    secureWire(listener, { ca }).socket.write(`${PREFACE}and more`);
     expect(await taken.promise).toBe(`${PREFACE}and more`);
   });
 
@@ -356,17 +359,17 @@ describe.skipIf(!HAS_OPENSSL)("TLS (needs openssl)", () => {
     [undefined, "h2"],
     [true, "http/1.1"],
   ])("of both, a client without a wish gets one (preferHttp1: %s)", async (preferHttp1, chosen) => {
-    const { door, ca } = await secured({
+    const { listener, ca } = await secured({
       onHttp2: (socket) => socket.destroy(),
       ...(preferHttp1 === undefined ? {} : { preferHttp1 }),
     });
-    const socket = secureWire(door, { ca, ALPNProtocols: ["http/1.1", "h2"] }).socket as TLSSocket;
+    const socket = secureWire(listener, { ca, ALPNProtocols: ["http/1.1", "h2"] }).socket as TLSSocket;
     await new Promise((resolve) => socket.once("secureConnect", resolve));
     expect(socket.alpnProtocol).toBe(chosen);
   });
 
   test("who is refused is told of, as etcd tells it", async () => {
-    const { door, authority, ca } = await secured(
+    const { listener, authority, ca } = await secured(
       {},
       { mutual: true, allowed: { commonNames: ["good"], hostnames: [] } },
     );
@@ -374,74 +377,77 @@ describe.skipIf(!HAS_OPENSSL)("TLS (needs openssl)", () => {
       const { certFile, keyFile } = authority.issue(name, 1, "IP:127.0.0.1,DNS:x.test");
       return { ca, cert: readFileSync(certFile), key: readFileSync(keyFile) };
     };
-    const good = secureWire(door, shown("good"));
+    const good = secureWire(listener, shown("good"));
     good.socket.write(GET);
     await good.until(/served/);
-    expect(door.rejected).toEqual([]);
+    expect(listener.rejected).toEqual([]);
 
-    await secureWire(door, { ...shown("bad"), servername: "d.test", checkServerIdentity: () => undefined })
-      .closed;
-    await secureWire(door, { ca }).closed;
+    await secureWire(listener, {
+      ...shown("bad"),
+      servername: "d.test",
+      checkServerIdentity: () => undefined,
+    }).closed;
+    await secureWire(listener, { ca }).closed;
     const stranger = makeAuthority().issue("good");
     const strange = { cert: readFileSync(stranger.certFile), key: readFileSync(stranger.keyFile) };
-    await secureWire(door, { ca, ...strange }).closed;
-    const plain = wire(door);
+    await secureWire(listener, { ca, ...strange }).closed;
+    const plain = wire(listener);
     plain.socket.write(GET);
     await plain.closed;
-    wire(door).socket.end();
-    await expect.poll(() => door.rejected, { interval: 5 }).toHaveLength(5);
-    expect(door.rejected.map(({ error }) => error)).toEqual([
+    wire(listener).socket.end();
+    await expect.poll(() => listener.rejected, { interval: 5 }).toHaveLength(5);
+    expect(listener.rejected.map(({ error }) => error)).toEqual([
       "client certificate authentication failed",
       "tls: client didn't provide a certificate",
       "x509: certificate signed by unknown authority",
       "tls: first record does not look like a TLS handshake",
       "EOF",
     ]);
-    expect(door.rejected[0]).toMatchObject({
+    expect(listener.rejected[0]).toMatchObject({
       "remote-addr": expect.stringMatching(/^127\.0\.0\.1:\d+$/) as string,
       "server-name": "d.test",
       "ip-addresses": ["127.0.0.1"],
       "dns-names": ["x.test"],
     });
-    for (const { "remote-addr": address } of door.rejected) expect(address).toMatch(/^127\.0\.0\.1:\d+$/);
+    for (const { "remote-addr": address } of listener.rejected) expect(address).toMatch(/^127\.0\.0\.1:\d+$/);
   });
 
   test("half a handshake, and none", async () => {
-    const { door } = await secured({ limits: { ...LIMITS, headersMs: 50 } });
-    const [half, silent] = [wire(door), wire(door)];
+    const { listener } = await secured({ limits: { ...LIMITS, headersMs: 50 } });
+    const [half, silent] = [wire(listener), wire(listener)];
     half.socket.write("\x16\x03\x01\x02\x00\x01", "latin1");
     await Promise.all([half.closed, silent.closed]);
-    expect(door.rejected.map(({ error }) => error)).toEqual([
+    expect(listener.rejected.map(({ error }) => error)).toEqual([
       "tls: handshake was not finished in time",
       "tls: handshake was not finished in time",
     ]);
   });
 
   test("a body that does not go on under TLS", async () => {
-    const { door, ca } = await secured({
+    const { listener, ca } = await secured({
       limits: { ...LIMITS, readMs: 60 },
       onRequest: (incoming) => incoming.resume(),
     });
-    const one = secureWire(door, { ca });
+    const one = secureWire(listener, { ca });
     one.socket.write("PUT / HTTP/1.1\r\nHost: q\r\nContent-Length: 9\r\n\r\nabc");
     expect(await one.closed).toBe("");
   });
 
   test("close ends what has shaken hands and said no more", async () => {
-    const { door, ca } = await secured();
-    const quiet = secureWire(door, { ca });
+    const { listener, ca } = await secured();
+    const quiet = secureWire(listener, { ca });
     await new Promise((resolve) => quiet.socket.once("secureConnect", resolve));
-    await door.close(60_000);
+    await listener.close(60_000);
     expect(await quiet.closed).toBe("");
   });
 });
 
 test("a body may have any number of short messages, but not of single bytes", async () => {
-  const door = await open({
+  const listener = await open({
     onRequest: (incoming, outgoing) => incoming.resume().on("end", () => outgoing.end("read")),
   });
   const post = (chunk: string): Promise<string> => {
-    const { socket, until } = wire(door);
+    const { socket, until } = wire(listener);
     const chunks = `${chunk.length.toString(16)}\r\n${chunk}\r\n`.repeat(50_000);
     socket.write(`POST / HTTP/1.1\r\nHost: q\r\nTransfer-Encoding: chunked\r\n\r\n${chunks}0\r\n\r\n`);
     return until(/read$/);

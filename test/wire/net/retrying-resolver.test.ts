@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { NameResolver } from "../../../src/wire/net/resolver.ts";
-import { createPatientResolver } from "../../../src/wire/net/retrying-resolver.ts";
+import { RetryingResolver } from "../../../src/wire/net/retrying-resolver.ts";
 import { recordingLogger, zone } from "../../node/bootstrap/support.ts";
 
 const NEVER = new AbortController().signal;
@@ -21,7 +21,7 @@ function failing(times: number, code = "ENOTFOUND"): NameResolver & { asked: num
 
 test("a host is asked for once", async () => {
   const names = failing(0);
-  const resolver = createPatientResolver(names, recordingLogger().logger, NEVER);
+  const resolver = new RetryingResolver(names, recordingLogger().logger, NEVER);
   expect(await resolver.addresses("a")).toEqual(["192.0.2.1"]);
   expect(await resolver.addresses("a")).toEqual(["192.0.2.1"]);
   expect(names.asked).toBe(1);
@@ -29,7 +29,7 @@ test("a host is asked for once", async () => {
 
 test("one that has no address yet is asked for again, and the log says so", async () => {
   const { logger, lines } = recordingLogger();
-  const resolver = createPatientResolver(failing(1), logger, NEVER);
+  const resolver = new RetryingResolver(failing(1), logger, NEVER);
   expect(await resolver.addresses("a")).toEqual(["192.0.2.1"]);
   expect(lines.map(({ msg, error }) => [msg, error])).toEqual([
     ["failed to resolve URL Host", "lookup a: no such host"],
@@ -45,14 +45,14 @@ test.each([
   ["EOTHER", "lookup a: x"],
 ])("when the time is up it says why, as Go does: %s", async (code, message) => {
   const { logger, lines } = recordingLogger();
-  const resolver = createPatientResolver(failing(Number.POSITIVE_INFINITY, code), logger, NEVER, 0);
+  const resolver = new RetryingResolver(failing(Number.POSITIVE_INFINITY, code), logger, NEVER, 0);
   await expect(resolver.addresses("a")).rejects.toThrow(message);
   expect(lines.map(({ msg }) => msg)).toEqual(["failed to resolve URL Host; returning"]);
 });
 
 test("waiting ends with the signal", async () => {
   const controller = new AbortController();
-  const resolver = createPatientResolver(zone({}, {}), recordingLogger().logger, controller.signal);
+  const resolver = new RetryingResolver(zone({}, {}), recordingLogger().logger, controller.signal);
   const asked = resolver.addresses("a");
   controller.abort();
   await expect(asked).rejects.toThrow(/abort/i);

@@ -1,7 +1,7 @@
 import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { silentLogger } from "../../../src/lib/logger.ts";
-import { openDoor } from "../../../src/wire/net/listener.ts";
+import { Listener } from "../../../src/wire/net/listener.ts";
 import { takeUpgrade } from "../../../src/wire/net/upgrade.ts";
 
 const LIMITS = {
@@ -17,9 +17,9 @@ const LIMITS = {
   writeMs: 0,
 };
 
-/** Sends this to a door that gives connections away at `/taken`. @returns all that comes back. */
+/** Sends this to a listener that gives connections away at `/taken`. @returns all that comes back. */
 async function tell(text: string): Promise<string> {
-  const door = await openDoor({
+  const listener = await Listener.open({
     address: { host: "127.0.0.1", port: 0 },
     namedBy: "--test",
     plain: true,
@@ -35,8 +35,8 @@ async function tell(text: string): Promise<string> {
     onRejected: () => undefined,
     logger: silentLogger,
   });
-  onTestFinished(() => door.close(0));
-  const socket = connect(Number(door.urls[0]?.split(":").at(-1)), "127.0.0.1");
+  onTestFinished(() => listener.close(0));
+  const socket = connect(Number(listener.urls[0]?.split(":").at(-1)), "127.0.0.1");
   socket.write(text);
   let heard = "";
   for await (const chunk of socket) heard += String(chunk);

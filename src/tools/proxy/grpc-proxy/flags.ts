@@ -11,7 +11,8 @@ import {
 } from "../../../lib/flags/flags.ts";
 import { goDuration } from "../../../lib/flags/go-values.ts";
 import { parseFlags, refuseArguments } from "../../../lib/flags/parse.ts";
-import { type HostPort, parseHostPort, type SrvOptions } from "../gateway-flags.ts";
+import { type HostPort } from "../../../wire/net/listen.ts";
+import { parseHostPort, type SrvOptions } from "../gateway-flags.ts";
 
 /** Certificate, key and authority, as paths; empty for none. */
 export interface TlsFiles {

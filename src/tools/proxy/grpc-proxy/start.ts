@@ -11,7 +11,7 @@ import { throttledLog } from "../../../lib/throttled-log.ts";
 import { createGrpcMetrics } from "../../../node/api/v3/grpc-metrics.ts";
 import { GrpcServer } from "../../../wire/grpc/server.ts";
 import { connectionLimit, warnOfLowConnectionLimit } from "../../../wire/net/connection-limit.ts";
-import { type Door, type DoorOptions, openDoor } from "../../../wire/net/listener.ts";
+import { Listener, type ListenerOptions } from "../../../wire/net/listener.ts";
 import { commonNameOf } from "../../../wire/pki/allowed-names.ts";
 import { opensslCiphers } from "../../../wire/pki/cipher-suites.ts";
 import { openClientTls } from "../../../wire/pki/client-tls.ts";
@@ -43,7 +43,7 @@ export interface GrpcProxy {
 /** As grpc-go takes where nothing is said, and etcd's proxy says nothing. */
 const CLIENT_MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
 const RECOVER_MS = 1000;
-const LIMITS: DoorOptions["limits"] = {
+const LIMITS: ListenerOptions["limits"] = {
   headerBytesMax: 1024 * 1024 + 4096,
   headerCountMax: 2000,
   connectionsMax: connectionLimit(),
@@ -111,16 +111,25 @@ export async function startGrpcProxy(options: GrpcProxyOptions, logger: Logger):
       registry,
       logger,
     });
-    const doors = await openDoors(options, front, onRequest, (socket) => server.serve(socket), logger);
-    opened.push(() => Promise.all(doors.map((door) => door.close(0))));
+    const listeners = await openListeners(
+      options,
+      front,
+      onRequest,
+      (socket) => server.serve(socket),
+      logger,
+    );
+    opened.push(() => Promise.all(listeners.map((listener) => listener.close(0))));
     const stops = startChores(options, upstream, keys, logger);
     logger.info("started gRPC proxy", { address: options.listenText });
     return {
-      url: doors[0]?.urls[0] ?? "",
+      url: listeners[0]?.urls[0] ?? "",
       async close(deadlineMs) {
         await Promise.all(stops.map((stop) => stop()));
         watch.close();
-        await Promise.all([server.close(deadlineMs), ...doors.map((door) => door.close(deadlineMs))]);
+        await Promise.all([
+          server.close(deadlineMs),
+          ...listeners.map((listener) => listener.close(deadlineMs)),
+        ]);
         itself?.close();
         upstream.close();
       },
@@ -178,23 +187,23 @@ async function recoverOrder(keys: KvCalls, logger: Logger): Promise<void> {
   }
 }
 
-async function openDoors(
+async function openListeners(
   options: GrpcProxyOptions,
   front: ServerTls | undefined,
-  onRequest: NonNullable<DoorOptions["onRequest"]>,
-  onHttp2: NonNullable<DoorOptions["onHttp2"]>,
+  onRequest: NonNullable<ListenerOptions["onRequest"]>,
+  onHttp2: NonNullable<ListenerOptions["onHttp2"]>,
   logger: Logger,
-): Promise<readonly Door[]> {
+): Promise<readonly Listener[]> {
   const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
   const common = {
     limits: LIMITS,
     budget: new SlowClientBudget(KEYSPACE_LIMITS, logger),
     onRequest,
     logger,
-    onRejected: (fields: Parameters<DoorOptions["onRejected"]>[0]) => warn("rejected connection", fields),
+    onRejected: (fields: Parameters<ListenerOptions["onRejected"]>[0]) => warn("rejected connection", fields),
   };
-  const doors = [
-    await openDoor({
+  const listeners = [
+    await Listener.open({
       ...common,
       address: options.listen,
       namedBy: `--listen-addr ${options.listenText}`,
@@ -205,19 +214,19 @@ async function openDoors(
   ];
   logger.info("listening for gRPC proxy client requests", { address: options.listenText });
   const { metrics } = options;
-  if (metrics === undefined) return doors;
+  if (metrics === undefined) return listeners;
   try {
     const { address, isSecure, text } = metrics;
     const namedBy = `--metrics-addr ${text}`;
     const tls = isSecure ? front : undefined;
-    doors.push(
-      await openDoor({ ...common, address, namedBy, plain: tls === undefined, tls, onHttp2: undefined }),
+    listeners.push(
+      await Listener.open({ ...common, address, namedBy, plain: tls === undefined, tls, onHttp2: undefined }),
     );
     logger.info("gRPC proxy listening for metrics", { address: text });
     logger.info("gRPC proxy server metrics URL serving");
-    return doors;
+    return listeners;
   } catch (error) {
-    await Promise.all(doors.map((door) => door.close(0)));
+    await Promise.all(listeners.map((listener) => listener.close(0)));
     throw error;
   }
 }

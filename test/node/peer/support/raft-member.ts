@@ -12,7 +12,7 @@ import type { Member } from "../../../../src/node/membership/member.ts";
 import { createPeerHandler } from "../../../../src/node/peer/peer-handler.ts";
 import type { PeerSink, PeerTransport } from "../../../../src/node/peer/ports.ts";
 import { PeerStats } from "../../../../src/node/peer/stats.ts";
-import { createPeerTransport } from "../../../../src/node/peer/transport.ts";
+import { HttpTransport } from "../../../../src/node/peer/transport.ts";
 import { confChangeIn } from "../../../../src/node/raft/conf-entry.ts";
 import { MemoryStorage } from "../../../../src/node/raft/memory-storage.ts";
 import {
@@ -107,7 +107,7 @@ export class RaftMember implements PeerSink {
       random: (limit) => Math.floor(Math.random() * limit),
     });
     this.stats = new PeerStats(this.id, name, Date.now());
-    this.transport = createPeerTransport({
+    this.transport = new HttpTransport({
       memberId: this.id,
       clusterId: founded.id,
       peerUrls: self.peerUrls,

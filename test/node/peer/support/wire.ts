@@ -6,7 +6,7 @@ import { onTestFinished } from "vitest";
 import { silentLogger } from "../../../../src/lib/logger.ts";
 import type { PeerSink, PeerTransport, PeerTransportOptions } from "../../../../src/node/peer/ports.ts";
 import { PeerStats } from "../../../../src/node/peer/stats.ts";
-import { createPeerTransport } from "../../../../src/node/peer/transport.ts";
+import { HttpTransport } from "../../../../src/node/peer/transport.ts";
 import { type Message, MessageType, message, NO_BYTES } from "../../../../src/node/raft/message.ts";
 
 export const CLUSTER = 0xc1a5n;
@@ -111,7 +111,7 @@ export async function openWire(id: bigint, options: Partial<PeerTransportOptions
   const url = `http://127.0.0.1:${port}`;
   const sink = new Recorder();
   const stats = new PeerStats(id, `m${id}`, Date.now());
-  const transport = createPeerTransport({
+  const transport = new HttpTransport({
     memberId: id,
     clusterId: CLUSTER,
     peerUrls: [url],

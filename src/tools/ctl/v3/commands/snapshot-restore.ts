@@ -34,7 +34,7 @@ import { SnapshotFolder } from "../../../../node/storage/snap/snapshot-folder.ts
 import { writeFileDurably } from "../../../../node/storage/snap/write-file.ts";
 import { createWal } from "../../../../node/storage/wal/wal.ts";
 import { systemResolver } from "../../../../wire/net/resolver.ts";
-import { createPatientResolver } from "../../../../wire/net/retrying-resolver.ts";
+import { RetryingResolver } from "../../../../wire/net/retrying-resolver.ts";
 import { formatId } from "../../../../wire/proto/member-id.ts";
 import { type Command, command } from "../../command.ts";
 import { only, refuse } from "../../exit.ts";
@@ -104,7 +104,7 @@ async function newCluster(flags: ClusterFlags): Promise<FoundedCluster> {
   const cluster = staticCluster(flags.initialCluster, flags.initialClusterToken);
   ownUrls(cluster, flags.name);
   checkUnique(cluster);
-  const resolver = createPatientResolver(systemResolver, silentLogger, new AbortController().signal);
+  const resolver = new RetryingResolver(systemResolver, silentLogger, new AbortController().signal);
   const advertised = flags.initialAdvertisePeerUrls.map((url) => url.text);
   await checkAdvertised(cluster, flags.name, advertised, resolver);
   return foundCluster(cluster.members, cluster.token);
