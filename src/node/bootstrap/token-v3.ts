@@ -6,7 +6,7 @@
 import { join } from "node:path/posix";
 import { RefusedError } from "../../lib/errors.ts";
 import { formatId, memberId } from "../../wire/proto/member-id.ts";
-import { Code } from "../../wire/proto/rpc-error.ts";
+import { Code, RpcError } from "../../wire/proto/rpc-error.ts";
 import {
   duplicateName,
   duplicateUrl,
@@ -17,7 +17,7 @@ import {
 } from "./initial-cluster.ts";
 import type { RegistrationMark } from "./registration-mark.ts";
 import { ClusterFullError, type Progress } from "./token-join.ts";
-import { type DiscoveryRpc, type RegistryPair, RpcFailure } from "./token-v3-rpc.ts";
+import type { DiscoveryRpc, RegistryPair } from "./token-v3-rpc.ts";
 
 export interface TokenV3Request {
   /** Exactly as given: it is hashed into every id. */
@@ -204,7 +204,7 @@ class TokenV3Join {
   async #backOff(during: Parameters<TokenV3Tools["retry"]>[0], error: unknown): Promise<void> {
     const { signal, retry, sleep } = this.#tools;
     signal.throwIfAborted();
-    if (!(error instanceof RpcFailure)) throw error;
+    if (!(error instanceof RpcError)) throw error;
     if (FINAL.includes(error.code) && !ETCD_TEXT.test(error.message))
       throw new RefusedError("refused_by_service", `discovery: ${error.message}`, { cause: error });
     this.#failures = Math.min(this.#failures + 1, BACKOFF_EXPONENT_MAX);

@@ -1,8 +1,8 @@
 /** Probes an unreachable endpoint for up to a second and suggests a fix. */
 import { isPeerPortResponse, probeConnection } from "../../wire/net/probe-connection.ts";
+import { proxyFor } from "../../wire/net/proxy-for.ts";
 import type { ClientTls } from "../../wire/pki/tls.ts";
 import type { Environment } from "./command.ts";
-import { proxyFor } from "./http-proxy.ts";
 
 const PATIENCE_MS = 1000;
 

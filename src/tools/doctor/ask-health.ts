@@ -2,12 +2,13 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { EnvironmentError } from "../../lib/errors.ts";
+import { GrpcClient } from "../../wire/net/grpc-client.ts";
+import type { ClientMethod } from "../../wire/net/grpc-client-stream.ts";
 import { requestMember } from "../../wire/net/http-client.ts";
 import { type ProbeResult, probeConnection } from "../../wire/net/probe-connection.ts";
 import type { ClientTls } from "../../wire/pki/tls.ts";
 import * as rpc from "../../wire/proto/gen/rpc.ts";
 import { RpcError } from "../../wire/proto/rpc-error.ts";
-import { ownCall, Upstream } from "../proxy/grpc-proxy/upstream.ts";
 import { hostOf } from "./hosts.ts";
 import type { ClockReading } from "./judge-clocks.ts";
 
@@ -87,10 +88,7 @@ async function askEndpoint(url: string, tls: ClientTls, timeoutMs: number): Prom
 }
 
 async function statusOf(url: string, tls: ClientTls, timeoutMs: number): Promise<rpc.StatusResponse> {
-  const request = rpc.encodeStatusRequest(rpc.newStatusRequest());
-  return rpc.decodeStatusResponse(
-    await call(url, tls, timeoutMs, "/etcdserverpb.Maintenance/Status", request),
-  );
+  return call(url, tls, timeoutMs, rpc.Maintenance.Status, {});
 }
 
 /** Returns the local member list of the first endpoint that responds. A linearizable read would need a leader. */
@@ -99,11 +97,9 @@ async function listMembers(
   tls: ClientTls,
   timeoutMs: number,
 ): Promise<readonly rpc.Member[]> {
-  const request = rpc.encodeMemberListRequest(rpc.newMemberListRequest({ linearizable: false }));
   for (const { url } of endpoints.filter(({ status }) => status !== undefined)) {
     try {
-      const answer = await call(url, tls, timeoutMs, "/etcdserverpb.Cluster/MemberList", request);
-      return rpc.decodeMemberListResponse(answer).members;
+      return (await call(url, tls, timeoutMs, rpc.Cluster.MemberList, { linearizable: false })).members;
     } catch (failure) {
       if (!(failure instanceof RpcError)) throw failure;
     }
@@ -111,28 +107,25 @@ async function listMembers(
   return [];
 }
 
-async function call(
+async function call<Q, R>(
   url: string,
   tls: ClientTls,
   timeoutMs: number,
-  path: string,
-  request: Uint8Array,
-): Promise<Uint8Array> {
-  const upstream = new Upstream({
+  method: ClientMethod<Q, R>,
+  request: Q,
+): Promise<R> {
+  const client = new GrpcClient({
     endpoints: [url],
     tls,
     isSecure: false,
-    sendBytesMax: ANSWER_BYTES_MAX,
+    attemptsMax: 1,
     receiveBytesMax: ANSWER_BYTES_MAX,
-    keepaliveMs: 0,
-    keepaliveTimeoutMs: 0,
-    permitWithoutStream: false,
     ignoresHttpProxy: true,
   });
   try {
-    return await upstream.unary(path, request, ownCall(timeoutMs), false);
+    return await client.call(method, request, { timeoutMs });
   } finally {
-    upstream.close();
+    client.close();
   }
 }
 

@@ -5,12 +5,12 @@ import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
 import { parseProxy, parseTokenUrl } from "../../node/bootstrap/token.ts";
 import { type Answer, readAnswer } from "../../node/bootstrap/token-answer.ts";
 import { readRegistry } from "../../node/bootstrap/token-v3.ts";
-import { openDiscoveryRpc, RpcFailure } from "../../node/bootstrap/token-v3-rpc.ts";
+import { openDiscoveryRpc } from "../../node/bootstrap/token-v3-rpc.ts";
 import type { DiscoveryV3Config } from "../../node/config/discovery-v3.ts";
 import { HttpClient, type TlsFiles, UnreachableError } from "../../wire/net/http-client.ts";
 import { probeConnection } from "../../wire/net/probe-connection.ts";
 import { ZonedUrl } from "../../wire/net/zoned-url.ts";
-import { Code } from "../../wire/proto/rpc-error.ts";
+import { Code, RpcError } from "../../wire/proto/rpc-error.ts";
 import { askService } from "./ask-service.ts";
 import { UNKNOWN_AUTHORITY } from "./judge-certificate.ts";
 import type { ServiceFacts } from "./judge-service.ts";
@@ -101,14 +101,15 @@ export async function askTokenV3(config: DiscoveryV3Config, timeoutMs: number): 
       rpc.close();
     }
   } catch (failure) {
-    const facts = failure instanceof RpcFailure ? failureOfRpc(failure) : undefined;
+    const facts = failure instanceof RpcError ? failureOfRpc(failure) : undefined;
     if (facts?.type === "unreachable") {
       const [endpoint = ""] = config.endpoints;
       const url = ZonedUrl.canParse(endpoint) ? new ZonedUrl(endpoint) : undefined;
       if (url === undefined) return facts;
       const obstacle = await obstacleAt(url, config, timeoutMs);
       const isProxied =
-        Boolean(process.env["https_proxy"]) && (await askServiceOfV3(config, timeoutMs))?.state === "ok";
+        Boolean(process.env["HTTPS_PROXY"] || process.env["https_proxy"]) &&
+        (await askServiceOfV3(config, timeoutMs))?.state === "ok";
       return { ...facts, obstacle: obstacle ?? (isProxied ? "proxy" : undefined) };
     }
     if (facts !== undefined) return facts;
@@ -132,7 +133,7 @@ async function askServiceOfV3(
   return askService(url, config.token, HttpClient.fromFiles(config), timeoutMs);
 }
 
-function failureOfRpc({ code, message: reason }: RpcFailure): TokenFacts {
+function failureOfRpc({ code, message: reason }: RpcError): TokenFacts {
   switch (code) {
     case Code.notFound:
       return { type: "unknown" };

@@ -1,4 +1,5 @@
 /** The order of calls, and what becomes of each answer; with a registry in memory that fails when it is told to. */
+
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 import { RefusedError } from "../../../src/lib/errors.ts";
@@ -9,9 +10,9 @@ import {
   type DiscoveryRpc,
   type RegistryEvent,
   type RegistryPair,
-  RpcFailure,
 } from "../../../src/node/bootstrap/token-v3-rpc.ts";
 import { formatId, memberId } from "../../../src/wire/proto/member-id.ts";
+import { type Code, RpcError } from "../../../src/wire/proto/rpc-error.ts";
 
 const TOKEN = "UPPER/TOKEN";
 const FOLDER = "/_etcd/registry/UPPER/TOKEN";
@@ -25,7 +26,7 @@ const valueOf = (n: number): string => `m${n}=${urlOf(n)}`;
 class Registry implements DiscoveryRpc {
   readonly calls: string[] = [];
   /** Text of a call to the failures that it has yet to meet. */
-  readonly failures = new Map<string, RpcFailure[]>();
+  readonly failures = new Map<string, RpcError[]>();
   /** What each watch tells; one that has told all fails. */
   readonly watches: RegistryEvent[][] = [];
   pairs: RegistryPair[] = [];
@@ -63,7 +64,7 @@ class Registry implements DiscoveryRpc {
   ): AsyncGenerator<readonly RegistryEvent[]> {
     await this.#came(`watch ${startRevision}`);
     for (const event of this.watches.shift() ?? []) yield [event];
-    throw new RpcFailure(UNAVAILABLE, "the watch has ended");
+    throw new RpcError(UNAVAILABLE, "the watch has ended");
   }
 
   close(): void {}
@@ -149,8 +150,8 @@ describe("the calls", () => {
 });
 
 describe("what fails is tried again", () => {
-  const failures = (count: number, code = UNAVAILABLE, text = "down"): RpcFailure[] =>
-    Array.from({ length: count }, () => new RpcFailure(code, text));
+  const failures = (count: number, code: Code = UNAVAILABLE, text = "down"): RpcError[] =>
+    Array.from({ length: count }, () => new RpcError(code, text));
 
   test("the check from its beginning, the put by itself; 2 s, 4 s … 256 s, and anew after a success", async () => {
     const registry = new Registry("1");
@@ -177,7 +178,7 @@ describe("what fails is tried again", () => {
     const registry = new Registry("2");
     const joining = join(registry);
     registry.watches.push([]);
-    registry.failures.set("watch 4", [new RpcFailure(1, "the watch was cancelled: history is compacted")]);
+    registry.failures.set("watch 4", [new RpcError(1, "the watch was cancelled: history is compacted")]);
     const { cluster } = joining;
     await expect.poll(() => registry.calls.includes("watch 4")).toBe(true);
     registry.store(keyOf(2), valueOf(2));
@@ -225,7 +226,7 @@ describe("what cannot be", () => {
 
   test("a token that the discovery service says is not there", async () => {
     const registry = new Registry();
-    registry.failures.set("size", [new RpcFailure(5, "this token expired")]);
+    registry.failures.set("size", [new RpcError(5, "this token expired")]);
     expect(await refusalOf(join(registry))).toMatchObject({
       code: "refused_by_service",
       message: "discovery: this token expired",
@@ -261,7 +262,7 @@ describe("what cannot be", () => {
 
   test("a put that the rules of a discovery service refuse", async () => {
     const registry = new Registry();
-    registry.failures.set("put", [new RpcFailure(9, 'member "m9" came by --discovery URL')]);
+    registry.failures.set("put", [new RpcError(9, 'member "m9" came by --discovery URL')]);
     expect(await refusalOf(join(registry))).toMatchObject({
       code: "refused_by_service",
       message: 'discovery: member "m9" came by --discovery URL',

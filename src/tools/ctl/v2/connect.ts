@@ -2,10 +2,10 @@
 
 import { HttpClient } from "../../../wire/net/http-client.ts";
 import { ConnectionPool } from "../../../wire/net/http-request.ts";
+import { proxyFor } from "../../../wire/net/proxy-for.ts";
 import { ZonedUrl } from "../../../wire/net/zoned-url.ts";
 import type { ClientTls } from "../../../wire/pki/tls.ts";
 import { ExitCode, Failure, failingWith } from "../exit.ts";
-import { proxyFor } from "../http-proxy.ts";
 import { srvEndpoints } from "../srv-endpoints.ts";
 import { openTls } from "../tls.ts";
 import { Client } from "./client.ts";

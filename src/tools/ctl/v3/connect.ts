@@ -1,8 +1,10 @@
 /** Opens a client from flags. Source: etcd `etcdctl/ctlv3/command/global.go`, `client/pkg/srv/srv.go`. */
-import { ExitCode, Failure, failingWith, refuse } from "../exit.ts";
+
+import { GrpcClient } from "../../../wire/net/grpc-client.ts";
+import { grpcTarget } from "../../../wire/net/grpc-target.ts";
+import { CallFailure, ExitCode, Failure, refuse } from "../exit.ts";
 import { secretAskedOnce } from "../input.ts";
 import { openTls, type TlsFlags } from "../tls.ts";
-import { Client } from "./client.ts";
 import type { GlobalValues, Session } from "./session.ts";
 
 /** A cluster's endpoints and credentials, from the global flags or the `--dest-…` flags of `make-mirror`. */
@@ -35,7 +37,7 @@ export function usesTls({ cert, key, cacert, insecureTransport }: ClusterFlags):
 }
 
 /** @throws Failure, or CallFailure if authentication fails. */
-export async function connect(cluster: ClusterFlags, times: GlobalValues): Promise<Client> {
+export async function connect(cluster: ClusterFlags, times: GlobalValues): Promise<GrpcClient> {
   const endpoints = cluster.endpoints
     .map((endpoint) => endpoint.trim())
     .filter((endpoint) => endpoint !== "");
@@ -44,20 +46,21 @@ export async function connect(cluster: ClusterFlags, times: GlobalValues): Promi
       hint: "--endpoints=HOST:PORT names members",
     });
   const isSecure = usesTls(cluster);
-  const needsTls = endpoints.some(
-    (endpoint) => /^(?:https|unixs):/.test(endpoint) || (isSecure && !/^\w+:\/\//.test(endpoint)),
-  );
-  const tls = needsTls ? await openTls(cluster) : undefined;
-  const options = {
+  const needsTls = endpoints.some((endpoint) => grpcTarget(endpoint, isSecure).secure);
+  const client = new GrpcClient({
     endpoints,
     isSecure,
-    tls: () => tls ?? { options: () => ({}) },
-    keepaliveMs: times.keepaliveTime,
-    keepaliveTimeoutMs: times.keepaliveTimeout,
-    dialTimeoutMs: times.dialTimeout,
+    tls: needsTls ? await openTls(cluster) : undefined,
+    keepalive: { intervalMs: times.keepaliveTime, timeoutMs: times.keepaliveTimeout },
     user: await userOf(cluster),
-  };
-  return failingWith({ exitCode: ExitCode.badConnection }, Client.connect(options));
+  });
+  try {
+    await client.logIn({ timeoutMs: times.dialTimeout });
+    return client;
+  } catch (error) {
+    client.close();
+    throw new CallFailure({ exitCode: ExitCode.badConnection }, error);
+  }
 }
 
 /** Like etcd's client, skips authentication without a password: a certificate may identify the user. */

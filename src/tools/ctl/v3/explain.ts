@@ -1,5 +1,5 @@
 /** Describes a failed call in etcdctl's wording and suggests a fix. */
-import { readEndpoint } from "../../../wire/grpc/endpoint-url.ts";
+import { grpcTarget } from "../../../wire/net/grpc-target.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import { CallFailure } from "../exit.ts";
 import { RESTORE_QUORUM } from "../quorum-advice.ts";
@@ -73,13 +73,7 @@ export async function hintFor(
   if (!NO_ANSWER.test(text)) return undefined;
   const { diagnoseAll } = await import("../diagnose.ts");
   const cluster = await session.cluster();
-  const urls = (endpoints ?? cluster.endpoints).map((endpoint) => {
-    const { target, isSecure } = readEndpoint(endpoint, usesTls(cluster));
-    const [scheme, rest] = target.startsWith("unix:")
-      ? ["unix", target.slice("unix:".length)]
-      : ["http", target];
-    return `${scheme}${isSecure ? "s" : ""}://${rest}`;
-  });
+  const urls = (endpoints ?? cluster.endpoints).map((each) => grpcTarget(each, usesTls(cluster)).text);
   const flags = { authority: "--cacert=FILE", certificate: "--cert=FILE --key=FILE" };
   const { environment } = session;
   return diagnoseAll(urls, { tls: await openTls(cluster), flags, environment }, NO_MAJORITY);

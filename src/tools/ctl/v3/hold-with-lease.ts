@@ -1,9 +1,8 @@
 /** Holds a lock or a leadership with a lease, and releases it at the end. */
-import { newRangeRequest } from "../../../wire/proto/gen/rpc.ts";
+import { KV, newRangeRequest } from "../../../wire/proto/gen/rpc.ts";
 import { ExitCode, Failure } from "../exit.ts";
 import { onInterrupt } from "../interrupted.ts";
 import { holdLease } from "./keep-alive.ts";
-import * as rpc from "./rpc.ts";
 import { type Connected, FOREVER } from "./session.ts";
 
 export interface LeaseHold {
@@ -23,7 +22,7 @@ export async function withTenure(
   const { signal, came } = onInterrupt();
   const { id, lost, release } = await holdLease(client, ttl);
   const keep: LeaseHold["keep"] = async (key, expired) => {
-    show("get", { response: await client.call(rpc.range, newRangeRequest({ key }), FOREVER) });
+    show("get", { response: await client.call(KV.Range, newRangeRequest({ key }), FOREVER) });
     const isLost = await Promise.race([lost.then(() => true), came.then(() => false)]);
     if (isLost) throw new Failure(ExitCode.error, expired);
   };

@@ -1,8 +1,8 @@
 /** Keeps a lease alive. Source: etcd `client/v3/lease.go`. */
+
 import { setTimeout as pause } from "node:timers/promises";
-import type { LeaseKeepAliveResponse } from "../../../wire/proto/gen/rpc.ts";
-import { type Client, isLost } from "./client.ts";
-import * as rpc from "./rpc.ts";
+import { canReopen, type GrpcClient } from "../../../wire/net/grpc-client.ts";
+import { Lease, type LeaseKeepAliveResponse } from "../../../wire/proto/gen/rpc.ts";
 import { FOREVER } from "./session.ts";
 
 const RETRY_MS = 500;
@@ -12,15 +12,14 @@ const RETRY_MS = 500;
  * @throws RpcError if the member rejects the renewal.
  */
 export async function* keepAlive(
-  client: Client,
+  client: GrpcClient,
   id: bigint,
   ended: AbortSignal = new AbortController().signal,
 ): AsyncGenerator<LeaseKeepAliveResponse, void, void> {
   let expiresAt = Number.POSITIVE_INFINITY;
   while (Date.now() < expiresAt && !ended.aborted) {
-    const stream = await client.talk(rpc.leaseKeepAlive);
-    stream.cancelBy(ended);
     try {
+      const stream = await client.stream(Lease.LeaseKeepAlive, { signal: ended });
       stream.write({ id });
       for await (const response of stream) {
         if (response.ttl <= 0) return;
@@ -31,9 +30,7 @@ export async function* keepAlive(
       }
     } catch (error) {
       if (ended.aborted) return;
-      if (!isLost(error)) throw error;
-    } finally {
-      stream.cancel();
+      if (!canReopen(error)) throw error;
     }
     await pause(RETRY_MS);
   }
@@ -48,8 +45,8 @@ export interface HeldLease {
 }
 
 /** Grants a lease and renews it in the background. @param ttl Seconds. */
-export async function holdLease(client: Client, ttl: number): Promise<HeldLease> {
-  const { id } = await client.call(rpc.leaseGrant, { ttl, id: 0n }, FOREVER);
+export async function holdLease(client: GrpcClient, ttl: number): Promise<HeldLease> {
+  const { id } = await client.call(Lease.LeaseGrant, { ttl, id: 0n }, FOREVER);
   const ending = new AbortController();
   const renewals = keepAlive(client, id, ending.signal);
   const lost = (async (): Promise<void> => {
@@ -63,7 +60,7 @@ export async function holdLease(client: Client, ttl: number): Promise<HeldLease>
     release: async () => {
       // The timer of the next renewal would keep the process running.
       ending.abort();
-      await client.call(rpc.leaseRevoke, { id }, { timeoutMs: RELEASE_MS }).catch(() => undefined);
+      await client.call(Lease.LeaseRevoke, { id }, { timeoutMs: RELEASE_MS }).catch(() => undefined);
     },
   };
 }

@@ -1,15 +1,15 @@
 /** The member list, also from a cluster that has lost its quorum. */
-import type { MemberListResponse } from "../../../wire/proto/gen/rpc.ts";
+
+import type { CallOptions, GrpcClient } from "../../../wire/net/grpc-client.ts";
+import { Cluster, type MemberListResponse } from "../../../wire/proto/gen/rpc.ts";
 import { Code, RpcError } from "../../../wire/proto/rpc-error.ts";
-import type { CallLimits, Client } from "./client.ts";
-import * as rpc from "./rpc.ts";
 
 /** Falls back to the member's local list, with a warning, if no quorum confirms it in time. @throws RpcError */
-export async function listMembers(client: Client, limits: CallLimits): Promise<MemberListResponse> {
+export async function listMembers(client: GrpcClient, options: CallOptions): Promise<MemberListResponse> {
   // The local list comes first, so that an unreachable member costs one timeout and not two.
-  const local = await client.call(rpc.memberList, { linearizable: false }, limits);
+  const local = await client.call(Cluster.MemberList, { linearizable: false }, options);
   try {
-    return await client.call(rpc.memberList, { linearizable: true }, limits);
+    return await client.call(Cluster.MemberList, { linearizable: true }, options);
   } catch (error) {
     if (!isUnconfirmed(error)) throw error;
     process.stderr.write("warning: no quorum confirmed the member list, so it may be out of date\n");

@@ -1,18 +1,19 @@
 /** A watch that resumes at the next revision after a lost connection. Source: etcd `client/v3/watch.go`. */
+
 import { setTimeout as pause } from "node:timers/promises";
+import { canReopen, type GrpcClient } from "../../../wire/net/grpc-client.ts";
+import type { GrpcClientStream } from "../../../wire/net/grpc-client-stream.ts";
 import {
   newWatchCreateRequest,
   newWatchRequest,
   newWatchResponse,
+  Watch,
   type WatchCreateRequest,
   type WatchRequest,
   type WatchResponse,
 } from "../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import { decoded } from "../../../wire/proto/wire.ts";
-import { type Client, isLost } from "./client.ts";
-import type { Exchange } from "./grpc-call.ts";
-import * as rpc from "./rpc.ts";
 
 const RETRY_MS = 250;
 
@@ -22,13 +23,13 @@ export interface WatchingOptions extends Partial<WatchCreateRequest> {
 }
 
 export class Watching {
-  readonly #client: Client;
+  readonly #client: GrpcClient;
   readonly #request: Partial<WatchCreateRequest>;
   readonly #metadata: Readonly<Record<string, string>>;
-  #stream: Exchange<WatchRequest, WatchResponse> | undefined;
+  #stream: GrpcClientStream<WatchRequest, WatchResponse> | undefined;
   #wantsProgress = false;
 
-  constructor(client: Client, { needsLeader, ...request }: WatchingOptions) {
+  constructor(client: GrpcClient, { needsLeader, ...request }: WatchingOptions) {
     this.#client = client;
     this.#request = request;
     this.#metadata = needsLeader ? { hasleader: "true" } : {};
@@ -41,7 +42,7 @@ export class Watching {
   async *responses(): AsyncGenerator<WatchResponse, void, void> {
     let { startRevision = 0 } = this.#request;
     for (;;) {
-      this.#stream = await this.#client.talk(rpc.watch, this.#metadata);
+      this.#stream = await this.#client.stream(Watch.Watch, { metadata: this.#metadata });
       try {
         const createRequest = newWatchCreateRequest({ ...this.#request, startRevision });
         this.#stream.write(newWatchRequest({ createRequest }));
@@ -58,13 +59,11 @@ export class Watching {
           startRevision = Math.max(startRevision, last + 1);
         }
       } catch (error) {
-        if (!isLost(error)) throw error;
+        if (!canReopen(error)) throw error;
         if (error instanceof RpcError && error.message === RPC_ERRORS.noLeader.message) {
           yield newWatchResponse({ canceled: true, cancelReason: error.message });
           return;
         }
-      } finally {
-        this.#stream.cancel();
       }
       await pause(RETRY_MS);
     }

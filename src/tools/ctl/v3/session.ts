@@ -1,10 +1,10 @@
 /** The context of a v3 command: global flags, the printer, and clients that connect on demand. */
 import { quoted } from "../../../lib/go-quote.ts";
+import type { CallOptions, GrpcClient } from "../../../wire/net/grpc-client.ts";
 import type { Environment } from "../command.ts";
 import { ExitCode, Failure } from "../exit.ts";
 import { write } from "../output.ts";
 import type { Answers, Printer } from "./answers.ts";
-import type { CallLimits, Client } from "./client.ts";
 import type { ClusterFlags } from "./connect.ts";
 
 /** The values of the global flags. Times are in milliseconds. */
@@ -30,10 +30,10 @@ export interface GlobalValues {
 }
 
 /** The options for calls to which etcdctl does not apply `--command-timeout`. */
-export const FOREVER: CallLimits = { timeoutMs: undefined };
+export const FOREVER: CallOptions = { timeoutMs: undefined };
 
 export interface Connected {
-  readonly client: Client;
+  readonly client: GrpcClient;
   /** Prints to standard output. @throws Failure if the format does not support the result. */
   readonly show: <K extends keyof Answers>(kind: K, answer: Answers[K]) => void;
 }
@@ -43,7 +43,7 @@ export class Session {
   /** The names of the flags set on the command line or in the environment. */
   readonly given: ReadonlySet<string>;
   readonly environment: Environment;
-  readonly #clients: Client[] = [];
+  readonly #clients: GrpcClient[] = [];
   #cluster: Promise<ClusterFlags> | undefined;
 
   constructor(values: GlobalValues, given: ReadonlySet<string>, environment: Environment) {
@@ -71,7 +71,7 @@ export class Session {
   }
 
   /** Opens a client that closes with the session. @throws Failure, or CallFailure if authentication fails. */
-  async open(cluster: ClusterFlags): Promise<Client> {
+  async open(cluster: ClusterFlags): Promise<GrpcClient> {
     const { connect } = await import("./connect.ts");
     const client = await connect(cluster, this.values);
     this.#clients.push(client);

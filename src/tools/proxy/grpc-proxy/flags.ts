@@ -14,7 +14,7 @@ import { parseFlags, refuseArguments } from "../../../lib/flags/parse.ts";
 import { type HostPort } from "../../../wire/net/listen.ts";
 import { parseHostPort, type SrvOptions } from "../gateway-flags.ts";
 
-/** Certificate, key and authority, as paths; empty for none. */
+/** The paths of a certificate, its key and a CA. Each is empty if unset. */
 export interface TlsFiles {
   readonly certFile: string;
   readonly keyFile: string;
@@ -31,21 +31,21 @@ export interface GrpcProxyOptions {
     | undefined;
   readonly endpoints: readonly string[];
   readonly srv: SrvOptions;
-  /** 0: never. */
+  /** 0 disables the sync. */
   readonly endpointsSyncMs: number;
   readonly dialKeepaliveMs: number;
   readonly dialKeepaliveTimeoutMs: number;
   readonly permitWithoutStream: boolean;
   readonly sendBytesMax: number;
   readonly receiveBytesMax: number;
-  /** Towards the cluster. */
+  /** TLS for connections to the cluster. */
   readonly clusterTls: TlsFiles & { readonly skipVerification: boolean };
-  /** Towards the clients. */
+  /** TLS for connections from clients. */
   readonly listenTls: TlsFiles & { readonly autoTls: boolean; readonly crlFile: string };
   readonly cipherSuites: readonly string[];
   readonly dataDir: string;
   readonly selfSignedCertValidityYears: number;
-  /** Empty: members are told of as they are. */
+  /** If this is empty, clients get the cluster's real member list. */
   readonly advertiseClientUrl: string;
   readonly resolverPrefix: string;
   readonly resolverTtlSeconds: number;
@@ -53,7 +53,7 @@ export interface GrpcProxyOptions {
   readonly isDebugging: boolean;
   readonly keepalive: { readonly minTimeMs: number; readonly intervalMs: number; readonly timeoutMs: number };
   readonly concurrentStreamsMax: number;
-  /** Flags that were given and change nothing. */
+  /** The given flags that have no effect. */
   readonly idle: readonly string[];
 }
 
@@ -70,13 +70,13 @@ const FLAGS = {
       "0s",
     ),
     "advertise-client-url": text(
-      "what clients are told to be the cluster, and what is registered; empty: the members themselves",
+      "address to register and to return as the member list; empty: return the real members",
       "127.0.0.1:23790",
       "HOST:PORT",
     ),
     "resolver-prefix": text("where proxies register in the cluster, the same for all of them", "", "PREFIX"),
     "resolver-ttl": integer("time to live of that registration, in seconds", 0, 0, MAX_INT32),
-    "metrics-addr": text("serves /metrics and /health on another address, too", "", "URL"),
+    "metrics-addr": text("additional address for /metrics and /health", "", "URL"),
     "data-dir": text("where the certificate of --auto-tls is kept", "default.proxy", "DIR"),
     debug: boolean("log on the level debug"),
     "enable-pprof": boolean("no effect: Go's; use Node.js' --cpu-prof or --inspect in NODE_OPTIONS"),
@@ -84,7 +84,7 @@ const FLAGS = {
   "Connections to the cluster": {
     "dial-keepalive-time": goDuration("after this without a word, the connection is tried; 0: never", "0s"),
     "dial-keepalive-timeout": goDuration("how long the answer to that may take", DURATION),
-    "permit-without-stream": boolean("try connections without calls, too"),
+    "permit-without-stream": boolean("also ping connections without calls"),
     "max-send-bytes": integer("bytes of a message to the cluster", 1_572_864, 0, MAX_INT32),
     "max-recv-bytes": integer("bytes of a message from the cluster", MAX_INT32, 0, MAX_INT32),
     cert: text("client certificate shown to the cluster (PEM)", "", "FILE"),
@@ -194,7 +194,7 @@ function unsupported(flag: string, alternative: string): UsageError {
   );
 }
 
-/** @throws UsageError in etcd's words, where it has any. */
+/** @throws UsageError with etcd's message, if it has one. */
 function check(values: FlagValues<MergedGroups<typeof FLAGS>>): void {
   const { resolverPrefix: prefix, resolverTtl: ttl, advertiseClientUrl: advertised } = values;
   if (prefix !== "" && ttl < 1)

@@ -1,53 +1,88 @@
-/** Calls that go to a member and come back as they are: bytes in, bytes out. */
-import type {
-  DuplexMethod,
-  ServerStream,
-  ServerStreamMethod,
-  UnaryMethod,
-} from "../../../wire/grpc/service.ts";
-import { rpcErrorOf, type Upstream } from "./upstream.ts";
+/** Forwards calls to a member without decoding their messages. */
+import type { Call, Method, ServerStream } from "../../../wire/grpc/service.ts";
+import type { CallOptions, GrpcClient } from "../../../wire/net/grpc-client.ts";
+import type { ClientMethod, GrpcClientStream } from "../../../wire/net/grpc-client-stream.ts";
+import { RpcError } from "../../../wire/proto/rpc-error.ts";
+import type { RpcMethodInfo } from "../../../wire/proto/rpc-method.ts";
 
-type Bytes = ServerStream<Uint8Array, Uint8Array>;
+export type RawMethod = ClientMethod<Uint8Array, Uint8Array>;
 
-/** @param isRepeatable It changes nothing. */
-export function forwardUnary(upstream: Upstream, path: string, isRepeatable: boolean): UnaryMethod {
-  return { type: "unary", answer: (request, call) => upstream.unary(path, request, call, isRepeatable) };
+export const identity = (bytes: Uint8Array): Uint8Array => bytes;
+
+/** The same method with messages that stay encoded. */
+export function rawMethod({ path, type, isRepeatable }: RpcMethodInfo): RawMethod {
+  return { path, type, isRepeatable, encodeRequest: identity, decodeResponse: identity };
 }
 
-export function forwardServerStream(upstream: Upstream, path: string): ServerStreamMethod {
+/** The metadata that makes a member treat two callers differently. */
+export function callerMetadata(call: Call): CallOptions["metadata"] {
   return {
-    type: "server_stream",
-    open(request, stream) {
-      const member = answersFrom(upstream, path, stream);
-      member.write(request);
-      member.end();
-    },
+    token: call.metadata("token"),
+    authorization: call.metadata("authorization"),
+    hasleader: call.metadata("hasleader"),
   };
 }
 
-export function forwardBidiStream(upstream: Upstream, path: string): DuplexMethod {
+/** Passes the deadline, cancellation and metadata of a client's call on to the member. */
+export function forwardedOptions(call: Call): CallOptions {
   return {
-    type: "bidi_stream",
-    open(stream) {
-      const member = answersFrom(upstream, path, stream);
-      member.on("drain", () => stream.resume());
-      stream.onMessage((message) => {
-        if (!member.write(message)) stream.pause();
-      });
-      stream.onEnd(() => member.end());
-    },
+    timeoutMs: call.deadline === undefined ? undefined : call.deadline - performance.now(),
+    signal: call.signal,
+    metadata: { ...callerMetadata(call), "client-api-version": call.metadata("client-api-version") },
   };
 }
 
-/** What the member says goes to the client, no faster than it reads. */
-function answersFrom(upstream: Upstream, path: string, stream: Bytes): ReturnType<Upstream["stream"]> {
-  const member = upstream.stream(path, stream.call);
-  member.on("metadata", () => stream.sendHeaders());
-  member.on("data", (message: Uint8Array) => {
-    if (!stream.writeEncoded(message)) member.pause();
-  });
-  stream.onDrain(() => member.resume());
-  member.on("error", (error) => stream.fail(rpcErrorOf(error)));
-  member.on("end", () => stream.end());
-  return member;
+export function forward(upstream: GrpcClient, info: RpcMethodInfo): Method {
+  const method = rawMethod(info);
+  const { type } = method;
+  if (type === "unary")
+    return { type, answer: (request, call) => upstream.call(method, request, forwardedOptions(call)) };
+  if (type === "server_stream") {
+    return {
+      type,
+      open: (request, stream) =>
+        void relay(upstream, method, stream, (member) => {
+          member.write(request);
+          member.end();
+        }),
+    };
+  }
+  return {
+    type,
+    open: (stream) =>
+      void relay(upstream, method, stream, (member) => {
+        member.on("drain", () => stream.resume());
+        stream.onMessage((message) => {
+          if (!member.write(message)) stream.pause();
+        });
+        stream.onEnd(() => member.end());
+      }),
+  };
+}
+
+/** Opens a stream to a member and relays its responses no faster than the client reads them. */
+async function relay(
+  upstream: GrpcClient,
+  method: RawMethod,
+  stream: ServerStream<Uint8Array, Uint8Array>,
+  sendRequests: (member: GrpcClientStream<Uint8Array, Uint8Array>) => void,
+): Promise<void> {
+  let drained: PromiseWithResolvers<void> | undefined;
+  stream.onDrain(() => drained?.resolve());
+  stream.call.onCancel(() => drained?.resolve());
+  try {
+    const member = await upstream.stream(method, forwardedOptions(stream.call));
+    member.on("response", () => stream.sendHeaders());
+    sendRequests(member);
+    for await (const message of member) {
+      if (stream.writeEncoded(message)) continue;
+      if (stream.call.isCanceled) return;
+      drained = Promise.withResolvers();
+      await drained.promise;
+    }
+    stream.end();
+  } catch (error) {
+    if (!(error instanceof RpcError)) throw error;
+    stream.fail(error);
+  }
 }

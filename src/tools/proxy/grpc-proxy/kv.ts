@@ -1,25 +1,65 @@
-/** The KV service as clients see it: serializable reads are cached. Source: etcd `server/proxy/grpcproxy/kv.go`. */
-import type * as rpc from "../../../wire/proto/gen/rpc.ts";
-import type { KvCalls } from "./member-kv.ts";
+/**
+ * The proxy's KV service. It caches serializable reads, and optionally keeps the revisions of reads from going backwards.
+ * Source: etcd `server/proxy/grpcproxy/kv.go`, `client/v3/ordering/kv.go`.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Logger } from "../../../lib/logger.ts";
+import { utf8Encode } from "../../../lib/utf8.ts";
+import type { Call } from "../../../wire/grpc/service.ts";
+import type { GrpcClient } from "../../../wire/net/grpc-client.ts";
+import * as rpc from "../../../wire/proto/gen/rpc.ts";
+import { Code, RpcError } from "../../../wire/proto/rpc-error.ts";
+import { forwardedOptions, type RawMethod, rawMethod } from "./forward.ts";
 import type { ProxyCounts } from "./metrics.ts";
 import { RangeCache } from "./range-cache.ts";
-import { type Passed, tokenOf } from "./upstream.ts";
+
+const RANGE = rawMethod(rpc.KV.Range);
+const PUT = rawMethod(rpc.KV.Put);
+const DELETE_RANGE = rawMethod(rpc.KV.DeleteRange);
+const TXN = rawMethod(rpc.KV.Txn);
+const READ_ONLY_TXN = { ...TXN, isRepeatable: true };
+const COMPACT = rawMethod(rpc.KV.Compact);
 
 const NO_KEY = new Uint8Array();
+const RECOVERY_RETRY_MS = 1000;
+/** An ordered read fails after this many stale responses per endpoint. */
+const STALE_READS_MAX = 5;
+const NO_GREATER_REVISION = new RpcError(
+  Code.unknown,
+  "etcdclient: no cluster members have a revision higher than the previously received revision",
+);
 
-export class Kv implements KvCalls {
-  readonly #keys: KvCalls;
+/** The handlers return encoded responses and throw RpcError. */
+export class KvProxy {
+  readonly #upstream: GrpcClient;
   readonly #counts: ProxyCounts;
   readonly #cache = new RangeCache();
+  /** The newest revision in any response, or undefined while ordering is off. */
+  #revision: number | undefined;
 
-  constructor(keys: KvCalls, counts: ProxyCounts) {
-    this.#keys = keys;
+  constructor(upstream: GrpcClient, counts: ProxyCounts) {
+    this.#upstream = upstream;
     this.#counts = counts;
   }
 
-  async range(request: rpc.RangeRequest, call: Passed): Promise<Uint8Array> {
+  /** Starts from a linearizable read, because the revisions that clients saw before a restart are unknown. */
+  async enableOrdering(logger: Logger): Promise<void> {
+    logger.info("waiting for linearized read from cluster to recover ordering");
+    const request = rpc.newRangeRequest({ key: utf8Encode("_"), keysOnly: true });
+    while (this.#revision === undefined) {
+      try {
+        this.#revision = (await this.#upstream.call(rpc.KV.Range, request, {})).header?.revision ?? 0;
+      } catch (error) {
+        if (!(error instanceof RpcError)) throw error;
+        logger.warn("ordering recovery failed, retrying in 1s", { error });
+        await sleep(RECOVERY_RETRY_MS);
+      }
+    }
+  }
+
+  async range(request: rpc.RangeRequest, call: Call): Promise<Uint8Array> {
     const cache = this.#cache;
-    const token = tokenOf(call) ?? "";
+    const token = call.metadata("token") ?? call.metadata("authorization") ?? "";
     if (request.serializable) {
       const cached = cache.get(request, token, performance.now());
       if (cached !== undefined) {
@@ -29,45 +69,59 @@ export class Kv implements KvCalls {
       this.#counts.cacheMisses++;
     }
     const { writes } = cache;
-    const answer = await this.#keys.range(request, call);
-    cache.add(request, token, answer, writes, performance.now());
+    const response = await this.#send(RANGE, rpc.encodeRangeRequest(request), call);
+    cache.add(request, token, response, writes, performance.now());
     this.#counts.cacheKeys = cache.size;
-    return answer;
+    return response;
   }
 
-  put(request: rpc.PutRequest, call: Passed): Promise<Uint8Array> {
-    return this.#write(
-      () => this.#keys.put(request, call),
-      () => this.#invalidate(request.key, NO_KEY),
-    );
+  put(request: rpc.PutRequest, call: Call): Promise<Uint8Array> {
+    return this.#write(PUT, rpc.encodePutRequest(request), call, () => this.#invalidate(request.key, NO_KEY));
   }
 
-  deleteRange(request: rpc.DeleteRangeRequest, call: Passed): Promise<Uint8Array> {
-    return this.#write(
-      () => this.#keys.deleteRange(request, call),
-      () => this.#invalidate(request.key, request.rangeEnd),
-    );
+  deleteRange(request: rpc.DeleteRangeRequest, call: Call): Promise<Uint8Array> {
+    const bytes = rpc.encodeDeleteRangeRequest(request);
+    return this.#write(DELETE_RANGE, bytes, call, () => this.#invalidate(request.key, request.rangeEnd));
   }
 
-  txn(request: rpc.TxnRequest, call: Passed): Promise<Uint8Array> {
-    return this.#write(
-      () => this.#keys.txn(request, call),
-      () => this.#invalidateTxn(request),
-    );
+  txn(request: rpc.TxnRequest, call: Call): Promise<Uint8Array> {
+    const bytes = rpc.encodeTxnRequest(request);
+    return [...request.success, ...request.failure].every(({ requestRange }) => requestRange !== undefined)
+      ? this.#send(READ_ONLY_TXN, bytes, call)
+      : this.#write(TXN, bytes, call, () => this.#invalidateTxn(request));
   }
 
-  async compact(request: rpc.CompactionRequest, call: Passed): Promise<Uint8Array> {
-    const answer = await this.#keys.compact(request, call);
+  async compact(request: rpc.CompactionRequest, call: Call): Promise<Uint8Array> {
+    const response = await this.#send(COMPACT, rpc.encodeCompactionRequest(request), call);
     this.#cache.compact(request.revision);
     this.#counts.cacheKeys = this.#cache.size;
-    return answer;
+    return response;
   }
 
-  /** Whether it is done or not known: what was cached before, or read meanwhile, counts no more. */
-  async #write(write: () => Promise<Uint8Array>, invalidate: () => void): Promise<Uint8Array> {
+  /** With ordering on, repeats a read until its revision is at least the newest one seen before. */
+  async #send(method: RawMethod, request: Uint8Array, call: Call): Promise<Uint8Array> {
+    for (let staleReads = 0; ; staleReads++) {
+      const seen = this.#revision ?? 0;
+      const response = await this.#upstream.call(method, request, forwardedOptions(call));
+      if (this.#revision === undefined) return response;
+      // Every response has its header in field 1, and a CompactionResponse has nothing else.
+      const revision = rpc.decodeCompactionResponse(response).header?.revision ?? 0;
+      this.#revision = Math.max(this.#revision, revision);
+      if (revision >= seen || !method.isRepeatable) return response;
+      if (staleReads >= STALE_READS_MAX * this.#upstream.endpoints.length) throw NO_GREATER_REVISION;
+    }
+  }
+
+  /** Invalidates again afterwards to drop concurrent reads. Even a failed write may have been applied. */
+  async #write(
+    method: RawMethod,
+    request: Uint8Array,
+    call: Call,
+    invalidate: () => void,
+  ): Promise<Uint8Array> {
     invalidate();
     try {
-      return await write();
+      return await this.#send(method, request, call);
     } finally {
       invalidate();
     }

@@ -1,14 +1,14 @@
-/** What a gRPC proxy counts, by etcd's names. Source: etcd `server/proxy/grpcproxy/metrics.go`. */
+/** The metrics of a gRPC proxy, with etcd's names. Source: etcd `server/proxy/grpcproxy/metrics.go`. */
 import { Counter, Gauge, type Registry } from "../../../lib/prom-client.ts";
 
 export interface ProxyCounts {
   cacheHits: number;
   cacheMisses: number;
-  /** Answers that are kept now. */
+  /** The current number of cached responses. */
   cacheKeys: number;
-  /** Watchers that share another's watch now. */
+  /** The current number of watchers that joined another watcher's watch. */
   watchersCoalescing: number;
-  /** Events that went to a watcher besides the first. */
+  /** Deliveries of events to watchers beyond the first of each watch. */
   eventsCoalescing: number;
 }
 
@@ -21,11 +21,11 @@ export function createProxyCounts(registry: Registry): ProxyCounts {
     eventsCoalescing: 0,
   };
   const gauge = (name: string, help: string, read: () => number): void => {
-    const made: Gauge = new Gauge({
+    const metric: Gauge = new Gauge({
       name: `etcd_grpc_proxy_${name}`,
       help,
       registers: [registry],
-      collect: (): void => made.set(read()),
+      collect: (): void => metric.set(read()),
     });
   };
   gauge("cache_hits_total", "Total number of cache hits", () => counts.cacheHits);

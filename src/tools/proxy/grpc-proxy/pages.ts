@@ -1,25 +1,26 @@
 /**
- * What a gRPC proxy serves over HTTP/1.1: whether the cluster and it itself are well, and what is counted, there and
- * here. Source: etcd `server/proxy/grpcproxy/health.go`, `metrics.go`, `server/etcdserver/api/etcdhttp/health.go`.
+ * The HTTP endpoints of a gRPC proxy: health and metrics of the cluster and of the proxy. Source: etcd
+ * `server/proxy/grpcproxy/health.go`, `metrics.go`, `server/etcdserver/api/etcdhttp/health.go`.
  */
-import { type IncomingMessage, request as requestPlain, type ServerResponse } from "node:http";
-import { request as requestSecure } from "node:https";
-import { isIP } from "node:net";
+
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { pipeline } from "node:stream/promises";
 import type { Logger } from "../../../lib/logger.ts";
 import type { Registry } from "../../../lib/prom-client.ts";
 import { utf8Encode } from "../../../lib/utf8.ts";
 import { failRequest } from "../../../wire/net/fail-request.ts";
-import { socketHost, ZonedUrl } from "../../../wire/net/zoned-url.ts";
+import type { GrpcClient } from "../../../wire/net/grpc-client.ts";
+import { grpcTarget } from "../../../wire/net/grpc-target.ts";
+import { finishRequest, startRequest } from "../../../wire/net/http-request.ts";
 import type { ClientTls } from "../../../wire/pki/tls.ts";
 import * as rpc from "../../../wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
-import { ownCall, rpcErrorOf, type Upstream } from "./upstream.ts";
 
 export interface PagesOptions {
-  readonly upstream: Upstream;
-  /** To this proxy, as clients reach it; undefined: it is not told where that is. */
-  readonly itself: Upstream | undefined;
-  /** Towards the cluster. */
+  readonly upstream: GrpcClient;
+  /** A client of this proxy, or undefined without `--advertise-client-url`. */
+  readonly selfClient: GrpcClient | undefined;
+  /** TLS for connections to the cluster. */
   readonly tls: ClientTls;
   readonly isSecure: boolean;
   readonly registry: Registry;
@@ -36,7 +37,7 @@ const CHECKED_KEY = utf8Encode("a");
 export function createPages(
   options: PagesOptions,
 ): (incoming: IncomingMessage, outgoing: ServerResponse) => void {
-  const { upstream, itself, registry, logger } = options;
+  const { upstream, selfClient, registry, logger } = options;
   const health =
     (check: () => Promise<string>): Page =>
     async (outgoing) => {
@@ -51,7 +52,7 @@ export function createPages(
     };
   const pages = new Map<string, Page>([
     ["/health", health(() => checkReads(upstream))],
-    ["/proxy/health", health(() => checkProxy(itself))],
+    ["/proxy/health", health(() => checkProxy(selfClient))],
     ["/metrics", (outgoing) => memberMetrics(options, outgoing)],
     [
       "/proxy/metrics",
@@ -73,88 +74,65 @@ export function createPages(
   };
 }
 
-/** As Go's `http.Error`. */
+/** Responds like Go's `http.Error`. */
 function plain(outgoing: ServerResponse, status: number, text: string): void {
   outgoing
     .writeHead(status, { "Content-Type": "text/plain; charset=utf-8", "X-Content-Type-Options": "nosniff" })
     .end(`${text}\n`);
 }
 
-/** @returns what is wrong; empty: nothing. Who is told that it may not read has got an answer, too. */
-async function checkReads(upstream: Upstream): Promise<string> {
+/** @returns the problem, or an empty string. A read that is denied still proves that the cluster responds. */
+async function checkReads(upstream: GrpcClient): Promise<string> {
   try {
-    const request = rpc.encodeRangeRequest(rpc.newRangeRequest({ key: CHECKED_KEY }));
-    await upstream.unary("/etcdserverpb.KV/Range", request, ownCall(CHECK_MS), true);
+    await upstream.call(rpc.KV.Range, rpc.newRangeRequest({ key: CHECKED_KEY }), { timeoutMs: CHECK_MS });
     return "";
   } catch (error) {
     if (!(error instanceof RpcError)) throw error;
     const { message } = error;
     if (message === RPC_ERRORS.permissionDenied.message || message === RPC_ERRORS.userEmpty.message)
       return "";
-    return `GET ERROR:${error.code === Code.deadlineExceeded ? "context deadline exceeded" : message}`;
+    return `GET ERROR:${message}`;
   }
 }
 
-async function checkProxy(itself: Upstream | undefined): Promise<string> {
-  if (itself === undefined) return "no connection to proxy";
-  return (await checkReads(itself)) || checkWatch(itself);
+async function checkProxy(selfClient: GrpcClient | undefined): Promise<string> {
+  if (selfClient === undefined) return "no connection to proxy";
+  return (await checkReads(selfClient)) || checkWatch(selfClient);
 }
 
-/** A watch begins, or is refused by an answer. */
-function checkWatch(itself: Upstream): Promise<string> {
-  return new Promise((resolve) => {
-    const stream = itself.stream("/etcdserverpb.Watch/Watch", ownCall(WATCH_CHECK_MS));
-    const settle = (reason: string): void => {
-      resolve(reason);
-      stream.cancel();
-    };
-    stream.on("data", () => settle(""));
-    stream.on("error", (error) =>
-      resolve(
-        rpcErrorOf(error).code === Code.deadlineExceeded ? "WATCH TIMEOUT" : `WATCH ERROR:${error.message}`,
-      ),
-    );
-    const createRequest = rpc.newWatchCreateRequest({ key: CHECKED_KEY });
-    stream.write(rpc.encodeWatchRequest(rpc.newWatchRequest({ createRequest })));
-  });
+/** Any response to a new watch counts as healthy, even a rejection. */
+async function checkWatch(selfClient: GrpcClient): Promise<string> {
+  try {
+    const stream = await selfClient.stream(rpc.Watch.Watch, { timeoutMs: WATCH_CHECK_MS });
+    stream.write(rpc.newWatchRequest({ createRequest: rpc.newWatchCreateRequest({ key: CHECKED_KEY }) }));
+    for await (const _response of stream) return "";
+    return "WATCH ERROR:EOF";
+  } catch (error) {
+    if (!(error instanceof RpcError)) throw error;
+    return error.code === Code.deadlineExceeded ? "WATCH TIMEOUT" : `WATCH ERROR:${error.message}`;
+  }
 }
 
-/** The metrics of one of the members, as it gives them. */
-function memberMetrics(
+/** Relays the metrics of a random member. */
+async function memberMetrics(
   { upstream, tls, isSecure, logger }: PagesOptions,
   outgoing: ServerResponse,
 ): Promise<void> {
   const { endpoints } = upstream;
   const endpoint = endpoints[Math.floor(Math.random() * endpoints.length)] ?? "";
-  const target = /^[a-z]+:\/\//.test(endpoint) ? endpoint : `${isSecure ? "https" : "http"}://${endpoint}`;
-  return new Promise((resolve) => {
-    const fail = (error: Error): void => {
-      logger.warn("failed to get the metrics of a member", { endpoint, error });
-      if (outgoing.headersSent) outgoing.destroy();
-      else plain(outgoing, 500, "Internal server error");
-      resolve();
-    };
-    if (!ZonedUrl.canParse(target)) {
-      fail(new Error("not an address of HTTP"));
-      return;
-    }
-    const url = new ZonedUrl("/metrics", new ZonedUrl(target));
-    const secure = url.protocol === "https:";
-    const named = isIP(url.hostname) === 0 ? {} : { servername: "" };
-    const asked = (secure ? requestSecure : requestPlain)(
-      url,
-      {
-        hostname: socketHost(url),
-        headers: { Host: url.host },
-        timeout: METRICS_MS,
-        ...(secure && { ...tls.options(), ...named }),
-      },
-      (answer) => {
-        outgoing.writeHead(200, { "Content-Type": "text/plain; version=0.0.4" });
-        answer.on("error", fail).on("end", resolve).pipe(outgoing);
-      },
-    );
-    asked.on("timeout", () => asked.destroy(new Error("i/o timeout")));
-    asked.on("error", fail).end();
-  });
+  try {
+    const request = startRequest({
+      target: grpcTarget(endpoint, isSecure),
+      method: "GET",
+      path: "/metrics",
+      headers: {},
+      tls: () => tls.options(),
+      signal: AbortSignal.timeout(METRICS_MS),
+    });
+    const response = await finishRequest(request);
+    await pipeline(response, outgoing.writeHead(200, { "Content-Type": "text/plain; version=0.0.4" }));
+  } catch (error) {
+    logger.warn("failed to get the metrics of a member", { endpoint, error });
+    if (!outgoing.headersSent) plain(outgoing, 500, "Internal server error");
+  }
 }

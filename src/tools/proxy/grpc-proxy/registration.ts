@@ -1,105 +1,134 @@
 /**
- * Proxies of one cluster find each other by keys under `--resolver-prefix`, each with a lease that its proxy keeps alive.
- * Clients that ask for the members are told of the proxies. Source: etcd `server/proxy/grpcproxy/register.go`,
- * `cluster.go`, `client/v3/naming/endpoints/internal/update.go`.
+ * Each proxy of a cluster registers a key under `--resolver-prefix`, with a lease that it keeps alive. Source: etcd
+ * `server/proxy/grpcproxy/register.go`, `cluster.go`, `client/v3/naming/endpoints/internal/update.go`.
  */
+
 import { hostname } from "node:os";
-import { setTimeout as pause } from "node:timers/promises";
-import { latin1Of } from "../../../lib/latin1.ts";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "../../../lib/logger.ts";
 import { utf8Decode, utf8Encode } from "../../../lib/utf8.ts";
+import type { GrpcClient } from "../../../wire/net/grpc-client.ts";
 import * as rpc from "../../../wire/proto/gen/rpc.ts";
+import { prefixEnd } from "../../../wire/proto/prefix-end.ts";
 import { RpcError } from "../../../wire/proto/rpc-error.ts";
-import type { KvCalls } from "./member-kv.ts";
-import { Session } from "./session.ts";
-import { ownCall, type Upstream } from "./upstream.ts";
+import type { GrpcProxyOptions } from "./flags.ts";
 
-export interface RegistrationOptions {
-  readonly upstream: Pick<Upstream, "unary" | "stream">;
-  readonly kv: Pick<KvCalls, "put" | "range">;
-  readonly prefix: string;
-  /** `--advertise-client-url` */
-  readonly address: string;
-  readonly ttlSeconds: number;
-  readonly logger: Logger;
-}
-
-/** What a key says: etcd's `Update`, of which 0 adds. */
+/** The value of a key: etcd's `Update`, in which `Op` 0 adds an endpoint. */
 interface Registered {
   readonly Op: number;
   readonly Addr: string;
-  /** JSON in a text. */
+  /** A JSON document. */
   readonly Metadata: string;
 }
 
-const CALL_MS = 5000;
-const RETRY_MS = 1000;
+const CALL = { timeoutMs: 5000 };
+/** A shutdown waits at most this long for the lease to be revoked. */
+const REVOKE_MS = 2000;
+const REGISTER_RETRY_MS = 1000;
+const RENEW_RETRY_MS = 500;
+const RENEWALS_PER_TTL = 3;
 
-/** Registers, and again whenever the lease is lost, until it is stopped. */
+/** Registers the proxy, and registers it again whenever the lease is lost. */
 export class Registration {
-  readonly #options: RegistrationOptions;
+  readonly #upstream: GrpcClient;
+  readonly #options: GrpcProxyOptions;
+  readonly #logger: Logger;
   readonly #stopping = new AbortController();
   readonly #done: Promise<void>;
 
-  constructor(options: RegistrationOptions) {
+  constructor(upstream: GrpcClient, options: GrpcProxyOptions, logger: Logger) {
+    this.#upstream = upstream;
     this.#options = options;
+    this.#logger = logger;
     this.#done = this.#run();
   }
 
-  /** Clients are told of it no more. */
+  /** Removes the registration. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#done;
   }
 
   async #run(): Promise<void> {
-    const { upstream, ttlSeconds, logger } = this.#options;
     const { signal } = this.#stopping;
     while (!signal.aborted) {
       try {
-        const session = await Session.open(upstream, ttlSeconds);
-        const stop = (): void => session.abandon();
-        signal.addEventListener("abort", stop);
-        try {
-          await this.#register(session.lease);
-          await session.over;
-        } finally {
-          signal.removeEventListener("abort", stop);
-          await session.revoke();
-        }
+        await this.#register();
         if (signal.aborted) return;
-        logger.warn("session expired; possible network partition or server restart");
-        logger.warn("creating a new session to rejoin");
+        this.#logger.warn("session expired; possible network partition or server restart");
+        this.#logger.warn("creating a new session to rejoin");
       } catch (error) {
         if (!(error instanceof RpcError)) throw error;
-        if (!signal.aborted) logger.warn("failed to create a session", { error });
+        if (!signal.aborted) this.#logger.warn("failed to create a session", { error });
       }
-      await pause(RETRY_MS, undefined, { signal }).catch(() => undefined);
+      await sleep(REGISTER_RETRY_MS, undefined, { signal }).catch(() => undefined);
     }
   }
 
-  async #register(lease: bigint): Promise<void> {
-    const { kv, prefix, address, ttlSeconds, logger } = this.#options;
-    const value: Registered = { Op: 0, Addr: address, Metadata: JSON.stringify({ name: hostname() }) };
-    const key = utf8Encode(`${prefix}/${address}`);
-    const request = rpc.newPutRequest({ key, value: utf8Encode(JSON.stringify(value)), lease });
-    await kv.put(request, ownCall(CALL_MS));
-    logger.info("registered session with lease", { addr: address, "lease-ttl": ttlSeconds });
+  /** Returns when the lease is lost or the proxy stops. @throws RpcError */
+  async #register(): Promise<void> {
+    const upstream = this.#upstream;
+    const { resolverPrefix, advertiseClientUrl: address, resolverTtlSeconds } = this.#options;
+    const registered: Registered = { Op: 0, Addr: address, Metadata: JSON.stringify({ name: hostname() }) };
+    const key = utf8Encode(`${resolverPrefix}/${address}`);
+    const value = utf8Encode(JSON.stringify(registered));
+    const sentAt = performance.now();
+    const { id, ttl } = await upstream.call(rpc.Lease.LeaseGrant, { id: 0n, ttl: resolverTtlSeconds }, CALL);
+    try {
+      await upstream.call(rpc.KV.Put, rpc.newPutRequest({ key, value, lease: id }), CALL);
+      this.#logger.info("registered session with lease", { addr: address, "lease-ttl": resolverTtlSeconds });
+      await this.#keepAlive(id, sentAt + ttl * 1000);
+    } finally {
+      // A lease that cannot be revoked expires.
+      await upstream.call(rpc.Lease.LeaseRevoke, { id }, { timeoutMs: REVOKE_MS }).catch(() => undefined);
+    }
+  }
+
+  /** @param grantedUntil The earliest expiry of the lease, on the clock of `performance.now()`. */
+  async #keepAlive(id: bigint, grantedUntil: number): Promise<void> {
+    const { signal } = this.#stopping;
+    let expiresAt = grantedUntil;
+    let hasFailed = false;
+    for (let now = performance.now(); now < expiresAt && !signal.aborted; now = performance.now()) {
+      const waitMs = hasFailed ? RENEW_RETRY_MS : (expiresAt - now) / RENEWALS_PER_TTL;
+      await sleep(waitMs, undefined, { signal }).catch(() => undefined);
+      const sentAt = performance.now();
+      const ttl = await this.#renew(id, signal);
+      hasFailed = ttl === undefined;
+      if (ttl !== undefined) expiresAt = sentAt + ttl * 1000;
+    }
+  }
+
+  /**
+   * Each renewal has its own stream, so that a member that hangs delays only one of them.
+   * @returns the new TTL in seconds, 0 or less if the lease is gone, or undefined if the call failed.
+   */
+  async #renew(id: bigint, signal: AbortSignal): Promise<number | undefined> {
+    let ttl: number | undefined;
+    try {
+      const stream = await this.#upstream.stream(rpc.Lease.LeaseKeepAlive, { ...CALL, signal });
+      stream.write({ id });
+      for await (const response of stream) {
+        ttl = response.ttl;
+        stream.end();
+      }
+    } catch (error) {
+      if (!(error instanceof RpcError)) throw error;
+    }
+    return ttl;
   }
 }
 
-/** The proxies that are registered, as members. @throws RpcError */
+/** Returns the registered proxies as members. @throws RpcError */
 export async function registeredProxies(
-  kv: Pick<KvCalls, "range">,
+  upstream: GrpcClient,
   prefix: string,
 ): Promise<readonly rpc.Member[]> {
   const key = utf8Encode(prefix);
-  const rangeEnd = key.slice();
-  // A prefix is text in UTF-8, which has no byte 255.
-  rangeEnd[rangeEnd.length - 1] = (rangeEnd.at(-1) ?? 0) + 1;
-  const answer = await kv.range(rpc.newRangeRequest({ key, rangeEnd }), ownCall(CALL_MS));
-  return rpc.decodeRangeResponse(answer).kvs.flatMap((pair) => {
-    if ("encoded" in pair || !latin1Of(pair.key).startsWith(latin1Of(key))) return [];
+  const request = rpc.newRangeRequest({ key, rangeEnd: prefixEnd(key) });
+  const { kvs } = await upstream.call(rpc.KV.Range, request, CALL);
+  return kvs.flatMap((pair) => {
+    if ("encoded" in pair) return [];
     const found = parseRegistered(utf8Decode(pair.value));
     return found === undefined ? [] : [found];
   });
@@ -112,7 +141,7 @@ function parseRegistered(text: string): rpc.Member | undefined {
     const { name = "" } = JSON.parse(String(metadata)) as { name?: unknown };
     return rpc.newMember({ name: String(name), clientUrls: [address] });
   } catch {
-    // Not one of ours: anybody may write there.
+    // Any client can write other values under the prefix.
     return undefined;
   }
 }

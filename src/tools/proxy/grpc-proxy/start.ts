@@ -1,9 +1,8 @@
-/** A gRPC proxy on its address. Source: etcd `server/etcdmain/grpc_proxy.go` (startGRPCProxy). */
+/** Starts and stops a gRPC proxy. Source: etcd `server/etcdmain/grpc_proxy.go` (startGRPCProxy). */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as pause } from "node:timers/promises";
 import { UsageError } from "../../../lib/errors.ts";
-import { bytesOfLatin1 } from "../../../lib/latin1.ts";
 import { type Logger, silentLogger } from "../../../lib/logger.ts";
 import { Registry } from "../../../lib/prom-client.ts";
 import { KEYSPACE_LIMITS, SlowClientBudget } from "../../../lib/slow-client-budget.ts";
@@ -11,6 +10,7 @@ import { throttledLog } from "../../../lib/throttled-log.ts";
 import { createGrpcMetrics } from "../../../node/api/v3/grpc-metrics.ts";
 import { GrpcServer } from "../../../wire/grpc/server.ts";
 import { connectionLimit, warnOfLowConnectionLimit } from "../../../wire/net/connection-limit.ts";
+import { GrpcClient } from "../../../wire/net/grpc-client.ts";
 import { Listener, type ListenerOptions } from "../../../wire/net/listener.ts";
 import { commonNameOf } from "../../../wire/pki/allowed-names.ts";
 import { opensslCiphers } from "../../../wire/pki/cipher-suites.ts";
@@ -19,30 +19,27 @@ import { certificateIn, type KeyPairFiles } from "../../../wire/pki/key-pair.ts"
 import { selfSigned } from "../../../wire/pki/self-signed.ts";
 import { DEFAULT_PROTOCOL, openServerTls } from "../../../wire/pki/server-tls.ts";
 import type { ClientTls, ServerTls } from "../../../wire/pki/tls.ts";
-import * as rpc from "../../../wire/proto/gen/rpc.ts";
-import { RpcError } from "../../../wire/proto/rpc-error.ts";
 import { srvEndpoints } from "../srv-endpoints.ts";
 import type { GrpcProxyOptions } from "./flags.ts";
-import { Kv } from "./kv.ts";
-import { type KvCalls, MemberKv } from "./member-kv.ts";
-import { listMembers, type MembersOptions, syncEndpoints } from "./members.ts";
+import { KvProxy } from "./kv.ts";
+import { listProxies, syncEndpoints } from "./members.ts";
 import { createMethods } from "./methods.ts";
 import { createProxyCounts } from "./metrics.ts";
 import { createPages } from "./pages.ts";
 import { Registration } from "./registration.ts";
-import { ownCall, Upstream } from "./upstream.ts";
 import { WatchProxy } from "./watch.ts";
 
 export interface GrpcProxy {
-  /** As bound, as a URL. */
+  /** The URL of the bound address. */
   readonly url: string;
-  /** @param deadlineMs What is in flight then is cut. */
+  /** @param deadlineMs Calls that still run after this time are canceled. */
   close(deadlineMs: number): Promise<void>;
 }
 
-/** As grpc-go takes where nothing is said, and etcd's proxy says nothing. */
+/** grpc-go's default, which etcd's proxy does not change. */
 const CLIENT_MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
-const RECOVER_MS = 1000;
+/** The attempts per call, as in etcd's client. */
+const ATTEMPTS_MAX = 100;
 const LIMITS: ListenerOptions["limits"] = {
   headerBytesMax: 1024 * 1024 + 4096,
   headerCountMax: 2000,
@@ -57,43 +54,32 @@ const LIMITS: ListenerOptions["limits"] = {
 };
 const NO_NAMES = { commonNames: [], hostnames: [] };
 
-/** @throws UsageError, EnvironmentError for what it cannot be started with. */
+/** @throws UsageError, EnvironmentError */
 export async function startGrpcProxy(options: GrpcProxyOptions, logger: Logger): Promise<GrpcProxy> {
-  const opened: (() => unknown)[] = [];
-  const close = async (): Promise<void> => {
-    for (const each of opened.toReversed()) await each();
+  // These run in reverse order, both at shutdown and after a failed start.
+  const closers: ((deadlineMs: number) => unknown)[] = [];
+  const close = async (deadlineMs: number): Promise<void> => {
+    for (const closer of closers.toReversed()) await closer(deadlineMs);
   };
   try {
     warnOfLowConnectionLimit(logger);
-    const front = await openFront(options, logger);
-    const clusterTls = openClusterTls(options, logger);
-    const upstream = new Upstream({
-      ...upstreamOptions(options, clusterTls),
-      endpoints: await endpointsOf(options, logger),
-      isSecure: hasClusterTls(options),
-    });
-    opened.push(() => upstream.close());
-    const itself = openItself(options, front, clusterTls);
-    if (itself !== undefined) {
-      opened.push(() => itself.close());
-      logger.info("create proxy client", { grpcProxyAdvertiseClientURL: options.advertiseClientUrl });
-    }
+    const serverTls = await openListenTls(options, logger);
+    const tls = openClusterTls(options, logger);
+    const isSecure = hasClusterTls(options);
+    const upstream = createClient(options, await endpointsOf(options, logger), isSecure, tls);
+    closers.push(() => upstream.close());
+    const selfClient = createSelfClient(options, serverTls, tls, logger);
+    closers.push(() => selfClient?.close());
     const registry = new Registry();
     const counts = createProxyCounts(registry);
     const metrics = createGrpcMetrics(registry, false, logger.named("grpcproxy"));
-    const keys = new MemberKv({ upstream, isOrdered: options.isOrdered });
-    if (options.isOrdered) await recoverOrder(keys, logger);
+    const kv = new KvProxy(upstream, counts);
+    if (options.isOrdered) await kv.enableOrdering(logger);
     const watch = new WatchProxy({ upstream, counts, logger: logger.named("grpcproxy/watch.go") });
-    opened.push(() => watch.close());
-    const { advertiseClientUrl: address, resolverPrefix } = options;
-    const members: MembersOptions = { upstream, kv: keys, address, prefix: resolverPrefix, logger };
+    const listMembers =
+      options.advertiseClientUrl === "" ? undefined : () => listProxies(upstream, options, logger);
     const server = new GrpcServer({
-      methods: createMethods({
-        upstream,
-        kv: new Kv(keys, counts),
-        watch,
-        listMembers: (request, call) => listMembers(members, request, call),
-      }),
+      methods: createMethods({ upstream, kv, watch, listMembers }),
       limits: {
         receiveBytesMax: CLIENT_MESSAGE_BYTES_MAX,
         concurrentStreamsMax: options.concurrentStreamsMax || Number.POSITIVE_INFINITY,
@@ -103,39 +89,29 @@ export async function startGrpcProxy(options: GrpcProxyOptions, logger: Logger):
       metrics: metrics.ofMethod,
       logger,
     });
-    const onRequest = createPages({
-      upstream,
-      itself,
-      tls: clusterTls,
-      isSecure: hasClusterTls(options),
-      registry,
-      logger,
-    });
+    const onRequest = createPages({ upstream, selfClient, tls, isSecure, registry, logger });
     const listeners = await openListeners(
       options,
-      front,
+      serverTls,
       onRequest,
       (socket) => server.serve(socket),
       logger,
     );
-    opened.push(() => Promise.all(listeners.map((listener) => listener.close(0))));
-    const stops = startChores(options, upstream, keys, logger);
+    closers.push((deadlineMs) => Promise.all([server, ...listeners].map((each) => each.close(deadlineMs))));
+    // Watches never finish, so they must end before the server waits for its calls.
+    closers.push(() => watch.close());
+    if (options.endpointsSyncMs > 0) {
+      const timer = setInterval(() => void syncEndpoints(upstream, logger), options.endpointsSyncMs);
+      closers.push(() => clearInterval(timer));
+    }
+    if (options.resolverPrefix !== "") {
+      const registration = new Registration(upstream, options, logger.named("grpcproxy/register.go"));
+      closers.push(() => registration.stop());
+    }
     logger.info("started gRPC proxy", { address: options.listenText });
-    return {
-      url: listeners[0]?.urls[0] ?? "",
-      async close(deadlineMs) {
-        await Promise.all(stops.map((stop) => stop()));
-        watch.close();
-        await Promise.all([
-          server.close(deadlineMs),
-          ...listeners.map((listener) => listener.close(deadlineMs)),
-        ]);
-        itself?.close();
-        upstream.close();
-      },
-    };
+    return { url: listeners[0]?.urls[0] ?? "", close };
   } catch (error) {
-    await close();
+    await close(0);
     throw error;
   }
 }
@@ -145,51 +121,9 @@ async function endpointsOf(options: GrpcProxyOptions, logger: Logger): Promise<r
   return found.length > 0 ? found.map(({ url }) => url) : options.endpoints;
 }
 
-function startChores(
-  options: GrpcProxyOptions,
-  upstream: Upstream,
-  keys: KvCalls,
-  logger: Logger,
-): (() => unknown)[] {
-  const stops: (() => unknown)[] = [];
-  if (options.endpointsSyncMs > 0) {
-    const timer = setInterval(() => void syncEndpoints(upstream, logger), options.endpointsSyncMs);
-    stops.push(() => clearInterval(timer));
-  }
-  const { resolverPrefix: prefix, advertiseClientUrl: address, resolverTtlSeconds: ttlSeconds } = options;
-  if (prefix !== "") {
-    const registerLogger = logger.named("grpcproxy/register.go");
-    const registration = new Registration({
-      upstream,
-      kv: keys,
-      prefix,
-      address,
-      ttlSeconds,
-      logger: registerLogger,
-    });
-    stops.push(() => registration.stop());
-  }
-  return stops;
-}
-
-/** What was seen before the start is not known any more: one read of now, and nothing goes back behind it. */
-async function recoverOrder(keys: KvCalls, logger: Logger): Promise<void> {
-  logger.info("waiting for linearized read from cluster to recover ordering");
-  for (;;) {
-    try {
-      await keys.range(rpc.newRangeRequest({ key: bytesOfLatin1("_"), keysOnly: true }), ownCall(undefined));
-      return;
-    } catch (error) {
-      if (!(error instanceof RpcError)) throw error;
-      logger.warn("ordering recovery failed, retrying in 1s", { error });
-      await pause(RECOVER_MS);
-    }
-  }
-}
-
 async function openListeners(
   options: GrpcProxyOptions,
-  front: ServerTls | undefined,
+  serverTls: ServerTls | undefined,
   onRequest: NonNullable<ListenerOptions["onRequest"]>,
   onHttp2: NonNullable<ListenerOptions["onHttp2"]>,
   logger: Logger,
@@ -207,8 +141,8 @@ async function openListeners(
       ...common,
       address: options.listen,
       namedBy: `--listen-addr ${options.listenText}`,
-      plain: front === undefined,
-      tls: front,
+      plain: serverTls === undefined,
+      tls: serverTls,
       onHttp2,
     }),
   ];
@@ -218,7 +152,7 @@ async function openListeners(
   try {
     const { address, isSecure, text } = metrics;
     const namedBy = `--metrics-addr ${text}`;
-    const tls = isSecure ? front : undefined;
+    const tls = isSecure ? serverTls : undefined;
     listeners.push(
       await Listener.open({ ...common, address, namedBy, plain: tls === undefined, tls, onHttp2: undefined }),
     );
@@ -231,9 +165,7 @@ async function openListeners(
   }
 }
 
-// ---- TLS
-
-async function openFront(options: GrpcProxyOptions, logger: Logger): Promise<ServerTls | undefined> {
+async function openListenTls(options: GrpcProxyOptions, logger: Logger): Promise<ServerTls | undefined> {
   const { certFile, keyFile, trustedCaFile, crlFile, autoTls } = options.listenTls;
   const folder = join(options.dataDir, "fixtures", "proxy");
   const files: KeyPairFiles | undefined =
@@ -280,37 +212,44 @@ function openClusterTls({ clusterTls }: GrpcProxyOptions, logger: Logger): Clien
   return tls;
 }
 
-/** Any of the flags says that endpoints without a scheme have TLS. */
+/** Any of these flags enables TLS for endpoints without a scheme. */
 function hasClusterTls({ clusterTls }: GrpcProxyOptions): boolean {
   return clusterTls.certFile !== "" || clusterTls.trustedCaFile !== "" || clusterTls.skipVerification;
 }
 
-function upstreamOptions(
+function createClient(
   options: GrpcProxyOptions,
+  endpoints: readonly string[],
+  isSecure: boolean,
   tls: ClientTls,
-): Omit<ConstructorParameters<typeof Upstream>[0], "endpoints" | "isSecure"> {
-  const { sendBytesMax, receiveBytesMax, permitWithoutStream } = options;
-  return {
+): GrpcClient {
+  return new GrpcClient({
+    endpoints,
+    isSecure,
     tls,
-    sendBytesMax,
-    receiveBytesMax,
-    keepaliveMs: options.dialKeepaliveMs,
-    keepaliveTimeoutMs: options.dialKeepaliveTimeoutMs,
-    permitWithoutStream,
-  };
+    isRoundRobin: true,
+    attemptsMax: ATTEMPTS_MAX,
+    sendBytesMax: options.sendBytesMax,
+    receiveBytesMax: options.receiveBytesMax,
+    keepalive: {
+      intervalMs: options.dialKeepaliveMs,
+      timeoutMs: options.dialKeepaliveTimeoutMs,
+      permitWithoutStream: options.permitWithoutStream,
+    },
+  });
 }
 
-/** To itself, as a client: who has made its own certificate believes it. */
-function openItself(
+/** The client with which `/proxy/health` calls this proxy. It does not verify an `--auto-tls` certificate. */
+function createSelfClient(
   options: GrpcProxyOptions,
-  front: ServerTls | undefined,
+  serverTls: ServerTls | undefined,
   clusterTls: ClientTls,
-): Upstream | undefined {
+  logger: Logger,
+): GrpcClient | undefined {
   const { advertiseClientUrl, listenTls } = options;
   if (advertiseClientUrl === "") return undefined;
-  const common = upstreamOptions(options, clusterTls);
-  if (front === undefined)
-    return new Upstream({ ...common, endpoints: [advertiseClientUrl], isSecure: false });
+  logger.info("create proxy client", { grpcProxyAdvertiseClientURL: advertiseClientUrl });
+  if (serverTls === undefined) return createClient(options, [advertiseClientUrl], false, clusterTls);
   const { certFile, keyFile, trustedCaFile, autoTls } = listenTls;
   const tls = openClientTls(
     {
@@ -321,5 +260,5 @@ function openItself(
     },
     silentLogger,
   );
-  return new Upstream({ ...common, tls, endpoints: [advertiseClientUrl], isSecure: true });
+  return createClient(options, [advertiseClientUrl], true, tls);
 }

@@ -1,43 +1,45 @@
 /**
- * Watches at a member for many clients: those who see the same (one token) and want the same of the leader share a
- * stream, and those of them who watch the same keys share a watch. A stream that breaks is opened again, and each watch
- * goes on where it was. Source: etcd `server/proxy/grpcproxy/watch_broadcast.go`, `watch_broadcasts.go`, `watcher.go`,
- * `client/v3/watch.go`. Unlike there, a watch that is behind is not taken for one that has caught up.
+ * One watch stream to a member, shared by all clients with the same token and leader requirement. Clients that watch the
+ * same keys also share a watch. A broken stream is reopened, and each watch resumes at its next revision. Source: etcd
+ * `server/proxy/grpcproxy/watch_broadcast.go`, `watch_broadcasts.go`, `watcher.go`, `client/v3/watch.go`. Unlike etcd,
+ * this code never treats a watch that is behind as caught up.
  */
+
 import { latin1Of } from "../../../lib/latin1.ts";
 import type { Logger } from "../../../lib/logger.ts";
+import type { CallOptions, GrpcClient } from "../../../wire/net/grpc-client.ts";
+import type { GrpcClientStream } from "../../../wire/net/grpc-client-stream.ts";
 import { type Event, EventType } from "../../../wire/proto/gen/kv.ts";
 import {
-  decodeWatchResponse,
-  encodeWatchRequest,
   FilterType,
   newWatchCancelRequest,
   newWatchProgressRequest,
   newWatchRequest,
   newWatchResponse,
   type ResponseHeader,
+  Watch,
   type WatchCreateRequest,
+  type WatchRequest,
   type WatchResponse,
 } from "../../../wire/proto/gen/rpc.ts";
-import { Code, RPC_ERRORS, type RpcError } from "../../../wire/proto/rpc-error.ts";
+import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import type { ProxyCounts } from "./metrics.ts";
-import { ownCall, rpcErrorOf, type Upstream, type UpstreamStream } from "./upstream.ts";
 
 export interface LaneClient {
   send(response: WatchResponse): void;
-  /** The watch is over. */
+  /** Called when the member cancels the watch. */
   forget(watcher: Watcher): void;
-  /** All watches of the lane are. */
+  /** Called when the whole lane fails. */
   fail(error: RpcError): void;
 }
 
 /** One watch of one client. */
 export interface Watcher {
   readonly client: LaneClient;
-  /** On the client's stream. */
+  /** The watch id on the client's stream. */
   readonly id: number;
   readonly request: WatchCreateRequest;
-  /** Of the next event that it may be told; 0: it is not known yet what is current. */
+  /** The lowest revision that the client has yet to receive, or 0 until the current revision is known. */
   nextRevision: number;
   isCreated: boolean;
   header: ResponseHeader | undefined;
@@ -48,33 +50,35 @@ interface Broadcast {
   readonly id: number;
   readonly group: string;
   readonly request: WatchCreateRequest;
-  /** All events before it were told; 0 as above. */
+  /** All earlier events have been delivered. It is 0 until the current revision is known. */
   nextRevision: number;
   isCreated: boolean;
   readonly watchers: Set<Watcher>;
 }
 
 export interface LaneOptions {
-  readonly upstream: Pick<Upstream, "stream">;
-  readonly metadata: Readonly<Record<string, string>>;
+  readonly upstream: Pick<GrpcClient, "stream">;
+  readonly metadata: CallOptions["metadata"];
   readonly counts: ProxyCounts;
   readonly logger: Logger;
-  /** Nobody is left on it. */
+  /** Called when the lane has no clients left. */
   readonly onEmpty: () => void;
 }
 
-/** Of what is not about one watch. */
+/** The id in responses that belong to no single watch. */
 const NO_WATCH_ID = -1;
 const RETRY_MS = 100;
 
 export class WatchLane {
   readonly #options: LaneOptions;
   readonly #broadcasts = new Map<number, Broadcast>();
-  readonly #ofWatcher = new Map<Watcher, Broadcast>();
+  readonly #byWatcher = new Map<Watcher, Broadcast>();
   readonly #awaitingProgress = new Set<LaneClient>();
-  /** Asked for on this stream and not answered, in their order: a refusal does not say what it refuses. */
+  /** The unanswered create requests in order, because a rejection does not name its watch. */
   #creating: Broadcast[] = [];
-  #stream: UpstreamStream | undefined;
+  /** Cancels the current stream. It is set from the start of opening until the stream is lost. */
+  #call: AbortController | undefined;
+  #stream: GrpcClientStream<WatchRequest, WatchResponse> | undefined;
   #retry: NodeJS.Timeout | undefined;
   #lastId = 0;
 
@@ -82,7 +86,7 @@ export class WatchLane {
     this.#options = options;
   }
 
-  /** A new watch, which may come to share another's as soon as it is known where it begins. */
+  /** Creates a watch at the member. It can merge with another one once its start revision is known. */
   add(watcher: Watcher): void {
     const { request } = watcher;
     const { key, rangeEnd, startRevision, prevKv } = request;
@@ -104,26 +108,26 @@ export class WatchLane {
       watchers: new Set([watcher]),
     };
     this.#broadcasts.set(broadcast.id, broadcast);
-    this.#ofWatcher.set(watcher, broadcast);
-    if (this.#stream === undefined) this.#open();
-    else this.#create(this.#stream, broadcast);
+    this.#byWatcher.set(watcher, broadcast);
+    if (this.#stream === undefined) void this.#open();
+    else this.#create(broadcast);
   }
 
   delete(watcher: Watcher): void {
-    const broadcast = this.#ofWatcher.get(watcher);
+    const broadcast = this.#byWatcher.get(watcher);
     if (broadcast === undefined) return;
-    this.#ofWatcher.delete(watcher);
+    this.#byWatcher.delete(watcher);
     broadcast.watchers.delete(watcher);
     if (broadcast.watchers.size > 0) this.#options.counts.watchersCoalescing--;
     else this.#drop(broadcast);
     this.#closeIfEmpty();
   }
 
-  /** The client is told when the member has told all that it has. */
+  /** Notifies the client once the member has sent all pending events. */
   requestProgress(client: LaneClient): void {
     this.#awaitingProgress.add(client);
-    if (this.#stream === undefined) this.#open();
-    else this.#send(this.#stream, { progressRequest: newWatchProgressRequest() });
+    if (this.#stream === undefined) void this.#open();
+    else this.#send({ progressRequest: newWatchProgressRequest() });
   }
 
   forgetClient(client: LaneClient): void {
@@ -134,9 +138,9 @@ export class WatchLane {
   close(): void {
     clearTimeout(this.#retry);
     this.#retry = undefined;
-    const stream = this.#stream;
+    this.#call?.abort();
+    this.#call = undefined;
     this.#stream = undefined;
-    stream?.cancel();
   }
 
   #closeIfEmpty(): void {
@@ -145,94 +149,98 @@ export class WatchLane {
     this.#options.onEmpty();
   }
 
-  #open(): void {
-    if (this.#retry !== undefined) return;
+  /** Opens a stream, unless one is already opening or scheduled, and reads it to its end. */
+  async #open(): Promise<void> {
+    if (this.#retry !== undefined || this.#call !== undefined) return;
+    this.#call = new AbortController();
+    const { signal } = this.#call;
     const { upstream, metadata } = this.#options;
-    const stream = upstream.stream("/etcdserverpb.Watch/Watch", ownCall(undefined, metadata));
-    this.#stream = stream;
-    this.#creating = [];
-    stream.on("data", (message: Uint8Array) => {
-      if (this.#stream === stream) this.#take(decodeWatchResponse(message));
-    });
-    const over = (error: RpcError): void => {
-      if (this.#stream === stream) this.#lost(error);
-    };
-    stream.on("error", (error) => over(rpcErrorOf(error)));
-    stream.on("end", () => over(RPC_ERRORS.stopped));
-    for (const broadcast of this.#broadcasts.values()) this.#create(stream, broadcast);
-    if (this.#awaitingProgress.size > 0) this.#send(stream, { progressRequest: newWatchProgressRequest() });
+    let reason = RPC_ERRORS.stopped;
+    try {
+      const stream = await upstream.stream(Watch.Watch, { metadata, signal });
+      if (signal.aborted) return;
+      this.#stream = stream;
+      this.#creating = [];
+      for (const broadcast of this.#broadcasts.values()) this.#create(broadcast);
+      if (this.#awaitingProgress.size > 0) this.#send({ progressRequest: newWatchProgressRequest() });
+      for await (const response of stream) if (!signal.aborted) this.#onResponse(response);
+    } catch (error) {
+      if (!(error instanceof RpcError)) throw error;
+      reason = error;
+    }
+    if (!signal.aborted) this.#onStreamLost(reason);
   }
 
-  #create(stream: UpstreamStream, broadcast: Broadcast): void {
+  #create(broadcast: Broadcast): void {
     const { id, request, nextRevision } = broadcast;
     this.#creating.push(broadcast);
-    this.#send(stream, { createRequest: { ...request, watchId: id, startRevision: nextRevision } });
+    this.#send({ createRequest: { ...request, watchId: id, startRevision: nextRevision } });
   }
 
-  #send(stream: UpstreamStream, request: Parameters<typeof newWatchRequest>[0]): void {
-    stream.write(encodeWatchRequest(newWatchRequest(request)));
+  #send(request: Partial<WatchRequest>): void {
+    this.#stream?.write(newWatchRequest(request));
   }
 
-  /** As etcd's client: a stream that broke is opened again, at another member. What a member refuses is refused. */
-  #lost(error: RpcError): void {
-    this.#stream = undefined;
-    const mayPass = error.code === Code.unavailable || error.code === Code.internal;
-    // Only who requires a leader is told so.
-    if (mayPass && error.message !== RPC_ERRORS.noLeader.message) {
+  /** Reopens a broken stream at the next member, as etcd's client does. Other errors go to the clients. */
+  #onStreamLost(error: RpcError): void {
+    this.close();
+    const isTransient = error.code === Code.unavailable || error.code === Code.internal;
+    // Members send "no leader" only to clients that require a leader, and those clients want the error.
+    if (isTransient && error.message !== RPC_ERRORS.noLeader.message) {
       this.#options.logger.warn("lost a watch stream; opening it again", { error });
       this.#retry = setTimeout(() => {
         this.#retry = undefined;
-        this.#open();
+        void this.#open();
       }, RETRY_MS);
       return;
     }
-    const clients = new Set([...this.#ofWatcher.keys()].map(({ client }) => client));
+    const clients = new Set([...this.#byWatcher.keys()].map(({ client }) => client));
     for (const client of [...clients, ...this.#awaitingProgress]) client.fail(error);
   }
 
-  #take(response: WatchResponse): void {
+  #onResponse(response: WatchResponse): void {
     const { watchId, header, created, canceled, events } = response;
-    const asked = created ? this.#creating.shift() : undefined;
+    const pending = created ? this.#creating.shift() : undefined;
     if (watchId === NO_WATCH_ID && !created) {
-      this.#progressed(response);
+      this.#onProgressResponse(response);
       return;
     }
-    const broadcast = this.#broadcasts.get(asked?.id ?? watchId);
+    const broadcast = this.#broadcasts.get(pending?.id ?? watchId);
     if (broadcast === undefined) return;
-    if (canceled) this.#canceled(broadcast, response);
-    else if (created) this.#created(broadcast, header);
-    else if (events.length === 0) this.#quiet(broadcast, header);
-    else this.#happened(broadcast, events, header);
+    if (canceled) this.#onCanceled(broadcast, response);
+    else if (created) this.#onCreated(broadcast, header);
+    else if (events.length === 0) this.#onProgressNotification(broadcast, header);
+    else this.#onEvents(broadcast, events, header);
   }
 
-  #progressed({ header }: WatchResponse): void {
+  #onProgressResponse({ header }: WatchResponse): void {
     for (const client of this.#awaitingProgress)
       client.send(newWatchResponse({ header, watchId: NO_WATCH_ID }));
     this.#awaitingProgress.clear();
     this.#closeIfEmpty();
   }
 
-  #created(broadcast: Broadcast, header: ResponseHeader | undefined): void {
+  #onCreated(broadcast: Broadcast, header: ResponseHeader | undefined): void {
     broadcast.isCreated = true;
     broadcast.nextRevision ||= (header?.revision ?? 0) + 1;
     for (const watcher of broadcast.watchers) {
       watcher.nextRevision ||= broadcast.nextRevision;
-      // It was opened again, which is not the client's business.
+      // A reopened stream is invisible to the client.
       if (watcher.isCreated) continue;
       watcher.isCreated = true;
-      tell(watcher, newWatchResponse({ header, created: true }));
+      deliver(watcher, newWatchResponse({ header, created: true }));
     }
     this.#coalesce(broadcast);
   }
 
-  #canceled(broadcast: Broadcast, response: WatchResponse): void {
+  #onCanceled(broadcast: Broadcast, response: WatchResponse): void {
     const { counts } = this.#options;
-    // One whose history is compacted keeps its place on the member's stream, which tells no progress as long as it is there.
+    // A compacted watch stays on the member's stream and blocks progress responses until it is canceled.
     this.#drop(broadcast);
     counts.watchersCoalescing -= broadcast.watchers.size - 1;
     for (const watcher of broadcast.watchers) {
-      this.#ofWatcher.delete(watcher);
-      // Of one that was never there, a client knows no id.
+      this.#byWatcher.delete(watcher);
+      // The client has no id for a watch that was never created.
       const isRefused = response.created && !watcher.isCreated;
       const watchId = isRefused ? NO_WATCH_ID : watcher.id;
       watcher.client.send({ ...response, created: isRefused, watchId });
@@ -242,18 +250,18 @@ export class WatchLane {
     this.#closeIfEmpty();
   }
 
-  /** A note of progress: nothing happened up to its revision that was not told. */
-  #quiet(broadcast: Broadcast, header: ResponseHeader | undefined): void {
+  /** All events up to the notification's revision have been delivered. */
+  #onProgressNotification(broadcast: Broadcast, header: ResponseHeader | undefined): void {
     const next = (header?.revision ?? 0) + 1;
     broadcast.nextRevision = Math.max(broadcast.nextRevision, next);
     for (const watcher of broadcast.watchers) {
       if (watcher.request.progressNotify && next >= watcher.nextRevision)
-        tell(watcher, newWatchResponse({ header }));
+        deliver(watcher, newWatchResponse({ header }));
     }
     this.#coalesce(broadcast);
   }
 
-  #happened(broadcast: Broadcast, events: readonly Event[], header: ResponseHeader | undefined): void {
+  #onEvents(broadcast: Broadcast, events: readonly Event[], header: ResponseHeader | undefined): void {
     const { counts } = this.#options;
     const next = Math.max(...events.map(revisionOf)) + 1;
     broadcast.nextRevision = Math.max(broadcast.nextRevision, next);
@@ -263,12 +271,12 @@ export class WatchLane {
       const since = watcher.nextRevision;
       const wanted = events.filter((event) => revisionOf(event) >= since && !isFiltered(event, filters));
       watcher.nextRevision = Math.max(since, next);
-      if (wanted.length > 0) tell(watcher, newWatchResponse({ header, events: wanted }));
+      if (wanted.length > 0) deliver(watcher, newWatchResponse({ header, events: wanted }));
     }
     this.#coalesce(broadcast);
   }
 
-  /** Joins a watch on the same keys that has told no more than this one: each watcher passes over what it had before. */
+  /** Merges into a watch on the same keys that is not ahead. Each watcher skips the events that it already has. */
   #coalesce(broadcast: Broadcast): void {
     const { group, nextRevision, watchers } = broadcast;
     for (const other of this.#broadcasts.values()) {
@@ -276,7 +284,7 @@ export class WatchLane {
       if (other === broadcast || other.group !== group || !isBehind) continue;
       for (const watcher of watchers) {
         other.watchers.add(watcher);
-        this.#ofWatcher.set(watcher, other);
+        this.#byWatcher.set(watcher, other);
       }
       watchers.clear();
       this.#options.counts.watchersCoalescing++;
@@ -287,13 +295,11 @@ export class WatchLane {
 
   #drop({ id }: Broadcast): void {
     this.#broadcasts.delete(id);
-    if (this.#stream !== undefined) {
-      this.#send(this.#stream, { cancelRequest: newWatchCancelRequest({ watchId: id }) });
-    }
+    this.#send({ cancelRequest: newWatchCancelRequest({ watchId: id }) });
   }
 }
 
-function tell(watcher: Watcher, response: WatchResponse): void {
+function deliver(watcher: Watcher, response: WatchResponse): void {
   watcher.header = response.header ?? watcher.header;
   watcher.client.send({ ...response, watchId: watcher.id });
 }

@@ -1,7 +1,6 @@
 /** The streams of clients that watch through a gRPC proxy. Source: etcd `server/proxy/grpcproxy/watch.go`. */
 
-import type { Logger } from "../../../lib/logger.ts";
-import type { ServerStream } from "../../../wire/grpc/service.ts";
+import type { Call, ServerStream } from "../../../wire/grpc/service.ts";
 import {
   newResponseHeader,
   newWatchResponse,
@@ -10,21 +9,13 @@ import {
   type WatchResponse,
 } from "../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
-import type { ProxyCounts } from "./metrics.ts";
-import type { Passed, Upstream } from "./upstream.ts";
-import { type LaneClient, type Watcher, WatchLane } from "./watch-lane.ts";
+import { callerMetadata } from "./forward.ts";
+import { type LaneClient, type LaneOptions, type Watcher, WatchLane } from "./watch-lane.ts";
 
-export interface WatchProxyOptions {
-  readonly upstream: Pick<Upstream, "stream">;
-  readonly counts: ProxyCounts;
-  readonly logger: Logger;
-}
-
+type WatchProxyOptions = Omit<LaneOptions, "metadata" | "onEmpty">;
 type Stream = ServerStream<WatchRequest, WatchResponse>;
 
 const NO_WATCH_ID = -1;
-/** What makes two callers different to a member. */
-const CALLER = ["token", "authorization", "hasleader"] as const;
 const SMALLEST_KEY = new Uint8Array(1);
 const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
 const EMPTY_RANGE = "mvcc: watcher range is empty";
@@ -53,14 +44,9 @@ export class WatchProxy {
     for (const lane of this.#lanes.values()) lane.close();
   }
 
-  /** Shared by all callers who are the same to a member. One that is empty is left, and made anew for whoever comes next. */
-  #laneOf(call: Pick<Passed, "metadata">): WatchLane {
-    const metadata = Object.fromEntries(
-      CALLER.flatMap((name) => {
-        const value = call.metadata(name);
-        return value === undefined ? [] : [[name, value]];
-      }),
-    );
+  /** Callers with the same metadata share a lane. An empty lane is dropped, and created again on demand. */
+  #laneOf(call: Call): WatchLane {
+    const metadata = callerMetadata(call);
     const key = JSON.stringify(metadata);
     const found = this.#lanes.get(key);
     if (found !== undefined) return found;
@@ -85,12 +71,12 @@ class WatchClient implements LaneClient {
     this.#stream = stream;
     this.#lane = lane;
     this.#onClose = onClose;
-    stream.onMessage((request) => this.#take(request));
+    stream.onMessage((request) => this.#onRequest(request));
     stream.onEnd(() => {
-      this.#leave();
+      this.#close();
       stream.end();
     });
-    stream.call.onCancel(() => this.#leave());
+    stream.call.onCancel(() => this.#close());
   }
 
   send(response: WatchResponse): void {
@@ -102,11 +88,11 @@ class WatchClient implements LaneClient {
   }
 
   fail(error: RpcError): void {
-    this.#leave();
+    this.#close();
     this.#stream.fail(error);
   }
 
-  #take({ createRequest, cancelRequest, progressRequest }: WatchRequest): void {
+  #onRequest({ createRequest, cancelRequest, progressRequest }: WatchRequest): void {
     if (createRequest !== undefined) this.#create(createRequest);
     else if (cancelRequest !== undefined) this.#cancel(cancelRequest.watchId);
     else if (progressRequest !== undefined) this.#lane().requestProgress(this);
@@ -115,11 +101,11 @@ class WatchClient implements LaneClient {
   #create(request: WatchCreateRequest): void {
     const keyed = request.key.length === 0 ? { ...request, key: SMALLEST_KEY } : request;
     if (isEmptyRange(keyed)) {
-      this.#refuse(EMPTY_RANGE);
+      this.#reject(EMPTY_RANGE);
       return;
     }
     if (request.watchId !== 0 && this.#watchers.has(request.watchId)) {
-      this.#refuse(DUPLICATE_ID);
+      this.#reject(DUPLICATE_ID);
       return;
     }
     const id = request.watchId === 0 ? this.#freeId() : request.watchId;
@@ -146,7 +132,7 @@ class WatchClient implements LaneClient {
     );
   }
 
-  #refuse(reason: string): void {
+  #reject(reason: string): void {
     const header = newResponseHeader();
     this.send(
       newWatchResponse({ header, watchId: NO_WATCH_ID, created: true, canceled: true, cancelReason: reason }),
@@ -158,7 +144,7 @@ class WatchClient implements LaneClient {
     return this.#nextId++;
   }
 
-  #leave(): void {
+  #close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
     for (const watcher of this.#watchers.values()) this.#lane().delete(watcher);

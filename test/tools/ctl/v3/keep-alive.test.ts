@@ -1,22 +1,22 @@
 import { Duplex } from "node:stream";
 import { expect, test } from "vitest";
-import type { Client } from "../../../../src/tools/ctl/v3/client.ts";
 import { holdLease } from "../../../../src/tools/ctl/v3/keep-alive.ts";
+import type { GrpcClient } from "../../../../src/wire/net/grpc-client.ts";
 import { RPC_ERRORS, type RpcError } from "../../../../src/wire/proto/rpc-error.ts";
 
 /** Grants every lease, and renews it for an hour. */
 class FakeClient {
-  readonly asked: string[] = [];
+  readonly calls: string[] = [];
   readonly streams: Duplex[] = [];
-  /** Of the first renewals. */
+  /** The errors for the first renewals. */
   readonly refusals: RpcError[] = [];
 
   call({ path }: { readonly path: string }): Promise<object> {
-    this.asked.push(path);
+    this.calls.push(path);
     return Promise.resolve({ id: 1n });
   }
 
-  talk(): Promise<Duplex> {
+  stream(_method: unknown, { signal }: { readonly signal: AbortSignal }): Promise<Duplex> {
     const { refusals } = this;
     const stream = new Duplex({
       objectMode: true,
@@ -28,25 +28,24 @@ class FakeClient {
       },
     });
     this.streams.push(stream);
-    const cancel = (): Duplex => stream.destroy();
-    const cancelBy = (signal: AbortSignal): void => signal.addEventListener("abort", cancel);
-    return Promise.resolve(Object.assign(stream, { cancel, cancelBy }));
+    signal.addEventListener("abort", () => stream.destroy());
+    return Promise.resolve(stream);
   }
 }
 
 test("a lease that was given back is not renewed any more, and nothing waits for its next renewal", async () => {
   const client = new FakeClient();
-  const lease = await holdLease(client as unknown as Client, 3600);
+  const lease = await holdLease(client as unknown as GrpcClient, 3600);
   await lease.release();
   await lease.lost;
-  expect(client.asked).toEqual(["/etcdserverpb.Lease/LeaseGrant", "/etcdserverpb.Lease/LeaseRevoke"]);
+  expect(client.calls).toEqual(["/etcdserverpb.Lease/LeaseGrant", "/etcdserverpb.Lease/LeaseRevoke"]);
   expect(client.streams.map(({ destroyed }) => destroyed)).toEqual([true]);
 });
 
 test("a lease outlives the token that it was renewed with", async () => {
   const client = new FakeClient();
   client.refusals.push(RPC_ERRORS.invalidAuthToken, RPC_ERRORS.authOldRevision);
-  const lease = await holdLease(client as unknown as Client, 3600);
+  const lease = await holdLease(client as unknown as GrpcClient, 3600);
   await expect.poll(() => client.streams.length).toBe(3);
   await lease.release();
 });

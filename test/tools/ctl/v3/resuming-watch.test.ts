@@ -1,23 +1,23 @@
 import { Duplex } from "node:stream";
 import { expect, test } from "vitest";
-import type { Client } from "../../../../src/tools/ctl/v3/client.ts";
 import { cancelReasonOf, Watching } from "../../../../src/tools/ctl/v3/resuming-watch.ts";
+import type { GrpcClient } from "../../../../src/wire/net/grpc-client.ts";
 import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
 
 test("a watch that needs a leader ends where there is none, rather than ask the same member again", async () => {
-  const asked: unknown[] = [];
-  const talk = (_rpc: unknown, metadata: unknown): Promise<Duplex> => {
-    asked.push(metadata);
+  const calls: unknown[] = [];
+  const open = (_rpc: unknown, { metadata }: { readonly metadata: unknown }): Promise<Duplex> => {
+    calls.push(metadata);
     const stream = new Duplex({
       objectMode: true,
       read: () => undefined,
       write: (_request, _encoding, done) => done(RPC_ERRORS.noLeader),
     });
-    return Promise.resolve(Object.assign(stream, { cancel: () => stream.destroy() }));
+    return Promise.resolve(stream);
   };
-  const watching = new Watching({ talk } as unknown as Client, { needsLeader: true });
+  const watching = new Watching({ stream: open } as unknown as GrpcClient, { needsLeader: true });
   const reasons: string[] = [];
   for await (const response of watching.responses()) reasons.push(cancelReasonOf(response));
   expect(reasons).toEqual(["etcdserver: no leader"]);
-  expect(asked).toEqual([{ hasleader: "true" }]);
+  expect(calls).toEqual([{ hasleader: "true" }]);
 });

@@ -1,8 +1,12 @@
 /** `alarm …`: lists and disarms alarms. Source: etcd `etcdctl/ctlv3/command/alarm_command.go`. */
-import { AlarmAction, type AlarmMember, newAlarmRequest } from "../../../../wire/proto/gen/rpc.ts";
+import {
+  AlarmAction,
+  type AlarmMember,
+  Maintenance,
+  newAlarmRequest,
+} from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { refuse } from "../../exit.ts";
-import * as rpc from "../rpc.ts";
 import type { Session } from "../session.ts";
 
 export const alarmList: Command<Session> = command({
@@ -12,7 +16,7 @@ export const alarmList: Command<Session> = command({
     if (args.length > 0) refuse("alarm list command accepts no arguments");
     const { client, show } = await session.connect();
     const request = newAlarmRequest({ action: AlarmAction.get });
-    show("alarm", { response: await client.call(rpc.alarm, request, session) });
+    show("alarm", { response: await client.call(Maintenance.Alarm, request, session) });
   },
 });
 
@@ -23,11 +27,15 @@ export const alarmDisarm: Command<Session> = command({
   async run(session, args) {
     if (args.length > 0) refuse("alarm disarm command accepts no arguments");
     const { client, show } = await session.connect();
-    const { alarms } = await client.call(rpc.alarm, newAlarmRequest({ action: AlarmAction.get }), session);
+    const { alarms } = await client.call(
+      Maintenance.Alarm,
+      newAlarmRequest({ action: AlarmAction.get }),
+      session,
+    );
     const disarmed: AlarmMember[] = [];
     for (const each of alarms) {
       const request = newAlarmRequest({ ...each, action: AlarmAction.deactivate });
-      disarmed.push(...(await client.call(rpc.alarm, request, session)).alarms);
+      disarmed.push(...(await client.call(Maintenance.Alarm, request, session)).alarms);
     }
     show("alarm", { response: { header: undefined, alarms: disarmed } });
   },

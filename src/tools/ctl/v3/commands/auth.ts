@@ -1,10 +1,11 @@
 /** `auth …`: enables or disables authentication. Source: etcd `etcdctl/ctlv3/command/auth_command.go`. */
+
+import type { GrpcClient } from "../../../../wire/net/grpc-client.ts";
+import { Auth } from "../../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "../../../../wire/proto/rpc-error.ts";
 import { type Command, command } from "../../command.ts";
 import { refuse } from "../../exit.ts";
 import { write } from "../../output.ts";
-import type { Client } from "../client.ts";
-import * as rpc from "../rpc.ts";
 import type { Session } from "../session.ts";
 
 export const authStatus: Command<Session> = command({
@@ -13,7 +14,7 @@ export const authStatus: Command<Session> = command({
   async run(session, args) {
     if (args.length > 0) refuse("auth status command does not accept any arguments");
     const { client, show } = await session.connect();
-    show("authStatus", { response: await client.call(rpc.authStatus, undefined, session) });
+    show("authStatus", { response: await client.call(Auth.AuthStatus, {}, session) });
   },
 });
 
@@ -25,11 +26,11 @@ export const authEnable: Command<Session> = command({
     if (args.length > 0) refuse("auth enable command does not accept any arguments");
     const { client } = await session.connect();
     try {
-      await client.call(rpc.authEnable, undefined, session);
+      await client.call(Auth.AuthEnable, {}, session);
     } catch (error) {
       if (!(error instanceof RpcError) || error.message !== RPC_ERRORS.rootRoleNotExist.message) throw error;
       await grantRootRole(client, session);
-      await client.call(rpc.authEnable, undefined, session);
+      await client.call(Auth.AuthEnable, {}, session);
     }
     write("Authentication Enabled\n");
   },
@@ -41,12 +42,12 @@ export const authDisable: Command<Session> = command({
   async run(session, args) {
     if (args.length > 0) refuse("auth disable command does not accept any arguments");
     const { client } = await session.connect();
-    await client.call(rpc.authDisable, undefined, session);
+    await client.call(Auth.AuthDisable, {}, session);
     write("Authentication Disabled\n");
   },
 });
 
-async function grantRootRole(client: Client, session: Session): Promise<void> {
-  await client.call(rpc.roleAdd, { name: "root" }, session);
-  await client.call(rpc.userGrantRole, { user: "root", role: "root" }, session);
+async function grantRootRole(client: GrpcClient, session: Session): Promise<void> {
+  await client.call(Auth.RoleAdd, { name: "root" }, session);
+  await client.call(Auth.UserGrantRole, { user: "root", role: "root" }, session);
 }

@@ -1,10 +1,14 @@
 /** `check …`: measures a cluster's throughput and memory use. Source: etcd `etcdctl/ctlv3/command/check.go`. */
+
 import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { boolean, text } from "../../../../lib/flags/flags.ts";
 import { quoted } from "../../../../lib/go-quote.ts";
 import { rawOfText } from "../../../../lib/raw-text.ts";
+import type { GrpcClient } from "../../../../wire/net/grpc-client.ts";
 import {
+  KV,
+  Maintenance,
   newCompactionRequest,
   newDeleteRangeRequest,
   newPutRequest,
@@ -16,10 +20,8 @@ import { ExitCode, Failure } from "../../exit.ts";
 import { onInterrupt } from "../../interrupted.ts";
 import { write } from "../../output.ts";
 import { bar, progress } from "../../progress.ts";
-import type { Client } from "../client.ts";
 import { textOf } from "../explain.ts";
 import { residentMemory } from "../resident-memory.ts";
-import * as rpc from "../rpc.ts";
 import { FOREVER, type Session } from "../session.ts";
 
 const MODELS = {
@@ -84,7 +86,7 @@ export const checkPerf: Command<Session> = command({
     const seconds = (): number => (performance.now() - begin) / 1000;
     const isOver = (): boolean => seconds() >= PERF_SECONDS || interruption.signal.aborted;
     let sent = 0;
-    const work = async (client: Client): Promise<void> => {
+    const work = async (client: GrpcClient): Promise<void> => {
       while (!isOver()) {
         if (sent >= seconds() * rate) {
           await pause(1);
@@ -158,7 +160,7 @@ export const checkDatascale: Command<Session> = command({
     const line = progress("writing");
     const drawing = setInterval(() => line.show(`writing ${bar(writer.tookMs.length, keys)}`), 1000);
     let sent = 0;
-    const work = async (client: Client): Promise<void> => {
+    const work = async (client: GrpcClient): Promise<void> => {
       while (sent < keys && !signal.aborted) {
         sent += 1;
         await writer.write(client);
@@ -193,11 +195,11 @@ class Writer {
     this.#value = new Uint8Array(valueBytes);
   }
 
-  async write(client: Client): Promise<void> {
+  async write(client: GrpcClient): Promise<void> {
     const key = Buffer.concat([this.#prefix, randomBytes(8), Buffer.alloc(this.#keyBytes - 8)]);
     const begin = performance.now();
     try {
-      await client.call(rpc.put, newPutRequest({ key, value: this.#value }), FOREVER);
+      await client.call(KV.Put, newPutRequest({ key, value: this.#value }), FOREVER);
     } catch (error) {
       const why = textOf(error);
       this.#errors.set(why, (this.#errors.get(why) ?? 0) + 1);
@@ -220,39 +222,39 @@ function modelOf(load: string): Model {
   throw new Failure(ExitCode.badFeature, `unknown load option ${load}`, { hint: "s, m, l or xl" });
 }
 
-async function connections(session: Session, count: number): Promise<readonly Client[]> {
+async function connections(session: Session, count: number): Promise<readonly GrpcClient[]> {
   const cluster = await session.cluster();
   return Promise.all(Array.from({ length: count }, async () => session.open(cluster)));
 }
 
 /** The cleanup deletes the whole prefix, so it must start empty. @throws Failure */
-async function requireEmptyPrefix(client: Client, prefix: string): Promise<void> {
+async function requireEmptyPrefix(client: GrpcClient, prefix: string): Promise<void> {
   const key = rawOfText(prefix);
   const request = newRangeRequest({ key, rangeEnd: prefixEnd(key), limit: 1 });
-  const { kvs } = await client.call(rpc.range, request, FOREVER);
+  const { kvs } = await client.call(KV.Range, request, FOREVER);
   if (kvs.length === 0) return;
   const message = `prefix ${quoted(prefix)} has keys. Delete with 'etcdctl del --prefix ${prefix}' first`;
   throw new Failure(ExitCode.invalidInput, message);
 }
 
 async function cleanUp(
-  client: Client,
+  client: GrpcClient,
   prefix: string,
   { autoCompact, autoDefrag }: { readonly autoCompact: boolean; readonly autoDefrag: boolean },
 ): Promise<void> {
   const key = rawOfText(prefix);
   const request = newDeleteRangeRequest({ key, rangeEnd: prefixEnd(key) });
-  const { header } = await client.call(rpc.deleteRange, request, CLEAN_UP);
+  const { header } = await client.call(KV.DeleteRange, request, CLEAN_UP);
   if (autoCompact) {
     const revision = header?.revision ?? 0;
     write(`Compacting with revision ${revision}\n`);
-    await client.call(rpc.compact, newCompactionRequest({ revision, physical: true }), CLEAN_UP);
+    await client.call(KV.Compact, newCompactionRequest({ revision, physical: true }), CLEAN_UP);
     write(`Compacted with revision ${revision}\n`);
   }
   if (!autoDefrag) return;
   for (const endpoint of client.endpoints) {
     write(`Defragmenting ${quoted(endpoint)}\n`);
-    await client.call(rpc.defragment, undefined, { ...CLEAN_UP, endpoint });
+    await client.call(Maintenance.Defragment, {}, { ...CLEAN_UP, endpoint });
     write(`Defragmented ${quoted(endpoint)}\n`);
   }
 }

@@ -1,12 +1,12 @@
 /** `compaction`: discards the history before a revision. Source: etcd `etcdctl/ctlv3/command/compaction_command.go`. */
+
 import { messageOf } from "../../../../lib/errors.ts";
 import { boolean } from "../../../../lib/flags/flags.ts";
 import { parseGoDecimal } from "../../../../lib/flags/go-values.ts";
-import { newCompactionRequest } from "../../../../wire/proto/gen/rpc.ts";
+import { KV, newCompactionRequest } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure, refuse } from "../../exit.ts";
 import { write } from "../../output.ts";
-import * as rpc from "../rpc.ts";
 import type { Session } from "../session.ts";
 
 export const compaction: Command<Session> = command({
@@ -18,7 +18,7 @@ export const compaction: Command<Session> = command({
     if (given === undefined || more.length > 0) refuse("compaction command needs 1 argument");
     const revision = revisionOf(given);
     const { client } = await session.connect();
-    await client.call(rpc.compact, newCompactionRequest({ revision, physical }), session);
+    await client.call(KV.Compact, newCompactionRequest({ revision, physical }), session);
     write(`compacted revision ${revision}\n`);
   },
 });

@@ -2,13 +2,13 @@
 
 import { boolean, text } from "../../../../lib/flags/flags.ts";
 import { humanBytes } from "../../../../lib/human-bytes.ts";
+import { Maintenance } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure } from "../../exit.ts";
 import { write } from "../../output.ts";
 import { telling } from "../../progress.ts";
 import { endpointsOf } from "../endpoints.ts";
 import { textOf } from "../explain.ts";
-import * as rpc from "../rpc.ts";
 import type { Session } from "../session.ts";
 
 export const defrag: Command<Session> = command({
@@ -23,9 +23,9 @@ export const defrag: Command<Session> = command({
     const { client } = await session.connect();
     let failures = 0;
     for (const endpoint of await endpointsOf(session, cluster)) {
-      const limits = { timeoutMs: session.timeoutMs, endpoint };
+      const options = { timeoutMs: session.timeoutMs, endpoint };
       try {
-        await telling(`defragmenting ${endpoint}`, client.call(rpc.defragment, undefined, limits));
+        await telling(`defragmenting ${endpoint}`, client.call(Maintenance.Defragment, {}, options));
         write(`Finished defragmenting etcd member[${endpoint}]\n`);
       } catch (error) {
         process.stderr.write(`Failed to defragment etcd member[${endpoint}] (${textOf(error)})\n`);

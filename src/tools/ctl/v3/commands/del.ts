@@ -2,12 +2,11 @@
 
 import { boolean, type FlagValues } from "../../../../lib/flags/flags.ts";
 import { valuesOf } from "../../../../lib/flags/parse.ts";
-import { type DeleteRangeRequest, newDeleteRangeRequest } from "../../../../wire/proto/gen/rpc.ts";
+import { type DeleteRangeRequest, KV, newDeleteRangeRequest } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { readFlags } from "../../etcdctl-dialect.ts";
 import { refuse } from "../../exit.ts";
 import { keyRange } from "../key-range.ts";
-import * as rpc from "../rpc.ts";
 import type { Session } from "../session.ts";
 
 const FLAGS = {
@@ -24,7 +23,7 @@ export const del: Command<Session> = command({
   async run(session, args, flags) {
     const request = delRequest(args, flags);
     const { client, show } = await session.connect();
-    show("del", { response: await client.call(rpc.deleteRange, request, session) });
+    show("del", { response: await client.call(KV.DeleteRange, request, session) });
   },
 });
 

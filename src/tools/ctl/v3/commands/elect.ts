@@ -2,47 +2,17 @@
 
 import { boolean, withShort } from "../../../../lib/flags/flags.ts";
 import { rawOfText } from "../../../../lib/raw-text.ts";
-import {
-  type CampaignRequest,
-  type CampaignResponse,
-  decodeCampaignResponse,
-  decodeLeaderResponse,
-  decodeResignResponse,
-  encodeCampaignRequest,
-  encodeLeaderRequest,
-  encodeResignRequest,
-  type LeaderRequest,
-  type LeaderResponse,
-  type ResignRequest,
-  type ResignResponse,
-} from "../../../../wire/proto/gen/election.ts";
+import { Election } from "../../../../wire/proto/gen/election.ts";
 import { newRangeResponse } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure, refuse } from "../../exit.ts";
 import { onInterrupt } from "../../interrupted.ts";
 import { withTenure } from "../hold-with-lease.ts";
-import type { Rpc } from "../rpc.ts";
-import { type Connected, FOREVER, type Session } from "../session.ts";
+import type { Connected, Session } from "../session.ts";
 
-const CAMPAIGN: Rpc<CampaignRequest, CampaignResponse> = {
-  path: "/v3electionpb.Election/Campaign",
-  encode: encodeCampaignRequest,
-  decode: decodeCampaignResponse,
-  // With the same lease it is the same candidate.
-  isRepeatable: true,
-};
-const RESIGN: Rpc<ResignRequest, ResignResponse> = {
-  path: "/v3electionpb.Election/Resign",
-  encode: encodeResignRequest,
-  decode: decodeResignResponse,
-  isRepeatable: true,
-};
-const OBSERVE: Rpc<LeaderRequest, LeaderResponse> = {
-  path: "/v3electionpb.Election/Observe",
-  encode: encodeLeaderRequest,
-  decode: decodeLeaderResponse,
-  isRepeatable: true,
-};
+// A retry is safe here, because the same lease means the same candidate.
+const CAMPAIGN = { ...Election.Campaign, isRepeatable: true };
+const RESIGN = { ...Election.Resign, isRepeatable: true };
 const TTL_SECONDS = 60;
 
 export const elect: Command<Session> = command({
@@ -63,16 +33,17 @@ export const elect: Command<Session> = command({
 });
 
 async function observe({ client, show }: Connected, name: Uint8Array): Promise<void> {
-  const interruption = onInterrupt();
-  const stream = await client.listen(OBSERVE, { name }, FOREVER);
-  stream.cancelBy(interruption.signal);
+  const { signal } = onInterrupt();
   try {
+    const stream = await client.stream(Election.Observe, { signal });
+    stream.write({ name });
+    stream.end();
     for await (const { header, kv } of stream)
       show("get", { response: newRangeResponse({ header, kvs: kv === undefined ? [] : [kv] }) });
   } catch (error) {
-    if (!interruption.signal.aborted) throw error;
+    if (!signal.aborted) throw error;
   }
-  if (!interruption.signal.aborted) throw new Failure(ExitCode.error, "elect: observer lost");
+  if (!signal.aborted) throw new Failure(ExitCode.error, "elect: observer lost");
 }
 
 async function campaign(
@@ -83,7 +54,7 @@ async function campaign(
 ): Promise<void> {
   const { client } = connected;
   await withTenure(connected, TTL_SECONDS, async ({ lease, signal, keep }) => {
-    const { leader } = await client.call(CAMPAIGN, { name, lease, value }, { ...FOREVER, signal });
+    const { leader } = await client.call(CAMPAIGN, { name, lease, value }, { signal });
     await keep(leader?.key ?? new Uint8Array(), "elect: session expired");
     await client.call(RESIGN, { leader }, session);
   });

@@ -4,16 +4,22 @@ import { boolean } from "../../../../lib/flags/flags.ts";
 import { goDecimal } from "../../../../lib/flags/go-values.ts";
 import { formatGoDuration } from "../../../../lib/go-duration.ts";
 import { utf8Encode } from "../../../../lib/utf8.ts";
-import { AlarmAction, AlarmType, newAlarmRequest, newRangeRequest } from "../../../../wire/proto/gen/rpc.ts";
+import type { CallOptions, GrpcClient } from "../../../../wire/net/grpc-client.ts";
+import {
+  AlarmAction,
+  AlarmType,
+  KV,
+  Maintenance,
+  newAlarmRequest,
+  newRangeRequest,
+} from "../../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "../../../../wire/proto/rpc-error.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure } from "../../exit.ts";
 import { write } from "../../output.ts";
 import type { Health, OfEndpoint } from "../answers.ts";
-import type { CallLimits, Client } from "../client.ts";
 import { endpointsOf } from "../endpoints.ts";
 import { hintFor, textOf } from "../explain.ts";
-import * as rpc from "../rpc.ts";
 import type { Session } from "../session.ts";
 
 const CLUSTER = boolean("ask all members of the cluster, not only --endpoints");
@@ -55,7 +61,7 @@ async function adviceOn(
 
 async function healthOf(session: Session, cluster: Parameters<Session["open"]>[0]): Promise<Health> {
   const [endpoint = ""] = cluster.endpoints;
-  let client: Client;
+  let client: GrpcClient;
   const begin = performance.now();
   const took = (): string => formatGoDuration(performance.now() - begin);
   try {
@@ -64,7 +70,7 @@ async function healthOf(session: Session, cluster: Parameters<Session["open"]>[0
     return { endpoint, isHealthy: false, took: "", error: textOf(error) };
   }
   try {
-    await client.call(rpc.range, newRangeRequest({ key: utf8Encode("health") }), session);
+    await client.call(KV.Range, newRangeRequest({ key: utf8Encode("health") }), session);
   } catch (error) {
     // A member denies permission only after a quorum read, so that error also proves health.
     const isRefused = error instanceof RpcError && error.message === RPC_ERRORS.permissionDenied.message;
@@ -72,7 +78,11 @@ async function healthOf(session: Session, cluster: Parameters<Session["open"]>[0
   }
   const healthy = { endpoint, isHealthy: true, took: took(), error: "" };
   try {
-    const { alarms } = await client.call(rpc.alarm, newAlarmRequest({ action: AlarmAction.get }), session);
+    const { alarms } = await client.call(
+      Maintenance.Alarm,
+      newAlarmRequest({ action: AlarmAction.get }),
+      session,
+    );
     if (alarms.length === 0) return healthy;
     const names = alarms.map(({ alarm }) => ALARMS[alarm] ?? "UNKNOWN");
     return {
@@ -96,8 +106,8 @@ export const endpointStatus: Command<Session> = command({
   flags: { cluster: CLUSTER },
   async run(session, _args, { cluster }) {
     const { client, show } = await session.connect();
-    const { results, failed } = await callEach(session, cluster, "status", (limits) =>
-      client.call(rpc.status, undefined, limits),
+    const { results, failed } = await callEach(session, cluster, "status", (options) =>
+      client.call(Maintenance.Status, {}, options),
     );
     show("endpointStatus", results);
     if (failed.length > 0) throw new Failure(ExitCode.error, "", await adviceOn(session, failed));
@@ -110,8 +120,8 @@ export const endpointHashKv: Command<Session> = command({
   flags: { cluster: CLUSTER, rev: goDecimal("up to this revision; 0 for all") },
   async run(session, _args, { cluster, rev }) {
     const { client, show } = await session.connect();
-    const { results, failed } = await callEach(session, cluster, "hash", (limits) =>
-      client.call(rpc.hashKv, { revision: rev }, limits),
+    const { results, failed } = await callEach(session, cluster, "hash", (options) =>
+      client.call(Maintenance.HashKV, { revision: rev }, options),
     );
     show("endpointHashKv", results);
     const last = failed.at(-1);
@@ -130,7 +140,7 @@ async function callEach<R>(
   session: Session,
   isCluster: boolean,
   what: string,
-  call: (limits: CallLimits) => Promise<R>,
+  call: (options: CallOptions) => Promise<R>,
 ): Promise<{ readonly results: readonly OfEndpoint<R>[]; readonly failed: readonly EndpointFailure[] }> {
   const results: OfEndpoint<R>[] = [];
   const failed: EndpointFailure[] = [];

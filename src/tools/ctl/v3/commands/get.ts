@@ -3,12 +3,17 @@
 import { boolean, type FlagValues, text } from "../../../../lib/flags/flags.ts";
 import { goDecimal } from "../../../../lib/flags/go-values.ts";
 import { valuesOf } from "../../../../lib/flags/parse.ts";
-import { newRangeRequest, type RangeRequest, SortOrder, SortTarget } from "../../../../wire/proto/gen/rpc.ts";
+import {
+  KV,
+  newRangeRequest,
+  type RangeRequest,
+  SortOrder,
+  SortTarget,
+} from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { readFlags } from "../../etcdctl-dialect.ts";
 import { ExitCode, Failure, refuse } from "../../exit.ts";
 import { keyRange } from "../key-range.ts";
-import * as rpc from "../rpc.ts";
 import type { Session } from "../session.ts";
 
 const FLAGS = {
@@ -40,7 +45,7 @@ export const get: Command<Session> = command({
   async run(session, args, flags) {
     const request = getRequest(args, flags);
     const { client, show } = await session.connect();
-    const response = await client.call(rpc.range, request, session);
+    const response = await client.call(KV.Range, request, session);
     const { writeOut } = session.values;
     if (flags.countOnly && writeOut !== "fields") refuse("--count-only is only for `--write-out=fields`");
     if (flags.printValueOnly && writeOut !== "simple")

@@ -1,14 +1,14 @@
 /** `lease …`: manages leases. Source: etcd `etcdctl/ctlv3/command/lease_command.go`. */
+
 import { messageOf } from "../../../../lib/errors.ts";
 import { boolean } from "../../../../lib/flags/flags.ts";
 import { parseGoDecimal } from "../../../../lib/flags/go-values.ts";
-import { newLeaseGrantRequest } from "../../../../wire/proto/gen/rpc.ts";
+import { Lease, newLeaseGrantRequest } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure, failingWith, refuse } from "../../exit.ts";
 import { write } from "../../output.ts";
 import { leaseId } from "../ids.ts";
 import { keepAlive } from "../keep-alive.ts";
-import * as rpc from "../rpc.ts";
 import { FOREVER, type Session } from "../session.ts";
 
 export const leaseGrant: Command<Session> = command({
@@ -22,7 +22,7 @@ export const leaseGrant: Command<Session> = command({
     const { client, show } = await session.connect();
     const response = await failingWith(
       { exitCode: ExitCode.error, message: (why) => `failed to grant lease (${why})` },
-      client.call(rpc.leaseGrant, request, session),
+      client.call(Lease.LeaseGrant, request, session),
     );
     show("leaseGrant", { response });
   },
@@ -39,7 +39,7 @@ export const leaseRevoke: Command<Session> = command({
     const { client, show } = await session.connect();
     const response = await failingWith(
       { exitCode: ExitCode.error, message: (why) => `failed to revoke lease (${why})` },
-      client.call(rpc.leaseRevoke, { id }, session),
+      client.call(Lease.LeaseRevoke, { id }, session),
     );
     show("leaseRevoke", { response, id });
   },
@@ -54,7 +54,7 @@ export const leaseTimeToLive: Command<Session> = command({
     const { client, show } = await session.connect();
     const response = await failingWith(
       { exitCode: ExitCode.badConnection },
-      client.call(rpc.leaseTimeToLive, { id: leaseId(given), keys }, FOREVER),
+      client.call(Lease.LeaseTimeToLive, { id: leaseId(given), keys }, FOREVER),
     );
     show("leaseTimeToLive", { response, hasKeys: keys });
   },
@@ -65,7 +65,7 @@ export const leaseList: Command<Session> = command({
   flags: {},
   async run(session) {
     const { client, show } = await session.connect();
-    const call = client.call(rpc.leaseLeases, undefined, FOREVER);
+    const call = client.call(Lease.LeaseLeases, {}, FOREVER);
     show("leases", { response: await failingWith({ exitCode: ExitCode.badConnection }, call) });
   },
 });

@@ -2,36 +2,16 @@
 
 import { goDecimal } from "../../../../lib/flags/go-values.ts";
 import { rawOfText, textOfRaw } from "../../../../lib/raw-text.ts";
-import {
-  decodeLockResponse,
-  decodeUnlockResponse,
-  encodeLockRequest,
-  encodeUnlockRequest,
-  type LockRequest,
-  type LockResponse,
-  type UnlockRequest,
-  type UnlockResponse,
-} from "../../../../wire/proto/gen/lock.ts";
+import { Lock } from "../../../../wire/proto/gen/lock.ts";
 import { type Command, command } from "../../command.ts";
 import { Failure, refuse } from "../../exit.ts";
 import { runProgram } from "../../run-program.ts";
 import { withTenure } from "../hold-with-lease.ts";
-import type { Rpc } from "../rpc.ts";
-import { FOREVER, type Session } from "../session.ts";
+import type { Session } from "../session.ts";
 
-const LOCK: Rpc<LockRequest, LockResponse> = {
-  path: "/v3lockpb.Lock/Lock",
-  encode: encodeLockRequest,
-  decode: decodeLockResponse,
-  // With the same lease it is the same place in the queue.
-  isRepeatable: true,
-};
-const UNLOCK: Rpc<UnlockRequest, UnlockResponse> = {
-  path: "/v3lockpb.Lock/Unlock",
-  encode: encodeUnlockRequest,
-  decode: decodeUnlockResponse,
-  isRepeatable: true,
-};
+// A retry is safe here, because the same lease keeps the same position in the queue.
+const LOCK = { ...Lock.Lock, isRepeatable: true };
+const UNLOCK = { ...Lock.Unlock, isRepeatable: true };
 
 export const lock: Command<Session> = command({
   usage: "lock <lockname> [exec-command arg1 arg2 ...]",
@@ -44,7 +24,7 @@ export const lock: Command<Session> = command({
     const { client } = connected;
     await withTenure(connected, ttl, async ({ lease, signal, keep }) => {
       const request = { name: rawOfText(name), lease };
-      const { key, header } = await client.call(LOCK, request, { ...FOREVER, signal });
+      const { key, header } = await client.call(LOCK, request, { signal });
       if (program.length === 0) {
         await keep(key, "session expired");
         await client.call(UNLOCK, { key }, session);

@@ -5,8 +5,10 @@
 
 import { boolean, type FlagValues, text } from "../../../../lib/flags/flags.ts";
 import { rawOfText } from "../../../../lib/raw-text.ts";
+import type { GrpcClient } from "../../../../wire/net/grpc-client.ts";
 import { EventType, type KeyValue } from "../../../../wire/proto/gen/kv.ts";
 import {
+  KV,
   newDeleteRangeRequest,
   newPutRequest,
   newRangeRequest,
@@ -23,10 +25,8 @@ import { ExitCode, Failure, refuse } from "../../exit.ts";
 import { secretAskedOnce } from "../../input.ts";
 import { write } from "../../output.ts";
 import { progress } from "../../progress.ts";
-import type { Client } from "../client.ts";
 import type { KeyRange } from "../key-range.ts";
 import { cancelReasonOf, Watching } from "../resuming-watch.ts";
-import * as rpc from "../rpc.ts";
 import { FOREVER, type Session } from "../session.ts";
 
 const FLAGS = {
@@ -73,13 +73,13 @@ export const makeMirror: Command<Session> = command({
 });
 
 class Mirror {
-  readonly #from: Client;
-  readonly #to: Client;
+  readonly #from: GrpcClient;
+  readonly #to: GrpcClient;
   readonly #prefix: Uint8Array;
   readonly #newPrefix: Uint8Array;
   #copied = 0;
 
-  constructor(from: Client, to: Client, flags: FlagValues<typeof FLAGS>) {
+  constructor(from: GrpcClient, to: GrpcClient, flags: FlagValues<typeof FLAGS>) {
     this.#from = from;
     this.#to = to;
     this.#prefix = rawOfText(flags.prefix);
@@ -94,7 +94,7 @@ class Mirror {
     try {
       const key = this.#prefix.length === 0 ? Uint8Array.of(0) : this.#prefix;
       const range = { key, rangeEnd: this.#prefix.length === 0 ? key : prefixEnd(key) };
-      const { header } = await this.#from.call(rpc.range, newRangeRequest({ key }), FOREVER);
+      const { header } = await this.#from.call(KV.Range, newRangeRequest({ key }), FOREVER);
       const revision = header?.revision ?? 0;
       await this.#copy(range, revision, () =>
         line.show(`copied ${this.#copied} keys as of revision ${revision}`),
@@ -120,10 +120,10 @@ class Mirror {
   async #copy({ key, rangeEnd }: KeyRange, revision: number, onBatch: () => void): Promise<void> {
     for (let next = key; ; ) {
       const request = newRangeRequest({ key: next, rangeEnd, revision, limit: BATCH });
-      const { kvs, more } = await this.#from.call(rpc.range, request, FOREVER);
+      const { kvs, more } = await this.#from.call(KV.Range, request, FOREVER);
       const pairs = kvs.map((kv) => decoded(kv)).filter((kv) => kv !== undefined);
       for (const kv of pairs) {
-        await this.#to.call(rpc.put, this.#put(kv), FOREVER);
+        await this.#to.call(KV.Put, this.#put(kv), FOREVER);
         this.#copied += 1;
       }
       onBatch();
@@ -145,7 +145,7 @@ class Mirror {
           : [newRequestOp({ requestPut: this.#put(kv) })];
       });
       for (let at = 0; at < success.length; at += TXN_OPS)
-        await this.#to.call(rpc.txn, newTxnRequest({ success: success.slice(at, at + TXN_OPS) }), FOREVER);
+        await this.#to.call(KV.Txn, newTxnRequest({ success: success.slice(at, at + TXN_OPS) }), FOREVER);
       this.#copied += success.length;
     }
   }

@@ -3,12 +3,12 @@
 import { messageOf } from "../../../../lib/errors.ts";
 import { boolean, text } from "../../../../lib/flags/flags.ts";
 import { parseUrls } from "../../../../lib/flags/go-url.ts";
+import { Cluster } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure, refuse } from "../../exit.ts";
 import { warnOfLostQuorum } from "../../quorum-advice.ts";
 import { memberId } from "../ids.ts";
 import { listMembers } from "../list-members.ts";
-import * as rpc from "../rpc.ts";
 import type { Session } from "../session.ts";
 
 const PEER_URLS = text("where the other members reach it: URLs, with commas");
@@ -37,7 +37,7 @@ export const memberAdd: Command<Session> = command({
     const peerUrls = urlsOf(flags.peerUrls);
     const { client, show } = await session.connect();
     const request = { peerUrls: checked(peerUrls), isLearner: flags.learner };
-    const response = await client.call(rpc.memberAdd, request, session);
+    const response = await client.call(Cluster.MemberAdd, request, session);
     show("memberAdd", { response, name, peerUrls: flags.peerUrls });
     warnOfLostQuorum(
       name,
@@ -52,7 +52,7 @@ export const memberRemove: Command<Session> = command({
   async run(session, args) {
     const id = onlyId(args);
     const { client, show } = await session.connect();
-    show("memberRemove", { response: await client.call(rpc.memberRemove, { id }, session), id });
+    show("memberRemove", { response: await client.call(Cluster.MemberRemove, { id }, session), id });
   },
 });
 
@@ -64,7 +64,7 @@ export const memberUpdate: Command<Session> = command({
     const peerUrls = urlsOf(flags.peerUrls);
     const { client, show } = await session.connect();
     const request = { id, peerUrls: checked(peerUrls) };
-    show("memberUpdate", { response: await client.call(rpc.memberUpdate, request, session), id });
+    show("memberUpdate", { response: await client.call(Cluster.MemberUpdate, request, session), id });
   },
 });
 
@@ -75,7 +75,7 @@ export const memberPromote: Command<Session> = command({
   async run(session, args) {
     const id = onlyId(args);
     const { client, show } = await session.connect();
-    show("memberPromote", { response: await client.call(rpc.memberPromote, { id }, session), id });
+    show("memberPromote", { response: await client.call(Cluster.MemberPromote, { id }, session), id });
   },
 });
 

@@ -1,9 +1,10 @@
 /** `move-leader`: transfers leadership. Source: etcd `etcdctl/ctlv3/command/move_leader_command.go`. */
+
 import { quoted } from "../../../../lib/go-quote.ts";
+import { Maintenance } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { refuse } from "../../exit.ts";
 import { memberId } from "../ids.ts";
-import * as rpc from "../rpc.ts";
 import type { Session } from "../session.ts";
 
 export const moveLeader: Command<Session> = command({
@@ -16,11 +17,11 @@ export const moveLeader: Command<Session> = command({
     const to = memberId(id, (why) => why);
     const { client, show } = await session.connect();
     for (const endpoint of client.endpoints) {
-      const limits = { timeoutMs: session.timeoutMs, endpoint };
-      const { leader, header } = await client.call(rpc.status, undefined, limits);
+      const options = { timeoutMs: session.timeoutMs, endpoint };
+      const { leader, header } = await client.call(Maintenance.Status, {}, options);
       if (leader !== header?.memberId) continue;
       show("moveLeader", {
-        response: await client.call(rpc.moveLeader, { targetId: to }, limits),
+        response: await client.call(Maintenance.MoveLeader, { targetId: to }, options),
         from: leader,
         to,
       });

@@ -4,13 +4,12 @@ import { boolean, type FlagValues, text } from "../../../../lib/flags/flags.ts";
 import { valuesOf } from "../../../../lib/flags/parse.ts";
 import { quoted } from "../../../../lib/go-quote.ts";
 import { rawOfText } from "../../../../lib/raw-text.ts";
-import { newPutRequest, type PutRequest } from "../../../../wire/proto/gen/rpc.ts";
+import { KV, newPutRequest, type PutRequest } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { readFlags } from "../../etcdctl-dialect.ts";
 import { refuse } from "../../exit.ts";
 import { readStdin } from "../../input.ts";
 import { leaseId } from "../ids.ts";
-import * as rpc from "../rpc.ts";
 import type { Session } from "../session.ts";
 
 const FLAGS = {
@@ -29,7 +28,7 @@ export const put: Command<Session> = command({
   async run(session, args, flags) {
     const request = await putRequest(args, flags, readStdin);
     const { client, show } = await session.connect();
-    show("put", { response: await client.call(rpc.put, request, session) });
+    show("put", { response: await client.call(KV.Put, request, session) });
     // etcdctl ignores extra arguments silently.
     const [, value, ...more] = args;
     if (more.length > 0)

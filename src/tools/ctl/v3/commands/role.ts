@@ -3,11 +3,11 @@
 import { boolean } from "../../../../lib/flags/flags.ts";
 import { rawOfText, textOfRaw } from "../../../../lib/raw-text.ts";
 import { PermissionType } from "../../../../wire/proto/gen/auth.ts";
+import { Auth } from "../../../../wire/proto/gen/rpc.ts";
 import { prefixEnd } from "../../../../wire/proto/prefix-end.ts";
 import { type Command, command } from "../../command.ts";
 import { only, refuse } from "../../exit.ts";
 import { type KeyRange } from "../key-range.ts";
-import * as rpc from "../rpc.ts";
 import { FOREVER, type Session } from "../session.ts";
 
 const RANGE_FLAGS = {
@@ -22,7 +22,7 @@ export const roleAdd: Command<Session> = command({
   async run(session, args) {
     const role = only(args, "role add command requires role name as its argument");
     const { client, show } = await session.connect();
-    show("roleAdd", { response: await client.call(rpc.roleAdd, { name: role }, FOREVER), role });
+    show("roleAdd", { response: await client.call(Auth.RoleAdd, { name: role }, FOREVER), role });
   },
 });
 
@@ -32,7 +32,7 @@ export const roleDelete: Command<Session> = command({
   async run(session, args) {
     const role = only(args, "role delete command requires role name as its argument");
     const { client, show } = await session.connect();
-    show("roleDelete", { response: await client.call(rpc.roleDelete, { role }, FOREVER), role });
+    show("roleDelete", { response: await client.call(Auth.RoleDelete, { role }, FOREVER), role });
   },
 });
 
@@ -42,7 +42,7 @@ export const roleGet: Command<Session> = command({
   async run(session, args) {
     const role = only(args, "role get command requires role name as its argument");
     const { client, show } = await session.connect();
-    show("roleGet", { response: await client.call(rpc.roleGet, { role }, FOREVER), role });
+    show("roleGet", { response: await client.call(Auth.RoleGet, { role }, FOREVER), role });
   },
 });
 
@@ -52,7 +52,7 @@ export const roleList: Command<Session> = command({
   async run(session, args) {
     if (args.length > 0) refuse("role list command requires no arguments");
     const { client, show } = await session.connect();
-    show("roleList", { response: await client.call(rpc.roleList, undefined, FOREVER) });
+    show("roleList", { response: await client.call(Auth.RoleList, {}, FOREVER) });
   },
 });
 
@@ -68,7 +68,10 @@ export const roleGrantPermission: Command<Session> = command({
     if (permType === undefined) refuse(`invalid permission type: ${type}`, "read, write or readwrite");
     const perm = { permType, ...permissionRange(keys, flags) };
     const { client, show } = await session.connect();
-    show("roleGrant", { response: await client.call(rpc.roleGrant, { name: role, perm }, FOREVER), role });
+    show("roleGrant", {
+      response: await client.call(Auth.RoleGrantPermission, { name: role, perm }, FOREVER),
+      role,
+    });
   },
 });
 
@@ -82,7 +85,7 @@ export const roleRevokePermission: Command<Session> = command({
       refuse("role revoke-permission command requires role name and key [endkey] as its argument");
     const range = permissionRange(keys, flags);
     const { client, show } = await session.connect();
-    const response = await client.call(rpc.roleRevoke, { role, ...range }, FOREVER);
+    const response = await client.call(Auth.RoleRevokePermission, { role, ...range }, FOREVER);
     show("roleRevoke", { response, role, key, rangeEnd: textOfRaw(range.rangeEnd) });
   },
 });

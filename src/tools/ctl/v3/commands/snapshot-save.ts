@@ -1,8 +1,11 @@
 /** `snapshot save`: saves a member's database to a file. Source: etcd `client/v3/snapshot/v3_snapshot.go`. */
+
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { humanBytes } from "../../../../lib/human-bytes.ts";
 import { syncDirectory } from "../../../../lib/sync-directory.ts";
+import type { CallOptions, GrpcClient } from "../../../../wire/net/grpc-client.ts";
+import { Maintenance } from "../../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "../../../../wire/proto/rpc-error.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure, failingWith, refuse } from "../../exit.ts";
@@ -10,8 +13,6 @@ import { onInterrupt } from "../../interrupted.ts";
 import { write } from "../../output.ts";
 import { bar, progress } from "../../progress.ts";
 import { systemErrorText } from "../../system-error.ts";
-import type { CallLimits, Client } from "../client.ts";
-import * as rpc from "../rpc.ts";
 import type { Session } from "../session.ts";
 
 /** A snapshot consists of pages, whose size is a multiple of 512 bytes, followed by a SHA-256 hash. */
@@ -48,13 +49,13 @@ export const snapshotSave: Command<Session> = command({
 });
 
 /** Prefers a member with a leader, because a partitioned member has old data. @throws RpcError */
-async function chooseEndpoint(client: Client, { timeoutMs }: CallLimits): Promise<string> {
+async function chooseEndpoint(client: GrpcClient, { timeoutMs }: CallOptions): Promise<string> {
   let fallback: string | undefined;
   let failure: unknown;
   const chosen = Promise.withResolvers<string>();
   const probes = client.endpoints.map(async (endpoint) => {
     try {
-      const { leader, isLearner } = await client.call(rpc.status, undefined, { timeoutMs, endpoint });
+      const { leader, isLearner } = await client.call(Maintenance.Status, {}, { timeoutMs, endpoint });
       if (isLearner) failure ??= RPC_ERRORS.learnerUnsupported;
       else if (leader === 0n) fallback ??= endpoint;
       else chosen.resolve(endpoint);
@@ -69,10 +70,12 @@ async function chooseEndpoint(client: Client, { timeoutMs }: CallLimits): Promis
   return fallback;
 }
 
-async function receive(client: Client, limits: CallLimits, file: FileHandle): Promise<void> {
+async function receive(client: GrpcClient, options: CallOptions, file: FileHandle): Promise<void> {
   const line = progress("asking for a snapshot");
   try {
-    const stream = await client.listen(rpc.snapshot, undefined, limits);
+    const stream = await client.stream(Maintenance.Snapshot, options);
+    stream.write({});
+    stream.end();
     let size = 0;
     for await (const { blob, remainingBytes } of stream) {
       // Unlike `writeFile`, `write` may stop halfway on a nearly full disk.

@@ -2,15 +2,13 @@
 
 import { boolean, withShort } from "../../../../lib/flags/flags.ts";
 import { quoted } from "../../../../lib/go-quote.ts";
-import type { Compare, RequestOp } from "../../../../wire/proto/gen/rpc.ts";
-import { newRequestOp } from "../../../../wire/proto/gen/rpc.ts";
+import { type Compare, KV, newRequestOp, type RequestOp } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { FlagError } from "../../etcdctl-dialect.ts";
 import { ExitCode, Failure, refuse } from "../../exit.ts";
 import { inputLines } from "../../input.ts";
 import { write } from "../../output.ts";
 import { readCompare } from "../compare.ts";
-import * as rpc from "../rpc.ts";
 import { FOREVER, type Session } from "../session.ts";
 import { wordsOf } from "../split-words.ts";
 import { readDel } from "./del.ts";
@@ -39,7 +37,7 @@ export const txn: Command<Session> = command({
     prompt("failure requests (get, put, del):");
     const failure = await untilEmpty(lines, readOperation);
     await lines.return();
-    const response = await client.call(rpc.txn, { compare, success, failure }, FOREVER);
+    const response = await client.call(KV.Txn, { compare, success, failure }, FOREVER);
     show("txn", { response });
   },
 });

@@ -1,12 +1,15 @@
 /** `user …`: manages users. Source: etcd `etcdctl/ctlv3/command/user_command.go`. */
 
 import { boolean, text } from "../../../../lib/flags/flags.ts";
-import { newAuthUserAddRequest, newAuthUserChangePasswordRequest } from "../../../../wire/proto/gen/rpc.ts";
+import {
+  Auth,
+  newAuthUserAddRequest,
+  newAuthUserChangePasswordRequest,
+} from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { only, refuse } from "../../exit.ts";
 import { askSecret, nextLine } from "../../input.ts";
 import { write } from "../../output.ts";
-import * as rpc from "../rpc.ts";
 import { FOREVER, type Session } from "../session.ts";
 
 const INTERACTIVE = boolean(
@@ -33,7 +36,7 @@ export const userAdd: Command<Session> = command({
     }
     const { client, show } = await session.connect();
     const request = newAuthUserAddRequest({ name: user, password, options: { noPassword } });
-    show("userAdd", { response: await client.call(rpc.userAdd, request, FOREVER), user });
+    show("userAdd", { response: await client.call(Auth.UserAdd, request, FOREVER), user });
   },
 });
 
@@ -43,7 +46,7 @@ export const userDelete: Command<Session> = command({
   async run(session, args) {
     const user = only(args, "user delete command requires user name as its argument");
     const { client, show } = await session.connect();
-    show("userDelete", { response: await client.call(rpc.userDelete, { name: user }, FOREVER), user });
+    show("userDelete", { response: await client.call(Auth.UserDelete, { name: user }, FOREVER), user });
   },
 });
 
@@ -53,7 +56,7 @@ export const userGet: Command<Session> = command({
   async run(session, args, { detail }) {
     const user = only(args, "user get command requires user name as its argument");
     const { client, show } = await session.connect();
-    const response = await client.call(rpc.userGet, { name: user }, FOREVER);
+    const response = await client.call(Auth.UserGet, { name: user }, FOREVER);
     if (!detail) {
       show("userGet", { response, user });
       return;
@@ -61,7 +64,7 @@ export const userGet: Command<Session> = command({
     write(`User: ${user}\n`);
     for (const role of response.roles) {
       write("\n");
-      show("roleGet", { response: await client.call(rpc.roleGet, { role }, FOREVER), role });
+      show("roleGet", { response: await client.call(Auth.RoleGet, { role }, FOREVER), role });
     }
   },
 });
@@ -72,7 +75,7 @@ export const userList: Command<Session> = command({
   async run(session, args) {
     if (args.length > 0) refuse("user list command requires no arguments");
     const { client, show } = await session.connect();
-    show("userList", { response: await client.call(rpc.userList, undefined, FOREVER) });
+    show("userList", { response: await client.call(Auth.UserList, {}, FOREVER) });
   },
 });
 
@@ -84,7 +87,7 @@ export const userPasswd: Command<Session> = command({
     const password = await passwordOf(name, interactive);
     const { client, show } = await session.connect();
     const request = newAuthUserChangePasswordRequest({ name, password });
-    show("userPasswd", { response: await client.call(rpc.userPasswd, request, FOREVER) });
+    show("userPasswd", { response: await client.call(Auth.UserChangePassword, request, FOREVER) });
   },
 });
 
@@ -96,7 +99,7 @@ export const userGrantRole: Command<Session> = command({
     if (args.length !== 2) refuse("user grant command requires user name and role name as its argument");
     const { client, show } = await session.connect();
     show("userGrantRole", {
-      response: await client.call(rpc.userGrantRole, { user, role }, FOREVER),
+      response: await client.call(Auth.UserGrantRole, { user, role }, FOREVER),
       user,
       role,
     });
@@ -110,7 +113,7 @@ export const userRevokeRole: Command<Session> = command({
     const [user = "", role = ""] = args;
     if (args.length !== 2) refuse("user revoke-role requires user name and role name as its argument");
     const { client, show } = await session.connect();
-    const response = await client.call(rpc.userRevokeRole, { name: user, role }, FOREVER);
+    const response = await client.call(Auth.UserRevokeRole, { name: user, role }, FOREVER);
     show("userRevokeRole", { response, user, role });
   },
 });

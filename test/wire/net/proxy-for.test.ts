@@ -1,7 +1,9 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { connectThrough, proxyFor } from "../../../src/tools/ctl/http-proxy.ts";
+import { dial } from "../../../src/wire/net/dial.ts";
+import { grpcTarget } from "../../../src/wire/net/grpc-target.ts";
+import { proxyFor } from "../../../src/wire/net/proxy-for.ts";
 
 const PROXY = { HTTPS_PROXY: "http://proxy.example:3128" };
 
@@ -28,7 +30,7 @@ test.for([
   expect(proxyFor(host, 2379, environment)?.host).toBe(proxy);
 });
 
-test("a tunnel goes to the member, and shows the proxy who asks", async () => {
+test("a tunnel goes to the member, and sends the credentials to the proxy", async () => {
   const asked: unknown[] = [];
   const proxy = createServer().on("connect", ({ url, headers }, socket) => {
     asked.push(url, headers["proxy-authorization"]);
@@ -39,9 +41,11 @@ test("a tunnel goes to the member, and shows the proxy who asks", async () => {
   onTestFinished(() => void proxy.close());
   const { port } = proxy.address() as AddressInfo;
   const url = new URL(`http://user:p%40ss@127.0.0.1:${port}`);
-  const socket = await connectThrough(url, "10.0.0.1", 2379);
+  const socket = await dial(grpcTarget("10.0.0.1:2379", false), { proxy: url });
   const [greeting] = await socket.toArray();
   expect(String(greeting)).toBe("hello");
   expect(asked).toEqual(["10.0.0.1:2379", `Basic ${btoa("user:p@ss")}`]);
-  await expect(connectThrough(url, "fd00::1", 1)).rejects.toThrow(`the proxy 127.0.0.1:${port} answers 403`);
+  await expect(dial(grpcTarget("[fd00::1]:1", false), { proxy: url })).rejects.toThrow(
+    "the proxy does not connect to [fd00::1]:1: 403",
+  );
 });

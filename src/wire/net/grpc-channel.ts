@@ -1,0 +1,199 @@
+/**
+ * A gRPC client's HTTP/2 connection to one endpoint, opened on demand and reopened with backoff. Source: gRPC
+ * `doc/connection-backoff.md`, grpc-go `internal/transport/http2_client.go`.
+ */
+import { once } from "node:events";
+import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from "node:http2";
+import type { Socket } from "node:net";
+import type { ConnectionOptions } from "node:tls";
+import { must } from "../../lib/assert.ts";
+import { timerMs } from "../../lib/timer-ms.ts";
+import { dial } from "./dial.ts";
+import { authorityOf, type DialTarget } from "./dial-target.ts";
+import { reasonOf } from "./failure-text.ts";
+import { grpcTarget } from "./grpc-target.ts";
+import { proxyFor } from "./proxy-for.ts";
+
+export interface GrpcChannelOptions {
+  /** Whether endpoints without a scheme use TLS. */
+  readonly isSecure: boolean;
+  /** Called for each new TLS connection, so that renewed certificates take effect. */
+  readonly tls?: { options(target: DialTarget): ConnectionOptions } | undefined;
+  /** Pings are off if this is absent or its interval is 0. */
+  readonly keepalive?: {
+    readonly intervalMs: number;
+    readonly timeoutMs: number;
+    readonly permitWithoutStream?: boolean;
+  };
+  /** Connects directly even if `HTTPS_PROXY` is set. */
+  readonly ignoresHttpProxy?: boolean;
+}
+
+const BACKOFF_MS_MIN = 100;
+const BACKOFF_MS_MAX = 1000;
+/** gRPC's limit for one attempt. It includes the wait for the server's SETTINGS frame. */
+const CONNECT_TIMEOUT_MS = 20_000;
+/** Shorter keepalive intervals are raised to grpc-go's minimum. */
+export const KEEPALIVE_MS_MIN = 10_000;
+/** The flow control window. It bounds both a snapshot's speed on a long link and the buffer of an unread stream. */
+const WINDOW_BYTES = 4 * 1024 * 1024;
+/** Stream ids have 31 bits, so a connection is replaced when it passes this one. */
+const STREAM_ID_MAX = 2 ** 30;
+
+export class GrpcChannel {
+  readonly endpoint: string;
+  /** The reason why the last attempt to connect failed. It is cleared when the backoff ends. */
+  failure: string | undefined;
+  readonly #target: DialTarget;
+  readonly #options: GrpcChannelOptions;
+  readonly #closed: AbortSignal;
+  readonly #onChange: () => void;
+  #session: ClientHttp2Session | undefined;
+  #attempt: AbortController | undefined;
+  #backoff: NodeJS.Timeout | undefined;
+  #backoffMs = BACKOFF_MS_MIN;
+  #keepaliveMs: number;
+  #streamCount = 0;
+
+  /**
+   * @param closed Destroys all connections, including those that are still draining.
+   * @param onChange Called when an attempt to connect or a backoff ends.
+   */
+  constructor(endpoint: string, options: GrpcChannelOptions, closed: AbortSignal, onChange: () => void) {
+    this.endpoint = endpoint;
+    this.#target = grpcTarget(endpoint, options.isSecure);
+    this.#options = options;
+    this.#closed = closed;
+    this.#onChange = onChange;
+    this.#keepaliveMs = Math.max(KEEPALIVE_MS_MIN, options.keepalive?.intervalMs ?? 0);
+  }
+
+  get isReady(): boolean {
+    return this.#session !== undefined && !this.#session.closed && !this.#session.destroyed;
+  }
+
+  /** Starts connecting, unless the channel is ready, connecting or backing off. */
+  connect(): void {
+    if (!this.isReady && this.#attempt === undefined && this.failure === undefined) void this.#tryConnect();
+  }
+
+  /** Stops connecting, and closes the connection when its calls have finished. */
+  disconnect(): void {
+    this.#attempt?.abort();
+    this.#attempt = undefined;
+    clearTimeout(this.#backoff);
+    this.failure = undefined;
+    this.#session?.close();
+  }
+
+  /** Opens the stream of a call. The channel must be ready. */
+  request(path: string, metadata: Readonly<Record<string, string | undefined>>): ClientHttp2Stream {
+    const session = must(this.#session, () => `the channel to ${this.endpoint} is not ready`);
+    const target = this.#target;
+    const stream = session.request({
+      ":method": "POST",
+      ":scheme": target.secure ? "https" : "http",
+      ":authority": target.socketPath === undefined ? authorityOf(target) : "localhost",
+      ":path": path,
+      te: "trailers",
+      "content-type": "application/grpc",
+      "user-agent": "quorate",
+      ...metadata,
+    });
+    if ((stream.id ?? 0) > STREAM_ID_MAX) {
+      this.#session = undefined;
+      stream.on("close", () => session.close());
+    }
+    this.#streamCount++;
+    return stream.on("close", () => this.#streamCount--);
+  }
+
+  async #tryConnect(): Promise<void> {
+    const attempt = new AbortController();
+    this.#attempt = attempt;
+    const timer = setTimeout(() => attempt.abort(), CONNECT_TIMEOUT_MS);
+    try {
+      await this.#handshake(await this.#dial(attempt.signal), attempt);
+      this.#backoffMs = BACKOFF_MS_MIN;
+    } catch (error) {
+      if (this.#attempt !== attempt) return;
+      // A host with several addresses fails with one error for each.
+      const cause: unknown = error instanceof AggregateError ? error.errors[0] : error;
+      this.#backOff(attempt.signal.aborted ? `no connection to ${this.endpoint}` : reasonOf(cause));
+    } finally {
+      clearTimeout(timer);
+    }
+    this.#attempt = undefined;
+    this.#onChange();
+  }
+
+  #backOff(failure: string): void {
+    this.failure = failure;
+    this.#backoff = setTimeout(() => {
+      this.failure = undefined;
+      this.#onChange();
+    }, this.#backoffMs);
+    this.#backoffMs = Math.min(2 * this.#backoffMs, BACKOFF_MS_MAX);
+  }
+
+  #dial(signal: AbortSignal): Promise<Socket> {
+    const target = this.#target;
+    const isUnix = target.socketPath !== undefined;
+    const isDirect = isUnix || this.#options.ignoresHttpProxy === true;
+    const proxy = isDirect ? undefined : proxyFor(target.host, target.port, process.env);
+    const tls = (): ConnectionOptions => {
+      const options = { ...this.#options.tls?.options(target), ALPNProtocols: ["h2"] };
+      // A socket file has no host name to look for in the certificate. The chain is still verified.
+      return isUnix && !options.servername ? { ...options, checkServerIdentity: () => undefined } : options;
+    };
+    return dial(target, { tls, proxy, signal });
+  }
+
+  /** Waits for SETTINGS, the first frame of every HTTP/2 server. Takes ownership of the socket. */
+  async #handshake(socket: Socket, attempt: AbortController): Promise<void> {
+    const session = connect("http://localhost", {
+      createConnection: () => socket,
+      settings: { enablePush: false, initialWindowSize: WINDOW_BYTES },
+      // Reaching one of Node's own limits would fail all calls on the connection, not only the large one.
+      maxSessionMemory: Number.MAX_SAFE_INTEGER,
+      maxSendHeaderBlockLength: Number.MAX_SAFE_INTEGER,
+    });
+    const destroy = (): void => {
+      session.destroy();
+      // On its own, the session waits for the peer, which may be gone.
+      socket.destroy();
+    };
+    this.#closed.addEventListener("abort", destroy);
+    session.on("close", () => this.#closed.removeEventListener("abort", destroy));
+    // Calls learn of errors through their streams.
+    session.on("error", () => undefined);
+    try {
+      const { signal } = attempt;
+      await Promise.race([once(session, "remoteSettings", { signal }), once(session, "close")]);
+      signal.throwIfAborted();
+      if (session.closed || session.destroyed) throw new Error("error reading server preface: EOF");
+    } catch (error) {
+      destroy();
+      throw error;
+    }
+    session.setLocalWindowSize(WINDOW_BYTES);
+    this.#keepAlive(session, destroy);
+    this.#session = session;
+  }
+
+  /** Destroys a connection that does not answer a ping, which fails its calls. Source: gRPC proposal A8. */
+  #keepAlive(session: ClientHttp2Session, destroy: () => void): void {
+    const { keepalive } = this.#options;
+    if (keepalive === undefined || keepalive.intervalMs <= 0) return;
+    const interval = setInterval(() => {
+      if (session.destroyed || (this.#streamCount === 0 && keepalive.permitWithoutStream !== true)) return;
+      const timeout = setTimeout(destroy, timerMs(keepalive.timeoutMs)).unref();
+      session.ping(() => clearTimeout(timeout));
+    }, timerMs(this.#keepaliveMs)).unref();
+    session.on("close", () => clearInterval(interval));
+    session.on("goaway", (code) => {
+      // The server sends this code for too many pings.
+      if (code === constants.NGHTTP2_ENHANCE_YOUR_CALM) this.#keepaliveMs *= 2;
+    });
+  }
+}

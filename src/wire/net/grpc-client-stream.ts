@@ -1,0 +1,223 @@
+/** The client's end of one gRPC call. Source: gRPC `doc/PROTOCOL-HTTP2.md`, `doc/http-grpc-status-mapping.md`. */
+import { type ClientHttp2Stream, constants, type Http2Session, type IncomingHttpHeaders } from "node:http2";
+import { unescape as percentDecode } from "node:querystring";
+import { RefusedError } from "../../lib/errors.ts";
+import { timerMs } from "../../lib/timer-ms.ts";
+import { MessageReader, PREFIX_BYTES } from "../grpc/message-reader.ts";
+import { Code, RpcError } from "../proto/rpc-error.ts";
+import type { RpcMethod } from "../proto/rpc-method.ts";
+
+/** The part of a method table entry that a client needs. */
+export type ClientMethod<Q, R> = Pick<
+  RpcMethod<Q, R>,
+  "path" | "type" | "isRepeatable" | "encodeRequest" | "decodeResponse"
+>;
+
+interface StreamLimits {
+  /** Infinity means no deadline. */
+  readonly timeoutMs: number;
+  readonly receiveBytesMax: number;
+  readonly signal: AbortSignal | undefined;
+  /** Aborts when the client closes. */
+  readonly closed: AbortSignal;
+}
+
+/** The server has not processed the request, so any method may be retried. */
+export class UnprocessedError extends RpcError {
+  constructor(message: string) {
+    super(Code.unavailable, message);
+  }
+}
+
+// These texts are Go's, because etcdctl prints them.
+export const DEADLINE_EXCEEDED: RpcError = new RpcError(Code.deadlineExceeded, "context deadline exceeded");
+export const CANCELED: RpcError = new RpcError(Code.canceled, "context canceled");
+
+const HTTP_CODES: Readonly<Record<number, Code>> = {
+  400: Code.internal,
+  401: Code.unauthenticated,
+  403: Code.permissionDenied,
+  404: Code.unimplemented,
+  429: Code.unavailable,
+  502: Code.unavailable,
+  503: Code.unavailable,
+  504: Code.unavailable,
+};
+
+const RESET_CODES: Readonly<Record<number, Code>> = {
+  [constants.NGHTTP2_CANCEL]: Code.canceled,
+  [constants.NGHTTP2_ENHANCE_YOUR_CALM]: Code.resourceExhausted,
+  [constants.NGHTTP2_INADEQUATE_SECURITY]: Code.permissionDenied,
+};
+
+export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
+  readonly #method: ClientMethod<Q, R>;
+  readonly #stream: ClientHttp2Stream;
+  /** Kept because a destroyed stream forgets its session. */
+  readonly #session: Http2Session | undefined;
+  readonly #limits: StreamLimits;
+  readonly #timer: NodeJS.Timeout | undefined;
+  readonly #messages: Uint8Array[] = [];
+  readonly #reader = new MessageReader({
+    begins: (length) => this.#checkLength(length),
+    message: (flag, bytes) => this.#onMessage(flag, bytes),
+  });
+  /** The status from the trailers, which can arrive before the last messages are read. */
+  #status: RpcError | "ok" | undefined;
+  /** Set when the call is over. */
+  #outcome: RpcError | "ok" | undefined;
+  #wakeReader: (() => void) | undefined;
+
+  constructor(method: ClientMethod<Q, R>, stream: ClientHttp2Stream, limits: StreamLimits) {
+    this.#method = method;
+    this.#stream = stream;
+    this.#session = stream.session;
+    this.#limits = limits;
+    const onHeaders = (headers: IncomingHttpHeaders): void => this.#onHeaders(headers);
+    const onEnd = (): void => this.#finish(this.#outcome ?? this.#finalStatus());
+    stream.on("response", onHeaders).on("trailers", onHeaders);
+    stream.on("data", (chunk: Buffer) => this.#reader.read(chunk, 0, chunk.length));
+    stream.on("end", onEnd).on("error", onEnd).on("close", onEnd);
+    limits.signal?.addEventListener("abort", this.cancel);
+    if (limits.timeoutMs !== Number.POSITIVE_INFINITY)
+      this.#timer = setTimeout(() => this.#finish(DEADLINE_EXCEEDED), timerMs(limits.timeoutMs));
+  }
+
+  /** Has no effect after the call has ended. @returns false if the caller should wait for `drain`. */
+  write(request: Q): boolean {
+    return !this.#stream.writable || this.#stream.write(frame(this.#method.encodeRequest(request)));
+  }
+
+  /** Ends the requests. Responses continue. */
+  end(): void {
+    this.#stream.end();
+  }
+
+  /** `response` fires when the server's headers arrive, and `drain` when writing may continue. */
+  on(event: "response" | "drain", listener: () => void): void {
+    this.#stream.on(event, listener);
+  }
+
+  readonly cancel = (): void => this.#finish(CANCELED);
+
+  /** Sends the encoded request of a unary call and returns the response. @throws RpcError */
+  async exchange(request: Uint8Array): Promise<R> {
+    this.#stream.end(frame(request));
+    while (this.#outcome === undefined) await this.#changed();
+    if (this.#outcome !== "ok") throw this.#outcome;
+    const [message] = this.#messages;
+    if (message === undefined) throw new RpcError(Code.internal, "the server sent no response");
+    return this.#decode(message);
+  }
+
+  /** Yields the responses with backpressure. Leaving the loop cancels the call. @throws RpcError */
+  async *[Symbol.asyncIterator](): AsyncGenerator<R, void, void> {
+    try {
+      while (this.#messages.length > 0 || this.#outcome === undefined) {
+        if (this.#messages.length === 0) await this.#changed();
+        for (const message of this.#messages.splice(0)) yield this.#decode(message);
+      }
+      if (this.#outcome !== "ok") throw this.#outcome;
+    } finally {
+      this.cancel();
+    }
+  }
+
+  #changed(): Promise<void> {
+    this.#stream.resume();
+    return new Promise((resolve) => {
+      this.#wakeReader = resolve;
+    });
+  }
+
+  #decode(message: Uint8Array): R {
+    try {
+      return this.#method.decodeResponse(message);
+    } catch (error) {
+      if (!(error instanceof RefusedError)) throw error;
+      throw new RpcError(Code.internal, `grpc: failed to unmarshal the received message: ${error.message}`);
+    }
+  }
+
+  #checkLength(length: number): boolean {
+    const { receiveBytesMax } = this.#limits;
+    if (length > receiveBytesMax) {
+      const message = `grpc: received message larger than max (${length} vs. ${receiveBytesMax})`;
+      this.#finish(new RpcError(Code.resourceExhausted, message));
+    }
+    return this.#outcome === undefined;
+  }
+
+  #onMessage(flag: number, bytes: Uint8Array): boolean {
+    const isUnary = this.#method.type === "unary";
+    if (flag !== 0 || (isUnary && this.#messages.length > 0)) {
+      const kind = flag === 0 ? "second" : "compressed";
+      this.#finish(new RpcError(Code.internal, `the server sent an unexpected ${kind} response`));
+      return false;
+    }
+    // A view would pin the socket's whole read buffer for as long as the caller keeps the message.
+    this.#messages.push(bytes.length === bytes.buffer.byteLength ? bytes : Buffer.from(bytes));
+    if (isUnary) return true;
+    if (this.#status === undefined) this.#stream.pause();
+    this.#wakeReader?.();
+    return true;
+  }
+
+  #onHeaders(headers: IncomingHttpHeaders): void {
+    const { "grpc-status": status, "grpc-message": text = "" } = headers;
+    const httpStatus = Number(headers[":status"] ?? 200);
+    if (status !== undefined) {
+      this.#status = parseStatus(Number(status), String(text));
+      // All data has arrived. Node would drop the unread part if the connection closed now.
+      this.#stream.resume();
+    } else if (httpStatus !== 200) {
+      const message = `unexpected HTTP status code received from server: ${httpStatus}`;
+      this.#finish(new RpcError(HTTP_CODES[httpStatus] ?? Code.unknown, message));
+    }
+  }
+
+  #finalStatus(): RpcError | "ok" {
+    const { rstCode, readableLength } = this.#stream;
+    if (this.#status === "ok" && readableLength + this.#reader.partialBytes > 0)
+      return new RpcError(Code.internal, "unexpected EOF");
+    if (this.#status !== undefined) return this.#status;
+    if (this.#limits.closed.aborted) return CANCELED;
+    if (rstCode === constants.NGHTTP2_REFUSED_STREAM)
+      return new UnprocessedError("the member takes no more calls on this connection");
+    if (this.#session?.destroyed) return new RpcError(Code.unavailable, "error reading from server: EOF");
+    const message = `stream terminated by RST_STREAM with error code: ${rstCode}`;
+    return new RpcError(RESET_CODES[rstCode] ?? Code.internal, message);
+  }
+
+  #finish(outcome: RpcError | "ok"): void {
+    if (this.#outcome !== undefined) return;
+    this.#outcome = outcome;
+    clearTimeout(this.#timer);
+    this.#limits.signal?.removeEventListener("abort", this.cancel);
+    this.#reader.stop();
+    const stream = this.#stream;
+    // Servers limit the rate of resets, so a call that the server has completed ends without one.
+    if (!stream.readableEnded) stream.close(constants.NGHTTP2_CANCEL);
+    else if (stream.writable) stream.end();
+    // Node releases a stream only after its data has been read.
+    stream.resume();
+    this.#wakeReader?.();
+  }
+}
+
+function frame(message: Uint8Array): Buffer {
+  const framed = Buffer.allocUnsafe(PREFIX_BYTES + message.length);
+  framed[0] = 0;
+  framed.writeUInt32BE(message.length, 1);
+  framed.set(message, PREFIX_BYTES);
+  return framed;
+}
+
+function parseStatus(status: number, text: string): RpcError | "ok" {
+  if (status === Code.ok) return "ok";
+  if (status === Code.deadlineExceeded) return DEADLINE_EXCEEDED;
+  return new RpcError(
+    Object.values(Code).find((code) => code === status) ?? Code.unknown,
+    percentDecode(text),
+  );
+}

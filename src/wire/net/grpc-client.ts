@@ -1,0 +1,231 @@
+/**
+ * The program's client for etcd's v3 API: endpoint selection, retries and authentication. docs/architecture.md explains
+ * why it does not use grpc-js. Source: etcd `client/v3/client.go`, `client/v3/retry_interceptor.go`.
+ */
+import { setMaxListeners } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
+import { messageOf } from "../../lib/errors.ts";
+import { timerMs } from "../../lib/timer-ms.ts";
+import { Auth } from "../proto/gen/rpc.ts";
+import { Code, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";
+import { GrpcChannel, type GrpcChannelOptions } from "./grpc-channel.ts";
+import {
+  CANCELED,
+  type ClientMethod,
+  DEADLINE_EXCEEDED,
+  GrpcClientStream,
+  UnprocessedError,
+} from "./grpc-client-stream.ts";
+
+export interface GrpcClientOptions extends GrpcChannelOptions {
+  readonly endpoints: readonly string[];
+  /** Spreads calls over all connected endpoints. By default the client stays with the first one that connects. */
+  readonly isRoundRobin?: boolean;
+  /**
+   * Limits the attempts of a unary call, and makes an attempt fail when no endpoint is reachable. By default a call waits
+   * for an endpoint and is retried until its deadline.
+   */
+  readonly attemptsMax?: number;
+  /** The limit for a unary request. */
+  readonly sendBytesMax?: number;
+  /** The limit for each response. The default is unlimited, as in etcd's client. */
+  readonly receiveBytesMax?: number;
+  readonly user?: { readonly name: string; readonly password: string } | undefined;
+}
+
+export interface CallOptions {
+  /** Covers connecting and all attempts. Undefined means no deadline. */
+  readonly timeoutMs?: number | undefined;
+  /** Sends the call only to this endpoint, which need not be one of the client's. */
+  readonly endpoint?: string | undefined;
+  readonly signal?: AbortSignal | undefined;
+  /** Undefined values are omitted. */
+  readonly metadata?: Readonly<Record<string, string | undefined>> | undefined;
+}
+
+// Both values are the defaults of etcd's client.
+const RETRY_MS = 25;
+const SEND_BYTES_MAX = 2 * 1024 * 1024;
+/** `grpc-timeout` has at most eight digits. A longer timeout is enforced only by the client. */
+const TIMEOUT_MS_MAX = 99_999_999;
+const EXPIRED_TOKEN: readonly string[] = [
+  RPC_ERRORS.invalidAuthToken.message,
+  RPC_ERRORS.authOldRevision.message,
+];
+const NEEDS_LOGIN: readonly string[] = [...EXPIRED_TOKEN, RPC_ERRORS.userEmpty.message];
+
+export class GrpcClient {
+  readonly #options: GrpcClientOptions;
+  readonly #closing = new AbortController();
+  /** The channels of calls that name their endpoint. */
+  readonly #pinned = new Map<string, GrpcChannel>();
+  /** Callbacks of the calls that wait for a channel. */
+  readonly #waiters = new Set<() => void>();
+  #channels: readonly GrpcChannel[] = [];
+  #turn = 0;
+  #token: string | undefined;
+
+  /** Connects on the first call. */
+  constructor(options: GrpcClientOptions) {
+    this.#options = options;
+    setMaxListeners(0, this.#closing.signal);
+    this.setEndpoints(options.endpoints);
+  }
+
+  get endpoints(): readonly string[] {
+    return this.#channels.map(({ endpoint }) => endpoint);
+  }
+
+  /** Endpoints that remain keep their connections. Calls to the others may finish. */
+  setEndpoints(endpoints: readonly string[]): void {
+    const old = new Map(this.#channels.map((channel) => [channel.endpoint, channel]));
+    this.#channels = [...new Set(endpoints)].map((each) => old.get(each) ?? this.#newChannel(each));
+    for (const channel of old.values()) if (!this.#channels.includes(channel)) channel.disconnect();
+    this.#wakeWaiters();
+  }
+
+  /** Gets a new token if the client has a user. Concurrent calls keep using the old token. @throws RpcError */
+  async logIn(options: CallOptions): Promise<void> {
+    const { user } = this.#options;
+    if (user === undefined) return;
+    try {
+      this.#token = (await this.call(Auth.Authenticate, user, options)).token;
+    } catch (error) {
+      // Like etcd's client, this one ignores credentials while authentication is off.
+      if (!(error instanceof RpcError) || error.message !== RPC_ERRORS.authNotEnabled.message) throw error;
+    }
+  }
+
+  /**
+   * Makes a unary call. After Unavailable, retries if the method is repeatable or no server has processed the request.
+   * @throws RpcError
+   */
+  async call<Q, R>(method: ClientMethod<Q, R>, request: Q, options: CallOptions): Promise<R> {
+    const { user, attemptsMax = Number.POSITIVE_INFINITY, sendBytesMax = SEND_BYTES_MAX } = this.#options;
+    const bytes = method.encodeRequest(request);
+    if (bytes.length > sendBytesMax) {
+      const message = `trying to send message larger than max (${bytes.length} vs. ${sendBytesMax})`;
+      throw new RpcError(Code.resourceExhausted, message);
+    }
+    const deadline = deadlineOf(options);
+    let mayLogIn = user !== undefined && method.path !== Auth.Authenticate.path;
+    for (let attempt = 1; ; attempt++) {
+      try {
+        const stream = await this.#open(method, options, deadline);
+        return await stream.exchange(bytes);
+      } catch (error) {
+        if (!(error instanceof RpcError)) throw error;
+        if (mayLogIn && NEEDS_LOGIN.includes(error.message)) {
+          mayLogIn = false;
+          await this.logIn({ ...options, timeoutMs: deadline - performance.now() });
+          continue;
+        }
+        const isRetryable =
+          error instanceof UnprocessedError || (error.code === Code.unavailable && method.isRepeatable);
+        if (!isRetryable || attempt >= attemptsMax || performance.now() + RETRY_MS >= deadline) throw error;
+      }
+      // Round robin tries every endpoint before it waits.
+      if (this.#options.isRoundRobin !== true || attempt % this.#channels.length === 0) await sleep(RETRY_MS);
+    }
+  }
+
+  /** Opens a streaming call, which is never retried. @throws RpcError */
+  async stream<Q, R>(method: ClientMethod<Q, R>, options: CallOptions = {}): Promise<GrpcClientStream<Q, R>> {
+    const deadline = deadlineOf(options);
+    // Watches and keep-alives reopen long after the last login, so each gets a new token, as in etcd's client.
+    if (method.type === "bidi_stream") await this.logIn({ ...options, metadata: undefined });
+    return this.#open(method, options, deadline);
+  }
+
+  /** Cancels all calls. */
+  close(): void {
+    this.#closing.abort();
+    for (const channel of [...this.#channels, ...this.#pinned.values()]) channel.disconnect();
+    this.#wakeWaiters();
+  }
+
+  async #open<Q, R>(
+    method: ClientMethod<Q, R>,
+    { endpoint, signal, metadata }: CallOptions,
+    deadline: number,
+  ): Promise<GrpcClientStream<Q, R>> {
+    const { receiveBytesMax = Number.POSITIVE_INFINITY } = this.#options;
+    const closed = this.#closing.signal;
+    for (;;) {
+      const timeoutMs = Math.ceil(deadline - performance.now());
+      if (closed.aborted || signal?.aborted) throw CANCELED;
+      if (timeoutMs <= 0) throw DEADLINE_EXCEEDED;
+      const channel = this.#pick(endpoint === undefined ? this.#channels : [this.#pin(endpoint)]);
+      if (channel === undefined) {
+        await this.#waitForChange(timeoutMs, signal);
+        continue;
+      }
+      try {
+        const stream = channel.request(method.path, {
+          "grpc-timeout": timeoutMs <= TIMEOUT_MS_MAX ? `${timeoutMs}m` : undefined,
+          token: method.path === Auth.Authenticate.path ? undefined : this.#token,
+          ...metadata,
+        });
+        return new GrpcClientStream(method, stream, { timeoutMs, receiveBytesMax, signal, closed });
+      } catch (error) {
+        // Node may reject metadata that the proxy passes on from its clients.
+        throw new RpcError(Code.internal, messageOf(error), { cause: error });
+      }
+    }
+  }
+
+  /** Starts connecting as needed. @returns undefined if the call has to wait. @throws UnprocessedError */
+  #pick(channels: readonly GrpcChannel[]): GrpcChannel | undefined {
+    const { isRoundRobin = false, attemptsMax } = this.#options;
+    const ready = channels.filter(({ isReady }) => isReady);
+    const turn = this.#turn++;
+    const picked = ready.length === 0 ? undefined : ready[turn % ready.length];
+    for (const channel of channels) {
+      if (picked === undefined || isRoundRobin) channel.connect();
+      else if (channel !== picked) channel.disconnect();
+    }
+    if (attemptsMax !== undefined && channels.every(({ failure }) => failure !== undefined))
+      throw new UnprocessedError(channels[0]?.failure ?? "etcdclient: no available endpoints");
+    return picked;
+  }
+
+  #pin(endpoint: string): GrpcChannel {
+    const channel = this.#pinned.get(endpoint) ?? this.#newChannel(endpoint);
+    this.#pinned.set(endpoint, channel);
+    return channel;
+  }
+
+  #newChannel(endpoint: string): GrpcChannel {
+    return new GrpcChannel(endpoint, this.#options, this.#closing.signal, () => this.#wakeWaiters());
+  }
+
+  /** Resolves when a channel changes its state, the time is up, or the signal aborts. */
+  #waitForChange(timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        clearTimeout(timer);
+        signal?.removeEventListener("abort", wake);
+        this.#waiters.delete(wake);
+        resolve();
+      };
+      const timer = setTimeout(wake, timerMs(timeoutMs));
+      signal?.addEventListener("abort", wake);
+      this.#waiters.add(wake);
+    });
+  }
+
+  #wakeWaiters(): void {
+    for (const wake of this.#waiters) wake();
+  }
+}
+
+function deadlineOf({ timeoutMs = Number.POSITIVE_INFINITY }: CallOptions): number {
+  return performance.now() + timeoutMs;
+}
+
+/** Whether a failed stream may succeed when it is opened again, with a new connection or token. */
+export function canReopen(error: unknown): boolean {
+  if (!(error instanceof RpcError)) return false;
+  const { code, message } = error;
+  return code === Code.unavailable || code === Code.internal || EXPIRED_TOKEN.includes(message);
+}
