@@ -10,8 +10,9 @@ import { choice, describeFlags, duration, formatDuration, list, text } from "../
 import { parseFlags, refuseArguments } from "../lib/flags/parse.ts";
 import { createProgressLine, type ProgressLine } from "../lib/progress-line.ts";
 import type { InitialCluster } from "../node/bootstrap/initial-cluster.ts";
-import { joinByToken, parseTokenUrl } from "../node/bootstrap/token.ts";
-import type { JoinRequest, Progress } from "../node/bootstrap/token-join.ts";
+import type { JoinRequest } from "../node/bootstrap/token-join.ts";
+import type { Progress } from "../node/bootstrap/token-rules.ts";
+import { joinByToken, parseTokenUrl } from "../node/bootstrap/token-v2.ts";
 import { clientTls, TLS_FLAGS, tellWarnings } from "./client-flags.ts";
 import { FORMATS, formatEnvironment } from "./environment-format.ts";
 import type { Command } from "./run.ts";

@@ -3,7 +3,7 @@
 import { RefusedError } from "../lib/errors.ts";
 import { describeFlags, duration, integer, list, text } from "../lib/flags/flags.ts";
 import { parseFlags, refuseArguments } from "../lib/flags/parse.ts";
-import { excerpt } from "../node/bootstrap/token-answer.ts";
+import { excerpt } from "../node/bootstrap/token-response.ts";
 import { HttpClient } from "../wire/net/http-client.ts";
 import { ZonedUrl } from "../wire/net/zoned-url.ts";
 import { clientTls, TLS_FLAGS, tellWarnings } from "./client-flags.ts";

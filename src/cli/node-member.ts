@@ -12,8 +12,8 @@ import { V2Api } from "../node/api/v2/api.ts";
 import { createNodeMetrics } from "../node/api/v2/node-metrics.ts";
 import { createV3Api, GRPC_OVERHEAD_BYTES, type V3Api } from "../node/api/v3/api.ts";
 import { Gateway } from "../node/api/v3/gateway/gateway.ts";
-import type { AskCluster } from "../node/bootstrap/ask-cluster.ts";
 import { type Bootstrap, bootstrap } from "../node/bootstrap/bootstrap.ts";
+import type { ClusterClient } from "../node/bootstrap/cluster-client.ts";
 import type { NodeConfig } from "../node/config/node-config.ts";
 import type { StopReason } from "../node/member/engine.ts";
 import {
@@ -255,13 +255,13 @@ class MemberLifecycle {
   }
 
   #bootstrap(tls: ConnectTls, signal: AbortSignal): Promise<Bootstrap> {
-    const ask: AskCluster = {
+    const client: ClusterClient = {
       members: (url, timeoutMs) => getMembers(url, { tls, timeoutMs }),
       version: (url, timeoutMs) => getVersion(url, { tls, timeoutMs }),
       downgradeEnabled: (url, timeoutMs) => getDowngradeEnabled(url, { tls, timeoutMs }),
     };
     const logger = this.#log.logger.named("etcdserver/bootstrap.go");
-    return bootstrap(this.#config, { names: systemResolver, ask, logger, signal });
+    return bootstrap(this.#config, { names: systemResolver, client, logger, signal });
   }
 
   #logStart(isRestart: boolean): void {

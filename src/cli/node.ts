@@ -169,7 +169,7 @@ function proxyTools({ logger }: NodeLog, signal: AbortSignal): BootstrapTools {
   const nobody = (): Promise<never> => Promise.reject(new Error("a proxy asks nobody at its start"));
   return {
     names: systemResolver,
-    ask: { members: nobody, version: nobody, downgradeEnabled: nobody },
+    client: { members: nobody, version: nobody, downgradeEnabled: nobody },
     logger: logger.named("etcdserver/bootstrap.go"),
     signal,
   };

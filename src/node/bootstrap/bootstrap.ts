@@ -9,17 +9,17 @@ import type { Logger } from "../../lib/logger.ts";
 import type { NameResolver } from "../../wire/net/resolver.ts";
 import { RetryingResolver } from "../../wire/net/retrying-resolver.ts";
 import { formatId, memberId } from "../../wire/proto/member-id.ts";
-import type { DiscoveryV3Config } from "../config/discovery-v3.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { foundCluster } from "../membership/founding.ts";
 import type { Member } from "../membership/member.ts";
-import type { AskCluster } from "./ask-cluster.ts";
-import { checkAdvertised, checkUnique, ownUrls, staticCluster } from "./first-cluster.ts";
+import { checkAdvertised, checkUnique, ownUrls, staticCluster } from "./cluster-checks.ts";
+import type { ClusterClient } from "./cluster-client.ts";
 import { type InitialCluster, initialCluster } from "./initial-cluster.ts";
 import { joinExisting } from "./join-existing.ts";
 import { type RegistrationMark, registrationMark, removeRegistrationMark } from "./registration-mark.ts";
 import { srvCluster } from "./srv.ts";
-import { ClusterFullError } from "./token-join.ts";
+import { clusterByToken, type TokenProtocol } from "./token-protocol.ts";
+import { ClusterFullError } from "./token-rules.ts";
 
 export type Bootstrap =
   | {
@@ -36,7 +36,7 @@ export type Bootstrap =
 
 export interface BootstrapTools {
   readonly names: NameResolver;
-  readonly ask: AskCluster;
+  readonly client: ClusterClient;
   readonly logger: Logger;
   /** Cancels the bootstrap, which otherwise has no time limit. */
   readonly signal: AbortSignal;
@@ -64,10 +64,7 @@ export async function bootstrap(config: NodeConfig, tools: BootstrapTools): Prom
   await checkAdvertised(given, config.name, config.advertisePeerUrls, addresses);
   checkUnique(given);
   await checkNotFounded(given, config.name, tools);
-  if (isGiven) return founded(given, config.name);
-  return config.discoveryV3 === undefined
-    ? byToken(config, tools)
-    : byTokenV3(config, config.discoveryV3, tools);
+  return isGiven ? founded(given, config.name) : byToken(config, tools);
 }
 
 /** @throws RefusedError discovery_existing, because a token can only create a cluster. */
@@ -94,19 +91,19 @@ export function registrationOf(config: NodeConfig): RegistrationMark {
 /** Finds the peer URLs for a proxy's first start. It throws the same errors as `bootstrap`. */
 export async function proxyPeerUrls(config: NodeConfig, tools: BootstrapTools): Promise<readonly string[]> {
   const addresses = new RetryingResolver(tools.names, tools.logger, tools.signal);
-  const cluster =
-    config.discovery === ""
-      ? await givenCluster(config, "proxy", addresses, tools)
-      : await (await byTokenModule()).observeToken(
-          { tokenUrl: config.discovery, proxy: config.discoveryProxy },
-          tools.logger,
-          tools.signal,
-        );
-  return urlsOf(cluster);
+  if (config.discovery === "") return urlsOf(await givenCluster(config, "proxy", addresses, tools));
+  const context = { ...tools, mark: registrationOf(config) };
+  return urlsOf(
+    await clusterByToken(await loadProtocol(config, "observer"), { name: "", peerUrls: [] }, context),
+  );
 }
 
-/** Its HTTP client is large, and only some members need it, once. */
-const byTokenModule = (): Promise<typeof import("./by-token.ts")> => import("./by-token.ts");
+/** The clients are loaded on demand, because only a node's first start needs one. */
+async function loadProtocol(config: NodeConfig, role?: "observer"): Promise<TokenProtocol> {
+  return config.discoveryV3 === undefined || role === "observer"
+    ? (await import("./token-v2.ts")).v2Protocol(config.discovery, config.discoveryProxy, role)
+    : (await import("./token-v3.ts")).v3Protocol(config.discoveryV3);
+}
 
 function givenCluster(
   config: NodeConfig,
@@ -130,29 +127,18 @@ function givenCluster(
 }
 
 async function byToken(config: NodeConfig, { logger, signal }: BootstrapTools): Promise<Bootstrap> {
-  const { discovery: tokenUrl, discoveryProxy: proxy, name, advertisePeerUrls: peerUrls } = config;
-  const { clusterByToken } = await byTokenModule();
+  const { discovery: tokenUrl, name, advertisePeerUrls: peerUrls } = config;
+  const context = { mark: registrationOf(config), logger, signal };
   try {
-    const request = { tokenUrl, proxy, name, peerUrls };
-    return founded(await clusterByToken(request, registrationOf(config), logger, signal), name);
+    return founded(await clusterByToken(await loadProtocol(config), { name, peerUrls }, context), name);
   } catch (error) {
-    if (!(error instanceof ClusterFullError) || config.discoveryFallback !== "proxy") throw error;
+    // v3 discovery comes from etcd 3.6, which has no proxy fallback.
+    const mayProxy = config.discoveryV3 === undefined && config.discoveryFallback === "proxy";
+    if (!(error instanceof ClusterFullError) || !mayProxy) throw error;
     removeRegistrationMark(config.dataDir);
     logger.warn("discovery cluster is full, falling back to proxy", { "fallback-proxy": "proxy", error });
     return { type: "proxy", peerUrls: urlsOf(initialCluster(error.values, tokenUrl)) };
   }
-}
-
-/** A node that comes too late does not become a proxy: etcd 3.6, whose these flags are, has none. */
-async function byTokenV3(
-  config: NodeConfig,
-  discovery: DiscoveryV3Config,
-  { logger, signal }: BootstrapTools,
-): Promise<Bootstrap> {
-  const { name, advertisePeerUrls: peerUrls } = config;
-  const { clusterByTokenV3 } = await import("./by-token-v3.ts");
-  const request = { token: discovery.token, name, peerUrls };
-  return founded(await clusterByTokenV3(request, discovery, registrationOf(config), logger, signal), name);
 }
 
 function founded(cluster: InitialCluster, name: string): Bootstrap {
@@ -173,12 +159,12 @@ function founded(cluster: InitialCluster, name: string): Bootstrap {
 async function checkNotFounded(
   cluster: InitialCluster,
   name: string,
-  { ask }: BootstrapTools,
+  { client }: BootstrapTools,
 ): Promise<void> {
   const self = memberId(ownUrls(cluster, name), cluster.token);
   const others = [...cluster.members].filter(([each]) => each !== name).flatMap(([, urls]) => urls);
   for (const url of others.toSorted()) {
-    const remote = await ask.members(url, FOUNDED_TIMEOUT_MS).catch(() => undefined);
+    const remote = await client.members(url, FOUNDED_TIMEOUT_MS).catch(() => undefined);
     if (remote === undefined) continue;
     const known = remote.members.find(({ id }) => id === self);
     if (known === undefined || known.clientUrls.length === 0) return;

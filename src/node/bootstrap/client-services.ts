@@ -2,17 +2,12 @@
  * Finds a cluster's client URLs in DNS: `_etcd-client-ssl._tcp.DOMAIN` with TLS, `_etcd-client._tcp.DOMAIN` without.
  * Source: etcd `client/pkg/srv/srv.go` (GetClient).
  */
+
+import { type SrvRecord } from "node:dns";
 import { resolveSrv } from "node:dns/promises";
 import { EnvironmentError } from "../../lib/errors.ts";
 import { joinHostPort } from "../../lib/host-port.ts";
 import { lookupFailure } from "../../wire/net/resolver.ts";
-
-export interface SrvRecord {
-  readonly name: string;
-  readonly port: number;
-  readonly priority: number;
-  readonly weight: number;
-}
 
 export interface ClientService {
   readonly host: string;

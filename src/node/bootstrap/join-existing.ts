@@ -8,8 +8,8 @@ import type { AddressResolver } from "../../wire/net/resolver.ts";
 import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "../../wire/proto/etcd-version.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";
-import type { AskCluster } from "./ask-cluster.ts";
-import { checkUnique, ownUrls } from "./first-cluster.ts";
+import { checkUnique, ownUrls } from "./cluster-checks.ts";
+import type { ClusterClient } from "./cluster-client.ts";
 import type { InitialCluster } from "./initial-cluster.ts";
 import { differenceOfUrls, sameTexts } from "./same-urls.ts";
 
@@ -23,7 +23,7 @@ export interface ExistingCluster {
 }
 
 export interface ExistingTools {
-  readonly ask: AskCluster;
+  readonly client: ClusterClient;
   readonly resolver: AddressResolver;
   readonly logger: Logger;
 }
@@ -48,12 +48,12 @@ export async function joinExisting(
   return { clusterId: remote.clusterId, memberId: self.id, members: remote.members };
 }
 
-type Remote = Awaited<ReturnType<AskCluster["members"]>>;
+type Remote = Awaited<ReturnType<ClusterClient["members"]>>;
 
-async function fetchMembers(urls: readonly string[], { ask, logger }: ExistingTools): Promise<Remote> {
+async function fetchMembers(urls: readonly string[], { client, logger }: ExistingTools): Promise<Remote> {
   for (const url of urls) {
     try {
-      return await ask.members(url, REQUEST_TIMEOUT_MS);
+      return await client.members(url, REQUEST_TIMEOUT_MS);
     } catch (error) {
       logger.warn("failed to get cluster response", { address: `${url}/members`, error });
     }
@@ -111,16 +111,16 @@ function differ(remote: readonly Member[], why: string): RefusedError {
 }
 
 /** At least one member must report a cluster version, and this node must support every reported one. */
-async function checkVersions(others: readonly Member[], { ask, logger }: ExistingTools): Promise<void> {
+async function checkVersions(others: readonly Member[], { client, logger }: ExistingTools): Promise<void> {
   const least = versionOf(MIN_CLUSTER_VERSION);
   const most = versionOf(ETCD_VERSION);
   let answered = false;
   for (const member of others) {
-    const cluster = await versionOfMember(member, ask, logger);
+    const cluster = await versionOfMember(member, client, logger);
     const version = versionOf(cluster);
     if (version === undefined) continue;
     const isTooHigh =
-      version > (most ?? 0) && !(version === (most ?? 0) + 1 && (await isDowngrading(member, ask)));
+      version > (most ?? 0) && !(version === (most ?? 0) + 1 && (await isDowngrading(member, client)));
     if (version < (least ?? 0) || isTooHigh) {
       throw new RefusedError(
         "incompatible",
@@ -138,10 +138,10 @@ async function checkVersions(others: readonly Member[], { ask, logger }: Existin
   }
 }
 
-async function versionOfMember(member: Member, ask: AskCluster, logger: Logger): Promise<string> {
+async function versionOfMember(member: Member, client: ClusterClient, logger: Logger): Promise<string> {
   for (const url of member.peerUrls) {
     try {
-      return (await ask.version(url, REQUEST_TIMEOUT_MS)).cluster;
+      return (await client.version(url, REQUEST_TIMEOUT_MS)).cluster;
     } catch (error) {
       logger.warn("failed to get version", {
         "remote-member-id": formatId(member.id),
@@ -157,10 +157,10 @@ async function versionOfMember(member: Member, ask: AskCluster, logger: Logger):
  * During a downgrade, the cluster version may be one minor version ahead of this node. We ask only in that case: etcd
  * answers with a linearizable read, and the cluster may lack a quorum until this member joins.
  */
-async function isDowngrading(member: Member, ask: AskCluster): Promise<boolean> {
+async function isDowngrading(member: Member, client: ClusterClient): Promise<boolean> {
   for (const url of member.peerUrls) {
     try {
-      return await ask.downgradeEnabled(url, REQUEST_TIMEOUT_MS);
+      return await client.downgradeEnabled(url, REQUEST_TIMEOUT_MS);
     } catch {
       // The member is too old for this request, or unreachable.
     }

@@ -13,7 +13,7 @@ const FILE = "discovery-registration";
 
 export interface RegistrationMark {
   /** True if this node registered with the same token and ID, and has not become a member yet. */
-  isThere(): boolean;
+  exists(): boolean;
   /** Durable when it returns. @throws EnvironmentError data_dir. */
   put(): void;
 }
@@ -22,7 +22,7 @@ export function registrationMark(dataDir: string, tokenUrl: string, memberId: bi
   const file = join(dataDir, FILE);
   const text = `${formatId(memberId)} ${tokenUrl}\n`;
   return {
-    isThere() {
+    exists() {
       try {
         return readFileSync(file, "utf8") === text;
       } catch {

@@ -6,19 +6,19 @@
  */
 import { unreachable } from "../../lib/assert.ts";
 import { RefusedError } from "../../lib/errors.ts";
-import { plural } from "../../lib/plural.ts";
 import { formatId, memberId } from "../../wire/proto/member-id.ts";
+import { type InitialCluster, initialCluster, memberValue } from "./initial-cluster.ts";
+import type { TokenNode, TokenResponse } from "./token-response.ts";
 import {
-  duplicateName,
-  duplicateUrl,
-  type InitialCluster,
-  initialCluster,
-  memberValue,
-  readMemberValue,
-} from "./initial-cluster.ts";
-import type { Answer, TokenNode } from "./token-answer.ts";
+  ClusterFullError,
+  checkNoConflict,
+  duplicateId,
+  memberRemoved,
+  type Progress,
+  progressOf,
+} from "./token-rules.ts";
 
-export type Ask =
+export type TokenRequest =
   | { readonly type: "size" }
   | { readonly type: "list" }
   | { readonly type: "register"; readonly id: string; readonly value: string }
@@ -26,7 +26,7 @@ export type Ask =
   | { readonly type: "watchPeers"; readonly waitIndex: number };
 
 export type Step =
-  | { readonly type: "ask"; readonly ask: Ask }
+  | { readonly type: "request"; readonly request: TokenRequest }
   /** Wait, then call `resumed`. `reason` is undefined if the pause is not worth reporting. */
   | { readonly type: "pause"; readonly ms: number; readonly reason: string | undefined }
   /** `before` is true if an earlier process registered this member, which may already have run. */
@@ -48,28 +48,6 @@ export interface JoinRequest {
   readonly earlierRegistration?: "refused";
 }
 
-/** Other members have filled the cluster. */
-export class ClusterFullError extends RefusedError {
-  /** The members' values in registration order: `NAME=URL[,NAME=URL…]`. */
-  readonly values: readonly string[];
-
-  constructor(size: number, values: readonly string[]) {
-    super(
-      "cluster_full",
-      `discovery: cluster is full: the token is for ${plural(size, "member")}, and ` +
-        `${values.join(",")} came first; to grow the running cluster use ` +
-        "`etcdctl member add`, for another cluster get a new token with `quorate new`",
-    );
-    this.values = values;
-  }
-}
-
-export interface Progress {
-  readonly size: number;
-  /** Names of the members registered so far, in order. */
-  readonly names: readonly string[];
-}
-
 /** The backoff doubles up to the limit, and a successful response resets it. */
 const PAUSE_FIRST_MS = 1000;
 const PAUSE_LAST_MS = 30_000;
@@ -86,7 +64,7 @@ export class TokenJoin {
   readonly #request: JoinRequest;
   readonly #id: string;
   readonly #value: string;
-  #pending: Ask = { type: "size" };
+  #pending: TokenRequest = { type: "size" };
   #size: number | undefined;
   #nodes: readonly TokenNode[] = [];
   #listed = false;
@@ -107,10 +85,7 @@ export class TokenJoin {
   /** Undefined until the service has listed the members. */
   get progress(): Progress | undefined {
     if (this.#size === undefined || !this.#listed) return undefined;
-    return {
-      size: this.#size,
-      names: this.#voters().map((node) => node.value.slice(0, Math.max(0, node.value.indexOf("=")))),
-    };
+    return progressOf(this.#size, this.#nodes);
   }
 
   start(): Step {
@@ -123,22 +98,22 @@ export class TokenJoin {
   }
 
   /** @param random Jitter in [0, 1), which spreads the retries of nodes that lost the service together. */
-  answered(answer: Answer, random: number): Step {
+  answered(response: TokenResponse, random: number): Step {
     try {
-      switch (answer.type) {
+      switch (response.type) {
         case "unavailable":
-          return this.#tryAgain(answer.reason, random);
+          return this.#tryAgain(response.reason, random);
         case "foreign":
-          throw new RefusedError("bad_endpoint", `discovery: bad discovery endpoint: ${answer.reason}`);
+          throw new RefusedError("bad_endpoint", `discovery: bad discovery endpoint: ${response.reason}`);
         case "refused":
-          return this.#refused(answer, random);
+          return this.#refused(response, random);
         case "quiet":
-          return this.#quiet(answer.afterMs, random);
+          return this.#quiet(response.afterMs, random);
         case "node":
           this.#pauses = 0;
-          return this.#succeeded(answer);
+          return this.#succeeded(response);
         default:
-          return unreachable(answer);
+          return unreachable(response);
       }
     } catch (error) {
       if (error instanceof RefusedError) return { type: "failed", error };
@@ -146,9 +121,9 @@ export class TokenJoin {
     }
   }
 
-  #send(ask: Ask): Step {
-    this.#pending = ask;
-    return { type: "ask", ask };
+  #send(request: TokenRequest): Step {
+    this.#pending = request;
+    return { type: "request", request };
   }
 
   /** Restarts from the size, as etcd does. The member list then shows the effect of any lost request. */
@@ -166,8 +141,8 @@ export class TokenJoin {
     return { type: "pause", ms: QUIET_SHORTEST_MS, reason: undefined };
   }
 
-  #refused(answer: Answer & { readonly type: "refused" }, random: number): Step {
-    const { errorCode, sentence } = answer;
+  #refused(response: TokenResponse & { readonly type: "refused" }, random: number): Step {
+    const { errorCode, sentence } = response;
     if (errorCode === KEY_NOT_FOUND) {
       throw new RefusedError(
         "token_unknown",
@@ -182,31 +157,31 @@ export class TokenJoin {
       throw new RefusedError("refused_by_service", sentence);
     // An earlier attempt probably succeeded although its response was lost. The list will show it.
     if (this.#mayHaveRegistered) return this.#send({ type: "size" });
-    throw duplicateId(this.#id, answer.cause === "" ? sentence : answer.cause);
+    throw duplicateId(this.#id, response.cause === "" ? sentence : response.cause);
   }
 
-  #succeeded(answer: Answer & { readonly type: "node" }): Step {
+  #succeeded(response: TokenResponse & { readonly type: "node" }): Step {
     const pending = this.#pending;
     switch (pending.type) {
       case "size":
-        this.#size = readSize(answer.node.value);
+        this.#size = readSize(response.node.value);
         return this.#send({ type: "list" });
       case "list":
-        return this.#list(answer);
+        return this.#list(response);
       case "register":
-        this.#registeredIndex = answer.node.createdIndex;
+        this.#registeredIndex = response.node.createdIndex;
         return this.#send({ type: "watchSelf", id: pending.id, waitIndex: this.#registeredIndex });
       case "watchSelf":
         return this.#send({ type: "size" });
       case "watchPeers":
-        return this.#event(answer);
+        return this.#event(response);
       default:
         return unreachable(pending);
     }
   }
 
-  #list(answer: Answer & { readonly type: "node" }): Step {
-    this.#nodes = answer.children.toSorted((a, b) => a.createdIndex - b.createdIndex);
+  #list(response: TokenResponse & { readonly type: "node" }): Step {
+    this.#nodes = response.children.toSorted((a, b) => a.createdIndex - b.createdIndex);
     this.#listed = true;
     const size = this.#size ?? 0;
     const own = this.#nodes.find((node) => node.id === this.#id);
@@ -224,23 +199,20 @@ export class TokenJoin {
       );
     }
     if (voters.length >= size) return this.#joined();
-    const listedIndex = answer.index ?? Math.max(0, ...this.#nodes.map((node) => node.modifiedIndex));
+    const listedIndex = response.index ?? Math.max(0, ...this.#nodes.map((node) => node.modifiedIndex));
     if (observes) return this.#send({ type: "watchPeers", waitIndex: listedIndex + 1 });
     // Never register twice: some services count a second PUT as another member.
     if (own === undefined && this.#registeredIndex === undefined) {
-      this.#checkFree();
+      checkNoConflict(this.#request, voters);
       return this.#send({ type: "register", id: this.#id, value: this.#value });
     }
     if (own === undefined && listedIndex >= (this.#registeredIndex ?? 0)) {
-      throw new RefusedError(
-        "member_removed",
-        `the registration of ${JSON.stringify(this.#request.name)} was deleted from the token; start again to register anew`,
-      );
+      throw memberRemoved(this.#request.name);
     }
     return this.#send({ type: "watchPeers", waitIndex: listedIndex + 1 });
   }
 
-  #event({ action, node }: Answer & { readonly type: "node" }): Step {
+  #event({ action, node }: TokenResponse & { readonly type: "node" }): Step {
     const known = this.#nodes.some((other) => other.id === node.id);
     // A known member changed, so reload the list. etcd would count the event as another member.
     if (known || !["set", "create", "update"].includes(action)) return this.#send({ type: "size" });
@@ -261,16 +233,6 @@ export class TokenJoin {
   #voters(): readonly TokenNode[] {
     return this.#nodes.slice(0, this.#size ?? this.#nodes.length);
   }
-
-  /** Registering what another member has would spoil the token for everyone: better not to. */
-  #checkFree(): void {
-    for (const node of this.#voters()) {
-      for (const { name, url } of readMemberValue(node.value)) {
-        if (name === this.#request.name) throw duplicateName(name, [url], this.#request.peerUrls);
-        if (this.#request.peerUrls.includes(url)) throw duplicateUrl(url, name, this.#request.name);
-      }
-    }
-  }
 }
 
 /** @throws RefusedError size_bad. etcd also exits on an invalid size, and crashes on 0. */
@@ -280,13 +242,5 @@ function readSize(text: string): number {
   throw new RefusedError(
     "size_bad",
     `discovery: size key is bad: ${JSON.stringify(text)}, expected the number of members; get a new token with \`quorate new\``,
-  );
-}
-
-function duplicateId(id: string, cause: string): RefusedError {
-  return new RefusedError(
-    "duplicate_id",
-    `discovery: found duplicate id: ${id} is registered already: ${cause}; a member that lost its data comes back ` +
-      "with `etcdctl member remove` and `member add`, and every machine needs peer URLs of its own",
   );
 }

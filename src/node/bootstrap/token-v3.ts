@@ -5,19 +5,22 @@
  */
 import { join } from "node:path/posix";
 import { RefusedError } from "../../lib/errors.ts";
+import { formatGoDuration } from "../../lib/go-duration.ts";
 import { formatId, memberId } from "../../wire/proto/member-id.ts";
 import { Code, RpcError } from "../../wire/proto/rpc-error.ts";
-import {
-  duplicateName,
-  duplicateUrl,
-  type InitialCluster,
-  initialCluster,
-  memberValue,
-  readMemberValue,
-} from "./initial-cluster.ts";
+import { type DiscoveryV3Config } from "../config/discovery-v3.ts";
+import { type InitialCluster, initialCluster, memberValue } from "./initial-cluster.ts";
 import type { RegistrationMark } from "./registration-mark.ts";
-import { ClusterFullError, type Progress } from "./token-join.ts";
-import type { DiscoveryRpc, RegistryPair } from "./token-v3-rpc.ts";
+import { pause, type TokenProtocol } from "./token-protocol.ts";
+import {
+  ClusterFullError,
+  checkNoConflict,
+  duplicateId,
+  memberRemoved,
+  type Progress,
+  progressOf,
+} from "./token-rules.ts";
+import { type DiscoveryRpc, openDiscoveryRpc, type RegistryPair } from "./token-v3-rpc.ts";
 
 export interface TokenV3Request {
   /** Exactly as given: it is hashed into every id. */
@@ -48,6 +51,32 @@ const FINAL: readonly number[] = [
 ];
 /** The prefix of etcd's own errors. These are retried, because a missing permission may still be granted. */
 const ETCD_TEXT = /^(?:etcdserver|auth): /;
+
+export function v3Protocol(config: DiscoveryV3Config): TokenProtocol {
+  const { token } = config;
+  const logFields = { "discovery-token": token, "discovery-endpoints": config.endpoints };
+  return {
+    token,
+    logFields,
+    async join(member, { mark, logger, signal }, progress) {
+      const retry: TokenV3Tools["retry"] = (reason, error, ms) => {
+        const action =
+          reason === "register member"
+            ? "register member itself"
+            : "get cluster status from discovery service";
+        logger.warn(`failed to ${action}`, { ...logFields, error });
+        logger.info("retry connecting to discovery service", {
+          ...logFields,
+          reason,
+          backoff: formatGoDuration(ms),
+        });
+      };
+      const rpc = await openDiscoveryRpc(config);
+      const tools: TokenV3Tools = { rpc, mark, signal, progress, retry, sleep: (ms) => pause(ms, signal) };
+      return joinByTokenV3({ ...member, token }, tools).finally(() => rpc.close());
+    },
+  };
+}
 
 /**
  * @throws ClusterFullError; RefusedError size_missing, size_bad, duplicate_id, duplicate_name, duplicate_url,
@@ -88,6 +117,7 @@ class TokenV3Join {
   readonly #request: TokenV3Request;
   readonly #tools: TokenV3Tools;
   readonly #folder: string;
+  readonly #id: string;
   readonly #ownKey: string;
   readonly #ownValue: string;
   #failures = 0;
@@ -98,7 +128,8 @@ class TokenV3Join {
     this.#request = request;
     this.#tools = tools;
     this.#folder = folderOf(token);
-    this.#ownKey = `${this.#folder}/members/${formatId(memberId(peerUrls, token))}`;
+    this.#id = formatId(memberId(peerUrls, token));
+    this.#ownKey = `${this.#folder}/members/${this.#id}`;
     this.#ownValue = memberValue(name, peerUrls);
   }
 
@@ -106,13 +137,7 @@ class TokenV3Join {
     for (;;) {
       const list = await this.#check();
       if (!this.#hasRegistered && (await this.#register(list))) continue;
-      const own = list.members.some(({ key }) => key === this.#ownKey);
-      if (!own) {
-        throw new RefusedError(
-          "member_removed",
-          `the registration of ${JSON.stringify(this.#request.name)} was deleted from the token; start again to register anew`,
-        );
-      }
+      if (!list.members.some(({ key }) => key === this.#ownKey)) throw memberRemoved(this.#request.name);
       const complete = list.members.length >= list.size ? list.members : await this.#wait(list);
       if (complete !== undefined) {
         const values = complete.slice(0, list.size).map(({ value }) => value);
@@ -127,7 +152,7 @@ class TokenV3Join {
       try {
         const list = await this.#list();
         this.#failures = 0;
-        this.#tools.progress({ size: list.size, names: list.members.slice(0, list.size).map(nameOf) });
+        this.#tools.progress(progressOf(list.size, list.members));
         this.#refuseFull(list);
         return list;
       } catch (error) {
@@ -163,11 +188,11 @@ class TokenV3Join {
     const { rpc, mark } = this.#tools;
     this.#hasRegistered = true;
     const own = members.find(({ key }) => key === this.#ownKey);
-    if (own === undefined) this.#checkFree(members.slice(0, size));
-    else if (own.value !== this.#ownValue) throw this.#duplicate(`${own.value} holds it`);
-    else if (mark.isThere()) return false;
+    if (own === undefined) checkNoConflict(this.#request, members.slice(0, size));
+    else if (own.value !== this.#ownValue) throw duplicateId(this.#id, `${own.value} holds it`);
+    else if (mark.exists()) return false;
     // The cluster is complete, so this member may have voted before it lost its data.
-    else if (members.length >= size) throw this.#duplicate(`${own.value} registered before`);
+    else if (members.length >= size) throw duplicateId(this.#id, `${own.value} registered before`);
     mark.put();
     for (;;) {
       try {
@@ -192,7 +217,7 @@ class TokenV3Join {
           if (isMember(this.#folder, event) && !known.has(event.key)) known.set(event.key, event);
         }
         const found = [...known.values()];
-        if (found.length > members.length) progress({ size, names: found.slice(0, size).map(nameOf) });
+        if (found.length > members.length) progress(progressOf(size, found));
         if (found.length >= size) return found;
       }
     } catch (error) {
@@ -212,30 +237,6 @@ class TokenV3Join {
     retry(during, error.message, ms);
     await sleep(ms);
   }
-
-  /** To register what another member has would spoil the token for everyone. */
-  #checkFree(voters: readonly RegistryPair[]): void {
-    const { name, peerUrls } = this.#request;
-    for (const voter of voters) {
-      for (const { name: other, url } of readMemberValue(voter.value)) {
-        if (other === name) throw duplicateName(name, [url], peerUrls);
-        if (peerUrls.includes(url)) throw duplicateUrl(url, other, name);
-      }
-    }
-  }
-
-  #duplicate(cause: string): RefusedError {
-    return new RefusedError(
-      "duplicate_id",
-      `discovery: found duplicate id: ${this.#ownKey.slice(this.#ownKey.lastIndexOf("/") + 1)} is registered already: ` +
-        `${cause}; a member that lost its data comes back with \`etcdctl member remove\` and \`member add\`, and every ` +
-        "machine needs peer URLs of its own",
-    );
-  }
-}
-
-function nameOf({ value }: RegistryPair): string {
-  return value.slice(0, value.indexOf("="));
 }
 
 /** Accepts a sign, as Go does. @throws RefusedError size_bad */

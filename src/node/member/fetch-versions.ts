@@ -3,7 +3,7 @@ import type { Logger } from "../../lib/logger.ts";
 import type { ConnectTls } from "../../wire/net/dial.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";
-import { ASK_TIMEOUT_MS, getVersion, type RemoteVersion } from "../peer/cluster-http.ts";
+import { getVersion, type RemoteVersion, VERSION_TIMEOUT_MS } from "../peer/cluster-http.ts";
 
 /** A member that responds on none of its URLs maps to undefined. Never rejects. */
 export type FetchVersions = (members: readonly Member[]) => Promise<ReadonlyMap<bigint, string | undefined>>;
@@ -27,7 +27,7 @@ async function fetchVersion(
 ): Promise<RemoteVersion | undefined> {
   for (const url of peerUrls) {
     try {
-      return await getVersion(url, { tls, timeoutMs: ASK_TIMEOUT_MS });
+      return await getVersion(url, { tls, timeoutMs: VERSION_TIMEOUT_MS });
     } catch (error) {
       logger.warn("failed to get version", { "remote-member-id": formatId(id), url, error });
     }

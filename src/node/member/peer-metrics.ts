@@ -2,10 +2,11 @@
  * Exports the peer counters (`src/node/peer/counters.ts`) to Prometheus. They are read on each scrape, which keeps
  * metrics off the transport's hot path. Source: etcd `server/etcdserver/api/rafthttp/metrics.go`.
  */
+
+import type { PlainHistogram } from "../../lib/plain-histogram.ts";
 import { Counter, Gauge, Histogram, type Registry } from "../../lib/prom-client.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { PeerCounters } from "../peer/counters.ts";
-import type { HistogramReading } from "../peer/histogram.ts";
 import { NONE, type NodeId } from "../raft/message.ts";
 
 export interface CountedPeers {
@@ -87,19 +88,21 @@ const GAUGES: readonly Row<number>[] = [
   ),
 ];
 
-const DISTRIBUTIONS: readonly Row<HistogramReading>[] = [
-  to("peer_round_trip_time_seconds", "Round-Trip-Time histogram between peers", ({ roundTripSeconds }) =>
-    roundTripSeconds.read(),
+const DISTRIBUTIONS: readonly Row<PlainHistogram>[] = [
+  to(
+    "peer_round_trip_time_seconds",
+    "Round-Trip-Time histogram between peers",
+    ({ roundTripSeconds }) => roundTripSeconds,
   ),
   to(
     "snapshot_send_total_duration_seconds",
     "Total latency distributions of v3 snapshot sends",
-    ({ snapshotSendSeconds }) => snapshotSendSeconds.read(),
+    ({ snapshotSendSeconds }) => snapshotSendSeconds,
   ),
   from(
     "snapshot_receive_total_duration_seconds",
     "Total latency distributions of v3 snapshot receives",
-    ({ snapshotReceiveSeconds }) => snapshotReceiveSeconds.read(),
+    ({ snapshotReceiveSeconds }) => snapshotReceiveSeconds,
   ),
 ];
 
@@ -172,10 +175,10 @@ export function registerPeerMetrics(registry: Registry, memberId: NodeId, peers:
  */
 class PeerHistogram extends Gauge<"To" | "From" | "le"> {
   readonly #description: Histogram;
-  readonly #distribution: Row<HistogramReading>;
+  readonly #distribution: Row<PlainHistogram>;
   readonly #all: () => readonly (readonly [string, PeerCounters])[];
 
-  constructor(distribution: Row<HistogramReading>, all: () => readonly (readonly [string, PeerCounters])[]) {
+  constructor(distribution: Row<PlainHistogram>, all: () => readonly (readonly [string, PeerCounters])[]) {
     const name = `${PREFIX}${distribution.name}`;
     const { help } = distribution;
     super({ name, help, registers: [] });
@@ -189,7 +192,9 @@ class PeerHistogram extends Gauge<"To" | "From" | "le"> {
     const described = await this.#description.get();
     const { name } = described;
     const values = this.#all().flatMap(([id, counters]) => {
-      const { buckets, sum, count } = read(counters);
+      const { bounds, counts, sum, count } = read(counters);
+      let cumulative = 0;
+      const buckets = bounds.map((bound, at) => ({ bound, count: (cumulative += counts[at] ?? 0) }));
       const labels = { [label]: id };
       const rows = [...buckets, { bound: "+Inf" as const, count }];
       return [

@@ -14,7 +14,7 @@ export function channelFor(m: Message, isAttached: Readonly<Record<"msgapp" | "m
  * Filters a batch. Only the last append response to each member is sent, because it supersedes the earlier ones.
  * Snapshots are sent separately.
  */
-export function leaving(messages: readonly Message[], local: NodeId): readonly Message[] {
+export function messagesToSend(messages: readonly Message[], local: NodeId): readonly Message[] {
   const lastAcks = new Map<NodeId, Message>();
   for (const m of messages) if (m.type === MessageType.appResp) lastAcks.set(m.to, m);
   return messages.filter((m) => {

@@ -3,6 +3,7 @@
  * `server/etcdserver/cluster_util.go`.
  */
 import { EnvironmentError } from "../../lib/errors.ts";
+import { parseJsonObject } from "../../lib/json-object.ts";
 import { reasonOf } from "../../wire/net/failure-text.ts";
 import { type HttpResponse, type MemberRequestOptions, requestMember } from "../../wire/net/http-client.ts";
 import type { Member } from "../membership/member.ts";
@@ -10,10 +11,8 @@ import { parseMembers } from "../membership/member-json.ts";
 import type { PromoteResult } from "./ports.ts";
 
 /** The time limits for fetching a member's version and the member list. */
-export const ASK_TIMEOUT_MS = 1_000;
+export const VERSION_TIMEOUT_MS = 1_000;
 export const JOIN_TIMEOUT_MS = 10_000;
-
-export type ClusterHttpOptions = MemberRequestOptions;
 
 export interface RemoteCluster {
   readonly clusterId: bigint;
@@ -29,7 +28,7 @@ export interface RemoteVersion {
 }
 
 /** `GET /members`. @throws EnvironmentError peer_unreachable, peer_answer. */
-export async function getMembers(peerUrl: string, options: ClusterHttpOptions): Promise<RemoteCluster> {
+export async function getMembers(peerUrl: string, options: MemberRequestOptions): Promise<RemoteCluster> {
   const response = await requestMember(peerUrl, { method: "GET", path: "/members" }, options);
   const members = parseMembers(response.body);
   if (members === undefined) throw badResponse(peerUrl, "/members", response, "is no list of members");
@@ -43,13 +42,9 @@ export async function getMembers(peerUrl: string, options: ClusterHttpOptions): 
 }
 
 /** `GET /version`. @throws EnvironmentError peer_unreachable, peer_answer. */
-export async function getVersion(peerUrl: string, options: ClusterHttpOptions): Promise<RemoteVersion> {
+export async function getVersion(peerUrl: string, options: MemberRequestOptions): Promise<RemoteVersion> {
   const response = await requestMember(peerUrl, { method: "GET", path: "/version" }, options);
-  const value = parseJson(response.body);
-  if (typeof value !== "object" || value === null) {
-    throw badResponse(peerUrl, "/version", response, "is no version");
-  }
-  const { etcdserver, etcdcluster } = value as Readonly<Record<string, unknown>>;
+  const { etcdserver, etcdcluster } = parseJsonObject(response.body) ?? {};
   if (typeof etcdserver !== "string" || typeof etcdcluster !== "string") {
     throw badResponse(peerUrl, "/version", response, "is no version");
   }
@@ -60,7 +55,7 @@ export async function getVersion(peerUrl: string, options: ClusterHttpOptions): 
  * `GET /downgrade/enabled`; false if the member is too old to serve this path.
  * @throws EnvironmentError peer_unreachable, peer_answer.
  */
-export async function getDowngradeEnabled(peerUrl: string, options: ClusterHttpOptions): Promise<boolean> {
+export async function getDowngradeEnabled(peerUrl: string, options: MemberRequestOptions): Promise<boolean> {
   const response = await requestMember(peerUrl, { method: "GET", path: "/downgrade/enabled" }, options);
   if (response.status === 404) return false;
   if (response.status === 200 && (response.body === "true" || response.body === "false"))
@@ -78,7 +73,7 @@ export async function promoteMember(
   peerUrl: string,
   id: bigint,
   token: string | undefined,
-  options: ClusterHttpOptions,
+  options: MemberRequestOptions,
 ): Promise<PromoteResult> {
   const path = `/members/promote/${id}`;
   const headers = token === undefined ? {} : { Authorization: token };
@@ -100,14 +95,6 @@ export async function promoteMember(
 export const ID_NOT_FOUND = "membership: ID not found";
 export const NOT_LEARNER = "membership: can only promote a learner member";
 export const LEARNER_NOT_READY = "etcdserver: can only promote a learner member which is in sync with leader";
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
-}
 
 function badResponse(peerUrl: string, path: string, response: HttpResponse, why: string): EnvironmentError {
   const shown = JSON.stringify(response.body.slice(0, 200));

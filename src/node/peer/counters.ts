@@ -1,9 +1,8 @@
 /** Per-peer counters for Prometheus (etcd `rafthttp/metrics.go`: `etcd_network_*`). Pure. */
-import { Histogram } from "./histogram.ts";
+import { exponentialBounds, PlainHistogram } from "../../lib/plain-histogram.ts";
 
-/** The first bound in seconds, and the number of buckets. Each bound doubles the previous one. */
-const ROUND_TRIP_BUCKETS = [0.0001, 16] as const;
-const SNAPSHOT_BUCKETS = [0.1, 10] as const;
+const ROUND_TRIP_BUCKETS = exponentialBounds(0.0001, 2, 16);
+const SNAPSHOT_BUCKETS = exponentialBounds(0.1, 2, 10);
 
 /** The fields are named after etcd's metrics, without `peer_` and `_total`. */
 export class PeerCounters {
@@ -21,7 +20,7 @@ export class PeerCounters {
   snapshotReceiveSuccess = 0;
   snapshotReceiveFailures = 0;
   snapshotReceiveInflights = 0;
-  readonly roundTripSeconds: Histogram = new Histogram(...ROUND_TRIP_BUCKETS);
-  readonly snapshotSendSeconds: Histogram = new Histogram(...SNAPSHOT_BUCKETS);
-  readonly snapshotReceiveSeconds: Histogram = new Histogram(...SNAPSHOT_BUCKETS);
+  readonly roundTripSeconds: PlainHistogram = new PlainHistogram(ROUND_TRIP_BUCKETS);
+  readonly snapshotSendSeconds: PlainHistogram = new PlainHistogram(SNAPSHOT_BUCKETS);
+  readonly snapshotReceiveSeconds: PlainHistogram = new PlainHistogram(SNAPSHOT_BUCKETS);
 }

@@ -6,9 +6,9 @@ import type { LogFields, Logger } from "../../lib/logger.ts";
 
 const INTERVAL_MS = 1_000;
 
-export type SettledLog = (level: "info" | "warn", msg: string, fields: LogFields) => void;
+export type DebouncedLog = (level: "info" | "warn", msg: string, fields: LogFields) => void;
 
-export function settledLog(logger: Logger): SettledLog {
+export function debouncedLog(logger: Logger): DebouncedLog {
   let timer: NodeJS.Timeout | undefined;
   let last: (() => void) | undefined;
   const settle = (): void => {

@@ -4,10 +4,11 @@
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { EnvironmentError } from "../../lib/errors.ts";
+import { isJsonObject, parseJsonObject } from "../../lib/json-object.ts";
 import { utf8Decode, utf8Encode } from "../../lib/utf8.ts";
 import { reasonOf } from "../../wire/net/failure-text.ts";
 import { type MemberRequestOptions, requestMember } from "../../wire/net/http-client.ts";
-import { allowMethod, headerOf, sendError, sendJson } from "./http-responses.ts";
+import { allowMethod, headerOf, JSON_TYPE, sendBody, sendError } from "./http-responses.ts";
 import type { KeyspaceHash } from "./ports.ts";
 import { BodyError, type ByteBudget, readRequest } from "./request-body.ts";
 
@@ -45,22 +46,17 @@ export async function getHashKv(
 }
 
 function parseHash(text: string): KeyspaceHash | undefined {
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch {
-    return undefined;
-  }
-  if (!isObject(value)) return undefined;
+  const value = parseJsonObject(text);
+  if (value === undefined) return undefined;
   // Go omits zero values.
   const { header, hash = 0, compact_revision: compactRevision = 0 } = value;
-  const { revision = 0 } = isObject(header) ? header : {};
+  const { revision = 0 } = isJsonObject(header) ? header : {};
   if (typeof hash !== "number" || typeof compactRevision !== "number" || typeof revision !== "number")
     return undefined;
   return { type: "hash", revision, hash, compactRevision };
 }
 
-export async function answerHashKv(
+export async function handleHashKv(
   hashKv: (revision: number) => Promise<KeyspaceHash>,
   clusterId: bigint,
   request: IncomingMessage,
@@ -82,7 +78,7 @@ export async function answerHashKv(
       return;
     }
     const result = await hashKv(revision);
-    if (result.type === "hash") sendJson(response, render(result), headers);
+    if (result.type === "hash") sendBody(response, JSON_TYPE, render(result), headers);
     else sendError(response, 400, REFUSALS[result.type], { headers });
   } catch (error) {
     const text = error instanceof BodyError ? "error reading body" : reasonOf(error);
@@ -91,18 +87,10 @@ export async function answerHashKv(
 }
 
 function parseRevision(text: string): number | undefined {
-  try {
-    const value: unknown = JSON.parse(text);
-    if (!isObject(value)) return undefined;
-    const { revision = 0 } = value;
-    return typeof revision === "number" && Number.isSafeInteger(revision) ? revision : undefined;
-  } catch {
-    return undefined;
-  }
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
+  const value = parseJsonObject(text);
+  if (value === undefined) return undefined;
+  const { revision = 0 } = value;
+  return typeof revision === "number" && Number.isSafeInteger(revision) ? revision : undefined;
 }
 
 function render({ revision, hash, compactRevision }: Extract<KeyspaceHash, { type: "hash" }>): string {

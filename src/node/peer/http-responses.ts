@@ -1,6 +1,9 @@
 /** HTTP responses in the format of Go's server. */
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from "node:http";
 
+export const TEXT = "text/plain; charset=utf-8";
+export const JSON_TYPE = "application/json";
+
 /** The equivalent of Go's `http.Error`. `close` closes the connection afterwards. */
 export function sendError(
   response: ServerResponse,
@@ -14,29 +17,23 @@ export function sendError(
   }
   // Otherwise Node would read the rest of the request body.
   if (close || !response.req.complete) response.shouldKeepAlive = false;
-  const body = `${text}\n`;
-  response.writeHead(status, {
-    ...headers,
-    "Content-Type": "text/plain; charset=utf-8",
-    "X-Content-Type-Options": "nosniff",
-    "Content-Length": String(Buffer.byteLength(body)),
-  });
-  response.end(body);
+  sendBody(response, TEXT, `${text}\n`, { ...headers, "X-Content-Type-Options": "nosniff" }, status);
 }
 
 export function sendNotFound(response: ServerResponse): void {
   sendError(response, 404, "404 page not found");
 }
 
-export function sendJson(
+export function sendBody(
   response: ServerResponse,
-  body: string,
+  contentType: string,
+  body: string | Uint8Array,
   headers: OutgoingHttpHeaders = {},
   status = 200,
 ): void {
   response.writeHead(status, {
     ...headers,
-    "Content-Type": "application/json",
+    "Content-Type": contentType,
     "Content-Length": String(Buffer.byteLength(body)),
   });
   response.end(body);

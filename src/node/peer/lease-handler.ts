@@ -11,7 +11,7 @@ import {
   newLeaseTimeToLiveResponse,
   RESPONSE_HEADER,
 } from "../../wire/proto/gen/rpc.ts";
-import { allowMethod, sendError } from "./http-responses.ts";
+import { allowMethod, sendBody, sendError } from "./http-responses.ts";
 import { LEASE_REFUSALS, LEASES_PATH, PROTOBUF } from "./lease-http.ts";
 import type { LeaseKeeper, LeaseRefusal } from "./ports.ts";
 import { BodyError, type ByteBudget, readRequest } from "./request-body.ts";
@@ -20,7 +20,7 @@ import { BodyError, type ByteBudget, readRequest } from "./request-body.ts";
 const REQUEST_BYTES_MAX = 4_096;
 
 /** @param path `/leases` or `/leases/internal`. */
-export async function answerOnLeases(
+export async function handleLeaseRequest(
   leases: LeaseKeeper,
   path: string,
   request: IncomingMessage,
@@ -31,7 +31,7 @@ export async function answerOnLeases(
   try {
     const body = await readRequest(request, { bytesMax: REQUEST_BYTES_MAX, ...limits });
     const result = await (path === LEASES_PATH ? renew(leases, body) : timeToLive(leases, body));
-    if (result instanceof Uint8Array) send(response, result);
+    if (result instanceof Uint8Array) sendBody(response, PROTOBUF, result);
     else sendError(response, ...LEASE_REFUSALS[result]);
   } catch (error) {
     if (error instanceof BodyError) sendError(response, 400, "error reading body", { close: true });
@@ -54,9 +54,4 @@ async function timeToLive(leases: LeaseKeeper, body: Uint8Array): Promise<Uint8A
   const { ttl, grantedTtl } = state;
   const times = { header: RESPONSE_HEADER, id, ttl, grantedTtl, keys: state.keys };
   return encodeLeaseInternalResponse({ leaseTimeToLiveResponse: newLeaseTimeToLiveResponse(times) });
-}
-
-function send(response: ServerResponse, body: Uint8Array): void {
-  response.writeHead(200, { "Content-Type": PROTOBUF, "Content-Length": String(body.length) });
-  response.end(body);
 }

@@ -4,9 +4,9 @@ import { failRequest } from "../../wire/net/fail-request.ts";
 import { ETCD_VERSION } from "../../wire/proto/etcd-version.ts";
 import { renderMembers } from "../membership/member-json.ts";
 import { ID_NOT_FOUND, LEARNER_NOT_READY, NOT_LEARNER } from "./cluster-http.ts";
-import { answerHashKv, HASH_KV_PATH } from "./hash-http.ts";
-import { allowMethod, pathOf, sendError, sendJson, sendNotFound } from "./http-responses.ts";
-import { answerOnLeases } from "./lease-handler.ts";
+import { HASH_KV_PATH, handleHashKv } from "./hash-http.ts";
+import { allowMethod, JSON_TYPE, pathOf, sendBody, sendError, sendNotFound, TEXT } from "./http-responses.ts";
+import { handleLeaseRequest } from "./lease-handler.ts";
 import { LEASES_INTERNAL_PATH, LEASES_PATH } from "./lease-http.ts";
 import type { PeerHandlerOptions, PromoteResult } from "./ports.ts";
 import { ByteBudget } from "./request-body.ts";
@@ -46,24 +46,24 @@ async function route(
   switch (path) {
     case "/members":
       if (!allowMethod(request, response, "GET")) return;
-      sendJson(response, `${renderMembers(options.members())}\n`, clusterHeader(options));
+      sendBody(response, JSON_TYPE, `${renderMembers(options.members())}\n`, clusterHeader(options));
       return;
     case "/version": {
       if (!allowMethod(request, response, "GET")) return;
       const etcdcluster = options.clusterVersion() ?? "not_decided";
-      sendJson(response, JSON.stringify({ etcdserver: ETCD_VERSION, etcdcluster }));
+      sendBody(response, JSON_TYPE, JSON.stringify({ etcdserver: ETCD_VERSION, etcdcluster }));
       return;
     }
     case "/downgrade/enabled":
       if (!allowMethod(request, response, "GET")) return;
-      sendText(response, String(options.isDowngrading()), options);
+      sendBody(response, TEXT, String(options.isDowngrading()), clusterHeader(options));
       return;
     case LEASES_PATH:
     case LEASES_INTERNAL_PATH:
-      await answerOnLeases(options.leases, path, request, response, limits);
+      await handleLeaseRequest(options.leases, path, request, response, limits);
       return;
     case HASH_KV_PATH:
-      await answerHashKv(options.hashKv, options.clusterId, request, response, limits);
+      await handleHashKv(options.hashKv, options.clusterId, request, response, limits);
       return;
     default:
       sendNotFound(response);
@@ -85,13 +85,13 @@ async function promote(
   }
   const result = await options.promote(id);
   if (result.type === "promoted") {
-    sendJson(response, `${renderMembers(result.members)}\n`, headers);
+    sendBody(response, JSON_TYPE, `${renderMembers(result.members)}\n`, headers);
     return;
   }
   const reason = result.type === "failed" ? result.message : result.type;
   options.logger.warn("failed to promote a member", { "member-id": id.toString(16), error: reason });
   if (result.type === "failed") {
-    sendJson(response, '{"message":"Internal Server Error"}', headers, 500);
+    sendBody(response, JSON_TYPE, '{"message":"Internal Server Error"}', headers, 500);
     return;
   }
   const [status, message] = REFUSALS[result.type];
@@ -106,15 +106,6 @@ const REFUSALS: Readonly<
   notLearner: [412, NOT_LEARNER],
   learnerNotReady: [412, LEARNER_NOT_READY],
 };
-
-function sendText(response: ServerResponse, text: string, options: PeerHandlerOptions): void {
-  response.writeHead(200, {
-    ...clusterHeader(options),
-    "Content-Type": "text/plain; charset=utf-8",
-    "Content-Length": String(text.length),
-  });
-  response.end(text);
-}
 
 const clusterHeader = ({ clusterId }: PeerHandlerOptions): { readonly "X-Etcd-Cluster-Id": string } => ({
   "X-Etcd-Cluster-Id": clusterId.toString(16),

@@ -1,18 +1,18 @@
 /** Whether any connection to a peer works, and since when (etcd `rafthttp/peer_status.go`). */
 import { formatId } from "../../wire/proto/member-id.ts";
-import { type SettledLog, settledLog } from "./debounced-log.ts";
-import type { Local } from "./transport-context.ts";
+import { type DebouncedLog, debouncedLog } from "./debounced-log.ts";
+import type { TransportContext } from "./transport-context.ts";
 
 export class PeerStatus {
-  readonly #local: Local;
+  readonly #context: TransportContext;
   readonly #id: bigint;
-  readonly #log: SettledLog;
+  readonly #log: DebouncedLog;
   #since: number | undefined = undefined;
 
-  constructor(local: Local, id: bigint) {
-    this.#local = local;
+  constructor(context: TransportContext, id: bigint) {
+    this.#context = context;
     this.#id = id;
-    this.#log = settledLog(local.logger);
+    this.#log = debouncedLog(context.logger);
   }
 
   /** A `performance.now()` time, or undefined while no connection works. */
@@ -23,7 +23,7 @@ export class PeerStatus {
   activate(): void {
     if (this.#since !== undefined) return;
     this.#since = performance.now();
-    this.#local.stats.counters(this.#id).active = true;
+    this.#context.stats.counters(this.#id).active = true;
     this.#log("info", "peer became active", { "peer-id": formatId(this.#id) });
   }
 
@@ -31,11 +31,11 @@ export class PeerStatus {
   deactivate(action: string, source: string, reason: string): void {
     const error = `failed to ${action} ${formatId(this.#id)} on ${source} (${reason})`;
     if (this.#since === undefined) {
-      this.#local.logger.debug("peer deactivated again", { "peer-id": formatId(this.#id), error });
+      this.#context.logger.debug("peer deactivated again", { "peer-id": formatId(this.#id), error });
       return;
     }
     this.stop();
-    this.#local.stats.counters(this.#id).disconnected += 1;
+    this.#context.stats.counters(this.#id).disconnected += 1;
     this.#log("warn", "peer became inactive (message send to peer failed)", {
       "peer-id": formatId(this.#id),
       error,
@@ -44,6 +44,6 @@ export class PeerStatus {
 
   stop(): void {
     this.#since = undefined;
-    this.#local.stats.counters(this.#id).active = false;
+    this.#context.stats.counters(this.#id).active = false;
   }
 }

@@ -10,7 +10,7 @@ import type { SnapshotTarget } from "./snapshot-sender.ts";
 import type { StreamType } from "./stream-codec.ts";
 import { StreamReader } from "./stream-reader.ts";
 import { StreamWriter } from "./stream-writer.ts";
-import type { Local } from "./transport-context.ts";
+import type { TransportContext } from "./transport-context.ts";
 import { UrlPicker } from "./url-picker.ts";
 
 /** A sender that is not in our configuration yet. It gets our replies through a pipeline. */
@@ -18,9 +18,9 @@ export class Remote {
   readonly #pipeline: Pipeline;
   readonly #status: PeerStatus;
 
-  constructor(local: Local, id: bigint, urls: readonly DialTarget[]) {
-    this.#status = new PeerStatus(local, id);
-    this.#pipeline = new Pipeline(local, id, new UrlPicker(urls), this.#status, undefined);
+  constructor(context: TransportContext, id: bigint, urls: readonly DialTarget[]) {
+    this.#status = new PeerStatus(context, id);
+    this.#pipeline = new Pipeline(context, id, new UrlPicker(urls), this.#status, undefined);
   }
 
   /** @returns false if the message was dropped. */
@@ -44,23 +44,23 @@ export class Peer implements SnapshotTarget {
   readonly #prober: Prober;
   readonly #ended: Promise<unknown>;
 
-  constructor(local: Local, id: bigint, urls: readonly DialTarget[]) {
+  constructor(context: TransportContext, id: bigint, urls: readonly DialTarget[]) {
     this.id = id;
-    const followerStats = local.stats.addPeer(id);
+    const followerStats = context.stats.addPeer(id);
     const picker = new UrlPicker(urls);
-    const status = new PeerStatus(local, id);
+    const status = new PeerStatus(context, id);
     this.picker = picker;
     this.status = status;
     this.#writers = {
-      message: new StreamWriter(local, id, "message", status, followerStats),
-      msgapp: new StreamWriter(local, id, "msgapp", status, followerStats),
+      message: new StreamWriter(context, id, "message", status, followerStats),
+      msgapp: new StreamWriter(context, id, "msgapp", status, followerStats),
     };
     this.#readers = [
-      new StreamReader(local, id, "msgapp", picker, status),
-      new StreamReader(local, id, "message", picker, status),
+      new StreamReader(context, id, "msgapp", picker, status),
+      new StreamReader(context, id, "message", picker, status),
     ];
-    this.#pipeline = new Pipeline(local, id, picker, status, followerStats);
-    this.#prober = new Prober(local, id, picker);
+    this.#pipeline = new Pipeline(context, id, picker, status, followerStats);
+    this.#prober = new Prober(context, id, picker);
     this.#ended = Promise.all(this.#readers.map((reader) => reader.run()));
   }
 

@@ -5,22 +5,20 @@
 
 import type { ClientRequest } from "node:http";
 import { codeOf } from "../../lib/errors.ts";
-import { readBody } from "../../lib/read-body.ts";
 import type { DialTarget } from "../../wire/net/dial-target.ts";
 import { reasonOf } from "../../wire/net/failure-text.ts";
-import { responseOf, startRequest } from "../../wire/net/http-request.ts";
+import { responseOf } from "../../wire/net/http-request.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import { type Message, MessageType } from "../raft/message.ts";
 import { encodeMessage } from "../raft/raftpb.ts";
 import type { FollowerStats } from "./follower-stats.ts";
 import type { PeerStatus } from "./peer-status.ts";
-import type { Local } from "./transport-context.ts";
+import type { TransportContext } from "./transport-context.ts";
 import type { UrlPicker } from "./url-picker.ts";
 
 const CONCURRENT_POSTS_MAX = 4;
 /** Further messages are dropped. */
 const QUEUE_MAX = 64;
-const RESPONSE_BYTES_MAX = 4_096;
 
 interface Waiting {
   readonly m: Message;
@@ -28,7 +26,7 @@ interface Waiting {
 }
 
 export class Pipeline {
-  readonly #local: Local;
+  readonly #context: TransportContext;
   readonly #peerId: bigint;
   readonly #picker: UrlPicker<DialTarget>;
   readonly #status: PeerStatus;
@@ -40,13 +38,13 @@ export class Pipeline {
   #isStopped = false;
 
   constructor(
-    local: Local,
+    context: TransportContext,
     peerId: bigint,
     picker: UrlPicker<DialTarget>,
     status: PeerStatus,
     followerStats: FollowerStats | undefined,
   ) {
-    this.#local = local;
+    this.#context = context;
     this.#peerId = peerId;
     this.#picker = picker;
     this.#status = status;
@@ -72,7 +70,7 @@ export class Pipeline {
     this.#posting += 1;
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
       // Drop messages older than an election timeout. Stale heartbeats from a deposed leader would delay an election.
-      if (performance.now() - next.since > this.#local.dialTimeoutMs) this.#lose(next.m);
+      if (performance.now() - next.since > this.#context.dialTimeoutMs) this.#lose(next.m);
       else await this.#post(next.m);
     }
     this.#posting -= 1;
@@ -86,7 +84,7 @@ export class Pipeline {
       await this.#request(url, m.type, body);
       this.#status.activate();
       if (m.type === MessageType.app) this.#followerStats?.succeeded(performance.now() - startedAt);
-      this.#local.stats.counters(this.#peerId).sentBytes += body.length;
+      this.#context.stats.counters(this.#peerId).sentBytes += body.length;
     } catch (error) {
       const reason = reasonOf(error);
       if (this.#isStopped) return;
@@ -98,8 +96,8 @@ export class Pipeline {
 
   #lose(m: Message): void {
     if (m.type === MessageType.app) this.#followerStats?.failed();
-    this.#local.stats.counters(this.#peerId).sentFailures += 1;
-    this.#local.sink.reportUnreachable(m.to);
+    this.#context.stats.counters(this.#peerId).sentFailures += 1;
+    this.#context.sink.reportUnreachable(m.to);
   }
 
   /** @throws unless the peer accepts the message. */
@@ -107,11 +105,7 @@ export class Pipeline {
     for (;;) {
       const outgoing = this.#begin(url, type, body.length);
       try {
-        outgoing.end(body);
-        const response = await responseOf(outgoing);
-        const text = (await readBody(response, RESPONSE_BYTES_MAX)).toString("utf8").trimEnd();
-        const objection = this.#local.objectionTo(response, text, this.#peerId);
-        if (objection !== undefined) throw new Error(objection);
+        await this.#context.checkAccepted(await responseOf(outgoing.end(body)), this.#peerId);
         return;
       } catch (error) {
         outgoing.destroy();
@@ -125,22 +119,11 @@ export class Pipeline {
   }
 
   #begin(url: DialTarget, type: MessageType, length: number): ClientRequest {
-    const { tls, dialTimeoutMs, readTimeoutMs } = this.#local;
+    const { readTimeoutMs } = this.#context;
     // A duplicate proposal would be applied twice. Proposals use a new connection, so they are never retried.
-    const pool = type === MessageType.prop ? undefined : this.#local.pool;
-    const headers = this.#local.headers({
-      "Content-Type": "application/protobuf",
-      "Content-Length": String(length),
-    });
-    const outgoing = startRequest({
-      target: url,
-      path: "/raft",
-      method: "POST",
-      headers,
-      tls,
-      dialTimeoutMs,
-      pool,
-    });
+    const pool = type === MessageType.prop ? undefined : this.#context.pool;
+    const headers = { "Content-Type": "application/protobuf", "Content-Length": String(length) };
+    const outgoing = this.#context.request(url, "POST", "/raft", headers, pool);
     outgoing.setTimeout(readTimeoutMs, () => {
       outgoing.destroy(new Error(`${formatId(this.#peerId)} was silent for ${readTimeoutMs} ms`));
     });

@@ -2,12 +2,11 @@
  * Measures a peer's round-trip time and clock drift, only for logs and metrics (etcd `rafthttp/probing_status.go`,
  * `github.com/xiang90/probing`).
  */
-import { readBody } from "../../lib/read-body.ts";
 import type { DialTarget } from "../../wire/net/dial-target.ts";
 import { reasonOf } from "../../wire/net/failure-text.ts";
-import { responseOf, startRequest } from "../../wire/net/http-request.ts";
+import { requestMember } from "../../wire/net/http-client.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
-import type { Local } from "./transport-context.ts";
+import type { TransportContext } from "./transport-context.ts";
 import type { UrlPicker } from "./url-picker.ts";
 
 const INTERVAL_MS = 4_000;
@@ -19,7 +18,7 @@ const SMOOTHING = 0.875;
 const RESPONSE_BYTES_MAX = 4_096;
 
 export class Prober {
-  readonly #local: Local;
+  readonly #context: TransportContext;
   readonly #peerId: bigint;
   readonly #picker: UrlPicker<DialTarget>;
   readonly #timer: NodeJS.Timeout;
@@ -28,8 +27,8 @@ export class Prober {
   #smoothedMs: number | undefined = undefined;
   #loggedAt = { unhealthy: Number.NEGATIVE_INFINITY, drift: Number.NEGATIVE_INFINITY };
 
-  constructor(local: Local, peerId: bigint, picker: UrlPicker<DialTarget>) {
-    this.#local = local;
+  constructor(context: TransportContext, peerId: bigint, picker: UrlPicker<DialTarget>) {
+    this.#context = context;
     this.#peerId = peerId;
     this.#picker = picker;
     this.#timer = setInterval(() => void this.#probe(), INTERVAL_MS);
@@ -60,7 +59,7 @@ export class Prober {
   #record(roundTripMs: number, remoteMs: number): void {
     const before = this.#smoothedMs ?? roundTripMs;
     this.#smoothedMs = SMOOTHING * before + (1 - SMOOTHING) * roundTripMs;
-    this.#local.stats.counters(this.#peerId).roundTripSeconds.observe(roundTripMs / 1_000);
+    this.#context.stats.counters(this.#peerId).roundTripSeconds.add(roundTripMs / 1_000);
     const driftMs = Date.now() - roundTripMs / 2 - remoteMs;
     // The peer may have read its clock at any point of the round trip.
     if (Math.abs(driftMs) > DRIFT_WARNING_MS + roundTripMs / 2) {
@@ -70,37 +69,21 @@ export class Prober {
 
   /** @returns the peer's time, in milliseconds since 1970. */
   async #fetchTime(): Promise<number> {
-    const { tls, dialTimeoutMs } = this.#local;
-    const outgoing = startRequest({
-      target: this.#picker.pick(),
-      path: "/raft/probing",
-      method: "GET",
-      headers: {},
-      tls,
-      dialTimeoutMs,
-      pool: undefined,
-    });
-    const signal = AbortSignal.any([this.#abort.signal, AbortSignal.timeout(INTERVAL_MS)]);
-    const stop = (): void => void outgoing.destroy(new Error("no answer in time"));
-    signal.addEventListener("abort", stop);
-    try {
-      outgoing.end();
-      const body = await readBody(await responseOf(outgoing), RESPONSE_BYTES_MAX);
-      const { Now } = JSON.parse(body.toString("utf8")) as { readonly Now?: unknown };
-      const remoteMs = typeof Now === "string" ? Date.parse(Now) : Number.NaN;
-      if (Number.isNaN(remoteMs)) throw new Error("the answer has no time");
-      return remoteMs;
-    } finally {
-      signal.removeEventListener("abort", stop);
-      outgoing.destroy();
-    }
+    const { tls, dialTimeoutMs } = this.#context;
+    const request = { method: "GET", path: "/raft/probing", responseBytesMax: RESPONSE_BYTES_MAX } as const;
+    const options = { tls, dialTimeoutMs, timeoutMs: INTERVAL_MS, signal: this.#abort.signal };
+    const { body } = await requestMember(this.#picker.pick().text, request, options);
+    const { Now } = JSON.parse(body) as { readonly Now?: unknown };
+    const remoteMs = typeof Now === "string" ? Date.parse(Now) : Number.NaN;
+    if (Number.isNaN(remoteMs)) throw new Error("the answer has no time");
+    return remoteMs;
   }
 
   #warn(kind: "unhealthy" | "drift", msg: string, fields: Readonly<Record<string, unknown>>): void {
     const now = performance.now();
     if (now - this.#loggedAt[kind] < LOG_INTERVAL_MS) return;
     this.#loggedAt[kind] = now;
-    this.#local.logger.warn(msg, {
+    this.#context.logger.warn(msg, {
       "round-tripper-name": "ROUND_TRIPPER_RAFT_MESSAGE",
       "remote-peer-id": formatId(this.#peerId),
       rtt: this.#smoothedMs === undefined ? "unknown" : `${this.#smoothedMs.toFixed(3)}ms`,

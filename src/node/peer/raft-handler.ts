@@ -11,11 +11,11 @@ import { failRequest } from "../../wire/net/fail-request.ts";
 import { ETCD_VERSION } from "../../wire/proto/etcd-version.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Message } from "../raft/message.ts";
-import { allowMethod, headerOf, pathOf, sendError, sendNotFound } from "./http-responses.ts";
+import { allowMethod, headerOf, pathOf, sendBody, sendError, sendNotFound, TEXT } from "./http-responses.ts";
 import { BodyError, ByteBudget, readRequest } from "./request-body.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
 import { decodeBounded, type StreamType } from "./stream-codec.ts";
-import type { Local } from "./transport-context.ts";
+import type { TransportContext } from "./transport-context.ts";
 import { isCompatible } from "./versions.ts";
 
 /** The memory for all incoming POST bodies together, in multiples of the message size limit. */
@@ -29,20 +29,20 @@ export interface PeerDirectory {
 }
 
 export class RaftHandler {
-  readonly #local: Local;
+  readonly #context: TransportContext;
   readonly #directory: PeerDirectory;
   readonly #snapshots: SnapshotReceiver;
   readonly #budget: ByteBudget;
   readonly #clusterId: string;
   readonly #warn: (msg: string, fields?: Readonly<Record<string, unknown>>) => void;
 
-  constructor(local: Local, directory: PeerDirectory) {
-    this.#local = local;
+  constructor(context: TransportContext, directory: PeerDirectory) {
+    this.#context = context;
     this.#directory = directory;
-    this.#snapshots = new SnapshotReceiver(local);
-    this.#budget = new ByteBudget(POSTS_MAX * local.messageBytesMax);
-    this.#clusterId = formatId(local.clusterId);
-    this.#warn = throttledLog((msg, fields) => local.logger.warn(msg, fields));
+    this.#snapshots = new SnapshotReceiver(context);
+    this.#budget = new ByteBudget(POSTS_MAX * context.messageBytesMax);
+    this.#clusterId = formatId(context.clusterId);
+    this.#warn = throttledLog((msg, fields) => context.logger.warn(msg, fields));
   }
 
   /** @returns false for paths outside `/raft`. */
@@ -50,7 +50,7 @@ export class RaftHandler {
     const path = pathOf(request);
     if (path !== "/raft" && !path.startsWith("/raft/")) return false;
     request.on("error", () => response.destroy());
-    const fail = (error: unknown): void => failRequest(this.#local.logger, response, error);
+    const fail = (error: unknown): void => failRequest(this.#context.logger, response, error);
     if (path === "/raft") this.#post(request, response).catch(fail);
     else if (path === "/raft/snapshot") this.#snapshot(request, response).catch(fail);
     else if (path === "/raft/probing") sendProbeResponse(response);
@@ -61,7 +61,7 @@ export class RaftHandler {
 
   async #post(request: IncomingMessage, response: ServerResponse): Promise<void> {
     if (!allowMethod(request, response, "POST") || !this.#admit(request, response)) return;
-    const { messageBytesMax: bytesMax, readTimeoutMs: silenceMs } = this.#local;
+    const { messageBytesMax: bytesMax, readTimeoutMs: silenceMs } = this.#context;
     let body: Uint8Array;
     try {
       body = await readRequest(request, { bytesMax, silenceMs, budget: this.#budget });
@@ -79,8 +79,8 @@ export class RaftHandler {
       this.#refuse(request, response, 400, "error unmarshalling raft message", error.message);
       return;
     }
-    this.#local.stats.counters(m.from).receivedBytes += body.length;
-    const refusal = this.#local.deliver(m);
+    this.#context.stats.counters(m.from).receivedBytes += body.length;
+    const refusal = this.#context.deliver(m);
     if (refusal !== undefined) {
       this.#refuse(request, response, 500, "error processing raft message", refusal);
       return;
@@ -115,8 +115,8 @@ export class RaftHandler {
       sendError(response, 404, "invalid from");
       return;
     }
-    const about = { "local-member-id": formatId(this.#local.id), "remote-peer-id-from": formatId(from) };
-    if (this.#local.sink.isRemoved(from)) {
+    const about = { "local-member-id": formatId(this.#context.id), "remote-peer-id-from": formatId(from) };
+    if (this.#context.sink.isRemoved(from)) {
       this.#warn("rejected stream from remote peer because it was removed", about);
       sendError(response, 410, "removed member");
       return;
@@ -129,7 +129,7 @@ export class RaftHandler {
       return;
     }
     const to = headerOf(request, "x-raft-to");
-    if (to !== formatId(this.#local.id)) {
+    if (to !== formatId(this.#context.id)) {
       this.#warn("ignored streaming request; ID mismatch", { ...about, "remote-peer-id-header": to });
       sendError(response, 412, "to field mismatch");
       return;
@@ -152,7 +152,7 @@ export class RaftHandler {
     const server = headerOf(request, "x-server-version");
     const minimum = headerOf(request, "x-min-cluster-version");
     const about = {
-      "local-member-id": formatId(this.#local.id),
+      "local-member-id": formatId(this.#context.id),
       "local-member-cluster-id": this.#clusterId,
       "local-member-server-version": ETCD_VERSION,
       "remote-peer-server-name": headerOf(request, "x-server-from"),
@@ -204,10 +204,5 @@ function parseId(text: string): bigint | undefined {
 }
 
 function sendProbeResponse(response: ServerResponse): void {
-  const body = `{"OK":true,"Now":"${new Date().toISOString()}"}\n`;
-  response.writeHead(200, {
-    "Content-Type": "text/plain; charset=utf-8",
-    "Content-Length": String(body.length),
-  });
-  response.end(body);
+  sendBody(response, TEXT, `{"OK":true,"Now":"${new Date().toISOString()}"}\n`);
 }

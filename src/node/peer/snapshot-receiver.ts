@@ -12,7 +12,7 @@ import { messageSize } from "../raft/raftpb.ts";
 import { FrameReader } from "./message-stream.ts";
 import { BodyError, ByteBudget, chunksOf } from "./request-body.ts";
 import { decodeBounded } from "./stream-codec.ts";
-import type { Local } from "./transport-context.ts";
+import type { TransportContext } from "./transport-context.ts";
 
 /** The message holds the v2 store as JSON, which must fit in a string. Concurrent transfers share this limit. */
 const MESSAGE_BYTES_MAX = 512 * 1024 * 1024;
@@ -34,13 +34,13 @@ interface SnapshotMessage {
 }
 
 export class SnapshotReceiver {
-  readonly #local: Local;
+  readonly #context: TransportContext;
   readonly #databaseBytesMax: number;
   readonly #budget: ByteBudget = new ByteBudget(MESSAGE_BYTES_MAX);
   #receiving = 0;
 
-  constructor(local: Local, databaseBytesMax: number = DATABASE_BYTES_MAX) {
-    this.#local = local;
+  constructor(context: TransportContext, databaseBytesMax: number = DATABASE_BYTES_MAX) {
+    this.#context = context;
     this.#databaseBytesMax = databaseBytesMax;
   }
 
@@ -56,7 +56,7 @@ export class SnapshotReceiver {
 
   async #take(request: IncomingMessage): Promise<SnapshotOutcome> {
     const startedAt = performance.now();
-    const body = chunksOf(request, this.#local.readTimeoutMs);
+    const body = chunksOf(request, this.#context.readTimeoutMs);
     let held = 0;
     try {
       const frames = new FrameReader(MESSAGE_BYTES_MAX);
@@ -90,12 +90,12 @@ export class SnapshotReceiver {
     rest: AsyncIterable<Uint8Array>,
     startedAt: number,
   ): Promise<SnapshotOutcome> {
-    const { logger, sink, stats } = this.#local;
-    const refusal = this.#local.refusal(message);
+    const { logger, sink, stats } = this.#context;
+    const refusal = this.#context.refusal(message);
     if (refusal !== undefined) return { status: 500, text: `failed to process raft message (${refusal})` };
     const counters = stats.counters(message.from);
     const about = {
-      "local-member-id": formatId(this.#local.id),
+      "local-member-id": formatId(this.#context.id),
       "remote-snapshot-sender-id": formatId(message.from),
       "incoming-snapshot-index": snapshot.index,
     };
@@ -127,7 +127,7 @@ export class SnapshotReceiver {
     }
     sink.deliver(message);
     counters.snapshotReceiveSuccess += 1;
-    counters.snapshotReceiveSeconds.observe((performance.now() - startedAt) / 1_000);
+    counters.snapshotReceiveSeconds.add((performance.now() - startedAt) / 1_000);
     logger.info("received and saved database snapshot", { ...about, "incoming-snapshot-size-bytes": bytes });
     return { status: 204, text: "" };
   }

@@ -3,21 +3,20 @@
  * `message` stream, followed by the database.
  */
 
-import type { ClientRequest, IncomingMessage } from "node:http";
+import type { ClientRequest } from "node:http";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { must } from "../../lib/assert.ts";
-import { readBody } from "../../lib/read-body.ts";
 import type { DialTarget } from "../../wire/net/dial-target.ts";
 import { reasonOf } from "../../wire/net/failure-text.ts";
-import { responseOf, startRequest } from "../../wire/net/http-request.ts";
+import { responseOf } from "../../wire/net/http-request.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import { Writer } from "../../wire/proto/wire.ts";
 import type { Message } from "../raft/message.ts";
 import { messageSize } from "../raft/raftpb.ts";
 import { writeFrame } from "./message-stream.ts";
 import type { PeerStatus } from "./peer-status.ts";
-import type { Local } from "./transport-context.ts";
+import type { TransportContext } from "./transport-context.ts";
 import type { UrlPicker } from "./url-picker.ts";
 
 /** Concurrent transfers to all peers. A further one fails at once, and Raft retries it later. */
@@ -26,7 +25,6 @@ const IN_FLIGHT_MAX = 16;
 const INSTALL_GRACE_MS = 30_000;
 /** The longest time without progress, including the wait for the receiver's disk. */
 const STALLED_MS = 60_000;
-const RESPONSE_BYTES_MAX = 4_096;
 
 export interface SnapshotTarget {
   readonly id: bigint;
@@ -35,14 +33,14 @@ export interface SnapshotTarget {
 }
 
 export class SnapshotSender {
-  readonly #local: Local;
+  readonly #context: TransportContext;
   /** The recipient of each running transfer. */
   readonly #sending = new Map<AbortController, bigint>();
   readonly #graceTimers = new Set<NodeJS.Timeout>();
   #isClosed = false;
 
-  constructor(local: Local) {
-    this.#local = local;
+  constructor(context: TransportContext) {
+    this.#context = context;
   }
 
   get inFlight(): number {
@@ -51,7 +49,7 @@ export class SnapshotSender {
 
   /** Reports the result to the sink. */
   async send(target: SnapshotTarget, m: Message, database: () => AsyncIterable<Uint8Array>): Promise<void> {
-    const { sink, stats, logger } = this.#local;
+    const { sink, stats, logger } = this.#context;
     const counters = stats.counters(target.id);
     const about = {
       "snapshot-index": must(m.snapshot, () => "a snapshot message has no snapshot").index,
@@ -73,7 +71,7 @@ export class SnapshotSender {
       const bytes = await this.#transfer(url, target.id, m, database(), controller.signal);
       counters.sentBytes += bytes;
       counters.snapshotSendSuccess += 1;
-      counters.snapshotSendSeconds.observe((performance.now() - startedAt) / 1_000);
+      counters.snapshotSendSeconds.add((performance.now() - startedAt) / 1_000);
       logger.info("sent database snapshot", { ...about, bytes });
     } catch (error) {
       failure = reasonOf(error);
@@ -88,7 +86,7 @@ export class SnapshotSender {
   }
 
   #end(target: SnapshotTarget, url: DialTarget, failure: string | undefined): void {
-    const { sink } = this.#local;
+    const { sink } = this.#context;
     if (failure === undefined) {
       this.#startGracePeriod();
       target.status.activate();
@@ -121,10 +119,8 @@ export class SnapshotSender {
   }
 
   #begin(url: DialTarget, signal: AbortSignal): ClientRequest {
-    const { tls, dialTimeoutMs } = this.#local;
-    const headers = this.#local.headers({ "Content-Type": "application/octet-stream" });
-    const path = "/raft/snapshot";
-    const outgoing = startRequest({ target: url, path, method: "POST", headers, tls, dialTimeoutMs });
+    const headers = { "Content-Type": "application/octet-stream" };
+    const outgoing = this.#context.request(url, "POST", "/raft/snapshot", headers);
     outgoing.setTimeout(STALLED_MS, () => {
       outgoing.destroy(new Error(`no progress for ${STALLED_MS} ms`));
     });
@@ -159,7 +155,7 @@ export class SnapshotSender {
       }
       outgoing = this.#begin(url, signal);
       // The peer may refuse before the body is complete, which stops the transfer.
-      const confirmed = this.#awaitConfirmation(outgoing, to);
+      const confirmed = responseOf(outgoing).then((response) => this.#context.checkAccepted(response, to));
       const sent = pipeline(Readable.from(body(), { objectMode: false }), outgoing);
       await Promise.race([confirmed, sent]);
       await Promise.all([confirmed, sent]);
@@ -168,15 +164,5 @@ export class SnapshotSender {
       outgoing?.destroy();
       await chunks.return?.();
     }
-  }
-
-  async #awaitConfirmation(outgoing: ClientRequest, to: bigint): Promise<void> {
-    const response: IncomingMessage = await responseOf(outgoing);
-    const text = (await readBody(response, RESPONSE_BYTES_MAX)).toString("utf8").trimEnd();
-    const objection = this.#local.objectionTo(response, text, to);
-    if (objection === undefined) return;
-    const error = new Error(objection);
-    outgoing.destroy(error);
-    throw error;
   }
 }

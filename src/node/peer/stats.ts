@@ -8,7 +8,6 @@ import { goString, goTime } from "../../lib/go-json.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import { PeerCounters } from "./counters.ts";
 import { FollowerStats } from "./follower-stats.ts";
-import { RateWindow } from "./rate-window.ts";
 
 type State = "StateFollower" | "StateLeader";
 
@@ -120,3 +119,47 @@ export class PeerStats {
 const unlessZero = (value: number): number | undefined => (value === 0 ? undefined : value);
 
 const timeText = (ms: number): string => goTime(BigInt(Math.round(ms)) * 1_000_000n);
+
+const WINDOW_SIZE = 200;
+/** Reading the rates after this much silence clears the window. */
+const SILENCE_MS = 1_000;
+
+interface Rates {
+  readonly messagesPerSecond: number;
+  readonly bytesPerSecond: number;
+}
+
+const NO_RATES: Rates = { messagesPerSecond: 0, bytesPerSecond: 0 };
+
+/** Rates over the most recent messages (etcd `api/v2stats/queue.go`). */
+export class RateWindow {
+  readonly #times = new Float64Array(WINDOW_SIZE);
+  readonly #sizes = new Float64Array(WINDOW_SIZE);
+  #next = 0;
+  #length = 0;
+  #bytes = 0;
+
+  add(bytes: number, nowMs: number): void {
+    if (this.#length === WINDOW_SIZE) this.#bytes -= this.#sizes[this.#next] ?? 0;
+    else this.#length += 1;
+    this.#times[this.#next] = nowMs;
+    this.#sizes[this.#next] = bytes;
+    this.#bytes += bytes;
+    this.#next = (this.#next + 1) % WINDOW_SIZE;
+  }
+
+  rates(nowMs: number): Rates {
+    if (this.#length === 0) return NO_RATES;
+    const newest = this.#times[(this.#next + WINDOW_SIZE - 1) % WINDOW_SIZE] ?? 0;
+    const oldest = this.#times[(this.#next + WINDOW_SIZE - this.#length) % WINDOW_SIZE] ?? 0;
+    if (nowMs - newest > SILENCE_MS) {
+      this.#length = 0;
+      this.#bytes = 0;
+      return NO_RATES;
+    }
+    const seconds = (newest - oldest) / 1_000;
+    // etcd divides by zero here, and then fails to produce JSON.
+    if (seconds === 0) return NO_RATES;
+    return { messagesPerSecond: this.#length / seconds, bytesPerSecond: this.#bytes / seconds };
+  }
+}

@@ -5,51 +5,49 @@
 
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { RefusedError } from "../../lib/errors.ts";
-import { readBody } from "../../lib/read-body.ts";
 import type { DialTarget } from "../../wire/net/dial-target.ts";
 import { reasonOf } from "../../wire/net/failure-text.ts";
-import { plainBytes, responseOf, startRequest } from "../../wire/net/http-request.ts";
+import { plainBytes, responseOf } from "../../wire/net/http-request.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Message } from "../raft/message.ts";
-import { type SettledLog, settledLog } from "./debounced-log.ts";
+import { type DebouncedLog, debouncedLog } from "./debounced-log.ts";
 import { MessageDecoder } from "./message-stream.ts";
 import { MsgAppDecoder } from "./msgapp-stream.ts";
 import type { PeerStatus } from "./peer-status.ts";
 import type { StreamDecoder, StreamType } from "./stream-codec.ts";
 import { STREAM_NAMES } from "./stream-writer.ts";
-import type { Local } from "./transport-context.ts";
+import type { TransportContext } from "./transport-context.ts";
 import type { UrlPicker } from "./url-picker.ts";
 import { hasStreams } from "./versions.ts";
 
 /** The minimum time between connection attempts. */
 const DIAL_INTERVAL_MS = 100;
-const REFUSAL_BYTES_MAX = 4_096;
 
 export class StreamReader {
-  readonly #local: Local;
+  readonly #context: TransportContext;
   readonly #peerId: bigint;
   readonly #type: StreamType;
   readonly #picker: UrlPicker<DialTarget>;
   readonly #status: PeerStatus;
-  readonly #log: SettledLog;
+  readonly #log: DebouncedLog;
   #isStopped = false;
   #outgoing: ClientRequest | undefined = undefined;
   /** Ends the wait for the next attempt. */
   #wake: () => void = () => {};
 
   constructor(
-    local: Local,
+    context: TransportContext,
     peerId: bigint,
     type: StreamType,
     picker: UrlPicker<DialTarget>,
     status: PeerStatus,
   ) {
-    this.#local = local;
+    this.#context = context;
     this.#peerId = peerId;
     this.#type = type;
     this.#picker = picker;
     this.#status = status;
-    this.#log = settledLog(local.logger);
+    this.#log = debouncedLog(context.logger);
   }
 
   /** Resolves when the reader has been stopped. */
@@ -78,11 +76,10 @@ export class StreamReader {
   }
 
   async #attempt(): Promise<void> {
-    const { id, tls, dialTimeoutMs, readTimeoutMs } = this.#local;
+    const { id, readTimeoutMs } = this.#context;
     const url = this.#picker.pick();
     const path = `/raft/stream/${this.#type}/${formatId(id)}`;
-    const headers = this.#local.headers({ "X-Raft-To": formatId(this.#peerId) });
-    const outgoing = startRequest({ target: url, path, method: "GET", headers, tls, dialTimeoutMs });
+    const outgoing = this.#context.request(url, "GET", path, { "X-Raft-To": formatId(this.#peerId) });
     this.#outgoing = outgoing;
     outgoing.on("socket", (socket) => {
       socket.setTimeout(readTimeoutMs, () => {
@@ -93,8 +90,7 @@ export class StreamReader {
     try {
       outgoing.end();
       const response = await responseOf(outgoing);
-      const objection = await this.#objection(response);
-      if (objection !== undefined) throw new Error(objection);
+      await this.#checkResponse(response);
       action = "read";
       await this.#read(response);
     } catch (error) {
@@ -109,30 +105,27 @@ export class StreamReader {
     }
   }
 
-  /** @returns the reason if the peer refused the stream. */
-  async #objection(response: IncomingMessage): Promise<string | undefined> {
+  /** @throws the reason if the peer refused the stream. */
+  async #checkResponse(response: IncomingMessage): Promise<void> {
     const status = response.statusCode ?? 0;
     const version = response.headers["x-server-version"];
-    if (!hasStreams(typeof version === "string" ? version : undefined)) return "unsupported stream type";
-    if (status === 200) return undefined;
+    if (!hasStreams(typeof version === "string" ? version : undefined))
+      throw new Error("unsupported stream type");
     if (status === 410) {
-      this.#local.sink.removedSelf();
-      return "the member has been permanently removed from the cluster";
+      this.#context.sink.removedSelf();
+      throw new Error("the member has been permanently removed from the cluster");
     }
     if (status === 404)
-      return `peer ${formatId(this.#peerId)} failed to find local node ${formatId(this.#local.id)}`;
-    if (status !== 412) return `unhandled http status ${status}`;
-    const text = (await readBody(response, REFUSAL_BYTES_MAX)).toString("utf8").trimEnd();
-    if (text !== "incompatible version" && text !== "cluster ID mismatch") {
-      return `unhandled error ${JSON.stringify(text)} when precondition failed`;
-    }
-    this.#local.ignoredByPeer(response, text, this.#peerId);
-    return text;
+      throw new Error(
+        `peer ${formatId(this.#peerId)} failed to find local node ${formatId(this.#context.id)}`,
+      );
+    if (status === 412) await this.#context.checkAccepted(response, this.#peerId);
+    if (status !== 200) throw new Error(`unhandled http status ${status}`);
   }
 
   /** Delivers messages until the stream ends, and then throws the reason. */
   async #read(response: IncomingMessage): Promise<void> {
-    const { id, messageBytesMax } = this.#local;
+    const { id, messageBytesMax } = this.#context;
     const decoder: StreamDecoder =
       this.#type === "message"
         ? new MessageDecoder(messageBytesMax)
@@ -143,7 +136,7 @@ export class StreamReader {
       "local-member-id": formatId(id),
       "remote-peer-id": formatId(this.#peerId),
     });
-    const counters = this.#local.stats.counters(this.#peerId);
+    const counters = this.#context.stats.counters(this.#peerId);
     await new Promise<void>((resolve, reject) => {
       response.on("data", (chunk: Buffer) => {
         counters.receivedBytes += chunk.length;
@@ -165,13 +158,13 @@ export class StreamReader {
   }
 
   #deliver(m: Message): void {
-    if (!this.#isStopped) this.#local.deliver(m);
+    if (!this.#isStopped) this.#context.deliver(m);
   }
 
   #logLost(error: string): void {
     this.#log("warn", "lost TCP streaming connection with remote peer", {
       "stream-reader-type": STREAM_NAMES[this.#type],
-      "local-member-id": formatId(this.#local.id),
+      "local-member-id": formatId(this.#context.id),
       "remote-peer-id": formatId(this.#peerId),
       error,
     });

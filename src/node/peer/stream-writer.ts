@@ -8,13 +8,13 @@ import { formatId } from "../../wire/proto/member-id.ts";
 import { Writer } from "../../wire/proto/wire.ts";
 import type { Message } from "../raft/message.ts";
 import { messageSize } from "../raft/raftpb.ts";
-import { type SettledLog, settledLog } from "./debounced-log.ts";
+import { type DebouncedLog, debouncedLog } from "./debounced-log.ts";
 import type { FollowerStats } from "./follower-stats.ts";
 import { MessageEncoder } from "./message-stream.ts";
 import { MsgAppEncoder } from "./msgapp-stream.ts";
 import type { PeerStatus } from "./peer-status.ts";
 import type { StreamEncoder, StreamType } from "./stream-codec.ts";
-import type { Local } from "./transport-context.ts";
+import type { TransportContext } from "./transport-context.ts";
 
 /** etcd's limit. Further messages are dropped. */
 const QUEUE_MESSAGES_MAX = 4_096;
@@ -48,29 +48,29 @@ interface Attached {
 }
 
 export class StreamWriter {
-  readonly #local: Local;
+  readonly #context: TransportContext;
   readonly #peerId: bigint;
   readonly #type: StreamType;
   readonly #status: PeerStatus;
   readonly #followerStats: FollowerStats;
-  readonly #log: SettledLog;
+  readonly #log: DebouncedLog;
   #attached: Attached | undefined = undefined;
   #waiting: Waiting[] = [];
   #waitingBytes = 0;
 
   constructor(
-    local: Local,
+    context: TransportContext,
     peerId: bigint,
     type: StreamType,
     status: PeerStatus,
     followerStats: FollowerStats,
   ) {
-    this.#local = local;
+    this.#context = context;
     this.#peerId = peerId;
     this.#type = type;
     this.#status = status;
     this.#followerStats = followerStats;
-    this.#log = settledLog(local.logger);
+    this.#log = debouncedLog(context.logger);
   }
 
   get isAttached(): boolean {
@@ -80,7 +80,7 @@ export class StreamWriter {
   /** Replaces the current response. The new one's headers must have been sent. */
   attach(response: ServerResponse): void {
     const hadOne = this.#attached !== undefined;
-    if (this.#detach()) this.#local.sink.reportUnreachable(this.#peerId);
+    if (this.#detach()) this.#context.sink.reportUnreachable(this.#peerId);
     const encoder = this.#type === "message" ? new MessageEncoder() : new MsgAppEncoder();
     const attached: Attached = { response, encoder, out: new Writer(), pending: 0, inFlight: 0, movedAt: 0 };
     this.#attached = attached;
@@ -129,8 +129,8 @@ export class StreamWriter {
     if (attached.inFlight === 0) {
       attached.encoder.heartbeat(attached.out);
       this.#write(attached);
-    } else if (now - attached.movedAt > this.#local.writeTimeoutMs) {
-      this.#lost(attached, "heartbeat", `nothing was taken for ${this.#local.writeTimeoutMs} ms`);
+    } else if (now - attached.movedAt > this.#context.writeTimeoutMs) {
+      this.#lost(attached, "heartbeat", `nothing was taken for ${this.#context.writeTimeoutMs} ms`);
     }
   }
 
@@ -148,7 +148,7 @@ export class StreamWriter {
       if (error !== null && error !== undefined) return;
       attached.inFlight -= length;
       attached.movedAt = performance.now();
-      this.#local.stats.counters(this.#peerId).sentBytes += length;
+      this.#context.stats.counters(this.#peerId).sentBytes += length;
       if (attached === this.#attached) this.#drain(attached);
     });
   }
@@ -171,9 +171,9 @@ export class StreamWriter {
 
   #lost(attached: Attached, action: string, reason: string): void {
     if (attached !== this.#attached) return;
-    if (this.#detach()) this.#local.sink.reportUnreachable(this.#peerId);
+    if (this.#detach()) this.#context.sink.reportUnreachable(this.#peerId);
     this.#status.deactivate(action, STREAM_NAMES[this.#type], reason);
-    this.#local.stats.counters(this.#peerId).sentFailures += 1;
+    this.#context.stats.counters(this.#peerId).sentFailures += 1;
     this.#log("warn", "lost TCP streaming connection with remote peer", this.#about());
   }
 
@@ -192,7 +192,7 @@ export class StreamWriter {
   #about(): Readonly<Record<string, string>> {
     return {
       "stream-writer-type": STREAM_NAMES[this.#type],
-      "local-member-id": formatId(this.#local.id),
+      "local-member-id": formatId(this.#context.id),
       "remote-peer-id": formatId(this.#peerId),
     };
   }

@@ -1,10 +1,12 @@
 /** The identity, settings and checks that all parts of the transport share. */
 
-import type { IncomingMessage, OutgoingHttpHeaders } from "node:http";
+import type { ClientRequest, IncomingMessage, OutgoingHttpHeaders } from "node:http";
 import type { LogFields, Logger } from "../../lib/logger.ts";
+import { readBody } from "../../lib/read-body.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
 import type { ConnectTls } from "../../wire/net/dial.ts";
-import { ConnectionPool } from "../../wire/net/http-request.ts";
+import { type DialTarget } from "../../wire/net/dial-target.ts";
+import { ConnectionPool, startRequest } from "../../wire/net/http-request.ts";
 import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "../../wire/proto/etcd-version.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import { isLocalThread, type Message, MessageType, NONE } from "../raft/message.ts";
@@ -14,12 +16,13 @@ import type { PeerStats } from "./stats.ts";
 
 /** etcd's `rafthttp.ConnReadTimeout` and `ConnWriteTimeout`. */
 const IO_TIMEOUT_MS = 5_000;
+const ERROR_TEXT_BYTES_MAX = 4_096;
 const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 
 /** The reason why a peer's message was not delivered. */
 export type Refusal = "removed" | "misdirected" | "forged" | "misplaced snapshot";
 
-export class Local {
+export class TransportContext {
   readonly id: bigint;
   readonly clusterId: bigint;
   readonly sink: PeerSink;
@@ -58,28 +61,30 @@ export class Local {
     };
   }
 
-  /** The headers of every Raft request, in Go's canonical spelling. */
-  headers(more: OutgoingHttpHeaders): OutgoingHttpHeaders {
+  /** Starts a Raft request. The headers are in Go's canonical spelling. */
+  request(
+    target: DialTarget,
+    method: string,
+    path: string,
+    more: OutgoingHttpHeaders,
+    pool?: ConnectionPool,
+  ): ClientRequest {
     // Peers reply to these URLs, so the cluster's view takes precedence over the flags.
     const known = this.sink.members.find(({ id }) => id === this.id)?.peerUrls ?? [];
     const peerUrls = known.length > 0 ? known : this.#advertised;
-    return { ...this.#headers, "X-Peerurls": peerUrls.join(","), ...more };
+    const headers = { ...this.#headers, "X-Peerurls": peerUrls.join(","), ...more };
+    const { tls, dialTimeoutMs } = this;
+    return startRequest({ target, method, path, headers, tls, dialTimeoutMs, pool });
   }
 
-  /** @param text The response body. @returns the reason if the peer rejected a POST. */
-  objectionTo(response: IncomingMessage, text: string, peerId: bigint): string | undefined {
+  /** Reads a peer's response. @throws the peer's reason unless the status is 204. */
+  async checkAccepted(response: IncomingMessage, peerId: bigint): Promise<void> {
+    const text = (await readBody(response, ERROR_TEXT_BYTES_MAX)).toString("utf8").trimEnd();
     const status = response.statusCode ?? 0;
-    if (status === 204) return undefined;
-    if (status !== 412) return `unexpected http status ${status} (${text})`;
-    if (text !== "incompatible version" && text !== "cluster ID mismatch") {
-      return `unhandled error ${JSON.stringify(text)} when precondition failed`;
-    }
-    this.ignoredByPeer(response, text, peerId);
-    return text;
-  }
-
-  /** Says that a peer takes nothing of this member, and why. */
-  ignoredByPeer(response: IncomingMessage, text: string, peerId: bigint): void {
+    if (status === 204) return;
+    if (status !== 412) throw new Error(`unexpected http status ${status} (${text})`);
+    if (text !== "incompatible version" && text !== "cluster ID mismatch")
+      throw new Error(`unhandled error ${JSON.stringify(text)} when precondition failed`);
     this.#warnIgnored(`request sent was ignored by remote peer due to ${text}`, {
       "local-member-id": formatId(this.id),
       "local-member-cluster-id": formatId(this.clusterId),
@@ -87,6 +92,7 @@ export class Local {
       "remote-peer-id": formatId(peerId),
       "remote-peer-cluster-id": response.headers["x-etcd-cluster-id"],
     });
+    throw new Error(text);
   }
 
   /** Passes an incoming message to the sink, unless a correct member could not have sent it. */

@@ -6,13 +6,13 @@ import { formatId } from "../../wire/proto/member-id.ts";
 import type { Message } from "../raft/message.ts";
 import { MessageType } from "../raft/message.ts";
 import { messageSize } from "../raft/raftpb.ts";
-import { leaving } from "./channel-choice.ts";
+import { messagesToSend } from "./channel-choice.ts";
 import { Peer, Remote } from "./peer.ts";
 import type { PeerTransport, PeerTransportOptions } from "./ports.ts";
 import { type PeerDirectory, RaftHandler } from "./raft-handler.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
 import type { StreamType } from "./stream-codec.ts";
-import { Local } from "./transport-context.ts";
+import { TransportContext } from "./transport-context.ts";
 
 /** Unknown senders can invent IDs, so the oldest remote is evicted at this limit. */
 const REMOTES_MAX = 64;
@@ -20,7 +20,7 @@ const REMOTES_MAX = 64;
 const BEATS = 3;
 
 export class HttpTransport implements PeerTransport, PeerDirectory {
-  readonly #local: Local;
+  readonly #context: TransportContext;
   readonly #handler: RaftHandler;
   readonly #snapshots: SnapshotSender;
   readonly #peers = new Map<bigint, Peer>();
@@ -33,13 +33,13 @@ export class HttpTransport implements PeerTransport, PeerDirectory {
   #isClosed = false;
 
   constructor(options: PeerTransportOptions) {
-    this.#local = new Local(options);
-    this.#handler = new RaftHandler(this.#local, this);
-    this.#snapshots = new SnapshotSender(this.#local);
+    this.#context = new TransportContext(options);
+    this.#handler = new RaftHandler(this.#context, this);
+    this.#snapshots = new SnapshotSender(this.#context);
     this.#beats = setInterval(() => {
       const now = performance.now();
       for (const peer of this.#peers.values()) peer.beat(now);
-    }, this.#local.readTimeoutMs / BEATS);
+    }, this.#context.readTimeoutMs / BEATS);
     this.#beats.unref();
   }
 
@@ -50,11 +50,11 @@ export class HttpTransport implements PeerTransport, PeerDirectory {
   send(messages: readonly Message[]): void {
     const now = Date.now();
     const touched = new Set<Peer>();
-    for (const m of leaving(messages, this.#local.id)) {
+    for (const m of messagesToSend(messages, this.#context.id)) {
       const peer = this.#peers.get(m.to);
       if (peer !== undefined) {
         touched.add(peer);
-        if (m.type === MessageType.app) this.#local.stats.sentAppend(messageSize(m), now);
+        if (m.type === MessageType.app) this.#context.stats.sentAppend(messageSize(m), now);
       }
       const recipient = peer ?? this.#remotes.get(m.to);
       if (recipient !== undefined && !recipient.send(m)) this.#drop(m);
@@ -65,12 +65,12 @@ export class HttpTransport implements PeerTransport, PeerDirectory {
   sendSnapshot(m: Message, database: () => AsyncIterable<Uint8Array>): void {
     const peer = this.#peers.get(m.to);
     // The sink must not be called synchronously.
-    if (peer === undefined) queueMicrotask(() => this.#local.sink.reportSnapshot(m.to, "failed"));
+    if (peer === undefined) queueMicrotask(() => this.#context.sink.reportSnapshot(m.to, "failed"));
     else void this.#snapshots.send(peer, m, database);
   }
 
   addRemote(id: bigint, peerUrls: readonly string[]): void {
-    if (this.#isClosed || id === this.#local.id || this.#peers.has(id) || this.#remotes.has(id)) return;
+    if (this.#isClosed || id === this.#context.id || this.#peers.has(id) || this.#remotes.has(id)) return;
     const urls = this.#usable(id, peerUrls);
     if (urls.length === 0) return;
     for (const [oldest, remote] of this.#remotes) {
@@ -78,17 +78,17 @@ export class HttpTransport implements PeerTransport, PeerDirectory {
       remote.stop();
       this.#remotes.delete(oldest);
     }
-    this.#remotes.set(id, new Remote(this.#local, id, urls));
+    this.#remotes.set(id, new Remote(this.#context, id, urls));
     this.#log("added new remote peer", id, peerUrls);
   }
 
   addPeer(id: bigint, peerUrls: readonly string[]): void {
-    if (this.#isClosed || id === this.#local.id || this.#peers.has(id)) return;
+    if (this.#isClosed || id === this.#context.id || this.#peers.has(id)) return;
     const urls = this.#usable(id, peerUrls);
     if (urls.length === 0) return;
     this.#remotes.get(id)?.stop();
     this.#remotes.delete(id);
-    this.#peers.set(id, new Peer(this.#local, id, urls));
+    this.#peers.set(id, new Peer(this.#context, id, urls));
     this.#log("added remote peer", id, peerUrls);
   }
 
@@ -112,7 +112,7 @@ export class HttpTransport implements PeerTransport, PeerDirectory {
     if (peer === undefined) return;
     this.#peers.delete(id);
     this.#snapshots.stop(id);
-    this.#local.stats.removePeer(id);
+    this.#context.stats.removePeer(id);
     const stopping = peer.stop().finally(() => this.#stopping.delete(stopping));
     this.#stopping.add(stopping);
     this.#log("removed remote peer", id, []);
@@ -135,7 +135,7 @@ export class HttpTransport implements PeerTransport, PeerDirectory {
   }
 
   recordSender(id: bigint, peerUrls: readonly string[]): void {
-    if (!this.#local.sink.isRemoved(id)) this.addRemote(id, peerUrls);
+    if (!this.#context.sink.isRemoved(id)) this.addRemote(id, peerUrls);
   }
 
   attach(id: bigint, type: StreamType, response: ServerResponse): void {
@@ -152,17 +152,17 @@ export class HttpTransport implements PeerTransport, PeerDirectory {
     for (const remote of this.#remotes.values()) remote.stop();
     this.#remotes.clear();
     await Promise.all(this.#stopping);
-    this.#local.pool.close();
+    this.#context.pool.close();
   }
 
   /** Reports each unreachable peer once, in a microtask. */
   #drop(m: Message): void {
-    this.#local.stats.counters(m.to).sentFailures += 1;
-    this.#local.logger.debug(
+    this.#context.stats.counters(m.to).sentFailures += 1;
+    this.#context.logger.debug(
       "dropped internal Raft message since sending buffer is full (overloaded network)",
       {
         "message-type": m.type,
-        "local-member-id": formatId(this.#local.id),
+        "local-member-id": formatId(this.#context.id),
         "remote-peer-id": formatId(m.to),
       },
     );
@@ -170,7 +170,7 @@ export class HttpTransport implements PeerTransport, PeerDirectory {
       queueMicrotask(() => {
         const unreachable = this.#unreachable;
         this.#unreachable = new Set();
-        for (const id of unreachable) this.#local.sink.reportUnreachable(id);
+        for (const id of unreachable) this.#context.sink.reportUnreachable(id);
       });
     }
     this.#unreachable.add(m.to);
@@ -181,7 +181,7 @@ export class HttpTransport implements PeerTransport, PeerDirectory {
     const urls = peerUrls.toSorted().map(dialTarget);
     const usable = urls.filter((url) => url !== undefined);
     if (usable.length < urls.length || urls.length === 0) {
-      this.#local.logger.warn("passed over peer URLs that cannot be used", {
+      this.#context.logger.warn("passed over peer URLs that cannot be used", {
         "remote-peer-id": formatId(id),
         "remote-peer-urls": peerUrls,
       });
@@ -190,8 +190,8 @@ export class HttpTransport implements PeerTransport, PeerDirectory {
   }
 
   #log(msg: string, id: bigint, peerUrls: readonly string[]): void {
-    this.#local.logger.info(msg, {
-      "local-member-id": formatId(this.#local.id),
+    this.#context.logger.info(msg, {
+      "local-member-id": formatId(this.#context.id),
       "remote-peer-id": formatId(id),
       "remote-peer-urls": peerUrls,
     });

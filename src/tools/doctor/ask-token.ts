@@ -2,8 +2,8 @@
 
 import { tokenOfV3Name } from "../../discovery/v3-name.ts";
 import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
-import { parseProxy, parseTokenUrl } from "../../node/bootstrap/token.ts";
-import { type Answer, readAnswer } from "../../node/bootstrap/token-answer.ts";
+import { parseTokenResponse, type TokenResponse } from "../../node/bootstrap/token-response.ts";
+import { parseProxy, parseTokenUrl } from "../../node/bootstrap/token-v2.ts";
 import { readRegistry } from "../../node/bootstrap/token-v3.ts";
 import { openDiscoveryRpc } from "../../node/bootstrap/token-v3-rpc.ts";
 import type { DiscoveryV3Config } from "../../node/config/discovery-v3.ts";
@@ -38,11 +38,11 @@ export async function askToken(
   }
   if (/^\/new\/?$/.test(base.pathname))
     return { type: "invalid", reason: `${tokenUrl} creates tokens, and is not a token itself` };
-  const get = async (subpath: string): Promise<Answer> => {
+  const get = async (subpath: string): Promise<TokenResponse> => {
     const url = new ZonedUrl(base.href, base);
     url.pathname = `${url.pathname.replace(/\/+$/, "")}${subpath}`;
     const { status, headers, body } = await client.request(url, { method: "GET", timeoutMs });
-    return readAnswer(status, headers["x-etcd-index"], body, 0);
+    return parseTokenResponse(status, headers["x-etcd-index"], body, 0);
   };
   try {
     const size = await get("/_config/size");
@@ -64,7 +64,7 @@ export async function askToken(
   }
 }
 
-function failureOf(answer: Exclude<Answer, { readonly type: "node" }>): TokenFacts {
+function failureOf(answer: Exclude<TokenResponse, { readonly type: "node" }>): TokenFacts {
   switch (answer.type) {
     case "unavailable":
       return { type: "unreachable", reason: answer.reason, obstacle: undefined };

@@ -43,7 +43,7 @@ export async function diagnoseNode(
   );
   const disk = isVisible ? askDisk(config) : undefined;
   const hasLog = disk?.identity !== undefined || disk?.damage !== undefined;
-  const isRegistered = isVisible && registrationOf(config).isThere();
+  const isRegistered = isVisible && registrationOf(config).exists();
   const isProxy =
     disk?.kind === "proxy" || disk?.kind === "both" || (disk?.kind !== "member" && config.proxy !== "off");
   const isUnknown = disk === undefined || disk.problem !== undefined;

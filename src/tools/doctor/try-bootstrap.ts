@@ -2,7 +2,7 @@
 import { isIP } from "node:net";
 import { parseUrlsMap } from "../../lib/flags/go-url.ts";
 import { checkJoinsWithoutToken } from "../../node/bootstrap/bootstrap.ts";
-import { checkAdvertised, checkUnique, staticCluster } from "../../node/bootstrap/first-cluster.ts";
+import { checkAdvertised, checkUnique, staticCluster } from "../../node/bootstrap/cluster-checks.ts";
 import { matchMembers } from "../../node/bootstrap/join-existing.ts";
 import { differenceOfUrls } from "../../node/bootstrap/same-urls.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { createLogger } from "../../../src/lib/logger.ts";
-import type { AskCluster } from "../../../src/node/bootstrap/ask-cluster.ts";
 import { bootstrap, proxyPeerUrls } from "../../../src/node/bootstrap/bootstrap.ts";
+import type { ClusterClient } from "../../../src/node/bootstrap/cluster-client.ts";
 import { readNodeConfig } from "../../../src/node/config/node.ts";
 import type { NodeConfig } from "../../../src/node/config/node-config.ts";
 import type { NameResolver } from "../../../src/wire/net/resolver.ts";
@@ -25,9 +25,9 @@ function config(...argv: string[]): NodeConfig {
   return command.config;
 }
 
-function tools(ask: AskCluster = NOBODY, names: NameResolver = zone({}, {})) {
+function tools(client: ClusterClient = NOBODY, names: NameResolver = zone({}, {})) {
   const { logger, lines } = recordingLogger();
-  return { names, ask, logger, signal: new AbortController().signal, lines };
+  return { names, client, logger, signal: new AbortController().signal, lines };
 }
 
 const A = "http://a:2380";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { staticCluster } from "../../../src/node/bootstrap/first-cluster.ts";
+import { staticCluster } from "../../../src/node/bootstrap/cluster-checks.ts";
 import { joinExisting } from "../../../src/node/bootstrap/join-existing.ts";
 import { RetryingResolver } from "../../../src/wire/net/retrying-resolver.ts";
 import { member, type Running, recordingLogger, running, zone } from "./support.ts";
@@ -13,7 +13,7 @@ const TEXT = `a=${A},b=${B},c=${C}`;
 
 async function join(at: Record<string, Running>, text = TEXT, name = "c") {
   const { logger, lines } = recordingLogger();
-  const ask = running(at);
+  const client = running(at);
   const resolver = new RetryingResolver(
     zone({}, { c: ["192.0.2.3"] }),
     logger,
@@ -21,19 +21,19 @@ async function join(at: Record<string, Running>, text = TEXT, name = "c") {
     0,
   );
   return {
-    result: await joinExisting(staticCluster(text, "t"), name, { ask, resolver, logger }),
-    ask,
+    result: await joinExisting(staticCluster(text, "t"), name, { client, resolver, logger }),
+    client,
     lines,
   };
 }
 
 test("ids, members and the cluster's id are those of the cluster; the token does not count", async () => {
-  const { result, ask } = await join({ [A]: CLUSTER, [B]: CLUSTER });
+  const { result, client } = await join({ [A]: CLUSTER, [B]: CLUSTER });
   expect(result).toEqual({ clusterId: 77n, memberId: 3n, members: MEMBERS });
-  expect(ask.asked[0]).toBe(`${A}/members`);
-  expect(ask.asked).not.toContain(`${C}/members`);
+  expect(client.asked[0]).toBe(`${A}/members`);
+  expect(client.asked).not.toContain(`${C}/members`);
   // It would wait for a quorum, which may need this member.
-  expect(ask.asked.filter((asked) => asked.endsWith("/downgrade/enabled"))).toEqual([]);
+  expect(client.asked.filter((asked) => asked.endsWith("/downgrade/enabled"))).toEqual([]);
 });
 
 test("the first that answers counts", async () => {

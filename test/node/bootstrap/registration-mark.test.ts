@@ -10,14 +10,14 @@ const fresh = (): string => join(mkdtempSync(join(tmpdir(), "mark-")), "data");
 test("it is there from put to remove, for this token and id alone", () => {
   const dataDir = fresh();
   const mark = registrationMark(dataDir, "http://d/t", 1n);
-  expect(mark.isThere()).toBe(false);
+  expect(mark.exists()).toBe(false);
   mark.put();
-  expect(mark.isThere()).toBe(true);
-  expect(registrationMark(dataDir, "http://d/other", 1n).isThere()).toBe(false);
-  expect(registrationMark(dataDir, "http://d/t", 2n).isThere()).toBe(false);
+  expect(mark.exists()).toBe(true);
+  expect(registrationMark(dataDir, "http://d/other", 1n).exists()).toBe(false);
+  expect(registrationMark(dataDir, "http://d/t", 2n).exists()).toBe(false);
   expect(statSync(dataDir).mode & 0o777).toBe(0o700);
   removeRegistrationMark(dataDir);
-  expect(mark.isThere()).toBe(false);
+  expect(mark.exists()).toBe(false);
   expect(() => removeRegistrationMark(dataDir)).not.toThrow();
 });
 

@@ -1,7 +1,7 @@
 /** Stand-ins for DNS and for members that can be asked. */
 
 import { createLogger, type Logger } from "../../../src/lib/logger.ts";
-import type { AskCluster } from "../../../src/node/bootstrap/ask-cluster.ts";
+import type { ClusterClient } from "../../../src/node/bootstrap/cluster-client.ts";
 import type { Member } from "../../../src/node/membership/member.ts";
 import type { NameResolver, ServiceRecord } from "../../../src/wire/net/resolver.ts";
 
@@ -61,7 +61,7 @@ export interface Running {
 }
 
 /** Peer URLs of members that answer, with what they say. */
-export function running(at: Readonly<Record<string, Running>>): AskCluster & { readonly asked: string[] } {
+export function running(at: Readonly<Record<string, Running>>): ClusterClient & { readonly asked: string[] } {
   const asked: string[] = [];
   const answer = <T>(url: string, path: string, of: (found: Running) => T): Promise<T> => {
     asked.push(`${url}${path}`);
@@ -76,4 +76,4 @@ export function running(at: Readonly<Record<string, Running>>): AskCluster & { r
   };
 }
 
-export const NOBODY: AskCluster = running({});
+export const NOBODY: ClusterClient = running({});

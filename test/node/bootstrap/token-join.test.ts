@@ -1,20 +1,20 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { unreachable } from "../../../src/lib/assert.ts";
-import { type Answer, readAnswer } from "../../../src/node/bootstrap/token-answer.ts";
 import {
-  type Ask,
-  ClusterFullError,
   type JoinRequest,
   type Step,
   TokenJoin,
+  type TokenRequest,
 } from "../../../src/node/bootstrap/token-join.ts";
+import { parseTokenResponse, type TokenResponse } from "../../../src/node/bootstrap/token-response.ts";
+import { ClusterFullError } from "../../../src/node/bootstrap/token-rules.ts";
 import { formatId, memberId } from "../../../src/wire/proto/member-id.ts";
 
 const tokenUrl = "http://d/t";
 const request = (name: string): JoinRequest => ({ tokenUrl, name, peerUrls: [`http://${name}:2380`] });
 const idOf = (name: string): string => formatId(memberId(request(name).peerUrls, tokenUrl));
-const unavailable: Answer = { type: "unavailable", reason: "connection refused" };
+const unavailable: TokenResponse = { type: "unavailable", reason: "connection refused" };
 
 interface Entry {
   readonly id: string;
@@ -39,7 +39,7 @@ class Service {
   }
 
   /** Undefined: a poll with nothing to say yet. */
-  answer(ask: Ask): Answer | undefined {
+  answer(ask: TokenRequest): TokenResponse | undefined {
     switch (ask.type) {
       case "size":
         return this.#answer(200, { action: "get", node: { key: "/t/_config/size", value: this.size } });
@@ -78,8 +78,8 @@ class Service {
     return { key: `/t/${id}`, value, createdIndex, modifiedIndex: createdIndex };
   }
 
-  #answer(status: number, body: object): Answer {
-    return readAnswer(status, String(this.index), JSON.stringify(body), 0);
+  #answer(status: number, body: object): TokenResponse {
+    return parseTokenResponse(status, String(this.index), JSON.stringify(body), 0);
   }
 }
 
@@ -91,9 +91,9 @@ function drive(
 ): { step: Step; asked: string[] } {
   const asked: string[] = [];
   let step = from;
-  while (step.type === "ask") {
-    asked.push(`${step.ask.type}${"waitIndex" in step.ask ? ` ${step.ask.waitIndex}` : ""}`);
-    const answer = service.answer(step.ask);
+  while (step.type === "request") {
+    asked.push(`${step.request.type}${"waitIndex" in step.request ? ` ${step.request.waitIndex}` : ""}`);
+    const answer = service.answer(step.request);
     if (answer === undefined) break;
     step = join.answered(answer, 0);
   }
@@ -153,8 +153,8 @@ describe("a full cluster", () => {
     const service = new Service(1);
     const join = new TokenJoin(request("a"));
     let step = join.start();
-    for (let i = 0; i < 2 && step.type === "ask"; i++)
-      step = join.answered(service.answer(step.ask) ?? unavailable, 0);
+    for (let i = 0; i < 2 && step.type === "request"; i++)
+      step = join.answered(service.answer(step.request) ?? unavailable, 0);
     service.put("b");
     expect(failure(drive(join, service, step).step)).toMatch(/^cluster_full/);
   });
@@ -201,9 +201,9 @@ describe("a member that may not have come before", () => {
     service.put("b");
     const join = strict("a");
     let step = join.start();
-    while (step.type === "ask" && step.ask.type !== "register")
-      step = join.answered(service.answer(step.ask) ?? unavailable, 0);
-    if (step.type === "ask") service.answer(step.ask);
+    while (step.type === "request" && step.request.type !== "register")
+      step = join.answered(service.answer(step.request) ?? unavailable, 0);
+    if (step.type === "request") service.answer(step.request);
     join.answered(unavailable, 1);
     expect(drive(join, service, join.resumed()).step).toMatchObject({ type: "joined", before: false });
   });
@@ -249,9 +249,9 @@ describe("lost answers", () => {
     const service = new Service(1);
     const join = new TokenJoin(request("a"));
     let step = join.start();
-    while (step.type === "ask" && step.ask.type !== "register")
-      step = join.answered(service.answer(step.ask) ?? unavailable, 0);
-    if (step.type === "ask") service.answer(step.ask);
+    while (step.type === "request" && step.request.type !== "register")
+      step = join.answered(service.answer(step.request) ?? unavailable, 0);
+    if (step.type === "request") service.answer(step.request);
     step = join.answered(unavailable, 1);
     expect(step).toEqual({ type: "pause", ms: 1000, reason: "connection refused" });
     expect(drive(join, service, join.resumed()).step).toMatchObject({ type: "joined", before: false });
@@ -261,8 +261,8 @@ describe("lost answers", () => {
     const service = new Service(1);
     const join = new TokenJoin(request("a"));
     let step = join.start();
-    while (step.type === "ask" && step.ask.type !== "register")
-      step = join.answered(service.answer(step.ask) ?? unavailable, 0);
+    while (step.type === "request" && step.request.type !== "register")
+      step = join.answered(service.answer(step.request) ?? unavailable, 0);
     join.answered(unavailable, 1);
     const { asked } = drive(join, service, join.resumed());
     expect(asked).toEqual(["size", "list", "register", "watchSelf 11", "size", "list"]);
@@ -286,7 +286,7 @@ describe("lost answers", () => {
   test("a service that cannot store now (300) is asked again", () => {
     const join = new TokenJoin(request("a"));
     join.start();
-    const refused: Answer = { type: "refused", errorCode: 300, sentence: "300: disk full", cause: "" };
+    const refused: TokenResponse = { type: "refused", errorCode: 300, sentence: "300: disk full", cause: "" };
     expect(join.answered(refused, 0)).toMatchObject({ type: "pause", reason: "300: disk full" });
   });
 });
@@ -300,7 +300,7 @@ describe("polls", () => {
 
   test("one that ended quietly is asked again at once, from the same index", () => {
     expect(waiting().answered({ type: "quiet", afterMs: 50_000 }, 0)).toEqual({
-      type: "ask",
+      type: "request",
       ask: { type: "watchPeers", waitIndex: 12 },
     });
   });
@@ -312,7 +312,7 @@ describe("polls", () => {
       ms: 1000,
       reason: undefined,
     });
-    expect(join.resumed()).toEqual({ type: "ask", ask: { type: "watchPeers", waitIndex: 12 } });
+    expect(join.resumed()).toEqual({ type: "request", request: { type: "watchPeers", waitIndex: 12 } });
   });
 
   test.each([
@@ -322,40 +322,40 @@ describe("polls", () => {
     const node = { id, value: "", createdIndex: 11, modifiedIndex: 13 };
     const join = waiting();
     expect(join.answered({ type: "node", action, node, children: [], index: 13 }, 0)).toEqual({
-      type: "ask",
+      type: "request",
       ask: { type: "size" },
     });
   });
 
   test("history that the service no longer has is read from the list", () => {
-    const cleared: Answer = { type: "refused", errorCode: 401, sentence: "401: cleared", cause: "" };
-    expect(waiting().answered(cleared, 0)).toEqual({ type: "ask", ask: { type: "size" } });
+    const cleared: TokenResponse = { type: "refused", errorCode: 401, sentence: "401: cleared", cause: "" };
+    expect(waiting().answered(cleared, 0)).toEqual({ type: "request", request: { type: "size" } });
   });
 
   test("without X-Etcd-Index the wait begins after the newest member of the list", () => {
     const join = new TokenJoin(request("a"));
     const { step } = drive(join, new Service(2));
-    expect(step.type).toBe("ask");
+    expect(step.type).toBe("request");
     join.answered({ type: "refused", errorCode: 401, sentence: "", cause: "" }, 0);
     const own = { id: idOf("a"), value: "a=http://a:2380", createdIndex: 20, modifiedIndex: 20 };
     const plain = { type: "node", action: "get", index: undefined } as const;
     join.answered({ ...plain, node: { ...own, value: "2" }, children: [] }, 0);
     expect(join.answered({ ...plain, node: own, children: [own] }, 0)).toEqual({
-      type: "ask",
+      type: "request",
       ask: { type: "watchPeers", waitIndex: 21 },
     });
   });
 });
 
 describe("what cannot go on says why", () => {
-  const refusedAtStart = (answer: Answer): string => {
+  const refusedAtStart = (answer: TokenResponse): string => {
     const join = new TokenJoin(request("a"));
     join.start();
     return failure(join.answered(answer, 0));
   };
 
   test("an unknown token, with the service's reason", () => {
-    const answer = readAnswer(
+    const answer = parseTokenResponse(
       404,
       undefined,
       '{"errorCode":100,"message":"Key not found","cause":"expired at noon","index":3}',
@@ -367,7 +367,7 @@ describe("what cannot go on says why", () => {
   });
 
   test("something else that answers", () => {
-    expect(refusedAtStart(readAnswer(200, undefined, "<html>hello", 0))).toMatch(
+    expect(refusedAtStart(parseTokenResponse(200, undefined, "<html>hello", 0))).toMatch(
       /^bad_endpoint: discovery: bad discovery endpoint: it answered 200 without .*: <html>hello/,
     );
   });
@@ -400,7 +400,7 @@ describe("what cannot go on says why", () => {
   });
 
   test("a refusal in the service's words", () => {
-    const refused: Answer = {
+    const refused: TokenResponse = {
       type: "refused",
       errorCode: 209,
       sentence: "209: Invalid field (no port)",
@@ -425,14 +425,14 @@ test("any number of members in any order, with answers lost before or after thei
         });
         let faults = 40;
         for (let turn = 0; turn < 5000; turn++) {
-          const open = running.filter(({ step }) => step.type === "ask" || step.type === "pause");
+          const open = running.filter(({ step }) => step.type === "request" || step.type === "pause");
           const one = open[choose(Math.max(1, open.length))];
           if (one === undefined) break;
           if (one.step.type === "pause") one.step = one.join.resumed();
-          if (one.step.type !== "ask") continue;
+          if (one.step.type !== "request") continue;
           const fault = faults > 0 ? choose(6) : 5;
           if (fault < 2) faults--;
-          const answer = fault === 0 ? unavailable : service.answer(one.step.ask);
+          const answer = fault === 0 ? unavailable : service.answer(one.step.request);
           if (fault === 1) one.step = one.join.answered(unavailable, 0.5);
           else if (answer !== undefined) one.step = one.join.answered(answer, 0.5);
         }

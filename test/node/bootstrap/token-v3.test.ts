@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 import { RefusedError } from "../../../src/lib/errors.ts";
 import type { InitialCluster } from "../../../src/node/bootstrap/initial-cluster.ts";
-import { ClusterFullError } from "../../../src/node/bootstrap/token-join.ts";
+import { ClusterFullError } from "../../../src/node/bootstrap/token-rules.ts";
 import { joinByTokenV3 } from "../../../src/node/bootstrap/token-v3.ts";
 import {
   type DiscoveryRpc,
@@ -94,7 +94,7 @@ function join(
     { token: TOKEN, name: "m1", peerUrls: [urlOf(1)] },
     {
       rpc: registry,
-      mark: { isThere: () => options.marked ?? false, put: () => void marks.push("put") },
+      mark: { exists: () => options.marked ?? false, put: () => void marks.push("put") },
       signal: controller.signal,
       sleep: async (ms) => {
         waited.push(ms);

@@ -16,8 +16,8 @@ test("what is counted for each peer is shown by etcd's names, as of when it is a
   counters.receivedBytes = 78;
   counters.disconnected = 2;
   counters.snapshotSendInflights = 1;
-  counters.roundTripSeconds.observe(0.00015);
-  counters.roundTripSeconds.observe(100);
+  counters.roundTripSeconds.add(0.00015);
+  counters.roundTripSeconds.add(100);
   const lines = (await registry.metrics()).split("\n");
   expect(lines).toEqual(
     expect.arrayContaining([
@@ -31,6 +31,7 @@ test("what is counted for each peer is shown by etcd's names, as of when it is a
       "# TYPE etcd_network_peer_round_trip_time_seconds histogram",
       'etcd_network_peer_round_trip_time_seconds_bucket{le="0.0001",To="abc"} 0',
       'etcd_network_peer_round_trip_time_seconds_bucket{le="0.0002",To="abc"} 1',
+      'etcd_network_peer_round_trip_time_seconds_bucket{le="0.0004",To="abc"} 1',
       'etcd_network_peer_round_trip_time_seconds_bucket{le="+Inf",To="abc"} 2',
       'etcd_network_peer_round_trip_time_seconds_count{To="abc"} 2',
     ]),

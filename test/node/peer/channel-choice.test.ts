@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { channelFor, leaving } from "../../../src/node/peer/channel-choice.ts";
+import { channelFor, messagesToSend } from "../../../src/node/peer/channel-choice.ts";
 import { type Message, MessageType, message } from "../../../src/node/raft/message.ts";
 
 const of = (type: Message["type"], to: bigint, index = 0): Message => message(type, 1n, to, 1, { index });
@@ -23,7 +23,7 @@ test("of several acknowledgements to a member the last leaves, in its place", ()
     of(MessageType.appResp, 3n, 5),
     of(MessageType.appResp, 2n, 6),
   ];
-  expect(leaving(batch, 1n)).toEqual([batch[1], batch[2], batch[3]]);
+  expect(messagesToSend(batch, 1n)).toEqual([batch[1], batch[2], batch[3]]);
 });
 
 test("what has no receiver, no place on the wire or a way of its own does not leave", () => {
@@ -37,5 +37,5 @@ test("what has no receiver, no place on the wire or a way of its own does not le
     of(MessageType.forgetLeader, 2n),
     of(MessageType.snap, 2n),
   ];
-  expect(leaving(batch, 1n)).toEqual([]);
+  expect(messagesToSend(batch, 1n)).toEqual([]);
 });

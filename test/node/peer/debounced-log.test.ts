@@ -1,12 +1,12 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createLogger } from "../../../src/lib/logger.ts";
-import { settledLog } from "../../../src/node/peer/debounced-log.ts";
+import { debouncedLog } from "../../../src/node/peer/debounced-log.ts";
 
 test("the first line at once, then the last of each second", () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const lines: unknown[] = [];
-  const log = settledLog(
+  const log = debouncedLog(
     createLogger("info", (line) => {
       const { level, msg, n } = JSON.parse(line) as Readonly<Record<string, unknown>>;
       lines.push([level, msg, n]);

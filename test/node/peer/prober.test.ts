@@ -31,9 +31,9 @@ test("round trips are measured every four seconds", async () => {
   const { roundTripSeconds } = wire.stats.counters(2n);
   for (const count of [1, 2]) {
     vi.advanceTimersByTime(4_000);
-    await expect.poll(() => roundTripSeconds.read().count).toBe(count);
+    await expect.poll(() => roundTripSeconds.count).toBe(count);
   }
-  expect(roundTripSeconds.read().sum).toBeLessThan(10);
+  expect(roundTripSeconds.sum).toBeLessThan(10);
   expect(saying(lines, "prober")).toEqual([]);
 });
 
@@ -42,7 +42,7 @@ test("Go writes its time with nanoseconds and a zone; a clock that is off is tol
   const { roundTripSeconds } = wire.stats.counters(2n);
   for (const count of [1, 2]) {
     vi.advanceTimersByTime(4_000);
-    await expect.poll(() => roundTripSeconds.read().count).toBe(count);
+    await expect.poll(() => roundTripSeconds.count).toBe(count);
   }
   expect(saying(lines, "prober found high clock drift")).toHaveLength(1);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { RateWindow } from "../../../src/node/peer/rate-window.ts";
+import { RateWindow } from "../../../src/node/peer/stats.ts";
 
 test("rates are over the last 200 messages", () => {
   const window = new RateWindow();

@@ -5,7 +5,7 @@ import { silentLogger } from "../../../src/lib/logger.ts";
 import { MessageEncoder } from "../../../src/node/peer/message-stream.ts";
 import { SnapshotReceiver } from "../../../src/node/peer/snapshot-receiver.ts";
 import { PeerStats } from "../../../src/node/peer/stats.ts";
-import { Local } from "../../../src/node/peer/transport-context.ts";
+import { TransportContext } from "../../../src/node/peer/transport-context.ts";
 import { EMPTY_CONF_STATE } from "../../../src/node/raft/conf.ts";
 import { MessageType, message, NO_BYTES } from "../../../src/node/raft/message.ts";
 import { frameOf } from "./support/codec.ts";
@@ -19,7 +19,7 @@ const FRAME = frameOf(new MessageEncoder(), message(MessageType.snap, 3n, 1n, 2,
 /** A receiver that takes databases of 1 MiB at the most. */
 async function receiving(sink: Recorder): Promise<{ readonly port: number; readonly begun: () => number }> {
   let begun = 0;
-  const local = new Local({
+  const local = new TransportContext({
     memberId: 1n,
     clusterId: 1n,
     peerUrls: [],

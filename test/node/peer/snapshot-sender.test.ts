@@ -36,7 +36,7 @@ test("the database is kept, then the message delivered, then the sender told", a
   expect(snapshotsIn(two)).toEqual([m]);
   expect(one.stats.counters(2n)).toMatchObject({ snapshotSendSuccess: 1, snapshotSendInflights: 0 });
   expect(two.stats.counters(1n)).toMatchObject({ snapshotReceiveSuccess: 1, snapshotReceiveInflights: 0 });
-  expect(two.stats.counters(1n).snapshotReceiveSeconds.read().count).toBe(1);
+  expect(two.stats.counters(1n).snapshotReceiveSeconds.count).toBe(1);
 });
 
 test("nobody has to wait while a large database is put together: no receiver does for long", async () => {

@@ -1,8 +1,8 @@
 /** Finds endpoints through SRV records (`--discovery-srv`) or the cluster's discovery token (`--discovery-url`). */
 
 import { EnvironmentError, messageOf, RefusedError } from "../../../lib/errors.ts";
-import { parseTokenUrl } from "../../../node/bootstrap/token.ts";
-import { readAnswer } from "../../../node/bootstrap/token-answer.ts";
+import { parseTokenResponse } from "../../../node/bootstrap/token-response.ts";
+import { parseTokenUrl } from "../../../node/bootstrap/token-v2.ts";
 import { HttpClient } from "../../../wire/net/http-client.ts";
 import { ZonedUrl } from "../../../wire/net/zoned-url.ts";
 import { ExitCode, Failure } from "../exit.ts";
@@ -28,7 +28,7 @@ async function byToken(values: GlobalValues): Promise<readonly string[]> {
   const http = HttpClient.fromFiles({ caFile, certFile, keyFile });
   const url = parseTokenUrl(discoveryUrl);
   const { status, body, headers } = await http.request(url, { method: "GET", timeoutMs });
-  const answer = readAnswer(status, headers["x-etcd-index"], body, 0);
+  const answer = parseTokenResponse(status, headers["x-etcd-index"], body, 0);
   if (answer.type !== "node")
     throw new Failure(ExitCode.error, `${url.href} names no cluster`, {
       hint: "reason" in answer ? answer.reason : "is it the URL that the members were started with?",

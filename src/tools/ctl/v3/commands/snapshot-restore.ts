@@ -14,7 +14,7 @@ import {
   checkUnique,
   ownUrls,
   staticCluster,
-} from "../../../../node/bootstrap/first-cluster.ts";
+} from "../../../../node/bootstrap/cluster-checks.ts";
 import { Cluster } from "../../../../node/membership/cluster.ts";
 import { type FoundedCluster, foundCluster, foundingEntries } from "../../../../node/membership/founding.ts";
 import { encodeMemberContext } from "../../../../node/membership/member-json.ts";

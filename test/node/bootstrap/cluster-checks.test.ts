@@ -4,7 +4,7 @@ import {
   checkUnique,
   ownUrls,
   staticCluster,
-} from "../../../src/node/bootstrap/first-cluster.ts";
+} from "../../../src/node/bootstrap/cluster-checks.ts";
 import { RetryingResolver } from "../../../src/wire/net/retrying-resolver.ts";
 import { recordingLogger, zone } from "./support.ts";
 

@@ -1,8 +1,8 @@
 /** Answers of etcd 3.4.23, of today's public discovery server, and of things that are neither. */
 import { describe, expect, test } from "vitest";
-import { excerpt, readAnswer } from "../../../src/node/bootstrap/token-answer.ts";
+import { excerpt, parseTokenResponse } from "../../../src/node/bootstrap/token-response.ts";
 
-const read = (status: number, body: string, index?: string) => readAnswer(status, index, body, 7);
+const read = (status: number, body: string, index?: string) => parseTokenResponse(status, index, body, 7);
 
 describe("a key", () => {
   test("the size", () => {

@@ -2,6 +2,7 @@
  * Parses the responses of a discovery service, which have the format of etcd's v2 API. Pure. Source: etcd
  * `client/v2/keys.go` (unmarshalHTTPResponse), `etcdserver/api/v2error/error.go`.
  */
+import { parseJsonObject } from "../../lib/json-object.ts";
 
 /** A registered member as the service lists it. */
 export interface TokenNode {
@@ -12,7 +13,7 @@ export interface TokenNode {
   readonly modifiedIndex: number;
 }
 
-export type Answer =
+export type TokenResponse =
   | {
       readonly type: "node";
       readonly action: string;
@@ -37,15 +38,15 @@ export type Answer =
   | { readonly type: "foreign"; readonly reason: string };
 
 /** @param etcdIndex The `X-Etcd-Index` header. */
-export function readAnswer(
+export function parseTokenResponse(
   status: number,
   etcdIndex: string | undefined,
   body: string,
   afterMs: number,
-): Answer {
+): TokenResponse {
   if (status >= 500 || status === 429 || status === 408)
     return { type: "unavailable", reason: `it answered ${status}${excerpt(body)}` };
-  const json = parseObject(body);
+  const json = parseJsonObject(body);
   if (status !== 200 && status !== 201) return readRefusal(status, json, body);
   if (body === "") return { type: "quiet", afterMs };
   const found = json?.["node"];
@@ -68,7 +69,7 @@ export function readAnswer(
   };
 }
 
-function readRefusal(status: number, json: Record<string, unknown> | undefined, body: string): Answer {
+function readRefusal(status: number, json: Record<string, unknown> | undefined, body: string): TokenResponse {
   const { errorCode, message, cause, index } = json ?? {};
   if (typeof errorCode !== "number" || typeof message !== "string")
     return { type: "foreign", reason: `it answered ${status}${excerpt(body)}` };
@@ -96,15 +97,6 @@ function readNode(value: unknown): TokenNode | undefined {
 function readVisibleChild(value: unknown): TokenNode[] {
   const node = readNode(value);
   return node === undefined || node.id === "" || node.id.startsWith("_") ? [] : [node];
-}
-
-function parseObject(body: string): Record<string, unknown> | undefined {
-  try {
-    const value: unknown = JSON.parse(body);
-    return typeof value === "object" && value !== null ? (value as Record<string, unknown>) : undefined;
-  } catch {
-    return undefined;
-  }
 }
 
 const EXCERPT_LENGTH = 120;

@@ -1,7 +1,7 @@
 /** The requests that a starting node sends to peer URLs. `src/node/peer/cluster-http.ts` implements them. */
 import type { Member } from "../membership/member.ts";
 
-export interface AskCluster {
+export interface ClusterClient {
   /** `GET /members`. Rejects without a valid response in time. */
   members(
     peerUrl: string,

@@ -1,12 +1,13 @@
 /** The v2 discovery client: performs the requests and pauses that `TokenJoin` decides on. */
-import { setTimeout as sleep } from "node:timers/promises";
 import { unreachable } from "../../lib/assert.ts";
 import { RefusedError } from "../../lib/errors.ts";
 import { HttpClient, type TlsFiles, UnreachableError } from "../../wire/net/http-client.ts";
 import { ZonedUrl } from "../../wire/net/zoned-url.ts";
 import type { InitialCluster } from "./initial-cluster.ts";
-import { type Answer, readAnswer } from "./token-answer.ts";
-import { type Ask, type JoinRequest, type Progress, TokenJoin } from "./token-join.ts";
+import { type JoinRequest, TokenJoin, type TokenRequest } from "./token-join.ts";
+import { pause, type TokenProtocol } from "./token-protocol.ts";
+import { parseTokenResponse, type TokenResponse } from "./token-response.ts";
+import { type Progress } from "./token-rules.ts";
 
 export interface JoinWatcher {
   /** Called for the first member list, and whenever the members or the size change. */
@@ -28,12 +29,47 @@ const REQUEST_TIMEOUT_MS = 5000;
 /** A long poll is restarted after this time, because a NAT or proxy may have dropped the connection silently. */
 const POLL_TIMEOUT_MS = 120_000;
 
+/** Like etcd, a node trusts the system's authorities and presents no certificate. */
+const NO_TLS = { caFile: "", certFile: "", keyFile: "" };
+
+/** @param proxy `--discovery-proxy`, or empty. */
+export function v2Protocol(tokenUrl: string, proxy: string, role?: "observer"): TokenProtocol {
+  const logFields = { "discovery-url": tokenUrl };
+  return {
+    token: tokenUrl,
+    logFields,
+    hint: `start the others with --discovery=${tokenUrl}, or look at ${tokenUrl} for who is there`,
+    async join(member, { mark, logger, signal }, progress) {
+      const proxyUrl = proxy === "" ? undefined : parseProxy(proxy);
+      if (proxyUrl !== undefined)
+        logger.info("running proxy with discovery", { "proxy-url": redacted(proxyUrl) });
+      const retry = (error: string, ms: number): void => {
+        logger.warn("failed to connect to discovery service", { ...logFields, error });
+        logger.info("retry connecting to discovery service", {
+          url: tokenUrl,
+          reason: "cluster status check",
+          backoff: `${(ms / 1000).toFixed(1)}s`,
+        });
+      };
+      const earlier = mark.exists() ? {} : ({ earlierRegistration: "refused" } as const);
+      const request = { ...member, tokenUrl, tls: NO_TLS, proxyUrl, ...(role ? { role } : earlier) };
+      return (await joinByToken(request, { progress, retry, registering: () => mark.put() }, signal)).cluster;
+    },
+  };
+}
+
+function redacted(url: URL): string {
+  const copy = new URL(url);
+  if (copy.password !== "") copy.password = "xxxxx";
+  return copy.href;
+}
+
 /**
  * Registers and waits, without a time limit, until the cluster is complete.
  * @throws RefusedError such as cluster_full, duplicate_id or token_unknown, or the abort reason of `signal`.
  */
 export async function joinByToken(
-  request: JoinRequest & { readonly tls: TlsFiles; readonly proxyUrl?: URL },
+  request: JoinRequest & { readonly tls: TlsFiles; readonly proxyUrl?: URL | undefined },
   watcher: JoinWatcher,
   signal: AbortSignal,
 ): Promise<Joined> {
@@ -41,23 +77,20 @@ export async function joinByToken(
   const client = HttpClient.fromFiles(request.tls, request.proxyUrl);
   const join = new TokenJoin(request);
   let step = join.start();
-  let shown = "";
+  let reported = "";
   for (;;) {
     const { progress } = join;
     const now = JSON.stringify(progress ?? "");
-    if (progress !== undefined && now !== shown) watcher.progress(progress);
-    shown = now;
+    if (progress !== undefined && now !== reported) watcher.progress(progress);
+    reported = now;
     switch (step.type) {
-      case "ask":
-        if (step.ask.type === "register") watcher.registering?.();
-        step = join.answered(await send(client, base, step.ask, signal), Math.random());
+      case "request":
+        if (step.request.type === "register") watcher.registering?.();
+        step = join.answered(await send(client, base, step.request, signal), Math.random());
         break;
       case "pause":
         if (step.reason !== undefined) watcher.retry(step.reason, step.ms);
-        await sleep(step.ms, undefined, { signal }).catch((error: unknown) => {
-          signal.throwIfAborted();
-          throw error;
-        });
+        await pause(step.ms, signal);
         step = join.resumed();
         break;
       case "joined":
@@ -70,7 +103,12 @@ export async function joinByToken(
   }
 }
 
-async function send(client: HttpClient, base: URL, request: Ask, signal: AbortSignal): Promise<Answer> {
+async function send(
+  client: HttpClient,
+  base: URL,
+  request: TokenRequest,
+  signal: AbortSignal,
+): Promise<TokenResponse> {
   const url = urlOf(base, request);
   const watching = request.type === "watchSelf" || request.type === "watchPeers";
   const started = performance.now();
@@ -87,7 +125,7 @@ async function send(client: HttpClient, base: URL, request: Ask, signal: AbortSi
       timeoutMs: watching ? POLL_TIMEOUT_MS : REQUEST_TIMEOUT_MS,
       signal,
     });
-    return readAnswer(status, headers["x-etcd-index"], body, lasted());
+    return parseTokenResponse(status, headers["x-etcd-index"], body, lasted());
   } catch (error) {
     if (!(error instanceof UnreachableError)) throw error;
     if (watching && error.timedOut) return { type: "quiet", afterMs: lasted() };
@@ -115,7 +153,7 @@ export function parseTokenUrl(text: string): URL {
 }
 
 /** Sends the same parameters as etcd's client. */
-function urlOf(base: URL, request: Ask): URL {
+function urlOf(base: URL, request: TokenRequest): URL {
   const url = new ZonedUrl(base.href, base);
   const appendPath = (path: string): void => {
     url.pathname = `${url.pathname.replace(/\/+$/, "")}/${path}`;

@@ -2,8 +2,9 @@ import { once } from "node:events";
 import { request as ask, createServer } from "node:http";
 import { connect } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { clusterByToken, observeToken } from "../../../src/node/bootstrap/by-token.ts";
 import type { RegistrationMark } from "../../../src/node/bootstrap/registration-mark.ts";
+import { clusterByToken } from "../../../src/node/bootstrap/token-protocol.ts";
+import { v2Protocol } from "../../../src/node/bootstrap/token-v2.ts";
 import { recordingLogger } from "./support.ts";
 import { startTokenService } from "./token-service.ts";
 
@@ -13,7 +14,7 @@ function mark(there = false): RegistrationMark & { readonly calls: string[] } {
   const calls: string[] = [];
   return {
     calls,
-    isThere: () => there,
+    exists: () => there,
     put: () => void calls.push("put"),
   };
 }
@@ -21,7 +22,11 @@ function mark(there = false): RegistrationMark & { readonly calls: string[] } {
 async function join(tokenUrl: string, name: string, proxy = "", registration = mark()) {
   const { logger, lines } = recordingLogger();
   const peerUrls = [`http://${name}:2380`];
-  const cluster = await clusterByToken({ tokenUrl, proxy, name, peerUrls }, registration, logger, NEVER);
+  const cluster = await clusterByToken(
+    v2Protocol(tokenUrl, proxy),
+    { name, peerUrls },
+    { mark: registration, logger, signal: NEVER },
+  );
   return { cluster, lines, calls: registration.calls };
 }
 
@@ -65,16 +70,19 @@ describe("members", () => {
     const service = await startTokenService(1);
     await service.close();
     const joined = clusterByToken(
-      { tokenUrl: service.tokenUrl, proxy: "", name: "a", peerUrls: ["http://a:2380"] },
-      mark(),
+      v2Protocol(service.tokenUrl, ""),
+      { name: "a", peerUrls: ["http://a:2380"] },
       {
-        ...logger,
-        info: (msg, fields) => {
-          logger.info(msg, fields);
-          controller.abort();
+        mark: mark(),
+        logger: {
+          ...logger,
+          info: (msg, fields) => {
+            logger.info(msg, fields);
+            controller.abort();
+          },
         },
+        signal: controller.signal,
       },
-      controller.signal,
     );
     await expect(joined).rejects.toThrow(/abort/i);
     expect(lines).toMatchObject([
@@ -89,7 +97,11 @@ describe("members", () => {
 
 test("an observer waits without registering", async () => {
   const service = await startTokenService(1);
-  const observed = observeToken({ tokenUrl: service.tokenUrl, proxy: "" }, recordingLogger().logger, NEVER);
+  const observed = clusterByToken(
+    v2Protocol(service.tokenUrl, "", "observer"),
+    { name: "", peerUrls: [] },
+    { mark: mark(), logger: recordingLogger().logger, signal: NEVER },
+  );
   service.register("a");
   expect((await observed).text).toBe("a=http://a:2380");
   expect(service.names()).toEqual(["a"]);

@@ -1,0 +1,62 @@
+/** Bootstraps with a discovery token over the v2 or the v3 protocol, and logs the progress in etcd's wording. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { LogFields, Logger } from "../../lib/logger.ts";
+import { formatId, memberId } from "../../wire/proto/member-id.ts";
+import type { InitialCluster } from "./initial-cluster.ts";
+import type { RegistrationMark } from "./registration-mark.ts";
+import type { Progress, Registrant } from "./token-rules.ts";
+
+export interface TokenProtocol {
+  /** The text that is hashed into member IDs. */
+  readonly token: string;
+  readonly logFields: LogFields;
+  /** Advice to log while members are missing. */
+  readonly hint?: string;
+  /**
+   * Registers the member and waits, without a time limit, until the cluster is complete.
+   * @throws ClusterFullError, another RefusedError, or the abort reason of the signal.
+   */
+  join(
+    member: Registrant,
+    context: JoinContext,
+    progress: (progress: Progress) => void,
+  ): Promise<InitialCluster>;
+}
+
+export interface JoinContext {
+  readonly mark: RegistrationMark;
+  readonly logger: Logger;
+  readonly signal: AbortSignal;
+}
+
+export function clusterByToken(
+  protocol: TokenProtocol,
+  member: Registrant,
+  context: JoinContext,
+): Promise<InitialCluster> {
+  const { token, logFields, hint } = protocol;
+  const info = (msg: string, fields: LogFields): void =>
+    context.logger.info(msg, { ...logFields, ...fields });
+  const self = formatId(memberId(member.peerUrls, token));
+  const logged = new Set<string>();
+  let previous = "";
+  return protocol.join(member, context, ({ size, names }) => {
+    const current = JSON.stringify([size, names]);
+    if (current === previous) return;
+    previous = current;
+    for (const name of names.filter((each) => !logged.has(each))) {
+      logged.add(name);
+      if (name === member.name) info("found self from discovery server", { self });
+      else info("found peer from discovery server", { peer: name });
+    }
+    const found = { "found-peers": names.length };
+    const missing = { "needed-peers": size - names.length, ...(hint !== undefined && { hint }) };
+    if (names.length >= size) info("found all needed peers from discovery server", found);
+    else info("found peers from discovery server; waiting for more", { ...found, ...missing });
+  });
+}
+
+/** Unlike Node's timer, this rejects with the signal's own abort reason. */
+export function pause(ms: number, signal: AbortSignal): Promise<void> {
+  return sleep(ms, undefined, { signal }).finally(() => signal.throwIfAborted());
+}

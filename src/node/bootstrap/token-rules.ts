@@ -1,0 +1,68 @@
+/** The checks and errors that the v2 and v3 discovery clients share. Pure. */
+import { RefusedError } from "../../lib/errors.ts";
+import { plural } from "../../lib/plural.ts";
+import { duplicateName, duplicateUrl, readMemberValue } from "./initial-cluster.ts";
+
+export interface Registrant {
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+}
+
+interface Registration {
+  /** `NAME=URL[,NAME=URL…]` */
+  readonly value: string;
+}
+
+/** Other members have filled the cluster. */
+export class ClusterFullError extends RefusedError {
+  /** The members' values in registration order: `NAME=URL[,NAME=URL…]`. */
+  readonly values: readonly string[];
+
+  constructor(size: number, values: readonly string[]) {
+    super(
+      "cluster_full",
+      `discovery: cluster is full: the token is for ${plural(size, "member")}, and ` +
+        `${values.join(",")} came first; to grow the running cluster use ` +
+        "`etcdctl member add`, for another cluster get a new token with `quorate new`",
+    );
+    this.values = values;
+  }
+}
+
+export interface Progress {
+  readonly size: number;
+  /** Names of the members registered so far, in order. */
+  readonly names: readonly string[];
+}
+
+export function progressOf(size: number, members: readonly Registration[]): Progress {
+  return {
+    size,
+    names: members.slice(0, size).map(({ value }) => value.slice(0, Math.max(0, value.indexOf("=")))),
+  };
+}
+
+/** Registering another member's name or URL would make the token unusable for all members. */
+export function checkNoConflict(self: Registrant, members: readonly Registration[]): void {
+  for (const { value } of members) {
+    for (const { name, url } of readMemberValue(value)) {
+      if (name === self.name) throw duplicateName(name, [url], self.peerUrls);
+      if (self.peerUrls.includes(url)) throw duplicateUrl(url, name, self.name);
+    }
+  }
+}
+
+export function memberRemoved(name: string): RefusedError {
+  return new RefusedError(
+    "member_removed",
+    `the registration of ${JSON.stringify(name)} was deleted from the token; restart the node to register again`,
+  );
+}
+
+export function duplicateId(id: string, cause: string): RefusedError {
+  return new RefusedError(
+    "duplicate_id",
+    `discovery: found duplicate id: ${id} is registered already: ${cause}; a member that lost its data comes back ` +
+      "with `etcdctl member remove` and `member add`, and every machine needs peer URLs of its own",
+  );
+}
