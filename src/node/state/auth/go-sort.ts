@@ -1,15 +1,17 @@
 /**
- * Where Go puts one more element into a sorted list when it appends it and calls `sort.Sort`. Among 13 to 49 elements those
- * that are equal change places, by pattern-defeating quicksort (Orson Peters, https://arxiv.org/abs/2106.05123; Go has it
- * since 1.19): what is stored in that order by others has to be in that order here. Pure.
+ * Appends an element to a sorted list and sorts it as Go's `sort.Sort` does. With 13 to 49 elements, Go 1.19 and later
+ * reorder equal ones (pattern-defeating quicksort, Orson Peters, https://arxiv.org/abs/2106.05123). Pure.
+ *
+ * A stable sort is not a safe substitute. A grant replaces only the first permission with its key, so the order decides
+ * whether a role loses its write access. With another order, we would apply puts that etcd members deny.
  */
 import { must } from "../../../lib/assert.ts";
 
 type IsLess<T> = (a: T, b: T) => boolean;
 
-/** Up to here, and within each part, elements are inserted one by one. */
+/** Partitions up to this length use insertion sort. */
 const INSERTION_MAX = 12;
-/** From here on a single element that is not in its place is shifted there. */
+/** From this length on, Go shifts a single misplaced element into position, which is stable. */
 const SHIFTING_MIN = 50;
 
 export function goSortedWith<T>(sorted: readonly T[], added: T, isLess: IsLess<T>): readonly T[] {
@@ -19,7 +21,7 @@ export function goSortedWith<T>(sorted: readonly T[], added: T, isLess: IsLess<T
   return list;
 }
 
-/** Sorts from `start` to before `end`. */
+/** @param end Exclusive. */
 function quicksort<T>(list: T[], start: number, end: number, isLess: IsLess<T>): void {
   let [from, to] = [start, end];
   let isBalanced = true;
@@ -32,7 +34,7 @@ function quicksort<T>(list: T[], start: number, end: number, isLess: IsLess<T>):
     const value = at(list, pivot);
     swap(list, from, pivot);
     if (from > 0 && !isLess(at(list, from - 1), value)) {
-      // What is not greater than the pivot is equal to it, and in its place.
+      // The pivot is the minimum here, so elements that are not greater are already in position.
       from = partition(list, from + 1, to, (other) => !isLess(value, other)).middle;
       continue;
     }
@@ -52,7 +54,7 @@ function quicksort<T>(list: T[], start: number, end: number, isLess: IsLess<T>):
   insertionSort(list, from, to, isLess);
 }
 
-/** Those that go first before the others. @returns where the others begin, and whether that was so before. */
+/** @returns the start of the second partition, and whether no element had to move. */
 function partition<T>(
   list: T[],
   from: number,
@@ -70,7 +72,7 @@ function partition<T>(
   }
 }
 
-/** The median of three, and whether they were in order. */
+/** Returns the median of three elements, and whether they were in order. */
 function choosePivot<T>(
   list: readonly T[],
   from: number,
@@ -91,7 +93,7 @@ function choosePivot<T>(
   return { pivot: middle, isRising };
 }
 
-/** Exchanges the three around the middle with others, by Marsaglia's xorshift from the length on. */
+/** Swaps the three middle elements with pseudo-random ones (Marsaglia's xorshift, seeded with the length). */
 function scatter(list: unknown[], from: number, length: number): void {
   const bits = 32 - Math.clz32(length);
   const middle = from + Math.floor(length / 4) * 2;
@@ -107,8 +109,8 @@ function scatter(list: unknown[], from: number, length: number): void {
 
 function insertionSort<T>(list: T[], from: number, to: number, isLess: IsLess<T>): void {
   for (let next = from + 1; next < to; next += 1) {
-    for (let place = next; place > from && isLess(at(list, place), at(list, place - 1)); place -= 1)
-      swap(list, place, place - 1);
+    for (let index = next; index > from && isLess(at(list, index), at(list, index - 1)); index -= 1)
+      swap(list, index, index - 1);
   }
 }
 

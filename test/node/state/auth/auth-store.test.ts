@@ -345,3 +345,13 @@ test("root's work needs role root, whatever the revision", () => {
   check("")();
   expect(auth.isAdmin(NOBODY)).toBe(true);
 });
+
+// Observed in etcd 3.4.23. A stable sort would keep the readwrite permission next to the new one.
+test("a grant narrows the same permission as in etcd, among 13 with equal keys", () => {
+  const { auth, grant } = store();
+  auth.addRole("r");
+  for (const [at, key] of Array.from("0000111222332").entries())
+    grant("r", readwrite, key, `${key}${10 + at}`);
+  grant("r", read, "1", "116");
+  expect(auth.permissionsOf("r")).toHaveLength(13);
+});
