@@ -3,7 +3,7 @@ import { generateKeyPairSync, randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { type JwtTokens, openJwtTokens } from "../../src/node/state/auth/jwt-tokens.ts";
+import { JwtTokens } from "../../src/node/state/auth/jwt-tokens.ts";
 import { parseTokenFlag } from "../../src/node/state/auth/token-flag.ts";
 import { freePort } from "../support/ports.ts";
 import { ETCDS, type EtcdBinaries } from "./support/binaries.ts";
@@ -60,7 +60,7 @@ async function post(member: Member, path: string, body: object, authorization = 
 function tokensOf(authToken: string): JwtTokens {
   const options = parseTokenFlag(authToken);
   if (options.type !== "jwt") throw new Error(authToken);
-  return openJwtTokens(options);
+  return new JwtTokens(options);
 }
 
 describe.each(ETCDS)("%s", (_, found) => {

@@ -2,13 +2,16 @@
  * The log of a real etcd, applied by our state machines, leaves what etcd has in its database: to the byte, in every
  * bucket that they keep. (Passwords apart that an etcd 3.4 hashes when it applies them: each member has its own salt.)
  */
+
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { latin1Of } from "../../src/lib/latin1.ts";
 import { EntryType } from "../../src/node/raft/message.ts";
 import { isKeyRange } from "../../src/node/state/auth/key-ranges.ts";
 import { V3Machine } from "../../src/node/state/v3-machine.ts";
-import { copyBbolt } from "../../src/node/storage/backend/bbolt-contents.ts";
+import { BUCKETS } from "../../src/node/storage/backend/backend.ts";
+import { decodeRevisionKey } from "../../src/node/storage/backend/revision-key.ts";
 import { BboltReader } from "../../src/node/storage/bbolt/reader.ts";
 import { readContents } from "../../src/node/storage/wal/contents.ts";
 import { decodeUser, encodeUser } from "../../src/wire/proto/gen/auth.ts";
@@ -16,6 +19,7 @@ import { decodePayload } from "../../src/wire/proto/payload.ts";
 import { EMPTY_BYTES } from "../../src/wire/proto/wire.ts";
 import { contentsOf, OPTIONS } from "../node/state/support/member.ts";
 import { MemoryBackend } from "../support/memory-backend.ts";
+import { runToEnd } from "../support/run-to-end.ts";
 import { ETCDS, hasPatch } from "./support/binaries.ts";
 import { type Member, startLoner } from "./support/etcd.ts";
 import { openLab } from "./support/lab.ts";
@@ -211,7 +215,12 @@ function comparable(backend: MemoryBackend, areHashesOwn: boolean): readonly str
 function databaseOf({ dataDir }: Member): MemoryBackend {
   const backend = new MemoryBackend();
   const reader = BboltReader.open(join(dataDir, "member/snap/db"));
-  for (const _ of copyBbolt(reader, backend)) continue;
+  for (const bucket of BUCKETS)
+    for (const { key, value } of reader.items(bucket)) backend.put(bucket, latin1Of(key), value);
+  for (const { key, value } of reader.items("key")) {
+    const { main, sub, isTombstone } = decodeRevisionKey(key);
+    backend.putRevision(main, sub, isTombstone, value);
+  }
   reader.close();
   return backend;
 }
@@ -219,7 +228,7 @@ function databaseOf({ dataDir }: Member): MemoryBackend {
 /** What our machine makes of the log of a member. */
 function replay({ dataDir }: Member): MemoryBackend {
   const backend = new MemoryBackend();
-  const machine = V3Machine.open(backend, OPTIONS);
+  const machine = runToEnd(V3Machine.opening(backend, OPTIONS));
   for (const { index, type, data } of readContents(join(dataDir, "member/wal"), { index: 0, term: 0 })
     .contents.entries) {
     const payload = type === EntryType.normal ? decodePayload(data) : undefined;

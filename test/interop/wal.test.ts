@@ -7,7 +7,7 @@ import { must } from "../../src/lib/assert.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
 import type { Entry } from "../../src/node/raft/message.ts";
 import { BboltReader } from "../../src/node/storage/bbolt/reader.ts";
-import { bboltFile } from "../../src/node/storage/bbolt/writer.ts";
+import { layOutFile } from "../../src/node/storage/bbolt/writer.ts";
 import { lockDataDir } from "../../src/node/storage/snap/data-dir-lock.ts";
 import { SnapshotFolder } from "../../src/node/storage/snap/snapshot-folder.ts";
 import { listSegments } from "../../src/node/storage/wal/log-reader.ts";
@@ -86,7 +86,7 @@ function copyOfDatabase(path: string): Buffer {
   const reader = BboltReader.open(path);
   try {
     const buckets = reader.bucketNames().map((name) => ({ name, items: () => reader.items(name) }));
-    return Buffer.concat([...bboltFile(buckets, Number(reader.txid))]);
+    return Buffer.concat([...layOutFile(buckets, Number(reader.txid)).chunks()]);
   } finally {
     reader.close();
   }

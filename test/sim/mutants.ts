@@ -249,13 +249,13 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   {
     name: "a lease that has expired is offered once",
     file: "node/state/lease/lessor.ts",
-    text: "this.#queue.set(lease, now + this.#options.retryMs);",
+    text: "this.#schedule(lease, now + this.#options.retryMs);",
     replacement: "this.#queue.remove(lease);",
     seedsMax: 300,
   },
   {
     name: "keys are not attached to their leases after a restart",
-    file: "node/state/mvcc/restore.ts",
+    file: "node/state/mvcc/key-space.ts",
     text: "if (leases.exists(lease)) leases.attach(lease, key);",
     replacement: "if (!leases.exists(lease)) leases.attach(lease, key);",
     seedsMax: 100,

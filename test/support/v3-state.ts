@@ -4,6 +4,7 @@ import type { LessorOptions } from "../../src/node/state/lease/lessor.ts";
 import { V3Machine, type V3Options } from "../../src/node/state/v3-machine.ts";
 import { type Backend, BUCKETS } from "../../src/node/storage/backend/backend.ts";
 import { MemoryBackend } from "./memory-backend.ts";
+import { runToEnd } from "./run-to-end.ts";
 
 const NO_CHECKPOINTS = { checkpointMs: undefined, isCheckpointKept: false };
 
@@ -28,5 +29,7 @@ export function openV3(
   backend: Backend = new MemoryBackend(),
   checkpoints: Pick<LessorOptions, "checkpointMs" | "isCheckpointKept"> = NO_CHECKPOINTS,
 ): V3Machine {
-  return V3Machine.open(backend, { ...V3_OPTIONS, leases: { ...V3_OPTIONS.leases, ...checkpoints } });
+  return runToEnd(
+    V3Machine.opening(backend, { ...V3_OPTIONS, leases: { ...V3_OPTIONS.leases, ...checkpoints } }),
+  );
 }

@@ -12,7 +12,7 @@ import type { Member } from "../membership/member.ts";
 import type { ConfState } from "../raft/conf.ts";
 import type { Entry } from "../raft/message.ts";
 import { commandIn, type MembershipCommand, operationIn, type V3Command } from "../state/command.ts";
-import type { Milliseconds } from "../state/lease/expiry-queue.ts";
+import type { Milliseconds } from "../state/lease/lease.ts";
 import { mayHaveOldMembers } from "../state/old-members.ts";
 import type { Backend } from "../storage/backend/backend.ts";
 import type { Outbox } from "./effect-queue.ts";

@@ -78,8 +78,7 @@ export function isBeyondApplied(command: V3Command): boolean {
   if (command.kind === "alarm") return command.request.action !== AlarmAction.get;
   if (command.kind === "compaction") return true;
   if (command.kind !== "txn") return false;
-  const { success, failure } = command.request;
-  return [...success, ...failure].some(
+  return opsOf(command.request).some(
     ({ requestPut: put, requestTxn }) =>
       requestTxn !== undefined || (put !== undefined && (put.prevKv || put.lease !== 0n)),
   );

@@ -26,7 +26,7 @@ import { Alarms } from "./alarms.ts";
 import { type AuthOptions, AuthStore } from "./auth/auth-store.ts";
 import { type Caller, NOBODY } from "./auth/caller.ts";
 import { commandIn, type MembershipCommand, type StoreCommand, type V3Command } from "./command.ts";
-import type { Milliseconds } from "./lease/expiry-queue.ts";
+import type { Milliseconds } from "./lease/lease.ts";
 import { Lessor, type LessorOptions } from "./lease/lessor.ts";
 import { KeySpace } from "./mvcc/key-space.ts";
 import { checkApplied, checkReads } from "./permissions.ts";
@@ -87,21 +87,13 @@ export class V3Machine {
   readonly alarms: Alarms;
   readonly #quotaBytes: number;
 
-  /** With what the backend has. */
-  static open(backend: Backend, options: V3Options): V3Machine {
-    const opening = V3Machine.opening(backend, options);
-    let step = opening.next();
-    while (step.done !== true) step = opening.next();
-    return step.value;
-  }
-
   /** Loads the state from the backend, and yields regularly so that the caller can do other work. */
   static *opening(backend: Backend, options: V3Options): Generator<void, V3Machine, void> {
     const lessor = new Lessor(backend, options.leases);
     return new V3Machine(backend, options, lessor, yield* KeySpace.opening(backend, lessor));
   }
 
-  private constructor(backend: Backend, options: V3Options, lessor: Lessor, kv: KeySpace) {
+  constructor(backend: Backend, options: V3Options, lessor: Lessor, kv: KeySpace) {
     this.backend = backend;
     this.kv = kv;
     this.lessor = lessor;

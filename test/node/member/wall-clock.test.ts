@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { openJwtTokens } from "../../../src/node/state/auth/jwt-tokens.ts";
+import { JwtTokens } from "../../../src/node/state/auth/jwt-tokens.ts";
 import { newPutRequest } from "../../../src/wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "../../../src/wire/proto/rpc-error.ts";
 import { createOneMemberNode } from "../../support/one-member-node.ts";
@@ -28,7 +28,7 @@ test("a jump of the clock expires v2 keys and JWTs only once it has lasted, and 
   );
   const privateKeyFile = join(lab.dir, "secret");
   writeFileSync(privateKeyFile, "a secret");
-  const tokens = openJwtTokens({
+  const tokens = new JwtTokens({
     type: "jwt",
     signMethod: "HS256",
     ttlMs: TTL_SECONDS * 1000,

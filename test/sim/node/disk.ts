@@ -2,6 +2,7 @@
  * A node's disk: the bytes of its log, as `src/node/storage/wal` writes them, and its snapshots. What was written and not synced is
  * lost sector by sector when power is, in any pattern; recovery is the real one, on files made of what is left.
  */
+
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "../../../src/lib/assert.ts";
@@ -14,10 +15,10 @@ import {
 import type { StoredState } from "../../../src/node/replica/replica-options.ts";
 import { readContents } from "../../../src/node/storage/wal/contents.ts";
 import { RecordEncoder } from "../../../src/node/storage/wal/encoder.ts";
-import type { SnapshotMark, WalMetadata, WalWrite } from "../../../src/node/storage/wal/ports.ts";
+import type { SnapshotMark, WalWrite } from "../../../src/node/storage/wal/ports.ts";
 import { formatSegmentName, type SegmentName } from "../../../src/node/storage/wal/segment-name.ts";
 import { validMarks } from "../../../src/node/storage/wal/wal.ts";
-import { encodeMetadata } from "../../../src/wire/proto/metadata.ts";
+import { encodeMetadata, type Metadata } from "../../../src/wire/proto/metadata.ts";
 import { MemoryBackend } from "../../support/memory-backend.ts";
 import type { Random } from "../random.ts";
 
@@ -44,7 +45,7 @@ export class NodeDisk {
   lostSectors = 0;
   keptSectors = 0;
   readonly #folder: string;
-  readonly #metadata: WalMetadata;
+  readonly #metadata: Metadata;
   #segments: Segment[] = [];
   #released = 0;
   #encoder = new RecordEncoder(0);
@@ -57,7 +58,7 @@ export class NodeDisk {
   readonly received: Map<number, MemoryBackend> = new Map();
 
   /** @param folder Where files are made when the member recovers. */
-  constructor(folder: string, metadata: WalMetadata) {
+  constructor(folder: string, metadata: Metadata) {
     this.#folder = folder;
     this.#metadata = metadata;
   }

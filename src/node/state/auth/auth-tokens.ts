@@ -1,5 +1,5 @@
 /** Creates the token provider that `--auth-token` and `--auth-token-ttl` select. */
-import { type JwtTokens, openJwtTokens } from "./jwt-tokens.ts";
+import { JwtTokens } from "./jwt-tokens.ts";
 import { SimpleTokens } from "./simple-tokens.ts";
 import { parseTokenFlag } from "./token-flag.ts";
 
@@ -7,7 +7,7 @@ export interface AuthTokens {
   /** Set if simple tokens are in use. They survive when a snapshot replaces the state. */
   readonly simple: SimpleTokens | undefined;
   /** Set if JWTs are in use. Without either provider, every login fails with authFailed. */
-  readonly jwt: JwtTokens | undefined;
+  readonly jwt: Pick<JwtTokens, "sign" | "callerOf"> | undefined;
 }
 
 /** @param warn Receives etcd's warnings about the flag. @throws UsageError, EnvironmentError key_file */
@@ -19,7 +19,7 @@ export function openAuthTokens(
   const options = parseTokenFlag(flag);
   if (options.type === "jwt") {
     if (options.unknown.length > 0) warn("unknown JWT options", { keys: options.unknown });
-    return { simple: undefined, jwt: openJwtTokens(options) };
+    return { simple: undefined, jwt: new JwtTokens(options) };
   }
   if (options.type === "none") return { simple: undefined, jwt: undefined };
   warn("simple token is not cryptographically signed", {});

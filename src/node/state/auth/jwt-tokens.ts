@@ -24,13 +24,6 @@ const CURVES: Readonly<Record<string, string>> = {
   ES512: "secp521r1",
 };
 
-export interface JwtTokens {
-  /** @throws RpcError verifyOnly: there is no private key. */
-  sign(username: string, authRevision: number): Promise<string>;
-  /** Whether the revision is old is for the auth store to say. @throws RpcError invalidAuthToken */
-  callerOf(token: string): Caller | Promise<Caller>;
-}
-
 interface VerifiedToken {
   readonly caller: Caller;
   /** Milliseconds since 1970. */
@@ -43,16 +36,41 @@ interface Keys {
   readonly verify: KeyObject | Uint8Array;
 }
 
-/** @throws UsageError, EnvironmentError key_file */
-export function openJwtTokens({ signMethod, publicKeyFile, privateKeyFile, ttlMs }: JwtOptions): JwtTokens {
-  // Loaded at the start, and only by nodes that use such tokens.
-  const { errors, jwtVerify, SignJWT } = require("jose") as typeof import("jose");
-  const keys = keysOf(signMethod, publicKeyFile, privateKeyFile);
-  const right = new LRUCache<string, VerifiedToken>({ max: CACHED_TOKENS_MAX });
+export class JwtTokens {
+  /** Loaded at start-up, but only by nodes that use JWTs. */
+  readonly #jose = require("jose") as typeof import("jose");
+  readonly #options: JwtOptions;
+  readonly #keys: Keys;
+  readonly #verified = new LRUCache<string, VerifiedToken>({ max: CACHED_TOKENS_MAX });
 
-  const verify = async (token: string): Promise<Caller> => {
-    const { payload } = await jwtVerify(token, keys.verify, {
-      algorithms: [signMethod],
+  /** @throws UsageError, EnvironmentError key_file */
+  constructor(options: JwtOptions) {
+    this.#options = options;
+    this.#keys = keysOf(options);
+  }
+
+  /** @throws RpcError verifyOnly if there is no private key. */
+  async sign(username: string, authRevision: number): Promise<string> {
+    if (this.#keys.sign === undefined) throw RPC_ERRORS.verifyOnly;
+    const token = await new this.#jose.SignJWT({ username, revision: authRevision })
+      .setProtectedHeader({ alg: this.#options.signMethod, typ: "JWT" })
+      .setExpirationTime(Math.floor((wallClock.read().latest + this.#options.ttlMs) / 1000))
+      .sign(this.#keys.sign);
+    return token;
+  }
+
+  /** Leaves the check of the revision to the auth store. @throws RpcError invalidAuthToken */
+  callerOf(token: string): Caller | Promise<Caller> {
+    const known = this.#verified.get(token);
+    return known !== undefined && known.expiry > wallClock.read().earliest
+      ? known.caller
+      : this.#verify(token);
+  }
+
+  async #verify(token: string): Promise<Caller> {
+    const { errors, jwtVerify } = this.#jose;
+    const { payload } = await jwtVerify(token, this.#keys.verify, {
+      algorithms: [this.#options.signMethod],
       currentDate: new Date(wallClock.read().earliest),
     }).catch((error: unknown) => {
       if (error instanceof errors.JOSEError) throw RPC_ERRORS.invalidAuthToken;
@@ -61,27 +79,12 @@ export function openJwtTokens({ signMethod, publicKeyFile, privateKeyFile, ttlMs
     const { username, revision, exp } = payload;
     if (typeof username !== "string" || typeof revision !== "number") throw RPC_ERRORS.invalidAuthToken;
     const caller = { username, authRevision: Math.trunc(revision) };
-    right.set(token, { caller, expiry: exp === undefined ? Number.POSITIVE_INFINITY : exp * 1000 });
+    this.#verified.set(token, { caller, expiry: exp === undefined ? Number.POSITIVE_INFINITY : exp * 1000 });
     return caller;
-  };
-
-  return {
-    async sign(username, authRevision) {
-      if (keys.sign === undefined) throw RPC_ERRORS.verifyOnly;
-      const token = await new SignJWT({ username, revision: authRevision })
-        .setProtectedHeader({ alg: signMethod, typ: "JWT" })
-        .setExpirationTime(Math.floor((wallClock.read().latest + ttlMs) / 1000))
-        .sign(keys.sign);
-      return token;
-    },
-    callerOf(token) {
-      const known = right.get(token);
-      return known !== undefined && known.expiry > wallClock.read().earliest ? known.caller : verify(token);
-    },
-  };
+  }
 }
 
-function keysOf(signMethod: string, publicKeyFile: string, privateKeyFile: string): Keys {
+function keysOf({ signMethod, publicKeyFile, privateKeyFile }: JwtOptions): Keys {
   const privateBytes = privateKeyFile === "" ? undefined : read(privateKeyFile);
   if (signMethod.startsWith("HS")) {
     if (privateBytes === undefined || privateBytes.length === 0)

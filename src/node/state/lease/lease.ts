@@ -1,7 +1,10 @@
 /** A member's state of one lease. Pure. Source: etcd `server/lease/lessor.go` (Lease). */
-import type { Milliseconds, Queued } from "./expiry-queue.ts";
+import type { HeapItem } from "../../../lib/heap.ts";
 
-export class Lease implements Queued {
+/** A reading of a monotonic clock. */
+export type Milliseconds = number;
+
+export class Lease implements HeapItem {
   readonly id: bigint;
   /** The granted TTL in seconds. */
   readonly ttl: number;
@@ -13,7 +16,7 @@ export class Lease implements Queued {
   expiry: Milliseconds = Number.POSITIVE_INFINITY;
   /** The time of the next expiry check: no later than `expiry`, or the retry time once it has expired. */
   dueAt: Milliseconds = Number.POSITIVE_INFINITY;
-  place = -1;
+  heapIndex = -1;
   /** The attached keys as latin1 strings. The set is allocated on first use. */
   keys: Set<string> | undefined = undefined;
 

@@ -8,13 +8,13 @@
  * Source: etcd `server/lease/lessor.go`.
  */
 
+import { Heap } from "../../../lib/heap.ts";
 import { exponentialBounds, PlainHistogram } from "../../../lib/plain-histogram.ts";
 import { decodeLease, encodeLease } from "../../../wire/proto/gen/lease.ts";
 import type { LeaseCheckpoint } from "../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
 import type { Backend } from "../../storage/backend/backend.ts";
-import { ExpiryQueue, type Milliseconds } from "./expiry-queue.ts";
-import { bucketKey, Lease } from "./lease.ts";
+import { bucketKey, Lease, type Milliseconds } from "./lease.ts";
 
 /** etcd's MaxLeaseTTL, in seconds. A longer TTL is rejected. */
 const TTL_MAX = 9_000_000_000;
@@ -55,7 +55,7 @@ export class Lessor {
   readonly #backend: Backend;
   readonly #leases = new Map<bigint, Lease>();
   readonly #leaseOfKey = new Map<string, Lease>();
-  readonly #queue = new ExpiryQueue<Lease>();
+  readonly #queue = new Heap<Lease>((a, b) => a.dueAt < b.dueAt);
   /** The next checkpoint time of each lease. Insertion order is also time order. */
   readonly #checkpoints = new Map<bigint, Milliseconds>();
   #isPrimary = false;
@@ -97,7 +97,8 @@ export class Lessor {
     this.ttls.add(lease.ttl);
     this.#persist(lease);
     if (this.#isPrimary) {
-      this.#start(lease, now + lease.ttl * SECOND);
+      lease.expiry = now + lease.ttl * SECOND;
+      this.#schedule(lease, lease.expiry);
       this.#scheduleCheckpoint(lease, now);
     }
     return lease.ttl;
@@ -160,7 +161,7 @@ export class Lessor {
     }
     lease.expiry = now + lease.ttl * SECOND;
     // An early due time is harmless, because `takeExpired` requeues the lease. A late one is not.
-    if (lease.dueAt > lease.expiry) this.#queue.set(lease, lease.expiry);
+    if (lease.dueAt > lease.expiry) this.#schedule(lease, lease.expiry);
     this.#counts.renewed += 1;
     return { type: "renewed", ttl: lease.ttl };
   }
@@ -210,26 +211,26 @@ export class Lessor {
     for (const lease of this.#leases.values()) lease.expiry = Number.POSITIVE_INFINITY;
   }
 
-  /** Returns up to `max` leases to revoke through the log. Each is returned again after `retryMs` until revoked. */
-  takeExpired(now: Milliseconds, max: number = EXPIRED_MAX): readonly bigint[] {
+  /** Returns a batch of leases to revoke through the log. Each is returned again after `retryMs` until revoked. */
+  takeExpired(now: Milliseconds): readonly bigint[] {
     const expired: bigint[] = [];
     for (let lease = this.#queue.top; lease !== undefined && lease.dueAt <= now; lease = this.#queue.top) {
-      if (lease.expiry > now) this.#queue.set(lease, lease.expiry);
-      else if (expired.length === max) break;
+      if (lease.expiry > now) this.#schedule(lease, lease.expiry);
+      else if (expired.length === EXPIRED_MAX) break;
       else {
         expired.push(lease.id);
         this.#counts.expired += 1;
-        this.#queue.set(lease, now + this.#options.retryMs);
+        this.#schedule(lease, now + this.#options.retryMs);
       }
     }
     return expired;
   }
 
-  /** Returns up to `max` due checkpoints to propose. */
-  takeCheckpoints(now: Milliseconds, max: number = CHECKPOINTS_MAX): readonly LeaseCheckpoint[] {
+  /** Returns a batch of due checkpoints to propose. */
+  takeCheckpoints(now: Milliseconds): readonly LeaseCheckpoint[] {
     const due: LeaseCheckpoint[] = [];
     for (const [id, dueAt] of this.#checkpoints) {
-      if (dueAt > now || due.length === max) break;
+      if (dueAt > now || due.length === CHECKPOINTS_MAX) break;
       this.#checkpoints.delete(id);
       const lease = this.#leases.get(id);
       if (lease === undefined || lease.expiry <= now) continue;
@@ -245,12 +246,7 @@ export class Lessor {
 
   /** Leases have few distinct TTLs, so grouping a million of them is much faster than sorting them. */
   #bySecondsLeft(): Lease[] {
-    const classes = new Map<number, Lease[]>();
-    for (const lease of this.#leases.values()) {
-      const equals = classes.get(lease.secondsLeft);
-      if (equals === undefined) classes.set(lease.secondsLeft, [lease]);
-      else equals.push(lease);
-    }
+    const classes = Map.groupBy(this.#leases.values(), (lease) => lease.secondsLeft);
     return [...classes.keys()].toSorted((a, b) => a - b).flatMap((seconds) => classes.get(seconds) ?? []);
   }
 
@@ -258,9 +254,9 @@ export class Lessor {
     this.#backend.put("lease", bucketKey(id), encodeLease({ id, ttl, remainingTtl }));
   }
 
-  #start(lease: Lease, expiry: Milliseconds): void {
-    lease.expiry = expiry;
-    this.#queue.set(lease, expiry);
+  #schedule(lease: Lease, dueAt: Milliseconds): void {
+    lease.dueAt = dueAt;
+    this.#queue.set(lease);
   }
 
   #scheduleCheckpoint(lease: Lease, now: Milliseconds): void {

@@ -2,25 +2,20 @@
  * Evaluates transaction conditions against the current state. Pure.
  * Source: etcd `server/etcdserver/apply.go` (applyCompare, compareKV).
  */
+import { compareBytes } from "../../../lib/bytes.ts";
 import { KEY_VALUE, type KeyValue } from "../../../wire/proto/gen/kv.ts";
 import { type Compare, CompareResult, CompareTarget } from "../../../wire/proto/gen/rpc.ts";
 import { keyRangeOf } from "../../../wire/proto/key-range.ts";
 import { EMPTY_BYTES } from "../../../wire/proto/wire.ts";
 import type { KeyHistory } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
-import { compareBytes } from "./key-value.ts";
 
 /** Every key in the range must meet the condition. An empty range is treated like a missing key. */
 export function holds(store: KeyStore, compare: Compare): boolean {
   const found = store.live(keyRangeOf(compare.key, compare.rangeEnd));
-  if (found.length === 0) return holdsWithout(compare);
-  return found.every((history) => holdsFor(compare, fieldsFor(store, history, compare.target)));
-}
-
-/** Evaluates a condition for a missing key. */
-export function holdsWithout(compare: Compare): boolean {
   // Every comparison with a missing value is false, even `!=`.
-  return compare.target !== CompareTarget.value && holdsFor(compare, KEY_VALUE);
+  if (found.length === 0) return compare.target !== CompareTarget.value && holdsFor(compare, KEY_VALUE);
+  return found.every((history) => holdsFor(compare, fieldsFor(store, history, compare.target)));
 }
 
 /** Reads the backend only if the index lacks the target field. */
@@ -34,7 +29,7 @@ function fieldsFor(store: KeyStore, history: KeyHistory, target: number): KeyVal
   };
 }
 
-export function holdsFor(compare: Compare, kv: KeyValue): boolean {
+function holdsFor(compare: Compare, kv: KeyValue): boolean {
   const order = orderOf(compare, kv);
   switch (compare.result) {
     case CompareResult.equal:

@@ -21,13 +21,15 @@ import {
 import type { KeyRange } from "../../../wire/proto/key-range.ts";
 import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
 import type { Backend } from "../../storage/backend/backend.ts";
-import { Compaction, readFinished, SLICE_DELETES } from "./compaction.ts";
-import { type Change, KeyStore, type OpCounts } from "./key-store.ts";
-import type { KeyLeases } from "./leases.ts";
+import { Compaction, readFinished, readScheduled, SLICE_DELETES } from "./compaction.ts";
+import { type Change, type KeyLeases, KeyStore, type OpCounts } from "./key-store.ts";
+import { indexedFields } from "./key-value.ts";
 import { readRange, readRangeInSlices } from "./range.ts";
-import { restore } from "./restore.ts";
 import { applyTxn, checkTxnNow, readTxn, type TxnOutcome } from "./txn.ts";
 import { checkIgnored, checkLease, deleteRange, put } from "./write.ts";
+
+/** A slice of this many revisions takes a few milliseconds. */
+const SLICE_REVISIONS = 2000;
 
 /** Response headers have only the revision. The headers of nested transactions are empty. */
 export class KeySpace {
@@ -36,19 +38,10 @@ export class KeySpace {
   /** The revisions that `rangeInSlices` calls are reading. Compaction waits for them. */
   readonly #pinned: number[] = [];
 
-  private constructor(store: KeyStore) {
+  constructor(store: KeyStore) {
     this.#store = store;
     this.#compaction = new Compaction(store, readFinished(store.backend));
     if (store.compactRevision > this.#compaction.finished) this.#compaction.schedule(store.compactRevision);
-  }
-
-  /** Builds the index from what the backend has; attaches keys to those leases that exist. */
-  static open(backend: Backend, leases: KeyLeases): KeySpace {
-    const opening = KeySpace.opening(backend, leases);
-    for (;;) {
-      const { done, value } = opening.next();
-      if (done === true) return value;
-    }
   }
 
   /** Builds the index and attaches keys to their leases. Yields regularly so that the caller can do other work. */
@@ -130,7 +123,7 @@ export class KeySpace {
 
   /** Deletes the keys that exist, in byte order and in one revision. */
   deleteKeys(keys: Iterable<string>): void {
-    for (const key of [...keys].toSorted((a, b) => (a < b ? -1 : 1))) {
+    for (const key of [...keys].toSorted()) {
       const history = this.#store.index.get(key);
       if (history?.isLive === true) this.#store.delete(history);
     }
@@ -203,4 +196,25 @@ export class KeySpace {
   compactSlice(deletesMax: number = SLICE_DELETES): boolean {
     return this.#compaction.slice((revision) => this.#pinned.some((pinned) => pinned < revision), deletesMax);
   }
+}
+
+/** Fills a new store from its backend. Source: etcd `server/mvcc/kvstore.go` (restore). */
+function* restore(store: KeyStore): Generator<void, void, void> {
+  const { backend, index, leases } = store;
+  const leaseOf = new Map<string, bigint>();
+  let read = 0;
+  for (const { main, sub, isTombstone, value } of backend.revisions(1)) {
+    const { key, createRevision, version, lease } = indexedFields(value);
+    index.restore(key, main, sub, isTombstone, createRevision, version);
+    if (lease !== 0n && !isTombstone) leaseOf.set(key, lease);
+    else if (leaseOf.size > 0) leaseOf.delete(key);
+    store.revision = Math.max(store.revision, main);
+    read += 1;
+    if (read % SLICE_REVISIONS === 0) yield;
+  }
+  // The newest revisions may have been tombstones that a compaction has removed.
+  const scheduled = readScheduled(backend);
+  store.revision = Math.max(store.revision, readFinished(backend), scheduled);
+  store.compactRevision = Math.max(readFinished(backend), scheduled);
+  for (const [key, lease] of leaseOf) if (leases.exists(lease)) leases.attach(lease, key);
 }

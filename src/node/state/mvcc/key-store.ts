@@ -12,7 +12,6 @@ import { EMPTY_BYTES } from "../../../wire/proto/wire.ts";
 import type { Backend } from "../../storage/backend/backend.ts";
 import type { KeyHistory } from "./key-history.ts";
 import { KeyIndex } from "./key-index.ts";
-import type { KeyLeases } from "./leases.ts";
 
 export const NEVER_COMPACTED = -1;
 /** The revision of a new keyspace. */
@@ -27,6 +26,15 @@ export interface Change {
   readonly isCreate: boolean;
   /** The encoded KeyValue. */
   readonly stored: Uint8Array;
+}
+
+/** The keyspace's interface to the lessor. Keys are latin1 strings. */
+export interface KeyLeases {
+  exists(lease: bigint): boolean;
+  /** Moves the key to `lease`, which must exist. */
+  attach(lease: bigint, key: string): void;
+  /** Removes the key from its lease, if it has one. */
+  detach(key: string): void;
 }
 
 /** Operation counters for metrics. */

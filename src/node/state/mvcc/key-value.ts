@@ -98,13 +98,3 @@ export function keyOf(stored: Uint8Array): Uint8Array {
 
 const byteAt = (bytes: Uint8Array, at: number): number =>
   must(bytes[at], () => "a stored KeyValue ends within a field");
-
-/** Below 0: `a` comes first. */
-export function compareBytes(a: Uint8Array, b: Uint8Array): number {
-  const length = Math.min(a.length, b.length);
-  for (let at = 0; at < length; at += 1) {
-    const difference = byteAt(a, at) - byteAt(b, at);
-    if (difference !== 0) return difference;
-  }
-  return a.length - b.length;
-}

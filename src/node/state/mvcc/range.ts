@@ -2,6 +2,7 @@
  * Executes a RangeRequest. Pure.
  * Source: etcd `server/etcdserver/apply.go` (Range), `server/mvcc/kvstore_txn.go` (rangeKeys).
  */
+import { compareBytes } from "../../../lib/bytes.ts";
 import { decodeKeyValue, type KeyValue } from "../../../wire/proto/gen/kv.ts";
 import {
   newResponseHeader,
@@ -15,7 +16,7 @@ import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
 import type { Encoded } from "../../../wire/proto/wire.ts";
 import type { KeyHistory } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
-import { compareBytes, withoutValue } from "./key-value.ts";
+import { withoutValue } from "./key-value.ts";
 
 /** The number of index keys visited in one slice. */
 const SLICE_KEYS = 10_000;
@@ -153,7 +154,7 @@ const isFiltered = (request: RangeRequest): boolean =>
   request.maxCreateRevision !== 0;
 
 /** Whether a key passes the request's revision filters. */
-export function passes({ modRevision, createRevision }: KeyValue, request: RangeRequest): boolean {
+function passes({ modRevision, createRevision }: KeyValue, request: RangeRequest): boolean {
   return (
     (request.maxModRevision === 0 || modRevision <= request.maxModRevision) &&
     (request.minModRevision === 0 || modRevision >= request.minModRevision) &&

@@ -113,30 +113,22 @@ function writesOf(ops: readonly RequestOp[]): Writes {
 
 /** @throws RpcError duplicateKey if `inner` puts a key that `outer` puts or deletes. */
 function checkDisjoint(inner: Writes, outer: Writes): void {
-  const [few, many] = inner.puts.size < outer.puts.size ? [inner.puts, outer.puts] : [outer.puts, inner.puts];
+  const [few, many] = smallerFirst(inner.puts, outer.puts);
   for (const key of few) if (many.has(key)) throw RPC_ERRORS.duplicateKey;
   if (outer.deletes.size === 0) return;
   for (const key of inner.puts) if (outer.deletes.contains(key)) throw RPC_ERRORS.duplicateKey;
 }
 
 function mergeWrites(a: Writes, b: Writes): Writes {
-  return {
-    puts: union(a.puts, b.puts),
-    deletes: unionOfRanges(a.deletes, b.deletes),
-  };
+  const [fewerPuts, puts] = smallerFirst(a.puts, b.puts);
+  for (const key of fewerPuts) puts.add(key);
+  const [fewerDeletes, deletes] = smallerFirst(a.deletes, b.deletes);
+  fewerDeletes.forEach((start, end) => deletes.set(start, end, true));
+  return { puts, deletes };
 }
 
-function union(a: Set<string>, b: Set<string>): Set<string> {
-  const [few, many] = a.size < b.size ? [a, b] : [b, a];
-  for (const key of few) many.add(key);
-  return many;
-}
-
-function unionOfRanges(a: IntervalTree<true>, b: IntervalTree<true>): IntervalTree<true> {
-  const [few, many] = a.size < b.size ? [a, b] : [b, a];
-  few.forEach((start, end) => many.set(start, end, true));
-  return many;
-}
+const smallerFirst = <T extends { readonly size: number }>(a: T, b: T): [T, T] =>
+  a.size < b.size ? [a, b] : [b, a];
 
 /**
  * Rejects a put with ignore_value or ignore_lease after an unbounded delete of its key. etcd accepts such a

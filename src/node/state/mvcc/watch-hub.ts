@@ -271,7 +271,7 @@ export class WatchHub {
   /** @param read The revision up to which `events` is complete. */
   #deliverHistory(watches: readonly Watch[], events: readonly WatchEvent[], read: number): void {
     const { revision } = this.#keySpace;
-    const [batch] = events.length === 0 ? [] : [new WatchBatch(revision, events)];
+    const batch = events.length === 0 ? undefined : new WatchBatch(revision, events);
     for (const watch of watches) {
       // The watch may have been cancelled meanwhile, or may start after this slice.
       if (!this.#unsynced.has(watch) || watch.next > read) continue;

@@ -10,46 +10,35 @@ export const HISTORY_CAPACITY = 1000;
 
 /** A ring buffer with `HISTORY_CAPACITY` slots, which holds `size` events starting at `front`. */
 export interface SavedHistory {
-  readonly events: readonly (Event | undefined)[];
-  readonly size: number;
-  readonly front: number;
-  readonly back: number;
-  readonly startIndex: number;
-  readonly lastIndex: number;
+  readonly events: (Event | undefined)[];
+  size: number;
+  front: number;
+  back: number;
+  startIndex: number;
+  lastIndex: number;
 }
 
 export class EventHistory {
-  #events: (Event | undefined)[];
-  #size = 0;
-  #front = 0;
-  #back = 0;
-  #startIndex = 0;
-  #lastIndex = 0;
+  readonly #ring: SavedHistory;
 
   constructor(saved?: SavedHistory) {
-    this.#events = saved?.events.slice() ?? Array.from({ length: HISTORY_CAPACITY }, () => undefined);
-    if (saved === undefined) return;
-    ({
-      size: this.#size,
-      front: this.#front,
-      back: this.#back,
-      startIndex: this.#startIndex,
-      lastIndex: this.#lastIndex,
-    } = saved);
+    const events = saved?.events.slice() ?? Array.from({ length: HISTORY_CAPACITY }, () => undefined);
+    this.#ring = { size: 0, front: 0, back: 0, startIndex: 0, lastIndex: 0, ...saved, events };
   }
 
   /** The index of the oldest event, or 0 if the history is empty. */
   get startIndex(): number {
-    return this.#startIndex;
+    return this.#ring.startIndex;
   }
 
   add(event: Event): void {
-    this.#events[this.#back] = event;
-    this.#back = (this.#back + 1) % HISTORY_CAPACITY;
-    if (this.#size === HISTORY_CAPACITY) this.#front = (this.#front + 1) % HISTORY_CAPACITY;
-    else this.#size += 1;
-    this.#lastIndex = event.node.modifiedIndex;
-    this.#startIndex = must(this.#events[this.#front], () => "the oldest event is absent").node.modifiedIndex;
+    const ring = this.#ring;
+    ring.events[ring.back] = event;
+    ring.back = (ring.back + 1) % HISTORY_CAPACITY;
+    if (ring.size === HISTORY_CAPACITY) ring.front = (ring.front + 1) % HISTORY_CAPACITY;
+    else ring.size += 1;
+    ring.lastIndex = event.node.modifiedIndex;
+    ring.startIndex = must(ring.events[ring.front], () => "the oldest event is absent").node.modifiedIndex;
   }
 
   /**
@@ -57,11 +46,12 @@ export class EventHistory {
    * watch. The caller must check `since` against `startIndex` first.
    */
   find(path: string, recursive: boolean, since: number): Event | undefined {
-    if (since > this.#lastIndex) return undefined;
+    const ring = this.#ring;
+    if (since > ring.lastIndex) return undefined;
     const below = path.endsWith("/") ? path : `${path}/`;
     // Events have consecutive indexes.
-    for (let skip = Math.max(0, since - this.#startIndex); skip < this.#size; skip += 1) {
-      const event = this.#events[(this.#front + skip) % HISTORY_CAPACITY];
+    for (let skip = Math.max(0, since - ring.startIndex); skip < ring.size; skip += 1) {
+      const event = ring.events[(ring.front + skip) % HISTORY_CAPACITY];
       if (event !== undefined && !event.refresh && matches(event, path, below, recursive)) return event;
     }
     return undefined;
@@ -69,14 +59,7 @@ export class EventHistory {
 
   /** Returns a copy that later events do not affect. */
   save(): SavedHistory {
-    return {
-      events: this.#events.slice(),
-      size: this.#size,
-      front: this.#front,
-      back: this.#back,
-      startIndex: this.#startIndex,
-      lastIndex: this.#lastIndex,
-    };
+    return { ...this.#ring, events: this.#ring.events.slice() };
   }
 }
 

@@ -1,14 +1,16 @@
 /** The result of a v2 read or write. Source: etcd `server/etcdserver/api/v2store/{event,node_extern}.go`. */
 
-export type Action =
-  | "get"
-  | "create"
-  | "set"
-  | "update"
-  | "delete"
-  | "compareAndSwap"
-  | "compareAndDelete"
-  | "expire";
+export const ACTIONS = [
+  "get",
+  "create",
+  "set",
+  "update",
+  "delete",
+  "compareAndSwap",
+  "compareAndDelete",
+  "expire",
+] as const;
+export type Action = (typeof ACTIONS)[number];
 
 /** A node in a response. `render.ts` omits undefined fields from the JSON. */
 export interface NodeView {

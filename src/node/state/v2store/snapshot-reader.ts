@@ -5,7 +5,7 @@
 import { RefusedError } from "../../../lib/errors.ts";
 import { parseGoTime } from "../../../lib/go-json.ts";
 import { JsonReader } from "../../../lib/json-reader.ts";
-import type { Action, Event, NodeView } from "./event.ts";
+import { ACTIONS, type Action, type Event, type NodeView } from "./event.ts";
 import { EventHistory, HISTORY_CAPACITY, type SavedHistory } from "./event-history.ts";
 import { PERMANENT, STORE_VERSION, type StoreState } from "./snapshot-writer.ts";
 import { emptyStats, STAT_NAMES, type StatName, type Stats } from "./statistics.ts";
@@ -263,18 +263,8 @@ function isStatName(name: string): name is StatName {
   return (STAT_NAMES as readonly string[]).includes(name);
 }
 
-const ACTIONS: readonly string[] = [
-  "get",
-  "create",
-  "set",
-  "update",
-  "delete",
-  "compareAndSwap",
-  "compareAndDelete",
-  "expire",
-] satisfies readonly Action[];
-
 function actionNamed(name: string): Action {
-  if (!ACTIONS.includes(name)) throw refused(`${JSON.stringify(name)} is no action`);
-  return name as Action;
+  const action = ACTIONS.find((known) => known === name);
+  if (action === undefined) throw refused(`${JSON.stringify(name)} is no action`);
+  return action;
 }

@@ -1,4 +1,5 @@
 /** The nodes of the v2 tree. Pure. */
+import type { HeapItem } from "../../../lib/heap.ts";
 
 /** The children of a directory, with the old entries that a running snapshot needs (`snapshot-writer.ts`). */
 export class Children {
@@ -11,7 +12,7 @@ export class Children {
 }
 
 /** A file or directory. A write replaces the node, so snapshots and events can hold one without copying it. */
-export class TreeNode {
+export class TreeNode implements HeapItem {
   /** The full path including its root, or `/`. */
   readonly path: string;
   /** Empty for a directory. */
@@ -22,7 +23,7 @@ export class TreeNode {
   readonly modifiedIndex: number;
   /** Nanoseconds since 1970; undefined: permanent. */
   readonly expiration: bigint | undefined;
-  heapAt = -1;
+  heapIndex = -1;
 
   constructor(
     path: string,

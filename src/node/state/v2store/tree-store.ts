@@ -3,7 +3,9 @@
  * Source: etcd `server/etcdserver/api/v2store/{store,node}.go`. Like 3.4.23 and unlike 3.5.16, it allows updating a
  * directory.
  */
+
 import { must } from "../../../lib/assert.ts";
+import { concatBytes } from "../../../lib/bytes.ts";
 import type { Action, Event, NodeView } from "./event.ts";
 import { EventHistory } from "./event-history.ts";
 import { cleanPath, compareAsBytes, nameOf } from "./path.ts";
@@ -18,6 +20,7 @@ import { WatcherHub } from "./watcher-hub.ts";
 
 /** `/0` holds the cluster's own keys, and `/1` the users' keys. */
 const ROOTS: readonly string[] = ["/0", "/1"];
+const READ_ONLY: ReadonlySet<string> = new Set(["/", ...ROOTS]);
 
 /** 2000-01-01. An earlier expiration on a new node is treated as a client's mistake, and the node is permanent. */
 const EXPIRATION_MIN: Nanoseconds = 946_684_800_000_000_000n;
@@ -33,14 +36,11 @@ export class TreeStore implements V2Store {
   #history = new EventHistory();
   readonly #hub = new WatcherHub();
   readonly #statistics = new Statistics();
-  readonly #readOnly: ReadonlySet<string>;
   #snapshotWriter: SnapshotWriter | undefined;
   #saves = 0;
 
-  /** @param roots Top-level directories that always exist and cannot be written themselves. */
-  constructor(roots: readonly string[] = ROOTS) {
-    this.#readOnly = new Set(["/", ...roots]);
-    for (const root of roots) {
+  constructor() {
+    for (const root of ROOTS) {
       this.#put(childrenOf(this.#root), new TreeNode(root, "", new Children(), 0, 0, undefined));
     }
   }
@@ -97,7 +97,7 @@ export class TreeStore implements V2Store {
   update(path: string, value: string, ttl: TtlOptions, now: Nanoseconds): Event | V2Error {
     const clean = cleanPath(path);
     // etcd counts the errors of its early returns as successes, here and below.
-    if (this.#readOnly.has(clean)) return this.#counted("update", true, this.#rootReadOnly());
+    if (READ_ONLY.has(clean)) return this.#counted("update", true, this.#rootReadOnly());
     const found = this.#find(clean);
     if (found instanceof V2Error) return this.#counted("update", false, found);
     const { children, createdIndex, modifiedIndex } = found;
@@ -125,13 +125,10 @@ export class TreeStore implements V2Store {
     now: Nanoseconds,
   ): Event | V2Error {
     const clean = cleanPath(path);
-    if (this.#readOnly.has(clean)) return this.#counted("compareAndSwap", true, this.#rootReadOnly());
+    if (READ_ONLY.has(clean)) return this.#counted("compareAndSwap", true, this.#rootReadOnly());
     const found = this.#find(clean);
     if (found instanceof V2Error) return this.#counted("compareAndSwap", false, found);
-    const failure =
-      found.children === undefined
-        ? this.#compare(found, prevValue, prevIndex)
-        : this.#error("notFile", clean);
+    const failure = this.#compare(found, prevValue, prevIndex);
     if (failure !== undefined) return this.#counted("compareAndSwap", false, failure);
     const next = this.#index + 1;
     const kept = ttl.refresh ? found.value : value;
@@ -145,7 +142,7 @@ export class TreeStore implements V2Store {
 
   delete(path: string, dir: boolean, recursive: boolean, now: Nanoseconds): Event | V2Error {
     const clean = cleanPath(path);
-    if (this.#readOnly.has(clean)) return this.#counted("delete", true, this.#rootReadOnly());
+    if (READ_ONLY.has(clean)) return this.#counted("delete", true, this.#rootReadOnly());
     const found = this.#find(clean);
     if (found instanceof V2Error) return this.#counted("delete", false, found);
     if (found.children !== undefined) {
@@ -162,10 +159,7 @@ export class TreeStore implements V2Store {
     const clean = cleanPath(path);
     const found = this.#find(clean);
     if (found instanceof V2Error) return this.#counted("compareAndDelete", false, found);
-    const failure =
-      found.children === undefined
-        ? this.#compare(found, prevValue, prevIndex)
-        : this.#error("notFile", clean);
+    const failure = this.#compare(found, prevValue, prevIndex);
     if (failure !== undefined) return this.#counted("compareAndDelete", true, failure);
     this.#statistics.write("compareAndDelete", true);
     return this.#publish(this.#remove(found, "compareAndDelete", now));
@@ -199,14 +193,7 @@ export class TreeStore implements V2Store {
   }
 
   save(): Uint8Array {
-    const chunks = [...this.saveChunks()];
-    const saved = new Uint8Array(chunks.reduce((size, chunk) => size + chunk.length, 0));
-    let at = 0;
-    for (const chunk of chunks) {
-      saved.set(chunk, at);
-      at += chunk.length;
-    }
-    return saved;
+    return concatBytes([...this.saveChunks()]);
   }
 
   saveChunks(): IterableIterator<Uint8Array> {
@@ -249,7 +236,7 @@ export class TreeStore implements V2Store {
     action: "set" | "create",
     now: Nanoseconds,
   ): Event | V2Error {
-    if (this.#readOnly.has(clean)) return this.#rootReadOnly();
+    if (READ_ONLY.has(clean)) return this.#rootReadOnly();
     const parent = this.#makeParent(clean);
     if (parent instanceof V2Error) {
       this.#statistics.belowFile(action);
@@ -360,6 +347,7 @@ export class TreeStore implements V2Store {
   }
 
   #compare(node: TreeNode, prevValue: string, prevIndex: number): V2Error | undefined {
+    if (node.children !== undefined) return this.#error("notFile", node.path);
     const isSameValue = prevValue === "" || prevValue === node.value;
     const isSameIndex = prevIndex === 0 || prevIndex === node.modifiedIndex;
     if (isSameValue && isSameIndex) return undefined;

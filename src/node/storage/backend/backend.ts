@@ -9,6 +9,7 @@
  */
 import type { EnvironmentError } from "../../../lib/errors.ts";
 
+export const KEY_BUCKET = "key";
 /** All buckets except `key`. */
 export const BUCKETS = [
   "alarm",

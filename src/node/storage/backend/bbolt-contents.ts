@@ -1,15 +1,10 @@
 /** Converts a backend's contents to etcd's bbolt format. Pure. Source: etcd `server/mvcc/buckets/bucket.go`. */
 
-import { bytesOfLatin1, latin1Of } from "../../../lib/latin1.ts";
+import { bytesOfLatin1 } from "../../../lib/latin1.ts";
 import { type BboltBucket, type BboltFile, layOutFile } from "../bbolt/writer.ts";
-import { type Backend, BUCKETS } from "./backend.ts";
+import { BUCKETS, KEY_BUCKET } from "./backend.ts";
 import type { Contents } from "./contents.ts";
-import { decodeRevisionKey, encodeRevisionKey } from "./revision-key.ts";
-
-const KEY_BUCKET = "key";
-
-/** Any will do: it counts the transactions of a database, and this one has seen none. */
-const TRANSACTION = 1;
+import { encodeRevisionKey } from "./revision-key.ts";
 
 /** Reads `contents` twice: immediately for the file size, and lazily for the pages. */
 export function bboltFileOf(contents: Contents): BboltFile {
@@ -17,7 +12,7 @@ export function bboltFileOf(contents: Contents): BboltFile {
     const items = contents.entries(name).map(([key, value]) => ({ key: bytesOfLatin1(key), value }));
     return { name, items: () => items };
   });
-  return layOutFile([...small, keyBucket(contents)], TRANSACTION);
+  return layOutFile([...small, keyBucket(contents)]);
 }
 
 function keyBucket(contents: Contents): BboltBucket {
@@ -32,28 +27,4 @@ function keyBucket(contents: Contents): BboltBucket {
         yield { key: encodeRevisionKey(main, sub, isTombstone), value };
     },
   };
-}
-
-/** What reads a bbolt file (`BboltReader`). */
-export interface BboltItems {
-  items(bucket: string): Iterable<{ readonly key: Uint8Array; readonly value: Uint8Array }>;
-}
-
-/**
- * Puts all that etcd keeps in a bbolt file into `backend`, which is empty. Gives way after each item, so that whoever
- * calls can commit now and then.
- * @throws RefusedError revision_key, bbolt_damaged
- */
-export function* copyBbolt(from: BboltItems, backend: Pick<Backend, "putRevision" | "put">): Generator<void> {
-  for (const bucket of BUCKETS) {
-    for (const { key, value } of from.items(bucket)) {
-      backend.put(bucket, latin1Of(key), value);
-      yield;
-    }
-  }
-  for (const { key, value } of from.items(KEY_BUCKET)) {
-    const { main, sub, isTombstone } = decodeRevisionKey(key);
-    backend.putRevision(main, sub, isTombstone, value);
-    yield;
-  }
 }

@@ -39,7 +39,7 @@ async function rewriteBbolt(path: string): Promise<void> {
   const reader = BboltReader.open(path);
   try {
     const buckets = reader.bucketNames().map((name) => ({ name, items: () => reader.items(name) }));
-    await writeFileDurably(path, MODE, layOutFile(buckets, 1).chunks());
+    await writeFileDurably(path, MODE, layOutFile(buckets).chunks());
   } finally {
     reader.close();
   }

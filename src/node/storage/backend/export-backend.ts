@@ -28,8 +28,7 @@ const MODE = 0o600;
  * @throws RefusedError no_database, newer_database; EnvironmentError.
  */
 export function exportForEtcd(folder: string): Promise<Exported> {
-  const path = join(folder, "db");
-  return exportTo(folder, path, (chunks) => chunks);
+  return exportDatabase(folder, join(folder, "db"));
 }
 
 /**

@@ -5,7 +5,7 @@
  *
  * The name `db` is reserved for etcd's bbolt file.
  */
-import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { syncPath } from "../../../lib/sync-directory.ts";
 
@@ -42,8 +42,7 @@ export function promote(temporary: string, folder: string, generation: number): 
   syncPath(temporary);
   const path = generationPath(folder, generation);
   // An earlier file of the same name may have left these behind.
-  for (const companion of ["-wal", "-shm"])
-    if (existsSync(`${path}${companion}`)) rmSync(`${path}${companion}`);
+  for (const companion of ["-wal", "-shm"]) rmSync(`${path}${companion}`, { force: true });
   renameSync(temporary, path);
   syncPath(folder);
 }

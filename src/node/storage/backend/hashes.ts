@@ -2,17 +2,16 @@
  * etcd's hashes of a backend: CRC-32C over bucket names, keys and values. Pure.
  * Source: etcd `server/mvcc/backend/backend.go` (Hash), `server/mvcc/{hash,kvstore,key_index}.go` (HashKV).
  */
+
 import { crc32c } from "@node-rs/crc32";
 import { bytesOfLatin1, latin1Of } from "../../../lib/latin1.ts";
 import { utf8Encode } from "../../../lib/utf8.ts";
 import { Reader } from "../../../wire/proto/wire.ts";
-import { BUCKETS, type Bucket, type StoredRevision } from "./backend.ts";
+import { BUCKETS, type Bucket, KEY_BUCKET, type StoredRevision } from "./backend.ts";
 import type { Contents } from "./contents.ts";
 import { encodeRevisionKey } from "./revision-key.ts";
 
 type Revisions = Pick<Contents, "revisions">;
-
-const KEY_BUCKET = "key";
 
 /** Members with equal data may be at different log positions (etcd `DefaultIgnores`). */
 const IGNORED_META: ReadonlySet<string> = new Set(["consistent_index", "term"]);
@@ -81,7 +80,7 @@ function keptOf(
   isCompaction: boolean,
 ): Uint8Array {
   const ordinals = new Map<string, number>();
-  const after = revisionsAfter(contents, compactRevision, revision);
+  const after = (): Iterable<StoredRevision> => revisionsAfter(contents, compactRevision, revision);
   const count = newestAt(contents, compactRevision, ordinals);
   const compacted = flagsOf(ordinals, count);
   if (ordinals.size === 0) return compacted;
@@ -111,13 +110,11 @@ function flagsOf(ordinals: ReadonlyMap<string, number>, count: number): Uint8Arr
   return marked;
 }
 
-function revisionsAfter(contents: Revisions, after: number, to: number): () => Generator<StoredRevision> {
-  return function* revisions() {
-    for (const revision of contents.revisions(after + 1)) {
-      if (revision.main > to) return;
-      yield revision;
-    }
-  };
+function* revisionsAfter(contents: Revisions, after: number, to: number): Generator<StoredRevision> {
+  for (const revision of contents.revisions(after + 1)) {
+    if (revision.main > to) return;
+    yield revision;
+  }
 }
 
 /**
@@ -135,10 +132,10 @@ function isAnyLeft(revisions: Iterable<StoredRevision>, last: number | undefined
 
 const KEY_TAG = 0x0a;
 
-/** Of a stored mvccpb.KeyValue. */
+/** Returns the key of an encoded mvccpb.KeyValue. */
 function keyOf(value: StoredRevision["value"]): string {
   const length = value[1] ?? 0;
-  // As it is written: the key first, and rarely long.
+  // Fast path: the key is the first field, and usually has a one-byte length.
   if (value[0] === KEY_TAG && length < 0x80) return latin1Of(value.subarray(2, 2 + length));
   const reader = new Reader(value, "key value");
   while (reader.next()) {

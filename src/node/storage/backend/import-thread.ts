@@ -1,12 +1,12 @@
 /** The thread that converts a bbolt file to a backend file, which takes seconds for a million keys. */
 import { parentPort, workerData } from "node:worker_threads";
 import { must } from "../../../lib/assert.ts";
-import { EnvironmentError, RefusedError } from "../../../lib/errors.ts";
+import { RefusedError } from "../../../lib/errors.ts";
 import { syncPath } from "../../../lib/sync-directory.ts";
 import { BboltReader } from "../bbolt/reader.ts";
 import { BUCKETS, type RevisionId } from "./backend.ts";
 import { compareRevisions, decodeRevisionKey } from "./revision-key.ts";
-import { type Failure, sqliteFailure } from "./sqlite-failure.ts";
+import { type Failure, toFailure } from "./sqlite-failure.ts";
 import { configureLoader, createFile, openFile } from "./sqlite-file.ts";
 import { FileWriter } from "./sqlite-writer.ts";
 
@@ -79,9 +79,7 @@ function work(): ImportResult {
   } catch (error) {
     if (error instanceof RefusedError)
       return { type: "refused", failure: { code: error.code, message: error.message } };
-    const failure = sqliteFailure(to, error);
-    if (!(failure instanceof EnvironmentError)) throw error;
-    return { type: "failed", failure: { code: failure.code, message: failure.message } };
+    return { type: "failed", failure: toFailure(to, error) };
   }
 }
 

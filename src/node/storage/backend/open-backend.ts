@@ -16,18 +16,12 @@ import { CONSISTENT_INDEX, consistentIndexIn } from "./consistent-index.ts";
 import { newestGeneration, promote, removeOlder } from "./generations.ts";
 import { importBbolt } from "./import-bbolt.ts";
 import { uint64Of } from "./revision-key.ts";
-import { SqliteBackend } from "./sqlite-backend.ts";
+import { SqliteBackend, type SqliteBackendOptions } from "./sqlite-backend.ts";
 import { sqliteFailure } from "./sqlite-failure.ts";
 import { createFile } from "./sqlite-file.ts";
 
-export interface OpenBackendOptions {
-  /** `member/snap`, which must exist. */
-  readonly folder: string;
+export interface OpenBackendOptions extends Omit<SqliteBackendOptions, "generation"> {
   readonly logger: Logger;
-  /** `--unsafe-no-fsync` */
-  readonly unsafeNoFsync?: boolean;
-  /** Called with the duration of each commit. */
-  readonly onCommit?: (seconds: number) => void;
 }
 
 export interface LogState {

@@ -4,10 +4,10 @@
  * `server/etcdserver/api/membership/store.go` (TrimMembershipFromBackend).
  */
 
+import { compareBytes } from "../../../lib/bytes.ts";
 import { bytesOfLatin1, latin1Of } from "../../../lib/latin1.ts";
 import { utf8Encode } from "../../../lib/utf8.ts";
 import type { BboltDatabase } from "../bbolt/database.ts";
-import { compareBytes } from "../bbolt/format.ts";
 import type { BboltBucket, BboltItem } from "../bbolt/writer.ts";
 import { BUCKETS } from "./backend.ts";
 import { CONSISTENT_INDEX, TERM } from "./consistent-index.ts";

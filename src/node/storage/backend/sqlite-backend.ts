@@ -2,6 +2,7 @@
  * A backend in an SQLite file. Writes go to a writer thread and stay in memory until that thread has committed them.
  * Reads try the recent writes, then the value cache, then the file. Only a read of old data waits for the disk.
  */
+
 import type { Worker } from "node:worker_threads";
 import type Database from "better-sqlite3";
 import { assert } from "../../../lib/assert.ts";
@@ -17,13 +18,13 @@ import { uint64Bytes } from "./revision-key.ts";
 import { fromFailure } from "./sqlite-failure.ts";
 import { FileContents, openFile } from "./sqlite-file.ts";
 import { SqliteView } from "./sqlite-view.ts";
+import { ThreadCalls } from "./thread-calls.ts";
 import { ValueCache } from "./value-cache.ts";
 import {
   createBarrier,
-  makeShared,
+  createSharedState,
   NUMBER,
   type SharedState,
-  sharedState,
   WORD,
   type WriterCommand,
   type WriterData,
@@ -89,7 +90,6 @@ export interface SqliteBackendOptions {
 
 export class SqliteBackend implements Backend {
   readonly failed: Promise<EnvironmentError>;
-  readonly #folder: string;
   readonly #options: SqliteBackendOptions;
   readonly #worker: Worker;
   readonly #shared: SharedState;
@@ -117,12 +117,10 @@ export class SqliteBackend implements Backend {
   #last: RevisionId;
   #consistent: { readonly index: number; readonly term: number };
 
-  readonly #calls = new Map<number, PromiseWithResolvers<void>>();
-  #callCount = 0;
+  readonly #calls = new ThreadCalls<void>();
   readonly #views = new Set<SqliteView>();
 
-  private constructor(options: SqliteBackendOptions, worker: Worker, shared: SharedState) {
-    this.#folder = options.folder;
+  constructor(options: SqliteBackendOptions, worker: Worker, shared: SharedState) {
     this.#options = options;
     this.#generation = options.generation;
     this.#worker = worker;
@@ -135,15 +133,11 @@ export class SqliteBackend implements Backend {
 
   /** Opens an existing generation. @throws EnvironmentError */
   static async open(options: SqliteBackendOptions): Promise<SqliteBackend> {
-    const shared = makeShared();
-    const state = sharedState(shared);
-    state.words[WORD.generation] = options.generation;
+    const shared = createSharedState();
+    shared.words[WORD.generation] = options.generation;
     const { folder, generation, unsafeNoFsync = false } = options;
     const workerData: WriterData = { folder, generation, shared, unsafeNoFsync };
-    const worker = startThread({
-      workerData,
-      name: "v3-writer",
-    });
+    const worker = startThread({ workerData, name: "v3-writer" });
     // The writer throws only on our own bugs, which must stop the process.
     worker.on("error", (error) => {
       throw error;
@@ -153,7 +147,7 @@ export class SqliteBackend implements Backend {
     });
     try {
       if (first.type === "failed") throw fromFailure(first.failure);
-      const backend = new SqliteBackend(options, worker, state);
+      const backend = new SqliteBackend(options, worker, shared);
       worker.on("message", (message: WriterMessage) => backend.#onMessage(message));
       return backend;
     } catch (error) {
@@ -288,7 +282,7 @@ export class SqliteBackend implements Backend {
   async makeDurable(): Promise<number> {
     this.commit();
     const { index } = this.#consistent;
-    await this.#call((call) => ({ type: "sync", call }));
+    await this.#call("sync");
     return index;
   }
 
@@ -305,7 +299,7 @@ export class SqliteBackend implements Backend {
       );
     this.commit();
     const barrier = createBarrier();
-    const view: SqliteView = new SqliteView(this.#folder, barrier, () => this.#views.delete(view));
+    const view: SqliteView = new SqliteView(this.#options.folder, barrier, () => this.#views.delete(view));
     this.#views.add(view);
     this.#send({ type: "view", barrier });
     return view;
@@ -315,11 +309,11 @@ export class SqliteBackend implements Backend {
     // The replacement has no free pages, and a copy of this file would take its generation number.
     if (this.#isReplacing) return;
     this.commit();
-    await this.#call((call) => ({ type: "defragment", call }));
+    await this.#call("defragment");
   }
 
   get path(): string {
-    return generationPath(this.#folder, this.#generation);
+    return generationPath(this.#options.folder, this.#generation);
   }
 
   /**
@@ -334,7 +328,7 @@ export class SqliteBackend implements Backend {
     this.#releaseCommitted();
     this.#isReplaced = true;
     const generation = this.#generation + 1;
-    promote(path, this.#folder, generation);
+    promote(path, this.#options.folder, generation);
     return SqliteBackend.open({ ...this.#options, generation });
   }
 
@@ -350,7 +344,7 @@ export class SqliteBackend implements Backend {
     this.#db.close();
     this.#send({ type: "close" });
     await this.#ended.promise;
-    if (this.#isReplaced) removeGeneration(this.#folder, this.#generation);
+    if (this.#isReplaced) removeGeneration(this.#options.folder, this.#generation);
   }
 
   #openFile(): [Database.Database, FileContents] {
@@ -417,13 +411,9 @@ export class SqliteBackend implements Backend {
     }
   }
 
-  #call(order: (call: number) => WriterCommand): Promise<void> {
+  #call(type: "sync" | "defragment"): Promise<void> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
-    const waiting = Promise.withResolvers<void>();
-    this.#callCount += 1;
-    this.#calls.set(this.#callCount, waiting);
-    this.#send(order(this.#callCount));
-    return waiting.promise;
+    return this.#calls.start((call) => this.#send({ type, call }));
   }
 
   #onMessage(message: WriterMessage): void {
@@ -434,14 +424,9 @@ export class SqliteBackend implements Backend {
       case "committed":
         this.#options.onCommit?.(message.seconds);
         break;
-      case "done": {
-        const { call, failure } = message;
-        const waiting = this.#calls.get(call);
-        this.#calls.delete(call);
-        if (failure === undefined) waiting?.resolve();
-        else waiting?.reject(fromFailure(failure));
+      case "done":
+        this.#calls.settle(message);
         break;
-      }
       case "failed":
         this.#failure = fromFailure(message.failure);
         this.#failing.resolve(this.#failure);
@@ -454,8 +439,8 @@ export class SqliteBackend implements Backend {
     }
   }
 
-  #send(order: WriterCommand, transfer: readonly ArrayBuffer[] = []): void {
-    this.#worker.postMessage(order, transfer);
+  #send(command: WriterCommand, transfer: readonly ArrayBuffer[] = []): void {
+    this.#worker.postMessage(command, transfer);
   }
 }
 

@@ -1,4 +1,5 @@
 /** The main thread's handle to a view of an SQLite backend. Each view reads on its own thread. */
+
 import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Worker } from "node:worker_threads";
@@ -6,26 +7,21 @@ import { nanoid } from "nanoid";
 import { EnvironmentError } from "../../../lib/errors.ts";
 import { threadStarter } from "../../../lib/start-thread.ts";
 import type { BackendView, BboltStream } from "./backend.ts";
-import { fromFailure, sqliteFailure } from "./sqlite-failure.ts";
-import type { ViewAnswer, ViewData, ViewOrder, ViewQuestion } from "./view-protocol.ts";
+import { sqliteFailure } from "./sqlite-failure.ts";
+import { ThreadCalls, type ThreadReply } from "./thread-calls.ts";
+import type { ViewCommand, ViewData, ViewRequest } from "./view-thread.ts";
 import { BARRIER, BARRIER_STATE } from "./writer-protocol.ts";
 
 const startThread = threadStarter(import.meta.url, "view-thread");
 
 const CHUNK_BYTES = 64 * 1024;
 
-interface Waiting {
-  readonly resolve: (value: number) => void;
-  readonly reject: (error: EnvironmentError) => void;
-}
-
 export class SqliteView implements BackendView {
   readonly #folder: string;
   readonly #barrier: Int32Array;
   readonly #worker: Worker;
-  readonly #waiting = new Map<number, Waiting>();
+  readonly #calls = new ThreadCalls<number>();
   readonly #onClose: () => void;
-  #calls = 0;
   #isClosed = false;
   #failure: EnvironmentError | undefined;
 
@@ -36,7 +32,7 @@ export class SqliteView implements BackendView {
     this.#onClose = onClose;
     const workerData: ViewData = { folder, barrier };
     this.#worker = startThread({ workerData, name: "v3-view" });
-    this.#worker.on("message", (answer: ViewAnswer) => this.#take(answer));
+    this.#worker.on("message", (reply: ThreadReply<number>) => this.#calls.settle(reply));
     // A view only reads, so the node can continue without it. Closing it releases the writer from the barrier.
     this.#worker.on("error", (cause) => {
       this.#failure = new EnvironmentError("view_failed", `cannot read the v3 database: ${cause.message}`, {
@@ -51,7 +47,7 @@ export class SqliteView implements BackendView {
     // Start-up removes leftover files with this prefix; see `write-file.ts`.
     const path = join(this.#folder, `tmp-${nanoid(8)}.snapshot`);
     try {
-      const size = await this.#ask({ type: "bbolt", path });
+      const size = await this.#call({ type: "bbolt", path });
       const file = await open(path, "r");
       await rm(path);
       return { size, chunks: SqliteView.#stream(file, size) };
@@ -62,11 +58,11 @@ export class SqliteView implements BackendView {
   }
 
   hash(): Promise<number> {
-    return this.#ask({ type: "hash" });
+    return this.#call({ type: "hash" });
   }
 
   hashKv(revision: number, compactRevision: number, isCompaction: boolean = false): Promise<number> {
-    return this.#ask({ type: "hashKv", revision, compactRevision, isCompaction });
+    return this.#call({ type: "hashKv", revision, compactRevision, isCompaction });
   }
 
   close(): void {
@@ -74,9 +70,8 @@ export class SqliteView implements BackendView {
     this.#isClosed = true;
     Atomics.store(this.#barrier, BARRIER_STATE, BARRIER.ended);
     Atomics.notify(this.#barrier, BARRIER_STATE);
-    this.#order({ type: "close" });
-    for (const { reject } of this.#waiting.values()) reject(this.#failure ?? closed());
-    this.#waiting.clear();
+    this.#send({ type: "close" });
+    this.#calls.rejectAll(this.#failure ?? closed());
     this.#onClose();
   }
 
@@ -95,25 +90,14 @@ export class SqliteView implements BackendView {
     }
   }
 
-  #ask(question: ViewQuestion): Promise<number> {
+  #call(request: ViewRequest): Promise<number> {
     if (this.#isClosed) return Promise.reject(this.#failure ?? closed());
-    const { promise, resolve, reject } = Promise.withResolvers<number>();
-    this.#calls += 1;
-    this.#waiting.set(this.#calls, { resolve, reject });
-    this.#order({ type: "ask", call: this.#calls, question });
-    return promise;
+    return this.#calls.start((call) => this.#send({ ...request, call }));
   }
 
-  #take({ call, value, failure }: ViewAnswer): void {
-    const waiting = this.#waiting.get(call);
-    this.#waiting.delete(call);
-    if (failure === undefined) waiting?.resolve(value);
-    else waiting?.reject(fromFailure(failure));
-  }
-
-  #order(order: ViewOrder): void {
+  #send(command: ViewCommand): void {
     // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a thread, not a window
-    this.#worker.postMessage(order);
+    this.#worker.postMessage(command);
   }
 }
 

@@ -1,5 +1,6 @@
 /** The thread of a view. It holds a read transaction at one commit and scans the database on request. */
-import { closeSync, openSync, rmSync, statfsSync, writeSync } from "node:fs";
+
+import { closeSync, openSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
 import type Database from "better-sqlite3";
@@ -10,8 +11,26 @@ import { generationPath } from "./generations.ts";
 import { hashKvOf, hashOf } from "./hashes.ts";
 import { type Failure, toFailure } from "./sqlite-failure.ts";
 import { FileContents, openFile } from "./sqlite-file.ts";
-import type { ViewAnswer, ViewData, ViewOrder, ViewQuestion } from "./view-protocol.ts";
+import type { ThreadReply } from "./thread-calls.ts";
 import { BARRIER, BARRIER_GENERATION, BARRIER_STATE } from "./writer-protocol.ts";
+
+export interface ViewData {
+  readonly folder: string;
+  readonly barrier: SharedArrayBuffer;
+}
+
+/** The reply is the size of the written bbolt file, or a hash. */
+export type ViewRequest =
+  | { readonly type: "bbolt"; readonly path: string }
+  | { readonly type: "hash" }
+  | {
+      readonly type: "hashKv";
+      readonly revision: number;
+      readonly compactRevision: number;
+      readonly isCompaction: boolean;
+    };
+
+export type ViewCommand = (ViewRequest & { readonly call: number }) | { readonly type: "close" };
 
 /** An idle view closes after this time, because SQLite's log grows while a view is open. */
 const IDLE_MS = 60_000;
@@ -54,16 +73,16 @@ class FileView {
     this.#contents.get("meta", new Uint8Array(1));
   }
 
-  answer(question: ViewQuestion): number {
-    switch (question.type) {
+  execute(request: ViewRequest): number {
+    switch (request.type) {
       case "bbolt":
-        return writeBbolt(this.#contents, question.path);
+        return writeBbolt(this.#contents, request.path);
       case "hash":
         return hashOf(this.#contents);
       case "hashKv":
-        return hashKvOf(this.#contents, question.revision, question.compactRevision, question.isCompaction);
+        return hashKvOf(this.#contents, request.revision, request.compactRevision, request.isCompaction);
       default:
-        return unreachable(question);
+        return unreachable(request);
     }
   }
 
@@ -85,7 +104,7 @@ function writeBbolt(contents: FileContents, path: string): number {
   }
   const file = openSync(path, "wx", 0o600);
   try {
-    for (const chunk of chunks()) for (let at = 0; at < chunk.length; ) at += writeSync(file, chunk, at);
+    for (const chunk of chunks()) writeFileSync(file, chunk);
     return size;
   } catch (error) {
     rmSync(path, { force: true });
@@ -122,19 +141,19 @@ function expire(): void {
   failure = toFailure("", CLOSED);
 }
 
-function answer(call: number, question: ViewQuestion): ViewAnswer {
-  if (view === undefined) return { call, value: 0, failure: failure ?? toFailure("", CLOSED) };
+function execute(call: number, request: ViewRequest): ThreadReply<number> {
+  if (view === undefined) return { call, failure: failure ?? toFailure("", CLOSED) };
   try {
-    return { call, value: view.answer(question), failure: undefined };
+    return { call, value: view.execute(request) };
   } catch (error) {
-    return { call, value: 0, failure: toFailure(view.path, error) };
+    return { call, failure: toFailure(view.path, error) };
   }
 }
 
-port.on("message", (order: ViewOrder) => {
+port.on("message", (command: ViewCommand) => {
   clearTimeout(idle);
-  if (order.type === "ask") {
-    port.postMessage(answer(order.call, order.question));
+  if (command.type !== "close") {
+    port.postMessage(execute(command.call, command));
     idle = setTimeout(expire, IDLE_MS);
     return;
   }

@@ -1,10 +1,12 @@
 /** The messages and shared memory between a backend and its writer thread. */
+
 import type { Failure } from "./sqlite-failure.ts";
+import type { ThreadReply } from "./thread-calls.ts";
 
 export interface WriterData {
   readonly folder: string;
   readonly generation: number;
-  readonly shared: SharedArrayBuffer;
+  readonly shared: SharedState;
   readonly unsafeNoFsync: boolean;
 }
 
@@ -23,7 +25,7 @@ export type WriterMessage =
   | { readonly type: "ready" }
   /** `seconds` is the duration of the commit. */
   | { readonly type: "committed"; readonly seconds: number }
-  | { readonly type: "done"; readonly call: number; readonly failure: Failure | undefined }
+  | ({ readonly type: "done" } & ThreadReply<void>)
   /** The writer has stopped writing. */
   | { readonly type: "failed"; readonly failure: Failure }
   | { readonly type: "closed" };
@@ -46,19 +48,10 @@ export interface SharedState {
   readonly numbers: Float64Array;
 }
 
-export function makeShared(): SharedArrayBuffer {
-  return new SharedArrayBuffer(
-    WORDS * Int32Array.BYTES_PER_ELEMENT + NUMBERS * Float64Array.BYTES_PER_ELEMENT,
-  );
-}
-
-export function sharedState(buffer: SharedArrayBuffer): SharedState {
-  const wordsBytes = WORDS * Int32Array.BYTES_PER_ELEMENT;
-  return {
-    words: new Int32Array(buffer, 0, WORDS),
-    numbers: new Float64Array(buffer, wordsBytes, NUMBERS),
-  };
-}
+export const createSharedState = (): SharedState => ({
+  words: new Int32Array(new SharedArrayBuffer(WORDS * Int32Array.BYTES_PER_ELEMENT)),
+  numbers: new Float64Array(new SharedArrayBuffer(NUMBERS * Float64Array.BYTES_PER_ELEMENT)),
+});
 
 /** The states of the barrier at which the writer waits for a new view. */
 export const BARRIER = {

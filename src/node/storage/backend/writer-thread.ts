@@ -20,7 +20,6 @@ import {
   BARRIER_STATE,
   BARRIER_WAIT_MS,
   NUMBER,
-  sharedState,
   WORD,
   type WriterCommand,
   type WriterData,
@@ -35,7 +34,7 @@ const CHECKPOINT_BYTES = 16 * 1024 * 1024;
 
 const port = must(parentPort, () => "this file is a thread, not a program");
 const { folder, generation: firstGeneration, shared, unsafeNoFsync } = workerData as WriterData;
-const { words, numbers } = sharedState(shared);
+const { words, numbers } = shared;
 const send = (message: WriterMessage): void => port.postMessage(message);
 
 class Writer {
@@ -44,7 +43,6 @@ class Writer {
   #target: FileWriter;
   /** The file descriptor of SQLite's log. */
   #log: number;
-  #inTransaction = false;
   #logBytes = 0;
 
   constructor() {
@@ -57,15 +55,14 @@ class Writer {
   }
 
   chunk(bytes: Uint8Array): void {
-    this.#begin();
+    if (!this.#db.inTransaction) this.#db.exec("BEGIN IMMEDIATE");
     readBatch(bytes, this.#target);
     this.#logBytes += bytes.length;
   }
 
   commit(batch: number): void {
     const start = performance.now();
-    if (this.#inTransaction) this.#db.exec("COMMIT");
-    this.#inTransaction = false;
+    if (this.#db.inTransaction) this.#db.exec("COMMIT");
     const seconds = (performance.now() - start) / 1000;
     this.#publishSizes();
     Atomics.store(words, WORD.committed, batch);
@@ -122,12 +119,6 @@ class Writer {
     this.#close();
   }
 
-  #begin(): void {
-    if (this.#inTransaction) return;
-    this.#db.exec("BEGIN IMMEDIATE");
-    this.#inTransaction = true;
-  }
-
   #close(): void {
     closeSync(this.#log);
     this.#db.close();
@@ -173,7 +164,7 @@ function execute(command: WriterCommand, to: Writer): void {
       break;
     case "sync":
       to.sync();
-      send({ type: "done", call: command.call, failure: undefined });
+      send({ type: "done", call: command.call, value: undefined });
       break;
     case "defragment": {
       let copy: string;
@@ -185,7 +176,7 @@ function execute(command: WriterCommand, to: Writer): void {
         break;
       }
       to.replaceWith(copy);
-      send({ type: "done", call: command.call, failure: undefined });
+      send({ type: "done", call: command.call, value: undefined });
       break;
     }
     case "view":

@@ -2,12 +2,12 @@
  * Reads the buckets of a bbolt file that is not being written. Files may come from other members, so every offset and
  * length is validated, and an error names the damaged page. Pure.
  */
+import { compareBytes } from "../../../lib/bytes.ts";
 import { RefusedError } from "../../../lib/errors.ts";
 import { utf8Decode, utf8Encode } from "../../../lib/utf8.ts";
 import {
   BUCKET_ELEMENT,
   BUCKET_HEAD_BYTES,
-  compareBytes,
   ELEMENT_BYTES,
   META_BYTES,
   type Meta,
@@ -49,11 +49,6 @@ export interface BboltSource {
   readonly size: number;
   /** Returns fewer bytes only if the file has shrunk. The result must not be overwritten later. */
   read(at: number, length: number): Uint8Array;
-}
-
-/** A file in memory. */
-export function bboltBytes(name: string, bytes: Uint8Array): BboltSource {
-  return { name, size: bytes.length, read: (at, length) => bytes.subarray(at, at + length) };
 }
 
 export class BboltDatabase {

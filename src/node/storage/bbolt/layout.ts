@@ -2,8 +2,10 @@
  * Assigns page ids to a tree before any page is written, because a bbolt file's header contains its size. Leaves come
  * first, then the branches level by level. The last page is the root. Pure.
  */
+
 import { assert } from "../../../lib/assert.ts";
-import { compareBytes, ELEMENT_BYTES, KEY_BYTES_MAX, PAGE_HEAD_BYTES, VALUE_BYTES_MAX } from "./format.ts";
+import { compareBytes } from "../../../lib/bytes.ts";
+import { ELEMENT_BYTES, KEY_BYTES_MAX, PAGE_HEAD_BYTES, VALUE_BYTES_MAX } from "./format.ts";
 
 export const PAGE_SIZE = 4096;
 

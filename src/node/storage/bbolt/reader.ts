@@ -5,7 +5,7 @@ import { BboltDatabase } from "./database.ts";
 export class BboltReader extends BboltDatabase {
   readonly #fd: number;
 
-  private constructor(path: string, fd: number) {
+  constructor(path: string, fd: number) {
     super({ name: path, size: fstatSync(fd).size, read: (at, length) => readFrom(fd, at, length) });
     this.#fd = fd;
   }

@@ -2,12 +2,13 @@
  * Streams a bbolt file that etcd can open. It takes two passes over the items: the first computes the layout, and the
  * second writes the pages. Pure.
  */
+
 import { assert } from "../../../lib/assert.ts";
+import { compareBytes, concatBytes } from "../../../lib/bytes.ts";
 import { utf8Encode } from "../../../lib/utf8.ts";
 import {
   BUCKET_ELEMENT,
   BUCKET_HEAD_BYTES,
-  compareBytes,
   ELEMENT_BYTES,
   metaPage,
   PAGE_HEAD_BYTES,
@@ -59,13 +60,8 @@ interface PlannedBucket {
   readonly value: Uint8Array;
 }
 
-/** The whole file, in chunks of whole pages. @param txid Of the newer meta page; at least 1. */
-export function bboltFile(buckets: readonly BboltBucket[], txid: number): Generator<Uint8Array> {
-  return layOutFile(buckets, txid).chunks();
-}
-
 /** Runs the first pass; `chunks` runs the second. @param txid The newer meta page's transaction id, at least 1. */
-export function layOutFile(buckets: readonly BboltBucket[], txid: number): BboltFile {
+export function layOutFile(buckets: readonly BboltBucket[], txid: number = 1): BboltFile {
   const planned: PlannedBucket[] = [];
   let next = 2;
   const sorted = buckets
@@ -195,21 +191,9 @@ function* chunksOf(pages: Iterable<Uint8Array>): Generator<Uint8Array> {
     buffered.push(page);
     bytes += page.length;
     if (bytes < CHUNK_BYTES) continue;
-    yield joined(buffered, bytes);
+    yield concatBytes(buffered);
     buffered = [];
     bytes = 0;
   }
-  if (bytes > 0) yield joined(buffered, bytes);
-}
-
-function joined(pages: readonly Uint8Array[], bytes: number): Uint8Array {
-  const [only] = pages;
-  if (only !== undefined && pages.length === 1) return only;
-  const chunk = new Uint8Array(bytes);
-  let at = 0;
-  for (const page of pages) {
-    chunk.set(page, at);
-    at += page.length;
-  }
-  return chunk;
+  if (bytes > 0) yield concatBytes(buffered);
 }

@@ -48,7 +48,7 @@ export class SnapshotFolder {
   /** The index of the newest snapshot recorded in the log. Newer files may be unusable and must not displace it. */
   #newestRecorded = 0;
 
-  private constructor(directory: string, logger: Logger, metrics: SnapshotMetrics | undefined) {
+  constructor(directory: string, logger: Logger, metrics: SnapshotMetrics | undefined) {
     this.#directory = directory;
     this.#metrics = metrics;
     this.#logger = logger.named("snap/snapshotter.go");

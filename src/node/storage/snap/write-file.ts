@@ -49,10 +49,8 @@ async function writeAll(
 ): Promise<void> {
   let unsynced = 0;
   for await (const chunk of chunks) {
-    for (let at = 0; at < chunk.length; ) {
-      const { bytesWritten } = await attempt(path, file.write(chunk, at));
-      at += bytesWritten;
-    }
+    // Unlike `write`, `appendFile` continues after a short write.
+    await attempt(path, file.appendFile(chunk));
     unsynced += chunk.length;
     if (unsynced >= SYNC_EVERY_BYTES) {
       await attempt(path, file.datasync());

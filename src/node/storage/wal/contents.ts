@@ -128,10 +128,7 @@ export function decoded<T>(record: PlacedRecord, decode: (data: Uint8Array) => T
   }
 }
 
-/**
- * The snapshot marks that may be started from: not beyond the last commit index stored. Oldest first.
- * @throws EnvironmentError wal_corrupt, wal_mismatch
- */
+/** Implements `validMarks`. @throws EnvironmentError wal_corrupt, wal_mismatch */
 export function readMarks(directory: string): SnapshotMark[] {
   const first = listSegments(directory)[0];
   if (first === undefined) throw mismatch(directory, "there are no segments");

@@ -66,11 +66,6 @@ interface Piece {
   readonly start: number;
 }
 
-interface Waiting {
-  readonly resolve: () => void;
-  readonly reject: (error: EnvironmentError) => void;
-}
-
 export class FileWal implements Wal {
   readonly #directory: string;
   readonly #logger: Logger;
@@ -90,7 +85,7 @@ export class FileWal implements Wal {
   #pieces: Piece[] = [{ begins: undefined, start: 0 }];
   /** The start of the current segment relative to the encoder's buffer. It is negative after a flush. */
   #segmentStart: number;
-  #waiting: Waiting[] = [];
+  #waiting: PromiseWithResolvers<void>[] = [];
   /** Set while the flush loop runs. */
   #flushing: Promise<void> | undefined;
   /** The timer for UNSYNCED_MS_MAX. */
@@ -201,10 +196,10 @@ export class FileWal implements Wal {
   }
 
   #flushed(): Promise<void> {
-    const { promise, resolve, reject } = Promise.withResolvers<void>();
-    this.#waiting.push({ resolve, reject });
+    const flushed = Promise.withResolvers<void>();
+    this.#waiting.push(flushed);
     this.#flushing ??= this.#flush();
-    return promise;
+    return flushed.promise;
   }
 
   /** Writes until no caller is waiting. Never rejects. */
@@ -230,7 +225,7 @@ export class FileWal implements Wal {
   }
 
   /** Rejects all further writes, because the state of the disk is unknown after a failed write or sync. */
-  #fail(failure: EnvironmentError, waiting: readonly Waiting[]): void {
+  #fail(failure: EnvironmentError, waiting: readonly PromiseWithResolvers<void>[]): void {
     this.#failure = failure;
     for (const { reject } of [...waiting, ...this.#waiting]) reject(failure);
     this.#waiting = [];

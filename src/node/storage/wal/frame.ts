@@ -8,7 +8,7 @@ import { RecordType } from "./record.ts";
 export const FRAME_HEAD_BYTES = 8;
 
 /** The unit that a disk writes atomically. A power failure may drop any sector of a write. */
-const SECTOR_BYTES = 512;
+export const SECTOR_BYTES = 512;
 
 export interface FrameHead {
   /** The record size without padding. */

@@ -1,12 +1,7 @@
 /** The interface of the write-ahead log. The file format is etcd's (`server/storage/wal`). */
+import type { Metadata } from "../../../wire/proto/metadata.ts";
 import type { ConfState } from "../../raft/conf.ts";
 import type { Entry, HardState } from "../../raft/message.ts";
-
-/** The owner of the log (etcdserverpb.Metadata), written at the start of each segment. */
-export interface WalMetadata {
-  readonly nodeId: bigint;
-  readonly clusterId: bigint;
-}
 
 /** The log's reference to a snapshot file. */
 export interface SnapshotMark {
@@ -16,7 +11,7 @@ export interface SnapshotMark {
 }
 
 export interface WalContents {
-  readonly metadata: WalMetadata;
+  readonly metadata: Metadata;
   /** The last hard state written. */
   readonly hardState: HardState;
   /** The entries after the requested snapshot, without gaps. */

@@ -1,7 +1,9 @@
 /** The segment that is open for writing. Writes and syncs run off the main thread. */
+
 import { close, constants, fdatasync, ftruncate, open, writev } from "node:fs";
 import { promisify } from "node:util";
-import { lockSegment, type SegmentLock } from "./segment-lock.ts";
+import Database from "better-sqlite3";
+import { codeOf } from "../../../lib/errors.ts";
 
 const openFile = promisify(open);
 const closeFile = promisify(close);
@@ -27,10 +29,10 @@ export class SegmentFile {
   #filled: number;
   readonly #reserved: number;
   readonly #isDurable: boolean;
-  #lock: SegmentLock | undefined;
+  #lock: Database.Database | undefined;
   #offset: number;
 
-  private constructor(fd: number, offset: number, reserved: number, isDurable: boolean) {
+  constructor(fd: number, offset: number, reserved: number, isDurable: boolean) {
     this.#isDurable = isDurable;
     this.#fd = fd;
     this.#offset = offset;
@@ -132,4 +134,27 @@ function after(buffers: readonly Uint8Array[], count: number): Uint8Array[] {
     rest = Math.max(0, rest - buffer.length);
   }
   return left;
+}
+
+/**
+ * Keeps etcd from opening the segment. etcd takes an fcntl lock on each whole segment and fails if it cannot
+ * (`client/pkg/fileutil/lock_linux.go`). Node has no such call, but SQLite does. It locks bytes far past the end of the
+ * file before it finds that the file is not a database, and keeps the lock in exclusive mode. It writes nothing.
+ *
+ * Closing any descriptor of the file in this process releases the lock.
+ * @throws Error if another process has locked the file.
+ */
+export function lockSegment(path: string): Database.Database {
+  const database = new Database(path, { readonly: true, fileMustExist: true, timeout: 0 });
+  try {
+    database.pragma("locking_mode = EXCLUSIVE");
+    database.prepare("SELECT 1 FROM sqlite_master").get();
+  } catch (error) {
+    if (codeOf(error).startsWith("SQLITE_BUSY")) {
+      database.close();
+      throw new Error(`another process (an etcd?) has locked ${path}; stop it first`, { cause: error });
+    }
+    // SQLITE_NOTADB is expected. Any other error means a file system without locks, which etcd cannot use either.
+  }
+  return database;
 }

@@ -1,11 +1,10 @@
 /** Reads the frames of one segment through a sliding window, to bound memory use. */
+
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
-import { FRAME_HEAD_BYTES, type FrameHead, isGap, isTorn, readFrameHead } from "./frame.ts";
+import { FRAME_HEAD_BYTES, type FrameHead, isGap, isTorn, readFrameHead, SECTOR_BYTES } from "./frame.ts";
 import { corrupt } from "./wal-error.ts";
 
 const WINDOW_BYTES = 1024 * 1024;
-/** As much as a decision about free space looks at. */
-const SECTOR_BYTES = 512;
 /** No valid record is longer, because a peer message has at most 512 MiB. */
 const RECORD_BYTES_MAX = 512 * 1024 * 1024;
 

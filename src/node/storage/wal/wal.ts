@@ -1,16 +1,17 @@
 /** Creates and opens the write-ahead log, a folder of segments in etcd's format (`server/storage/wal`). */
+
 import { constants } from "node:fs";
-import { copyFile, open, readdir, rename, rm } from "node:fs/promises";
+import { copyFile, readdir, rename, rm } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { makeDirectory } from "../../../lib/make-directory.ts";
-import { syncDirectory } from "../../../lib/sync-directory.ts";
-import { encodeMetadata } from "../../../wire/proto/metadata.ts";
+import { syncDirectory, syncPath } from "../../../lib/sync-directory.ts";
+import { encodeMetadata, type Metadata } from "../../../wire/proto/metadata.ts";
 import { EMPTY_HARD_STATE } from "../../raft/message.ts";
 import { readContents, readMarks, type WalStart } from "./contents.ts";
 import { RecordEncoder } from "./encoder.ts";
 import { FileWal, SEGMENT_BYTES, type WalOptions } from "./file-wal.ts";
 import { type LogEnd, listSegments } from "./log-reader.ts";
-import type { SnapshotMark, Wal, WalContents, WalMetadata, WalWrite } from "./ports.ts";
+import type { SnapshotMark, Wal, WalContents, WalWrite } from "./ports.ts";
 import { SegmentFile } from "./segment-file.ts";
 import { formatSegmentName } from "./segment-name.ts";
 import { unusable } from "./wal-error.ts";
@@ -31,7 +32,7 @@ export function walExists(directory: string): boolean {
  */
 export async function createWal(
   options: WalOptions,
-  metadata: WalMetadata,
+  metadata: Metadata,
   initial: WalWrite = { entries: [], hardState: undefined },
 ): Promise<Wal> {
   const directory = resolve(options.directory);
@@ -134,12 +135,7 @@ async function repair({ logger }: WalOptions, { path, offset, size }: LogEnd): P
   const log = logger.named("wal/repair.go");
   log.info("repairing", { path });
   await copyFile(path, broken, constants.COPYFILE_FICLONE);
-  const copy = await open(broken, "r");
-  try {
-    await copy.sync();
-  } finally {
-    await copy.close();
-  }
+  syncPath(broken);
   await syncDirectory(dirname(path));
   log.warn("repaired: the last write was cut off, and was not acknowledged to anybody", {
     path,

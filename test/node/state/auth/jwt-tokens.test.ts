@@ -3,7 +3,7 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
-import { type JwtTokens, openJwtTokens } from "../../../../src/node/state/auth/jwt-tokens.ts";
+import { JwtTokens } from "../../../../src/node/state/auth/jwt-tokens.ts";
 import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-jwt-"));
@@ -46,7 +46,7 @@ interface Given {
 
 function open(signMethod: string, given: Given = {}): JwtTokens {
   const keys = KEYS[signMethod.slice(0, 2) as keyof typeof KEYS];
-  return openJwtTokens({ type: "jwt", signMethod, ttlMs: 60_000, unknown: [], ...keys, ...given });
+  return new JwtTokens({ type: "jwt", signMethod, ttlMs: 60_000, unknown: [], ...keys, ...given });
 }
 
 afterEach(() => {

@@ -4,10 +4,12 @@ import { NEVER_COMPACTED } from "../../../../src/node/state/mvcc/key-store.ts";
 import { decodeRevisionKey } from "../../../../src/node/storage/backend/revision-key.ts";
 import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
+import { runToEnd } from "../../../support/run-to-end.ts";
 import { PlainLeases } from "./support/leases.ts";
 import { deleteOf, putOf, rangeOf } from "./support/requests.ts";
 
-const open = (backend: MemoryBackend): KeySpace => KeySpace.open(backend, new PlainLeases(new Set()));
+const open = (backend: MemoryBackend): KeySpace =>
+  runToEnd(KeySpace.opening(backend, new PlainLeases(new Set())));
 
 function finish(space: KeySpace): void {
   while (space.compactSlice());

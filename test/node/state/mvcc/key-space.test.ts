@@ -1,4 +1,5 @@
 /** What is of the keyspace as a whole; its answers are held to a model in against-model.test.ts. */
+
 import { describe, expect, test } from "vitest";
 import { KeySpace } from "../../../../src/node/state/mvcc/key-space.ts";
 import { NEVER_COMPACTED } from "../../../../src/node/state/mvcc/key-store.ts";
@@ -6,6 +7,7 @@ import { encodeRevisionKey } from "../../../../src/node/storage/backend/revision
 import { decodeKeyValue } from "../../../../src/wire/proto/gen/kv.ts";
 import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
+import { runToEnd } from "../../../support/run-to-end.ts";
 import { PlainLeases } from "./support/leases.ts";
 import { deleteOf, putOf, rangeOf } from "./support/requests.ts";
 
@@ -13,7 +15,7 @@ const LEASE = 7n;
 const leases = (): PlainLeases => new PlainLeases(new Set([LEASE]));
 
 test("nothing was put yet: revision 1, nothing compacted", () => {
-  const space = KeySpace.open(new MemoryBackend(), leases());
+  const space = runToEnd(KeySpace.opening(new MemoryBackend(), leases()));
   expect([space.revision, space.compactRevision, space.finishedCompactRevision, space.keyCount]).toEqual([
     1,
     NEVER_COMPACTED,
@@ -25,7 +27,7 @@ test("nothing was put yet: revision 1, nothing compacted", () => {
 
 describe("a lone put", () => {
   test("asks for the lease before it asks for what is to be kept", () => {
-    const space = KeySpace.open(new MemoryBackend(), leases());
+    const space = runToEnd(KeySpace.opening(new MemoryBackend(), leases()));
     expect(() => space.put(putOf("a", "", { lease: 8n, ignoreValue: true }))).toThrow(
       RPC_ERRORS.leaseNotFound,
     );
@@ -37,7 +39,7 @@ describe("a lone put", () => {
 
   test("does not keep the bytes of the request", () => {
     const backend = new MemoryBackend();
-    const space = KeySpace.open(backend, leases());
+    const space = runToEnd(KeySpace.opening(backend, leases()));
     const request = putOf("key", "value");
     space.put(request);
     request.key.fill(0);
@@ -51,14 +53,14 @@ describe("a lone put", () => {
 
 function storedOf(key: string, value: string): Uint8Array | undefined {
   const backend = new MemoryBackend();
-  KeySpace.open(backend, leases()).put(putOf(key, value));
+  runToEnd(KeySpace.opening(backend, leases())).put(putOf(key, value));
   return backend.getRevision(2, 0);
 }
 
 describe("leases", () => {
   test("a key goes from one to the other, and leaves it when it is put without one or deleted", () => {
     const all = new PlainLeases(new Set([LEASE, 8n]));
-    const space = KeySpace.open(new MemoryBackend(), all);
+    const space = runToEnd(KeySpace.opening(new MemoryBackend(), all));
     space.put(putOf("a", "", { lease: LEASE }));
     space.put(putOf("b", "", { lease: LEASE }));
     expect(all.leaseOf).toEqual(
@@ -76,7 +78,7 @@ describe("leases", () => {
 
   test("the end of one deletes its keys in order, as one revision; none, where they are gone", () => {
     const backend = new MemoryBackend();
-    const space = KeySpace.open(backend, leases());
+    const space = runToEnd(KeySpace.opening(backend, leases()));
     for (const key of ["b", "a", "c"]) space.put(putOf(key, "", { lease: LEASE }));
     space.deleteRange(deleteOf("c"));
     space.deleteKeys(["c", "b", "a"]);
@@ -96,16 +98,16 @@ describe("leases", () => {
 
   test("keys of leases that are gone are read all the same", () => {
     const backend = new MemoryBackend();
-    KeySpace.open(backend, leases()).put(putOf("a", "", { lease: LEASE }));
+    runToEnd(KeySpace.opening(backend, leases())).put(putOf("a", "", { lease: LEASE }));
     const none = new PlainLeases(new Set());
-    expect(KeySpace.open(backend, none).keyCount).toBe(1);
+    expect(runToEnd(KeySpace.opening(backend, none)).keyCount).toBe(1);
     expect(none.leaseOf.size).toBe(0);
   });
 });
 
 test("it is opened in slices", () => {
   const backend = new MemoryBackend();
-  const space = KeySpace.open(backend, leases());
+  const space = runToEnd(KeySpace.opening(backend, leases()));
   for (let at = 0; at < 10_000; at += 1) space.put(putOf(String(at % 3000), String(at)));
   const opening = KeySpace.opening(backend, leases());
   let slices = 0;
@@ -119,10 +121,10 @@ test("it is opened in slices", () => {
 
 test("what `snapshot restore --bump-revision` leaves behind is no key that anybody sees", () => {
   const backend = new MemoryBackend();
-  KeySpace.open(backend, leases()).put(putOf("a"));
+  runToEnd(KeySpace.opening(backend, leases())).put(putOf("a"));
   backend.putRevision(1002, 0, false, new Uint8Array(0));
   backend.put("meta", "scheduledCompactRev", encodeRevisionKey(1002, 0, false));
-  const space = KeySpace.open(backend, leases());
+  const space = runToEnd(KeySpace.opening(backend, leases()));
   expect([space.revision, space.compactRevision]).toEqual([1002, 1002]);
   while (space.compactSlice());
   expect(space.range(rangeOf("\0", "\0")).count).toBe(1);
@@ -131,7 +133,7 @@ test("what `snapshot restore --bump-revision` leaves behind is no key that anybo
 
 test("a backend that has lost a revision is not answered from", () => {
   const backend = new MemoryBackend();
-  const space = KeySpace.open(backend, leases());
+  const space = runToEnd(KeySpace.opening(backend, leases()));
   space.put(putOf("a"));
   backend.deleteRevisions([{ main: 2, sub: 0 }]);
   expect(() => space.range(rangeOf("a"))).toThrow("the backend has no revision 2/0, which the index has");

@@ -1,11 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import {
-  compareBytes,
-  indexedFields,
-  keyOf,
-  withoutValue,
-} from "../../../../src/node/state/mvcc/key-value.ts";
+import { compareBytes } from "../../../../src/lib/bytes.ts";
+import { indexedFields, keyOf, withoutValue } from "../../../../src/node/state/mvcc/key-value.ts";
 import { decodeKeyValue, encodeKeyValue, newKeyValue } from "../../../../src/wire/proto/gen/kv.ts";
 
 const bytes = fc.uint8Array({ maxLength: 300, size: "max" });

@@ -1,4 +1,5 @@
 /** One test for each rule of a range; what they make together is held to a model in against-model.test.ts. */
+
 import { describe, expect, test } from "vitest";
 import { latin1Of } from "../../../../src/lib/latin1.ts";
 import { KeySpace } from "../../../../src/node/state/mvcc/key-space.ts";
@@ -6,11 +7,12 @@ import { decodeKeyValue } from "../../../../src/wire/proto/gen/kv.ts";
 import type { RangeRequest, RangeResponse } from "../../../../src/wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
+import { runToEnd } from "../../../support/run-to-end.ts";
 import { PlainLeases } from "./support/leases.ts";
 import { deleteOf, putOf, rangeOf } from "./support/requests.ts";
 
 function keySpace(): KeySpace {
-  return KeySpace.open(new MemoryBackend(), new PlainLeases(new Set()));
+  return runToEnd(KeySpace.opening(new MemoryBackend(), new PlainLeases(new Set())));
 }
 
 /** `a=1 b=2 of 5 more @7`: what there is, of how many, whether there is more, and the header's revision. */

@@ -1,4 +1,5 @@
 /** One test for each rule of transactions; what they make together is held to a model in against-model.test.ts. */
+
 import { describe, expect, test } from "vitest";
 import { latin1Of } from "../../../../src/lib/latin1.ts";
 import { KeySpace } from "../../../../src/node/state/mvcc/key-space.ts";
@@ -16,13 +17,14 @@ import {
 import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
 import { decoded } from "../../../../src/wire/proto/wire.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
+import { runToEnd } from "../../../support/run-to-end.ts";
 import { PlainLeases } from "./support/leases.ts";
 import { compareOf, deleteOp, putOf, putOp, rangeOp, txnOf, txnOp } from "./support/requests.ts";
 
 const LEASE = 7n;
 
 function keySpace(...keys: readonly string[]): KeySpace {
-  const space = KeySpace.open(new MemoryBackend(), new PlainLeases(new Set([LEASE])));
+  const space = runToEnd(KeySpace.opening(new MemoryBackend(), new PlainLeases(new Set([LEASE]))));
   for (const key of keys) space.put(putOf(key, key.toUpperCase()));
   return space;
 }

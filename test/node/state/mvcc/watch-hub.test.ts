@@ -1,17 +1,19 @@
 /** One test for each rule of watches; what they make together is held to a model in watches-against-model.test.ts. */
+
 import { describe, expect, test } from "vitest";
 import { KeySpace } from "../../../../src/node/state/mvcc/key-space.ts";
 import type { WatchBatch } from "../../../../src/node/state/mvcc/watch-event.ts";
 import type { WatchOptions } from "../../../../src/node/state/mvcc/watch-group.ts";
 import { type Watch, WatchHub } from "../../../../src/node/state/mvcc/watch-hub.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
+import { runToEnd } from "../../../support/run-to-end.ts";
 import { PlainLeases } from "./support/leases.ts";
 import { deleteOf, deleteOp, putOf, putOp, txnOf } from "./support/requests.ts";
 import { Watcher } from "./support/watcher.ts";
 
 class Lab {
   readonly backend: MemoryBackend = new MemoryBackend();
-  readonly space: KeySpace = KeySpace.open(this.backend, new PlainLeases(new Set()));
+  readonly space: KeySpace = runToEnd(KeySpace.opening(this.backend, new PlainLeases(new Set())));
   readonly hub: WatchHub = new WatchHub(this.space);
 
   watch(watcher: Watcher, key: string, more: Partial<WatchOptions> = {}): Watch {
@@ -316,7 +318,7 @@ test("when a snapshot takes the place of the keyspace, all that it has more is t
   const watch = lab.watch(watcher, "a", { rangeEnd: "\0" });
   const future = lab.watch(watcher, "a", { startRevision: 9 });
   lab.put("a", "1");
-  const other = KeySpace.open(lab.backend, new PlainLeases(new Set()));
+  const other = runToEnd(KeySpace.opening(lab.backend, new PlainLeases(new Set())));
   other.put(putOf("b", "2"));
   lab.hub.moveTo(other);
   expect([watch.isSynced, future.isSynced]).toEqual([false, true]);

@@ -16,6 +16,7 @@ import {
 } from "../../../../src/wire/proto/gen/raft-internal.ts";
 import type { V3Kind, V3Requests, V3Response } from "../../../../src/wire/proto/v3-requests.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
+import { runToEnd } from "../../../support/run-to-end.ts";
 
 export const OPTIONS: V3Options = {
   leases: { minTtl: 2, retryMs: 7000, checkpointMs: undefined, isCheckpointKept: true },
@@ -33,11 +34,11 @@ export class Member {
 
   constructor(options: Partial<V3Options> = {}) {
     this.options = { ...OPTIONS, auth: { ...OPTIONS.auth, tokens: new SimpleTokens(300_000) }, ...options };
-    this.machine = V3Machine.open(this.backend, this.options);
+    this.machine = runToEnd(V3Machine.opening(this.backend, this.options));
   }
 
   restart(): void {
-    this.machine = V3Machine.open(this.backend, this.options);
+    this.machine = runToEnd(V3Machine.opening(this.backend, this.options));
   }
 
   /** As the member that is asked does it. */

@@ -183,7 +183,7 @@ describe("the database of an etcd", () => {
       backend.setConsistentIndex(9, 1);
     });
     const { BboltReader } = await import("../../../../src/node/storage/bbolt/reader.ts");
-    const { bboltFile } = await import("../../../../src/node/storage/bbolt/writer.ts");
+    const { layOutFile } = await import("../../../../src/node/storage/bbolt/writer.ts");
     const { encodeRevisionKey } = await import("../../../../src/node/storage/backend/revision-key.ts");
     const reader = BboltReader.open(join(folder, "db"));
     const [item] = [...reader.items("key")];
@@ -192,7 +192,7 @@ describe("the database of an etcd", () => {
     const items = [false, true].map((isTombstone) => ({ key: encodeRevisionKey(2, 0, isTombstone), value }));
     writeFileSync(
       join(folder, "db"),
-      Buffer.concat([...bboltFile([{ name: "key", items: () => items }], 1)]),
+      Buffer.concat([...layOutFile([{ name: "key", items: () => items }], 1).chunks()]),
     );
     await expect(open(folder)).rejects.toThrow("has the revision 2/0 after 2/0");
     expect(files(folder)).toEqual(["db"]);

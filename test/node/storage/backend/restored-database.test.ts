@@ -5,8 +5,8 @@ import {
   type Restoring,
   restoredBuckets,
 } from "../../../../src/node/storage/backend/restored-database.ts";
-import { BboltDatabase, bboltBytes } from "../../../../src/node/storage/bbolt/database.ts";
-import { bboltFile } from "../../../../src/node/storage/bbolt/writer.ts";
+import { BboltDatabase, type BboltSource } from "../../../../src/node/storage/bbolt/database.ts";
+import { layOutFile } from "../../../../src/node/storage/bbolt/writer.ts";
 import { bboltOf, fill } from "./support/files.ts";
 
 const RESTORING: Restoring = {
@@ -32,7 +32,7 @@ async function database(): Promise<BboltDatabase> {
 
 function restored(from: BboltDatabase, restoring: Restoring): BboltDatabase {
   return new BboltDatabase(
-    bboltBytes("restored", Buffer.concat([...bboltFile(restoredBuckets(from, restoring), 1)])),
+    bboltBytes("restored", Buffer.concat([...layOutFile(restoredBuckets(from, restoring), 1).chunks()])),
   );
 }
 
@@ -71,3 +71,8 @@ test("a database without revisions is at none", async () => {
   expect(latestRevision(empty)).toBe(0);
   expect(bboltStatus(empty)).toMatchObject({ revision: 0, totalKey: 0 });
 });
+
+/** A file in memory. */
+function bboltBytes(name: string, bytes: Uint8Array): BboltSource {
+  return { name, size: bytes.length, read: (at, length) => bytes.subarray(at, at + length) };
+}

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { compareBytes } from "../../../../src/lib/bytes.ts";
 import { InvariantError } from "../../../../src/lib/errors.ts";
-import { compareBytes } from "../../../../src/node/storage/bbolt/format.ts";
 import { layOutTree } from "../../../../src/node/storage/bbolt/layout.ts";
 import type { BboltItem } from "../../../../src/node/storage/bbolt/writer.ts";
 import { bucket, contentsOf, reading, written } from "./support/databases.ts";

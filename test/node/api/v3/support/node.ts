@@ -1,4 +1,5 @@
 /** A cluster of one member in memory: what is proposed is applied at once, in the next turn of the event loop. */
+
 import type { DatabaseCopy, LeaseTimes, V3NodePort } from "../../../../../src/node/api/v3/node-port.ts";
 import type { Member } from "../../../../../src/node/membership/member.ts";
 import type { AuthTokens } from "../../../../../src/node/state/auth/auth-tokens.ts";
@@ -11,6 +12,7 @@ import { newInternalRaftRequest } from "../../../../../src/wire/proto/gen/raft-i
 import { RPC_ERRORS, type RpcError } from "../../../../../src/wire/proto/rpc-error.ts";
 import type { V3Kind, V3Requests, V3Responses } from "../../../../../src/wire/proto/v3-requests.ts";
 import { MemoryBackend } from "../../../../support/memory-backend.ts";
+import { runToEnd } from "../../../../support/run-to-end.ts";
 
 const MEMBER_ID = 0x8e9e05c52164694dn;
 const BCRYPT_COST = 4;
@@ -63,11 +65,13 @@ export class TestNode implements V3NodePort {
 
   constructor({ quotaBytes = Number.POSITIVE_INFINITY, tokens }: TestNodeOptions = {}) {
     this.tokens = tokens ?? { simple: new SimpleTokens(300_000), jwt: undefined };
-    this.machine = V3Machine.open(this.backend, {
-      leases: { minTtl: 2, retryMs: 7000, checkpointMs: undefined, isCheckpointKept: false },
-      auth: { tokens: this.tokens.simple, hashPassword: (password) => hashPassword(password, BCRYPT_COST) },
-      quotaBytes,
-    });
+    this.machine = runToEnd(
+      V3Machine.opening(this.backend, {
+        leases: { minTtl: 2, retryMs: 7000, checkpointMs: undefined, isCheckpointKept: false },
+        auth: { tokens: this.tokens.simple, hashPassword: (password) => hashPassword(password, BCRYPT_COST) },
+        quotaBytes,
+      }),
+    );
     this.machine.lessor.promote(performance.now(), 0);
     this.watches = new WatchHub(this.machine.kv);
     this.watches.onBehind = () => setImmediate(() => this.#catchUp());

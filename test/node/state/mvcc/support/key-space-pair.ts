@@ -1,4 +1,5 @@
 /** A keyspace and its model, to which the same is done. */
+
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
 import { bytesOfLatin1, latin1Of } from "../../../../../src/lib/latin1.ts";
@@ -19,6 +20,7 @@ import {
 } from "../../../../../src/wire/proto/gen/rpc.ts";
 import { RpcError } from "../../../../../src/wire/proto/rpc-error.ts";
 import { MemoryBackend } from "../../../../support/memory-backend.ts";
+import { runToEnd } from "../../../../support/run-to-end.ts";
 import * as arbitrary from "./arbitrary.ts";
 import { PlainLeases } from "./leases.ts";
 import { Model } from "./model.ts";
@@ -87,7 +89,7 @@ export class KeySpacePair {
   readonly ids: ReadonlySet<bigint> = new Set(arbitrary.LEASES.slice(0, -1));
   readonly model: Model = new Model(this.ids);
   leases: PlainLeases = new PlainLeases(this.ids);
-  keySpace: KeySpace = KeySpace.open(this.backend, this.leases);
+  keySpace: KeySpace = runToEnd(KeySpace.opening(this.backend, this.leases));
 
   do(step: Step): void {
     const { keySpace, model } = this;
@@ -136,7 +138,7 @@ export class KeySpacePair {
         break;
       case "restart":
         this.leases = new PlainLeases(this.ids);
-        this.keySpace = KeySpace.open(this.backend, this.leases);
+        this.keySpace = runToEnd(KeySpace.opening(this.backend, this.leases));
         break;
     }
     this.check();

@@ -1,4 +1,5 @@
 /** A keyspace with watches and a model of its history, which says what they are to be told. */
+
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
 import { bytesOfLatin1 } from "../../../../../src/lib/latin1.ts";
@@ -10,6 +11,7 @@ import { newKeyValue } from "../../../../../src/wire/proto/gen/kv.ts";
 import type { DeleteRangeRequest, PutRequest, TxnRequest } from "../../../../../src/wire/proto/gen/rpc.ts";
 import { RpcError } from "../../../../../src/wire/proto/rpc-error.ts";
 import { MemoryBackend } from "../../../../support/memory-backend.ts";
+import { runToEnd } from "../../../../support/run-to-end.ts";
 import * as arbitrary from "./arbitrary.ts";
 import { PlainLeases } from "./leases.ts";
 import { Model } from "./model.ts";
@@ -264,7 +266,7 @@ export class WatchPair {
   }
 
   #opened(): KeySpace {
-    return KeySpace.open(this.backend, new PlainLeases(this.ids));
+    return runToEnd(KeySpace.opening(this.backend, new PlainLeases(this.ids)));
   }
 
   /** Refused by ours: not done by the model, either. */

@@ -2,7 +2,11 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { BboltReader } from "../../../../../src/node/storage/bbolt/reader.ts";
-import { type BboltBucket, type BboltItem, bboltFile } from "../../../../../src/node/storage/bbolt/writer.ts";
+import {
+  type BboltBucket,
+  type BboltItem,
+  layOutFile,
+} from "../../../../../src/node/storage/bbolt/writer.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 
 /** @returns the path of a file that holds `bytes`. */
@@ -17,7 +21,7 @@ export function bucket(name: string, items: readonly BboltItem[] = []): BboltBuc
 }
 
 export function written(buckets: readonly BboltBucket[], txid = 7): Buffer {
-  return Buffer.concat([...bboltFile(buckets, txid)]);
+  return Buffer.concat([...layOutFile(buckets, txid).chunks()]);
 }
 
 /** Opens the file of these bytes for as long as `work` takes. */

@@ -1,12 +1,13 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { ExpiryQueue, type Queued } from "../../../../src/node/state/lease/expiry-queue.ts";
+import { Heap, type HeapItem } from "../../src/lib/heap.ts";
 
-interface Item extends Queued {
+interface Item extends HeapItem {
+  dueAt: number;
   readonly name: number;
 }
 
-const item = (name: number, dueAt: number): Item => ({ name, dueAt, place: -1 });
+const item = (name: number, dueAt: number): Item => ({ name, dueAt, heapIndex: -1 });
 
 test("against a sorted list: the first is due first, whatever is moved or taken out", () => {
   const step = fc.record({
@@ -18,12 +19,13 @@ test("against a sorted list: the first is due first, whatever is moved or taken 
     fc.property(fc.array(step, { maxLength: 100 }), (steps) => {
       const items = Array.from({ length: 31 }, (_, name) => item(name, 0));
       const inside = new Set<Item>();
-      const queue = new ExpiryQueue<Item>();
+      const queue = new Heap<Item>((a, b) => a.dueAt < b.dueAt);
       for (const { type, name, dueAt } of steps) {
         const one = items[name];
         if (one === undefined) continue;
         if (type === "set") {
-          queue.set(one, dueAt);
+          one.dueAt = dueAt;
+          queue.set(one);
           inside.add(one);
         } else if (type === "remove") {
           queue.remove(one);
@@ -40,7 +42,7 @@ test("against a sorted list: the first is due first, whatever is moved or taken 
         expect(queue.top?.dueAt).toBe(
           inside.size === 0 ? undefined : Math.min(...[...inside].map((o) => o.dueAt)),
         );
-        for (const other of items) expect(other.place === -1).toBe(!inside.has(other));
+        for (const other of items) expect(other.heapIndex === -1).toBe(!inside.has(other));
       }
     }),
     { numRuns: 300 },
