@@ -9,7 +9,8 @@ import { opensslCiphers } from "../../wire/pki/cipher-suites.ts";
 import { openClientTls } from "../../wire/pki/client-tls.ts";
 import type { KeyPairFiles } from "../../wire/pki/key-pair.ts";
 import { selfSigned } from "../../wire/pki/self-signed.ts";
-import { openServerTls, type TlsProtocol } from "../../wire/pki/server-tls.ts";
+import { type TlsProtocol } from "../../wire/pki/secure-context.ts";
+import { openServerTls } from "../../wire/pki/server-tls.ts";
 import type { TlsSide } from "../../wire/pki/tls.ts";
 import type { NodeConfig, TlsFlags } from "../config/node-config.ts";
 

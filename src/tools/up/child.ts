@@ -1,13 +1,10 @@
 /** One process of the cluster, with its own log file. It can be paused, killed and restarted. */
+import type { ProcessState } from "./process-state.ts";
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, openSync, readSync, statSync } from "node:fs";
 import { exitReason } from "./exit-reason.ts";
 
-export type ChildState =
-  | { readonly type: "running" }
-  | { readonly type: "paused" }
-  /** `exit code 1`, `killed by SIGKILL` */
-  | { readonly type: "ended"; readonly reason: string; readonly errorLines: readonly string[] };
+type ChildState = { readonly type: "running" } | Extract<ProcessState, { type: "paused" | "ended" }>;
 
 export interface ChildOptions {
   readonly name: string;
@@ -24,15 +21,13 @@ const TAIL_BYTES = 64 * 1024;
 
 export class Child {
   readonly name: string;
-  readonly logFile: string;
-  readonly #options: ChildOptions;
+readonly #options: ChildOptions;
   #process: ChildProcess | undefined;
   #state: ChildState = { type: "ended", reason: "not started", errorLines: [] };
   #exited: Promise<void> = Promise.resolve();
 
   constructor(options: ChildOptions) {
     this.name = options.name;
-    this.logFile = options.logFile;
     this.#options = options;
   }
 
@@ -40,9 +35,7 @@ export class Child {
     return this.#state;
   }
 
-  get wasStarted(): boolean {
-    return this.#process !== undefined;
-  }
+  
 
   /** The ID of the process group, or undefined if the process has exited. */
   get group(): number | undefined {
@@ -50,15 +43,12 @@ export class Child {
   }
 
   start(): void {
-    const [program = "", ...args] = this.#options.command;
-    const log = openSync(this.logFile, "a", 0o600);
-    const logOffset = statSync(this.logFile).size;
+    const { command, logFile, environment: env } = this.#options;
+const [program = "", ...args] = command;
+    const log = openSync(logFile, "a", 0o600);
+    const logOffset = statSync(logFile).size;
     // In its own process group, the child does not get Ctrl-C, and our signals also reach its children.
-    const child = spawn(program, args, {
-      stdio: ["ignore", log, log],
-      detached: true,
-      env: this.#options.environment,
-    });
+    const child = spawn(program, args, { stdio: ["ignore", log, log], detached: true, env });
     closeSync(log);
     this.#process = child;
     this.#state = { type: "running" };
@@ -74,7 +64,7 @@ export class Child {
         if (signal === "SIGKILL") end("killed by SIGKILL", []);
         else {
           const reason = signal === null ? `exit code ${code}` : `killed by ${signal}`;
-          end(reason, exitReason(tailOf(this.logFile, logOffset)));
+          end(reason, exitReason(tailOf(logFile, logOffset)));
         }
       });
     });

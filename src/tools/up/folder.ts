@@ -40,13 +40,8 @@ export class ClusterFolder {
     try {
       makeDirectory(this.path);
     } catch (error) {
-      throw new EnvironmentError(
-        "folder",
-        `cannot make the folder ${this.path}: ${messageOf(error)} (--data)`,
-        {
-          cause: error,
-        },
-      );
+      const message = `cannot make the folder ${this.path}: ${messageOf(error)} (--data)`;
+throw new EnvironmentError("folder", message, { cause: error });
     }
   }
 

@@ -2,7 +2,6 @@
  * Runs the processes of a planned cluster. It starts them in stages: the discovery service, the founding members, and
  * then the extra members, which become proxies.
  */
-import { setTimeout as pause } from "node:timers/promises";
 import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
 import { requestMember } from "../../wire/net/http-client.ts";
 import { Child } from "./child.ts";
@@ -23,7 +22,7 @@ import {
 } from "./plan.ts";
 import { probeMember, probeProxy, probeService } from "./probe.ts";
 import { leaderAmong, type ProcessState, type ProcessStatus } from "./process-state.ts";
-import { startKeeper } from "./reaper.ts";
+import { Reaper } from "./reaper.ts";
 
 /** A process that still runs this long after SIGTERM gets SIGKILL. */
 const STOP_GRACE_MS = 10_000;
@@ -45,7 +44,7 @@ type Stage = "service" | "founders" | "extras" | "up";
 
 export class LocalCluster {
   readonly #options: LocalClusterOptions;
-  readonly #reaper = startKeeper();
+  readonly #reaper = new Reaper();
   readonly #children = new Map<string, Child>();
   #plan: Plan;
   /** The number of founders that must start: all for a new cluster, a quorum for an existing one. */
@@ -199,11 +198,6 @@ const isSettled = (type: ProcessState["type"] | undefined): boolean =>
   type !== undefined && type !== "starting";
 
 async function stopInTime(child: Child): Promise<void> {
-  const late = new AbortController();
-  const end = child.end("SIGTERM").finally(() => late.abort());
-  void pause(STOP_GRACE_MS, undefined, { signal: late.signal }).then(
-    () => child.end("SIGKILL"),
-    () => {},
-  );
-  await end;
+  const timer = setTimeout(() => void child.end("SIGKILL"), STOP_GRACE_MS);
+await child.end("SIGTERM").finally(() => clearTimeout(timer));
 }

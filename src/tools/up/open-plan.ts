@@ -2,7 +2,7 @@
 import { RefusedError } from "../../lib/errors.ts";
 import type { ClusterFolder } from "./folder.ts";
 import { memberNames, type Plan, SERVICE } from "./plan.ts";
-import { findPorts, isFree, portTaken } from "./ports.ts";
+import { findPorts, requireFree } from "./ports.ts";
 
 export interface PlanOptions {
   readonly size: number;
@@ -42,31 +42,18 @@ export async function openPlan(
         `for --${name}=${options[name]} remove that folder, or choose another (--data)`,
     );
   }
-  const ports = plan.members.flatMap(({ name, clientPort, peerPort }) => [
-    [name, clientPort] as const,
-    [name, peerPort] as const,
-  ]);
-  for (const [name, port] of [
-    [SERVICE, plan.servicePort] as const,
-    [SERVICE, plan.dnsPort] as const,
-    ...ports,
-  ])
-    if (!(await isFree(port))) throw portTaken(port, name);
-  return plan;
+  await requireFree(SERVICE, [plan.servicePort, plan.dnsPort]);
+for (const { name, clientPort, peerPort } of plan.members) await requireFree(name, [clientPort, peerPort]);
+return plan;
 }
 
 async function newPlan(folder: ClusterFolder, options: PlanOptions, isPortGiven: boolean): Promise<Plan> {
   const { size, extra, dns, etcd, port } = options;
   const count = size + extra;
-  const ports = await findPorts({
-    first: port,
-    together: 2,
-    count,
-    requiredBy: isPortGiven ? "--port" : undefined,
-  });
-  const single = { together: 1, count: 1, requiredBy: undefined };
-  const [servicePort = 0] = await findPorts({ first: SERVICE_PORT, ...single });
-  const [dnsPort = 0] = await findPorts({ first: DNS_PORT, ...single });
+  // A member needs one port for clients and the next one for peers.
+const ports = await findPorts(port, count, 2, isPortGiven ? "--port" : undefined);
+const [servicePort = 0] = await findPorts(SERVICE_PORT);
+const [dnsPort = 0] = await findPorts(DNS_PORT);
   const plan: Plan = {
     size,
     members: memberNames(count).map((name, at) => {

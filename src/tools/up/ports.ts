@@ -6,33 +6,27 @@ import { EnvironmentError } from "../../lib/errors.ts";
 const STEP = 10;
 const LAST_PORT = 65_535;
 
-export interface PortRanges {
-  readonly first: number;
-  /** The number of consecutive ports in a range. A member needs one for clients and one for peers. */
-  readonly together: number;
-  readonly count: number;
-  /** The flag that requires exactly these ports, for the error message. If undefined, ports in use are skipped. */
-  readonly requiredBy: string | undefined;
+/**
+ * Finds `count` ranges of `width` consecutive ports, and returns the first port of each.
+ * @param requiredBy The flag that requires exactly these ports. Without it, ports in use are skipped.
+ * @throws EnvironmentError port_taken
+ */
+export async function findPorts(first: number, count = 1, width = 1, requiredBy?: string): Promise<number[]> {
+const found: number[] = [];
+for (let port = first; found.length < count; port += STEP) {
+const taken = await takenAmong(port, width);
+if (taken === undefined) found.push(port);
+else if (requiredBy !== undefined) throw portTaken(taken, requiredBy);
+}
+return found;
 }
 
-/** @returns the first port of each range. @throws EnvironmentError port_taken. */
-export async function findPorts({
-  first,
-  together,
-  count,
-  requiredBy,
-}: PortRanges): Promise<readonly number[]> {
-  const found: number[] = [];
-  for (let port = first; found.length < count; port += STEP) {
-    const taken = await takenAmong(port, together);
-    if (taken === undefined) found.push(port);
-    else if (requiredBy !== undefined) throw portTaken(taken, requiredBy);
-  }
-  return found;
+/** @param name The process that needs the ports. @throws EnvironmentError port_taken */
+export async function requireFree(name: string, ports: readonly number[]): Promise<void> {
+for (const port of ports) if (!(await isFree(port))) throw portTaken(port, name);
 }
 
-/** @param requiredBy The process or flag that needs the port, such as `infra1`. */
-export function portTaken(port: number, requiredBy: string): EnvironmentError {
+function portTaken(port: number, requiredBy: string): EnvironmentError {
   return new EnvironmentError(
     "port_taken",
     port > LAST_PORT
@@ -41,12 +35,12 @@ export function portTaken(port: number, requiredBy: string): EnvironmentError {
   );
 }
 
-async function takenAmong(first: number, together: number): Promise<number | undefined> {
-  for (let port = first; port < first + together; port++) if (!(await isFree(port))) return port;
+async function takenAmong(first: number, width: number): Promise<number | undefined> {
+  for (let port = first; port < first + width; port++) if (!(await isFree(port))) return port;
   return undefined;
 }
 
-export async function isFree(port: number): Promise<boolean> {
+async function isFree(port: number): Promise<boolean> {
   if (port > LAST_PORT) return false;
   const server = createServer();
   return new Promise((resolve) => {

@@ -6,7 +6,8 @@ export type ProcessState =
   /** The process runs but has stopped responding. */
   | { readonly type: "silent" }
   | { readonly type: "paused" }
-  | { readonly type: "ended"; readonly reason: string; readonly errorLines: readonly string[] }
+  /** `reason` is a text such as `exit code 1`, and `errorLines` come from the log. */
+| { readonly type: "ended"; readonly reason: string; readonly errorLines: readonly string[] }
   | { readonly type: "service" }
   | { readonly type: "proxy" }
   | {

@@ -1,32 +1,29 @@
 /**
- * Ends the processes of a cluster when we are killed and cannot. A shell waits at a pipe whose other end closes with us, in
- * whichever way; it knows their groups, and costs next to nothing. Members survive SIGKILL as they survive a power cut.
+ * Kills the cluster's processes if `quorate up` dies without stopping them. A shell reads their process groups from a pipe,
+ * and kills them when the pipe closes. Members survive SIGKILL as they survive a power cut.
  */
 import { spawn } from "node:child_process";
 
-/** Each line holds all groups that run then. */
+/** Each line lists all running groups, so only the last line matters. */
 const SCRIPT =
   'while read -r line; do groups=$line; done; for group in $groups; do kill -s KILL -- "-$group"; done';
 
-export interface Keeper {
-  /** @param groups Of processes, by the pid of their first. */
-  watch(groups: readonly number[]): void;
-  /** Everything has ended: it may go, too. */
-  close(): void;
-}
+export class Reaper {
+  /** The shell is detached, so that signals to our process group or terminal do not reach it. */
+  readonly #shell = spawn("/bin/sh", ["-c", SCRIPT], { stdio: ["pipe", "ignore", "ignore"], detached: true });
 
-export function startKeeper(): Keeper {
-  // Detached: what ends us by our group, or by our terminal, is to leave it alone.
-  const shell = spawn("/bin/sh", ["-c", SCRIPT], { stdio: ["pipe", "ignore", "ignore"], detached: true });
-  // Without it all goes on as well, and nothing more can be done about it.
-  for (const part of [shell, shell.stdin]) part.on("error", () => {});
-  shell.unref();
-  const watch = (groups: readonly number[]): void => void shell.stdin.write(`${groups.join(" ")}\n`);
-  return {
-    watch,
-    close() {
-      watch([]);
-      shell.stdin.end();
-    },
-  };
+  constructor() {
+    // The cluster also works without a reaper.
+    for (const part of [this.#shell, this.#shell.stdin]) part.on("error", () => {});
+    this.#shell.unref();
+  }
+
+  watch(groups: readonly number[]): void {
+    this.#shell.stdin.write(`${groups.join(" ")}\n`);
+  }
+
+  /** Lets the shell exit without killing anything. */
+  close(): void {
+    this.#shell.stdin.end("\n");
+  }
 }

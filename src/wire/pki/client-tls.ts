@@ -5,9 +5,9 @@ import { toError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { type AllowedNames, nameCheck } from "./allowed-names.ts";
 import { alternativeNames, matchesHost } from "./host-name.ts";
-import { checkKeyPair, type KeyPairFiles } from "./key-pair.ts";
+import { certificateIn, checkKeyPair, type KeyPairFiles } from "./key-pair.ts";
 import { reloading } from "./reloading.ts";
-import { caOf, contextOptions, DEFAULT_PROTOCOL, type TlsProtocol, tryContext } from "./server-tls.ts";
+import { checkContext, DEFAULT_PROTOCOL, systemAuthorities, type TlsProtocol } from "./secure-context.ts";
 import type { ClientTls } from "./tls.ts";
 
 export interface ClientTlsOptions {
@@ -24,28 +24,26 @@ export interface ClientTlsOptions {
 /** @throws EnvironmentError naming the unreadable or unusable file. */
 export function openClientTls(options: ClientTlsOptions, logger: Logger): ClientTls {
   const { files, trustedCaFile, skipVerification, protocol = DEFAULT_PROTOCOL } = options;
-  const paths = [
-    ...(trustedCaFile === undefined ? [] : [trustedCaFile]),
-    ...(files === undefined ? [] : [files.certFile, files.keyFile]),
-  ];
-  const material = reloading(
+  const paths = [trustedCaFile, files?.certFile, files?.keyFile].filter((path) => path !== undefined);
+const material = reloading(
     paths,
     (contents) => {
       const ca = trustedCaFile === undefined ? undefined : contents[0];
       const [cert = Buffer.alloc(0), key = Buffer.alloc(0)] = contents.slice(ca === undefined ? 0 : 1);
       const settings = {
         ...(files === undefined ? {} : checkKeyPair(files, { cert, key }, logger)),
-        ...(ca === undefined ? {} : { ca: caOf(trustedCaFile, ca) }),
+        ca,
         // An intermediate CA is trusted without its root, as in Go.
         allowPartialTrustChain: true,
-        ...contextOptions(protocol),
+        ...protocol,
       };
-      tryContext(settings, paths);
+      if (trustedCaFile !== undefined && ca !== undefined) certificateIn(trustedCaFile, ca);
+checkContext(settings, paths);
       // The context is created on first use, because the system's trust store is slow to load.
       let context: ReturnType<typeof createSecureContext> | undefined;
       return () =>
         (context ??= createSecureContext(
-          ca !== undefined || skipVerification ? settings : { ...settings, ca: caOf(undefined, undefined) },
+          ca !== undefined || skipVerification ? settings : { ...settings, ca: systemAuthorities() },
         ));
     },
     logger,

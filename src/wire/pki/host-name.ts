@@ -13,15 +13,12 @@ export function matchesHost(certificate: X509Certificate, host: string): boolean
   return certificate.checkHost(bare, { subject: "never", partialWildcards: false }) !== undefined;
 }
 
-export interface AlternativeNames {
-  readonly dns: readonly string[];
-  readonly ip: readonly string[];
-}
+
 
 /** Matches consecutive entries without gaps. Node writes a name that contains a comma or quote as a JSON string. */
 const ENTRY = /(?:, )?([^:,]+):("(?:[^"\\]|\\.)*"|[^,]*)/gy;
 
-export function alternativeNames({ subjectAltName = "" }: X509Certificate): AlternativeNames {
+export function alternativeNames({ subjectAltName = "" }: X509Certificate): Record<"dns" | "ip", string[]> {
   const dns: string[] = [];
   const ip: string[] = [];
   for (const [, kind, written = ""] of subjectAltName.matchAll(ENTRY)) {

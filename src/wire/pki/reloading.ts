@@ -7,10 +7,8 @@ import { readFileSync } from "node:fs";
 import { EnvironmentError, messageOf } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 
-export interface Reloading<T> {
-  /** Returns the same object until the files change. Unusable files are logged once, and the old value stays. */
-  (): T;
-}
+/** Returns the same object until the files change. Unusable files are logged once, and the old value stays. */
+export type Reloading<T> = () => T;
 
 /**
  * @param make Throws an EnvironmentError that names the file.
@@ -52,13 +50,8 @@ export function readCertificateFile(path: string): Buffer {
   try {
     return readFileSync(path);
   } catch (error) {
-    throw new EnvironmentError(
-      "certificate_unreadable",
-      `cannot read a certificate file: ${messageOf(error)}`,
-      {
-        cause: error,
-      },
-    );
+    const message = `cannot read a certificate file: ${messageOf(error)}`;
+throw new EnvironmentError("certificate_unreadable", message, { cause: error });
   }
 }
 

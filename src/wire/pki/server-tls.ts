@@ -1,30 +1,14 @@
 /** Server-side TLS options and client certificate checks. Source: etcd `client/pkg/transport/listener.go`. */
 import type { X509Certificate } from "node:crypto";
-import { createSecureContext, type SecureContextOptions } from "node:tls";
-import { messageOf } from "../../lib/errors.ts";
+import type { SecureContextOptions } from "node:tls";
 import type { Logger } from "../../lib/logger.ts";
 import { type AllowedNames, nameCheck } from "./allowed-names.ts";
-import { authoritiesIn, machineAuthorities } from "./authorities.ts";
-import { certificatesIn, checkKeyPair, type KeyPairFiles, missingIssuer } from "./key-pair.ts";
-import { reloading, unusable } from "./reloading.ts";
+import { checkContext, DEFAULT_PROTOCOL, systemAuthorities, type TlsProtocol } from "./secure-context.ts";
+import { certificateIn, certificatesIn, checkKeyPair, type KeyPairFiles, missingIssuer } from "./key-pair.ts";
+import { reloading } from "./reloading.ts";
 import { checkRemoteHost } from "./remote-host.ts";
 import { openRevocations, refuseRevoked } from "./revocation.ts";
 import type { ServerTls } from "./tls.ts";
-
-/** What both sides of a handshake agree on. */
-export interface TlsProtocol {
-  readonly minVersion: "TLSv1.2" | "TLSv1.3";
-  /** undefined: the newest there is. */
-  readonly maxVersion: "TLSv1.2" | "TLSv1.3" | undefined;
-  /** OpenSSL's names; undefined: its own choice. */
-  readonly ciphers: string | undefined;
-}
-
-export const DEFAULT_PROTOCOL: TlsProtocol = {
-  minVersion: "TLSv1.2",
-  maxVersion: undefined,
-  ciphers: undefined,
-};
 
 export interface ServerTlsOptions {
   readonly files: KeyPairFiles;
@@ -49,10 +33,11 @@ export async function openServerTls(options: ServerTlsOptions, logger: Logger): 
     ([cert = Buffer.alloc(0), key = Buffer.alloc(0), ca]): SecureContextOptions => {
       const settings = {
         ...checkKeyPair(files, { cert, key }, logger),
-        ...(clientCertAuth ? { ca: caOf(trustedCaFile, ca) } : {}),
-        ...contextOptions(protocol),
-      };
-      tryContext(settings, paths);
+        ...(clientCertAuth && { ca: ca ?? systemAuthorities() }),
+...protocol,
+};
+if (trustedCaFile !== undefined && ca !== undefined) certificateIn(trustedCaFile, ca);
+checkContext(settings, paths);
       if (trustedCaFile !== undefined && ca !== undefined) warnOfMissingRoot(trustedCaFile, ca, logger);
       return settings;
     },
@@ -72,28 +57,6 @@ function warnOfMissingRoot(path: string, pem: Buffer, logger: Logger): void {
       missing,
     },
   );
-}
-
-/** @throws EnvironmentError when OpenSSL cannot work with it. */
-export function tryContext(options: SecureContextOptions, paths: readonly string[]): void {
-  try {
-    createSecureContext(options);
-  } catch (error) {
-    throw unusable(paths.join(", "), messageOf(error), error);
-  }
-}
-
-/** @param pem What the file holds. */
-export function caOf(path: string | undefined, pem: Buffer | undefined): Buffer | string[] {
-  return path === undefined || pem === undefined ? machineAuthorities() : authoritiesIn(path, pem);
-}
-
-export function contextOptions({ minVersion, maxVersion, ciphers }: TlsProtocol): SecureContextOptions {
-  return {
-    minVersion,
-    ...(maxVersion === undefined ? {} : { maxVersion }),
-    ...(ciphers === undefined ? {} : { ciphers }),
-  };
 }
 
 async function admission(

@@ -1,0 +1,32 @@
+/** The parts of a TLS context that servers and clients have in common. */
+import { createSecureContext, getCACertificates, type SecureContextOptions } from "node:tls";
+import { messageOf } from "../../lib/errors.ts";
+import { unusable } from "./reloading.ts";
+
+/** TLS versions and cipher suites. Undefined values select Node's defaults. */
+export interface TlsProtocol {
+  readonly minVersion: "TLSv1.2" | "TLSv1.3";
+  readonly maxVersion?: "TLSv1.2" | "TLSv1.3" | undefined;
+  /** A list of OpenSSL's names. */
+  readonly ciphers?: string | undefined;
+}
+
+export const DEFAULT_PROTOCOL: TlsProtocol = { minVersion: "TLSv1.2" };
+
+let trustStore: string[] | undefined;
+
+/** Returns the system's CAs, as Go does, or Node's own list if the system has no CAs. Loading them is slow. */
+export function systemAuthorities(): string[] {
+  trustStore ??= getCACertificates("system");
+  if (trustStore.length === 0) trustStore = getCACertificates("default");
+  return trustStore;
+}
+
+/** @throws EnvironmentError naming `paths` if OpenSSL rejects the options. */
+export function checkContext(options: SecureContextOptions, paths: readonly string[]): void {
+  try {
+    createSecureContext(options);
+  } catch (error) {
+    throw unusable(paths.join(", "), messageOf(error), error);
+  }
+}
