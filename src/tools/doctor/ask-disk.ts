@@ -11,7 +11,7 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { codeOf, EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
+import { codeOf, messageOf } from "../../lib/errors.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
 import { dataPaths } from "../../node/member/data-paths.ts";
 import { decodeContext } from "../../node/membership/member-json.ts";
@@ -23,20 +23,21 @@ import { RecordType } from "../../node/storage/wal/record.ts";
 import { REPLACE } from "../../node/storage/wal/wal-error.ts";
 import { decodeMetadata, type Metadata } from "../../wire/proto/metadata.ts";
 import type { AdvertisedMember } from "./hosts.ts";
+import { expectedFailure } from "./node-messages.ts";
 
 export interface DiskFacts {
   readonly dataDir: string;
   readonly kind: "absent" | "empty" | "other" | "member" | "proxy" | "both";
   /** The error that keeps the current user from using the directory, with a system code such as `EACCES`. */
-  readonly problem: { readonly code: string; readonly message: string } | undefined;
+  readonly problem?: { readonly code: string; readonly message: string };
   /** The permission bits, such as `0o700`. Undefined if the directory does not exist. */
-  readonly mode: number | undefined;
+  readonly mode?: number;
   /** The measured fsync times in ascending order. Empty if nothing could be written. */
   readonly syncMs: readonly number[];
   /** The member and cluster IDs in the log. Undefined without a log. */
-  readonly identity: Metadata | undefined;
+  readonly identity?: Metadata | undefined;
   /** The reason why the log is unreadable, if it is. */
-  readonly damage: string | undefined;
+  readonly damage?: string;
   /** Undefined unless the log goes back to the cluster's creation. `added` includes members that were removed since. */
   readonly members?: { readonly current: readonly AdvertisedMember[]; readonly added: number };
 }
@@ -53,40 +54,23 @@ const MEASURE_MS = 3000;
 
 export function askDisk(directories: Pick<NodeConfig, "dataDir" | "walDir">): DiskFacts {
   const { dataDir, walDir } = directories;
-  const facts: DiskFacts = {
-    dataDir,
-    kind: "absent",
-    problem: undefined,
-    mode: undefined,
-    syncMs: [],
-    identity: undefined,
-    damage: undefined,
-  };
+  const facts: DiskFacts = { dataDir, kind: "absent", syncMs: [] };
   try {
     const syncMs = measureFsync(walDir === "" ? dataDir : walDir);
     if (!existsSync(dataDir)) return { ...facts, syncMs, ...inspectLog(dataPaths(directories).wal) };
-    const names = readdirSync(dataDir);
-    const [member, proxy] = [names.includes("member"), names.includes("proxy")];
-    return {
-      ...facts,
-      syncMs,
-      kind:
-        member && proxy
-          ? "both"
-          : member
-            ? "member"
-            : proxy
-              ? "proxy"
-              : names.every((name) => BEFORE_FIRST_START.includes(name))
-                ? "empty"
-                : "other",
-      mode: statSync(dataDir).mode & 0o777,
-      ...inspectLog(dataPaths(directories).wal),
-    };
+    const kind = kindOf(readdirSync(dataDir));
+    const mode = statSync(dataDir).mode & 0o777;
+    return { ...facts, syncMs, kind, mode, ...inspectLog(dataPaths(directories).wal) };
   } catch (failure) {
     const code = codeOf(failure);
     return { ...facts, problem: { code, message: messageOf(failure) } };
   }
+}
+
+function kindOf(names: readonly string[]): DiskFacts["kind"] {
+  if (names.includes("member")) return names.includes("proxy") ? "both" : "member";
+  if (names.includes("proxy")) return "proxy";
+  return names.every((name) => BEFORE_FIRST_START.includes(name)) ? "empty" : "other";
 }
 
 /** Reads the whole log, as a starting member does. */
@@ -100,7 +84,7 @@ function readLog(directory: string): LogFacts {
   let identity: Metadata | undefined;
   try {
     const [oldest] = listSegments(directory);
-    if (oldest === undefined) return { identity, damage: undefined };
+    if (oldest === undefined) return {};
     const changes = new Map<number, ConfChange>();
     let [last, isWhole] = [0, true];
     for (const { type, data } of readRecords(directory, selectSegments(directory, oldest.index))) {
@@ -114,14 +98,9 @@ function readLog(directory: string): LogFacts {
       const change = confChangeIn(entry);
       if (change !== undefined) changes.set(last, change);
     }
-    return {
-      identity,
-      damage: undefined,
-      ...(isWhole && last > 0 && { members: membersAfter(changes.values()) }),
-    };
+    return { identity, ...(isWhole && last > 0 && { members: membersAfter(changes.values()) }) };
   } catch (failure) {
-    if (!(failure instanceof EnvironmentError || failure instanceof RefusedError)) throw failure;
-    return { identity, damage: failure.message.replace(`; ${REPLACE}`, "") };
+    return { identity, damage: expectedFailure(failure).message.replace(`; ${REPLACE}`, "") };
   }
 }
 

@@ -2,18 +2,16 @@
 
 import { Resolver } from "node:dns/promises";
 import { codeOf } from "../../lib/errors.ts";
+import type { Environment } from "../../lib/flags/parse.ts";
 import { nameServersIn } from "../../node/config/name-servers.ts";
 import { lookupFailure, systemResolver } from "../../wire/net/resolver.ts";
 import { askZone } from "./ask-zone.ts";
 import { DNS_TRIES } from "./dns-query.ts";
-import type { Environment } from "./files/launch.ts";
-import { type DnsFacts, type SrvAnswer, type SrvAnswers, srvName } from "./judge-dns.ts";
-
-type SrvQuery = Pick<DnsFacts, "domain" | "suffix">;
+import { type DnsFacts, recordsOf, type SrvAnswer, srvName } from "./judge-dns.ts";
 
 /** @param ownHosts The hosts of the URLs that the member advertises. */
 export async function askDns(
-  question: SrvQuery,
+  question: Pick<DnsFacts, "domain" | "suffix">,
   ownHosts: readonly string[],
   timeoutMs: number,
   environment: Environment,
@@ -22,37 +20,21 @@ export async function askDns(
   const resolver = new Resolver(options);
   const servers = nameServersIn(environment);
   if (servers.length > 0) resolver.setServers(servers);
-  const addressesOf = async (host: string): Promise<readonly string[]> => {
-    try {
-      return await systemResolver.addresses(host);
-    } catch {
-      return [];
-    }
-  };
-  const [answers, zone] = await Promise.all([
-    askSrv(resolver, question),
-    askZone(question.domain, {
-      names: { https: srvName("https", question), http: srvName("http", question) },
-      resolver,
-      addressesOf,
-      timeoutMs,
-    }),
+  const names = { https: srvName("https", question), http: srvName("http", question) };
+  const [https, http, zone] = await Promise.all([
+    querySrv(resolver, names.https),
+    querySrv(resolver, names.http),
+    askZone(question.domain, { names, resolver, addressesOf, timeoutMs }),
   ]);
-  const targets = Object.values(answers).flatMap((answer) =>
-    answer.type === "records" ? answer.records.map(({ target }) => target) : [],
-  );
+  const targets = [https, http].flatMap(recordsOf).map(({ target }) => target);
   const hosts = [...new Set([...targets, ...ownHosts])];
   const addresses = await Promise.all(hosts.map(async (host) => [host, await addressesOf(host)] as const));
-  return { ...question, answers, zone, addresses: new Map(addresses) };
+  return { ...question, answers: { https, http }, zone, addresses: new Map(addresses) };
 }
 
-async function askSrv(resolver: Resolver, question: SrvQuery): Promise<SrvAnswers> {
-  const [https, http] = await Promise.all([
-    querySrv(resolver, srvName("https", question)),
-    querySrv(resolver, srvName("http", question)),
-  ]);
-  return { https, http };
-}
+/** Returns an empty list if the host does not resolve. */
+export const addressesOf = (host: string): Promise<readonly string[]> =>
+  systemResolver.addresses(host).catch(() => []);
 
 async function querySrv(resolver: Resolver, name: string): Promise<SrvAnswer> {
   try {

@@ -13,6 +13,8 @@ export interface PeerAddress {
   readonly url: string;
 }
 
+export type ProbeFailure = Exclude<ProbeResult, { type: "connected" }>;
+
 export interface PeerFacts extends PeerAddress {
   readonly connection: ProbeResult;
   /** Undefined if the peer gave no valid response, or was not queried. */

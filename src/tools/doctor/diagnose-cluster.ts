@@ -1,5 +1,6 @@
 /** Follows a token or a domain to the peers that it names, and the peers to the cluster that they form. */
 
+import type { Environment } from "../../lib/flags/parse.ts";
 import { differenceOfUrls } from "../../node/bootstrap/same-urls.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
 import type { Member } from "../../node/membership/member.ts";
@@ -11,10 +12,9 @@ import type { DiskFacts } from "./ask-disk.ts";
 import { askDns } from "./ask-dns.ts";
 import { askHealth } from "./ask-health.ts";
 import { askPeer, type PeerAddress, type PeerFacts } from "./ask-peers.ts";
-import type { Environment } from "./files/launch.ts";
 import { error, type Finding, moveAway, type Section, unchecked } from "./finding.ts";
-import { hostOf } from "./hosts.ts";
-import { judgeDns } from "./judge-dns.ts";
+import { type AdvertisedMember, hostOf } from "./hosts.ts";
+import { judgeDns, recordsOf } from "./judge-dns.ts";
 import { judgeHealth } from "./judge-health.ts";
 import { judgePeers } from "./judge-peers.ts";
 import { type ExaminedMember, judgeToken, type TokenFacts, type TokenUse } from "./judge-token.ts";
@@ -54,7 +54,7 @@ export function diagnoseToken(
   const members = facts.values.slice(0, Number(facts.size));
   return {
     section,
-    peers: addressesOf(members.flatMap(listedMembers)),
+    peers: peerAddressesOf(members.flatMap(listedMembers)),
     isIncomplete: members.length < Number(facts.size),
   };
 }
@@ -66,15 +66,12 @@ export async function diagnoseDns(
   { timeoutMs }: DiagnoseOptions,
 ): Promise<Founders & { readonly section: Section }> {
   const facts = await askDns(question, (self?.urls ?? []).map(hostOf), timeoutMs, environment);
-  const peers = (["https", "http"] as const).flatMap((scheme) => {
-    const answer = facts.answers[scheme];
-    return answer.type !== "records"
-      ? []
-      : answer.records
-          // The DNS section reports targets without an address.
-          .filter(({ target }) => facts.addresses.get(target)?.length !== 0)
-          .map(({ target, port }) => ({ name: "", url: `${scheme}://${target}:${port}` }));
-  });
+  const peers = (["https", "http"] as const).flatMap((scheme) =>
+    recordsOf(facts.answers[scheme])
+      // The DNS section reports targets without an address.
+      .filter(({ target }) => facts.addresses.get(target)?.length !== 0)
+      .map(({ target, port }) => ({ name: "", url: `${scheme}://${target}:${port}` })),
+  );
   return { section: judgeDns(facts, self), peers, isIncomplete: false };
 }
 
@@ -113,20 +110,17 @@ export async function diagnosePeers(
     return [];
   const members = running?.members ?? [];
   if (members.length > 0) {
-    const now = addressesOf(members.map(({ name, peerUrls }) => ({ name, urls: peerUrls })));
+    const now = peerAddressesOf(members.map(({ name, peerUrls }) => ({ name, urls: peerUrls })));
     const asked = new Map(peers.map((peer) => [peer.url, peer]));
-    const others = await askAll(now.filter(({ url }) => !asked.has(url)));
+    for (const peer of await askAll(now.filter(({ url }) => !asked.has(url)))) asked.set(peer.url, peer);
     const answering = peers.filter(
       ({ url, answer }) => answer !== undefined && now.every((each) => each.url !== url),
     );
-    peers = [
-      ...now.flatMap((each) =>
-        [asked.get(each.url) ?? others.find(({ url }) => url === each.url)].flatMap((found) =>
-          found === undefined ? [] : [{ ...found, name: each.name }],
-        ),
-      ),
-      ...answering,
-    ];
+    const current = now.flatMap(({ name, url }) => {
+      const peer = asked.get(url);
+      return peer === undefined ? [] : { ...peer, name };
+    });
+    peers = [...current, ...answering];
   }
   const srvDomain =
     config !== undefined && config.discoverySrv !== "" && config.peerTls.trustedCaFile === ""
@@ -169,18 +163,12 @@ export async function diagnosePeers(
   });
   // Problems that the peers section has reported are not repeated.
   const reported = new Set(section.findings.map(({ code }) => CLIENT_URL_CODES[code] ?? ""));
-  return [
-    section,
-    {
-      ...health,
-      findings: health.findings.filter(({ code }) => !reported.has(code) && code !== "peer_port_closed"),
-    },
-  ];
+  const findings = health.findings.filter(({ code }) => !reported.has(code) && code !== "peer_port_closed");
+  return [section, { ...health, findings }];
 }
 
-export const addressesOf = (
-  members: readonly { readonly name: string; readonly urls: readonly string[] }[],
-): readonly PeerAddress[] => members.flatMap(({ name, urls }) => urls.map((url) => ({ name, url })));
+export const peerAddressesOf = (members: readonly AdvertisedMember[]): readonly PeerAddress[] =>
+  members.flatMap(({ name, urls }) => urls.map((url) => ({ name, url })));
 
 /** The cluster keeps the peer URL that a member first had, whatever its flags say later. */
 function judgeIdentity(
@@ -192,16 +180,10 @@ function judgeIdentity(
   const member = members.find(({ id }) => id === disk?.identity?.nodeId);
   if (config === undefined || member === undefined || member.peerUrls.some((url) => own.has(url))) return [];
   const recorded = member.peerUrls.join(",");
-  if (peers.some(({ url, answer }) => member.peerUrls.includes(url) && answer !== undefined))
-    return isStopped
-      ? [
-          error(
-            "data_dir_copied",
-            `${config.dataDir} is a copy of the data of ${member.name}, which runs at ${recorded}`,
-            moveAway(config.dataDir),
-          ),
-        ]
-      : [];
+  if (peers.some(({ url, answer }) => member.peerUrls.includes(url) && answer !== undefined)) {
+    const what = `${config.dataDir} is a copy of the data of ${member.name}, which runs at ${recorded}`;
+    return isStopped ? [error("data_dir_copied", what, moveAway(config.dataDir))] : [];
+  }
   if (config.listenPeerUrls.some(({ text }) => member.peerUrls.includes(text))) return [];
   const advertised = config.advertisePeerUrls.join(",");
   return [

@@ -4,12 +4,12 @@ import type { NodeConfig } from "../../node/config/node-config.ts";
 import { askDisk, type DiskFacts } from "./ask-disk.ts";
 import { askToken, askTokenV3 } from "./ask-token.ts";
 import {
-  addressesOf,
   type DiagnoseOptions,
   diagnoseDns,
   diagnosePeers,
   diagnoseToken,
   type Founders,
+  peerAddressesOf,
 } from "./diagnose-cluster.ts";
 import { type Launch, SAMPLE_ADDRESS, type Site } from "./files/launch.ts";
 import { type Section, unchecked, warning } from "./finding.ts";
@@ -94,35 +94,27 @@ function diagnoseDisk(
   isStopped: boolean,
 ): Section {
   if (disk === undefined)
-    return {
-      name: "disk",
-      seen: "not examined",
-      findings: [
-        unchecked(
-          "data_dir_not_visible",
-          "the data directory is not visible on this machine, and old data in it would override these settings",
-          "run `quorate doctor DIRECTORY` where the data is",
-        ),
-      ],
-    };
+    return invisibleDisk(
+      "not examined",
+      "the data directory is not visible on this machine, and old data in it would override these settings",
+      "run `quorate doctor DIRECTORY` where the data is",
+    );
   if (disk.problem?.code === "EACCES" && (site.account !== undefined || site.localPath("/") === undefined))
-    return {
-      name: "disk",
-      seen: disk.dataDir,
-      findings: [
-        unchecked(
-          "data_dir_not_visible",
-          `this user may not examine ${disk.dataDir}, and the member may run as another one`,
-          "run doctor with sudo",
-        ),
-      ],
-    };
+    return invisibleDisk(
+      disk.dataDir,
+      `this user may not examine ${disk.dataDir}, and the member may run as another one`,
+      "run doctor with sudo",
+    );
   const section = judgeDisk(disk, config.electionMs);
   const database = isStopped && disk.kind === "member" ? tryDatabase(config, disk, program) : [];
   return {
     ...section,
     findings: [...judgeOldData(config, disk, found.peers.length), ...database, ...section.findings],
   };
+}
+
+function invisibleDisk(seen: string, what: string, fix: string): Section {
+  return { name: "disk", seen, findings: [unchecked("data_dir_not_visible", what, fix)] };
 }
 
 async function diagnoseListeners(
@@ -169,7 +161,7 @@ async function diagnoseFounders(
   const { tls, timeoutMs } = options;
   let found: Founders = {
     section: undefined,
-    peers: addressesOf(listedMembers(config.initialCluster)),
+    peers: peerAddressesOf(listedMembers(config.initialCluster)),
     isIncomplete: false,
   };
   if (domain !== "" && site.network === "local")
@@ -225,9 +217,9 @@ function withStoredPeers(found: Founders, config: NodeConfig, disk: DiskFacts | 
   const stored = disk?.members?.current ?? [];
   // The configured members are asked only if the log has no others: they may be the cluster that was meant.
   const peers = [
-    ...addressesOf(stored),
+    ...peerAddressesOf(stored),
     ...((disk?.members?.added ?? 0) > 1 ? [] : found.peers),
-    ...addressesOf([{ name: config.name, urls: config.advertisePeerUrls }]),
+    ...peerAddressesOf([{ name: config.name, urls: config.advertisePeerUrls }]),
   ];
   return {
     ...found,

@@ -19,26 +19,11 @@ export interface Section {
   readonly findings: readonly Finding[];
 }
 
-export const error = (code: string, what: string, fix: string): Finding => ({
-  code,
-  severity: "error",
-  what,
-  fix,
-});
+type CreateFinding = (code: string, what: string, fix: string) => Finding;
 
-export const warning = (code: string, what: string, fix: string): Finding => ({
-  code,
-  severity: "warning",
-  what,
-  fix,
-});
-
-export const unchecked = (code: string, what: string, fix: string): Finding => ({
-  code,
-  severity: "unchecked",
-  what,
-  fix,
-});
+export const error: CreateFinding = (code, what, fix) => ({ code, severity: "error", what, fix });
+export const warning: CreateFinding = (code, what, fix) => ({ code, severity: "warning", what, fix });
+export const unchecked: CreateFinding = (code, what, fix) => ({ code, severity: "unchecked", what, fix });
 
 /** These errors usually follow from another one. */
 const EFFECTS: ReadonlySet<string> = new Set([
@@ -70,14 +55,12 @@ export function answering(count: number, total: number, noun: string): string {
 }
 
 /** Warns about an even cluster size. */
-export function judgeSize(size: number): readonly Finding[] {
-  if (size < 2 || size % 2 === 1) return [];
+export function* judgeSize(size: number): Generator<Finding> {
+  if (size < 2 || size % 2 === 1) return;
   const failures = size / 2 - 1;
-  return [
-    warning(
-      "even_size",
-      `${plural(size, "member")} survive the loss of ${failures === 0 ? "none" : failures}, as ${size - 1} would`,
-      `take ${plural(size - 1, "member")} or ${size + 1}`,
-    ),
-  ];
+  yield warning(
+    "even_size",
+    `${plural(size, "member")} survive the loss of ${failures === 0 ? "none" : failures}, as ${size - 1} would`,
+    `take ${plural(size - 1, "member")} or ${size + 1}`,
+  );
 }

@@ -11,38 +11,9 @@ const STEP_MS = 100;
 
 /** @param electionMs `--election-timeout` */
 export function judgeDisk(facts: DiskFacts, electionMs: number): Section {
-  const { dataDir, kind, syncMs, mode, problem, damage } = facts;
+  const { dataDir, kind, syncMs } = facts;
   const typicalMs = syncMs[Math.floor((syncMs.length - 1) * SYNC_QUANTILE)];
-  const findings: Finding[] = [];
-  if (problem !== undefined) findings.push(judgeProblem(dataDir, problem));
-  if (damage !== undefined) {
-    const id = facts.identity === undefined ? "ID" : formatId(facts.identity.nodeId);
-    findings.push(
-      error(
-        "log_damaged",
-        `a member does not start on ${dataDir}: ${damage}`,
-        `where the others run, replace it: \`etcdctl member remove ${id}\`, move ${dataDir} away, \`etcdctl member add\` it, and start it with what that prints; a cluster of one comes back from a backup`,
-      ),
-    );
-  }
-  if (kind === "both") {
-    findings.push(
-      error(
-        "data_dir_both",
-        `${dataDir} has been a member's and a proxy's, and neither starts on it`,
-        `move ${dataDir}/proxy away if it should be a member, or ${dataDir}/member if a proxy`,
-      ),
-    );
-  }
-  if (mode !== undefined && (mode & 0o077) !== 0) {
-    findings.push(
-      warning(
-        "data_dir_open",
-        `others on this machine may look into ${dataDir} (mode ${mode.toString(8)}), where all keys and passwords' hashes are`,
-        `chmod 700 ${dataDir}`,
-      ),
-    );
-  }
+  const findings = [...judgeDirectory(facts)];
   const neededMs =
     typicalMs === undefined ? 0 : Math.ceil((typicalMs * SYNCS_PER_ELECTION) / STEP_MS) * STEP_MS;
   if (typicalMs !== undefined && neededMs > electionMs) {
@@ -61,16 +32,41 @@ export function judgeDisk(facts: DiskFacts, electionMs: number): Section {
   return { name: "disk", seen: `${dataDir} (${KIND_LABELS[kind]})${speed}`, findings };
 }
 
+function* judgeDirectory(facts: DiskFacts): Generator<Finding> {
+  const { dataDir, kind, mode, problem, damage } = facts;
+  if (problem !== undefined) yield judgeProblem(dataDir, problem);
+  if (damage !== undefined) {
+    const id = facts.identity === undefined ? "ID" : formatId(facts.identity.nodeId);
+    yield error(
+      "log_damaged",
+      `a member does not start on ${dataDir}: ${damage}`,
+      `where the others run, replace it: \`etcdctl member remove ${id}\`, move ${dataDir} away, \`etcdctl member add\` it, and start it with what that prints; a cluster of one comes back from a backup`,
+    );
+  }
+  if (kind === "both") {
+    yield error(
+      "data_dir_both",
+      `${dataDir} has been a member's and a proxy's, and neither starts on it`,
+      `move ${dataDir}/proxy away if it should be a member, or ${dataDir}/member if a proxy`,
+    );
+  }
+  if (mode !== undefined && (mode & 0o077) !== 0) {
+    yield warning(
+      "data_dir_open",
+      `others on this machine may look into ${dataDir} (mode ${mode.toString(8)}), where all keys and passwords' hashes are`,
+      `chmod 700 ${dataDir}`,
+    );
+  }
+}
+
 /** A directory that the user names is expected to be a data directory. */
-export function judgeNamedDirectory({ dataDir, kind }: DiskFacts): readonly Finding[] {
-  if (kind !== "other") return [];
-  return [
-    error(
-      "not_a_data_dir",
-      `${dataDir} is not a data directory`,
-      `name a configuration file, or the directory that contains \`member\`: \`find ${dataDir} -name member\``,
-    ),
-  ];
+export function* judgeNamedDirectory({ dataDir, kind }: DiskFacts): Generator<Finding> {
+  if (kind !== "other") return;
+  yield error(
+    "not_a_data_dir",
+    `${dataDir} is not a data directory`,
+    `name a configuration file, or the directory that contains \`member\`: \`find ${dataDir} -name member\``,
+  );
 }
 
 function judgeProblem(dataDir: string, { code, message }: NonNullable<DiskFacts["problem"]>): Finding {

@@ -17,7 +17,7 @@ export type SrvAnswer =
   | { readonly type: "none" }
   | { readonly type: "failed"; readonly reason: string };
 
-export type SrvAnswers = Readonly<Record<"https" | "http", SrvAnswer>>;
+type SrvAnswers = Readonly<Record<"https" | "http", SrvAnswer>>;
 
 export interface DnsFacts {
   readonly domain: string;
@@ -41,7 +41,7 @@ export function srvName(
   return `_${SERVICES[scheme]}${suffix === "" ? "" : `-${suffix}`}._tcp.${domain}`;
 }
 
-const recordsOf = (answer: SrvAnswer): readonly SrvRecord[] =>
+export const recordsOf = (answer: SrvAnswer): readonly SrvRecord[] =>
   answer.type === "records" ? answer.records : [];
 
 const urlsOf = (answers: SrvAnswers): readonly string[] =>
@@ -58,22 +58,15 @@ export function judgeDns(facts: DnsFacts, self: AdvertisedMember | undefined): S
     url.startsWith("https:"),
   );
   const failure = Object.values(answers).find((answer) => answer.type === "failed")?.reason;
-  const zoneFindings = [
-    ...judgeZone(zone, {
-      domain,
-      srvName: srvName(isSecure ? "https" : "http", facts),
-      urls,
-      addresses,
-      failure,
-    }),
-  ];
+  const resolver = { domain, srvName: srvName(isSecure ? "https" : "http", facts), urls, addresses, failure };
+  const zoneFindings = [...judgeZone(zone, resolver)];
   const source = zone === undefined ? "" : `; ${describeZone(zone)}`;
   if (scheme === undefined) {
     const isExplained = zoneFindings.some(({ severity }) => severity === "error");
     return {
       name: "dns",
       seen: domain + source,
-      findings: [...zoneFindings, ...(isExplained ? [] : judgeAbsence(facts))],
+      findings: [...zoneFindings, ...(isExplained ? [] : [judgeAbsence(facts, failure)])],
     };
   }
   const records = recordsOf(answers[scheme]);
@@ -93,25 +86,20 @@ export function judgeDns(facts: DnsFacts, self: AdvertisedMember | undefined): S
 }
 
 /** Explains why the resolver returned no records. */
-function judgeAbsence(facts: DnsFacts): readonly Finding[] {
+function judgeAbsence(facts: DnsFacts, failure: string | undefined): Finding {
   const names = SCHEMES.map((scheme) => srvName(scheme, facts));
-  const failure = SCHEMES.map((scheme) => facts.answers[scheme]).find(({ type }) => type === "failed");
-  if (failure?.type === "failed") {
-    return [
-      error(
-        "dns_failing",
-        `DNS cannot say who is in ${facts.domain}: ${failure.reason}`,
-        `see that the parent zone delegates ${facts.domain} to name servers that run and serve it, and that the resolver in /etc/resolv.conf may ask them (\`dig +trace ${names[1]} SRV\`)`,
-      ),
-    ];
+  if (failure !== undefined) {
+    return error(
+      "dns_failing",
+      `DNS cannot say who is in ${facts.domain}: ${failure}`,
+      `see that the parent zone delegates ${facts.domain} to name servers that run and serve it, and that the resolver in /etc/resolv.conf may ask them (\`dig +trace ${names[1]} SRV\`)`,
+    );
   }
-  return [
-    error(
-      "srv_missing",
-      `there are no SRV records for the members of ${facts.domain}: neither ${names.join(" nor ")}`,
-      `publish one for each member before the first one starts, under the second name for http and the first for https; \`quorate new --domain ${facts.domain} --member NAME=URL\` does. Where they are published, the parent zone does not delegate to who has them: \`dig +trace ${names[1]} SRV\` shows where it ends`,
-    ),
-  ];
+  return error(
+    "srv_missing",
+    `there are no SRV records for the members of ${facts.domain}: neither ${names.join(" nor ")}`,
+    `publish one for each member before the first one starts, under the second name for http and the first for https; \`quorate new --domain ${facts.domain} --member NAME=URL\` does. Where they are published, the parent zone does not delegate to who has them: \`dig +trace ${names[1]} SRV\` shows where it ends`,
+  );
 }
 
 function judgeMixture(facts: DnsFacts): readonly Finding[] {

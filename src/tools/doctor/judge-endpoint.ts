@@ -5,6 +5,7 @@ import { isPeerPortResponse } from "../../wire/net/probe-connection.ts";
 import type { Member } from "../../wire/proto/gen/rpc.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { EndpointFacts } from "./ask-health.ts";
+import type { ProbeFailure } from "./ask-peers.ts";
 import { error, type Finding } from "./finding.ts";
 import { hostOf } from "./hosts.ts";
 import { judgeCertificate } from "./judge-certificate.ts";
@@ -31,72 +32,7 @@ export function judgeEndpoint(input: EndpointInput): readonly Finding[] {
   const { endpoint, member, isAutoTls, now } = input;
   const { url, connection, status, reason } = endpoint;
   const label = member === undefined || member.name === "" ? url : `${member.name} (${url})`;
-  switch (connection.type) {
-    case "refused":
-      return [down(input, member === undefined ? `nobody listens at ${url}` : `${label} does not run`)];
-    case "silent":
-      return [
-        error(
-          "member_down",
-          `${label} cannot be reached: no answer${toleranceText(input)}`,
-          "see that the machine is up, and that no firewall stands before the port",
-        ),
-      ];
-    case "mute":
-      return [
-        error(
-          "endpoint_mute",
-          `${label} takes connections and says nothing: it hangs${member === undefined ? ", or waits for the first members of its cluster" : ""}`,
-          member === undefined
-            ? "its log says which; ask with its own command line, too: `quorate doctor -- etcd --name …`"
-            : "look at its machine: a full or broken disk, no processor time, a process that was stopped (`kill -CONT PID`); then start it again",
-        ),
-      ];
-    case "nameless":
-      return [
-        error(
-          "endpoint_nameless",
-          `the name in ${label} has no address`,
-          "correct --advertise-client-urls of that member, or the URL",
-        ),
-      ];
-    case "noTls":
-      return [
-        error(
-          "endpoint_scheme",
-          `${label} speaks http, not TLS`,
-          `ask ${url.replace("https:", "http:")}; or give the member a certificate (--cert-file, --key-file)`,
-        ),
-      ];
-    case "tls":
-      return [
-        error(
-          "endpoint_scheme",
-          `${label} speaks TLS, not http`,
-          `ask ${url.replace("http:", "https:")} with ${TLS_FLAGS}${member === undefined ? "" : "; and correct --advertise-client-urls of that member"}`,
-        ),
-      ];
-    case "wantsCertificate":
-      return [
-        error(
-          "endpoint_certificate",
-          `${label} answers only those who show a certificate that its authority has signed`,
-          `give ${TLS_FLAGS}`,
-        ),
-      ];
-    case "failed":
-      return [
-        error(
-          "endpoint_failed",
-          `${label} cannot be asked: ${connection.reason}`,
-          "see what its log says of this connection",
-        ),
-      ];
-    case "connected":
-      break;
-    default:
-      return connection satisfies never;
-  }
+  if (connection.type !== "connected") return [connectionFailure(connection, label, input)];
   const { shown } = connection;
   const certificate =
     shown === undefined || isAutoTls
@@ -124,6 +60,61 @@ export function judgeEndpoint(input: EndpointInput): readonly Finding[] {
           "see what its log says",
         ),
   ];
+}
+
+function connectionFailure(connection: ProbeFailure, label: string, input: EndpointInput): Finding {
+  const { member } = input;
+  const { url } = input.endpoint;
+  switch (connection.type) {
+    case "refused":
+      return down(input, member === undefined ? `nobody listens at ${url}` : `${label} does not run`);
+    case "silent":
+      return error(
+        "member_down",
+        `${label} cannot be reached: no answer${toleranceText(input)}`,
+        "see that the machine is up, and that no firewall stands before the port",
+      );
+    case "mute":
+      return error(
+        "endpoint_mute",
+        `${label} takes connections and says nothing: it hangs${member === undefined ? ", or waits for the first members of its cluster" : ""}`,
+        member === undefined
+          ? "its log says which; ask with its own command line, too: `quorate doctor -- etcd --name …`"
+          : "look at its machine: a full or broken disk, no processor time, a process that was stopped (`kill -CONT PID`); then start it again",
+      );
+    case "nameless":
+      return error(
+        "endpoint_nameless",
+        `the name in ${label} has no address`,
+        "correct --advertise-client-urls of that member, or the URL",
+      );
+    case "noTls":
+      return error(
+        "endpoint_scheme",
+        `${label} speaks http, not TLS`,
+        `ask ${url.replace("https:", "http:")}; or give the member a certificate (--cert-file, --key-file)`,
+      );
+    case "tls":
+      return error(
+        "endpoint_scheme",
+        `${label} speaks TLS, not http`,
+        `ask ${url.replace("http:", "https:")} with ${TLS_FLAGS}${member === undefined ? "" : "; and correct --advertise-client-urls of that member"}`,
+      );
+    case "wantsCertificate":
+      return error(
+        "endpoint_certificate",
+        `${label} answers only those who show a certificate that its authority has signed`,
+        `give ${TLS_FLAGS}`,
+      );
+    case "failed":
+      return error(
+        "endpoint_failed",
+        `${label} cannot be asked: ${connection.reason}`,
+        "see what its log says of this connection",
+      );
+    default:
+      return connection satisfies never;
+  }
 }
 
 function down(input: EndpointInput, what: string): Finding {

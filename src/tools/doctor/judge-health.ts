@@ -23,13 +23,17 @@ const LEADER_CHANGES_MIN = 4;
 const LEADER_CHANGES_PER_HOUR_MAX = 4;
 const HOUR_S = 3600;
 
+type NameOf = (endpoint: EndpointFacts) => string;
 type Answered = EndpointFacts & { readonly status: StatusResponse };
 
 export function judgeHealth(input: HealthInput): Section {
   const { endpoints, members, now, isAutoTls, newcomerUrls = [] } = input;
   const answered = endpoints.filter((endpoint): endpoint is Answered => endpoint.status !== undefined);
   const voters = members.filter(({ isLearner }) => !isLearner);
-  const memberOf = memberIn(members);
+  const memberOf = ({ url, status }: EndpointFacts): Member | undefined =>
+    members.find(({ id, clientUrls }) =>
+      status === undefined ? clientUrls.includes(url) : id === status.header?.memberId,
+    );
   const nameOf = (endpoint: EndpointFacts): string => memberOf(endpoint)?.name || endpoint.url;
   const leaderId = answered.map(({ status }) => status.leader).find((id) => id !== 0n);
   // With authentication enabled, etcd may refuse to list its members.
@@ -45,6 +49,7 @@ export function judgeHealth(input: HealthInput): Section {
     ({ clientUrls, peerUrls }) =>
       clientUrls.length === 0 && !peerUrls.some((url) => newcomerUrls.includes(url)),
   );
+  const cluster = { voters: voters.length, hasQuorum, isAutoTls, now };
   return {
     name: "health",
     seen:
@@ -53,27 +58,18 @@ export function judgeHealth(input: HealthInput): Section {
         : `${answering(answered.length, Math.max(members.length, answered.length), "member")}, ` +
           `${leaderId === undefined ? "none" : leader} leads, etcd ${[...new Set(answered.map(({ status }) => status.version))].join(", ")}`,
     findings: [
-      ...endpoints.flatMap((endpoint) =>
-        judgeEndpoint({
-          endpoint,
-          member: memberOf(endpoint),
-          voters: voters.length,
-          hasQuorum,
-          isAutoTls,
-          now,
-        }),
-      ),
+      ...endpoints.flatMap((endpoint) => judgeEndpoint({ ...cluster, endpoint, member: memberOf(endpoint) })),
       ...neverStarted
         .filter((member) => answered.every((each) => memberOf(each) !== member))
         .map((member) => unstarted(member, hasQuorum)),
       ...judgeLeader(answered, voters.length, nameOf),
       ...judgeClusters(answered),
       ...judgeUnseen(input, answered),
-      ...answered.flatMap((endpoint) => judgeProgress(endpoint, answered, nameOf(endpoint))),
+      ...answered.flatMap((endpoint) => [...judgeProgress(endpoint, answered, nameOf(endpoint))]),
       ...judgeAlarms(answered, members),
       ...judgeQuota(answered, nameOf),
       ...judgeLeaderChanges(answered, now),
-      ...judgeVersions(answered.map((each) => ({ name: nameOf(each), url: each.url, answer: each.status }))),
+      ...judgeVersions(answered.map((each) => ({ label: nameOf(each), version: each.status.version }))),
       ...judgeClocks(
         answered.flatMap((each) =>
           each.clock === undefined ? [] : [{ ...each.clock, label: nameOf(each) }],
@@ -83,14 +79,6 @@ export function judgeHealth(input: HealthInput): Section {
     ],
   };
 }
-
-/** Whose an endpoint is; undefined where nobody says. */
-const memberIn =
-  (members: readonly Member[]) =>
-  ({ url, status }: EndpointFacts): Member | undefined =>
-    members.find(({ id, clientUrls }) =>
-      status === undefined ? clientUrls.includes(url) : id === status.header?.memberId,
-    );
 
 const unstarted = ({ id, name, peerUrls, isLearner }: Member, hasQuorum: boolean): Finding =>
   error(
@@ -124,11 +112,7 @@ function* judgeUnseen(
     );
 }
 
-function judgeLeader(
-  answered: readonly Answered[],
-  voters: number,
-  nameOf: (endpoint: EndpointFacts) => string,
-): readonly Finding[] {
+function judgeLeader(answered: readonly Answered[], voters: number, nameOf: NameOf): readonly Finding[] {
   const leaderless = answered.filter(({ status }) => status.leader === 0n);
   if (leaderless.length === 0) return [];
   if (leaderless.length < answered.length) {
@@ -152,39 +136,35 @@ function judgeLeader(
   ];
 }
 
-function judgeClusters(answered: readonly Answered[]): readonly Finding[] {
+function* judgeClusters(answered: readonly Answered[]): Generator<Finding> {
   const [first] = answered;
   const other = answered.find(({ status }) => status.header?.clusterId !== first?.status.header?.clusterId);
-  if (first === undefined || other === undefined) return [];
-  return [
-    error(
-      "clusters_differ",
-      `${first.url} and ${other.url} are members of different clusters`,
-      "ask about the endpoints of one cluster; if they should be one, stop those of the wrong one, empty their data directories, and `etcdctl member add` them",
-    ),
-  ];
+  if (first === undefined || other === undefined) return;
+  yield error(
+    "clusters_differ",
+    `${first.url} and ${other.url} are members of different clusters`,
+    "ask about the endpoints of one cluster; if they should be one, stop those of the wrong one, empty their data directories, and `etcdctl member add` them",
+  );
 }
 
 /** A member lags if it has still not applied the entries that the others had at the first request. */
-function judgeProgress(
+function* judgeProgress(
   { status, laterIndex }: Answered,
   answered: readonly Answered[],
   name: string,
-): readonly Finding[] {
+): Generator<Finding> {
   const cluster = status.header?.clusterId;
   const newest = Math.max(
     ...answered
       .filter((each) => each.status.header?.clusterId === cluster)
       .map((each) => each.status.raftIndex),
   );
-  if (laterIndex === undefined || laterIndex >= newest) return [];
-  return [
-    error(
-      "member_behind",
-      `${name} is ${plural(newest - laterIndex, "entry", "entries")} behind the others, and does not catch up`,
-      "see that it reaches them, and that its disk and processor are not slower than theirs",
-    ),
-  ];
+  if (laterIndex === undefined || laterIndex >= newest) return;
+  yield error(
+    "member_behind",
+    `${name} is ${plural(newest - laterIndex, "entry", "entries")} behind the others, and does not catch up`,
+    "see that it reaches them, and that its disk and processor are not slower than theirs",
+  );
 }
 
 /** Parses status errors such as `memberID:8630161756594109333 alarm:NOSPACE `. A CORRUPT alarm may lack the member. */
@@ -216,25 +196,20 @@ function freeSpaceAdvice(answered: readonly Answered[]): string {
   return `drop old revisions, \`etcdctl compact ${revision}\`, and free their room, \`etcdctl defrag --cluster\``;
 }
 
-function judgeQuota(
-  answered: readonly Answered[],
-  nameOf: (endpoint: EndpointFacts) => string,
-): readonly Finding[] {
-  return answered.flatMap((endpoint) => {
+function* judgeQuota(answered: readonly Answered[], nameOf: NameOf): Generator<Finding> {
+  for (const endpoint of answered) {
     const quota = endpoint.metrics.get("etcd_server_quota_backend_bytes") ?? 0;
     const { dbSize } = endpoint.status;
-    if (quota <= 0 || dbSize < quota * QUOTA_PART_MAX) return [];
-    return [
-      error(
-        "quota_near",
-        `the database of ${nameOf(endpoint)} takes ${Math.round((dbSize / quota) * 100)} % of its quota (${dbSize} of ${quota} bytes); at 100 % the cluster takes no writes`,
-        `${freeSpaceAdvice(answered)}; or raise --quota-backend-bytes on all members`,
-      ),
-    ];
-  });
+    if (quota <= 0 || dbSize < quota * QUOTA_PART_MAX) continue;
+    yield error(
+      "quota_near",
+      `the database of ${nameOf(endpoint)} takes ${Math.round((dbSize / quota) * 100)} % of its quota (${dbSize} of ${quota} bytes); at 100 % the cluster takes no writes`,
+      `${freeSpaceAdvice(answered)}; or raise --quota-backend-bytes on all members`,
+    );
+  }
 }
 
-function judgeLeaderChanges(answered: readonly Answered[], now: Date): readonly Finding[] {
+function* judgeLeaderChanges(answered: readonly Answered[], now: Date): Generator<Finding> {
   const rates = answered.flatMap(({ metrics }) => {
     const seen = metrics.get("etcd_server_leader_changes_seen_total");
     const start = metrics.get("process_start_time_seconds");
@@ -246,13 +221,11 @@ function judgeLeaderChanges(answered: readonly Answered[], now: Date): readonly 
       ({ changes, hours }) => changes >= LEADER_CHANGES_MIN && changes / hours > LEADER_CHANGES_PER_HOUR_MAX,
     )
     .toSorted((a, b) => b.changes / b.hours - a.changes / a.hours)[0];
-  if (worst === undefined) return [];
+  if (worst === undefined) return;
   const { changes, hours } = worst;
-  return [
-    error(
-      "leader_changes",
-      `the leader has changed ${changes} times in ${hours < 2 ? `${Math.ceil(hours * 60)} minutes` : `${Math.round(hours)} hours`}; each time writes wait`,
-      "look for a slow disk, a busy machine or a lossy network between members; `quorate doctor` with a member's flags measures disk and distance",
-    ),
-  ];
+  yield error(
+    "leader_changes",
+    `the leader has changed ${changes} times in ${hours < 2 ? `${Math.ceil(hours * 60)} minutes` : `${Math.round(hours)} hours`}; each time writes wait`,
+    "look for a slow disk, a busy machine or a lossy network between members; `quorate doctor` with a member's flags measures disk and distance",
+  );
 }

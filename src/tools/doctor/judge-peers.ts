@@ -4,7 +4,7 @@ import { plural } from "../../lib/plural.ts";
 import { parseVersion } from "../../node/membership/version.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Metadata } from "../../wire/proto/metadata.ts";
-import type { PeerAnswer, PeerFacts } from "./ask-peers.ts";
+import type { PeerAnswer, PeerFacts, ProbeFailure } from "./ask-peers.ts";
 import { answering, error, type Finding, type Section } from "./finding.ts";
 import { hostOf } from "./hosts.ts";
 import { judgeCertificate } from "./judge-certificate.ts";
@@ -44,7 +44,9 @@ export function judgePeers(input: PeersInput): Section {
     findings: [
       ...peers.flatMap((peer) => judgePeer(peer, input)),
       ...judgeClusters(answered, input),
-      ...judgeVersions(answered),
+      ...judgeVersions(
+        answered.map(({ name, url, answer }) => ({ label: name || url, version: answer.version })),
+      ),
       ...judgeClocks(
         answered.map((peer) => {
           const { aheadMs, roundTripMs } = peer.answer;
@@ -68,76 +70,7 @@ const versionsOf = (answered: readonly Answered[]): string =>
 function judgePeer(peer: PeerFacts, input: PeersInput): readonly Finding[] {
   const { connection, answer, reason, url } = peer;
   const label = nameOf(peer);
-  switch (connection.type) {
-    case "refused":
-      return [
-        error(
-          "peer_refused",
-          `nobody listens at ${label}: connection refused`,
-          "start that member; if it runs, compare the URL with its --listen-peer-urls (`ss -ltn` on its machine)",
-        ),
-      ];
-    case "silent":
-      return [
-        error(
-          "peer_silent",
-          `${label} cannot be reached: no answer`,
-          `if \`ping ${hostOf(url)}\` works, open the port in the firewall; otherwise check the address and the machine`,
-        ),
-      ];
-    case "nameless":
-      return [
-        error(
-          "peer_nameless",
-          `the name in ${label} has no address`,
-          `correct the URL, or publish an address for the name; check with \`getent hosts ${hostOf(url)}\``,
-        ),
-      ];
-    case "noTls":
-      return [
-        error(
-          "peer_scheme",
-          `${label} is said to be https, and speaks http`,
-          "give that member an https --listen-peer-urls and --peer-cert-file, or have all use http",
-        ),
-      ];
-    case "tls":
-      return [
-        error(
-          "peer_scheme",
-          `${label} is said to be http, and speaks TLS`,
-          "have all members use https peer URLs, in --initial-cluster too, each with a certificate (--peer-cert-file, --peer-key-file)",
-        ),
-      ];
-    case "wantsCertificate":
-      return [
-        error(
-          "peer_certificate",
-          `${label} answers only those who show a certificate that its authority has signed`,
-          "give this side one (--peer-cert-file, --peer-key-file) of the authority that the others have; `quorate pki peer` makes it",
-        ),
-      ];
-    case "mute":
-      return [
-        error(
-          "peer_mute",
-          `${label} takes connections and says nothing: it waits for other members, or it hangs`,
-          "its log says which; start the members that it waits for, or look at its disk and start it again",
-        ),
-      ];
-    case "failed":
-      return [
-        error(
-          "peer_failed",
-          `${label} cannot be reached: ${connection.reason}`,
-          "see what its log says of this connection",
-        ),
-      ];
-    case "connected":
-      break;
-    default:
-      return connection satisfies never;
-  }
+  if (connection.type !== "connected") return [connectionFailure(connection, peer)];
   const { shown } = connection;
   const certificate =
     shown === undefined || input.isAutoTls
@@ -160,6 +93,63 @@ function judgePeer(peer: PeerFacts, input: PeersInput): readonly Finding[] {
         : "see that this side shows a certificate that it accepts (--peer-cert-file), and what its log says",
     ),
   ];
+}
+
+function connectionFailure(connection: ProbeFailure, peer: PeerFacts): Finding {
+  const { url } = peer;
+  const label = nameOf(peer);
+  switch (connection.type) {
+    case "refused":
+      return error(
+        "peer_refused",
+        `nobody listens at ${label}: connection refused`,
+        "start that member; if it runs, compare the URL with its --listen-peer-urls (`ss -ltn` on its machine)",
+      );
+    case "silent":
+      return error(
+        "peer_silent",
+        `${label} cannot be reached: no answer`,
+        `if \`ping ${hostOf(url)}\` works, open the port in the firewall; otherwise check the address and the machine`,
+      );
+    case "nameless":
+      return error(
+        "peer_nameless",
+        `the name in ${label} has no address`,
+        `correct the URL, or publish an address for the name; check with \`getent hosts ${hostOf(url)}\``,
+      );
+    case "noTls":
+      return error(
+        "peer_scheme",
+        `${label} is said to be https, and speaks http`,
+        "give that member an https --listen-peer-urls and --peer-cert-file, or have all use http",
+      );
+    case "tls":
+      return error(
+        "peer_scheme",
+        `${label} is said to be http, and speaks TLS`,
+        "have all members use https peer URLs, in --initial-cluster too, each with a certificate (--peer-cert-file, --peer-key-file)",
+      );
+    case "wantsCertificate":
+      return error(
+        "peer_certificate",
+        `${label} answers only those who show a certificate that its authority has signed`,
+        "give this side one (--peer-cert-file, --peer-key-file) of the authority that the others have; `quorate pki peer` makes it",
+      );
+    case "mute":
+      return error(
+        "peer_mute",
+        `${label} takes connections and says nothing: it waits for other members, or it hangs`,
+        "its log says which; start the members that it waits for, or look at its disk and start it again",
+      );
+    case "failed":
+      return error(
+        "peer_failed",
+        `${label} cannot be reached: ${connection.reason}`,
+        "see what its log says of this connection",
+      );
+    default:
+      return connection satisfies never;
+  }
 }
 
 function judgeClusters(answered: readonly Answered[], { identity }: PeersInput): readonly Finding[] {
@@ -197,48 +187,30 @@ function judgeClusters(answered: readonly Answered[], { identity }: PeersInput):
 }
 
 /** etcd supports a difference of one minor version, for upgrades. */
-export function judgeVersions(
-  members: readonly {
-    readonly name: string;
-    readonly url: string;
-    readonly answer: { readonly version: string };
-  }[],
-): readonly Finding[] {
+export function* judgeVersions(members: readonly { label: string; version: string }[]): Generator<Finding> {
   const minors = members
-    .flatMap(({ name, url, answer }) => {
-      const version = parseVersion(answer.version);
-      return version === undefined
-        ? []
-        : [
-            {
-              label: name === "" ? url : name,
-              text: answer.version,
-              minor: version.major * 1000 + version.minor,
-            },
-          ];
+    .flatMap(({ label, version: text }) => {
+      const version = parseVersion(text);
+      return version === undefined ? [] : { label, text, minor: version.major * 1000 + version.minor };
     })
     .toSorted((a, b) => a.minor - b.minor);
   const [oldest, newest] = [minors[0], minors.at(-1)];
-  if (oldest === undefined || newest === undefined || newest.minor - oldest.minor <= 1) return [];
-  return [
-    error(
-      "version_skew",
-      `${oldest.label} runs etcd ${oldest.text} and ${newest.label} ${newest.text}: more than one minor version apart`,
-      `upgrade the older ones one minor version at a time, beginning with ${oldest.label}`,
-    ),
-  ];
+  if (oldest === undefined || newest === undefined || newest.minor - oldest.minor <= 1) return;
+  yield error(
+    "version_skew",
+    `${oldest.label} runs etcd ${oldest.text} and ${newest.label} ${newest.text}: more than one minor version apart`,
+    `upgrade the older ones one minor version at a time, beginning with ${oldest.label}`,
+  );
 }
 
-function judgeRoundTrip(answered: readonly Answered[], electionMs: number | undefined): readonly Finding[] {
+function* judgeRoundTrip(answered: readonly Answered[], electionMs: number | undefined): Generator<Finding> {
   const farthest = answered.toSorted((a, b) => b.answer.roundTripMs - a.answer.roundTripMs)[0];
-  if (farthest === undefined || electionMs === undefined) return [];
+  if (farthest === undefined || electionMs === undefined) return;
   const needed = Math.ceil((farthest.answer.roundTripMs * ROUND_TRIPS_PER_ELECTION) / 100) * 100;
-  if (needed <= Math.max(electionMs, 100)) return [];
-  return [
-    error(
-      "election_timeout_short",
-      `${nameOf(farthest)} is ${Math.round(farthest.answer.roundTripMs)} ms away, too far for an --election-timeout of ${electionMs} ms: leaders will be voted out for nothing`,
-      `set --election-timeout to ${needed} and --heartbeat-interval to ${Math.round(needed / ROUND_TRIPS_PER_ELECTION)} on all members`,
-    ),
-  ];
+  if (needed <= Math.max(electionMs, 100)) return;
+  yield error(
+    "election_timeout_short",
+    `${nameOf(farthest)} is ${Math.round(farthest.answer.roundTripMs)} ms away, too far for an --election-timeout of ${electionMs} ms: leaders will be voted out for nothing`,
+    `set --election-timeout to ${needed} and --heartbeat-interval to ${Math.round(needed / ROUND_TRIPS_PER_ELECTION)} on all members`,
+  );
 }

@@ -67,54 +67,41 @@ export function judgeToken(
   self: ExaminedMember | undefined,
   use: TokenUse = {},
 ): Section {
-  const section = (seen: string, ...findings: readonly Finding[]): Section => ({
-    name: "token",
-    seen,
-    findings,
-  });
+  if (facts.type === "found") return judgeFound(facts, self, use);
+  return section(url, readFailure(facts));
+}
+
+const section = (seen: string, ...findings: Finding[]): Section => ({ name: "token", seen, findings });
+
+function readFailure(facts: Exclude<TokenFacts, { type: "found" }>): Finding {
   switch (facts.type) {
     case "unreachable":
-      if (facts.obstacle !== undefined)
-        return section(url, error("token_unreachable", ...OBSTACLES[facts.obstacle]));
-      return section(
-        url,
-        error(
-          "token_unreachable",
-          `the discovery service does not answer: ${facts.reason}`,
-          "start it, or let this machine reach it; an etcd that waits for it goes on by itself",
-        ),
+      if (facts.obstacle !== undefined) return error("token_unreachable", ...OBSTACLES[facts.obstacle]);
+      return error(
+        "token_unreachable",
+        `the discovery service does not answer: ${facts.reason}`,
+        "start it, or let this machine reach it; an etcd that waits for it goes on by itself",
       );
     case "invalid":
-      return section(url, error("token_url", facts.reason, "use the URL that `quorate new` prints"));
+      return error("token_url", facts.reason, "use the URL that `quorate new` prints");
     case "unknown":
-      return section(
-        url,
-        error(
-          "token_unknown",
-          "the service does not know this token: it has expired, was deleted, or was never made",
-          NEW_TOKEN,
-        ),
+      return error(
+        "token_unknown",
+        "the service does not know this token: it has expired, was deleted, or was never made",
+        NEW_TOKEN,
       );
     case "foreign":
-      return section(
-        url,
-        error(
-          "token_foreign",
-          `what answers there is no discovery service: ${facts.reason}`,
-          "compare the URL with what `quorate new` has printed",
-        ),
+      return error(
+        "token_foreign",
+        `what answers there is no discovery service: ${facts.reason}`,
+        "compare the URL with what `quorate new` has printed",
       );
     case "refused":
-      return section(
-        url,
-        error(
-          "token_refused",
-          `the discovery service does not let this member read the token: ${facts.reason}`,
-          "give it a user who may read and write below /_etcd/registry (--discovery-user, --discovery-password)",
-        ),
+      return error(
+        "token_refused",
+        `the discovery service does not let this member read the token: ${facts.reason}`,
+        "give it a user who may read and write below /_etcd/registry (--discovery-user, --discovery-password)",
       );
-    case "found":
-      return judgeFound(facts, self, use, section);
     default:
       return facts satisfies never;
   }
@@ -124,7 +111,6 @@ function judgeFound(
   { size: written, values, service }: Extract<TokenFacts, { readonly type: "found" }>,
   self: ExaminedMember | undefined,
   use: TokenUse,
-  section: (seen: string, ...findings: readonly Finding[]) => Section,
 ): Section {
   const size = /^\d{1,9}$/.test(written) ? Number(written) : 0;
   if (size === 0) {
@@ -172,31 +158,24 @@ function judgeFound(
   );
 }
 
-function judgeSpelling({ name }: ExaminedMember, others: readonly string[]): readonly Finding[] {
-  if (others.length === 0) return [];
-  return [
-    error(
-      "token_spelling",
-      `${others.join(", ")} registered with another spelling of the token or the other protocol, so ${name} would compute different member IDs`,
-      "copy the discovery flags exactly from those members, including the host name and any final slash",
-    ),
-  ];
+function* judgeSpelling({ name }: ExaminedMember, others: readonly string[]): Generator<Finding> {
+  if (others.length === 0) return;
+  yield error(
+    "token_spelling",
+    `${others.join(", ")} registered with another spelling of the token or the other protocol, so ${name} would compute different member IDs`,
+    "copy the discovery flags exactly from those members, including the host name and any final slash",
+  );
 }
 
 function judgeUse(
   { usedDataDirs = [], isForNewMachines = false }: TokenUse,
   missing: number,
 ): readonly Finding[] {
-  if (missing === 0)
-    return isForNewMachines
-      ? [
-          error(
-            "token_full",
-            "the token is complete, so a new machine that boots with it cannot become a member",
-            `for a new cluster, ${NEW_TOKEN}`,
-          ),
-        ]
-      : [];
+  if (missing === 0) {
+    if (!isForNewMachines) return [];
+    const what = "the token is complete, so a new machine that boots with it cannot become a member";
+    return [error("token_full", what, `for a new cluster, ${NEW_TOKEN}`)];
+  }
   // A member writes its log only after its token is complete, so these logs come from another token.
   return usedDataDirs.map((dataDir) =>
     error(
@@ -223,31 +202,25 @@ function incomplete(
 }
 
 /** A duplicate name or URL keeps all members from starting. */
-function judgeDuplicates(members: readonly AdvertisedMember[]): readonly Finding[] {
-  const findings: Finding[] = [];
+function* judgeDuplicates(members: readonly AdvertisedMember[]): Generator<Finding> {
   const names = members.map(({ name }) => name);
   for (const name of new Set(names.filter((each, at) => names.indexOf(each) !== at))) {
     const urls = members.filter((each) => each.name === name).flatMap((each) => each.urls);
-    findings.push(
-      error(
-        "duplicate_name",
-        `${name} is the name of two members (${urls.join(", ")}), so none of the cluster can start`,
-        `give each member a --name of its own; then ${NEW_TOKEN}`,
-      ),
+    yield error(
+      "duplicate_name",
+      `${name} is the name of two members (${urls.join(", ")}), so none of the cluster can start`,
+      `give each member a --name of its own; then ${NEW_TOKEN}`,
     );
   }
   const urls = members.flatMap((member) => member.urls);
   for (const url of new Set(urls.filter((each, at) => urls.indexOf(each) !== at))) {
     const owners = members.filter((each) => each.urls.includes(url)).map(({ name }) => name);
-    findings.push(
-      error(
-        "duplicate_url",
-        `${owners.join(" and ")} advertise the same URL, ${url}, so none of the cluster can start`,
-        `give each member an --initial-advertise-peer-urls of its own; then ${NEW_TOKEN}`,
-      ),
+    yield error(
+      "duplicate_url",
+      `${owners.join(" and ")} advertise the same URL, ${url}, so none of the cluster can start`,
+      `give each member an --initial-advertise-peer-urls of its own; then ${NEW_TOKEN}`,
     );
   }
-  return findings;
 }
 
 function judgeSelf(

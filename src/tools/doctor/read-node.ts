@@ -160,18 +160,16 @@ function* judgeEmptyDiscovery({ argv, environment }: Launch, config: NodeConfig)
     );
 }
 
-function judgeOverridden({ argv, environment }: Launch, path: string): readonly Finding[] {
+function* judgeOverridden({ argv, environment }: Launch, path: string): Generator<Finding> {
   const names = [
     ...argv.flatMap((word) => /^-[^=]+/.exec(word) ?? []),
     ...Object.keys(environment).filter((name) => name.startsWith("ETCD_")),
   ].filter((name) => !/config.file$|UNSUPPORTED_ARCH/i.test(name));
-  if (names.length === 0) return [];
+  if (names.length === 0) return;
   const report = names.some((name) => /discovery|initial|urls/i.test(name)) ? error : warning;
-  return [
-    report(
-      "settings_overridden",
-      `the member reads only ${path}, and ignores ${names.join(", ")}`,
-      "move these settings into that file, or remove them",
-    ),
-  ];
+  yield report(
+    "settings_overridden",
+    `the member reads only ${path}, and ignores ${names.join(", ")}`,
+    "move these settings into that file, or remove them",
+  );
 }

@@ -1,10 +1,12 @@
 /**
  * Classifies doctor's arguments by their form: token URLs, domains, endpoints, data directories and member settings.
  */
+
 import { existsSync, statSync } from "node:fs";
 import { isIP } from "node:net";
 import { UsageError } from "../../lib/errors.ts";
-import { type Environment, HERE, invocationOf, type Launch } from "./files/launch.ts";
+import type { Environment } from "../../lib/flags/parse.ts";
+import { HERE, invocationOf, type Launch } from "./files/launch.ts";
 import { readLaunches } from "./files/read-launches.ts";
 import { error } from "./finding.ts";
 import { expectedFailure } from "./node-messages.ts";

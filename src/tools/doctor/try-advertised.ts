@@ -4,7 +4,7 @@ import { networkInterfaces } from "node:os";
 import { type ListenUrl, parseUrl } from "../../lib/flags/go-url.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
 import { probeConnection } from "../../wire/net/probe-connection.ts";
-import { systemResolver } from "../../wire/net/resolver.ts";
+import { addressesOf } from "./ask-dns.ts";
 import type { Site } from "./files/launch.ts";
 import { error, type Finding, unchecked, warning } from "./finding.ts";
 import { isLoopback, isWildcard } from "./hosts.ts";
@@ -73,7 +73,7 @@ async function tryUrl(
     return isShutIn || (fitting.length === 0 && hosts?.has(url.host) === true) ? mismatch : undefined;
   }
   if (fitting.some(({ host }) => host === url.host)) return undefined;
-  const addresses = await systemResolver.addresses(url.host).catch((): readonly string[] => []);
+  const addresses = await addressesOf(url.host);
   if (addresses.length === 0)
     return error(
       "own_host_unknown",

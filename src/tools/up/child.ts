@@ -1,8 +1,9 @@
 /** One process of the cluster, with its own log file. It can be paused, killed and restarted. */
-import type { ProcessState } from "./process-state.ts";
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, openSync, readSync, statSync } from "node:fs";
 import { exitReason } from "./exit-reason.ts";
+import type { ProcessState } from "./process-state.ts";
 
 type ChildState = { readonly type: "running" } | Extract<ProcessState, { type: "paused" | "ended" }>;
 
@@ -21,7 +22,7 @@ const TAIL_BYTES = 64 * 1024;
 
 export class Child {
   readonly name: string;
-readonly #options: ChildOptions;
+  readonly #options: ChildOptions;
   #process: ChildProcess | undefined;
   #state: ChildState = { type: "ended", reason: "not started", errorLines: [] };
   #exited: Promise<void> = Promise.resolve();
@@ -35,8 +36,6 @@ readonly #options: ChildOptions;
     return this.#state;
   }
 
-  
-
   /** The ID of the process group, or undefined if the process has exited. */
   get group(): number | undefined {
     return this.#state.type === "ended" ? undefined : this.#process?.pid;
@@ -44,7 +43,7 @@ readonly #options: ChildOptions;
 
   start(): void {
     const { command, logFile, environment: env } = this.#options;
-const [program = "", ...args] = command;
+    const [program = "", ...args] = command;
     const log = openSync(logFile, "a", 0o600);
     const logOffset = statSync(logFile).size;
     // In its own process group, the child does not get Ctrl-C, and our signals also reach its children.

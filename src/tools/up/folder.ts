@@ -41,7 +41,7 @@ export class ClusterFolder {
       makeDirectory(this.path);
     } catch (error) {
       const message = `cannot make the folder ${this.path}: ${messageOf(error)} (--data)`;
-throw new EnvironmentError("folder", message, { cause: error });
+      throw new EnvironmentError("folder", message, { cause: error });
     }
   }
 

@@ -199,5 +199,5 @@ const isSettled = (type: ProcessState["type"] | undefined): boolean =>
 
 async function stopInTime(child: Child): Promise<void> {
   const timer = setTimeout(() => void child.end("SIGKILL"), STOP_GRACE_MS);
-await child.end("SIGTERM").finally(() => clearTimeout(timer));
+  await child.end("SIGTERM").finally(() => clearTimeout(timer));
 }

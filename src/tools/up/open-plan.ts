@@ -43,17 +43,17 @@ export async function openPlan(
     );
   }
   await requireFree(SERVICE, [plan.servicePort, plan.dnsPort]);
-for (const { name, clientPort, peerPort } of plan.members) await requireFree(name, [clientPort, peerPort]);
-return plan;
+  for (const { name, clientPort, peerPort } of plan.members) await requireFree(name, [clientPort, peerPort]);
+  return plan;
 }
 
 async function newPlan(folder: ClusterFolder, options: PlanOptions, isPortGiven: boolean): Promise<Plan> {
   const { size, extra, dns, etcd, port } = options;
   const count = size + extra;
   // A member needs one port for clients and the next one for peers.
-const ports = await findPorts(port, count, 2, isPortGiven ? "--port" : undefined);
-const [servicePort = 0] = await findPorts(SERVICE_PORT);
-const [dnsPort = 0] = await findPorts(DNS_PORT);
+  const ports = await findPorts(port, count, 2, isPortGiven ? "--port" : undefined);
+  const [servicePort = 0] = await findPorts(SERVICE_PORT);
+  const [dnsPort = 0] = await findPorts(DNS_PORT);
   const plan: Plan = {
     size,
     members: memberNames(count).map((name, at) => {

@@ -12,18 +12,18 @@ const LAST_PORT = 65_535;
  * @throws EnvironmentError port_taken
  */
 export async function findPorts(first: number, count = 1, width = 1, requiredBy?: string): Promise<number[]> {
-const found: number[] = [];
-for (let port = first; found.length < count; port += STEP) {
-const taken = await takenAmong(port, width);
-if (taken === undefined) found.push(port);
-else if (requiredBy !== undefined) throw portTaken(taken, requiredBy);
-}
-return found;
+  const found: number[] = [];
+  for (let port = first; found.length < count; port += STEP) {
+    const taken = await takenAmong(port, width);
+    if (taken === undefined) found.push(port);
+    else if (requiredBy !== undefined) throw portTaken(taken, requiredBy);
+  }
+  return found;
 }
 
 /** @param name The process that needs the ports. @throws EnvironmentError port_taken */
 export async function requireFree(name: string, ports: readonly number[]): Promise<void> {
-for (const port of ports) if (!(await isFree(port))) throw portTaken(port, name);
+  for (const port of ports) if (!(await isFree(port))) throw portTaken(port, name);
 }
 
 function portTaken(port: number, requiredBy: string): EnvironmentError {

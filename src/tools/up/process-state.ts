@@ -7,7 +7,7 @@ export type ProcessState =
   | { readonly type: "silent" }
   | { readonly type: "paused" }
   /** `reason` is a text such as `exit code 1`, and `errorLines` come from the log. */
-| { readonly type: "ended"; readonly reason: string; readonly errorLines: readonly string[] }
+  | { readonly type: "ended"; readonly reason: string; readonly errorLines: readonly string[] }
   | { readonly type: "service" }
   | { readonly type: "proxy" }
   | {

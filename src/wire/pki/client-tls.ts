@@ -25,7 +25,7 @@ export interface ClientTlsOptions {
 export function openClientTls(options: ClientTlsOptions, logger: Logger): ClientTls {
   const { files, trustedCaFile, skipVerification, protocol = DEFAULT_PROTOCOL } = options;
   const paths = [trustedCaFile, files?.certFile, files?.keyFile].filter((path) => path !== undefined);
-const material = reloading(
+  const material = reloading(
     paths,
     (contents) => {
       const ca = trustedCaFile === undefined ? undefined : contents[0];
@@ -38,7 +38,7 @@ const material = reloading(
         ...protocol,
       };
       if (trustedCaFile !== undefined && ca !== undefined) certificateIn(trustedCaFile, ca);
-checkContext(settings, paths);
+      checkContext(settings, paths);
       // The context is created on first use, because the system's trust store is slow to load.
       let context: ReturnType<typeof createSecureContext> | undefined;
       return () =>

@@ -13,8 +13,6 @@ export function matchesHost(certificate: X509Certificate, host: string): boolean
   return certificate.checkHost(bare, { subject: "never", partialWildcards: false }) !== undefined;
 }
 
-
-
 /** Matches consecutive entries without gaps. Node writes a name that contains a comma or quote as a JSON string. */
 const ENTRY = /(?:, )?([^:,]+):("(?:[^"\\]|\\.)*"|[^,]*)/gy;
 

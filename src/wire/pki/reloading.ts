@@ -51,7 +51,7 @@ export function readCertificateFile(path: string): Buffer {
     return readFileSync(path);
   } catch (error) {
     const message = `cannot read a certificate file: ${messageOf(error)}`;
-throw new EnvironmentError("certificate_unreadable", message, { cause: error });
+    throw new EnvironmentError("certificate_unreadable", message, { cause: error });
   }
 }
 

@@ -3,11 +3,11 @@ import type { X509Certificate } from "node:crypto";
 import type { SecureContextOptions } from "node:tls";
 import type { Logger } from "../../lib/logger.ts";
 import { type AllowedNames, nameCheck } from "./allowed-names.ts";
-import { checkContext, DEFAULT_PROTOCOL, systemAuthorities, type TlsProtocol } from "./secure-context.ts";
 import { certificateIn, certificatesIn, checkKeyPair, type KeyPairFiles, missingIssuer } from "./key-pair.ts";
 import { reloading } from "./reloading.ts";
 import { checkRemoteHost } from "./remote-host.ts";
 import { openRevocations, refuseRevoked } from "./revocation.ts";
+import { checkContext, DEFAULT_PROTOCOL, systemAuthorities, type TlsProtocol } from "./secure-context.ts";
 import type { ServerTls } from "./tls.ts";
 
 export interface ServerTlsOptions {
@@ -34,10 +34,10 @@ export async function openServerTls(options: ServerTlsOptions, logger: Logger): 
       const settings = {
         ...checkKeyPair(files, { cert, key }, logger),
         ...(clientCertAuth && { ca: ca ?? systemAuthorities() }),
-...protocol,
-};
-if (trustedCaFile !== undefined && ca !== undefined) certificateIn(trustedCaFile, ca);
-checkContext(settings, paths);
+        ...protocol,
+      };
+      if (trustedCaFile !== undefined && ca !== undefined) certificateIn(trustedCaFile, ca);
+      checkContext(settings, paths);
       if (trustedCaFile !== undefined && ca !== undefined) warnOfMissingRoot(trustedCaFile, ca, logger);
       return settings;
     },

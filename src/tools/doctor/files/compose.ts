@@ -1,12 +1,13 @@
 /** Finds members among the services of a compose file. Source: the Compose Specification. */
+
 import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { parseEnv } from "node:util";
+import type { Environment } from "../../../lib/flags/parse.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
 import { localFiles } from "./file-tree.ts";
 import {
   containerCommand,
-  type Environment,
   imageDefaults,
   invocationOf,
   type Launch,

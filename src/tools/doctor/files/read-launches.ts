@@ -1,9 +1,11 @@
 /** Recognises a file's format, and returns the members that it starts. */
+
 import { basename, resolve } from "node:path";
+import type { Environment } from "../../../lib/flags/parse.ts";
 import { readCloudConfig } from "./cloud-config.ts";
 import { readCompose } from "./compose.ts";
 import { localFiles } from "./file-tree.ts";
-import { type Environment, type Launch, notUnderstood } from "./launch.ts";
+import { type Launch, notUnderstood } from "./launch.ts";
 import { readManifests } from "./manifest.ts";
 import { isEnvironmentFile, launchOfSettings } from "./settings-file.ts";
 import { launchOfUnit, valuesOf } from "./unit.ts";

@@ -1,17 +1,12 @@
 /** Works out how systemd starts a unit's member. Sources: systemd.service(5), "Command lines", and systemd.exec(5). */
+
 import { existsSync } from "node:fs";
 import { isAbsolute, join, resolve } from "node:path";
+import type { Environment } from "../../../lib/flags/parse.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
 import { readEnvironmentFile } from "./environment-file.ts";
 import { type FileTree, localFiles } from "./file-tree.ts";
-import {
-  type Account,
-  type Environment,
-  invocationOf,
-  type Launch,
-  notUnderstood,
-  withoutHelpers,
-} from "./launch.ts";
+import { type Account, invocationOf, type Launch, notUnderstood, withoutHelpers } from "./launch.ts";
 import { expandSpecifiers, type Unit } from "./unit-file.ts";
 import { systemdWords } from "./words.ts";
 

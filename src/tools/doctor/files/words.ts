@@ -1,7 +1,7 @@
 /** Splits command lines into words. systemd and the shell quote alike, but differ in escapes and variables. */
-import { RefusedError } from "../../../lib/errors.ts";
 
-type Variables = Readonly<Record<string, string | undefined>>;
+import { RefusedError } from "../../../lib/errors.ts";
+import type { Environment } from "../../../lib/flags/parse.ts";
 
 const SYSTEMD_PART = /"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|((?:[^\s"'\\]|\\.)+)|(\s+)|./gs;
 const SHELL_PART = /"((?:[^"\\]|\\.)*)"|'([^']*)'|((?:[^\s"'\\]|\\.)+)|(\s+)|./gs;
@@ -27,7 +27,7 @@ export function systemdWords(text: string): readonly string[] {
 }
 
 /** Expands `$NAME` and `${NAME}` only if `variables` is given. @throws RefusedError for a quote that is not closed. */
-export function shellWords(text: string, variables?: Variables): readonly string[] {
+export function shellWords(text: string, variables?: Environment): readonly string[] {
   return split(text, SHELL_PART, (part, quote) => {
     if (quote === "'") return part;
     return part.replaceAll(/\\(.)|\$(\w+|\{\w+\})/gs, (all, escaped?: string, name: string = "") => {
@@ -40,7 +40,7 @@ export function shellWords(text: string, variables?: Variables): readonly string
 }
 
 /** Returns the words of a script that is a single command, or undefined if only a shell can tell what it does. */
-export function shellCommand(script: string, variables: Variables): readonly string[] | undefined {
+export function shellCommand(script: string, variables: Environment): readonly string[] | undefined {
   // The units of several distributions begin with this assignment, which does not affect the settings.
   const line = script.replace("GOMAXPROCS=$(nproc)", "").replaceAll("\\\n", "").trim();
   const hasUnknown = [...line.matchAll(/\$\{?(\w+)/g)].some(([, name = ""]) => variables[name] === undefined);
