@@ -1,4 +1,4 @@
-/** Settings that cannot work are never reported as well, in whichever file they are. */
+/** Settings that cannot work are never reported as healthy, whichever file holds them. */
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import { createServer } from "node:net";

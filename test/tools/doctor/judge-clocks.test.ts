@@ -1,4 +1,4 @@
-/** Whose clock is wrong, where there are several to compare. */
+/** Attributing clock skew when several clocks are compared. */
 import { expect, test } from "vitest";
 import { judgeClocks } from "../../../src/tools/doctor/judge-clocks.ts";
 

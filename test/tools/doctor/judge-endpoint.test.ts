@@ -1,4 +1,4 @@
-/** What is said of members that do not answer: what was seen, and a thing to type. */
+/** Findings for members that do not respond name the symptom and a command to run. */
 import { expect, test } from "vitest";
 import { judgeEndpoint } from "../../../src/tools/doctor/judge-endpoint.ts";
 import type { ProbeResult } from "../../../src/wire/net/probe-connection.ts";
@@ -8,7 +8,7 @@ const URL = "http://10.0.0.1:2379";
 const MEMBER = newMember({ id: 0xabcn, name: "infra1", clientUrls: [URL] });
 
 /** @returns `CODE: what; fix` */
-function said(connection: ProbeResult, reason = ""): string | undefined {
+function findingText(connection: ProbeResult, reason = ""): string | undefined {
   const endpoint = {
     url: URL,
     connection,
@@ -39,16 +39,16 @@ test.for<[connection: ProbeResult, ...parts: string[]]>([
   [{ type: "tls" }, "endpoint_scheme: infra1", "ask https://10.0.0.1:2379 with --cacert"],
   [{ type: "failed", reason: "broken pipe" }, "endpoint_failed: infra1", "cannot be asked: broken pipe"],
 ])("%j", ([connection, ...parts]) => {
-  for (const part of parts) expect(said(connection)).toContain(part);
+  for (const part of parts) expect(findingText(connection)).toContain(part);
 });
 
 test("what answers, and is no member", () => {
-  expect(said(CONNECTED, "unknown service etcdserverpb.Maintenance")).toContain(
+  expect(findingText(CONNECTED, "unknown service etcdserverpb.Maintenance")).toContain(
     "endpoint_foreign: http://10.0.0.1:2379 is no etcd",
   );
-  expect(said(CONNECTED, "too late")).toContain("endpoint_unwilling: ");
+  expect(findingText(CONNECTED, "too late")).toContain("endpoint_unwilling: ");
   const members = 'HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n[{"id":1}]';
-  expect(said({ ...CONNECTED, answer: members }, "No connection established.")).toContain(
+  expect(findingText({ ...CONNECTED, answer: members }, "No connection established.")).toContain(
     "endpoint_peer_port: http://10.0.0.1:2379 is where members reach each other; give the URL",
   );
 });

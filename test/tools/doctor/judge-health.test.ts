@@ -1,4 +1,4 @@
-/** What a cluster tells of itself when its data differ, or nothing at all. */
+/** Findings for a running cluster, including alarms and missing information. */
 import { expect, test } from "vitest";
 import type { EndpointFacts } from "../../../src/tools/doctor/ask-health.ts";
 import { judgeHealth } from "../../../src/tools/doctor/judge-health.ts";
@@ -42,7 +42,7 @@ const codes = (one: EndpointFacts): string[] =>
 test("an alarm that data differ", () => {
   expect(codes(endpoint([]))).toEqual([]);
   expect(codes(endpoint(["memberID:7 alarm:CORRUPT "]))).toEqual(["alarm_corrupt"]);
-  // Of no member in particular.
+  // This alarm names no member.
   expect(codes(endpoint(["alarm:CORRUPT "]))).toEqual(["alarm_corrupt"]);
 });
 
@@ -71,7 +71,7 @@ test("who leads is said, also where nobody says who the members are", () => {
   expect(seen(0n)).toContain("none leads");
 });
 
-/** Three members of which these answer. */
+/** Judges a cluster of three in which only the given members respond. */
 const ofThree = (...statuses: readonly Partial<StatusResponse>[]): string[] =>
   judgeHealth({
     endpoints: statuses.map((status, at) => {

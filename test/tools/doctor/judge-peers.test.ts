@@ -1,4 +1,4 @@
-/** Distances and versions that one machine does not have. */
+/** Latencies and version skews that cannot be reproduced on one machine. */
 import { expect, test } from "vitest";
 import type { PeerAnswer, PeerFacts } from "../../../src/tools/doctor/ask-peers.ts";
 import { judgePeers } from "../../../src/tools/doctor/judge-peers.ts";

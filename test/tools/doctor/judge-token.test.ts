@@ -1,4 +1,4 @@
-/** States of a token that take more than some processes to come about. */
+/** Token states that are hard to produce with real processes. */
 import { expect, test } from "vitest";
 import { judgeToken, type TokenFacts } from "../../../src/tools/doctor/judge-token.ts";
 

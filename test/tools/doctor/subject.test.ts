@@ -1,4 +1,4 @@
-/** What a person has, told by its form. */
+/** Doctor's arguments are classified by their form. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -56,7 +56,7 @@ test("a node, by its command line, its file, or a file of its variables", () => 
   expect(readSubject([], ["etcd", "--nmae", "x"], {}).nodes[0]?.findings[0]?.what).toContain("-nmae");
 });
 
-test("what is none of them is bad usage", () => {
+test("an argument of no known form is bad usage", () => {
   expect(() => readSubject(["infra1"], undefined, {})).toThrow(
     /"infra1" is no token's URL, domain, endpoint/,
   );

@@ -16,7 +16,7 @@ function statuses(...state: readonly ProcessState[]): readonly ProcessStatus[] {
 
 const healthy = statuses(member("1", "1", 2), member("2", "1", 2), member("3", "1", 2));
 
-test("an election is told from the loss of the leader to the next one", () => {
+test("an election is reported from the loss of the leader to the next one", () => {
   const without = statuses(killed, member("2", "0", 2), member("3", "0", 2));
   const next = statuses(killed, member("2", "2", 3), member("3", "2", 3));
   expect(describeChanges([], healthy, FOUNDERS)).toEqual(["a leads in term 2"]);

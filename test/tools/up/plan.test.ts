@@ -53,6 +53,6 @@ test("hints name the members, and the folder where it is not the usual one", () 
   const hints = hintsFor({ ...plan, size: 3 }, "bin/quorate", " --data x");
   expect(hints).toContain("  export ETCDCTL_ENDPOINTS=127.0.0.1:2379,127.0.0.1:2389,127.0.0.1:2399");
   expect(hints).toContain("  bin/quorate up --data x --kill leader");
-  // Of two, none may fail.
+  // A cluster of two tolerates no failure.
   expect(hintsFor(plan, "quorate", "").join("\n")).not.toContain("--kill");
 });

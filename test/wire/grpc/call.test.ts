@@ -1,4 +1,4 @@
-/** One call, frame by frame: what a client may send, and what it is answered. */
+/** The requests and responses of one call, frame by frame. */
 import { gunzipSync, gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { FrameType } from "../../../src/wire/grpc/http2.ts";
@@ -52,7 +52,7 @@ test.each([
     "context deadline exceeded",
   ],
   [
-    "a deadline that is none",
+    "an invalid deadline",
     [headers(1, grpcHeaders("Echo", "grpc-timeout", "5x")), data(1, one)],
     "13",
     'malformed grpc-timeout: transport: timeout unit is not recognized: "5x"',
@@ -62,7 +62,7 @@ test.each([
   client.send(...frames);
   const trailers = await client.trailers(1);
   expect(trailers).toMatchObject({ "grpc-status": code, "grpc-message": text });
-  // What has no message has its headers and trailers in one.
+  // A response without messages has its headers and trailers in one block.
   expect(client.of("headers", 1)).toHaveLength(1);
 });
 
@@ -102,7 +102,7 @@ test("the answer has the content type of the question", async () => {
   expect(await client.trailers(1)).toMatchObject({ "content-type": "application/grpc+proto" });
 });
 
-test("a deadline passes: the client is told, and so is the handler", async () => {
+test("an expired deadline notifies both client and handler", async () => {
   const reasons: RpcError[] = [];
   const methods: Methods = new Map([
     [
@@ -189,7 +189,7 @@ test("listeners may come late, and throw", async () => {
   await client.settled();
   listen?.();
   expect(await client.trailers(1)).toMatchObject({ "grpc-status": "9", "grpc-message": "too late" });
-  // The client had not ended its half.
+  // The client had not half-closed the stream.
   expect(await client.reset(1)).toBe("noError");
 });
 

@@ -33,7 +33,7 @@ test("the answers of one turn leave in one write", async () => {
   const before = pipe.writes;
   pipe.receive(...Array.from({ length: 50 }, (_, at) => call(at * 2 + 1, at % 2 === 0 ? "Echo" : "Later")));
   await pipe.settled();
-  // Those that are known at once, and those that are a promise's.
+  // One write carries the synchronous responses, and one the asynchronous ones.
   expect(pipe.writes - before).toBe(2);
   expect(pipe.seen.filter(({ type, isLast }) => type === "headers" && isLast)).toHaveLength(50);
 });
@@ -67,7 +67,7 @@ test("a client that does not read what it has us say is read no further, until i
     await pipe.settled();
   }
   expect(pipe.isPaused).toBe(true);
-  // Thirteen bytes for each: the bound is 64 KiB.
+  // Each takes 13 bytes, and the bound is 64 KiB.
   expect(from).toBe(12_001);
   pipe.read();
   await pipe.settled();
@@ -103,7 +103,7 @@ test("a message of half a window has room, wherever in the window it begins", as
   };
   pipe.receive(HELLO, headers(1, grpcHeaders("Chat")));
   send(message(Buffer.alloc(32_762)));
-  // All that the window lets through: four bytes are missing.
+  // This fills the window and leaves the message four bytes short.
   send(message(Buffer.alloc(32_767)).subarray(0, 32_768));
   await pipe.settled();
   expect(kinds(pipe)).toContain("windowUpdate 1");
@@ -145,13 +145,13 @@ test("a drain: no new calls from when the client has heard of it, and the end wi
   const ping = pipe.seen.find(({ type }) => type === "ping");
   const [first] = pipe.seen.filter(({ type }) => type === "goAway");
   expect(first?.payload.readUInt32BE()).toBe(2 ** 31 - 1);
-  // Sent before it could know.
+  // The client sent this call before it read the GOAWAY.
   pipe.receive(call(3, "Echo"), frame(FrameType.ping, Flag.ack, 0, ping?.payload));
   await pipe.settled();
   expect(pipe.seen.some(({ streamId, isLast }) => streamId === 3 && isLast)).toBe(true);
   const [, last] = pipe.seen.filter(({ type }) => type === "goAway");
   expect(last?.payload.readUInt32BE()).toBe(3);
-  // Sent although it knows.
+  // The client sent this call after it read the GOAWAY.
   pipe.receive(call(5, "Echo"));
   await pipe.settled();
   expect(kinds(pipe)).not.toContain("headers 5");
@@ -182,7 +182,7 @@ test("what comes of streams that a drain has cut off is read past", async () => 
 
 test("DATA beyond the connection's window ends it", async () => {
   const pipe = new Pipe({ accept });
-  // All in one piece, so that the window cannot be opened in between. Of streams that are refused, it counts all the same.
+  // A single chunk keeps the window from being refilled in between. Data of refused streams also counts.
   const flood = Array.from({ length: 260 }, () => data(1, Buffer.alloc(16_384), false));
   pipe.receive(HELLO, headers(1, grpcHeaders("Nothing")), ...flood);
   await pipe.settled();
@@ -209,7 +209,7 @@ test("what a lost connection held is given back", async () => {
   expect(pipe.isClosed).toBe(true);
 });
 
-test("when too much waits for all clients together, calls of those that have much waiting wait, too", async () => {
+test("when the shared budget is exhausted, clients with much unsent output must wait", async () => {
   const budget = budgetOf(275_000);
   const slow = [0, 1, 2].map(() => new Pipe({ accept, budget }));
   const closed = settings([Setting.initialWindowSize, 0]);
@@ -225,7 +225,7 @@ test("when too much waits for all clients together, calls of those that have muc
     await pipe.settled();
   }
   const begun = slow.map((pipe) => pipe.seen.filter(({ type }) => type === "headers").length);
-  // Ten and six fill what there is for all; the others are let in as far as is fair.
+  // The first two clients exhaust the shared budget, so the third gets only its fair share.
   expect(begun).toEqual([10, 6, 5]);
   const quick = new Pipe({ accept, budget });
   quick.receive(HELLO, ask(1));

@@ -1,4 +1,4 @@
-/** What RFC 9113 says of frames, sentence by sentence: each mistake ends the stream, or the connection, with its code. */
+/** The frame rules of RFC 9113. Each violation ends the stream or the connection with the specified code. */
 import { expect, test } from "vitest";
 import { Flag, FrameType, PREFACE, Setting } from "../../../src/wire/grpc/http2.ts";
 import {
@@ -85,17 +85,13 @@ test.each([
     frame(FrameType.continuation, Flag.endHeaders, 1, "82"),
     "protocolError",
   ],
-  [
-    "a header block that is none (§4.3)",
-    frame(FrameType.headers, Flag.endHeaders, 1, "c0"),
-    "compressionError",
-  ],
+  ["an invalid header block (§4.3)", frame(FrameType.headers, Flag.endHeaders, 1, "c0"), "compressionError"],
 ])("%s ends the connection", async (_what, bytes, code) => {
   const { port } = await serve();
   const client = await RawClient.connect(port);
   client.send(bytes);
   expect((await client.goAway())[0]).toBe(code);
-  // The server lives.
+  // The server still works.
   const next = await RawClient.connect(port);
   next.send(call(1, "Echo"));
   expect(await next.trailers(1)).toMatchObject({ "grpc-status": "0" });
@@ -211,7 +207,7 @@ test("PING comes back as it was sent (§6.7)", async () => {
 
 test("what is sent to a stream that was just reset is no mistake (§5.1)", async () => {
   const client = await RawClient.connect((await serve()).port);
-  // Refused before its body, which follows all the same.
+  // The request is refused before its body arrives.
   client.send(
     headers(1, grpcHeaders("Nothing")),
     data(1, message(Buffer.alloc(10)), false),
@@ -243,7 +239,7 @@ test("an answer flows as the windows open, and not a byte more (§5.2)", async (
   client.send(windowUpdate(1, 5));
   await client.settled();
   expect(sent()).toBe(15);
-  // The windows of streams that are open move with the setting, even below nothing.
+  // The setting also changes the windows of open streams, even to negative values.
   client.send(settings([Setting.initialWindowSize, 0]), windowUpdate(1, 10));
   await client.settled();
   expect(sent()).toBe(15);
@@ -267,7 +263,7 @@ test("the connection's window holds for all streams together (§6.9.1)", async (
 test("a client that sends more than its windows is stopped (§6.9)", async () => {
   const { port } = await serve();
   const client = await RawClient.connect(port);
-  // Nobody reads it, so its window stays as it was.
+  // The handler reads nothing, so the window is not refilled.
   client.send(headers(1, grpcHeaders("Stuck")));
   client.send(...Array.from({ length: 5 }, () => data(1, message(Buffer.alloc(16_000)), false)));
   expect(await client.reset(1)).toBe("flowControlError");

@@ -4,7 +4,7 @@ import { FrameReader } from "../../../src/wire/grpc/frame-reader.ts";
 import { ConnectionError, PREFACE } from "../../../src/wire/grpc/http2.ts";
 import { frame } from "./support/frames.ts";
 
-/** What came, as one text; pieces of DATA put together. */
+/** Records frames as text, and joins the pieces of each DATA frame. */
 function recorder(): { readonly seen: string[]; readonly reader: FrameReader } {
   const seen: string[] = [];
   let data = "";

@@ -5,7 +5,7 @@ import { HpackEncoder } from "../../../src/wire/grpc/hpack-encoder.ts";
 const base = [":method", "POST", ":scheme", "http", ":path", "/a.B/C", ":authority", "x"];
 const encoder = new HpackEncoder();
 encoder.limitTable(0);
-// That is told once, and moves the table.
+// The first block carries the size update, which changes the table.
 encoder.encode([]);
 const block = (headers: readonly string[]): Buffer => Buffer.from(encoder.encode(headers));
 
@@ -14,7 +14,7 @@ test("the same block gives the same head, as long as it means the same", () => {
   const same = block([...base, "user-agent", "x/1"]);
   const first = cache.read(same);
   expect(cache.read(Buffer.from(same))).toBe(first);
-  // A header that is kept moves the table.
+  // An indexed header changes the table.
   cache.read(Buffer.concat([same, Buffer.from("4001610131", "hex")]));
   const later = cache.read(same);
   expect(later).not.toBe(first);

@@ -1,4 +1,4 @@
-/** Clients that mean harm: what each can make the server keep, or do, has a bound, and others are served meanwhile. */
+/** Hostile clients can cause only bounded memory use and work, and other clients are served meanwhile. */
 import { once } from "node:events";
 import { setTimeout as pause } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
@@ -35,7 +35,7 @@ const odd = (at: number): number => at * 2 + 1;
 setFlagsFromString("--expose-gc");
 const collectGarbage = runInNewContext("gc") as () => void;
 
-/** Of all buffers that somebody still has. V8 gives the others back some time after it has found them. */
+/** Returns the size of all live buffers. V8 frees dead ones some time after collecting them. */
 async function bufferBytes(): Promise<number> {
   for (let last = Number.POSITIVE_INFINITY; ; ) {
     collectGarbage();
@@ -46,7 +46,7 @@ async function bufferBytes(): Promise<number> {
   }
 }
 
-/** Somebody else is served as if nothing were. */
+/** Checks that another client is served normally. */
 async function expectServed({ port }: Serving): Promise<void> {
   const client = await RawClient.connect(port);
   client.send(call(1, "Echo"));
@@ -81,7 +81,7 @@ test("rapid reset: whoever goes on is sent away", async () => {
   await expectServed(serving);
 });
 
-test("MadeYouReset (CVE-2025-8671): resets that the client has us send count, too", async () => {
+test("MadeYouReset (CVE-2025-8671): resets that the client provokes also count", async () => {
   stopClock();
   const serving = await servingCounted();
   const client = await RawClient.connect(serving.port);
@@ -112,7 +112,7 @@ test("without a limit there is one all the same", async () => {
   const client = await RawClient.connect(serving.port);
   await client.settled();
   expect(client.of("settings")[0]?.payload.toString("hex")).toContain("000300010000");
-  // Without a body, and so without an end.
+  // These requests send no body and never end.
   const list = block(grpcHeaders("Stuck"));
   const streams = Array.from({ length: 65_600 }, (_, at) =>
     frame(FrameType.headers, Flag.endHeaders, odd(at), list),
@@ -149,7 +149,7 @@ test("an HPACK bomb and a long list of headers are refused, and the connection g
   const bomb = Buffer.concat([start, Buffer.alloc(12_000, 0xbe)]);
   client.send(frame(FrameType.headers, Flag.endHeaders | Flag.endStream, 1, bomb));
   expect(await client.trailers(1)).toEqual({ ":status": "431" });
-  // What the bomb has put into the table is there.
+  // The bomb's entries are still in the table.
   const next = Buffer.concat([block(grpcHeaders("Echo")), Buffer.from("be", "hex")]);
   client.send(frame(FrameType.headers, Flag.endHeaders, 3, next), data(3, message(EMPTY)));
   expect(await client.trailers(3)).toMatchObject({ "grpc-status": "0" });
@@ -221,7 +221,7 @@ test("a window that stays closed: few answers are made for it", async () => {
   await client.settled();
   expect(serving.begun()).toBeLessThanOrEqual(17);
   await expectServed(serving);
-  // Whoever reads after all is served after all.
+  // A client that starts reading again is served.
   client.send(settings([Setting.initialWindowSize, 2 * MEBIBYTE]), windowUpdate(0, 2 ** 31 - 1 - 65_535));
   expect(await client.trailers(odd(199))).toMatchObject({ "grpc-status": "0" });
   expect(serving.begun()).toBe(200);
@@ -245,7 +245,7 @@ test("calls that are reset before they were begun leave no message behind", asyn
   }
   await client.settled();
   expect(serving.begun()).toBe(begun);
-  // All together they had 180 MB.
+  // The responses total 180 MB.
   expect((await bufferBytes()) - before).toBeLessThan(50 * MEBIBYTE);
 });
 
@@ -259,7 +259,7 @@ test("a socket that is not read: few answers are made for it", async () => {
   for (let at = 0; at < 300; at++) client.send(call(odd(at), "Large"));
   await expectServed(serving);
   await expectServed(serving);
-  // What the system's buffers hold, and the bound.
+  // This allows for the kernel's buffers plus the bound.
   expect(serving.begun()).toBeLessThan(60);
   client.socket.resume();
   expect(await client.trailers(odd(299))).toMatchObject({ "grpc-status": "0" });
@@ -303,7 +303,7 @@ test("bodies that are never complete: what all of them hold has a bound", async 
   const list = block(grpcHeaders("Stuck"));
   const part = Buffer.concat([message(Buffer.alloc(16_000)), Buffer.alloc(0)]);
   let refused: number | undefined;
-  // Four of them to a stream: nearly its window.
+  // Four frames nearly fill a stream's window.
   for (let at = 0; at < 1200 && refused === undefined; at++) {
     const body = Array.from({ length: 4 }, () => data(odd(at), part, false));
     client.send(frame(FrameType.headers, Flag.endHeaders, odd(at), list), ...body);
@@ -358,13 +358,13 @@ test("one that opens and says nothing, and one that says nothing more, hold up n
   const half = await RawClient.connect(serving.port);
   half.send(headers(1, grpcHeaders("Echo")), data(1, message(Buffer.alloc(10)).subarray(0, 7), false));
   await expectServed(serving);
-  // Half a connection is none: the call is given up.
+  // Half-closing the connection cancels the call.
   half.socket.end();
   await once(half.socket, "close");
   expect(half.of("headers")).toEqual([]);
 });
 
-test("requests that are no gRPC: so many at once, and no more", async () => {
+test("concurrent requests that are not gRPC are limited", async () => {
   const client = await RawClient.connect((await serve({ fallback: () => {} })).port);
   const list = block([
     ":method",
@@ -385,7 +385,7 @@ test("requests that are no gRPC: so many at once, and no more", async () => {
   expect(await client.trailers(odd(1000))).toEqual({ ":status": "503" });
 });
 
-test("a stream whose client is gone is told so", async () => {
+test("a stream whose client is gone is cancelled", async () => {
   const lost: string[] = [];
   const methods: Methods = new Map([
     [

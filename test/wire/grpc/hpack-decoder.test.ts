@@ -78,7 +78,7 @@ test.each([
 
 test("of too many headers nothing is kept, but the table stays right", () => {
   const heads = decoder(200);
-  // One long header in the table, and a byte for each time that it is referred to.
+  // One long header enters the table, and each reference to it takes one byte.
   const bomb = Buffer.concat([hex("40 01 61 7f 01"), Buffer.alloc(128, "x"), Buffer.alloc(16_000, 0xbe)]);
   expect(heads.decode(bomb)).toBeUndefined();
   expect(heads.decode(hex("be"))).toEqual(["a", "x".repeat(128)]);

@@ -13,7 +13,7 @@ test("what comes again is a byte a header", () => {
   encoder.encodeConstant(trailers);
   expect(hex(encoder.encodeConstant(head))).toBe("88bf");
   expect(hex(encoder.encodeConstant(trailers))).toBe("be");
-  // The very same bytes, made once.
+  // The block is cached.
   expect(encoder.encodeConstant(head)).toBe(encoder.encodeConstant(head));
 });
 
@@ -58,7 +58,7 @@ test("a decoder of any size reads what is encoded for it", () => {
   );
 });
 
-test("a table that shrinks and grows between two blocks is told both (RFC 7541 §4.2)", () => {
+test("a table that shrinks and grows between two blocks announces both sizes (RFC 7541 §4.2)", () => {
   const encoder = new HpackEncoder();
   encoder.encode(["grpc-status", "0"]);
   encoder.limitTable(0);

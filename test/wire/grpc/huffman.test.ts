@@ -48,7 +48,7 @@ test("filling that is too long, or no filling, is refused (RFC 7541 §5.2)", () 
   expect(decode(a)).toBe("a");
   expect(decode(Uint8Array.of(...a, 0xff))).toBeUndefined();
   expect(decode(Uint8Array.of((a[0] ?? 0) & 0xf8))).toBeUndefined();
-  // The end of a string may not stand in it.
+  // A string must not contain the EOS symbol.
   expect(decode(Uint8Array.of(0xff, 0xff, 0xff, 0xff))).toBeUndefined();
   expect(decode(bytesOfLatin1(""))).toBe("");
 });

@@ -62,7 +62,7 @@ test.each([
   ["an empty path", [":method", "GET", ":scheme", "http", ":path", ""]],
   ["CONNECT with a path", [":method", "CONNECT", ":authority", "h", ":path", "/"]],
   ["two lengths", [...base, "content-length", "1", "content-length", "2"]],
-  ["a length that is none", [...base, "content-length", "-1"]],
+  ["an invalid length", [...base, "content-length", "-1"]],
 ])("malformed: %s", (_what, headers) => {
   expect(readHead(headers)).toBeUndefined();
 });

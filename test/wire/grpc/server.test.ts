@@ -1,4 +1,4 @@
-/** The whole server, as a client of another make sees it. */
+/** The whole server, tested with grpc-js as an independent client. */
 import { compressionAlgorithms, Metadata, status } from "@grpc/grpc-js";
 import { expect, test, vi } from "vitest";
 import type { MethodMetrics } from "../../../src/wire/grpc/metrics.ts";
@@ -82,7 +82,7 @@ test("gzip, when the client sends it", async () => {
   );
 });
 
-test("a deadline ends a call for its handler, too", async () => {
+test("a deadline also ends a call for its handler", async () => {
   stopClock();
   const never: Call[] = [];
   const client = new EchoClient((await serve({ methods: echoMethods((call) => never.push(call)) })).address);

@@ -1,4 +1,4 @@
-/** An authority in a folder: what it signs is accepted by Node, and by openssl where that is installed. */
+/** Certificates from a CA folder are accepted by Node, and by openssl if it is installed. */
 import { execFileSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
 import {
@@ -105,7 +105,7 @@ test("a certificate is renewed for as long as it was made for, with its names, k
   const authority = authorityIn(folder);
   const { certFile } = issue(authority, folder, "infra1");
   chmodSync(certFile, 0o644);
-  // As where root's is stricter than that of who made it.
+  // This imitates root having a stricter umask than the file's owner.
   const umask = process.umask(0o077);
   onTestFinished(() => void process.umask(umask));
   const before = only(certFile);
@@ -305,7 +305,7 @@ describe.skipIf(!HAS_OPENSSL)("with openssl", () => {
     openssl(folder, "x509", "-req", "-in", "ca.csr", ...signing, "-out", "ca.pem");
     appendFileSync(join(folder, "ca.pem"), readFileSync(join(folder, "root.crt")));
     issue(openAuthority(folder), folder, "leaf", 10, new Date());
-    // Who trusts the root alone finds the way by what stands below the leaf.
+    // The appended chain lets a client that trusts only the root verify the leaf.
     expect(readCertificates(join(folder, "leaf.pem")).map(({ subject }) => subject)).toEqual([
       "CN=leaf",
       "O=Company\nCN=middle",

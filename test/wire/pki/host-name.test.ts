@@ -1,4 +1,4 @@
-/** For which hosts a certificate is, as Go sees it. */
+/** Host names are matched against certificates as in Go. */
 import { generateKeyPairSync, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** What is wrong with a certificate, and with what lies beside it. */
+/** Faults of a certificate and of the files in its folder. */
 import { appendFileSync, chmodSync, copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

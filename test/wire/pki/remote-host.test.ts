@@ -1,4 +1,4 @@
-/** A member's certificate has to be for where it comes from. */
+/** A member's certificate must name the host from which it connects. */
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
@@ -9,7 +9,7 @@ function certificate(names: string): X509Certificate {
   return new X509Certificate(readFileSync(makeAuthority().issue("member", 1, names).certFile));
 }
 
-/** DNS as an object: `PTR` of addresses, addresses of names; what is not there does not exist. */
+/** A fake resolver. Lookups of unlisted names and addresses fail. */
 function dns(reverse: Record<string, string[]>, forward: Record<string, string[]> = {}): HostResolver {
   const find = async (from: Record<string, string[]>, key: string): Promise<string[]> =>
     from[key] ?? Promise.reject(new Error(`ENOTFOUND ${key}`));

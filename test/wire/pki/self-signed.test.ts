@@ -1,4 +1,4 @@
-/** `--auto-tls`: what is made, kept and used again. */
+/** Creating and reusing the certificate of `--auto-tls`. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -53,7 +53,7 @@ test("a pair that browsers understand, for its hosts, signed by itself, and nobo
   ]);
 });
 
-test("a pair that is there is used again; half a pair is made anew", async () => {
+test("a pair that is there is used again; half a pair is replaced", async () => {
   const folder = emptyFolder();
   const { certFile, keyFile } = await selfSigned(folder, ["127.0.0.1"], 1, silentLogger);
   const first = readFileSync(certFile);

@@ -1,4 +1,4 @@
-/** What TLS says when it fails. */
+/** The wording of TLS errors. */
 import { expect, test } from "vitest";
 import { tlsErrorText } from "../../../src/wire/pki/tls-error.ts";
 

@@ -57,7 +57,7 @@ export class EchoClient {
         head = received;
       });
       call.on("status", ({ metadata: trailers }: { metadata: Metadata }) => {
-        // The callback comes first or right after.
+        // The callback runs either before this event or right after it.
         setImmediate(() => resolve({ message: answer ?? Buffer.alloc(0), metadata: head, trailers }));
       });
     });
@@ -86,7 +86,7 @@ export class EchoClient {
     });
   }
 
-  /** @returns what came back for each message. */
+  /** @returns the response to each message. */
   chat(messages: readonly Uint8Array[]): Promise<Buffer[]> {
     const call = this.client.makeBidiStreamRequest(`${ECHO}/Chat`, toBuffer, same);
     for (const message of messages) call.write(message);

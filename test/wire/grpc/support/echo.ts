@@ -1,4 +1,4 @@
-/** A service that gives back what it is given, in all the ways there are. */
+/** An echo service with methods of every type. */
 
 import { bytesOfLatin1 } from "../../../../src/lib/latin1.ts";
 import {
@@ -12,14 +12,14 @@ import {
 import { Code, RpcError } from "../../../../src/wire/proto/rpc-error.ts";
 
 export const ECHO = "/test.Echo";
-/** Messages of one `Many`. */
+/** The number of messages that `Many` sends. */
 export const MANY = 1000;
 
 const same = (bytes: Uint8Array): Uint8Array => bytes;
 
 /**
- * @param onNever Told of each call that will not be answered: `Never` as long as its client waits, `Stuck`, a stream that
- * reads nothing, and `Ignore`, whose handler does not mind its client.
+ * @param onNever Called for each call that gets no response. `Never` waits for cancellation, `Stuck` is a stream that
+ *   reads nothing, and `Ignore` ignores cancellation.
  */
 export function echoMethods(onNever: (call: Call) => void = () => {}): Methods {
   return new Map<string, Method>([

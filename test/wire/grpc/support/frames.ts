@@ -1,4 +1,4 @@
-/** Frames by hand. */
+/** Builders for raw HTTP/2 frames. */
 import { HpackEncoder } from "../../../../src/wire/grpc/hpack-encoder.ts";
 import { ErrorCode, Flag, FrameType, PREFACE } from "../../../../src/wire/grpc/http2.ts";
 import { ECHO } from "./echo.ts";
@@ -32,16 +32,16 @@ export const rstStream = (streamId: number, code: number = ErrorCode.cancel): Bu
 export const data = (streamId: number, payload: Uint8Array, isLast = true): Buffer =>
   frame(FrameType.data, isLast ? Flag.endStream : 0, streamId, payload);
 
-/** @param settings Number and value of each. */
+/** @param values Pairs of identifier and value. */
 export function settings(...values: readonly (readonly [number, number])[]): Buffer {
   const payload = values.flatMap(([setting, value]) => [Buffer.from([0, setting]), uint32(value)]);
   return frame(FrameType.settings, 0, 0, Buffer.concat(payload));
 }
 
-/** What every client says first. */
+/** The preface and SETTINGS with which every client begins. */
 export const HELLO: Buffer = Buffer.concat([Buffer.from(PREFACE), settings()]);
 
-/** A header block that refers to no table, and changes none. */
+/** A header block that neither uses nor changes the dynamic table. */
 export function block(headers: readonly string[]): Buffer {
   const encoder = new HpackEncoder();
   encoder.limitTable(0);
@@ -58,7 +58,7 @@ export const grpcHeaders = (method: string, ...more: readonly string[]): string[
 export const headers = (streamId: number, list: readonly string[], isLast = false): Buffer =>
   frame(FrameType.headers, Flag.endHeaders | (isLast ? Flag.endStream : 0), streamId, block(list));
 
-/** With its prefix. */
+/** Adds gRPC's message prefix. */
 export function message(payload: Uint8Array, flag = 0): Buffer {
   return Buffer.concat([Buffer.from([flag]), uint32(payload.length), payload]);
 }

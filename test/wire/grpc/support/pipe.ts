@@ -1,4 +1,4 @@
-/** A connection without a network: what is read and written is in the test's hands. */
+/** A connection without a network, whose input and output the test controls. */
 import { Duplex } from "node:stream";
 import { createLogger } from "../../../../src/lib/logger.ts";
 import type { SlowClientBudget } from "../../../../src/lib/slow-client-budget.ts";
@@ -13,17 +13,16 @@ type Ends = Duplex & { allowHalfOpen: boolean };
 
 export class Pipe {
   readonly connection: Http2Connection;
-  /** How it failed, if it did. */
   readonly failures: string[] = [];
   isClosed = false;
-  /** Writes as the system would see them: those that are corked together are one. */
+  /** The number of writes as the kernel would see them. Corked writes count as one. */
   writes = 0;
   readonly #end: Ends;
   readonly #log = new FrameLog();
   #isRead = true;
   #held: (() => void)[] = [];
 
-  /** @param now What `performance.now()` is taken to be. */
+  /** @param now The assumed value of `performance.now()`. */
   constructor(
     options: Partial<ConnectionHost> & { readonly budget?: SlowClientBudget } = {},
     now: number = performance.now(),
@@ -67,12 +66,12 @@ export class Pipe {
     return this.#end.isPaused();
   }
 
-  /** Bytes come, at once. */
+  /** Delivers the frames in one chunk. */
   receive(...frames: readonly Uint8Array[]): void {
     this.#end.push(Buffer.concat(frames));
   }
 
-  /** Nothing that is written leaves, until `read`. */
+  /** Holds back all output until `read`. */
   stall(): void {
     this.#isRead = false;
   }
@@ -84,12 +83,12 @@ export class Pipe {
     for (const done of held) done();
   }
 
-  /** The other end is gone. */
+  /** Simulates the loss of the client. */
   break(): void {
     this.#end.destroy();
   }
 
-  /** All that is due in this turn of the loop is done. */
+  /** Waits for the end of this event loop turn. */
   async settled(): Promise<void> {
     await new Promise((resolve) => {
       setImmediate(resolve);

@@ -1,4 +1,4 @@
-/** A client that sends what it is told, and notes what comes. */
+/** A client that sends raw frames and records the frames that it receives. */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
@@ -13,14 +13,14 @@ export interface Seen {
   readonly streamId: number;
   readonly isLast: boolean;
   readonly payload: Buffer;
-  /** Of HEADERS: names and values in turn. */
+  /** The alternating names and values of a HEADERS frame. */
   readonly headers: readonly string[];
 }
 
 const TYPES = Object.fromEntries(Object.entries(FrameType).map(([name, type]) => [type, name]));
 const CODES = Object.fromEntries(Object.entries(ErrorCode).map(([name, code]) => [code, name]));
 
-/** What a server sends, frame by frame. */
+/** Records a server's frames. */
 export class FrameLog {
   readonly seen: Seen[] = [];
   readonly #decoder = new HpackDecoder(1_000_000);
@@ -56,7 +56,7 @@ export class FrameLog {
   }
 }
 
-/** Of RST_STREAM and GOAWAY. */
+/** Returns the error code of an RST_STREAM or GOAWAY frame. */
 export function codeOf({ type, payload }: Seen): string {
   return CODES[payload.readUInt32BE(type === "goAway" ? 4 : 0)] ?? "?";
 }
@@ -78,7 +78,7 @@ export class RawClient {
     socket.on("error", () => {});
   }
 
-  /** @param hello undefined: nothing. */
+  /** @param hello The first bytes to send. */
   static async connect(port: number, hello: Uint8Array | undefined = HELLO): Promise<RawClient> {
     const socket = connect(port, "127.0.0.1");
     onTestFinished(() => {
@@ -109,7 +109,7 @@ export class RawClient {
     return this.seen.filter((each) => each.type === type && (streamId ?? each.streamId) === each.streamId);
   }
 
-  /** @returns the first frame that fits, as soon as it has come. @throws when the connection ends before. */
+  /** Waits for the first matching frame. @throws if the connection closes first. */
   async until(fits: (seen: Seen) => boolean): Promise<Seen> {
     for (;;) {
       const found = this.seen.find(fits);
@@ -123,7 +123,7 @@ export class RawClient {
     }
   }
 
-  /** The headers that end a stream, names and values by name. */
+  /** Waits for the headers that end a stream. */
   async trailers(streamId: number): Promise<Readonly<Record<string, string>>> {
     const last = await this.until(
       (seen) => seen.streamId === streamId && seen.isLast && seen.type === "headers",
@@ -148,7 +148,7 @@ export class RawClient {
     return [codeOf(seen), seen.payload.toString("utf8", 8)];
   }
 
-  /** A round trip: all that was sent before has been read. */
+  /** Makes a round trip, which proves that the server has read all earlier frames. */
   async settled(): Promise<void> {
     this.send(settings());
     const acknowledged = (): number =>
