@@ -1,19 +1,7 @@
 /** The gRPC methods that etcd 3.6 and later call for `--discovery-token`. They apply the same rules as the v2 API. */
 import { bidiStream, type Method, type Methods, unary } from "../../wire/grpc/service.ts";
-import {
-  decodeHealthCheckRequest,
-  encodeHealthCheckResponse,
-  newHealthCheckResponse,
-  ServingStatus,
-} from "../../wire/proto/gen/health.ts";
-import {
-  decodePutRequest,
-  decodeRangeRequest,
-  decodeWatchRequest,
-  encodePutResponse,
-  encodeRangeResponse,
-  encodeWatchResponse,
-} from "../../wire/proto/gen/rpc.ts";
+import { Health, newHealthCheckResponse, ServingStatus } from "../../wire/proto/gen/health.ts";
+import { Auth, KV, Watch } from "../../wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
 import { TOO_MANY_WAIT } from "../http/limits.ts";
 import type { OpenPolls } from "../http/open-polls.ts";
@@ -44,19 +32,19 @@ export function createV3Face(services: V3Services): V3Face {
 
   const methods = new Map<string, Method>([
     [
-      "/etcdserverpb.KV/Range",
-      unary(decodeRangeRequest, encodeRangeResponse, (request, call) => kv.range(request, call)),
+      KV.Range.path,
+      unary(KV.Range.decodeRequest, KV.Range.encodeResponse, (request, call) => kv.range(request, call)),
     ],
     [
-      "/etcdserverpb.KV/Put",
-      unary(decodePutRequest, encodePutResponse, (request, call) => kv.put(request, call)),
+      KV.Put.path,
+      unary(KV.Put.decodeRequest, KV.Put.encodeResponse, (request, call) => kv.put(request, call)),
     ],
-    ["/etcdserverpb.KV/DeleteRange", refused(ONLY_DISCOVERY)],
-    ["/etcdserverpb.KV/Txn", refused(ONLY_DISCOVERY)],
-    ["/etcdserverpb.KV/Compact", refused(ONLY_DISCOVERY)],
+    [KV.DeleteRange.path, refused(ONLY_DISCOVERY)],
+    [KV.Txn.path, refused(ONLY_DISCOVERY)],
+    [KV.Compact.path, refused(ONLY_DISCOVERY)],
     [
-      "/etcdserverpb.Watch/Watch",
-      bidiStream(decodeWatchRequest, encodeWatchResponse, (stream) => {
+      Watch.Watch.path,
+      bidiStream(Watch.Watch.decodeRequest, Watch.Watch.encodeResponse, (stream) => {
         const { discovery, clients, polls } = services;
         const onFailure = (error: unknown): void => logFailure(services.logger, stream.call.path, error);
         const address = clients.addressOfCall(stream.call);
@@ -76,10 +64,10 @@ export function createV3Face(services: V3Services): V3Face {
       }),
     ],
     // A member that was configured with a user continues without authentication after this error.
-    ["/etcdserverpb.Auth/Authenticate", refused(RPC_ERRORS.authNotEnabled)],
+    [Auth.Authenticate.path, refused(RPC_ERRORS.authNotEnabled)],
     [
-      "/grpc.health.v1.Health/Check",
-      unary(decodeHealthCheckRequest, encodeHealthCheckResponse, ({ service }) => {
+      Health.Check.path,
+      unary(Health.Check.decodeRequest, Health.Check.encodeResponse, ({ service }) => {
         if (service !== "") throw UNKNOWN_SERVICE;
         return newHealthCheckResponse({ status: ServingStatus.serving });
       }),

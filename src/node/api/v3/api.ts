@@ -31,13 +31,13 @@ import { Admins } from "./root-only.ts";
 import { registerDurations, registerV3Metrics } from "./v3-metrics.ts";
 import { PROGRESS_MS_MIN, WatchService } from "./watch.ts";
 
-/** What gRPC takes beyond `--max-request-bytes` (etcd `grpcOverheadBytes`). */
+/** The gRPC message limit exceeds `--max-request-bytes` by this much (etcd `grpcOverheadBytes`). */
 export const GRPC_OVERHEAD_BYTES: number = 512 * 1024;
 
 export interface V3ApiOptions {
   readonly ports: V3Ports;
   readonly tokens: AuthTokens;
-  /** `--client-cert-auth`: who gives no token is who the certificate names. */
+  /** `--client-cert-auth`: a client without a token is identified by its certificate. */
   readonly clientCertAuth: boolean;
   /** `--bcrypt-cost`. */
   readonly bcryptCost: number;
@@ -49,7 +49,7 @@ export interface V3ApiOptions {
   readonly watchProgressMs: number;
   /** Replaces the default limit on the memory of all watches. */
   readonly watchBytesMax?: number;
-  /** Bytes; infinite: as many as there are. */
+  /** The backend quota, or infinity if it is disabled. */
   readonly quotaBytes: number;
   /** `--experimental-stop-grpc-service-on-defrag`. */
   readonly stopsOnDefragment: boolean;
@@ -61,9 +61,9 @@ export interface V3ApiOptions {
 
 export interface V3Api {
   readonly methods: Methods;
-  /** For the gRPC server. */
+  /** Creates the counters of one method. */
   readonly ofMethod: GrpcMetrics["ofMethod"];
-  /** Ends all streams and what waits for a password; other calls go on. */
+  /** Ends all streams and pending password checks. Other calls continue. */
   close(): Promise<void>;
 }
 

@@ -1,6 +1,7 @@
 /**
- * `etcdserverpb.Auth`. Whatever it answers comes out of the log, so that all members say the same; passwords are hashed
- * and compared before, on a thread. Source: etcd `server/etcdserver/api/v3rpc/auth.go`, `server/etcdserver/v3_server.go`.
+ * `etcdserverpb.Auth`. Requests go through the log, so that all members agree. Passwords are hashed and compared
+ * beforehand, off the main thread. Source: etcd `server/etcdserver/api/v3rpc/auth.go`,
+ * `server/etcdserver/v3_server.go`.
  */
 
 import type { Logger } from "../../../lib/logger.ts";
@@ -24,7 +25,7 @@ import type { V3NodePort } from "./node-port.ts";
 import type { Proposer } from "./proposer.ts";
 import type { Admins } from "./root-only.ts";
 
-/** Go's bcrypt refuses to hash more, in these words. */
+/** The limit and the error message of Go's bcrypt. */
 const PASSWORD_BYTES_MAX = 72;
 const PASSWORD_TOO_LONG = new RpcError(Code.unknown, "bcrypt: password length exceeds 72 bytes");
 
@@ -37,7 +38,7 @@ export interface AuthOptions {
   readonly logger: Logger;
 }
 
-/** Headers of the answers have at most the revision. */
+/** Response headers contain at most the revision. The method table fills in the rest. */
 export class Auth {
   readonly #options: AuthOptions;
 
@@ -53,7 +54,7 @@ export class Auth {
       if (tokens.simple === undefined && tokens.jwt === undefined) throw RPC_ERRORS.authFailed;
       const request = { name, password: "", simpleToken: newTokenPrefix() };
       const response = await node.propose("authenticate", request);
-      // Else the password, or what the user may, has changed since: the token would be of the old one.
+      // Check again if the password or the permissions may have changed since the check.
       if (node.machine.auth.revision !== revision) continue;
       return tokens.jwt === undefined
         ? response
@@ -64,7 +65,7 @@ export class Auth {
   async status(call: Call): Promise<AuthStatusResponse> {
     const { node, proposer, admins } = this.#options;
     if (canBeProposed("authStatus", node.clusterVersion)) return proposer.propose("authStatus", {}, call);
-    // One in the log is the end of every etcd 3.4.
+    // An AuthStatus entry in the log crashes every etcd 3.4 member.
     await node.linearize();
     await admins.check(call);
     const { isEnabled, revision } = node.machine.auth;
@@ -85,7 +86,9 @@ export class Auth {
     return this.#options.proposer.propose("authUserChangePassword", { ...request, ...fields }, call);
   }
 
-  /** @returns The revision of the auth store that says so. @throws RpcError authNotEnabled, authFailed, noPasswordUser */
+  /**
+   * @returns The auth revision at the time of the check. @throws RpcError authNotEnabled, authFailed, noPasswordUser
+   */
   async #checkPassword(name: string, password: string): Promise<number> {
     const { node, passwords, logger } = this.#options;
     try {

@@ -1,5 +1,5 @@
 /**
- * Whose call it is: by a token in its metadata, or else by the certificate that TLS has checked. Source: etcd
+ * Identifies the caller by the token in the metadata, or else by the verified client certificate. Source: etcd
  * `server/auth/store.go` (AuthInfoFromCtx, AuthInfoFromTLS), `server/auth/simple_token.go`.
  */
 
@@ -11,7 +11,6 @@ import { type Caller, NOBODY } from "../../state/auth/caller.ts";
 import { indexOfToken } from "../../state/auth/simple-tokens.ts";
 import type { V3NodePort } from "./node-port.ts";
 
-/** Undefined: the client gives none. */
 export function tokenOf(call: Call): string | undefined {
   return call.metadata("token") ?? call.metadata("authorization");
 }
@@ -19,7 +18,7 @@ export function tokenOf(call: Call): string | undefined {
 export interface CallersOptions {
   readonly node: V3NodePort;
   readonly tokens: AuthTokens;
-  /** `--client-cert-auth`: who gives no token is who the certificate names. */
+  /** `--client-cert-auth`: a client without a token is identified by its certificate. */
   readonly clientCertAuth: boolean;
   readonly logger: Logger;
 }
@@ -31,7 +30,10 @@ export class Callers {
     this.#options = options;
   }
 
-  /** NOBODY while auth is off, or where the client proves nothing. @throws RpcError invalidAuthToken, by the promise, too. */
+  /**
+   * Returns NOBODY if auth is disabled or the client has no credentials.
+   * @throws RpcError invalidAuthToken, synchronously or as a rejection.
+   */
   of(call: Call): Caller | Promise<Caller> {
     const { node, clientCertAuth } = this.#options;
     const { auth } = node.machine;
@@ -39,7 +41,7 @@ export class Callers {
     const token = tokenOf(call);
     if (token !== undefined) return this.#callerOf(token);
     const name = call.commonName;
-    // A gateway's certificate is not its client's.
+    // A gateway's certificate does not identify the gateway's client.
     if (!clientCertAuth || name === undefined || call.metadata("grpcgateway-accept") !== undefined)
       return NOBODY;
     return auth.callerNamed(name);
@@ -52,7 +54,7 @@ export class Callers {
     if (index === undefined) return this.#refuse(token);
     if (node.applied > index || node.machine.auth.knowsToken(token, performance.now()))
       return this.#callerOfSimple(token);
-    // Another member may have given it just now, in an entry that has not come here yet.
+    // Another member may have just issued the token, in an entry that this member has not applied yet.
     return node.linearize().then(() => this.#callerOfSimple(token));
   }
 
@@ -66,7 +68,7 @@ export class Callers {
   }
 
   #refuse(token: string): never {
-    // Not the token itself: it may be good on another member, or soon.
+    // The token is not logged, because it may be valid on another member or become valid soon.
     this.#options.logger.warn("invalid auth token", { length: token.length });
     throw RPC_ERRORS.invalidAuthToken;
   }

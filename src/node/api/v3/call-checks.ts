@@ -1,6 +1,6 @@
 /**
- * What every call passes before its service sees it: whether this member can serve it at all, and has the leader that
- * the client wants. Source: etcd `server/etcdserver/api/v3rpc/interceptor.go`, `server/etcdserver/api/capability.go`.
+ * The checks that run before every call: cluster version, learner status and the client's demand for a leader. Source:
+ * etcd `server/etcdserver/api/v3rpc/interceptor.go`, `server/etcdserver/api/capability.go`.
  */
 import type { Call } from "../../../wire/grpc/service.ts";
 import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
@@ -10,14 +10,14 @@ import type { V3NodePort } from "./node-port.ts";
 const CAPABLE = /^3\.[0-5]\./;
 
 export interface ClientRequests {
-  /** @param version That the client says it is of; undefined: it says nothing. */
+  /** @param version The API version that the client reports, if any. */
   countRequest(type: "unary" | "stream", version: string | undefined): void;
 }
 
 export class Gate {
   readonly #node: V3NodePort;
   readonly #metrics: ClientRequests;
-  /** For which it was looked at last, and found capable. */
+  /** The last cluster version that passed the check. */
   #capable: string | undefined = undefined;
 
   constructor(node: V3NodePort, metrics: ClientRequests) {
@@ -25,7 +25,10 @@ export class Gate {
     this.#metrics = metrics;
   }
 
-  /** @param isForLearners A member that does not vote serves it, too. @throws RpcError notCapable, learnerUnsupported, noLeader */
+  /**
+   * @param isForLearners Whether a learner may serve the call. @throws RpcError notCapable, learnerUnsupported,
+   *   noLeader
+   */
   enter(call: Call, type: "unary" | "stream", isForLearners: boolean): void {
     const { clusterVersion, isLearner } = this.#node;
     if (clusterVersion !== this.#capable) this.#checkVersion(clusterVersion);
@@ -34,7 +37,7 @@ export class Gate {
     if (needsLeader(call) && this.#node.leader === 0n) throw RPC_ERRORS.noLeader;
   }
 
-  /** @param version Undefined: none is agreed on yet. @throws RpcError notCapable */
+  /** @param version Undefined until the cluster has agreed on a version. @throws RpcError notCapable */
   #checkVersion(version: string | undefined): void {
     if (version !== undefined && !CAPABLE.test(version)) throw RPC_ERRORS.notCapable;
     this.#capable = version;

@@ -23,7 +23,7 @@ import type { Headers } from "./headers.ts";
 import type { ClusterPort, V3NodePort } from "./node-port.ts";
 import type { Admins } from "./root-only.ts";
 
-/** Headers of the answers are whole, without a revision. */
+/** Response headers are complete, except that they have no revision. */
 export class Cluster {
   readonly #node: V3NodePort;
   readonly #port: ClusterPort;
@@ -40,42 +40,42 @@ export class Cluster {
   async add({ peerUrls, isLearner }: MemberAddRequest, call: Call): Promise<MemberAddResponse> {
     const urls = checkedUrls(peerUrls);
     await this.#admins.check(call);
-    const { id, peerUrls: kept } = await asRpc(this.#port.addMember(urls, isLearner));
-    const member = { id, name: "", peerUrls: kept, clientUrls: [], isLearner };
-    return { ...this.#answer(), member };
+    const { id, peerUrls: storedUrls } = await asRpc(this.#port.addMember(urls, isLearner));
+    const member = { id, name: "", peerUrls: storedUrls, clientUrls: [], isLearner };
+    return { ...this.#memberList(), member };
   }
 
   async remove({ id }: MemberRemoveRequest, call: Call): Promise<MemberRemoveResponse> {
     await this.#admins.check(call);
     await asRpc(this.#port.removeMember(id));
-    return this.#answer();
+    return this.#memberList();
   }
 
   async update({ id, peerUrls }: MemberUpdateRequest, call: Call): Promise<MemberUpdateResponse> {
-    // etcd takes anything here, and its members stop at what they cannot parse.
+    // etcd accepts any URL here, and its members then crash on those they cannot parse.
     const urls = checkedUrls(peerUrls);
     await this.#admins.check(call);
     await asRpc(this.#port.updateMember(id, urls));
-    return this.#answer();
+    return this.#memberList();
   }
 
   list({ linearizable }: MemberListRequest): MemberListResponse | Promise<MemberListResponse> {
-    return linearizable ? this.#node.linearize().then(() => this.#answer()) : this.#answer();
+    return linearizable ? this.#node.linearize().then(() => this.#memberList()) : this.#memberList();
   }
 
   async promote({ id }: MemberPromoteRequest, call: Call): Promise<MemberPromoteResponse> {
     await this.#admins.check(call);
     await this.#port.promoteMember(id, tokenOf(call));
-    return this.#answer();
+    return this.#memberList();
   }
 
-  #answer(): MemberListResponse {
-    const members = this.#node.members.toSorted((a, b) => (a.id < b.id ? -1 : 1)).map(shown);
+  #memberList(): MemberListResponse {
+    const members = this.#node.members.toSorted((a, b) => (a.id < b.id ? -1 : 1)).map(toMessage);
     return { header: this.#headers.at(0), members };
   }
 }
 
-function shown({ id, name, peerUrls, clientUrls, isLearner }: ClusterMember): Member {
+function toMessage({ id, name, peerUrls, clientUrls, isLearner }: ClusterMember): Member {
   return { id, name, peerUrls, clientUrls, isLearner };
 }
 

@@ -85,14 +85,14 @@ export class Election {
     const key = bytesOfLatin1(`${prefix}${lease.toString(16)}`);
     const { header, found } = await client.txn(candidacy(key, value, lease), call);
     const leader = { name, key, rev: createRevisionOf(found, header), lease };
-    const kept = found.succeeded ? undefined : found.responses[0]?.responseRange?.kvs[0];
-    let isNamed = kept === undefined || hasValue(plain(kept), value);
+    const existing = found.succeeded ? undefined : found.responses[0]?.responseRange?.kvs[0];
+    let isValueSet = existing === undefined || hasValue(plain(existing), value);
     try {
-      if (!isNamed) await this.#proclaim(leader, value, call);
-      isNamed = true;
+      if (!isValueSet) await this.#proclaim(leader, value, call);
+      isValueSet = true;
       await client.waitDeletes(prefix, leader.rev - 1, call);
     } catch (error) {
-      if (!isNamed || isOver(error)) await this.#giveUp(leader, call);
+      if (!isValueSet || isOver(error)) await this.#giveUp(leader, call);
       throw error;
     }
     return { header, leader };
@@ -112,7 +112,7 @@ export class Election {
     return header;
   }
 
-  /** So that those behind need not wait for the lease of one who does not wait any more. */
+  /** Resigns, so that later candidates do not have to wait for an abandoned lease to expire. */
   async #giveUp(leader: LeaderKey, call: Call): Promise<void> {
     try {
       await this.#resign(leader, call);

@@ -1,4 +1,6 @@
-/** A refusal as Go's gRPC prints it: some answers have it as a text. Source: google.golang.org/grpc `internal/status`. */
+/**
+ * Formats errors like grpc-go, for responses that carry one as text. Source: google.golang.org/grpc `internal/status`.
+ */
 import { Code, type RpcError } from "../../../wire/proto/rpc-error.ts";
 
 /** `invalidArgument` → `InvalidArgument`: Go's names of the codes. */

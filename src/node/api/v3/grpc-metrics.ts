@@ -1,7 +1,7 @@
 /**
- * What is counted of calls, by the names of etcd and of what it counts them with. Counted on plain numbers, which are
- * looked at when somebody asks. Source: github.com/grpc-ecosystem/go-grpc-prometheus `server_metrics.go`, etcd
- * `server/etcdserver/api/v3rpc/metrics.go`, `interceptor.go`.
+ * gRPC call metrics under etcd's names. Counts are plain numbers that are read at scrape time. Source:
+ * github.com/grpc-ecosystem/go-grpc-prometheus `server_metrics.go`, etcd `server/etcdserver/api/v3rpc/metrics.go`,
+ * `interceptor.go`.
  */
 
 import type { Logger } from "../../../lib/logger.ts";
@@ -13,16 +13,16 @@ import { Code } from "../../../wire/proto/rpc-error.ts";
 import type { ClientRequests } from "./call-checks.ts";
 import { goCodeName } from "./go-error-text.ts";
 
-/** A call of a client that takes this long is worth a line. */
+/** A unary call that takes longer is logged. */
 const SLOW_SECONDS = 0.3;
-/** Versions that clients say they are of are told apart up to so many: they may say anything. */
+/** Clients can claim any version, so versions beyond this number are counted as "other". */
 const VERSIONS_MAX = 100;
 /** A longer version is counted as "other", because every scrape repeats it. */
 const VERSION_LENGTH_MAX = 64;
 const CODES = Object.values(Code);
 
 export interface GrpcMetrics extends ClientRequests {
-  /** For the gRPC server. */
+  /** Creates the counters of one method. */
   readonly ofMethod: (path: string, type: MethodType) => MethodMetrics;
 }
 
@@ -31,11 +31,11 @@ interface Counts {
   started: number;
   received: number;
   sent: number;
-  /** By code. */
+  /** Finished calls, indexed by status code. */
   readonly handled: number[];
 }
 
-/** @param isExtensive `--metrics extensive`: how long calls take, too. */
+/** @param isExtensive `--metrics extensive`, which adds a histogram of call durations. */
 export function createGrpcMetrics(registry: Registry, isExtensive: boolean, logger: Logger): GrpcMetrics {
   const methods: Counts[] = [];
   const bytes = { received: 0, sent: 0 };
@@ -158,10 +158,10 @@ function requestCounter(registry: Registry): ClientRequests["countRequest"] {
   });
   return (type, version = "unknown") => {
     const versions = counts[type];
-    const shown =
+    const label =
       versions.has(version) || (versions.size < VERSIONS_MAX && version.length <= VERSION_LENGTH_MAX)
         ? version
         : "other";
-    versions.set(shown, (versions.get(shown) ?? 0) + 1);
+    versions.set(label, (versions.get(label) ?? 0) + 1);
   };
 }

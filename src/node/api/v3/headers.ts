@@ -1,4 +1,4 @@
-/** What stands at the head of answers. Source: etcd `server/etcdserver/api/v3rpc/header.go`. */
+/** Builds response headers. Source: etcd `server/etcdserver/api/v3rpc/header.go`. */
 import type { ResponseHeader } from "../../../wire/proto/gen/rpc.ts";
 import type { V3NodePort } from "./node-port.ts";
 
@@ -9,13 +9,13 @@ export class Headers {
     this.#node = node;
   }
 
-  /** For what reads or changes the keyspace. @param given What the state machine said: its revision counts, if it has one. */
-  filled(given?: ResponseHeader): ResponseHeader {
-    const revision = given?.revision ?? 0;
+  /** Returns a header with the revision of `partial` if it has one, and with the current revision otherwise. */
+  filled(partial?: ResponseHeader): ResponseHeader {
+    const revision = partial?.revision ?? 0;
     return this.at(revision === 0 ? this.#node.machine.kv.revision : revision);
   }
 
-  /** @param revision 0 where the answer has nothing to do with the keyspace. */
+  /** @param revision 0 for a response that does not concern the keyspace. */
   at(revision: number): ResponseHeader {
     const { clusterId, memberId, term } = this.#node;
     return { clusterId, memberId, revision, raftTerm: term };

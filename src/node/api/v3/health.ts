@@ -1,5 +1,5 @@
 /**
- * Whether this member serves (grpc.health.v1): as a whole, under the name ``; it knows no other. Source: etcd
+ * `grpc.health.v1.Health`. The only known service name is "", which means the whole member. Source: etcd
  * `server/etcdserver/api/v3rpc/health.go`; grpc-go `health/server.go`.
  */
 import type { ServerStream } from "../../../wire/grpc/service.ts";
@@ -15,8 +15,8 @@ import type { OpenStreams } from "./open-streams.ts";
 
 const UNKNOWN_SERVICE = new RpcError(Code.notFound, "unknown service");
 
-/** How soon those who watch are told. */
-const LOOK_MS = 100;
+/** How often the status is checked while clients watch it. */
+const POLL_MS = 100;
 
 export interface HealthOptions {
   readonly database: Pick<DatabasePort, "isDefragmenting">;
@@ -31,7 +31,7 @@ export class Health {
   readonly #options: HealthOptions;
   readonly #watches = new Set<Watch>();
   #timer: NodeJS.Timeout | undefined;
-  #told: ServingStatus = ServingStatus.serving;
+  #lastStatus: ServingStatus = ServingStatus.serving;
 
   constructor(options: HealthOptions) {
     this.#options = options;
@@ -43,7 +43,7 @@ export class Health {
     return newHealthCheckResponse({ status: this.#status });
   }
 
-  /** Tells at once, and whenever it changes. A service that is not known might be one day. */
+  /** Sends the status now and after each change. The protocol keeps the stream of an unknown service open. */
   watch({ service }: HealthCheckRequest, stream: Watch): void {
     const { streams } = this.#options;
     streams.add(stream, false);
@@ -55,10 +55,10 @@ export class Health {
       stream.write(newHealthCheckResponse({ status: ServingStatus.serviceUnknown }));
       return;
     }
-    this.#look();
+    this.#poll();
     this.#watches.add(stream);
-    stream.write(newHealthCheckResponse({ status: this.#told }));
-    if (this.#options.stopsOnDefragment) this.#timer ??= setInterval(() => this.#look(), LOOK_MS).unref();
+    stream.write(newHealthCheckResponse({ status: this.#lastStatus }));
+    if (this.#options.stopsOnDefragment) this.#timer ??= setInterval(() => this.#poll(), POLL_MS).unref();
   }
 
   get #status(): ServingStatus {
@@ -66,14 +66,14 @@ export class Health {
     return stopsOnDefragment && database.isDefragmenting ? ServingStatus.notServing : ServingStatus.serving;
   }
 
-  #look(): void {
+  #poll(): void {
     const status = this.#status;
     if (this.#watches.size === 0) {
       clearInterval(this.#timer);
       this.#timer = undefined;
     }
-    if (status !== this.#told)
+    if (status !== this.#lastStatus)
       for (const stream of this.#watches) stream.write(newHealthCheckResponse({ status }));
-    this.#told = status;
+    this.#lastStatus = status;
   }
 }

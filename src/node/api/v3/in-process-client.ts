@@ -28,9 +28,9 @@ import type { LeasePort, V3NodePort } from "./node-port.ts";
 import type { OpenStreams } from "./open-streams.ts";
 import { EventPull } from "./watch-iterator.ts";
 
-/** Seconds: of a lease that is granted because the caller has named none. */
+/** The TTL in seconds of the lease that is granted if the caller does not supply one. */
 const SESSION_TTL = 60;
-/** Such a lease is renewed as often while its call goes on. */
+/** How often such a lease is renewed while its call is running. */
 const RENEW_MS = (SESSION_TTL * 1000) / 3;
 
 export interface OwnClientOptions {
@@ -43,8 +43,8 @@ export interface OwnClientOptions {
   readonly logger: Logger;
 }
 
-/** A whole header. */
-export interface Answered<T> {
+/** A result with its complete response header. */
+export interface WithHeader<T> {
   readonly header: ResponseHeader;
   readonly found: T;
 }
@@ -56,32 +56,32 @@ export class OwnClient {
     this.#options = options;
   }
 
-  /** The first key that the range finds. */
-  async first(request: RangeRequest, call: Call): Promise<Answered<KeyValue | undefined>> {
+  /** Returns the first key in a range. */
+  async first(request: RangeRequest, call: Call): Promise<WithHeader<KeyValue | undefined>> {
     const { kv, headers } = this.#options;
-    const { header, kvs } = await passingOn(async () => kv.range(request, call, (found) => found));
+    const { header, kvs } = await withoutCode(async () => kv.range(request, call, (found) => found));
     return { header: headers.filled(header), found: kvs[0] && plain(kvs[0]) };
   }
 
-  async txn(request: TxnRequest, call: Call): Promise<Answered<TxnResponse>> {
+  async txn(request: TxnRequest, call: Call): Promise<WithHeader<TxnResponse>> {
     const { kv, headers } = this.#options;
-    const response = await passingOn(async () => kv.txn(request, call, (done) => done));
+    const response = await withoutCode(async () => kv.txn(request, call, (done) => done));
     return { header: headers.filled(response.header), found: response };
   }
 
   async delete(key: Uint8Array, call: Call): Promise<ResponseHeader> {
     const { kv, headers } = this.#options;
-    const { header } = await passingOn(() => kv.deleteRange(newDeleteRangeRequest({ key }), call));
+    const { header } = await withoutCode(() => kv.deleteRange(newDeleteRangeRequest({ key }), call));
     return headers.filled(header);
   }
 
-  /** Runs with the lease that the caller has named, or one that ends some time after. */
+  /** Calls `run` with the given lease. If that is 0, grants a lease and renews it until `run` has finished. */
   async withLease<T>(lease: bigint, call: Call, run: (lease: bigint) => Promise<T>): Promise<T> {
     if (lease !== 0n) return run(lease);
     const { leasePort, leases, logger } = this.#options;
-    const { id } = await passingOn(() => leases.grant({ id: 0n, ttl: SESSION_TTL }, call));
+    const { id } = await withoutCode(() => leases.grant({ id: 0n, ttl: SESSION_TTL }, call));
     const renewing = setInterval(() => {
-      // Who cannot renew it now may next time; else the lease ends, and what hangs on it tells.
+      // The next renewal may succeed. Otherwise the lease expires, which deletes its key.
       leasePort.leaseKeepAlive(id).catch((error: unknown) => {
         if (!(error instanceof RpcError)) logBug(logger, call.path, error);
       });
@@ -94,29 +94,29 @@ export class OwnClient {
     }
   }
 
-  /** Resolves when no key with the prefix is left that was created at `maxCreateRevision` or before. */
+  /** Resolves when all keys with the prefix that were created up to `maxCreateRevision` are deleted. */
   async waitDeletes(prefix: string, maxCreateRevision: number, call: Call): Promise<void> {
     for (;;) {
       const { header, found } = await this.first(lastCreated(prefix, maxCreateRevision), call);
       if (found === undefined) return;
       const key = latin1Of(found.key);
       const after = { startRevision: header.revision + 1, noPut: true };
-      const pull = this.watch({ key, rangeEnd: "", ...after }, call);
+      const iterator = this.watch({ key, rangeEnd: "", ...after }, call);
       try {
-        await passingOn(() => pull.next());
+        await withoutCode(() => iterator.next());
       } finally {
-        pull.close();
+        iterator.close();
       }
     }
   }
 
-  /** To be closed. */
+  /** The caller must close the iterator. */
   watch(range: ConstructorParameters<typeof EventPull>[3], call: Call): EventPull {
     return new EventPull(this.#options.node, this.#options.streams, call, range);
   }
 }
 
-/** The oldest key with a prefix. */
+/** Builds a request for the oldest key with a prefix. */
 export function firstCreated(prefix: string): RangeRequest {
   return newRangeRequest({
     ...ofPrefix(prefix),
@@ -126,13 +126,13 @@ export function firstCreated(prefix: string): RangeRequest {
   });
 }
 
-/** The youngest key with a prefix that is not younger than that. */
+/** Builds a request for the newest key with a prefix that was created up to `maxCreateRevision`. */
 function lastCreated(prefix: string, maxCreateRevision: number): RangeRequest {
   const order = { sortOrder: SortOrder.descend, sortTarget: SortTarget.create, limit: 1 };
   return newRangeRequest({ ...ofPrefix(prefix), ...order, maxCreateRevision });
 }
 
-/** @param prefix Ends in `/`, so the next one is found by its last byte alone. */
+/** Returns the `range_end` for a prefix that ends with `/`. */
 export function endOf(prefix: string): string {
   return `${prefix.slice(0, -1)}0`;
 }
@@ -149,17 +149,20 @@ export function isPut({ type }: { readonly type: number }): boolean {
   return type === EventType.put;
 }
 
-/** The end of the call itself keeps its code, and so does that of the server: its clients go to another. All else loses it. */
-async function passingOn<T>(ask: () => Promise<T>): Promise<T> {
+/**
+ * Like etcd, replaces an error's code with Unknown. Cancellations keep their code, and so does "server stopped", which
+ * makes clients try another member.
+ */
+async function withoutCode<T>(run: () => Promise<T>): Promise<T> {
   try {
-    return await ask();
+    return await run();
   } catch (error) {
     if (!(error instanceof RpcError) || isOver(error) || error === RPC_ERRORS.stopped) throw error;
     throw new RpcError(Code.unknown, error.message);
   }
 }
 
-/** Whether the caller has gone away, or waits no longer. */
+/** Whether the call was cancelled or exceeded its deadline. */
 export function isOver(error: unknown): boolean {
   return error instanceof RpcError && (error.code === Code.canceled || error.code === Code.deadlineExceeded);
 }

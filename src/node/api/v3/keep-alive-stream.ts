@@ -1,6 +1,6 @@
 /**
- * A stream of keep-alives: each is answered, in the order in which they came. They are done side by side, so that the
- * leader confirms for many at once that it is still the leader. Source: etcd `server/etcdserver/api/v3rpc/lease.go`.
+ * A stream of lease keep-alives. Responses keep the order of the requests. Renewals run concurrently, so that one
+ * leadership check covers many of them. Source: etcd `server/etcdserver/api/v3rpc/lease.go`.
  */
 
 import type { Logger } from "../../../lib/logger.ts";
@@ -11,28 +11,27 @@ import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import type { Headers } from "./headers.ts";
 import type { OpenStream } from "./open-streams.ts";
 
-/** Begun and not answered; more are not taken from the client. */
+/** The stream is paused while this many requests are unanswered. */
 const WAITING_MAX = 256;
 
 export interface KeepAliveOptions {
   readonly headers: Headers;
   readonly logger: Logger;
-  /** @returns the seconds that it has from now on. @throws RpcError, by the promise */
+  /** Resolves to the new TTL in seconds, or rejects with an RpcError. */
   readonly renew: (lease: bigint) => Promise<number>;
   readonly onClose: (stream: KeepAliveStream) => void;
 }
 
 type Outcome = LeaseKeepAliveResponse | RpcError;
 
-/** In its place in the order; undefined until it is known. */
-interface Place {
+interface PendingRenewal {
   outcome: Outcome | undefined;
 }
 
 export class KeepAliveStream implements OpenStream {
   readonly #stream: ServerStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
   readonly #options: KeepAliveOptions;
-  readonly #waiting: Place[] = [];
+  readonly #waiting: PendingRenewal[] = [];
   #isReading = true;
   #hasEnded = false;
   #isClosed = false;
@@ -45,16 +44,16 @@ export class KeepAliveStream implements OpenStream {
     this.#options = options;
   }
 
-  /** Begins to serve; the client may be gone already. */
+  /** Starts serving. The client may already have disconnected. */
   start(): void {
     this.#stream.onMessage(({ id }) => this.#renew(id));
     this.#stream.onEnd(() => {
       this.#hasEnded = true;
-      this.#answer();
+      this.#flush();
     });
     this.#stream.onDrain(() => {
       this.#isReading = true;
-      this.#answer();
+      this.#flush();
     });
     this.#stream.call.onCancel(() => this.#close());
   }
@@ -67,14 +66,14 @@ export class KeepAliveStream implements OpenStream {
 
   #renew(id: bigint): void {
     const { headers, renew, logger } = this.#options;
-    // As of now, not of when it is answered: the lease may be revoked in between, at a later revision.
+    // Take the revision now, because the lease may be revoked at a later revision before the response is sent.
     const header = headers.filled();
-    const place: Place = { outcome: undefined };
+    const renewal: PendingRenewal = { outcome: undefined };
     const settle = (outcome: Outcome): void => {
-      place.outcome = outcome;
-      this.#answer();
+      renewal.outcome = outcome;
+      this.#flush();
     };
-    this.#waiting.push(place);
+    this.#waiting.push(renewal);
     renew(id).then(
       (ttl) => settle({ header, id, ttl }),
       (error: unknown) => {
@@ -85,11 +84,11 @@ export class KeepAliveStream implements OpenStream {
         );
       },
     );
-    this.#regulate();
+    this.#applyBackpressure();
   }
 
-  /** Whatever is known from the front on. */
-  #answer(): void {
+  /** Sends the finished responses at the front of the queue. */
+  #flush(): void {
     for (
       let first = this.#waiting[0];
       first?.outcome !== undefined && !this.#isClosed;
@@ -104,10 +103,10 @@ export class KeepAliveStream implements OpenStream {
     if (this.#hasEnded && this.#waiting.length === 0) {
       this.#stream.end();
       this.#close();
-    } else this.#regulate();
+    } else this.#applyBackpressure();
   }
 
-  #regulate(): void {
+  #applyBackpressure(): void {
     if (this.#isReading && this.#waiting.length < WAITING_MAX) this.#stream.resume();
     else this.#stream.pause();
   }

@@ -33,7 +33,7 @@ import { COMPARES_TOO_MANY_KEYS, comparesTooManyKeys } from "./compare-limit.ts"
 import type { DatabasePort, V3NodePort } from "./node-port.ts";
 import type { Proposer } from "./proposer.ts";
 
-/** A range of more keys than this may take longer than others should have to wait: it is read in slices. */
+/** A range with more keys is read in slices, so that it does not block other clients. */
 const SHORT_RANGE_KEYS = 1000;
 /** Long ranges that are read at the same time. Each holds all its values until it is complete, so the others wait. */
 const LONG_RANGES_MAX = 4;
@@ -47,14 +47,14 @@ export interface KvOptions {
   readonly maxTxnOps: number;
 }
 
-/** Headers of the answers have at most the revision. */
+/** Response headers contain at most the revision. The method table fills in the rest. */
 export class Kv {
   readonly #node: V3NodePort;
   readonly #database: DatabasePort;
   readonly #callers: Callers;
   readonly #proposer: Proposer;
   readonly #maxTxnOps: number;
-  /** For long ranges: who waits for little waits for one answer, not for all that were asked for together. */
+  /** Spreads long ranges over turns of the event loop, so that a small request does not wait for all of them. */
   readonly #share = new TimeShare();
   #longRanges = 0;
   /** Each of these reads a waiting long range again from its start. */
@@ -68,11 +68,11 @@ export class Kv {
     this.#maxTxnOps = maxTxnOps;
   }
 
-  /** @param answer Is given what was found. Of a long range that takes time, too, so it is done within its share. */
-  range<T>(request: RangeRequest, call: Call, answer: (found: RangeResponse) => T): T | Promise<T> {
+  /** @param encode Encodes the response. For a long range this is expensive, so it runs within the time share. */
+  range<T>(request: RangeRequest, call: Call, encode: (found: RangeResponse) => T): T | Promise<T> {
     checkRangeRequest(request);
-    if (request.serializable) return this.#readRange(request, call, answer);
-    return this.#node.linearize().then(() => this.#readRange(request, call, answer));
+    if (request.serializable) return this.#readRange(request, call, encode);
+    return this.#node.linearize().then(() => this.#readRange(request, call, encode));
   }
 
   put(request: PutRequest, call: Call): Promise<PutResponse> {
@@ -89,7 +89,7 @@ export class Kv {
     return decodeBoundedTxn(bytes, this.#maxTxnOps);
   }
 
-  txn<T>(request: TxnRequest, call: Call, answer: (done: TxnResponse) => T): T | Promise<T> {
+  txn<T>(request: TxnRequest, call: Call, encode: (done: TxnResponse) => T): T | Promise<T> {
     checkTxn(request, this.#maxTxnOps);
     if (comparesTooManyKeys(this.#node.machine.kv, request)) {
       // Permissions are checked first, because the refusal reveals how many keys a range has.
@@ -98,15 +98,15 @@ export class Kv {
         throw COMPARES_TOO_MANY_KEYS;
       });
     }
-    if (!isReadOnlyTxn(request)) return this.#proposer.propose("txn", request, call).then(answer);
-    if (isSerializable(request)) return this.#readTxn(request, call, answer);
-    return this.#node.linearize().then(() => this.#readTxn(request, call, answer));
+    if (!isReadOnlyTxn(request)) return this.#proposer.propose("txn", request, call).then(encode);
+    if (isSerializable(request)) return this.#readTxn(request, call, encode);
+    return this.#node.linearize().then(() => this.#readTxn(request, call, encode));
   }
 
   async compact(request: CompactionRequest, call: Call): Promise<CompactionResponse> {
     const { header } = await this.#proposer.propose("compaction", request, call);
     if (request.physical) await this.#database.waitCompacted(request.revision);
-    // The revision at the end of it, not of its start.
+    // Revision 0 makes the header report the revision after the compaction has finished.
     return { header: header && { ...header, revision: 0 } };
   }
 
@@ -122,55 +122,55 @@ export class Kv {
   #readRange<T>(
     request: RangeRequest,
     call: Call,
-    answer: (found: RangeResponse) => T,
+    encode: (found: RangeResponse) => T,
     hasTime = false,
   ): T | Promise<T> {
     return this.#read(call, (caller) => {
       const { machine } = this.#node;
       if (machine.auth.isEnabled) checkProposal(machine, caller, { kind: "range", request });
-      if (isShort(request)) return answer(machine.kv.range(request));
+      if (isShort(request)) return encode(machine.kv.range(request));
       if (hasTime || this.#longRanges < LONG_RANGES_MAX)
-        return this.#readSlices(request, caller, call, answer);
+        return this.#readSlices(request, caller, call, encode);
       return deferred(
         (run) => this.#share.whenTime(run),
-        () => this.#readRange(request, call, answer, true),
+        () => this.#readRange(request, call, encode, true),
       );
     });
   }
 
-  /** Without a wait, if the first slice is all. */
+  /** Returns synchronously if the range fits into the first slice. */
   #readSlices<T>(
     request: RangeRequest,
     caller: Caller,
     call: Call,
-    answer: (found: RangeResponse) => T,
+    encode: (found: RangeResponse) => T,
   ): T | Promise<T> {
     const { kv } = this.#node.machine;
     const slices = kv.rangeInSlices(request);
     const first = slices.next();
-    if (first.done === true) return answer(first.value);
-    const restart = (): T | Promise<T> => this.#readRange(request, call, answer, true);
+    if (first.done === true) return encode(first.value);
+    const restart = (): T | Promise<T> => this.#readRange(request, call, encode, true);
     if (this.#longRanges >= LONG_RANGES_MAX) {
-      slices.return(NOBODY_READS);
+      slices.return(EMPTY_RESPONSE);
       return deferred((run) => this.#waitingRanges.push(run), restart);
     }
     this.#longRanges++;
     return new Promise((resolve, reject) => {
-      const goOn = (): void => {
+      const readNextSlice = (): void => {
         try {
           if (call.isCanceled || this.#node.machine.kv !== kv) {
             // A snapshot that has replaced the keyspace is newer, so the range may be read from it.
-            slices.return(NOBODY_READS);
-            resolve(call.isCanceled ? answer(NOBODY_READS) : restart());
+            slices.return(EMPTY_RESPONSE);
+            resolve(call.isCanceled ? encode(EMPTY_RESPONSE) : restart());
           } else {
             const step = slices.next();
             if (step.done !== true) {
-              this.#share.whenTime(goOn);
+              this.#share.whenTime(readNextSlice);
               return;
             }
             this.#checkUnchanged(caller);
             this.#share.endTurn();
-            resolve(answer(step.value));
+            resolve(encode(step.value));
           }
         } catch (error) {
           reject(error);
@@ -178,11 +178,11 @@ export class Kv {
         this.#longRanges--;
         this.#resumeWaitingRanges();
       };
-      this.#share.whenTime(goOn);
+      this.#share.whenTime(readNextSlice);
     });
   }
 
-  /** Continues until no place is free, because a resumed range may be cancelled or may wait for its client. */
+  /** Continues until no slot is free, because a resumed range may be cancelled or may wait for its client. */
   #resumeWaitingRanges(): void {
     if (this.#waitingRanges.length === 0) return;
     this.#share.whenTime(() => {
@@ -192,24 +192,24 @@ export class Kv {
     });
   }
 
-  #readTxn<T>(request: TxnRequest, call: Call, answer: (done: TxnResponse) => T): T | Promise<T> {
+  #readTxn<T>(request: TxnRequest, call: Call, encode: (done: TxnResponse) => T): T | Promise<T> {
     return this.#read(call, (caller) => {
       const { machine } = this.#node;
       if (machine.auth.isEnabled) checkProposal(machine, caller, { kind: "txn", request });
-      return answer(machine.kv.readTxn(request));
+      return encode(machine.kv.readTxn(request));
     });
   }
 
-  /** Who may read what may have changed while it was read. @throws RpcError authOldRevision */
+  /** Permissions may have changed between slices. @throws RpcError authOldRevision */
   #checkUnchanged({ authRevision }: Caller): void {
     if (authRevision !== 0 && authRevision !== this.#node.machine.auth.revision)
       throw RPC_ERRORS.authOldRevision;
   }
 }
 
-const NOBODY_READS: RangeResponse = { header: undefined, kvs: [], more: false, count: 0 };
+const EMPTY_RESPONSE: RangeResponse = { header: undefined, kvs: [], more: false, count: 0 };
 
-/** One key, or a few in the order of the index. */
+/** Whether the request is for a count, a single key, or a few keys in index order. */
 function isShort(request: RangeRequest): boolean {
   if (request.rangeEnd.length === 0 || request.countOnly) return true;
   if (request.limit <= 0 || request.limit > SHORT_RANGE_KEYS) return false;
@@ -218,7 +218,7 @@ function isShort(request: RangeRequest): boolean {
   return isPlain && !isModFiltered && request.minCreateRevision === 0 && request.maxCreateRevision === 0;
 }
 
-/** One without operations is, too. */
+/** A transaction without operations is also serializable. */
 function isSerializable({ success, failure }: TxnRequest): boolean {
   const reads = ({ requestRange }: RequestOp): boolean => requestRange?.serializable === true;
   return success.every(reads) && failure.every(reads);

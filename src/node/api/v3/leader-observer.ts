@@ -1,4 +1,4 @@
-/** Who leads an election, told at once and whenever it changes. Source: etcd `client/v3/concurrency/election.go` (observe). */
+/** Streams the current leader of an election and each change. Source: etcd `client/v3/concurrency/election.go`. */
 
 import { latin1Of } from "../../../lib/latin1.ts";
 import type { ServerStream } from "../../../wire/grpc/service.ts";
@@ -18,8 +18,8 @@ export class Observation implements OpenStream {
   readonly #headers: Headers;
   readonly #streams: OpenStreams;
   #drained: (() => void) | undefined = undefined;
-  #pull: EventPull | undefined = undefined;
-  #isOver = false;
+  #iterator: EventPull | undefined = undefined;
+  #isClosed = false;
 
   constructor(
     prefix: string,
@@ -35,16 +35,16 @@ export class Observation implements OpenStream {
     this.#streams = streams;
   }
 
-  /** Resolves when it is over. */
+  /** Resolves when the stream has ended. */
   async run(): Promise<void> {
     const { call } = this.#stream;
     this.#streams.add(this, needsLeader(call));
     this.#stream.onDrain(() => this.#wake());
     call.onCancel((reason) => this.fail(reason));
     try {
-      while (!this.#isOver) await this.#follow();
+      while (!this.#isClosed) await this.#follow();
     } catch (error) {
-      // Whatever ends it, etcd says no more than that it has ended.
+      // Like etcd, end the stream without reporting the error.
       if (!(error instanceof RpcError)) throw error;
     } finally {
       this.#streams.delete(this);
@@ -53,58 +53,58 @@ export class Observation implements OpenStream {
   }
 
   fail(error: RpcError): void {
-    this.#isOver = true;
+    this.#isClosed = true;
     this.#stream.fail(error);
     this.#wake();
-    // The call itself may go on: nobody else tells what waits for events.
-    this.#pull?.fail(error);
+    // The call may not be cancelled, so the iterator has to be stopped explicitly.
+    this.#iterator?.fail(error);
   }
 
-  /** From one leader to its end. */
+  /** Reports one leader and its updates until its key is deleted. */
   async #follow(): Promise<void> {
     const { header, found } = await this.#client.first(firstCreated(this.#prefix), this.#stream.call);
-    if (this.#isOver) return;
+    if (this.#isClosed) return;
     const leader = found ?? (await this.#firstPut(header.revision + 1));
     const from = found === undefined ? leader.modRevision : header.revision;
-    await this.#tell(from, leader);
+    await this.#send(from, leader);
     const key = latin1Of(leader.key);
     const options = { key, rangeEnd: "", startRevision: from + 1, noPut: false };
-    const pull = this.#watch(options);
+    const iterator = this.#watch(options);
     try {
-      while (!this.#isOver) {
-        const { revision, events } = await pull.next();
+      while (!this.#isClosed) {
+        const { revision, events } = await iterator.next();
         for (const event of events) {
           if (!isPut(event) || event.kv === undefined) return;
-          await this.#tell(revision, plain(event.kv));
+          await this.#send(revision, plain(event.kv));
         }
       }
     } finally {
-      pull.close();
+      iterator.close();
     }
   }
 
   async #firstPut(startRevision: number): Promise<KeyValue> {
     const range = { key: this.#prefix, rangeEnd: endOf(this.#prefix), startRevision, noPut: false };
-    const pull = this.#watch(range);
+    const iterator = this.#watch(range);
     try {
       for (;;) {
-        const put = (await pull.next()).events.find(isPut);
+        const put = (await iterator.next()).events.find(isPut);
         if (put?.kv !== undefined) return plain(put.kv);
       }
     } finally {
-      pull.close();
+      iterator.close();
     }
   }
 
-  /** To be closed. */
+  /** The caller must close the iterator. */
   #watch(range: Parameters<OwnClient["watch"]>[0]): EventPull {
-    this.#pull = this.#client.watch(range, this.#stream.call);
-    return this.#pull;
+    this.#iterator = this.#client.watch(range, this.#stream.call);
+    return this.#iterator;
   }
 
   /** Resolves when the client has room for more. */
-  async #tell(revision: number, kv: KeyValue): Promise<void> {
-    if (this.#isOver || this.#stream.write({ header: this.#headers.at(revision), kv })) return;
+  async #send(revision: number, kv: KeyValue): Promise<void> {
+    if (this.#isClosed || this.#stream.write({ header: this.#headers.at(revision), kv })) return;
     await new Promise<void>((resolve) => {
       this.#drained = resolve;
     });

@@ -34,7 +34,7 @@ export interface LeasesOptions {
   readonly logger: Logger;
 }
 
-/** Headers of the answers have at most the revision, but for those to keep-alives. */
+/** Except for keep-alives, response headers contain at most the revision. The method table fills in the rest. */
 export class Leases {
   readonly #options: LeasesOptions;
 
@@ -58,7 +58,7 @@ export class Leases {
     const { node } = this.#options;
     const before = node.machine.auth.revision;
     const caller = await this.#userOf(call);
-    // Whoever is told the keys of a lease must be allowed to read each.
+    // Listing the keys of a lease requires read permission for each key.
     if (request.keys) this.#checkKeys(caller, request.id);
     const { ttl, grantedTtl, keys } = await this.#options.leasePort.leaseTimeToLive(request.id, request.keys);
     const { auth } = node.machine;
@@ -66,7 +66,7 @@ export class Leases {
     return { header: undefined, id: request.id, ttl, grantedTtl, keys };
   }
 
-  /** In the order in which they expire. */
+  /** Lists the leases in order of expiry. */
   async list(call: Call): Promise<LeaseLeasesResponse> {
     const caller = await this.#userOf(call);
     const ids = this.#options.node.machine.lessor.list();
@@ -111,7 +111,7 @@ export class Leases {
     for (const key of lessor.keysOf(id) ?? []) auth.checkKey(caller, "read", key);
   }
 
-  /** Not 0, and positive as a signed number. */
+  /** Returns an id that is positive as an int64. */
   #newId(): bigint {
     let id = 0n;
     while (id === 0n) id = BigInt.asUintN(63, this.#options.node.nextRequestId());

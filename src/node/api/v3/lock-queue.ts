@@ -14,7 +14,7 @@ import {
 } from "../../../wire/proto/gen/rpc.ts";
 import { plain } from "./in-process-client.ts";
 
-/** Puts the key, or reads it where it is there already; and then reads something else. */
+/** Builds a transaction that creates the key, or reads it if it exists. Both branches then read `also`. */
 export function candidacy(
   key: Uint8Array,
   value: Uint8Array,
@@ -27,16 +27,16 @@ export function candidacy(
   return { ...ifCreatedAt(key, 0, put), success: [put, ...others], failure: [get, ...others] };
 }
 
-/** When the key of a candidacy was put: now, or before. */
+/** Returns the create revision of the key from the response to `candidacy`. */
 export function createRevisionOf(
   { succeeded, responses }: TxnResponse,
   { revision }: ResponseHeader,
 ): number {
-  const kept = responses[0]?.responseRange?.kvs[0];
-  return succeeded || kept === undefined ? revision : plain(kept).createRevision;
+  const existing = responses[0]?.responseRange?.kvs[0];
+  return succeeded || existing === undefined ? revision : plain(existing).createRevision;
 }
 
-/** One operation, if the key is the one that was put then. @param revision 0: if there is none. */
+/** Builds a transaction that runs `op` if the key has this create revision. Revision 0 matches a missing key. */
 export function ifCreatedAt(key: Uint8Array, revision: number, op: RequestOp): TxnRequest {
   const compare = newCompare({
     key,

@@ -50,7 +50,7 @@ export class Lock {
     }
   }
 
-  /** So that those behind need not wait for the lease of one who does not wait any more. */
+  /** Deletes the key, so that later waiters do not have to wait for an abandoned lease to expire. */
   async #giveUp(key: Uint8Array, call: Call): Promise<void> {
     try {
       await this.#client.delete(key, call);

@@ -38,7 +38,7 @@ export interface MaintenanceOptions extends Pick<V3Ports, "node" | "database" | 
   readonly logger: Logger;
 }
 
-/** Headers of the answers are whole, or missing where etcd has none. */
+/** Response headers are complete, or absent where etcd omits them. */
 export class Maintenance {
   readonly #options: MaintenanceOptions;
 
@@ -119,7 +119,7 @@ export class Maintenance {
   }
 }
 
-/** What fails is not measured. */
+/** Records the duration of `run` if it succeeds. */
 async function measured<T>(observe: (seconds: number) => void, run: () => Promise<T>): Promise<T> {
   const start = performance.now();
   const result = await run();
@@ -128,9 +128,8 @@ async function measured<T>(observe: (seconds: number) => void, run: () => Promis
 }
 
 /**
- * In the log a kind of alarm that it does not know ends every etcd, and again whenever it starts; an action that it does
- * not know ends the one that is asked.
- *
+ * An unknown alarm type in the log crashes every etcd member, again at each restart. An unknown action crashes the
+ * member that receives the request.
  * @throws RpcError invalidAlarm
  */
 function checkAlarmRequest({ action, alarm }: AlarmRequest): void {
@@ -139,7 +138,7 @@ function checkAlarmRequest({ action, alarm }: AlarmRequest): void {
   if (action === AlarmAction.activate && !isKnown) throw RPC_ERRORS.invalidAlarm;
 }
 
-/** As gogo/protobuf prints it: what is not set is left out, and each field ends in a space. */
+/** Formats an alarm like gogo/protobuf, which omits unset fields and ends each field with a space. */
 function goText({ memberId, alarm }: AlarmMember): string {
   const id = memberId === 0n ? "" : `memberID:${memberId} `;
   const name =

@@ -1,82 +1,62 @@
-/** The methods of the services, each behind the gate. */
+/** Binds the generated methods to their handlers, and runs the call checks before each handler. */
 import {
   bidiStream,
   type Call,
-  type Decode,
-  type Encode,
   type Method,
-  type Methods,
   type ServerStream,
   serverStream,
   unary,
 } from "../../../wire/grpc/service.ts";
+import type { RpcMethod, RpcType } from "../../../wire/proto/rpc-method.ts";
 import type { Gate } from "./call-checks.ts";
 
-/** Which requests a member that does not vote serves, too. */
-type ForLearners<Request> = (request: Request) => boolean;
+/** The part of a generated method that a server needs. */
+export type ServerMethod<Request, Response, Type extends RpcType = "unary"> = Pick<
+  RpcMethod<Request, Response, Type>,
+  "path" | "type" | "decodeRequest" | "encodeResponse"
+>;
 
 export class MethodTable {
-  readonly #gate: Gate;
-  readonly #methods = new Map<string, Method>();
+  readonly methods: Map<string, Method> = new Map();
+  readonly #checks: Gate;
 
-  constructor(gate: Gate) {
-    this.#gate = gate;
+  constructor(checks: Gate) {
+    this.#checks = checks;
   }
 
-  get methods(): Methods {
-    return this.#methods;
-  }
-
-  /** @param path `/etcdserverpb.KV/Range` */
+  /** @param isForLearners Selects the requests that a learner may serve. */
   unary<Request, Response>(
-    path: string,
-    decode: Decode<Request>,
-    encode: Encode<Response>,
+    { path, decodeRequest, encodeResponse }: ServerMethod<Request, Response>,
     handler: (request: Request, call: Call) => Response | Promise<Response>,
-    forLearners: ForLearners<Request> = noRequest,
+    isForLearners?: (request: Request) => boolean,
   ): void {
-    const gate = this.#gate;
-    this.#methods.set(
-      path,
-      unary(decode, encode, (request, call) => {
-        gate.enter(call, "unary", forLearners(request));
-        return handler(request, call);
-      }),
-    );
+    const method = unary(decodeRequest, encodeResponse, (request, call) => {
+      this.#checks.enter(call, "unary", isForLearners?.(request) ?? false);
+      return handler(request, call);
+    });
+    this.methods.set(path, method);
   }
 
   serverStream<Request, Response>(
-    path: string,
-    decode: Decode<Request>,
-    encode: Encode<Response>,
+    { path, decodeRequest, encodeResponse }: ServerMethod<Request, Response, "server_stream">,
     handler: (request: Request, stream: ServerStream<never, Response>) => void,
     isForLearners = false,
   ): void {
-    const gate = this.#gate;
-    this.#methods.set(
-      path,
-      serverStream<Request, Response>(decode, encode, (request, stream) => {
-        gate.enter(stream.call, "stream", isForLearners);
-        handler(request, stream);
-      }),
-    );
+    const method = serverStream(decodeRequest, encodeResponse, (request, stream) => {
+      this.#checks.enter(stream.call, "stream", isForLearners);
+      handler(request, stream);
+    });
+    this.methods.set(path, method);
   }
 
   bidiStream<Request, Response>(
-    path: string,
-    decode: Decode<Request>,
-    encode: Encode<Response>,
+    { path, decodeRequest, encodeResponse }: ServerMethod<Request, Response, "bidi_stream">,
     handler: (stream: ServerStream<Request, Response>) => void,
   ): void {
-    const gate = this.#gate;
-    this.#methods.set(
-      path,
-      bidiStream<Request, Response>(decode, encode, (stream) => {
-        gate.enter(stream.call, "stream", false);
-        handler(stream);
-      }),
-    );
+    const method = bidiStream(decodeRequest, encodeResponse, (stream) => {
+      this.#checks.enter(stream.call, "stream", false);
+      handler(stream);
+    });
+    this.methods.set(path, method);
   }
 }
-
-const noRequest = (): boolean => false;

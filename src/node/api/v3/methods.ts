@@ -1,8 +1,9 @@
-/** Which service answers which method. Source: etcd `api/etcdserverpb/rpc.proto`, `server/embed/serve.go`. */
+/** Maps each method of the v3 API to its handler. Source: etcd `api/etcdserverpb/rpc.proto`, `server/embed/serve.go`. */
 import * as election from "../../../wire/proto/gen/election.ts";
 import * as healthpb from "../../../wire/proto/gen/health.ts";
 import * as lock from "../../../wire/proto/gen/lock.ts";
 import * as rpc from "../../../wire/proto/gen/rpc.ts";
+import type { V3Kind, V3Requests, V3Responses } from "../../../wire/proto/v3-requests.ts";
 import type { Auth } from "./auth.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Election } from "./election.ts";
@@ -12,7 +13,7 @@ import type { Kv } from "./kv.ts";
 import type { Leases } from "./lease.ts";
 import type { Lock } from "./lock.ts";
 import type { Maintenance } from "./maintenance.ts";
-import type { MethodTable } from "./method-table.ts";
+import type { MethodTable, ServerMethod } from "./method-table.ts";
 import type { Proposer } from "./proposer.ts";
 import type { WatchService } from "./watch.ts";
 
@@ -21,7 +22,6 @@ export interface Services {
   readonly watch: WatchService;
   readonly leases: Leases;
   readonly auth: Auth;
-  /** Of what needs nothing but the log. */
   readonly proposer: Proposer;
   readonly cluster: Cluster;
   readonly maintenance: Maintenance;
@@ -31,315 +31,98 @@ export interface Services {
   readonly headers: Headers;
 }
 
+interface HasHeader {
+  readonly header: rpc.ResponseHeader | undefined;
+}
+
+type AuthKind = Extract<V3Kind, `auth${string}`>;
+
+const alreadyEncoded = (bytes: Uint8Array): Uint8Array => bytes;
+
 export function addServices(table: MethodTable, services: Services): void {
-  const filling = fillingWith(services.headers);
-  addKv(table, services.kv, filling);
-  addWatch(table, services.watch);
-  addLease(table, services.leases, filling);
-  addAuth(table, services.auth, services.proposer, filling);
-  addCluster(table, services.cluster);
-  addMaintenance(table, services.maintenance);
-  addConcurrency(table, services.locks, services.elections);
-  addHealth(table, services.health);
-}
+  const { kv, watch, leases, auth, proposer, cluster, maintenance, locks, elections, health, headers } =
+    services;
 
-/** An encoder that fills the header on the way: a promise less than where it is filled before. */
-type Filling = <T extends { readonly header: rpc.ResponseHeader | undefined }>(
-  encode: (message: T) => Uint8Array,
-) => (message: T) => Uint8Array;
+  /** Completes the response header during encoding. Doing it in the handler would cost a promise per call. */
+  const withHeader = <Q, R extends HasHeader>(method: ServerMethod<Q, R>): ServerMethod<Q, R> => ({
+    ...method,
+    encodeResponse: (response) =>
+      method.encodeResponse({ ...response, header: headers.filled(response.header) }),
+  });
 
-function fillingWith(headers: Headers): Filling {
-  return (encode) => (message) => encode({ ...message, header: headers.filled(message.header) });
-}
+  /** Adds a method whose request is proposed unchanged. */
+  const proposed = <K extends AuthKind>(method: ServerMethod<V3Requests[K], V3Responses[K]>, kind: K): void =>
+    table.unary(withHeader(method), (request, call) => proposer.propose(kind, request, call));
 
-function addWatch(table: MethodTable, watch: WatchService): void {
-  table.bidiStream("/etcdserverpb.Watch/Watch", rpc.decodeWatchRequest, rpc.encodeWatchResponse, (stream) =>
-    watch.open(stream),
-  );
-}
-
-function addKv(table: MethodTable, kv: Kv, filling: Filling): void {
-  const path = (method: string): string => `/etcdserverpb.KV/${method}`;
-  const encodeRange = filling(rpc.encodeRangeResponse);
+  // Range and Txn encode their own responses, so that the encoding is subject to time sharing and flow control.
+  const encodeRange = withHeader(rpc.KV.Range).encodeResponse;
+  const encodeTxn = withHeader(rpc.KV.Txn).encodeResponse;
   table.unary(
-    path("Range"),
-    rpc.decodeRangeRequest,
-    (encoded: Uint8Array) => encoded,
+    { ...rpc.KV.Range, encodeResponse: alreadyEncoded },
     (request, call) => kv.range(request, call, encodeRange),
     ({ serializable }) => serializable,
   );
-  table.unary(path("Put"), rpc.decodePutRequest, filling(rpc.encodePutResponse), (request, call) =>
-    kv.put(request, call),
-  );
   table.unary(
-    path("DeleteRange"),
-    rpc.decodeDeleteRangeRequest,
-    filling(rpc.encodeDeleteRangeResponse),
-    (request, call) => kv.deleteRange(request, call),
-  );
-  const encodeTxn = filling(rpc.encodeTxnResponse);
-  table.unary(
-    path("Txn"),
-    (bytes) => kv.decodeTxn(bytes),
-    (encoded: Uint8Array) => encoded,
+    { ...rpc.KV.Txn, decodeRequest: (bytes) => kv.decodeTxn(bytes), encodeResponse: alreadyEncoded },
     (request, call) => kv.txn(request, call, encodeTxn),
   );
-  table.unary(
-    path("Compact"),
-    rpc.decodeCompactionRequest,
-    filling(rpc.encodeCompactionResponse),
-    (request, call) => kv.compact(request, call),
-  );
-}
+  table.unary(withHeader(rpc.KV.Put), (request, call) => kv.put(request, call));
+  table.unary(withHeader(rpc.KV.DeleteRange), (request, call) => kv.deleteRange(request, call));
+  table.unary(withHeader(rpc.KV.Compact), (request, call) => kv.compact(request, call));
 
-function addLease(table: MethodTable, leases: Leases, filling: Filling): void {
-  const path = (method: string): string => `/etcdserverpb.Lease/${method}`;
-  table.unary(
-    path("LeaseGrant"),
-    rpc.decodeLeaseGrantRequest,
-    filling(rpc.encodeLeaseGrantResponse),
-    (request, call) => leases.grant(request, call),
-  );
-  table.unary(
-    path("LeaseRevoke"),
-    rpc.decodeLeaseRevokeRequest,
-    filling(rpc.encodeLeaseRevokeResponse),
-    (request, call) => leases.revoke(request, call),
-  );
-  table.unary(
-    path("LeaseTimeToLive"),
-    rpc.decodeLeaseTimeToLiveRequest,
-    filling(rpc.encodeLeaseTimeToLiveResponse),
-    (request, call) => leases.timeToLive(request, call),
-  );
-  table.unary(
-    path("LeaseLeases"),
-    rpc.decodeLeaseLeasesRequest,
-    filling(rpc.encodeLeaseLeasesResponse),
-    (_request, call) => leases.list(call),
-  );
-  table.bidiStream(
-    path("LeaseKeepAlive"),
-    rpc.decodeLeaseKeepAliveRequest,
-    rpc.encodeLeaseKeepAliveResponse,
-    (stream) => leases.keepAlive(stream),
-  );
-}
+  table.bidiStream(rpc.Watch.Watch, (stream) => watch.open(stream));
 
-function addAuth(table: MethodTable, auth: Auth, proposer: Proposer, filling: Filling): void {
-  const path = (method: string): string => `/etcdserverpb.Auth/${method}`;
-  table.unary(
-    path("Authenticate"),
-    rpc.decodeAuthenticateRequest,
-    filling(rpc.encodeAuthenticateResponse),
-    (request) => auth.authenticate(request),
-  );
-  table.unary(
-    path("AuthStatus"),
-    rpc.decodeAuthStatusRequest,
-    filling(rpc.encodeAuthStatusResponse),
-    (_request, call) => auth.status(call),
-  );
-  table.unary(
-    path("UserAdd"),
-    rpc.decodeAuthUserAddRequest,
-    filling(rpc.encodeAuthUserAddResponse),
-    (request, call) => auth.addUser(request, call),
-  );
-  table.unary(
-    path("UserChangePassword"),
-    rpc.decodeAuthUserChangePasswordRequest,
-    filling(rpc.encodeAuthUserChangePasswordResponse),
-    (request, call) => auth.changePassword(request, call),
-  );
-  table.unary(
-    path("AuthEnable"),
-    rpc.decodeAuthEnableRequest,
-    filling(rpc.encodeAuthEnableResponse),
-    (request, call) => proposer.propose("authEnable", request, call),
-  );
-  table.unary(
-    path("AuthDisable"),
-    rpc.decodeAuthDisableRequest,
-    filling(rpc.encodeAuthDisableResponse),
-    (request, call) => proposer.propose("authDisable", request, call),
-  );
-  table.unary(
-    path("UserGet"),
-    rpc.decodeAuthUserGetRequest,
-    filling(rpc.encodeAuthUserGetResponse),
-    (request, call) => proposer.propose("authUserGet", request, call),
-  );
-  table.unary(
-    path("UserList"),
-    rpc.decodeAuthUserListRequest,
-    filling(rpc.encodeAuthUserListResponse),
-    (request, call) => proposer.propose("authUserList", request, call),
-  );
-  table.unary(
-    path("UserDelete"),
-    rpc.decodeAuthUserDeleteRequest,
-    filling(rpc.encodeAuthUserDeleteResponse),
-    (request, call) => proposer.propose("authUserDelete", request, call),
-  );
-  table.unary(
-    path("UserGrantRole"),
-    rpc.decodeAuthUserGrantRoleRequest,
-    filling(rpc.encodeAuthUserGrantRoleResponse),
-    (request, call) => proposer.propose("authUserGrantRole", request, call),
-  );
-  table.unary(
-    path("UserRevokeRole"),
-    rpc.decodeAuthUserRevokeRoleRequest,
-    filling(rpc.encodeAuthUserRevokeRoleResponse),
-    (request, call) => proposer.propose("authUserRevokeRole", request, call),
-  );
-  table.unary(
-    path("RoleAdd"),
-    rpc.decodeAuthRoleAddRequest,
-    filling(rpc.encodeAuthRoleAddResponse),
-    (request, call) => proposer.propose("authRoleAdd", request, call),
-  );
-  table.unary(
-    path("RoleGet"),
-    rpc.decodeAuthRoleGetRequest,
-    filling(rpc.encodeAuthRoleGetResponse),
-    (request, call) => proposer.propose("authRoleGet", request, call),
-  );
-  table.unary(
-    path("RoleList"),
-    rpc.decodeAuthRoleListRequest,
-    filling(rpc.encodeAuthRoleListResponse),
-    (request, call) => proposer.propose("authRoleList", request, call),
-  );
-  table.unary(
-    path("RoleDelete"),
-    rpc.decodeAuthRoleDeleteRequest,
-    filling(rpc.encodeAuthRoleDeleteResponse),
-    (request, call) => proposer.propose("authRoleDelete", request, call),
-  );
-  table.unary(
-    path("RoleGrantPermission"),
-    rpc.decodeAuthRoleGrantPermissionRequest,
-    filling(rpc.encodeAuthRoleGrantPermissionResponse),
-    (request, call) => proposer.propose("authRoleGrantPermission", request, call),
-  );
-  table.unary(
-    path("RoleRevokePermission"),
-    rpc.decodeAuthRoleRevokePermissionRequest,
-    filling(rpc.encodeAuthRoleRevokePermissionResponse),
-    (request, call) => proposer.propose("authRoleRevokePermission", request, call),
-  );
-}
+  table.unary(withHeader(rpc.Lease.LeaseGrant), (request, call) => leases.grant(request, call));
+  table.unary(withHeader(rpc.Lease.LeaseRevoke), (request, call) => leases.revoke(request, call));
+  table.unary(withHeader(rpc.Lease.LeaseTimeToLive), (request, call) => leases.timeToLive(request, call));
+  table.unary(withHeader(rpc.Lease.LeaseLeases), (_request, call) => leases.list(call));
+  table.bidiStream(rpc.Lease.LeaseKeepAlive, (stream) => leases.keepAlive(stream));
 
-function addCluster(table: MethodTable, cluster: Cluster): void {
-  const path = (method: string): string => `/etcdserverpb.Cluster/${method}`;
-  table.unary(path("MemberAdd"), rpc.decodeMemberAddRequest, rpc.encodeMemberAddResponse, (request, call) =>
-    cluster.add(request, call),
-  );
-  table.unary(
-    path("MemberRemove"),
-    rpc.decodeMemberRemoveRequest,
-    rpc.encodeMemberRemoveResponse,
-    (request, call) => cluster.remove(request, call),
-  );
-  table.unary(
-    path("MemberUpdate"),
-    rpc.decodeMemberUpdateRequest,
-    rpc.encodeMemberUpdateResponse,
-    (request, call) => cluster.update(request, call),
-  );
-  table.unary(path("MemberList"), rpc.decodeMemberListRequest, rpc.encodeMemberListResponse, (request) =>
-    cluster.list(request),
-  );
-  table.unary(
-    path("MemberPromote"),
-    rpc.decodeMemberPromoteRequest,
-    rpc.encodeMemberPromoteResponse,
-    (request, call) => cluster.promote(request, call),
-  );
-}
+  table.unary(withHeader(rpc.Auth.Authenticate), (request) => auth.authenticate(request));
+  table.unary(withHeader(rpc.Auth.AuthStatus), (_request, call) => auth.status(call));
+  table.unary(withHeader(rpc.Auth.UserAdd), (request, call) => auth.addUser(request, call));
+  table.unary(withHeader(rpc.Auth.UserChangePassword), (request, call) => auth.changePassword(request, call));
+  proposed(rpc.Auth.AuthEnable, "authEnable");
+  proposed(rpc.Auth.AuthDisable, "authDisable");
+  proposed(rpc.Auth.UserGet, "authUserGet");
+  proposed(rpc.Auth.UserList, "authUserList");
+  proposed(rpc.Auth.UserDelete, "authUserDelete");
+  proposed(rpc.Auth.UserGrantRole, "authUserGrantRole");
+  proposed(rpc.Auth.UserRevokeRole, "authUserRevokeRole");
+  proposed(rpc.Auth.RoleAdd, "authRoleAdd");
+  proposed(rpc.Auth.RoleGet, "authRoleGet");
+  proposed(rpc.Auth.RoleList, "authRoleList");
+  proposed(rpc.Auth.RoleDelete, "authRoleDelete");
+  proposed(rpc.Auth.RoleGrantPermission, "authRoleGrantPermission");
+  proposed(rpc.Auth.RoleRevokePermission, "authRoleRevokePermission");
 
-function addMaintenance(table: MethodTable, maintenance: Maintenance): void {
-  const path = (method: string): string => `/etcdserverpb.Maintenance/${method}`;
-  table.unary(path("Alarm"), rpc.decodeAlarmRequest, rpc.encodeAlarmResponse, (request, call) =>
-    maintenance.alarm(request, call),
-  );
+  table.unary(rpc.Cluster.MemberAdd, (request, call) => cluster.add(request, call));
+  table.unary(rpc.Cluster.MemberRemove, (request, call) => cluster.remove(request, call));
+  table.unary(rpc.Cluster.MemberUpdate, (request, call) => cluster.update(request, call));
+  table.unary(rpc.Cluster.MemberList, (request) => cluster.list(request));
+  table.unary(rpc.Cluster.MemberPromote, (request, call) => cluster.promote(request, call));
+
+  table.unary(rpc.Maintenance.Alarm, (request, call) => maintenance.alarm(request, call));
   table.unary(
-    path("Status"),
-    rpc.decodeStatusRequest,
-    rpc.encodeStatusResponse,
+    rpc.Maintenance.Status,
     () => maintenance.status(),
     () => true,
   );
-  table.unary(
-    path("Defragment"),
-    rpc.decodeDefragmentRequest,
-    rpc.encodeDefragmentResponse,
-    (_request, call) => maintenance.defragment(call),
-  );
-  table.unary(path("Hash"), rpc.decodeHashRequest, rpc.encodeHashResponse, (_request, call) =>
-    maintenance.hash(call),
-  );
-  table.unary(path("HashKV"), rpc.decodeHashKVRequest, rpc.encodeHashKVResponse, (request, call) =>
-    maintenance.hashKv(request, call),
-  );
-  table.serverStream(
-    path("Snapshot"),
-    rpc.decodeSnapshotRequest,
-    rpc.encodeSnapshotResponse,
-    (_request, stream) => maintenance.snapshot(stream),
-    true,
-  );
-  table.unary(
-    path("MoveLeader"),
-    rpc.decodeMoveLeaderRequest,
-    rpc.encodeMoveLeaderResponse,
-    (request, call) => maintenance.moveLeader(request, call),
-  );
-  table.unary(path("Downgrade"), rpc.decodeDowngradeRequest, rpc.encodeDowngradeResponse, (request, call) =>
-    maintenance.downgrade(request, call),
-  );
-}
+  table.unary(rpc.Maintenance.Defragment, (_request, call) => maintenance.defragment(call));
+  table.unary(rpc.Maintenance.Hash, (_request, call) => maintenance.hash(call));
+  table.unary(rpc.Maintenance.HashKV, (request, call) => maintenance.hashKv(request, call));
+  table.serverStream(rpc.Maintenance.Snapshot, (_request, stream) => maintenance.snapshot(stream), true);
+  table.unary(rpc.Maintenance.MoveLeader, (request, call) => maintenance.moveLeader(request, call));
+  table.unary(rpc.Maintenance.Downgrade, (request, call) => maintenance.downgrade(request, call));
 
-function addHealth(table: MethodTable, health: Health): void {
-  const { decodeHealthCheckRequest: decode, encodeHealthCheckResponse: encode } = healthpb;
-  table.unary("/grpc.health.v1.Health/Check", decode, encode, (request) => health.check(request));
-  table.serverStream("/grpc.health.v1.Health/Watch", decode, encode, (request, stream) =>
-    health.watch(request, stream),
-  );
-}
+  table.unary(lock.Lock.Lock, (request, call) => locks.lock(request, call));
+  table.unary(lock.Lock.Unlock, (request, call) => locks.unlock(request, call));
+  table.unary(election.Election.Campaign, (request, call) => elections.campaign(request, call));
+  table.unary(election.Election.Proclaim, (request, call) => elections.proclaim(request, call));
+  table.unary(election.Election.Leader, (request, call) => elections.leader(request, call));
+  table.unary(election.Election.Resign, (request, call) => elections.resign(request, call));
+  table.serverStream(election.Election.Observe, (request, stream) => elections.observe(request, stream));
 
-function addConcurrency(table: MethodTable, locks: Lock, elections: Election): void {
-  table.unary("/v3lockpb.Lock/Lock", lock.decodeLockRequest, lock.encodeLockResponse, (request, call) =>
-    locks.lock(request, call),
-  );
-  table.unary("/v3lockpb.Lock/Unlock", lock.decodeUnlockRequest, lock.encodeUnlockResponse, (request, call) =>
-    locks.unlock(request, call),
-  );
-  const path = (method: string): string => `/v3electionpb.Election/${method}`;
-  table.unary(
-    path("Campaign"),
-    election.decodeCampaignRequest,
-    election.encodeCampaignResponse,
-    (request, call) => elections.campaign(request, call),
-  );
-  table.unary(
-    path("Proclaim"),
-    election.decodeProclaimRequest,
-    election.encodeProclaimResponse,
-    (request, call) => elections.proclaim(request, call),
-  );
-  table.unary(path("Leader"), election.decodeLeaderRequest, election.encodeLeaderResponse, (request, call) =>
-    elections.leader(request, call),
-  );
-  table.unary(path("Resign"), election.decodeResignRequest, election.encodeResignResponse, (request, call) =>
-    elections.resign(request, call),
-  );
-  table.serverStream(
-    path("Observe"),
-    election.decodeLeaderRequest,
-    election.encodeLeaderResponse,
-    (request, stream) => elections.observe(request, stream),
-  );
+  table.unary(healthpb.Health.Check, (request) => health.check(request));
+  table.serverStream(healthpb.Health.Watch, (request, stream) => health.watch(request, stream));
 }

@@ -1,30 +1,29 @@
 /**
- * The streams that clients have open: all end with the server, and those whose client wants a leader (metadata
- * `hasleader`) when there has been none for a while. Source: etcd `server/etcdserver/api/v3rpc/interceptor.go`
- * (monitorLeader).
+ * Tracks open streams and ends them when the server stops. Streams that require a leader (metadata `hasleader`) also
+ * end after a period without one. Source: etcd `server/etcdserver/api/v3rpc/interceptor.go` (monitorLeader).
  */
 import { RPC_ERRORS, type RpcError } from "../../../wire/proto/rpc-error.ts";
 import type { V3NodePort } from "./node-port.ts";
 
-/** Election timeouts without a leader. To connect again costs more than to wait, so not one only. */
+/** Election timeouts without a leader before streams are ended. Reconnecting costs more than a short wait. */
 const LEADERLESS_MAX = 3;
 
 export interface OpenStream {
-  /** Ends it; not called again. */
+  /** Ends the stream. `OpenStreams` calls it at most once. */
   fail(error: RpcError): void;
 }
 
 export class OpenStreams {
   readonly #node: Pick<V3NodePort, "leader">;
   readonly #timer: NodeJS.Timeout;
-  /** By whether they need a leader. */
+  /** Maps each stream to whether it requires a leader. */
   readonly #streams = new Map<OpenStream, boolean>();
   #leaderless = 0;
   #isClosed = false;
 
   constructor(node: Pick<V3NodePort, "leader" | "electionTimeoutMs">) {
     this.#node = node;
-    this.#timer = setInterval(() => this.#look(), node.electionTimeoutMs);
+    this.#timer = setInterval(() => this.#checkLeader(), node.electionTimeoutMs);
     this.#timer.unref();
   }
 
@@ -44,7 +43,7 @@ export class OpenStreams {
     this.#failAll(RPC_ERRORS.stopped, false);
   }
 
-  #look(): void {
+  #checkLeader(): void {
     this.#leaderless = this.#node.leader === 0n ? this.#leaderless + 1 : 0;
     if (this.#leaderless >= LEADERLESS_MAX) this.#failAll(RPC_ERRORS.noLeader, true);
   }

@@ -1,7 +1,7 @@
 /**
- * What changes something, on its way into the log: is there room, who asks, may they, and can it fail on this member
- * alone? Whatever gets into the log is done by all members, so what they could see differently is refused before. Source:
- * etcd `server/etcdserver/v3_server.go` (processInternalRaftRequestOnce), `server/etcdserver/api/v3rpc/quota.go`.
+ * Checks quota, identity and permissions before it proposes a request. Every member applies each log entry, so requests
+ * that could fail on only some members are also rejected here. Source: etcd `server/etcdserver/v3_server.go`
+ * (processInternalRaftRequestOnce), `server/etcdserver/api/v3rpc/quota.go`.
  */
 
 import type { Call } from "../../../wire/grpc/service.ts";
@@ -23,10 +23,10 @@ export class Proposer {
     this.#callers = callers;
   }
 
-  /** @throws RpcError, by the promise, too. */
+  /** @throws RpcError, synchronously or as a rejection. */
   propose<K extends V3Kind>(kind: K, request: V3Requests[K], call: Call): Promise<V3Responses[K]> {
     const { machine } = this.#node;
-    // The pair is one of the union, which the compiler cannot know of two type parameters.
+    // The compiler cannot infer that a generic kind and its request form a member of the union.
     const command = { kind, request } as unknown as V3Command;
     if (!machine.isWithinQuota(command)) return this.#refuseForSpace();
     if (machine.auth.isEnabled) return this.#proposeAs(command, kind, request, call);
@@ -44,7 +44,7 @@ export class Proposer {
     let caller = await this.#callers.of(call);
     const isChecked = !isBeyondApplied(command) && passes(() => this.#check(command, caller));
     if (!isChecked) {
-      // This member may be behind: what was granted or taken away elsewhere is not to be missed.
+      // This member may lag, and must not miss permissions that were just granted or revoked.
       await this.#catchUp();
       caller = await this.#callers.of(call);
       this.#check(command, caller);
@@ -64,7 +64,7 @@ export class Proposer {
     return this.#node.propose(kind, request);
   }
 
-  /** A read ends with its leader; what waits to be proposed waits for the next one. */
+  /** Retries after a leader change, which fails a read but should not fail a proposal. */
   async #catchUp(): Promise<void> {
     for (;;) {
       try {
@@ -75,7 +75,7 @@ export class Proposer {
     }
   }
 
-  /** @throws RpcError what would be thrown when it is applied, if nothing changed until then. */
+  /** @throws RpcError if applying the command to the current state would fail. */
   #check(command: V3Command, caller: Caller): void {
     const { machine } = this.#node;
     checkProposal(machine, caller, command);
@@ -83,7 +83,7 @@ export class Proposer {
     machine.kv.checkTxnNow(command.request);
   }
 
-  /** All members are told that there is no space, before the client is. */
+  /** Raises the NOSPACE alarm in the cluster, and then rejects the request. */
   async #refuseForSpace(): Promise<never> {
     try {
       await this.#node.propose("alarm", {
@@ -92,7 +92,7 @@ export class Proposer {
         alarm: AlarmType.nospace,
       });
     } catch (error) {
-      // The next one who is refused tells them.
+      // The next rejected request tries to raise the alarm again.
       if (!(error instanceof RpcError)) throw error;
     }
     throw RPC_ERRORS.noSpace;
@@ -109,7 +109,7 @@ function passes(check: () => void): boolean {
   }
 }
 
-/** Whether a range of the outermost level may fail: only those are left out by the members who do not answer. */
+/** Whether a top-level range may fail. Members that do not send the response skip exactly those ranges. */
 function readsRevisions({ success, failure }: TxnRequest): boolean {
   return success.some(readsRevision) || failure.some(readsRevision);
 }

@@ -1,4 +1,4 @@
-/** Who may do what is only root's: what does not go through the log is checked by the member that is asked. */
+/** Requires the root role for operations that are not authorized when a log entry is applied. */
 
 import type { Call } from "../../../wire/grpc/service.ts";
 import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
@@ -15,14 +15,14 @@ export class Admins {
     this.#callers = callers;
   }
 
-  /** Everybody may while auth is off. @throws RpcError userEmpty, userNotFound, permissionDenied, invalidAuthToken */
+  /** Passes if auth is disabled. @throws RpcError userEmpty, userNotFound, permissionDenied, invalidAuthToken */
   async check(call: Call): Promise<void> {
     if (!this.#node.machine.auth.isEnabled) return;
     const caller: Caller = await this.#callers.of(call);
     this.#node.machine.auth.checkAdmin(caller);
   }
 
-  /** The same in the words of the maintenance service, which etcd forgets to translate. @throws RpcError */
+  /** Like `check`, but throws the untranslated errors that etcd's maintenance service returns. */
   async checkForMaintenance(call: Call): Promise<void> {
     try {
       await this.check(call);

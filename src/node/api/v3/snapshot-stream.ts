@@ -1,5 +1,5 @@
 /**
- * A snapshot on its way to a client: the database in blobs, then its SHA-256. Source: etcd
+ * Streams a snapshot to a client: the database in blobs, followed by its SHA-256. Source: etcd
  * `server/etcdserver/api/v3rpc/maintenance.go` (Snapshot).
  */
 import { createHash } from "node:crypto";
@@ -11,7 +11,7 @@ import { needsLeader } from "./call-checks.ts";
 import type { DatabasePort } from "./node-port.ts";
 import type { OpenStream, OpenStreams } from "./open-streams.ts";
 
-/** Bytes of all blobs but the last one. */
+/** The size of every blob except the last. */
 const BLOB_BYTES = 32 * 1024;
 
 export interface SnapshotOptions {
@@ -23,7 +23,7 @@ export interface SnapshotOptions {
   readonly logger: Logger;
 }
 
-/** Resolves when the stream has ended, however it did. */
+/** Resolves when the stream has ended, whether or not it succeeded. */
 export async function sendSnapshot({
   database,
   stream,
@@ -31,8 +31,8 @@ export async function sendSnapshot({
   mayRead,
   logger,
 }: SnapshotOptions): Promise<void> {
-  const sending = new Sending(stream);
-  streams.add(sending, needsLeader(stream.call));
+  const writer = new PacedWriter(stream);
+  streams.add(writer, needsLeader(stream.call));
   try {
     await mayRead();
     const { size, chunks } = await database.snapshot(stream.call.signal);
@@ -42,63 +42,63 @@ export async function sendSnapshot({
     for await (const blob of blobsOf(chunks)) {
       sent += blob.length;
       hash.update(blob);
-      if (!(await sending.send({ header: undefined, remainingBytes: size - sent, blob }))) return;
+      if (!(await writer.send({ header: undefined, remainingBytes: size - sent, blob }))) return;
     }
     const digest = hash.digest();
     logger.info("sending database sha256 checksum to client", {
       "total-bytes": size,
       "checksum-size": digest.length,
     });
-    if (!(await sending.send({ header: undefined, remainingBytes: 0, blob: digest }))) return;
+    if (!(await writer.send({ header: undefined, remainingBytes: 0, blob: digest }))) return;
     stream.end();
     logger.info("successfully sent database snapshot to client", { "total-bytes": size });
   } catch (error) {
     logger.warn("failed to send database snapshot to client", { error });
     stream.fail(error instanceof RpcError ? error : new RpcError(Code.unknown, (error as Error).message));
   } finally {
-    streams.delete(sending);
+    streams.delete(writer);
   }
 }
 
-/** What is sent as fast as the client reads. */
-class Sending implements OpenStream {
+/** Writes to a stream only as fast as the client reads. */
+class PacedWriter implements OpenStream {
   readonly #stream: ServerStream<never, SnapshotResponse>;
-  #isOver = false;
-  #goOn: (() => void) | undefined = undefined;
+  #isClosed = false;
+  #onDrained: (() => void) | undefined = undefined;
 
   constructor(stream: ServerStream<never, SnapshotResponse>) {
     this.#stream = stream;
     stream.onDrain(() => this.#wake());
     stream.call.onCancel(() => {
-      this.#isOver = true;
+      this.#isClosed = true;
       this.#wake();
     });
   }
 
-  /** @returns false when nobody takes it any more. */
+  /** @returns False if the stream has ended. */
   async send(response: SnapshotResponse): Promise<boolean> {
-    if (this.#isOver) return false;
+    if (this.#isClosed) return false;
     if (!this.#stream.write(response)) {
       await new Promise<void>((resolve) => {
-        this.#goOn = resolve;
+        this.#onDrained = resolve;
       });
     }
-    return !this.#isOver;
+    return !this.#isClosed;
   }
 
   fail(error: RpcError): void {
-    this.#isOver = true;
+    this.#isClosed = true;
     this.#stream.fail(error);
     this.#wake();
   }
 
   #wake(): void {
-    this.#goOn?.();
-    this.#goOn = undefined;
+    this.#onDrained?.();
+    this.#onDrained = undefined;
   }
 }
 
-/** The same bytes in pieces of one size, but for the last. */
+/** Regroups chunks into blobs of `BLOB_BYTES`. */
 async function* blobsOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
   let rest = new Uint8Array(0);
   for await (const chunk of chunks) {

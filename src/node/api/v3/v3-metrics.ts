@@ -1,24 +1,24 @@
 /**
- * What `/metrics` tells of keyspace, database, leases, watches and users, by etcd's names: most of it by just looking when
- * it is asked. Source: etcd `server/mvcc/metrics.go`, `server/lease/metrics.go`, `server/auth/metrics.go`,
- * `server/etcdserver/metrics.go`, `server/mvcc/backend/metrics.go`.
+ * Metrics of the keyspace, database, leases, watches and auth under etcd's names. Most are read at scrape time. Source:
+ * etcd `server/mvcc/metrics.go`, `server/lease/metrics.go`, `server/auth/metrics.go`, `server/etcdserver/metrics.go`,
+ * `server/mvcc/backend/metrics.go`.
  */
 import { Counter, exponentialBuckets, Gauge, Histogram, type Registry } from "../../../lib/prom-client.ts";
 import { registerTallies } from "../v2/tally-metric.ts";
 import type { DatabasePort, V3NodePort } from "./node-port.ts";
 
-export interface Looked {
+export interface MetricSources {
   readonly node: V3NodePort;
   readonly database: DatabasePort;
-  /** Watch streams that are open. */
+  /** Returns the number of open watch streams. */
   readonly watchStreams: () => number;
-  /** Events that were sent to clients. */
+  /** Returns the number of events sent to clients. */
   readonly watchEvents: () => number;
-  /** Bytes; infinite: as many as there are. */
+  /** The backend quota, or infinity if it is disabled. */
   readonly quotaBytes: number;
 }
 
-/** What takes so long that it is measured. In seconds. */
+/** Records the durations of maintenance operations. */
 export interface Durations {
   readonly hash: (seconds: number) => void;
   readonly hashKv: (seconds: number) => void;
@@ -55,17 +55,20 @@ export function registerDurations(registry: Registry): Durations {
   };
 }
 
-export function registerV3Metrics(registry: Registry, looked: Looked): void {
-  registerGauges(registry, looked);
-  registerCounters(registry, looked);
+export function registerV3Metrics(registry: Registry, sources: MetricSources): void {
+  registerGauges(registry, sources);
+  registerCounters(registry, sources);
   registerTallies(registry, {
     name: "etcd_debugging_lease_ttl_total",
     help: "Bucketed histogram of lease TTLs.",
-    tallies: () => [{ labels: {}, tally: looked.node.machine.lessor.ttls }],
+    tallies: () => [{ labels: {}, tally: sources.node.machine.lessor.ttls }],
   });
 }
 
-function registerGauges(registry: Registry, { node, database, watchStreams, quotaBytes }: Looked): void {
+function registerGauges(
+  registry: Registry,
+  { node, database, watchStreams, quotaBytes }: MetricSources,
+): void {
   const gauge = (name: string, help: string, value: () => number): void => {
     void new Gauge({
       name: `etcd_${name}`,
@@ -125,7 +128,7 @@ function registerGauges(registry: Registry, { node, database, watchStreams, quot
   gauge("debugging_auth_revision", "The current revision of auth store.", () => node.machine.auth.revision);
 }
 
-function registerCounters(registry: Registry, { node, watchEvents }: Looked): void {
+function registerCounters(registry: Registry, { node, watchEvents }: MetricSources): void {
   const counter = (name: string, help: string, value: () => number): void => {
     void new Counter({
       name: `etcd_${name}`,

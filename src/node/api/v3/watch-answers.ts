@@ -1,4 +1,4 @@
-/** Answers of watches as bytes: what many watch is encoded once, and copied behind a head of each one's own. */
+/** Encodes watch responses. Events are encoded once for all watchers, and copied after each watcher's own header. */
 
 import {
   encodeWatchResponse,
@@ -9,14 +9,13 @@ import {
 import { emptyWriter } from "../../../wire/proto/wire.ts";
 import type { WatchBatch } from "../../state/mvcc/watch-hub.ts";
 
-/** For no watch in particular, or for one that is not made. */
+/** The id in a response for all watches of a stream, or for a watch that was not created. */
 export const NO_WATCH_ID = -1;
 
 export function createdAnswer(header: ResponseHeader, watchId: number): Uint8Array {
   return encodeWatchResponse({ ...WATCH_RESPONSE, header, watchId, created: true });
 }
 
-/** It is not made. */
 export function refusedAnswer(header: ResponseHeader, cancelReason: string): Uint8Array {
   const refused = { watchId: NO_WATCH_ID, created: true, canceled: true };
   return encodeWatchResponse({ ...WATCH_RESPONSE, header, ...refused, cancelReason });
@@ -43,8 +42,8 @@ export function eventsAnswer(header: ResponseHeader, watchId: number, batch: Wat
 }
 
 /**
- * The same in several messages, all of them but the last one marked: for who has asked for it.
- * @param bytesMax A message of this many bytes is too large, if it has more than one event.
+ * Splits events into several messages. All except the last are marked as fragments.
+ * @param bytesMax Messages are smaller than this, unless they hold a single event.
  */
 export function eventsFragments(
   header: ResponseHeader,

@@ -1,4 +1,4 @@
-/** A watch of the server's own, whose events are taken one batch after the other. */
+/** A watch inside the server, whose consumer pulls one batch of events at a time. */
 
 import type { Call } from "../../../wire/grpc/service.ts";
 import type { Event } from "../../../wire/proto/gen/kv.ts";
@@ -10,7 +10,7 @@ import type { V3NodePort } from "./node-port.ts";
 import type { OpenStream, OpenStreams } from "./open-streams.ts";
 
 export interface PulledEvents {
-  /** Of the store when they were told. */
+  /** The store's revision when the events were delivered. */
   readonly revision: number;
   readonly events: readonly Event[];
 }
@@ -20,14 +20,14 @@ export class EventPull implements WatchReceiver, OpenStream {
   readonly #streams: OpenStreams;
   readonly #call: Call;
   readonly #watch: Watch;
-  /** At most one: while there is one, the hub keeps the next. */
+  /** The unread batch. The hub holds back further batches until it is taken. */
   #batch: WatchBatch | undefined = undefined;
   #error: RpcError | undefined = undefined;
   #wake: (() => void) | undefined = undefined;
-  /** A signal, for it can be forgotten: one call may pull the events of many watches, one after the other. */
+  /** Unlike `onCancel`, an abort listener can be removed. That matters because one call may open many watches. */
   readonly #onAbort = (): void => this.fail(this.#call.signal.reason as RpcError);
 
-  /** @param call When it ends, so does the watch. */
+  /** @param call Cancelling this call ends the watch. */
   constructor(
     node: V3NodePort,
     streams: OpenStreams,
@@ -61,7 +61,7 @@ export class EventPull implements WatchReceiver, OpenStream {
     this.#wake?.();
   }
 
-  /** @throws RpcError when nothing will come any more. */
+  /** @throws RpcError if the watch has ended. */
   async next(): Promise<PulledEvents> {
     while (this.#batch === undefined) {
       if (this.#error !== undefined) throw this.#error;

@@ -1,6 +1,6 @@
 /**
- * One stream of a client and the watches on it. What the hub tells goes out as it comes while the client reads; when it
- * reads slowly, the hub is told to wait, and so is the client. Source: etcd `server/etcdserver/api/v3rpc/watch.go`
+ * A client's watch stream and its watches. Events from the hub are sent immediately. If the client reads slowly, both
+ * the events and the client's requests are paused. Source: etcd `server/etcdserver/api/v3rpc/watch.go`
  * (serverWatchStream), `server/mvcc/watcher.go`.
  */
 
@@ -34,7 +34,7 @@ import {
   refusedAnswer,
 } from "./watch-answers.ts";
 
-/** The next one that is free. */
+/** The watch id that asks the server to assign one. */
 const AUTO_ID = 0;
 const SMALLEST_KEY = new Uint8Array(1);
 
@@ -46,8 +46,8 @@ const WATCH_BYTES = 1024;
 const TOO_MANY = "etcdserver: too many watches on this member; cancel some or use another member";
 const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
 const EMPTY_RANGE = "mvcc: watcher range is empty";
-/** All else that keeps somebody from watching is told as a want of permission. */
-const TOLD_REASONS: readonly RpcError[] = [
+/** Any other auth error is reported as "permission denied". */
+const REPORTED_ERRORS: readonly RpcError[] = [
   RPC_ERRORS.invalidAuthToken,
   RPC_ERRORS.authOldRevision,
   RPC_ERRORS.userEmpty,
@@ -58,15 +58,15 @@ export interface WatchStreamOptions {
   readonly callers: Callers;
   readonly headers: Headers;
   readonly logger: Logger;
-  /** Between two notes of progress to who has asked for them. */
+  /** The interval between progress notifications, for watches that request them. */
   readonly progressMs: number;
-  /** An answer of as many bytes is sent in fragments, to who has asked for that. */
+  /** Responses of at least this size are fragmented, for watches that request it. */
   readonly fragmentBytes: number;
   /** The estimated memory of the watches of all streams. Each stream updates it. */
   readonly usage: { bytes: number; readonly bytesMax: number };
-  /** The stream is over, whoever ended it. */
+  /** Called once when the stream ends, for any reason. */
   readonly onClose: (stream: WatchStream) => void;
-  /** So many events were sent. */
+  /** Called with the number of events in each batch sent. */
   readonly onEvents: (count: number) => void;
 }
 
@@ -75,11 +75,11 @@ interface OpenWatch {
   readonly watch: Watch;
   readonly bytes: number;
   readonly isFragmented: boolean;
-  /** Undefined: progress was not asked for. False: a note would say nothing new, events were sent since the last look. */
+  /** Whether no event was sent since the last progress tick. Undefined if the watch did not request progress. */
   isQuiet: boolean | undefined;
-  /** Told already that what it needs is compacted: it is only a name that is taken. */
+  /** Whether compaction has cancelled the watch. Its id stays in use. */
   isCompacted: boolean;
-  /** As it was asked for; 0: what comes next. */
+  /** The requested start revision, or 0 for the next revision. */
   readonly startRevision: number;
 }
 
@@ -90,9 +90,9 @@ export class WatchStream implements WatchReceiver, OpenStream {
   readonly #byWatch = new Map<Watch, OpenWatch>();
   #nextId = 0;
   #bytes = 0;
-  /** The client reads what it is sent. */
+  /** False while the client reads too slowly. */
   #isReading = true;
-  /** A request waits until it is known who asks; those after it wait, too. */
+  /** True while a request waits for authentication, which also holds back later requests. */
   #isChecking = false;
   #isClosed = false;
   #progressTimer: NodeJS.Timeout | undefined = undefined;
@@ -102,7 +102,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
     this.#options = options;
   }
 
-  /** Begins to serve; the client may be gone already. */
+  /** Starts serving. The client may already have disconnected. */
   start(): void {
     const stream = this.#stream;
     stream.onMessage((request) => this.#request(request));
@@ -154,7 +154,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
   #request({ createRequest, cancelRequest, progressRequest }: WatchRequest): void {
     if (createRequest !== undefined) this.#create(createRequest);
     else if (cancelRequest !== undefined) this.#cancel(cancelRequest.watchId);
-    else if (progressRequest !== undefined) this.#tellProgressOfAll();
+    else if (progressRequest !== undefined) this.#sendStreamProgress();
   }
 
   #create(request: WatchCreateRequest): void {
@@ -171,16 +171,16 @@ export class WatchStream implements WatchReceiver, OpenStream {
     }
   }
 
-  #createLater(request: WatchCreateRequest, asked: Promise<Caller>): void {
+  #createLater(request: WatchCreateRequest, pendingCaller: Promise<Caller>): void {
     this.#isChecking = true;
-    this.#regulate();
+    this.#applyBackpressure();
     const settled = (then: () => void): void => {
       this.#isChecking = false;
       if (this.#isClosed) return;
       then();
-      this.#regulate();
+      this.#applyBackpressure();
     };
-    asked
+    pendingCaller
       .then(
         (caller) => settled(() => this.#createAs(request, caller)),
         (error: unknown) => settled(() => this.#refuse(error)),
@@ -253,14 +253,14 @@ export class WatchStream implements WatchReceiver, OpenStream {
     return id;
   }
 
-  /** @throws whatever is no refusal. */
+  /** Reports an RpcError to the client, and rethrows any other error. */
   #refuse(error: unknown): void {
     if (!(error instanceof RpcError)) throw error;
-    const told = TOLD_REASONS.includes(error) ? error : RPC_ERRORS.permissionDenied;
-    this.#send(refusedAnswer(this.#options.headers.filled(), goErrorText(told)));
+    const reported = REPORTED_ERRORS.includes(error) ? error : RPC_ERRORS.permissionDenied;
+    this.#send(refusedAnswer(this.#options.headers.filled(), goErrorText(reported)));
   }
 
-  /** One that is not there is not worth an answer. */
+  /** An unknown id gets no response. */
   #cancel(id: number): void {
     const open = this.#byId.get(id);
     if (open === undefined) return;
@@ -271,14 +271,14 @@ export class WatchStream implements WatchReceiver, OpenStream {
     this.#send(canceledAnswer(this.#options.headers.filled(), id));
   }
 
-  /** Nothing is said where one of them is behind: the client is to have seen all that was up to the revision. */
-  #tellProgressOfAll(): void {
+  /** Sends nothing if any watch lags, because progress promises that all events up to its revision were sent. */
+  #sendStreamProgress(): void {
     if (this.#byId.size === 0) return;
     for (const open of this.#byId.values()) if (!this.#isUpToDate(open)) return;
     this.#send(progressAnswer(this.#options.headers.filled(), NO_WATCH_ID));
   }
 
-  /** Whether it has been told all that it wants up to now. One of a later revision knows nothing of the present one. */
+  /** Whether the watch has received all its events. A watch that starts at a future revision does not qualify. */
   #isUpToDate({ watch, isCompacted, startRevision }: OpenWatch): boolean {
     return !isCompacted && watch.isSynced && startRevision <= this.#options.node.machine.kv.revision;
   }
@@ -286,37 +286,37 @@ export class WatchStream implements WatchReceiver, OpenStream {
   #startTimer(): void {
     if (this.#progressTimer !== undefined) return;
     const { progressMs } = this.#options;
-    // So that not all streams are told at one time, who may have come back together.
+    // Jitter spreads the notifications of streams that reconnected at the same time.
     const everyMs = timerMs(progressMs * (1 + Math.random() / 10));
-    this.#progressTimer = setInterval(() => this.#tellProgress(), everyMs);
+    this.#progressTimer = setInterval(() => this.#sendWatchProgress(), everyMs);
     this.#progressTimer.unref();
   }
 
-  #tellProgress(): void {
+  #sendWatchProgress(): void {
     for (const open of this.#byId.values()) {
       if (open.isQuiet === undefined) continue;
-      // A slow client need not hear of it now; it is not quiet, either.
+      // A slow client still has unread responses and needs no notification.
       if (open.isQuiet && this.#isReading && this.#isUpToDate(open))
         this.#send(progressAnswer(this.#options.headers.filled(), open.id));
       open.isQuiet = true;
     }
   }
 
-  #send(answer: Uint8Array): void {
-    if (this.#isClosed || this.#stream.writeEncoded(answer)) return;
+  #send(response: Uint8Array): void {
+    if (this.#isClosed || this.#stream.writeEncoded(response)) return;
     this.#isReading = false;
-    this.#regulate();
+    this.#applyBackpressure();
   }
 
   #drained(): void {
     if (this.#isClosed) return;
     this.#isReading = true;
-    this.#regulate();
+    this.#applyBackpressure();
     this.#options.node.watches.resume(this);
   }
 
-  /** Each request has its answer, so a client that does not read is not asked for more of them. */
-  #regulate(): void {
+  /** Requests produce responses, so the stream is paused while the client is not reading. */
+  #applyBackpressure(): void {
     if (this.#isReading && !this.#isChecking) this.#stream.resume();
     else this.#stream.pause();
   }

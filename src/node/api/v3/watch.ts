@@ -5,7 +5,7 @@ import { needsLeader } from "./call-checks.ts";
 import type { OpenStreams } from "./open-streams.ts";
 import { WatchStream, type WatchStreamOptions } from "./watch-stream.ts";
 
-/** What `--experimental-watch-progress-notify-interval` is at least. */
+/** The lower bound for `--experimental-watch-progress-notify-interval`. */
 export const PROGRESS_MS_MIN = 100;
 
 /** The estimated memory for all watches of a member, which is about a million watches. More are refused. */
@@ -28,12 +28,12 @@ export class WatchService {
     this.#usage = { bytes: 0, bytesMax: options.watchBytesMax ?? WATCH_BYTES_MAX };
   }
 
-  /** Streams that are open. */
+  /** The number of open streams. */
   get streamCount(): number {
     return this.#count;
   }
 
-  /** Events that were sent. */
+  /** The total number of events sent. */
   get eventCount(): number {
     return this.#events;
   }
