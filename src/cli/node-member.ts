@@ -9,7 +9,6 @@ import { KEYSPACE_LIMITS, SlowClientBudget } from "../lib/slow-client-budget.ts"
 import { VERSION } from "../lib/version.ts";
 import { LazyUi } from "../node/api/ui/lazy-ui.ts";
 import { V2Api } from "../node/api/v2/api.ts";
-import { createNodeMetrics } from "../node/api/v2/node-metrics.ts";
 import { createV3Api, GRPC_OVERHEAD_BYTES, type V3Api } from "../node/api/v3/api.ts";
 import { Gateway } from "../node/api/v3/gateway/gateway.ts";
 import { type Bootstrap, bootstrap } from "../node/bootstrap/bootstrap.ts";
@@ -22,6 +21,7 @@ import {
   openPeerListeners,
   warnOfIgnoredTls,
 } from "../node/member/listeners.ts";
+import { createNodeMetrics } from "../node/member/node-metrics.ts";
 import { isEmpty, openTlsSide } from "../node/member/node-tls.ts";
 import { hasMemberData, type RunningNode, startNode } from "../node/member/start.ts";
 import { getDowngradeEnabled, getMembers, getVersion } from "../node/peer/cluster-http.ts";

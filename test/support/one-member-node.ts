@@ -69,15 +69,10 @@ export function createOneMemberNode(
     },
     term: 2,
     raftStatus: (): RaftStatus => ({
-      id: MEMBER_ID,
       term: 2,
-      vote: MEMBER_ID,
       commit: committed,
       applied: committed,
-      leader: node.leader,
-      role: "leader",
       progress: new Map([[MEMBER_ID, { match: committed, next: committed + 1, state: "replicate" }]]),
-      transferee: 0n,
     }),
     propose(request) {
       if (node.failure !== undefined) return Promise.reject(node.failure);

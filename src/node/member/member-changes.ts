@@ -6,7 +6,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { unreachable } from "../../lib/assert.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
-import type { NodeMetrics } from "../api/v2/node-metrics.ts";
 import type { ClusterPort } from "../api/v3/node-port.ts";
 import { addedMember } from "../membership/founding.ts";
 import type { Member } from "../membership/member.ts";
@@ -24,6 +23,7 @@ import { NO_BYTES, type NodeId } from "../raft/message.ts";
 import type { Status } from "../raft/status.ts";
 import { ApiError } from "../replica/api-error.ts";
 import type { Engine } from "./engine.ts";
+import type { NodeMetrics } from "./node-metrics.ts";
 
 /** The pause between attempts to reach the leader. */
 const RETRY_MS = 50;

@@ -3,7 +3,6 @@ import { EnvironmentError, messageOf } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { makeDirectory } from "../../lib/make-directory.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
-import type { NodeMetrics } from "../api/v2/node-metrics.ts";
 import type { Bootstrap } from "../bootstrap/bootstrap.ts";
 import { removeRegistrationMark } from "../bootstrap/registration-mark.ts";
 import type { NodeConfig } from "../config/node-config.ts";
@@ -22,6 +21,7 @@ import { createWal, openWal, validMarks, walExists } from "../storage/wal/wal.ts
 import { checkEtcdData, refuseTwoLogs } from "./data-checks.ts";
 import { type DataPaths, dataPaths } from "./data-paths.ts";
 import { Databases } from "./databases.ts";
+import type { NodeMetrics } from "./node-metrics.ts";
 
 export type MemberBootstrap = Extract<Bootstrap, { readonly type: "member" }>;
 

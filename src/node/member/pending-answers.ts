@@ -3,12 +3,12 @@
 import { must } from "../../lib/assert.ts";
 import { RPC_ERRORS, type RpcError } from "../../wire/proto/rpc-error.ts";
 import type { V3Response } from "../../wire/proto/v3-requests.ts";
-import type { NodeMetrics } from "../api/v2/node-metrics.ts";
 import { rpcRefusal } from "../api/v3/as-rpc.ts";
 import { ApiError } from "../replica/api-error.ts";
 import type { Answer, Outcome } from "../replica/effects.ts";
 import type { Event } from "../state/v2store/event.ts";
 import type { V2Error } from "../state/v2store/v2-error.ts";
+import type { NodeMetrics } from "./node-metrics.ts";
 
 type Settled = Exclude<Outcome, { readonly type: "failed" }>;
 type Failed = Extract<Outcome, { readonly type: "failed" }>;

@@ -4,7 +4,6 @@ import type { Logger } from "../../lib/logger.ts";
 import type { ConnectTls } from "../../wire/net/dial.ts";
 import { ConnectionPool } from "../../wire/net/http-request.ts";
 import { AlarmAction, AlarmType } from "../../wire/proto/gen/rpc.ts";
-import type { NodeMetrics } from "../api/v2/node-metrics.ts";
 import type { NodePort } from "../api/v2/node-port.ts";
 import type { V3Ports } from "../api/v3/node-port.ts";
 import type { NodeConfig } from "../config/node-config.ts";
@@ -19,6 +18,7 @@ import { versionFetcher } from "./fetch-versions.ts";
 import { LeadershipTransfer } from "./leadership-transfer.ts";
 import { LeaseService } from "./lease-service.ts";
 import { MemberChanges } from "./member-changes.ts";
+import type { NodeMetrics } from "./node-metrics.ts";
 import { V2Port } from "./v2-port.ts";
 import { V2Support } from "./v2-support.ts";
 

@@ -5,7 +5,7 @@
 import { bytesOfLatin1, latin1Of } from "../../../lib/latin1.ts";
 import type { RangeRequest, RangeResponse } from "../../../wire/proto/gen/rpc.ts";
 import { prefixEnd } from "../../../wire/proto/prefix-end.ts";
-import { plain } from "../v3/in-process-client.ts";
+import { plain } from "../v3/lock-queue.ts";
 
 export interface ListEntry {
   /** The key as a latin1 string. A folder's key ends with its slash. */

@@ -15,11 +15,11 @@ import { type Link, type Markup, type Page, pageResponse } from "../../../wire/w
 import { type Incoming, NodeExchange } from "../http/exchange.ts";
 import type { Outgoing } from "../http/send.ts";
 import type { NodePort } from "../v2/node-port.ts";
+import { type CallsOptions, OwnCalls } from "../v3/in-process-client.ts";
 import type { V3NodePort } from "../v3/node-port.ts";
 import { History } from "./history.ts";
 import { KEY_LENGTH_MAX, type Keys, KeysRefusal } from "./keys.ts";
 import { addressOf, type Content, keyPage, levelPage, missingPage } from "./keys-page.ts";
-import { type CallsOptions, OwnCalls } from "./own-calls.ts";
 import { isOwnPage, type Session, sessionCookie, sessionOf } from "./session.ts";
 import { deniedPage, signInPage } from "./sign-in-page.ts";
 import { statusPage } from "./status-page.ts";

@@ -4,11 +4,11 @@ import { rawOfText } from "../../../lib/raw-text.ts";
 import * as rpc from "../../../wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import type { RpcMethod } from "../../../wire/proto/rpc-method.ts";
-import { plain } from "../v3/in-process-client.ts";
+import type { OwnCalls } from "../v3/in-process-client.ts";
+import { plain } from "../v3/lock-queue.ts";
 import { listLevel } from "./folders.ts";
 import { keyOfText, textOfKey, textOfValue } from "./key-text.ts";
 import { KEY_LENGTH_MAX, type Keys, KeysRefusal, type KeyView, LEVEL_MAX, type Level } from "./keys.ts";
-import type { OwnCalls } from "./own-calls.ts";
 
 export class V3Keys implements Keys {
   readonly #client: OwnCalls;

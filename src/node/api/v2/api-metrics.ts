@@ -13,6 +13,7 @@ import {
 } from "../../../lib/prom-client.ts";
 import { ETCD_VERSION } from "../../../wire/proto/etcd-version.ts";
 import type { OperationCount, StoreMetrics } from "../../state/v2store/store.ts";
+import { computedCounters, computedGauges } from "../computed-metrics.ts";
 import { isLearner, type NodePort } from "./node-port.ts";
 
 export interface ApiMetrics {
@@ -27,9 +28,9 @@ export interface ApiMetrics {
 export function createApiMetrics(registry: Registry, node: NodePort): ApiMetrics {
   const registers = [registry];
   collectDefaultMetrics(registry);
-  registerNodeGauges(registers, node);
-  registerStoreMetrics(registers, node);
-  registerFiles(registers);
+  registerNodeGauges(registry, node);
+  registerStoreMetrics(registry, node);
+  registerFiles(registry);
 
   const received = new Counter({
     name: "etcd_http_received_total",
@@ -101,87 +102,54 @@ function memoize<T>(make: (name: string) => T): (name: string) => T {
   };
 }
 
-/** A gauge that is computed when it is asked for. */
-function gauge(registers: Registry[], name: string, help: string, value: () => number): void {
-  void new Gauge({
-    name,
-    help,
-    registers,
-    collect() {
-      this.set(value());
-    },
-  });
-}
-
-/** A gauge that is 1 for the text that its label has. */
-function label(
-  registers: Registry[],
-  name: string,
-  help: string,
-  labelName: string,
-  text: () => string | undefined,
-): void {
-  void new Gauge({
-    name,
-    help,
-    labelNames: [labelName],
-    registers,
-    collect() {
-      this.reset();
-      const shown = text();
-      if (shown !== undefined) this.set({ [labelName]: shown }, 1);
-    },
-  });
-}
-
-function registerNodeGauges(registers: Registry[], node: NodePort): void {
+function registerNodeGauges(registry: Registry, node: NodePort): void {
   const { memberId } = node;
-  gauge(
-    registers,
-    "etcd_server_has_leader",
-    "Whether or not a leader exists. 1 is existence, 0 is not.",
-    () => (node.leader === 0n ? 0 : 1),
+  const gauge = computedGauges(registry);
+  /** Registers a gauge that is always 1 and carries its information in a label. */
+  const label = (name: string, help: string, labelName: string, text: () => string | undefined): void =>
+    void new Gauge({
+      name,
+      help,
+      labelNames: [labelName],
+      registers: [registry],
+      collect() {
+        this.reset();
+        const value = text();
+        if (value !== undefined) this.set({ [labelName]: value }, 1);
+      },
+    });
+  gauge("etcd_server_has_leader", "Whether or not a leader exists. 1 is existence, 0 is not.", () =>
+    node.leader === 0n ? 0 : 1,
+  );
+  gauge("etcd_server_is_leader", "Whether or not this member is a leader. 1 if is, 0 otherwise.", () =>
+    node.leader === memberId ? 1 : 0,
+  );
+  gauge("etcd_server_is_learner", "Whether or not this member is a learner. 1 if is, 0 otherwise.", () =>
+    Number(isLearner(node)),
   );
   gauge(
-    registers,
-    "etcd_server_is_leader",
-    "Whether or not this member is a leader. 1 if is, 0 otherwise.",
-    () => (node.leader === memberId ? 1 : 0),
-  );
-  gauge(
-    registers,
-    "etcd_server_is_learner",
-    "Whether or not this member is a learner. 1 if is, 0 otherwise.",
-    () => Number(isLearner(node)),
-  );
-  gauge(
-    registers,
     "etcd_server_proposals_committed_total",
     "The total number of consensus proposals committed.",
     () => node.raftStatus().commit,
   );
   gauge(
-    registers,
     "etcd_server_proposals_applied_total",
     "The total number of consensus proposals applied.",
     () => node.raftStatus().applied,
   );
   label(
-    registers,
     "etcd_server_version",
     "Which version is running. 1 for 'server_version' label with current version.",
     "server_version",
     () => ETCD_VERSION,
   );
   label(
-    registers,
     "etcd_server_id",
     "Server or member ID in hexadecimal format. 1 for 'server_id' label with current ID.",
     "server_id",
     () => memberId.toString(16),
   );
   label(
-    registers,
     "etcd_cluster_version",
     "Which version is running. 1 for 'cluster_version' label with current cluster version",
     "cluster_version",
@@ -189,19 +157,10 @@ function registerNodeGauges(registers: Registry[], node: NodePort): void {
   );
 }
 
-function registerStoreMetrics(registers: Registry[], node: NodePort): void {
+function registerStoreMetrics(registry: Registry, node: NodePort): void {
   const metrics = (): StoreMetrics => node.store.metrics;
-  const counter = (name: string, help: string, value: () => number): void => {
-    void new Counter({
-      name: `etcd_debugging_store_${name}`,
-      help,
-      registers,
-      collect() {
-        this.reset();
-        this.inc(value());
-      },
-    });
-  };
+  const gauge = computedGauges(registry);
+  const counter = computedCounters(registry, "etcd_debugging_store_");
   const byAction = (
     name: string,
     help: string,
@@ -212,15 +171,15 @@ function registerStoreMetrics(registers: Registry[], node: NodePort): void {
       name: `etcd_debugging_store_${name}`,
       help,
       labelNames: ["action"],
-      registers,
+      registers: [registry],
       collect() {
         this.reset();
         for (const [action, count] of Object.entries(counts())) this.inc({ action }, value(count));
       },
     });
   };
-  const all = ({ succeeded, failed: refused }: OperationCount): number => succeeded + refused;
-  const failures = ({ failed: refused }: OperationCount): number => refused;
+  const all = ({ succeeded, failed }: OperationCount): number => succeeded + failed;
+  const failures = ({ failed }: OperationCount): number => failed;
   const reads = (): StoreMetrics["reads"] => metrics().reads;
   const writes = (): StoreMetrics["writes"] => metrics().writes;
 
@@ -254,23 +213,14 @@ function registerStoreMetrics(registers: Registry[], node: NodePort): void {
     "Total number of incoming watch requests (new or reestablished).",
     () => metrics().watchRequests,
   );
-  gauge(
-    registers,
-    "etcd_debugging_store_watchers",
-    "Count of currently active watchers.",
-    () => metrics().watchers,
-  );
+  gauge("etcd_debugging_store_watchers", "Count of currently active watchers.", () => metrics().watchers);
 }
 
 /** Registers file descriptor metrics on systems with /proc. Source: etcd `pkg/runtime/fds_linux.go`. */
-function registerFiles(registers: Registry[]): void {
+function registerFiles(registry: Registry): void {
   if (!existsSync("/proc/self/fd")) return;
-  gauge(
-    registers,
-    "os_fd_used",
-    "The number of used file descriptors.",
-    () => readdirSync("/proc/self/fd").length,
-  );
+  const gauge = computedGauges(registry);
+  gauge("os_fd_used", "The number of used file descriptors.", () => readdirSync("/proc/self/fd").length);
   const limit = Number(/^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "latin1"))?.[1] ?? 0);
-  gauge(registers, "os_fd_limit", "The file descriptor limit.", () => limit);
+  gauge("os_fd_limit", "The file descriptor limit.", () => limit);
 }

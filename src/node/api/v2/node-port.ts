@@ -11,21 +11,11 @@ import type { V2Error } from "../../state/v2store/v2-error.ts";
 import type { MemberStatus } from "../member-status.ts";
 
 export interface RaftStatus {
-  readonly id: bigint;
   readonly term: number;
-  readonly vote: bigint;
   readonly commit: number;
   readonly applied: number;
-  /** 0 if no leader is known. */
-  readonly leader: bigint;
-  readonly role: "follower" | "preCandidate" | "candidate" | "leader";
   /** Each member's replication progress. Empty unless this member is the leader. */
-  readonly progress: ReadonlyMap<
-    bigint,
-    { readonly match: number; readonly next: number; readonly state: string }
-  >;
-  /** The target of a leadership transfer, or 0. */
-  readonly transferee: bigint;
+  readonly progress: ReadonlyMap<bigint, { readonly match: number }>;
 }
 
 export interface NodePort extends MemberStatus {

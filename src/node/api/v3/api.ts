@@ -17,10 +17,10 @@ import { Election } from "./election.ts";
 import { createGrpcMetrics, type GrpcMetrics } from "./grpc-metrics.ts";
 import { Headers } from "./headers.ts";
 import { Health } from "./health.ts";
-import { OwnClient } from "./in-process-client.ts";
 import { Kv } from "./kv.ts";
 import { Leases } from "./lease.ts";
 import { Lock } from "./lock.ts";
+import { OwnClient } from "./lock-queue.ts";
 import { Maintenance } from "./maintenance.ts";
 import { MethodTable } from "./method-table.ts";
 import { addServices } from "./methods.ts";
@@ -101,7 +101,7 @@ export function createV3Api(options: V3ApiOptions): V3Api {
   const leases = new Leases({ node, leasePort, callers, proposer, headers, streams, logger });
   const durations = registerDurations(registry);
   const maintenance = new Maintenance({ ...ports, proposer, admins, headers, streams, durations, logger });
-  const client = new OwnClient({ node, leasePort, kv, leases, headers, streams, logger });
+  const queue = new OwnClient({ node, leasePort, kv, leases, headers, streams, logger });
   registerV3Metrics(registry, {
     node,
     database,
@@ -119,8 +119,8 @@ export function createV3Api(options: V3ApiOptions): V3Api {
     proposer,
     cluster: new Cluster(node, ports.cluster, admins, headers),
     maintenance,
-    locks: new Lock(client),
-    elections: new Election(client, headers, streams, logger),
+    locks: new Lock(queue),
+    elections: new Election(queue, headers, streams, logger),
     health: new Health({ database, stopsOnDefragment: options.stopsOnDefragment, streams }),
     headers,
   });

@@ -27,43 +27,50 @@ import {
 } from "../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import type { Headers } from "./headers.ts";
-import { firstCreated, isOver, type OwnClient, plain } from "./in-process-client.ts";
 import { Observation } from "./leader-observer.ts";
-import { candidacy, createRevisionOf, ifCreatedAt } from "./lock-queue.ts";
+import {
+  candidacy,
+  createRevisionOf,
+  firstCreated,
+  ifCreatedAt,
+  isOver,
+  type OwnClient,
+  plain,
+} from "./lock-queue.ts";
 import type { OpenStreams } from "./open-streams.ts";
 
 export class Election {
-  readonly #client: OwnClient;
+  readonly #queue: OwnClient;
   readonly #headers: Headers;
   readonly #streams: OpenStreams;
   readonly #logger: Logger;
 
-  constructor(client: OwnClient, headers: Headers, streams: OpenStreams, logger: Logger) {
-    this.#client = client;
+  constructor(queue: OwnClient, headers: Headers, streams: OpenStreams, logger: Logger) {
+    this.#queue = queue;
     this.#headers = headers;
     this.#streams = streams;
     this.#logger = logger;
   }
 
   campaign({ name, lease, value }: CampaignRequest, call: Call): Promise<CampaignResponse> {
-    return this.#client.withLease(lease, call, (held) => this.#campaignBy(name, held, value, call));
+    return this.#queue.withLease(lease, call, (held) => this.#campaignBy(name, held, value, call));
   }
 
   proclaim({ leader, value }: ProclaimRequest, call: Call): Promise<ProclaimResponse> {
     if (leader === undefined) throw RPC_ERRORS.leaderFieldMissing;
-    return this.#client.withLease(leader.lease, call, async (lease) => ({
+    return this.#queue.withLease(leader.lease, call, async (lease) => ({
       header: await this.#proclaim({ ...leader, lease }, value, call),
     }));
   }
 
   async leader({ name }: LeaderRequest, call: Call): Promise<LeaderResponse> {
-    const { header, found } = await this.#client.first(firstCreated(prefixOf(name)), call);
+    const { header, found } = await this.#queue.first(firstCreated(prefixOf(name)), call);
     if (found === undefined) throw RPC_ERRORS.electionNoLeader;
     return { header, kv: found };
   }
 
   observe({ name }: LeaderRequest, stream: ServerStream<never, LeaderResponse>): void {
-    const observation = new Observation(prefixOf(name), stream, this.#client, this.#headers, this.#streams);
+    const observation = new Observation(prefixOf(name), stream, this.#queue, this.#headers, this.#streams);
     observation
       .run()
       .catch((error: unknown) => stream.fail(statusOfError(this.#logger, stream.call.path, error)));
@@ -80,17 +87,17 @@ export class Election {
     value: Uint8Array,
     call: Call,
   ): Promise<CampaignResponse> {
-    const client = this.#client;
+    const queue = this.#queue;
     const prefix = prefixOf(name);
     const key = bytesOfLatin1(`${prefix}${lease.toString(16)}`);
-    const { header, found } = await client.txn(candidacy(key, value, lease), call);
+    const { header, found } = await queue.txn(candidacy(key, value, lease), call);
     const leader = { name, key, rev: createRevisionOf(found, header), lease };
     const existing = found.succeeded ? undefined : found.responses[0]?.responseRange?.kvs[0];
     let isValueSet = existing === undefined || hasValue(plain(existing), value);
     try {
       if (!isValueSet) await this.#proclaim(leader, value, call);
       isValueSet = true;
-      await client.waitDeletes(prefix, leader.rev - 1, call);
+      await queue.waitDeletes(prefix, leader.rev - 1, call);
     } catch (error) {
       if (!isValueSet || isOver(error)) await this.#giveUp(leader, call);
       throw error;
@@ -101,14 +108,14 @@ export class Election {
   async #proclaim(leader: LeaderKey, value: Uint8Array, call: Call): Promise<ResponseHeader> {
     const { key, rev, lease } = leader;
     const put = newRequestOp({ requestPut: newPutRequest({ key, value, lease }) });
-    const { header, found } = await this.#client.txn(ifCreatedAt(key, rev, put), call);
+    const { header, found } = await this.#queue.txn(ifCreatedAt(key, rev, put), call);
     if (!found.succeeded) throw RPC_ERRORS.electionNotLeader;
     return header;
   }
 
   async #resign({ key, rev }: LeaderKey, call: Call): Promise<ResponseHeader> {
     const deletion = newRequestOp({ requestDeleteRange: newDeleteRangeRequest({ key }) });
-    const { header } = await this.#client.txn(ifCreatedAt(key, rev, deletion), call);
+    const { header } = await this.#queue.txn(ifCreatedAt(key, rev, deletion), call);
     return header;
   }
 

@@ -10,6 +10,7 @@ import { throttledLog } from "../../../lib/throttled-log.ts";
 import type { MethodMetrics } from "../../../wire/grpc/metrics.ts";
 import type { MethodType } from "../../../wire/grpc/service.ts";
 import { Code } from "../../../wire/proto/rpc-error.ts";
+import { computedCounters } from "../computed-metrics.ts";
 import type { ClientRequests } from "./call-checks.ts";
 import { goCodeName } from "./go-error-text.ts";
 
@@ -115,17 +116,7 @@ function registerBytes(
   registry: Registry,
   bytes: { readonly received: number; readonly sent: number },
 ): void {
-  const counter = (name: string, help: string, value: () => number): void => {
-    void new Counter({
-      name: `etcd_network_client_grpc_${name}`,
-      help,
-      registers: [registry],
-      collect() {
-        this.reset();
-        this.inc(value());
-      },
-    });
-  };
+  const counter = computedCounters(registry, "etcd_network_client_grpc_");
   counter(
     "received_bytes_total",
     "The total number of bytes received from grpc clients.",

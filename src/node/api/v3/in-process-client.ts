@@ -1,168 +1,69 @@
 /**
- * What the Lock and the Election service do is what a client would do: this is that client, which needs no connection
- * and asks on behalf of the caller. What it is refused it passes on as etcd's does, without the code. Source: etcd
- * `server/etcdserver/api/v3client/v3client.go`, `client/v3/concurrency/{session,key}.go`.
+ * Calls the v3 API without a connection, on behalf of a user. It runs the same methods as the gRPC server, so
+ * permissions, quota and metrics apply as usual.
  */
+import { must } from "../../../lib/assert.ts";
+import type { MethodMetrics } from "../../../wire/grpc/metrics.ts";
+import type { Methods, MethodType } from "../../../wire/grpc/service.ts";
+import { Code, RpcError } from "../../../wire/proto/rpc-error.ts";
+import type { RpcMethod } from "../../../wire/proto/rpc-method.ts";
+import { CallPlaces } from "./gateway/call-places.ts";
+import { GatewayCall } from "./gateway/gateway-call.ts";
 
-import { bytesOfLatin1, latin1Of } from "../../../lib/latin1.ts";
-import { logBug } from "../../../lib/log-bug.ts";
-import type { Logger } from "../../../lib/logger.ts";
-import type { Call } from "../../../wire/grpc/service.ts";
-import { decodeKeyValue, EventType, type KeyValue } from "../../../wire/proto/gen/kv.ts";
-import {
-  newDeleteRangeRequest,
-  newRangeRequest,
-  type RangeRequest,
-  type ResponseHeader,
-  SortOrder,
-  SortTarget,
-  type TxnRequest,
-  type TxnResponse,
-} from "../../../wire/proto/gen/rpc.ts";
-import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
-import type { Encoded } from "../../../wire/proto/wire.ts";
-import type { Headers } from "./headers.ts";
-import type { Kv } from "./kv.ts";
-import type { Leases } from "./lease.ts";
-import type { LeasePort, V3NodePort } from "./node-port.ts";
-import type { OpenStreams } from "./open-streams.ts";
-import { EventPull } from "./watch-iterator.ts";
-
-/** The TTL in seconds of the lease that is granted if the caller does not supply one. */
-const SESSION_TTL = 60;
-/** How often such a lease is renewed while its call is running. */
-const RENEW_MS = (SESSION_TTL * 1000) / 3;
-
-export interface OwnClientOptions {
-  readonly node: V3NodePort;
-  readonly leasePort: LeasePort;
-  readonly kv: Kv;
-  readonly leases: Leases;
-  readonly headers: Headers;
-  readonly streams: OpenStreams;
-  readonly logger: Logger;
+export interface CallsOptions {
+  readonly methods: Methods;
+  readonly metrics: (path: string, type: MethodType) => MethodMetrics;
 }
 
-/** A result with its complete response header. */
-export interface WithHeader<T> {
-  readonly header: ResponseHeader;
-  readonly found: T;
+/** The limit on concurrent calls of all in-process clients. Further calls wait. */
+const CALLS_MAX = 100;
+
+export interface Credentials {
+  /** The token from `Authenticate`, if the user has signed in. */
+  readonly token: string | undefined;
+  /** The name in the client's certificate. With `--client-cert-auth` it identifies a user without a token. */
+  readonly commonName: string | undefined;
+  readonly remoteAddress: string;
 }
 
-export class OwnClient {
-  readonly #options: OwnClientOptions;
+const places = new CallPlaces(CALLS_MAX);
 
-  constructor(options: OwnClientOptions) {
+export class OwnCalls {
+  readonly #options: CallsOptions;
+  readonly #credentials: Credentials;
+
+  constructor(options: CallsOptions, credentials: Credentials) {
     this.#options = options;
+    this.#credentials = credentials;
   }
 
-  /** Returns the first key in a range. */
-  async first(request: RangeRequest, call: Call): Promise<WithHeader<KeyValue | undefined>> {
-    const { kv, headers } = this.#options;
-    const { header, kvs } = await withoutCode(async () => kv.range(request, call, (found) => found));
-    return { header: headers.filled(header), found: kvs[0] && plain(kvs[0]) };
-  }
-
-  async txn(request: TxnRequest, call: Call): Promise<WithHeader<TxnResponse>> {
-    const { kv, headers } = this.#options;
-    const response = await withoutCode(async () => kv.txn(request, call, (done) => done));
-    return { header: headers.filled(response.header), found: response };
-  }
-
-  async delete(key: Uint8Array, call: Call): Promise<ResponseHeader> {
-    const { kv, headers } = this.#options;
-    const { header } = await withoutCode(() => kv.deleteRange(newDeleteRangeRequest({ key }), call));
-    return headers.filled(header);
-  }
-
-  /** Calls `run` with the given lease. If that is 0, grants a lease and renews it until `run` has finished. */
-  async withLease<T>(lease: bigint, call: Call, run: (lease: bigint) => Promise<T>): Promise<T> {
-    if (lease !== 0n) return run(lease);
-    const { leasePort, leases, logger } = this.#options;
-    const { id } = await withoutCode(() => leases.grant({ id: 0n, ttl: SESSION_TTL }, call));
-    const renewing = setInterval(() => {
-      // The next renewal may succeed. Otherwise the lease expires, which deletes its key.
-      leasePort.leaseKeepAlive(id).catch((error: unknown) => {
-        if (!(error instanceof RpcError)) logBug(logger, call.path, error);
-      });
-    }, RENEW_MS);
-    renewing.unref();
+  /** @throws RpcError */
+  async call<Request, Response>(
+    { path, encodeRequest, decodeResponse }: RpcMethod<Request, Response, "unary">,
+    request: Request,
+  ): Promise<Response> {
+    const message = encodeRequest(request);
+    const method = must(this.#options.methods.get(path), () => `no method ${path}`);
+    if (method.type !== "unary") throw new Error(`${path} is not a unary method`);
+    const { token, commonName, remoteAddress } = this.#credentials;
+    const metadata = new Map(token === undefined ? [] : [["token", [token]]]);
+    const metrics = this.#options.metrics(path, "unary");
+    const call = new GatewayCall(
+      { path, metadata, remoteAddress, commonName, timeoutMs: 0, metrics, places },
+      () => undefined,
+    );
+    await new Promise<void>((resolve) => {
+      call.start(resolve);
+    });
+    metrics.received(message.length);
     try {
-      return await run(id);
-    } finally {
-      clearInterval(renewing);
+      const response = await method.answer(message, call);
+      metrics.sent(response.length);
+      call.over(Code.ok);
+      return decodeResponse(response);
+    } catch (error) {
+      call.over(error instanceof RpcError ? error.code : Code.internal);
+      throw error;
     }
   }
-
-  /** Resolves when all keys with the prefix that were created up to `maxCreateRevision` are deleted. */
-  async waitDeletes(prefix: string, maxCreateRevision: number, call: Call): Promise<void> {
-    for (;;) {
-      const { header, found } = await this.first(lastCreated(prefix, maxCreateRevision), call);
-      if (found === undefined) return;
-      const key = latin1Of(found.key);
-      const after = { startRevision: header.revision + 1, noPut: true };
-      const iterator = this.watch({ key, rangeEnd: "", ...after }, call);
-      try {
-        await withoutCode(() => iterator.next());
-      } finally {
-        iterator.close();
-      }
-    }
-  }
-
-  /** The caller must close the iterator. */
-  watch(range: ConstructorParameters<typeof EventPull>[3], call: Call): EventPull {
-    return new EventPull(this.#options.node, this.#options.streams, call, range);
-  }
-}
-
-/** Builds a request for the oldest key with a prefix. */
-export function firstCreated(prefix: string): RangeRequest {
-  return newRangeRequest({
-    ...ofPrefix(prefix),
-    sortOrder: SortOrder.ascend,
-    sortTarget: SortTarget.create,
-    limit: 1,
-  });
-}
-
-/** Builds a request for the newest key with a prefix that was created up to `maxCreateRevision`. */
-function lastCreated(prefix: string, maxCreateRevision: number): RangeRequest {
-  const order = { sortOrder: SortOrder.descend, sortTarget: SortTarget.create, limit: 1 };
-  return newRangeRequest({ ...ofPrefix(prefix), ...order, maxCreateRevision });
-}
-
-/** Returns the `range_end` for a prefix that ends with `/`. */
-export function endOf(prefix: string): string {
-  return `${prefix.slice(0, -1)}0`;
-}
-
-function ofPrefix(prefix: string): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
-  return { key: bytesOfLatin1(prefix), rangeEnd: bytesOfLatin1(endOf(prefix)) };
-}
-
-export function plain(kv: KeyValue | Encoded): KeyValue {
-  return "encoded" in kv ? decodeKeyValue(kv.encoded) : kv;
-}
-
-export function isPut({ type }: { readonly type: number }): boolean {
-  return type === EventType.put;
-}
-
-/**
- * Like etcd, replaces an error's code with Unknown. Cancellations keep their code, and so does "server stopped", which
- * makes clients try another member.
- */
-async function withoutCode<T>(run: () => Promise<T>): Promise<T> {
-  try {
-    return await run();
-  } catch (error) {
-    if (!(error instanceof RpcError) || isOver(error) || error === RPC_ERRORS.stopped) throw error;
-    throw new RpcError(Code.unknown, error.message);
-  }
-}
-
-/** Whether the call was cancelled or exceeded its deadline. */
-export function isOver(error: unknown): boolean {
-  return error instanceof RpcError && (error.code === Code.canceled || error.code === Code.deadlineExceeded);
 }

@@ -7,14 +7,14 @@ import type { KeyValue } from "../../../wire/proto/gen/kv.ts";
 import { RpcError } from "../../../wire/proto/rpc-error.ts";
 import { needsLeader } from "./call-checks.ts";
 import type { Headers } from "./headers.ts";
-import { endOf, firstCreated, isPut, type OwnClient, plain } from "./in-process-client.ts";
+import { endOf, firstCreated, isPut, type OwnClient, plain } from "./lock-queue.ts";
 import type { OpenStream, OpenStreams } from "./open-streams.ts";
 import type { EventPull } from "./watch-iterator.ts";
 
 export class Observation implements OpenStream {
   readonly #prefix: string;
   readonly #stream: ServerStream<never, LeaderResponse>;
-  readonly #client: OwnClient;
+  readonly #queue: OwnClient;
   readonly #headers: Headers;
   readonly #streams: OpenStreams;
   #drained: (() => void) | undefined = undefined;
@@ -24,13 +24,13 @@ export class Observation implements OpenStream {
   constructor(
     prefix: string,
     stream: ServerStream<never, LeaderResponse>,
-    client: OwnClient,
+    queue: OwnClient,
     headers: Headers,
     streams: OpenStreams,
   ) {
     this.#prefix = prefix;
     this.#stream = stream;
-    this.#client = client;
+    this.#queue = queue;
     this.#headers = headers;
     this.#streams = streams;
   }
@@ -62,7 +62,7 @@ export class Observation implements OpenStream {
 
   /** Reports one leader and its updates until its key is deleted. */
   async #follow(): Promise<void> {
-    const { header, found } = await this.#client.first(firstCreated(this.#prefix), this.#stream.call);
+    const { header, found } = await this.#queue.first(firstCreated(this.#prefix), this.#stream.call);
     if (this.#isClosed) return;
     const leader = found ?? (await this.#firstPut(header.revision + 1));
     const from = found === undefined ? leader.modRevision : header.revision;
@@ -98,7 +98,7 @@ export class Observation implements OpenStream {
 
   /** The caller must close the iterator. */
   #watch(range: Parameters<OwnClient["watch"]>[0]): EventPull {
-    this.#iterator = this.#client.watch(range, this.#stream.call);
+    this.#iterator = this.#queue.watch(range, this.#stream.call);
     return this.#iterator;
   }
 

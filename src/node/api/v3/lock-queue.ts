@@ -1,18 +1,125 @@
-/** How one stands in line, for a lock or in an election. Source: etcd `client/v3/concurrency/{mutex,election}.go`. */
+/**
+ * The queue behind locks and elections. Each waiter creates a key under a shared prefix, and the oldest key wins. All
+ * operations run with the permissions of the waiter's call. Source: etcd
+ * `client/v3/concurrency/{session,key,mutex,election}.go`, `server/etcdserver/api/v3client/v3client.go`.
+ */
+import { bytesOfLatin1, latin1Of } from "../../../lib/latin1.ts";
+import { logBug } from "../../../lib/log-bug.ts";
+import type { Logger } from "../../../lib/logger.ts";
+import type { Call } from "../../../wire/grpc/service.ts";
+import { decodeKeyValue, EventType, type KeyValue } from "../../../wire/proto/gen/kv.ts";
 import {
   CompareResult,
   CompareTarget,
   newCompare,
+  newDeleteRangeRequest,
   newPutRequest,
   newRangeRequest,
   newRequestOp,
   type RangeRequest,
   type RequestOp,
   type ResponseHeader,
+  SortOrder,
+  SortTarget,
   type TxnRequest,
   type TxnResponse,
 } from "../../../wire/proto/gen/rpc.ts";
-import { plain } from "./in-process-client.ts";
+import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
+import type { Encoded } from "../../../wire/proto/wire.ts";
+import type { Headers } from "./headers.ts";
+import type { Kv } from "./kv.ts";
+import type { Leases } from "./lease.ts";
+import type { LeasePort, V3NodePort } from "./node-port.ts";
+import type { OpenStreams } from "./open-streams.ts";
+import { EventPull } from "./watch-iterator.ts";
+
+/** The TTL in seconds of the lease that is granted if the caller does not supply one. */
+const SESSION_TTL = 60;
+/** How often such a lease is renewed while its call is running. */
+const RENEW_MS = (SESSION_TTL * 1000) / 3;
+
+export interface LockQueueOptions {
+  readonly node: V3NodePort;
+  readonly leasePort: LeasePort;
+  readonly kv: Kv;
+  readonly leases: Leases;
+  readonly headers: Headers;
+  readonly streams: OpenStreams;
+  readonly logger: Logger;
+}
+
+/** A result with its complete response header. */
+export interface WithHeader<T> {
+  readonly header: ResponseHeader;
+  readonly found: T;
+}
+
+export class OwnClient {
+  readonly #options: LockQueueOptions;
+
+  constructor(options: LockQueueOptions) {
+    this.#options = options;
+  }
+
+  /** Returns the first key in a range. */
+  async first(request: RangeRequest, call: Call): Promise<WithHeader<KeyValue | undefined>> {
+    const { kv, headers } = this.#options;
+    const { header, kvs } = await withoutCode(async () => kv.range(request, call, (found) => found));
+    return { header: headers.filled(header), found: kvs[0] && plain(kvs[0]) };
+  }
+
+  async txn(request: TxnRequest, call: Call): Promise<WithHeader<TxnResponse>> {
+    const { kv, headers } = this.#options;
+    const response = await withoutCode(async () => kv.txn(request, call, (done) => done));
+    return { header: headers.filled(response.header), found: response };
+  }
+
+  async delete(key: Uint8Array, call: Call): Promise<ResponseHeader> {
+    const { kv, headers } = this.#options;
+    const { header } = await withoutCode(() => kv.deleteRange(newDeleteRangeRequest({ key }), call));
+    return headers.filled(header);
+  }
+
+  /** Calls `run` with the given lease. If that is 0, grants a lease and renews it until `run` has finished. */
+  async withLease<T>(lease: bigint, call: Call, run: (lease: bigint) => Promise<T>): Promise<T> {
+    if (lease !== 0n) return run(lease);
+    const { leasePort, leases, logger } = this.#options;
+    const { id } = await withoutCode(() => leases.grant({ id: 0n, ttl: SESSION_TTL }, call));
+    const renewing = setInterval(() => {
+      // The next renewal may succeed. Otherwise the lease expires, which deletes its key.
+      leasePort.leaseKeepAlive(id).catch((error: unknown) => {
+        if (!(error instanceof RpcError)) logBug(logger, call.path, error);
+      });
+    }, RENEW_MS);
+    renewing.unref();
+    try {
+      return await run(id);
+    } finally {
+      clearInterval(renewing);
+    }
+  }
+
+  /** Resolves when all keys with the prefix that were created up to `maxCreateRevision` are deleted. */
+  async waitDeletes(prefix: string, maxCreateRevision: number, call: Call): Promise<void> {
+    for (;;) {
+      const { header, found } = await this.first(lastCreated(prefix, maxCreateRevision), call);
+      if (found === undefined) return;
+      const key = latin1Of(found.key);
+      const after = { startRevision: header.revision + 1, noPut: true };
+      const iterator = this.watch({ key, rangeEnd: "", ...after }, call);
+      try {
+        await withoutCode(() => iterator.next());
+      } finally {
+        iterator.close();
+      }
+    }
+  }
+
+  /** The caller must close the iterator. */
+  watch(range: ConstructorParameters<typeof EventPull>[3], call: Call): EventPull {
+    return new EventPull(this.#options.node, this.#options.streams, call, range);
+  }
+}
 
 /** Builds a transaction that creates the key, or reads it if it exists. Both branches then read `also`. */
 export function candidacy(
@@ -45,4 +152,55 @@ export function ifCreatedAt(key: Uint8Array, revision: number, op: RequestOp): T
     createRevision: revision,
   });
   return { compare: [compare], success: [op], failure: [] };
+}
+
+/** Builds a request for the oldest key with a prefix. */
+export function firstCreated(prefix: string): RangeRequest {
+  return newRangeRequest({
+    ...ofPrefix(prefix),
+    sortOrder: SortOrder.ascend,
+    sortTarget: SortTarget.create,
+    limit: 1,
+  });
+}
+
+/** Builds a request for the newest key with a prefix that was created up to `maxCreateRevision`. */
+function lastCreated(prefix: string, maxCreateRevision: number): RangeRequest {
+  const order = { sortOrder: SortOrder.descend, sortTarget: SortTarget.create, limit: 1 };
+  return newRangeRequest({ ...ofPrefix(prefix), ...order, maxCreateRevision });
+}
+
+/** Returns the `range_end` for a prefix that ends with `/`. */
+export function endOf(prefix: string): string {
+  return `${prefix.slice(0, -1)}0`;
+}
+
+function ofPrefix(prefix: string): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
+  return { key: bytesOfLatin1(prefix), rangeEnd: bytesOfLatin1(endOf(prefix)) };
+}
+
+export function plain(kv: KeyValue | Encoded): KeyValue {
+  return "encoded" in kv ? decodeKeyValue(kv.encoded) : kv;
+}
+
+export function isPut({ type }: { readonly type: number }): boolean {
+  return type === EventType.put;
+}
+
+/**
+ * Like etcd, replaces an error's code with Unknown. Cancellations keep their code, and so does "server stopped", which
+ * makes clients try another member.
+ */
+async function withoutCode<T>(run: () => Promise<T>): Promise<T> {
+  try {
+    return await run();
+  } catch (error) {
+    if (!(error instanceof RpcError) || isOver(error) || error === RPC_ERRORS.stopped) throw error;
+    throw new RpcError(Code.unknown, error.message);
+  }
+}
+
+/** Whether the call was cancelled or exceeded its deadline. */
+export function isOver(error: unknown): boolean {
+  return error instanceof RpcError && (error.code === Code.canceled || error.code === Code.deadlineExceeded);
 }

@@ -11,37 +11,33 @@ import type {
 import { newRangeRequest } from "../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import { EMPTY_BYTES } from "../../../wire/proto/wire.ts";
-import { firstCreated, type OwnClient, plain } from "./in-process-client.ts";
-import { candidacy, createRevisionOf } from "./lock-queue.ts";
+import { candidacy, createRevisionOf, firstCreated, type OwnClient, plain } from "./lock-queue.ts";
 
 export class Lock {
-  readonly #client: OwnClient;
+  readonly #queue: OwnClient;
 
-  constructor(client: OwnClient) {
-    this.#client = client;
+  constructor(queue: OwnClient) {
+    this.#queue = queue;
   }
 
   lock({ name, lease }: LockRequest, call: Call): Promise<LockResponse> {
-    return this.#client.withLease(lease, call, (held) => this.#lockBy(`${latin1Of(name)}/`, held, call));
+    return this.#queue.withLease(lease, call, (held) => this.#lockBy(`${latin1Of(name)}/`, held, call));
   }
 
   async unlock({ key }: UnlockRequest, call: Call): Promise<UnlockResponse> {
-    return { header: await this.#client.delete(key, call) };
+    return { header: await this.#queue.delete(key, call) };
   }
 
   async #lockBy(prefix: string, lease: bigint, call: Call): Promise<LockResponse> {
-    const client = this.#client;
+    const queue = this.#queue;
     const key = bytesOfLatin1(`${prefix}${lease.toString(16)}`);
-    const { header, found } = await client.txn(
-      candidacy(key, EMPTY_BYTES, lease, firstCreated(prefix)),
-      call,
-    );
+    const { header, found } = await queue.txn(candidacy(key, EMPTY_BYTES, lease, firstCreated(prefix)), call);
     const revision = createRevisionOf(found, header);
     const owner = found.responses[1]?.responseRange?.kvs[0];
     if (owner === undefined || plain(owner).createRevision === revision) return { header, key };
     try {
-      await client.waitDeletes(prefix, revision - 1, call);
-      const own = await client.first(newRangeRequest({ key }), call);
+      await queue.waitDeletes(prefix, revision - 1, call);
+      const own = await queue.first(newRangeRequest({ key }), call);
       if (own.found === undefined) throw RPC_ERRORS.sessionExpired;
       return { header: own.header, key };
     } catch (error) {
@@ -53,7 +49,7 @@ export class Lock {
   /** Deletes the key, so that later waiters do not have to wait for an abandoned lease to expire. */
   async #giveUp(key: Uint8Array, call: Call): Promise<void> {
     try {
-      await this.#client.delete(key, call);
+      await this.#queue.delete(key, call);
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
     }

@@ -3,8 +3,8 @@
  * etcd `server/mvcc/metrics.go`, `server/lease/metrics.go`, `server/auth/metrics.go`, `server/etcdserver/metrics.go`,
  * `server/mvcc/backend/metrics.go`.
  */
-import { Counter, exponentialBuckets, Gauge, Histogram, type Registry } from "../../../lib/prom-client.ts";
-import { registerTallies } from "../v2/tally-metric.ts";
+import { exponentialBuckets, Histogram, type Registry } from "../../../lib/prom-client.ts";
+import { computedCounters, computedGauges, registerTallies } from "../computed-metrics.ts";
 import type { DatabasePort, V3NodePort } from "./node-port.ts";
 
 export interface MetricSources {
@@ -28,8 +28,8 @@ export interface Durations {
 
 export function registerDurations(registry: Registry): Durations {
   const histogram = (name: string, help: string, buckets: number[]): ((seconds: number) => void) => {
-    const made = new Histogram({ name: `etcd_${name}`, help, buckets, registers: [registry] });
-    return (seconds) => made.observe(seconds);
+    const metric = new Histogram({ name: `etcd_${name}`, help, buckets, registers: [registry] });
+    return (seconds) => metric.observe(seconds);
   };
   return {
     hash: histogram(
@@ -69,16 +69,7 @@ function registerGauges(
   registry: Registry,
   { node, database, watchStreams, quotaBytes }: MetricSources,
 ): void {
-  const gauge = (name: string, help: string, value: () => number): void => {
-    void new Gauge({
-      name: `etcd_${name}`,
-      help,
-      registers: [registry],
-      collect() {
-        this.set(value());
-      },
-    });
-  };
+  const gauge = computedGauges(registry, "etcd_");
   const { watches } = node;
   gauge(
     "mvcc_db_total_size_in_bytes",
@@ -129,17 +120,7 @@ function registerGauges(
 }
 
 function registerCounters(registry: Registry, { node, watchEvents }: MetricSources): void {
-  const counter = (name: string, help: string, value: () => number): void => {
-    void new Counter({
-      name: `etcd_${name}`,
-      help,
-      registers: [registry],
-      collect() {
-        this.reset();
-        this.inc(value());
-      },
-    });
-  };
+  const counter = computedCounters(registry, "etcd_");
   const ranges = (): number => node.machine.kv.counts.ranges;
   counter("mvcc_range_total", "Total number of ranges seen by this member.", ranges);
   counter("debugging_mvcc_range_total", "Total number of ranges seen by this member.", ranges);

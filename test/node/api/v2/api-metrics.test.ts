@@ -1,7 +1,7 @@
 /** `/metrics`: names, labels and numbers that dashboards for etcd read. */
 import { Registry } from "prom-client";
 import { expect, test } from "vitest";
-import { createNodeMetrics } from "../../../../src/node/api/v2/node-metrics.ts";
+import { createNodeMetrics } from "../../../../src/node/member/node-metrics.ts";
 import { serveApi } from "./support/serve.ts";
 
 test("what was asked and what the node is like, by etcd's names", async () => {

@@ -1,7 +1,36 @@
-/** Exposes the histograms of `src/lib/plain-histogram.ts` to Prometheus. */
+/** Metrics whose values are read at scrape time, so that hot paths only update plain numbers. */
 import type { MetricObjectWithValues, MetricValueWithName } from "prom-client";
-import type { PlainHistogram } from "../../../lib/plain-histogram.ts";
-import { Histogram, type Registry } from "../../../lib/prom-client.ts";
+import type { PlainHistogram } from "../../lib/plain-histogram.ts";
+import { Counter, Gauge, Histogram, type Registry } from "../../lib/prom-client.ts";
+
+type Register = (name: string, help: string, value: () => number) => void;
+
+/** Returns a function that registers gauges whose names start with `prefix`. */
+export function computedGauges(registry: Registry, prefix = ""): Register {
+  return (name, help, value) =>
+    void new Gauge({
+      name: prefix + name,
+      help,
+      registers: [registry],
+      collect() {
+        this.set(value());
+      },
+    });
+}
+
+/** Returns a function that registers counters whose names start with `prefix`. */
+export function computedCounters(registry: Registry, prefix: string): Register {
+  return (name, help, value) =>
+    void new Counter({
+      name: prefix + name,
+      help,
+      registers: [registry],
+      collect() {
+        this.reset();
+        this.inc(value());
+      },
+    });
+}
 
 export interface Labelled {
   readonly labels: Readonly<Record<string, string>>;

@@ -1,0 +1,216 @@
+/**
+ * The metrics that a node records as events occur. Names are etcd's. Source: etcd `server/etcdserver/metrics.go`,
+ * `server/wal/metrics.go`, `server/mvcc/metrics.go`, `server/etcdserver/api/snap/metrics.go`.
+ */
+
+import { exponentialBounds, PlainHistogram } from "../../lib/plain-histogram.ts";
+import { Counter, exponentialBuckets, Gauge, Histogram, type Registry } from "../../lib/prom-client.ts";
+import { computedGauges, type Labelled, registerTallies } from "../api/computed-metrics.ts";
+
+export interface NodeMetrics {
+  leaderChanged(): void;
+  proposalStarted(): void;
+  proposalEnded(): void;
+  /** A proposal timed out or was dropped. */
+  proposalFailed(): void;
+  slowApply(): void;
+  /** The leader sent its heartbeats too late. */
+  heartbeatSendFailed(): void;
+  walSynced(seconds: number): void;
+  /** The duration includes the sync. */
+  walWritten(bytes: number, seconds: number): void;
+  backendCommitted(seconds: number): void;
+  /** A snapshot file was written and synced. */
+  snapshotSynced(seconds: number): void;
+  snapshotMarshalled(seconds: number): void;
+  snapshotSaved(seconds: number): void;
+  /** A database received from the leader was synced. */
+  databaseSynced(seconds: number): void;
+  databaseSaved(seconds: number): void;
+  snapshotApplying(isApplying: boolean): void;
+  /** A read index was not confirmed in time. */
+  readIndexSlow(): void;
+  /** A read index failed for a reason other than a timeout. */
+  readIndexFailed(): void;
+  /** This member promoted a learner while it was the leader. */
+  learnerPromoted(): void;
+  /** @param reason The error message. */
+  learnerNotPromoted(reason: string): void;
+  compactionPaused(part: "database" | "index", ms: number): void;
+  compactionFinished(ms: number): void;
+  applyBegins(): void;
+  /** @param operation For example `PUT` in the v2 API, or `Put` in v3. */
+  applyEnds(version: "v2" | "v3", operation: string, succeeded: boolean): void;
+}
+
+export function createNodeMetrics(registry: Registry): NodeMetrics {
+  const registers = [registry];
+  const counter = (name: string, help: string): (() => void) => {
+    const metric = new Counter({ name, help, registers });
+    return () => metric.inc();
+  };
+  const histogram: MakeHistogram = (name, help, buckets = exponentialBuckets(0.001, 2, 14)) => {
+    const metric = new Histogram({ name, help, buckets, registers });
+    return (value) => metric.observe(value);
+  };
+  const gauge = (name: string, help: string): Gauge => new Gauge({ name, help, registers });
+
+  let pending = 0;
+  computedGauges(registry)(
+    "etcd_server_proposals_pending",
+    "The current number of pending proposals to commit.",
+    () => pending,
+  );
+  // Despite its name, this is a gauge in etcd.
+  const walBytes = gauge("etcd_disk_wal_write_bytes_total", "Total number of bytes written in WAL.");
+  const observeWalWrite = histogram(
+    "etcd_disk_wal_write_duration_seconds",
+    "The latency distributions of write called by WAL.",
+  );
+  const applying = gauge(
+    "etcd_server_snapshot_apply_in_progress_total",
+    "1 if the server is applying the incoming snapshot. 0 if none.",
+  );
+  const notPromoted = new Counter({
+    name: "etcd_server_learner_promote_failures",
+    help: "The total number of failed learner promotions (likely learner not ready) while this member is leader.",
+    labelNames: ["Reason"],
+    registers,
+  });
+  return {
+    snapshotMarshalled: histogram(
+      "etcd_debugging_snap_save_marshalling_duration_seconds",
+      "The marshalling cost distributions of save called by snapshot.",
+    ),
+    snapshotSaved: histogram(
+      "etcd_debugging_snap_save_total_duration_seconds",
+      "The total latency distributions of save called by snapshot.",
+    ),
+    databaseSynced: histogram(
+      "etcd_snap_db_fsync_duration_seconds",
+      "The latency distributions of fsyncing .snap.db file",
+    ),
+    databaseSaved: histogram(
+      "etcd_snap_db_save_total_duration_seconds",
+      "The total latency distributions of v3 snapshot save",
+      exponentialBuckets(0.1, 2, 10),
+    ),
+    ...compactionMetrics(registry, histogram),
+    ...applyMeter(registry),
+    snapshotApplying: (isApplying) => applying.set(isApplying ? 1 : 0),
+    readIndexSlow: counter(
+      "etcd_server_slow_read_indexes_total",
+      "The total number of pending read indexes not in sync with leader's or timed out read index requests.",
+    ),
+    readIndexFailed: counter(
+      "etcd_server_read_indexes_failed_total",
+      "The total number of failed read indexes seen.",
+    ),
+    learnerPromoted: counter(
+      "etcd_server_learner_promote_successes",
+      "The total number of successful learner promotions while this member is leader.",
+    ),
+    learnerNotPromoted: (reason) => notPromoted.inc({ Reason: reason }),
+    leaderChanged: counter("etcd_server_leader_changes_seen_total", "The number of leader changes seen."),
+    proposalStarted() {
+      pending += 1;
+    },
+    proposalEnded() {
+      pending -= 1;
+    },
+    proposalFailed: counter(
+      "etcd_server_proposals_failed_total",
+      "The total number of failed proposals seen.",
+    ),
+    slowApply: counter(
+      "etcd_server_slow_apply_total",
+      "The total number of slow apply requests (likely overloaded from slow disk).",
+    ),
+    heartbeatSendFailed: counter(
+      "etcd_server_heartbeat_send_failures_total",
+      "The total number of leader heartbeat send failures (likely overloaded from slow disk).",
+    ),
+    walSynced: histogram(
+      "etcd_disk_wal_fsync_duration_seconds",
+      "The latency distributions of fsync called by WAL.",
+    ),
+    walWritten(bytes, seconds) {
+      walBytes.inc(bytes);
+      observeWalWrite(seconds);
+    },
+    backendCommitted: histogram(
+      "etcd_disk_backend_commit_duration_seconds",
+      "The latency distributions of commit called by backend.",
+    ),
+    snapshotSynced: histogram(
+      "etcd_snap_fsync_duration_seconds",
+      "The latency distributions of fsync called by snap.",
+    ),
+  };
+}
+
+type MakeHistogram = (name: string, help: string, buckets?: number[]) => (value: number) => void;
+
+function compactionMetrics(
+  registry: Registry,
+  histogram: MakeHistogram,
+): Pick<NodeMetrics, "compactionPaused" | "compactionFinished"> {
+  const pauses = {
+    database: histogram(
+      "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds",
+      "Bucketed histogram of db compaction pause duration.",
+      exponentialBuckets(1, 2, 13),
+    ),
+    index: histogram(
+      "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds",
+      "Bucketed histogram of index compaction pause duration.",
+      exponentialBuckets(0.5, 2, 14),
+    ),
+  };
+  const observeTotal = histogram(
+    "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
+    "Bucketed histogram of db compaction total duration.",
+    exponentialBuckets(100, 2, 14),
+  );
+  const last = new Gauge({
+    name: "etcd_debugging_mvcc_db_compaction_last",
+    help: "The unix time of the last db compaction. Resets to 0 on start.",
+    registers: [registry],
+  });
+  return {
+    compactionPaused: (part, ms) => pauses[part](ms),
+    compactionFinished(ms) {
+      observeTotal(ms);
+      last.set(Math.floor(Date.now() / 1000));
+    },
+  };
+}
+
+/** Uses plain histograms, because this runs for every write. */
+function applyMeter(registry: Registry): Pick<NodeMetrics, "applyBegins" | "applyEnds"> {
+  const all: Labelled[] = [];
+  const makeMap = (): Map<string, PlainHistogram> => new Map();
+  const good = { v2: makeMap(), v3: makeMap() };
+  const bad = { v2: makeMap(), v3: makeMap() };
+  let startedAt = 0;
+  registerTallies(registry, {
+    name: "etcd_server_apply_duration_seconds",
+    help: "The latency distributions of v2 apply called by backend.",
+    tallies: () => all,
+  });
+  return {
+    applyBegins() {
+      startedAt = performance.now();
+    },
+    applyEnds(version, operation, succeeded) {
+      const byOperation = (succeeded ? good : bad)[version];
+      let tally = byOperation.get(operation);
+      if (tally === undefined) {
+        tally = new PlainHistogram(exponentialBounds(0.0001, 2, 20));
+        byOperation.set(operation, tally);
+        all.push({ labels: { op: operation, success: String(succeeded), version }, tally });
+      }
+      tally.add((performance.now() - startedAt) / 1000);
+    },
+  };
+}
