@@ -32,34 +32,34 @@ export function computedCounters(registry: Registry, prefix: string): Register {
     });
 }
 
-export interface Labelled {
+export interface LabelledHistogram {
   readonly labels: Readonly<Record<string, string>>;
-  readonly tally: PlainHistogram;
+  readonly histogram: PlainHistogram;
 }
 
-export interface TallyMetric {
+export interface HistogramSource {
   readonly name: string;
   readonly help: string;
   /** Called at every scrape. */
-  readonly tallies: () => Iterable<Labelled>;
+  readonly histograms: () => Iterable<LabelledHistogram>;
 }
 
-export function registerTallies(registry: Registry, metric: TallyMetric): void {
-  registry.registerMetric(new TallyHistogram(metric));
+export function registerPlainHistograms(registry: Registry, metric: HistogramSource): void {
+  registry.registerMetric(new ComputedHistogram(metric));
 }
 
 type Values = MetricObjectWithValues<MetricValueWithName<string>>;
 
-class TallyHistogram extends Histogram {
-  readonly #metric: TallyMetric;
+class ComputedHistogram extends Histogram {
+  readonly #metric: HistogramSource;
 
-  constructor(metric: TallyMetric) {
+  constructor(metric: HistogramSource) {
     super({ name: metric.name, help: metric.help, registers: [] });
     this.#metric = metric;
   }
 
   override get(): Promise<Values> {
-    const values = [...this.#metric.tallies()].flatMap((each) => lines(this.#metric.name, each));
+    const values = [...this.#metric.histograms()].flatMap((each) => lines(this.#metric.name, each));
     const { name, help } = this.#metric;
     // The library declares this type as an enum that does not exist at run time.
     const type = "histogram" as unknown as Values["type"];
@@ -72,16 +72,16 @@ class TallyHistogram extends Histogram {
   }
 }
 
-function lines(name: string, { labels, tally }: Labelled): MetricValueWithName<string>[] {
+function lines(name: string, { labels, histogram }: LabelledHistogram): MetricValueWithName<string>[] {
   let below = 0;
-  const buckets = tally.bounds.map((le, at) => {
-    below += tally.counts[at] ?? 0;
+  const buckets = histogram.bounds.map((le, at) => {
+    below += histogram.counts[at] ?? 0;
     return { metricName: `${name}_bucket`, labels: { ...labels, le }, value: below };
   });
   return [
     ...buckets,
-    { metricName: `${name}_bucket`, labels: { ...labels, le: "+Inf" }, value: tally.count },
-    { metricName: `${name}_sum`, labels, value: tally.sum },
-    { metricName: `${name}_count`, labels, value: tally.count },
+    { metricName: `${name}_bucket`, labels: { ...labels, le: "+Inf" }, value: histogram.count },
+    { metricName: `${name}_sum`, labels, value: histogram.sum },
+    { metricName: `${name}_count`, labels, value: histogram.count },
   ];
 }

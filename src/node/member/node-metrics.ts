@@ -5,7 +5,7 @@
 
 import { exponentialBounds, PlainHistogram } from "../../lib/plain-histogram.ts";
 import { Counter, exponentialBuckets, Gauge, Histogram, type Registry } from "../../lib/prom-client.ts";
-import { computedGauges, type Labelled, registerTallies } from "../api/computed-metrics.ts";
+import { computedGauges, type LabelledHistogram, registerPlainHistograms } from "../api/computed-metrics.ts";
 
 export interface NodeMetrics {
   leaderChanged(): void;
@@ -188,15 +188,15 @@ function compactionMetrics(
 
 /** Uses plain histograms, because this runs for every write. */
 function applyMeter(registry: Registry): Pick<NodeMetrics, "applyBegins" | "applyEnds"> {
-  const all: Labelled[] = [];
+  const all: LabelledHistogram[] = [];
   const makeMap = (): Map<string, PlainHistogram> => new Map();
   const good = { v2: makeMap(), v3: makeMap() };
   const bad = { v2: makeMap(), v3: makeMap() };
   let startedAt = 0;
-  registerTallies(registry, {
+  registerPlainHistograms(registry, {
     name: "etcd_server_apply_duration_seconds",
     help: "The latency distributions of v2 apply called by backend.",
-    tallies: () => all,
+    histograms: () => all,
   });
   return {
     applyBegins() {
@@ -204,13 +204,13 @@ function applyMeter(registry: Registry): Pick<NodeMetrics, "applyBegins" | "appl
     },
     applyEnds(version, operation, succeeded) {
       const byOperation = (succeeded ? good : bad)[version];
-      let tally = byOperation.get(operation);
-      if (tally === undefined) {
-        tally = new PlainHistogram(exponentialBounds(0.0001, 2, 20));
-        byOperation.set(operation, tally);
-        all.push({ labels: { op: operation, success: String(succeeded), version }, tally });
+      let histogram = byOperation.get(operation);
+      if (histogram === undefined) {
+        histogram = new PlainHistogram(exponentialBounds(0.0001, 2, 20));
+        byOperation.set(operation, histogram);
+        all.push({ labels: { op: operation, success: String(succeeded), version }, histogram });
       }
-      tally.add((performance.now() - startedAt) / 1000);
+      histogram.add((performance.now() - startedAt) / 1000);
     },
   };
 }

@@ -43,20 +43,9 @@ export class V2Port extends ReplicaView implements NodePort {
   }
 
   raftStatus(): RaftStatus {
-    const { id, hardState, softState, applied, members, transferee } = this.replica.status();
-    return {
-      id,
-      term: hardState.term,
-      vote: hardState.vote,
-      commit: hardState.commit,
-      applied,
-      leader: softState.leader,
-      role: softState.role,
-      progress: new Map(
-        members.map(({ id: member, match, next, state }) => [member, { match, next, state }]),
-      ),
-      transferee,
-    };
+    const { hardState, applied, members } = this.replica.status();
+    const progress = new Map(members.map((member) => [member.id, member]));
+    return { term: hardState.term, commit: hardState.commit, applied, progress };
   }
 
   propose(request: Omit<Request, "id">, timeoutMs?: number): Promise<Event | V2Error> {

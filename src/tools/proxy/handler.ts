@@ -5,16 +5,16 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { goString } from "../../lib/go-json.ts";
 import type { Logger } from "../../lib/logger.ts";
+import { muxPath, parseTarget } from "../../node/api/http/go-path.ts";
+import type { HostAndOriginPolicy } from "../../node/api/http/host-and-origin.ts";
 import {
-  type Answer,
-  emptyAnswer,
+  type ApiResponse,
+  emptyResponse,
   methodNotAllowed,
   redirect,
-  textAnswer,
-} from "../../node/api/http/answer.ts";
-import { muxPath, parseTarget } from "../../node/api/http/go-path.ts";
-import type { Access } from "../../node/api/http/host-and-origin.ts";
-import { sendAnswer, sendBadRequest } from "../../node/api/http/send.ts";
+  textResponse,
+} from "../../node/api/http/response.ts";
+import { sendBadRequest, sendResponse } from "../../node/api/http/send.ts";
 import { failRequest } from "../../wire/net/fail-request.ts";
 import type { Endpoints } from "./endpoints.ts";
 import type { ProxyMetrics } from "./metrics.ts";
@@ -23,7 +23,7 @@ import type { Forward } from "./reverse.ts";
 export interface HandlerOptions {
   readonly forward: Forward;
   readonly endpoints: Pick<Endpoints, "available">;
-  readonly access: Pick<Access, "corsHeaders">;
+  readonly access: Pick<HostAndOriginPolicy, "corsHeaders">;
   readonly metrics: ProxyMetrics;
   /** `--proxy readonly`: only GET. */
   readonly isReadonly: boolean;
@@ -44,21 +44,21 @@ export function createHandler(
     const { path, query } = target;
     const clean = muxPath(path);
     if (clean !== path) {
-      sendAnswer(outgoing, redirect(method, clean, query), []);
+      sendResponse(outgoing, redirect(method, clean, query), []);
       return;
     }
     if (path === "/metrics") {
-      sendAnswer(outgoing, await metricsPage(metrics), []);
+      sendResponse(outgoing, await metricsPage(metrics), []);
       return;
     }
     if (options.isReadonly && method !== "GET") {
-      sendAnswer(outgoing, emptyAnswer(501), []);
+      sendResponse(outgoing, emptyResponse(501), []);
       return;
     }
     // The member also adds these headers, so they appear twice, as in etcd.
     const cors = access.corsHeaders(headers.origin ?? "");
-    if (method === "OPTIONS") sendAnswer(outgoing, emptyAnswer(200), cors);
-    else if (path === "/v2/config/local/proxy") sendAnswer(outgoing, configPage(method, endpoints), cors);
+    if (method === "OPTIONS") sendResponse(outgoing, emptyResponse(200), cors);
+    else if (path === "/v2/config/local/proxy") sendResponse(outgoing, configPage(method, endpoints), cors);
     else await options.forward(incoming, outgoing, cors);
   };
   return (incoming, outgoing) => {
@@ -66,12 +66,12 @@ export function createHandler(
   };
 }
 
-function configPage(method: string, endpoints: Pick<Endpoints, "available">): Answer {
+function configPage(method: string, endpoints: Pick<Endpoints, "available">): ApiResponse {
   if (method !== "GET") return methodNotAllowed("GET");
   const urls = endpoints.available().map(({ url }) => goString(url.text));
-  return textAnswer(`{"endpoints":[${urls.join(",")}]}\n`);
+  return textResponse(`{"endpoints":[${urls.join(",")}]}\n`);
 }
 
-async function metricsPage({ registry }: ProxyMetrics): Promise<Answer> {
+async function metricsPage({ registry }: ProxyMetrics): Promise<ApiResponse> {
   return { status: 200, headers: ["Content-Type", registry.contentType], body: await registry.metrics() };
 }

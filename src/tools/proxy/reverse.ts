@@ -8,9 +8,9 @@ import { unreachable } from "../../lib/assert.ts";
 import { joinHostPort } from "../../lib/host-port.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
-import { type Answer, messageError } from "../../node/api/http/answer.ts";
 import { parseTarget } from "../../node/api/http/go-path.ts";
-import { sendAnswer } from "../../node/api/http/send.ts";
+import { type ApiResponse, messageError } from "../../node/api/http/response.ts";
+import { sendResponse } from "../../node/api/http/send.ts";
 import { authorityOf } from "../../wire/net/dial-target.ts";
 import { BODY_BYTES_MAX, type Body, readRequestBody } from "./body.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
@@ -64,7 +64,7 @@ export function createForward(options: ReverseOptions): Forward {
     if (body.type !== "body") {
       // Closing the connection avoids reading the rest of the body.
       outgoing.shouldKeepAlive = false;
-      sendAnswer(outgoing, bodyRefusal(body), extra);
+      sendResponse(outgoing, bodyRefusal(body), extra);
       return;
     }
     const available = endpoints.available();
@@ -83,21 +83,21 @@ export function createForward(options: ReverseOptions): Forward {
       const message = "zero endpoints currently available";
       metrics.dropped(method, "zero_endpoints");
       info(message);
-      sendAnswer(outgoing, proxyError(503, message), extra);
+      sendResponse(outgoing, proxyError(503, message), extra);
     } else {
       const message = `unable to get response from ${available.length} endpoint(s)`;
       metrics.dropped(method, "failed_getting_response");
       info(message);
-      sendAnswer(outgoing, proxyError(502, message), extra);
+      sendResponse(outgoing, proxyError(502, message), extra);
     }
   };
 }
 
-function proxyError(status: number, message: string): Answer {
+function proxyError(status: number, message: string): ApiResponse {
   return messageError(status, `httpproxy: ${message}`);
 }
 
-function bodyRefusal(body: Exclude<Body, { readonly type: "body" }>): Answer {
+function bodyRefusal(body: Exclude<Body, { readonly type: "body" }>): ApiResponse {
   switch (body.type) {
     case "tooLong":
       return proxyError(413, `the request body is longer than ${BODY_BYTES_MAX} bytes`);

@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import type { Logger } from "../../lib/logger.ts";
 import { KEYSPACE_LIMITS, SlowClientBudget } from "../../lib/slow-client-budget.ts";
-import { Access } from "../../node/api/http/host-and-origin.ts";
+import { HostAndOriginPolicy } from "../../node/api/http/host-and-origin.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
 import { openClientListeners } from "../../node/member/listeners.ts";
 import { isEmpty, openTlsSide } from "../../node/member/node-tls.ts";
@@ -74,7 +74,7 @@ export async function startProxy(
   const onRequest = createHandler({
     forward: createForward({ endpoints, upstream, metrics, logger }),
     endpoints,
-    access: new Access(config.cors, []),
+    access: new HostAndOriginPolicy(config.cors, []),
     metrics,
     isReadonly,
     logger,

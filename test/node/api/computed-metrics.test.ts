@@ -1,18 +1,18 @@
 import { Registry } from "prom-client";
 import { expect, test } from "vitest";
 import { PlainHistogram } from "../../../src/lib/plain-histogram.ts";
-import { registerTallies } from "../../../src/node/api/computed-metrics.ts";
+import { registerPlainHistograms } from "../../../src/node/api/computed-metrics.ts";
 
 test("buckets hold what is below them, too, and every set of labels has its own", async () => {
   const registry = new Registry();
-  const tally = new PlainHistogram([1, 2]);
-  for (const value of [1, 1.5, 5]) tally.add(value);
-  registerTallies(registry, {
+  const histogram = new PlainHistogram([1, 2]);
+  for (const value of [1, 1.5, 5]) histogram.add(value);
+  registerPlainHistograms(registry, {
     name: "took",
     help: "What it took.",
-    tallies: () => [
-      { labels: {}, tally },
-      { labels: { op: "Put" }, tally: new PlainHistogram([1]) },
+    histograms: () => [
+      { labels: {}, histogram },
+      { labels: { op: "Put" }, histogram: new PlainHistogram([1]) },
     ],
   });
   expect(await registry.metrics()).toBe(`# HELP took What it took.

@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { type AddressInfo, connect, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
 import { silentLogger } from "../../../src/lib/logger.ts";
-import { Access } from "../../../src/node/api/http/host-and-origin.ts";
+import { HostAndOriginPolicy } from "../../../src/node/api/http/host-and-origin.ts";
 import type { Endpoint } from "../../../src/tools/proxy/endpoints.ts";
 import { createHandler } from "../../../src/tools/proxy/handler.ts";
 import { createProxyMetrics, type ProxyMetrics } from "../../../src/tools/proxy/metrics.ts";
@@ -93,7 +93,7 @@ export async function openProxy(urls: readonly string[], options: TestProxyOptio
   const onRequest = createHandler({
     forward: createForward({ endpoints, upstream, metrics, logger: silentLogger }),
     endpoints,
-    access: new Access(["*"], []),
+    access: new HostAndOriginPolicy(["*"], []),
     metrics,
     isReadonly,
     logger: silentLogger,

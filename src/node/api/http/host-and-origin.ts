@@ -2,11 +2,11 @@
  * The host whitelist and CORS, which apply before routing. Pure. Source: etcd `server/embed/serve.go` accessController,
  * `server/etcdserver/server_access_control.go`.
  */
-import { type Answer, type Headers, plainError } from "./answer.ts";
+import { type ApiResponse, type HeaderList, plainError } from "./response.ts";
 
 const ANY_ORIGIN = corsHeadersFor("*");
 
-export class Access {
+export class HostAndOriginPolicy {
   readonly #origins: ReadonlySet<string> | undefined;
   readonly #hosts: ReadonlySet<string> | undefined;
 
@@ -18,19 +18,19 @@ export class Access {
   }
 
   /** Returns an error response if the Host header is not whitelisted (DNS rebinding, CVE-2018-5702). */
-  refuseHost(host: string): Answer | undefined {
+  refuseHost(host: string): ApiResponse | undefined {
     if (this.#hosts === undefined) return undefined;
     const name = hostName(host);
     return this.#hosts.has(name) ? undefined : plainError(421, unrecognizedHost(name));
   }
 
-  corsHeaders(origin: string): Headers {
+  corsHeaders(origin: string): HeaderList {
     if (this.#origins === undefined) return ANY_ORIGIN;
     return this.#origins.has(origin) ? corsHeadersFor(origin) : [];
   }
 }
 
-function corsHeadersFor(origin: string): Headers {
+function corsHeadersFor(origin: string): HeaderList {
   return [
     "Access-Control-Allow-Headers",
     "accept, content-type, authorization",

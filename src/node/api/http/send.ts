@@ -5,7 +5,7 @@ import type { Writable } from "node:stream";
 import { Http1Meter } from "../../../lib/http1-meter.ts";
 import { http } from "../../../lib/node-http.ts";
 import type { TimeShare } from "../../../lib/time-share.ts";
-import type { Answer, Headers, LongAnswer, StreamAnswer } from "./answer.ts";
+import type { ApiResponse, HeaderList, LongResponse, StreamResponse } from "./response.ts";
 
 export type Outgoing = ServerResponse | Http2ServerResponse;
 
@@ -16,11 +16,11 @@ const isHttp2 = (outgoing: Outgoing): outgoing is Http2ServerResponse => "stream
 const KNOWN_LENGTH_MAX = 2048;
 
 /** @param extra Headers that are added to every response. */
-export function sendAnswer(outgoing: Outgoing, answer: Answer, extra: Headers): void {
-  const { status, headers, body } = answer;
+export function sendResponse(outgoing: Outgoing, response: ApiResponse, extra: HeaderList): void {
+  const { status, headers, body } = response;
   const bytes = Buffer.byteLength(body);
-  if (answer.isOurs === true && bytes <= KNOWN_LENGTH_MAX && staysOpen(outgoing)) {
-    sendAtOnce(outgoing, answer, bytes, extra);
+  if (response.isOurs === true && bytes <= KNOWN_LENGTH_MAX && staysOpen(outgoing)) {
+    sendAtOnce(outgoing, response, bytes, extra);
     return;
   }
   const isHead = outgoing.req.method === "HEAD";
@@ -40,7 +40,7 @@ interface WithHead extends ServerResponse {
 }
 
 /**
- * An answer over HTTP/1.1 after which the connection stays. Where a node keeps its heads somewhere else, no answer is
+ * An response over HTTP/1.1 after which the connection stays. Where a node keeps its heads somewhere else, no response is
  * one: all take the longer way.
  */
 function staysOpen(outgoing: Outgoing): outgoing is WithHead {
@@ -59,8 +59,8 @@ function staysOpen(outgoing: Outgoing): outgoing is WithHead {
  * The same bytes as `writeHead` and `end` would send, at a third of the cost: node looks at every name and value, for the
  * characters in it and for what it might mean, and these were made here.
  */
-function sendAtOnce(outgoing: WithHead, answer: Answer, bytes: number, extra: Headers): void {
-  const { status, headers, body } = answer;
+function sendAtOnce(outgoing: WithHead, response: ApiResponse, bytes: number, extra: HeaderList): void {
+  const { status, headers, body } = response;
   let head = `HTTP/1.1 ${status} ${http.STATUS_CODES[status]}\r\n${linesOf(extra)}`;
   for (let at = 0; at < headers.length; at += 2) head += `${headers[at]}: ${headers[at + 1]}\r\n`;
   head += `Content-Length: ${bytes}\r\nDate: ${httpDate()}\r\n\r\n`;
@@ -69,11 +69,11 @@ function sendAtOnce(outgoing: WithHead, answer: Answer, bytes: number, extra: He
   outgoing.end(body, bytes === body.length ? "latin1" : "utf8");
 }
 
-let linesFor: Headers = [];
+let linesFor: HeaderList = [];
 let lines = "";
 
 /** Caches the last result, because the CORS headers rarely differ between responses. */
-function linesOf(headers: Headers): string {
+function linesOf(headers: HeaderList): string {
   if (headers === linesFor) return lines;
   linesFor = headers;
   lines = "";
@@ -95,14 +95,19 @@ function httpDate(): string {
 }
 
 /** Sends the pieces one by one, limited by the time share and by how fast the client reads. */
-export function sendLong(outgoing: Outgoing, answer: LongAnswer, extra: Headers, share: TimeShare): void {
-  writeHead(outgoing, answer.status, [...extra, ...answer.headers]);
+export function sendLong(
+  outgoing: Outgoing,
+  response: LongResponse,
+  extra: HeaderList,
+  share: TimeShare,
+): void {
+  writeHead(outgoing, response.status, [...extra, ...response.headers]);
   const body: Writable = outgoing;
   if (outgoing.req.method === "HEAD") {
     body.end();
     return;
   }
-  chargeHeldBytes(outgoing, answer);
+  chargeHeldBytes(outgoing, response);
   let isGone = false;
   body.once("close", () => {
     isGone = true;
@@ -110,7 +115,7 @@ export function sendLong(outgoing: Outgoing, answer: LongAnswer, extra: Headers,
   const next = (): void => share.whenTime(step);
   const step = (): void => {
     if (isGone) return;
-    const piece = answer.pieces.next();
+    const piece = response.pieces.next();
     if (piece.done === true) body.end();
     else if (body.write(piece.value)) next();
     else body.once("drain", next);
@@ -119,13 +124,13 @@ export function sendLong(outgoing: Outgoing, answer: LongAnswer, extra: Headers,
 }
 
 /** Sends the headers immediately and then starts the stream. */
-export function sendStream(outgoing: Outgoing, answer: StreamAnswer, extra: Headers): void {
-  writeHead(outgoing, 200, [...extra, ...answer.headers]);
+export function sendStream(outgoing: Outgoing, response: StreamResponse, extra: HeaderList): void {
+  writeHead(outgoing, 200, [...extra, ...response.headers]);
   // HTTP/2 has already sent them.
   if (!isHttp2(outgoing)) outgoing.flushHeaders();
   const body: Writable = outgoing;
-  chargeHeldBytes(outgoing, answer);
-  const stop = answer.start({
+  chargeHeldBytes(outgoing, response);
+  const stop = response.start({
     write: (text) => body.write(text),
     end: (text) => {
       body.end(text);
@@ -137,7 +142,7 @@ export function sendStream(outgoing: Outgoing, answer: StreamAnswer, extra: Head
   whenClosed(outgoing, stop);
 }
 
-function chargeHeldBytes({ req }: Outgoing, { heldBytes }: LongAnswer | StreamAnswer): void {
+function chargeHeldBytes({ req }: Outgoing, { heldBytes }: LongResponse | StreamResponse): void {
   const meter = Http1Meter.of(req.socket);
   if (meter !== undefined) meter.heldBytes = heldBytes;
 }

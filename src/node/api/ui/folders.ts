@@ -5,7 +5,7 @@
 import { bytesOfLatin1, latin1Of } from "../../../lib/latin1.ts";
 import type { RangeRequest, RangeResponse } from "../../../wire/proto/gen/rpc.ts";
 import { prefixEnd } from "../../../wire/proto/prefix-end.ts";
-import { plain } from "../v3/lock-queue.ts";
+import { decodedKeyValue } from "../v3/lock-queue.ts";
 
 export interface ListEntry {
   /** The key as a latin1 string. A folder's key ends with its slash. */
@@ -43,7 +43,7 @@ export async function listLevel(
     const { kvs } = await range({ key, rangeEnd, limit: 1, keysOnly: true });
     if (kvs[0] === undefined) return { entries, next: undefined };
     if (entries.length === limit) return { entries, next: at };
-    const found = latin1Of(plain(kvs[0]).key);
+    const found = latin1Of(decodedKeyValue(kvs[0]).key);
     const slash = found.indexOf("/", prefix.length + (isAtBoundary && found[prefix.length] === "/" ? 1 : 0));
     if (slash === -1) {
       entries.push({ key: found, isFolder: false });

@@ -2,9 +2,9 @@
 import { InstallationChangedError, loadLate } from "../../../lib/installation.ts";
 import { throttledLog } from "../../../lib/throttled-log.ts";
 import { failRequest } from "../../../wire/net/fail-request.ts";
-import { type Headers, plainError } from "../http/answer.ts";
-import type { Incoming } from "../http/exchange.ts";
-import { type Outgoing, sendAnswer } from "../http/send.ts";
+import type { Incoming } from "../http/request.ts";
+import { type HeaderList, plainError } from "../http/response.ts";
+import { type Outgoing, sendResponse } from "../http/send.ts";
 import type { Ui, UiOptions } from "./ui.ts";
 import type { V2Access } from "./v2-keys.ts";
 
@@ -23,9 +23,9 @@ export class LazyUi {
   }
 
   /** @param v2 Undefined if the v2 API is disabled. @param extra Headers that are added to every response. */
-  handle(incoming: Incoming, outgoing: Outgoing, v2: V2Access | undefined, extra: Headers): void {
+  handle(incoming: Incoming, outgoing: Outgoing, v2: V2Access | undefined, extra: HeaderList): void {
     if ((incoming.url ?? "").length > URL_LENGTH_MAX) {
-      sendAnswer(
+      sendResponse(
         outgoing,
         plainError(414, `the URL of a page may have up to ${URL_LENGTH_MAX} characters`),
         extra,
@@ -44,7 +44,7 @@ export class LazyUi {
         if (this.#loaded === undefined) this.#loading = undefined;
         if (error instanceof InstallationChangedError) {
           this.#warn("cannot load the pages", { error, cause: error.cause });
-          sendAnswer(outgoing, plainError(503, error.message), []);
+          sendResponse(outgoing, plainError(503, error.message), []);
         } else failRequest(this.#options.logger, outgoing, error);
       });
   }

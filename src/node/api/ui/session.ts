@@ -3,9 +3,9 @@
  * any other.
  */
 import type { IncomingMessage } from "node:http";
-import { hostOf, isEncrypted, NodeExchange } from "../http/exchange.ts";
+import { hostOf, IncomingRequest, isEncrypted } from "../http/request.ts";
 
-export interface Session {
+export interface UiSession {
   /** The user name, or "" for an anonymous user. */
   readonly user: string;
   readonly token: string | undefined;
@@ -14,8 +14,8 @@ export interface Session {
 }
 
 /** @param clusterId Part of the cookie name. Cookies ignore ports, so clusters on one host would otherwise collide. */
-export function sessionOf(incoming: IncomingMessage, clusterId: bigint): Session {
-  const [commonName] = new NodeExchange(incoming).certificateNames();
+export function sessionOf(incoming: IncomingMessage, clusterId: bigint): UiSession {
+  const [commonName] = new IncomingRequest(incoming).certificateNames();
   const pairs = (incoming.headers.cookie ?? "").split(/; */);
   const value = pairs.find((pair) => pair.startsWith(`${nameOf(clusterId)}=`))?.split("=")[1] ?? "";
   const [user = "", token] = value.split(":").map(decoded);
@@ -49,7 +49,7 @@ function decoded(text: string): string {
 }
 
 /** Protects against cross-site requests by checking Origin, which browsers send with every POST. */
-export function isOwnPage(incoming: IncomingMessage): boolean {
+export function isSameOrigin(incoming: IncomingMessage): boolean {
   const { origin = "" } = incoming.headers;
   const own = `http://${hostOf(incoming)}`;
   return URL.canParse(origin) && URL.canParse(own) && new URL(origin).host === new URL(own).host;

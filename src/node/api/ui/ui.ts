@@ -12,22 +12,22 @@ import { findAsset } from "../../../wire/web/assets.ts";
 import { findDocument } from "../../../wire/web/documents.ts";
 import { EventStreams, type View } from "../../../wire/web/event-stream.ts";
 import { type Link, type Markup, type Page, pageResponse } from "../../../wire/web/page.ts";
-import { type Incoming, NodeExchange } from "../http/exchange.ts";
+import { type Incoming, IncomingRequest } from "../http/request.ts";
 import type { Outgoing } from "../http/send.ts";
 import type { NodePort } from "../v2/node-port.ts";
-import { type CallsOptions, OwnCalls } from "../v3/in-process-client.ts";
+import { InProcessClient, type InProcessClientOptions } from "../v3/in-process-client.ts";
 import type { V3NodePort } from "../v3/node-port.ts";
 import { History } from "./history.ts";
 import { KEY_LENGTH_MAX, type Keys, KeysRefusal } from "./keys.ts";
 import { addressOf, type Content, keyPage, levelPage, missingPage } from "./keys-page.ts";
-import { isOwnPage, type Session, sessionCookie, sessionOf } from "./session.ts";
+import { isSameOrigin, sessionCookie, sessionOf, type UiSession } from "./session.ts";
 import { deniedPage, signInPage } from "./sign-in-page.ts";
 import { statusPage } from "./status-page.ts";
 import { UI_PREFIX } from "./ui-prefix.ts";
 import { type V2Access, V2Keys } from "./v2-keys.ts";
 import { V3Keys } from "./v3-keys.ts";
 
-export interface UiOptions extends CallsOptions {
+export interface UiOptions extends InProcessClientOptions {
   readonly node: NodePort;
   readonly v3: V3NodePort;
   /** `--ui-write`. */
@@ -91,7 +91,7 @@ export class Ui {
   #routes(): Hono<{ Bindings: HttpBindings }> {
     const app = new Hono<{ Bindings: HttpBindings }>();
     app.use(async (c, next) => {
-      if (c.req.method === "GET" || c.req.method === "HEAD" || isOwnPage(c.env.incoming)) return next();
+      if (c.req.method === "GET" || c.req.method === "HEAD" || isSameOrigin(c.env.incoming)) return next();
       return this.#refuse(c, 403, "This request does not come from a page of this node.");
     });
     app.get("/ui/", (c) => this.#serveStatus(c));
@@ -161,7 +161,7 @@ export class Ui {
       ...content,
       ...(token === undefined ? {} : { aside: signedIn(user) }),
       ...more,
-      // With a stricter policy, browsers would withhold the Origin that `isOwnPage` checks.
+      // With a stricter policy, browsers would withhold the Origin that `isSameOrigin` checks.
       headers: { "Referrer-Policy": "same-origin", ...more.headers },
     });
   }
@@ -178,9 +178,9 @@ export class Ui {
     return statusPage({ ...this.#options, rates: this.#history.rates() });
   }
 
-  #clientOf(c: UiContext, session: Session): OwnCalls {
+  #clientOf(c: UiContext, session: UiSession): InProcessClient {
     const { remoteAddress = "", remotePort } = c.env.incoming.socket;
-    return new OwnCalls(this.#options, {
+    return new InProcessClient(this.#options, {
       token: session.token,
       commonName: session.commonName,
       remoteAddress: `${remoteAddress}:${remotePort}`,
@@ -189,7 +189,7 @@ export class Ui {
 
   #keysOf(c: UiContext, api: "keys" | "v2"): Keys {
     return api === "v2" && this.#v2 !== undefined
-      ? new V2Keys(this.#node, this.#v2, new NodeExchange(c.env.incoming))
+      ? new V2Keys(this.#node, this.#v2, new IncomingRequest(c.env.incoming))
       : new V3Keys(this.#clientOf(c, sessionOf(c.env.incoming, this.#node.clusterId)));
   }
 
@@ -258,7 +258,7 @@ export class Ui {
 }
 
 /** Every user may read their own roles and the permissions of those roles. */
-async function permissionsOf(client: OwnCalls, name: string): Promise<readonly Permission[]> {
+async function permissionsOf(client: InProcessClient, name: string): Promise<readonly Permission[]> {
   const { roles } = await client.call(Auth.UserGet, { name });
   const permissions: Permission[] = [];
   for (const role of roles) permissions.push(...(await client.call(Auth.RoleGet, { role })).perm);

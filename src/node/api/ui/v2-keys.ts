@@ -4,9 +4,9 @@ import { deferred } from "../../../lib/deferred.ts";
 import type { TimeShare } from "../../../lib/time-share.ts";
 import type { Event } from "../../state/v2store/event.ts";
 import { V2_ERRORS, V2Error } from "../../state/v2store/v2-error.ts";
-import type { Exchange } from "../http/exchange.ts";
 import { muxPath } from "../http/go-path.ts";
-import type { Gate } from "../v2/auth/gate.ts";
+import type { ApiRequest } from "../http/request.ts";
+import type { Authorizer } from "../v2/auth/authorizer.ts";
 import { KEYS_PREFIX, type KeysHandler, USERS_ROOT } from "../v2/keys.ts";
 import type { NodePort } from "../v2/node-port.ts";
 import { nowNanoseconds } from "../v2/wall-clock.ts";
@@ -14,7 +14,7 @@ import { textOfValue } from "./key-text.ts";
 import { type Keys, KeysRefusal, type KeyView, LEVEL_MAX, type Level } from "./keys.ts";
 
 export interface V2Access {
-  readonly gate: Gate;
+  readonly authorizer: Authorizer;
   readonly keys: KeysHandler;
   readonly share: TimeShare;
 }
@@ -26,12 +26,12 @@ export interface V2Access {
 export class V2Keys implements Keys {
   readonly #node: NodePort;
   readonly #v2: V2Access;
-  readonly #exchange: Exchange;
+  readonly #request: ApiRequest;
 
-  constructor(node: NodePort, v2: V2Access, exchange: Exchange) {
+  constructor(node: NodePort, v2: V2Access, request: ApiRequest) {
     this.#node = node;
     this.#v2 = v2;
-    this.#exchange = exchange;
+    this.#request = request;
   }
 
   async level(folder: string, from: string): Promise<Level> {
@@ -73,9 +73,9 @@ export class V2Keys implements Keys {
     const path = KEYS_PREFIX + muxPath(key);
     const { status, body } = await callHandler(
       this.#v2.keys,
-      withCredentials(this.#exchange, method, path, String(query)),
+      withCredentials(this.#request, method, path, String(query)),
     );
-    if (status === 401) throw unauthorized(this.#exchange);
+    if (status === 401) throw unauthorized(this.#request);
     // The comparison failed, the key already exists, or the key was deleted.
     if (status === 412 || status === 404) return false;
     if (status >= 400) throw new KeysRefusal("failed", body);
@@ -84,8 +84,8 @@ export class V2Keys implements Keys {
 
   async #read(path: string): Promise<Event | undefined> {
     const key = muxPath(path);
-    if (!(await this.#v2.gate.mayAccessKey(withCredentials(this.#exchange, "GET"), key, false)))
-      throw unauthorized(this.#exchange);
+    if (!(await this.#v2.authorizer.mayAccessKey(withCredentials(this.#request, "GET"), key, false)))
+      throw unauthorized(this.#request);
     const found = await deferred(
       (run) => this.#v2.share.whenTime(run),
       () => this.#node.store.get(USERS_ROOT + key, false, true, nowNanoseconds()),
@@ -97,23 +97,23 @@ export class V2Keys implements Keys {
 }
 
 /** Builds an API request with the credentials of the page's request. */
-function withCredentials(exchange: Exchange, method: string, path = "", query = ""): Exchange {
+function withCredentials(request: ApiRequest, method: string, path = "", query = ""): ApiRequest {
   return {
     method,
     path,
     query,
-    header: (name) => (name === "content-type" ? "" : exchange.header(name)),
+    header: (name) => (name === "content-type" ? "" : request.header(name)),
     readBody: (_bytesMax, done) => done(Buffer.alloc(0)),
-    certificateNames: () => exchange.certificateNames(),
+    certificateNames: () => request.certificateNames(),
   };
 }
 
-function callHandler(keys: KeysHandler, exchange: Exchange): Promise<{ status: number; body: string }> {
+function callHandler(keys: KeysHandler, request: ApiRequest): Promise<{ status: number; body: string }> {
   return new Promise((resolve, reject) => {
     keys.handle(
-      exchange,
-      (answer) => {
-        if ("body" in answer) resolve(answer);
+      request,
+      (response) => {
+        if ("body" in response) resolve(response);
         else reject(new Error("a change was answered by a listing"));
       },
       reject,
@@ -121,8 +121,8 @@ function callHandler(keys: KeysHandler, exchange: Exchange): Promise<{ status: n
   });
 }
 
-function unauthorized(exchange: Exchange): KeysRefusal {
-  return exchange.header("authorization") === ""
+function unauthorized(request: ApiRequest): KeysRefusal {
+  return request.header("authorization") === ""
     ? new KeysRefusal("signIn", "The v2 API has users of its own.")
     : new KeysRefusal("denied", "This user may not, or the password is wrong.");
 }

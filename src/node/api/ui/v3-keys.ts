@@ -4,16 +4,16 @@ import { rawOfText } from "../../../lib/raw-text.ts";
 import * as rpc from "../../../wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import type { RpcMethod } from "../../../wire/proto/rpc-method.ts";
-import type { OwnCalls } from "../v3/in-process-client.ts";
-import { plain } from "../v3/lock-queue.ts";
+import type { InProcessClient } from "../v3/in-process-client.ts";
+import { decodedKeyValue } from "../v3/lock-queue.ts";
 import { listLevel } from "./folders.ts";
 import { keyOfText, textOfKey, textOfValue } from "./key-text.ts";
 import { KEY_LENGTH_MAX, type Keys, KeysRefusal, type KeyView, LEVEL_MAX, type Level } from "./keys.ts";
 
 export class V3Keys implements Keys {
-  readonly #client: OwnCalls;
+  readonly #client: InProcessClient;
 
-  constructor(client: OwnCalls) {
+  constructor(client: InProcessClient) {
     this.#client = client;
   }
 
@@ -31,7 +31,7 @@ export class V3Keys implements Keys {
   async find(key: string): Promise<KeyView | undefined> {
     const [found] = (await this.#range({ key: keyOfText(key) })).kvs;
     if (found === undefined) return undefined;
-    const { value, version, createRevision, modRevision, lease } = plain(found);
+    const { value, version, createRevision, modRevision, lease } = decodedKeyValue(found);
     return {
       key,
       text: textOfValue(value),

@@ -12,39 +12,46 @@ import { failRequest } from "../../../wire/net/fail-request.ts";
 import { ETCD_VERSION } from "../../../wire/proto/etcd-version.ts";
 import { ApiError } from "../../replica/api-error.ts";
 import { DEFAULT_COST } from "../../state/auth/bcrypt.ts";
+import { muxPath, parseTarget, type Target } from "../http/go-path.ts";
+import { HostAndOriginPolicy } from "../http/host-and-origin.ts";
 import {
-  type Answer,
-  emptyAnswer,
-  type Headers,
-  jsonAnswer,
-  type LongAnswer,
+  type ApiRequest,
+  BodyLostError,
+  type Handler,
+  hostOf,
+  type Incoming,
+  IncomingRequest,
+  isEncrypted,
+} from "../http/request.ts";
+import {
+  type ApiResponse,
+  emptyResponse,
+  type HeaderList,
+  jsonResponse,
+  type LongResponse,
   messageError,
   methodNotAllowed,
   notFound,
   plainError,
   redirect,
-  type StreamAnswer,
-  textAnswer,
-} from "../http/answer.ts";
+  type StreamResponse,
+  textResponse,
+} from "../http/response.ts";
 import {
-  BodyLostError,
-  type Exchange,
-  type Handler,
-  hostOf,
-  type Incoming,
-  isEncrypted,
-  NodeExchange,
-} from "../http/exchange.ts";
-import { muxPath, parseTarget, type Target } from "../http/go-path.ts";
-import { Access } from "../http/host-and-origin.ts";
-import { type Outgoing, sendAnswer, sendBadRequest, sendLong, sendStream, whenClosed } from "../http/send.ts";
+  type Outgoing,
+  sendBadRequest,
+  sendLong,
+  sendResponse,
+  sendStream,
+  whenClosed,
+} from "../http/send.ts";
 import { type PasswordRefusals, Passwords } from "../passwords.ts";
 import type { LazyUi } from "../ui/lazy-ui.ts";
 import { UI_PREFIX } from "../ui/ui-prefix.ts";
 import type { Gateway } from "../v3/gateway/gateway.ts";
 import { createApiMetrics } from "./api-metrics.ts";
 import { AuthStore } from "./auth/auth-store.ts";
-import { Gate } from "./auth/gate.ts";
+import { Authorizer } from "./auth/authorizer.ts";
 import { AuthRoutes } from "./auth/routes.ts";
 import { createHealth, createHealthChecks, rangeProbe, v2Probe } from "./health.ts";
 import { KEYS_PREFIX, KeysHandler } from "./keys.ts";
@@ -88,11 +95,11 @@ export class V2Api {
   readonly #gateway: Gateway | undefined;
   readonly #ui: LazyUi | undefined;
   readonly #logger: Logger;
-  readonly #access: Access;
+  readonly #access: HostAndOriginPolicy;
   readonly #warnOfHost = throttledLog((msg, fields) => this.#logger.warn(msg, fields));
   readonly #passwords = new Passwords(DEFAULT_COST, PASSWORD_REFUSALS);
   readonly #share = new TimeShare();
-  readonly #gate: Gate;
+  readonly #authorizer: Authorizer;
   readonly #keys: KeysHandler | undefined;
   readonly #clientRouter: RegExpRouter<Handler>;
   readonly #metricsRouter: RegExpRouter<Handler>;
@@ -104,13 +111,15 @@ export class V2Api {
     const logger = options.logger.named("v2http/client");
     const metrics = createApiMetrics(registry, node);
     const store = new AuthStore(node, this.#passwords, logger);
-    const gate = new Gate(store, this.#passwords, options.clientCertAuth, logger);
+    const authorizer = new Authorizer(store, this.#passwords, options.clientCertAuth, logger);
     this.#gateway = options.gateway;
     this.#ui = options.ui;
     this.#logger = logger;
-    this.#access = new Access(options.cors, options.hostWhitelist);
-    this.#gate = gate;
-    this.#keys = enableV2 ? new KeysHandler({ node, gate, metrics, share: this.#share, logger }) : undefined;
+    this.#access = new HostAndOriginPolicy(options.cors, options.hostWhitelist);
+    this.#authorizer = authorizer;
+    this.#keys = enableV2
+      ? new KeysHandler({ node, authorizer, metrics, share: this.#share, logger })
+      : undefined;
 
     const health = { node, metrics, logger };
     const v3Health: Routes = [
@@ -118,7 +127,7 @@ export class V2Api {
       ...createHealthChecks(health),
     ];
     const apiRoutes: Routes = enableV2
-      ? [["/health", createHealth(v2Probe(node), health)], ...v2Routes(node, store, gate, logger)]
+      ? [["/health", createHealth(v2Probe(node), health)], ...v2Routes(node, store, authorizer, logger)]
       : [...v3Health, ["/v2/*", createV2Disabled(logger)]];
     this.#metricsRouter = routerOf([["/metrics", createMetrics(registry)], ...v3Health]);
     this.#clientRouter = routerOf([
@@ -142,19 +151,20 @@ export class V2Api {
       const refusal = this.#access.refuseHost(host);
       if (refusal !== undefined) {
         this.#warnOfHost("rejecting HTTP request to prevent DNS rebinding attacks", { host });
-        sendAnswer(outgoing, refusal, []);
+        sendResponse(outgoing, refusal, []);
         return;
       }
     } else if (this.#gateway !== undefined && target.path.startsWith(GATEWAY_PREFIX)) {
-      const refusal = this.#gateway.refuseNames(new NodeExchange(incoming).certificateNames());
+      const refusal = this.#gateway.refuseNames(new IncomingRequest(incoming).certificateNames());
       if (refusal !== undefined) {
-        sendAnswer(outgoing, refusal, []);
+        sendResponse(outgoing, refusal, []);
         return;
       }
     }
     const extra = this.#access.corsHeaders(incoming.headers.origin ?? "");
-    if (incoming.method === "OPTIONS") sendAnswer(outgoing, emptyAnswer(200), extra);
-    else if (target === WHOLE_SERVER) sendAnswer(outgoing, emptyAnswer(400, ["Connection", "close"]), extra);
+    if (incoming.method === "OPTIONS") sendResponse(outgoing, emptyResponse(200), extra);
+    else if (target === WHOLE_SERVER)
+      sendResponse(outgoing, emptyResponse(400, ["Connection", "close"]), extra);
     else if (!redirectIfUnclean(outgoing, target, extra))
       this.#routeClient(incoming, outgoing, target, extra);
   });
@@ -164,7 +174,12 @@ export class V2Api {
     const target = parseTarget(incoming.url ?? "");
     if (target === undefined) sendBadRequest(outgoing);
     else if (!redirectIfUnclean(outgoing, target, []))
-      this.#route(this.#metricsRouter, new NodeExchange(incoming, target.path, target.query), outgoing, []);
+      this.#route(
+        this.#metricsRouter,
+        new IncomingRequest(incoming, target.path, target.query),
+        outgoing,
+        [],
+      );
   });
 
   /** Ends all watches and pending password checks. Other requests continue. */
@@ -176,38 +191,38 @@ export class V2Api {
     await this.#passwords.close();
   }
 
-  #routeClient(incoming: Incoming, outgoing: Outgoing, { path, query }: Target, extra: Headers): void {
+  #routeClient(incoming: Incoming, outgoing: Outgoing, { path, query }: Target, extra: HeaderList): void {
     if (this.#gateway !== undefined && `${path}/`.startsWith(GATEWAY_PREFIX)) {
       if (path.startsWith(GATEWAY_PREFIX)) this.#gateway.handle(incoming, outgoing, path, extra);
-      else sendAnswer(outgoing, redirect(incoming.method ?? "", GATEWAY_PREFIX, query), extra);
+      else sendResponse(outgoing, redirect(incoming.method ?? "", GATEWAY_PREFIX, query), extra);
       return;
     }
     const keys = this.#keys;
-    const exchange = new NodeExchange(incoming, path, query);
+    const request = new IncomingRequest(incoming, path, query);
     if (keys !== undefined && isKeyPath(path)) {
       keys.handle(
-        exchange,
+        request,
         (response) => this.#send(outgoing, response, extra),
         (error) => this.#fail(outgoing, error),
       );
     } else if (this.#ui !== undefined && `${path}/`.startsWith(UI_PREFIX)) {
-      const v2 = keys && { gate: this.#gate, keys, share: this.#share };
+      const v2 = keys && { authorizer: this.#authorizer, keys, share: this.#share };
       if (path.startsWith(UI_PREFIX)) this.#ui.handle(incoming, outgoing, v2, extra);
-      else sendAnswer(outgoing, redirect(exchange.method, UI_PREFIX, query), extra);
-    } else this.#route(this.#clientRouter, exchange, outgoing, extra);
+      else sendResponse(outgoing, redirect(request.method, UI_PREFIX, query), extra);
+    } else this.#route(this.#clientRouter, request, outgoing, extra);
   }
 
-  #route(router: RegExpRouter<Handler>, exchange: Exchange, outgoing: Outgoing, extra: Headers): void {
-    const [[match]] = router.match("ALL", exchange.path);
-    const response = match === undefined ? notFound() : match[0](exchange);
+  #route(router: RegExpRouter<Handler>, request: ApiRequest, outgoing: Outgoing, extra: HeaderList): void {
+    const [[match]] = router.match("ALL", request.path);
+    const response = match === undefined ? notFound() : match[0](request);
     if (response instanceof Promise)
       response
-        .then((settled) => sendAnswer(outgoing, settled, extra))
+        .then((settled) => sendResponse(outgoing, settled, extra))
         .catch((error: unknown) => this.#fail(outgoing, error));
-    else sendAnswer(outgoing, response, extra);
+    else sendResponse(outgoing, response, extra);
   }
 
-  #send(outgoing: Outgoing, response: Answer | LongAnswer | StreamAnswer, extra: Headers): void {
+  #send(outgoing: Outgoing, response: ApiResponse | LongResponse | StreamResponse, extra: HeaderList): void {
     if ("start" in response) {
       this.#streams.add(outgoing);
       whenClosed(outgoing, () => this.#streams.delete(outgoing));
@@ -220,7 +235,7 @@ export class V2Api {
         extra,
         this.#share,
       );
-    else sendAnswer(outgoing, response, extra);
+    else sendResponse(outgoing, response, extra);
   }
 
   #fail(outgoing: Outgoing, error: unknown): void {
@@ -239,8 +254,8 @@ export class V2Api {
     };
   }
 
-  /** The pieces of a long answer are made in later turns of the event loop. */
-  *#guardedPieces(outgoing: Outgoing, { pieces }: LongAnswer): Generator<string, void, void> {
+  /** The pieces of a long response are made in later turns of the event loop. */
+  *#guardedPieces(outgoing: Outgoing, { pieces }: LongResponse): Generator<string, void, void> {
     try {
       yield* { [Symbol.iterator]: () => pieces };
     } catch (error) {
@@ -258,25 +273,25 @@ function routerOf(routes: Routes): RegExpRouter<Handler> {
 }
 
 /** Source: etcd `server/etcdserver/api/v2http/client.go`. */
-function v2Routes(node: NodePort, store: AuthStore, gate: Gate, logger: Logger): Routes {
-  const members = new MembersHandler(node, gate, logger);
-  const auth = new AuthRoutes({ store, gate, clusterId: node.clusterId, logger });
+function v2Routes(node: NodePort, store: AuthStore, authorizer: Authorizer, logger: Logger): Routes {
+  const members = new MembersHandler(node, authorizer, logger);
+  const auth = new AuthRoutes({ store, authorizer, clusterId: node.clusterId, logger });
   return [
-    ["/v2/members/*", (exchange) => members.handle(exchange)],
+    ["/v2/members/*", (request) => members.handle(request)],
     ["/v2/machines", createMachines(node)],
     ["/v2/stats/self", createStats(() => node.stats.self())],
     ["/v2/stats/leader", createStats(() => node.stats.leader())],
     ["/v2/stats/store", createStats(() => node.stats.store())],
-    ["/v2/auth/users/*", (exchange) => auth.records("users", exchange)],
-    ["/v2/auth/roles/*", (exchange) => auth.records("roles", exchange)],
-    ["/v2/auth/enable", (exchange) => auth.enable(exchange)],
+    ["/v2/auth/users/*", (request) => auth.records("users", request)],
+    ["/v2/auth/roles/*", (request) => auth.records("roles", request)],
+    ["/v2/auth/enable", (request) => auth.enable(request)],
   ];
 }
 
 /** @returns Whether a redirect to the cleaned path was sent. */
-function redirectIfUnclean(outgoing: Outgoing, { path, query }: Target, extra: Headers): boolean {
+function redirectIfUnclean(outgoing: Outgoing, { path, query }: Target, extra: HeaderList): boolean {
   const clean = muxPath(path);
-  if (clean !== path) sendAnswer(outgoing, redirect(outgoing.req.method ?? "", clean, query), extra);
+  if (clean !== path) sendResponse(outgoing, redirect(outgoing.req.method ?? "", clean, query), extra);
   return clean !== path;
 }
 
@@ -293,7 +308,7 @@ function createVersion(node: NodePort): Handler {
   return ({ method }) => {
     if (method !== "GET") return methodNotAllowed("GET");
     const cluster = node.clusterVersion ?? "not_decided";
-    return jsonAnswer(200, `{"etcdserver":"${ETCD_VERSION}","etcdcluster":"${cluster}"}`);
+    return jsonResponse(200, `{"etcdserver":"${ETCD_VERSION}","etcdcluster":"${cluster}"}`);
   };
 }
 
@@ -302,7 +317,7 @@ function createMachines(node: NodePort): Handler {
   return ({ method }) => {
     if (method !== "GET" && method !== "HEAD") return methodNotAllowed("GET,HEAD");
     const urls = node.members.flatMap(({ clientUrls }) => clientUrls);
-    return textAnswer(urls.toSorted().join(", "));
+    return textResponse(urls.toSorted().join(", "));
   };
 }
 
@@ -311,7 +326,7 @@ function createStats(read: () => string | undefined): Handler {
   return ({ method }) => {
     if (method !== "GET") return methodNotAllowed("GET");
     const body = read();
-    return body === undefined ? messageError(403, "not current leader") : jsonAnswer(200, body);
+    return body === undefined ? messageError(403, "not current leader") : jsonResponse(200, body);
   };
 }
 
@@ -319,9 +334,9 @@ function createStats(read: () => string | undefined): Handler {
 function createV2Disabled(logger: Logger): Handler {
   const advice = "the v2 API is disabled; start the members with --enable-v2, or use the v3 API";
   let isLogged = false;
-  return (exchange) => {
+  return (request) => {
     if (!isLogged)
-      logger.warn(`rejected a request: ${advice}`, { "user-agent": exchange.header("user-agent") });
+      logger.warn(`rejected a request: ${advice}`, { "user-agent": request.header("user-agent") });
     isLogged = true;
     return plainError(404, `404 page not found\n${advice}`);
   };

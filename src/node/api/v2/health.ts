@@ -6,9 +6,9 @@ import { goString } from "../../../lib/go-json.ts";
 import type { Logger } from "../../../lib/logger.ts";
 import { EMPTY_REQUEST } from "../../../wire/proto/request.ts";
 import { ApiError } from "../../replica/api-error.ts";
-import { type Answer, methodNotAllowed, plainError, textAnswer } from "../http/answer.ts";
-import type { Handler } from "../http/exchange.ts";
 import { parameterValues } from "../http/go-query.ts";
+import type { Handler } from "../http/request.ts";
+import { type ApiResponse, methodNotAllowed, plainError, textResponse } from "../http/response.ts";
 import type { ApiMetrics } from "./api-metrics.ts";
 import { isLearner, type NodePort } from "./node-port.ts";
 
@@ -40,7 +40,7 @@ export function createHealth(probe: Probe, { node, metrics, logger }: HealthOpti
     }
     const reason = await check(query);
     metrics.healthChecked(reason === undefined);
-    if (reason === undefined) return textAnswer('{"health":"true","reason":""}');
+    if (reason === undefined) return textResponse('{"health":"true","reason":""}');
     const output = `{"health":"false","reason":${goString(reason)}}`;
     logger.warn("/health error", { output, "status-code": 503 });
     return plainError(503, output);
@@ -106,7 +106,7 @@ export function createHealthChecks({ node, metrics, logger }: HealthOptions): Re
 
   const serve =
     (path: string, type: string, names: readonly CheckName[], isRoot: boolean): Handler =>
-    async ({ method, query }): Promise<Answer> => {
+    async ({ method, query }): Promise<ApiResponse> => {
       if (method !== "GET") return methodNotAllowed("GET");
       const excluded = isRoot ? parameterValues(query, "exclude") : [];
       let reason = "";

@@ -7,7 +7,7 @@ import type { Event } from "../../state/v2store/event.ts";
 import { renderEvent } from "../../state/v2store/render.ts";
 import type { Watch } from "../../state/v2store/store.ts";
 import { V2Error } from "../../state/v2store/v2-error.ts";
-import type { Headers, StreamAnswer, StreamSink } from "../http/answer.ts";
+import type { HeaderList, StreamResponse, StreamSink } from "../http/response.ts";
 import type { NodePort } from "./node-port.ts";
 
 /** The limit on events queued for a slow client. Like etcd, exceeding it ends the stream. */
@@ -16,8 +16,8 @@ const WAITING_MAX = 100;
 export function watchKey(
   { store }: NodePort,
   request: Omit<Request, "id">,
-  headersOf: (startIndex: number) => Headers,
-): StreamAnswer | V2Error {
+  headersOf: (startIndex: number) => HeaderList,
+): StreamResponse | V2Error {
   const queue = new EventQueue(request.stream);
   const watch = store.watch({
     path: request.path,

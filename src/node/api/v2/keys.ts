@@ -10,18 +10,18 @@ import { type Event, isCreated } from "../../state/v2store/event.ts";
 import { cleanPath } from "../../state/v2store/path.ts";
 import { PIECE_CHARACTERS, renderEvent, renderPieces } from "../../state/v2store/render.ts";
 import { V2Error } from "../../state/v2store/v2-error.ts";
-import {
-  type Answer,
-  type Headers,
-  type LongAnswer,
-  methodNotAllowed,
-  type StreamAnswer,
-  v2ErrorAnswer,
-} from "../http/answer.ts";
-import type { Exchange } from "../http/exchange.ts";
 import { joinParameters, type Parameters, parseMediaType, parseParameters } from "../http/go-query.ts";
+import type { ApiRequest } from "../http/request.ts";
+import {
+  type ApiResponse,
+  type HeaderList,
+  type LongResponse,
+  methodNotAllowed,
+  type StreamResponse,
+  v2ErrorResponse,
+} from "../http/response.ts";
 import type { ApiMetrics } from "./api-metrics.ts";
-import type { Gate } from "./auth/gate.ts";
+import type { Authorizer } from "./auth/authorizer.ts";
 import { type KeyMethod, type KeyRequest, parseKeyRequest } from "./key-request.ts";
 import { watchKey } from "./key-watch.ts";
 import type { NodePort } from "./node-port.ts";
@@ -38,30 +38,30 @@ const ALLOW = [...METHODS].join(",");
 
 export interface KeysOptions {
   readonly node: NodePort;
-  readonly gate: Gate;
+  readonly authorizer: Authorizer;
   readonly metrics: ApiMetrics;
   /** Limits the time spent on reads, because the cost of listing a directory is not known in advance. */
   readonly share: TimeShare;
   readonly logger: Logger;
 }
 
-type KeysAnswer = Answer | LongAnswer | StreamAnswer;
-type Send = (answer: KeysAnswer) => void;
+type KeysResponse = ApiResponse | LongResponse | StreamResponse;
+type Send = (response: KeysResponse) => void;
 /** Takes a BodyLostError or an unexpected exception. */
 type Fail = (error: unknown) => void;
 
 export class KeysHandler {
   readonly #node: NodePort;
-  readonly #gate: Gate;
+  readonly #authorizer: Authorizer;
   readonly #metrics: ApiMetrics;
   readonly #share: TimeShare;
-  readonly #clusterHeaders: Headers;
+  readonly #clusterHeaders: HeaderList;
   readonly #warnExpected: ReturnType<typeof throttledLog>;
   readonly #warnUnexpected: ReturnType<typeof throttledLog>;
 
-  constructor({ node, gate, metrics, share, logger }: KeysOptions) {
+  constructor({ node, authorizer, metrics, share, logger }: KeysOptions) {
     this.#node = node;
-    this.#gate = gate;
+    this.#authorizer = authorizer;
     this.#metrics = metrics;
     this.#share = share;
     this.#clusterHeaders = ["X-Etcd-Cluster-Id", node.clusterId.toString(16)];
@@ -70,41 +70,41 @@ export class KeysHandler {
   }
 
   /** Calls `send` or `fail`. Callbacks are faster here than a promise for every step. */
-  handle(exchange: Exchange, send: Send, fail: Fail): void {
-    const { method } = exchange;
+  handle(request: ApiRequest, send: Send, fail: Fail): void {
+    const { method } = request;
     if (!isKeyMethod(method)) {
       send(methodNotAllowed(ALLOW));
       return;
     }
     if (method !== "PUT" && method !== "POST") {
-      this.#proceed(exchange, method, undefined, send, fail);
+      this.#proceed(request, method, undefined, send, fail);
       return;
     }
-    const { type, error } = mediaTypeOf(exchange.header("content-type"));
+    const { type, error } = mediaTypeOf(request.header("content-type"));
     if (type !== FORM_TYPE) {
-      this.#proceed(exchange, method, { values: new Map(), error }, send, fail);
+      this.#proceed(request, method, { values: new Map(), error }, send, fail);
       return;
     }
     const take = (body: Buffer | undefined): void => {
       if (body === undefined) {
-        send(v2ErrorAnswer(TOO_LARGE, [...this.#clusterHeaders, "Connection", "close"]));
+        send(v2ErrorResponse(TOO_LARGE, [...this.#clusterHeaders, "Connection", "close"]));
       } else {
         const form = parseParameters(body.toString());
-        this.#proceed(exchange, method, error === undefined ? form : { ...form, error }, send, fail);
+        this.#proceed(request, method, error === undefined ? form : { ...form, error }, send, fail);
       }
     };
-    exchange.readBody(FORM_BYTES_MAX, catching(take, fail), fail);
+    request.readBody(FORM_BYTES_MAX, catching(take, fail), fail);
   }
 
   #proceed(
-    exchange: Exchange,
+    request: ApiRequest,
     method: KeyMethod,
     form: Parameters | undefined,
     send: Send,
     fail: Fail,
   ): void {
-    const query = parseParameters(exchange.query);
-    const key = exchange.path.slice(KEYS_PREFIX.length);
+    const query = parseParameters(request.query);
+    const key = request.path.slice(KEYS_PREFIX.length);
     const parsed = parseKeyRequest(
       method,
       cleanPath(USERS_ROOT + key),
@@ -116,7 +116,7 @@ export class KeysHandler {
       return;
     }
     const label = parsed.request.method === "QGET" ? "QGET" : method;
-    const allowed = this.#gate.mayAccessKey(exchange, key, parsed.request.recursive);
+    const allowed = this.#authorizer.mayAccessKey(request, key, parsed.request.recursive);
     const decide = (isAllowed: boolean): void => {
       if (isAllowed) this.#perform(parsed, label, send, fail);
       else send(this.#refuse(UNAUTHORIZED));
@@ -143,8 +143,8 @@ export class KeysHandler {
       return;
     }
     if (request.wait) {
-      const answer = watchKey(this.#node, request, this.#eventHeaders);
-      send(answer instanceof V2Error ? this.#failed(label, answer) : answer);
+      const response = watchKey(this.#node, request, this.#eventHeaders);
+      send(response instanceof V2Error ? this.#failed(label, response) : response);
       return;
     }
     this.#metrics.received(label);
@@ -152,13 +152,13 @@ export class KeysHandler {
     else this.#share.whenTime(catching<void>(() => send(this.#read(parsed, label)), fail));
   }
 
-  #read(parsed: KeyRequest, label: string): Answer | LongAnswer {
+  #read(parsed: KeyRequest, label: string): ApiResponse | LongResponse {
     const startedAt = performance.now();
     const { path, recursive, sorted } = parsed.request;
     const result = this.#node.store.get(path, recursive, sorted, nowNanoseconds());
-    const answer = this.#finish(parsed, label, startedAt, result);
+    const response = this.#finish(parsed, label, startedAt, result);
     this.#share.spent(performance.now() - startedAt);
-    return answer;
+    return response;
   }
 
   #finish(
@@ -166,7 +166,7 @@ export class KeysHandler {
     label: string,
     startedAt: number,
     result: Event | V2Error,
-  ): Answer | LongAnswer {
+  ): ApiResponse | LongResponse {
     if (result instanceof V2Error) return this.#failed(label, result);
     this.#metrics.completed(label, (performance.now() - startedAt) / 1000);
     const headers = this.#eventHeaders(result.etcdIndex);
@@ -180,14 +180,14 @@ export class KeysHandler {
     };
   }
 
-  #failed(label: string, error: V2Error): Answer {
-    const answer = this.#refuse(error);
-    this.#metrics.failed(label, answer.status);
-    return answer;
+  #failed(label: string, error: V2Error): ApiResponse {
+    const response = this.#refuse(error);
+    this.#metrics.failed(label, response.status);
+    return response;
   }
 
   /** Converts an ApiError to a response. Any other error is a bug and is rethrown. */
-  #internal(error: unknown): Answer {
+  #internal(error: unknown): ApiResponse {
     if (!(error instanceof ApiError)) throw error;
     const isExpected = error.reason === "timeout" && error.message.includes("possibly due to");
     const fields = { "internal-server-error": error.message };
@@ -196,7 +196,7 @@ export class KeysHandler {
     return this.#refuse(new V2Error("raftInternal", error.message, 0));
   }
 
-  readonly #eventHeaders = (index: number): Headers => [
+  readonly #eventHeaders = (index: number): HeaderList => [
     "Content-Type",
     "application/json",
     ...this.#clusterHeaders,
@@ -208,8 +208,8 @@ export class KeysHandler {
     String(this.#node.term),
   ];
 
-  #refuse(error: V2Error): Answer {
-    return v2ErrorAnswer(error, this.#clusterHeaders);
+  #refuse(error: V2Error): ApiResponse {
+    return v2ErrorResponse(error, this.#clusterHeaders);
   }
 }
 
@@ -225,7 +225,7 @@ function catching<T>(callback: (value: T) => void, fail: Fail): (value: T) => vo
 }
 
 /** Renders a directory listing, in one piece if it is short. */
-function listing(found: Event, headers: Headers): Answer | LongAnswer {
+function listing(found: Event, headers: HeaderList): ApiResponse | LongResponse {
   const pieces = renderPieces(found);
   const first = pieces.next().value ?? "";
   if (first.length < PIECE_CHARACTERS) return { status: 200, headers, body: `${first}\n` };

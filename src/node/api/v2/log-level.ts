@@ -1,7 +1,7 @@
 /** `PUT /config/local/log`, as etcd 3.4 has it. Source: etcd `etcdserver/api/etcdhttp/base.go` logHandleFunc. */
 import type { Logger, LogLevel } from "../../../lib/logger.ts";
-import { emptyAnswer, messageError, methodNotAllowed } from "../http/answer.ts";
-import { type Handler, readJsonBody } from "../http/exchange.ts";
+import { type Handler, readJsonBody } from "../http/request.ts";
+import { emptyResponse, messageError, methodNotAllowed } from "../http/response.ts";
 import { fieldOf, firstJsonValue, isObject } from "./json-value.ts";
 
 /** Maps the names, letters and numbers of capnslog's levels to the nearest log level. */
@@ -29,9 +29,9 @@ const LEVELS: ReadonlyMap<string, LogLevel> = new Map<string, LogLevel>([
 ]);
 
 export function createLogLevel(setLogLevel: (level: LogLevel) => void, logger: Logger): Handler {
-  return async (exchange) => {
-    if (exchange.method !== "PUT") return methodNotAllowed("PUT");
-    const body = await readJsonBody(exchange);
+  return async (request) => {
+    if (request.method !== "PUT") return methodNotAllowed("PUT");
+    const body = await readJsonBody(request);
     const json = body instanceof Buffer ? firstJsonValue(body.toString()) : undefined;
     if (json !== null && !isObject(json)) return messageError(400, "Invalid json body");
     const given = fieldOf(json, "Level") ?? "";
@@ -40,6 +40,6 @@ export function createLogLevel(setLogLevel: (level: LogLevel) => void, logger: L
     if (level === undefined) return messageError(400, `Invalid log level ${given}`);
     setLogLevel(level);
     logger.info("set the log level", { "log-level": level });
-    return emptyAnswer(204);
+    return emptyResponse(204);
   };
 }

@@ -4,18 +4,18 @@ import { goString } from "../../../lib/go-json.ts";
 import type { Logger } from "../../../lib/logger.ts";
 import type { Member } from "../../membership/member.ts";
 import { ApiError } from "../../replica/api-error.ts";
+import { type Json, JsonError } from "../http/json-splitter.ts";
+import { type ApiRequest, readJsonBody } from "../http/request.ts";
 import {
-  type Answer,
-  emptyAnswer,
-  type Headers,
-  jsonAnswer,
+  type ApiResponse,
+  emptyResponse,
+  type HeaderList,
+  jsonResponse,
   messageError,
   methodNotAllowed,
-} from "../http/answer.ts";
-import { type Exchange, readJsonBody } from "../http/exchange.ts";
-import { type Json, JsonError } from "../http/json-splitter.ts";
+} from "../http/response.ts";
 import { parsePeerUrls } from "../peer-urls.ts";
-import type { Gate } from "./auth/gate.ts";
+import type { Authorizer } from "./auth/authorizer.ts";
 import { fieldOf, isObject, kindOf, onlyJsonValue } from "./json-value.ts";
 import type { NodePort } from "./node-port.ts";
 
@@ -24,65 +24,65 @@ const METHODS = ["GET", "POST", "DELETE", "PUT"];
 
 export class MembersHandler {
   readonly #node: NodePort;
-  readonly #gate: Gate;
-  readonly #clusterHeaders: Headers;
+  readonly #authorizer: Authorizer;
+  readonly #clusterHeaders: HeaderList;
   readonly #logger: Logger;
 
-  constructor(node: NodePort, gate: Gate, logger: Logger) {
+  constructor(node: NodePort, authorizer: Authorizer, logger: Logger) {
     this.#node = node;
-    this.#gate = gate;
+    this.#authorizer = authorizer;
     this.#clusterHeaders = ["X-Etcd-Cluster-Id", node.clusterId.toString(16)];
     this.#logger = logger;
   }
 
-  async handle(exchange: Exchange): Promise<Answer> {
-    if (!METHODS.includes(exchange.method)) return methodNotAllowed(METHODS.join(","));
-    if (exchange.method === "GET") return this.#serve(exchange);
+  async handle(request: ApiRequest): Promise<ApiResponse> {
+    if (!METHODS.includes(request.method)) return methodNotAllowed(METHODS.join(","));
+    if (request.method === "GET") return this.#serve(request);
     try {
-      if (!(await this.#gate.isRoot(exchange))) return messageError(401, "Insufficient credentials");
+      if (!(await this.#authorizer.isRoot(request))) return messageError(401, "Insufficient credentials");
     } catch (error) {
       return this.#failed(error, "failed to check who changes a member", undefined);
     }
-    return this.#serve(exchange);
+    return this.#serve(request);
   }
 
-  #refuse(status: number, message: string): Answer {
+  #refuse(status: number, message: string): ApiResponse {
     return messageError(status, message, this.#clusterHeaders);
   }
 
-  #list(name: string): Answer {
+  #list(name: string): ApiResponse {
     if (name === "") {
       const members = this.#node.members.toSorted((a, b) => (a.id < b.id ? -1 : 1)).map(encodeMember);
-      return jsonAnswer(200, `{"members":[${members.join(",")}]}\n`, this.#clusterHeaders);
+      return jsonResponse(200, `{"members":[${members.join(",")}]}\n`, this.#clusterHeaders);
     }
     if (name !== "leader") return this.#refuse(404, "Not found");
     const { leader } = this.#node;
     const member = leader === 0n ? undefined : this.#node.members.find(({ id }) => id === leader);
     if (member === undefined) return this.#refuse(503, "During election");
-    return jsonAnswer(200, `${encodeMember(member)}\n`, this.#clusterHeaders);
+    return jsonResponse(200, `${encodeMember(member)}\n`, this.#clusterHeaders);
   }
 
-  async #add(exchange: Exchange): Promise<Answer> {
+  async #add(request: ApiRequest): Promise<ApiResponse> {
     try {
-      const urls = await peerUrlsOf(exchange);
+      const urls = await peerUrlsOf(request);
       if (!Array.isArray(urls)) return this.#refuse(urls.status, urls.message);
       const member = await this.#node.addMember(urls, false);
-      return jsonAnswer(201, `${encodeMember(member)}\n`, this.#clusterHeaders);
+      return jsonResponse(201, `${encodeMember(member)}\n`, this.#clusterHeaders);
     } catch (error) {
       return this.#failed(error, "failed to add a member", undefined);
     }
   }
 
-  async #change(exchange: Exchange, id: bigint): Promise<Answer> {
-    const isRemoval = exchange.method === "DELETE";
+  async #change(request: ApiRequest, id: bigint): Promise<ApiResponse> {
+    const isRemoval = request.method === "DELETE";
     try {
       if (isRemoval) await this.#node.removeMember(id);
       else {
-        const urls = await peerUrlsOf(exchange);
+        const urls = await peerUrlsOf(request);
         if (!Array.isArray(urls)) return this.#refuse(urls.status, urls.message);
         await this.#node.updateMember(id, urls);
       }
-      return emptyAnswer(204, this.#clusterHeaders);
+      return emptyResponse(204, this.#clusterHeaders);
     } catch (error) {
       return this.#failed(
         error,
@@ -94,7 +94,7 @@ export class MembersHandler {
   }
 
   /** Converts an ApiError to a response, and rethrows any other error. */
-  #failed(error: unknown, msg: string, id: bigint | undefined, isRemoval = false): Answer {
+  #failed(error: unknown, msg: string, id: bigint | undefined, isRemoval = false): ApiResponse {
     if (!(error instanceof ApiError)) throw error;
     const hexId = id?.toString(16) ?? "";
     if ((error.reason === "idExists" || error.reason === "peerUrlExists") && !isRemoval) {
@@ -108,13 +108,13 @@ export class MembersHandler {
     return this.#refuse(500, "Internal Server Error");
   }
 
-  #serve(exchange: Exchange): Answer | Promise<Answer> {
-    const name = exchange.path.slice(PREFIX.length).replace(/^\//, "");
-    if (exchange.method === "GET") return this.#list(name);
-    if (exchange.method === "POST") return this.#add(exchange);
+  #serve(request: ApiRequest): ApiResponse | Promise<ApiResponse> {
+    const name = request.path.slice(PREFIX.length).replace(/^\//, "");
+    if (request.method === "GET") return this.#list(name);
+    if (request.method === "POST") return this.#add(request);
     if (name === "") return methodNotAllowed("", this.#clusterHeaders);
     const id = memberIdOf(name);
-    return id === undefined ? this.#refuse(404, `No such member: ${name}`) : this.#change(exchange, id);
+    return id === undefined ? this.#refuse(404, `No such member: ${name}`) : this.#change(request, id);
   }
 }
 
@@ -133,12 +133,12 @@ interface BadBody {
   readonly message: string;
 }
 
-async function peerUrlsOf(exchange: Exchange): Promise<string[] | BadBody> {
-  const type = mediaTypeOf(exchange.header("content-type"));
+async function peerUrlsOf(request: ApiRequest): Promise<string[] | BadBody> {
+  const type = mediaTypeOf(request.header("content-type"));
   if (type !== "application/json") {
     return { status: 415, message: `Bad Content-Type ${type}, accept application/json` };
   }
-  const body = await readJsonBody(exchange);
+  const body = await readJsonBody(request);
   if (body === undefined) return { status: 400, message: "http: request body too large" };
   const result = onlyJsonValue(body.toString());
   if (result instanceof JsonError) return { status: 400, message: result.message };

@@ -10,24 +10,24 @@ import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
 import type { AuthTokens } from "../../state/auth/auth-tokens.ts";
 import { Passwords } from "../passwords.ts";
 import { Auth } from "./auth.ts";
-import { Callers } from "./authenticator.ts";
-import { Gate } from "./call-checks.ts";
+import { Authenticator } from "./authenticator.ts";
+import { CallChecks } from "./call-checks.ts";
 import { Cluster } from "./cluster.ts";
 import { Election } from "./election.ts";
 import { createGrpcMetrics, type GrpcMetrics } from "./grpc-metrics.ts";
-import { Headers } from "./headers.ts";
 import { Health } from "./health.ts";
 import { Kv } from "./kv.ts";
 import { Leases } from "./lease.ts";
 import { Lock } from "./lock.ts";
-import { OwnClient } from "./lock-queue.ts";
+import { LockQueue } from "./lock-queue.ts";
 import { Maintenance } from "./maintenance.ts";
 import { MethodTable } from "./method-table.ts";
 import { addServices } from "./methods.ts";
 import type { V3Ports } from "./node-port.ts";
 import { OpenStreams } from "./open-streams.ts";
 import { Proposer } from "./proposer.ts";
-import { Admins } from "./root-only.ts";
+import { ResponseHeaders } from "./response-headers.ts";
+import { RootOnly } from "./root-only.ts";
 import { registerDurations, registerV3Metrics } from "./v3-metrics.ts";
 import { PROGRESS_MS_MIN, WatchService } from "./watch.ts";
 
@@ -81,15 +81,15 @@ export function createV3Api(options: V3ApiOptions): V3Api {
     stopped: () => RPC_ERRORS.stopped,
   });
   const streams = new OpenStreams(node);
-  const headers = new Headers(node);
-  const callers = new Callers({ node, tokens, clientCertAuth, logger });
-  const proposer = new Proposer(node, callers);
-  const admins = new Admins(node, callers);
-  const kv = new Kv({ node, database, callers, proposer, maxTxnOps });
+  const headers = new ResponseHeaders(node);
+  const authenticator = new Authenticator({ node, tokens, clientCertAuth, logger });
+  const proposer = new Proposer(node, authenticator);
+  const rootOnly = new RootOnly(node, authenticator);
+  const kv = new Kv({ node, database, authenticator, proposer, maxTxnOps });
   const watch = new WatchService(
     {
       node,
-      callers,
+      authenticator,
       headers,
       logger,
       progressMs: Math.max(options.watchProgressMs, PROGRESS_MS_MIN),
@@ -98,10 +98,10 @@ export function createV3Api(options: V3ApiOptions): V3Api {
     },
     streams,
   );
-  const leases = new Leases({ node, leasePort, callers, proposer, headers, streams, logger });
+  const leases = new Leases({ node, leasePort, authenticator, proposer, headers, streams, logger });
   const durations = registerDurations(registry);
-  const maintenance = new Maintenance({ ...ports, proposer, admins, headers, streams, durations, logger });
-  const queue = new OwnClient({ node, leasePort, kv, leases, headers, streams, logger });
+  const maintenance = new Maintenance({ ...ports, proposer, rootOnly, headers, streams, durations, logger });
+  const queue = new LockQueue({ node, leasePort, kv, leases, headers, streams, logger });
   registerV3Metrics(registry, {
     node,
     database,
@@ -110,14 +110,14 @@ export function createV3Api(options: V3ApiOptions): V3Api {
     quotaBytes,
   });
 
-  const table = new MethodTable(new Gate(node, metrics));
+  const table = new MethodTable(new CallChecks(node, metrics));
   addServices(table, {
     kv,
     watch,
     leases,
-    auth: new Auth({ node, proposer, admins, passwords, tokens, logger }),
+    auth: new Auth({ node, proposer, rootOnly, passwords, tokens, logger }),
     proposer,
-    cluster: new Cluster(node, ports.cluster, admins, headers),
+    cluster: new Cluster(node, ports.cluster, rootOnly, headers),
     maintenance,
     locks: new Lock(queue),
     elections: new Election(queue, headers, streams, logger),

@@ -23,7 +23,7 @@ import { canBeProposed, passwordFields } from "../../state/old-members.ts";
 import type { Passwords } from "../passwords.ts";
 import type { V3NodePort } from "./node-port.ts";
 import type { Proposer } from "./proposer.ts";
-import type { Admins } from "./root-only.ts";
+import type { RootOnly } from "./root-only.ts";
 
 /** The limit and the error message of Go's bcrypt. */
 const PASSWORD_BYTES_MAX = 72;
@@ -32,7 +32,7 @@ const PASSWORD_TOO_LONG = new RpcError(Code.unknown, "bcrypt: password length ex
 export interface AuthOptions {
   readonly node: V3NodePort;
   readonly proposer: Proposer;
-  readonly admins: Admins;
+  readonly rootOnly: RootOnly;
   readonly passwords: Passwords;
   readonly tokens: AuthTokens;
   readonly logger: Logger;
@@ -63,11 +63,11 @@ export class Auth {
   }
 
   async status(call: Call): Promise<AuthStatusResponse> {
-    const { node, proposer, admins } = this.#options;
+    const { node, proposer, rootOnly } = this.#options;
     if (canBeProposed("authStatus", node.clusterVersion)) return proposer.propose("authStatus", {}, call);
     // An AuthStatus entry in the log crashes every etcd 3.4 member.
     await node.linearize();
-    await admins.check(call);
+    await rootOnly.check(call);
     const { isEnabled, revision } = node.machine.auth;
     return { header: undefined, enabled: isEnabled, authRevision: revision };
   }

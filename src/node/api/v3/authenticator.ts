@@ -15,7 +15,7 @@ export function tokenOf(call: Call): string | undefined {
   return call.metadata("token") ?? call.metadata("authorization");
 }
 
-export interface CallersOptions {
+export interface AuthenticatorOptions {
   readonly node: V3NodePort;
   readonly tokens: AuthTokens;
   /** `--client-cert-auth`: a client without a token is identified by its certificate. */
@@ -23,10 +23,10 @@ export interface CallersOptions {
   readonly logger: Logger;
 }
 
-export class Callers {
-  readonly #options: CallersOptions;
+export class Authenticator {
+  readonly #options: AuthenticatorOptions;
 
-  constructor(options: CallersOptions) {
+  constructor(options: AuthenticatorOptions) {
     this.#options = options;
   }
 
@@ -34,12 +34,12 @@ export class Callers {
    * Returns NOBODY if auth is disabled or the client has no credentials.
    * @throws RpcError invalidAuthToken, synchronously or as a rejection.
    */
-  of(call: Call): Caller | Promise<Caller> {
+  callerOf(call: Call): Caller | Promise<Caller> {
     const { node, clientCertAuth } = this.#options;
     const { auth } = node.machine;
     if (!auth.isEnabled) return NOBODY;
     const token = tokenOf(call);
-    if (token !== undefined) return this.#callerOf(token);
+    if (token !== undefined) return this.#callerOfToken(token);
     const name = call.commonName;
     // A gateway's certificate does not identify the gateway's client.
     if (!clientCertAuth || name === undefined || call.metadata("grpcgateway-accept") !== undefined)
@@ -47,7 +47,7 @@ export class Callers {
     return auth.callerNamed(name);
   }
 
-  #callerOf(token: string): Caller | Promise<Caller> {
+  #callerOfToken(token: string): Caller | Promise<Caller> {
     const { node, tokens } = this.#options;
     if (tokens.jwt !== undefined) return tokens.jwt.callerOf(token);
     const index = indexOfToken(token);

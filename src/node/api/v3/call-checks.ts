@@ -14,7 +14,7 @@ export interface ClientRequests {
   countRequest(type: "unary" | "stream", version: string | undefined): void;
 }
 
-export class Gate {
+export class CallChecks {
   readonly #node: V3NodePort;
   readonly #metrics: ClientRequests;
   /** The last cluster version that passed the check. */

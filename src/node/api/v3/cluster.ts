@@ -19,34 +19,34 @@ import type { Member as ClusterMember } from "../../membership/member.ts";
 import { parsePeerUrls } from "../peer-urls.ts";
 import { asRpc } from "./as-rpc.ts";
 import { tokenOf } from "./authenticator.ts";
-import type { Headers } from "./headers.ts";
 import type { ClusterPort, V3NodePort } from "./node-port.ts";
-import type { Admins } from "./root-only.ts";
+import type { ResponseHeaders } from "./response-headers.ts";
+import type { RootOnly } from "./root-only.ts";
 
 /** Response headers are complete, except that they have no revision. */
 export class Cluster {
   readonly #node: V3NodePort;
   readonly #port: ClusterPort;
-  readonly #admins: Admins;
-  readonly #headers: Headers;
+  readonly #rootOnly: RootOnly;
+  readonly #headers: ResponseHeaders;
 
-  constructor(node: V3NodePort, port: ClusterPort, admins: Admins, headers: Headers) {
+  constructor(node: V3NodePort, port: ClusterPort, rootOnly: RootOnly, headers: ResponseHeaders) {
     this.#node = node;
     this.#port = port;
-    this.#admins = admins;
+    this.#rootOnly = rootOnly;
     this.#headers = headers;
   }
 
   async add({ peerUrls, isLearner }: MemberAddRequest, call: Call): Promise<MemberAddResponse> {
     const urls = checkedUrls(peerUrls);
-    await this.#admins.check(call);
+    await this.#rootOnly.check(call);
     const { id, peerUrls: storedUrls } = await asRpc(this.#port.addMember(urls, isLearner));
     const member = { id, name: "", peerUrls: storedUrls, clientUrls: [], isLearner };
     return { ...this.#memberList(), member };
   }
 
   async remove({ id }: MemberRemoveRequest, call: Call): Promise<MemberRemoveResponse> {
-    await this.#admins.check(call);
+    await this.#rootOnly.check(call);
     await asRpc(this.#port.removeMember(id));
     return this.#memberList();
   }
@@ -54,7 +54,7 @@ export class Cluster {
   async update({ id, peerUrls }: MemberUpdateRequest, call: Call): Promise<MemberUpdateResponse> {
     // etcd accepts any URL here, and its members then crash on those they cannot parse.
     const urls = checkedUrls(peerUrls);
-    await this.#admins.check(call);
+    await this.#rootOnly.check(call);
     await asRpc(this.#port.updateMember(id, urls));
     return this.#memberList();
   }
@@ -64,7 +64,7 @@ export class Cluster {
   }
 
   async promote({ id }: MemberPromoteRequest, call: Call): Promise<MemberPromoteResponse> {
-    await this.#admins.check(call);
+    await this.#rootOnly.check(call);
     await this.#port.promoteMember(id, tokenOf(call));
     return this.#memberList();
   }

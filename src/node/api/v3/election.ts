@@ -26,26 +26,26 @@ import {
   type ResponseHeader,
 } from "../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
-import type { Headers } from "./headers.ts";
-import { Observation } from "./leader-observer.ts";
+import { LeaderObserver } from "./leader-observer.ts";
 import {
-  candidacy,
   createRevisionOf,
+  decodedKeyValue,
+  enqueueTxn,
   firstCreated,
   ifCreatedAt,
-  isOver,
-  type OwnClient,
-  plain,
+  isCancellation,
+  type LockQueue,
 } from "./lock-queue.ts";
 import type { OpenStreams } from "./open-streams.ts";
+import type { ResponseHeaders } from "./response-headers.ts";
 
 export class Election {
-  readonly #queue: OwnClient;
-  readonly #headers: Headers;
+  readonly #queue: LockQueue;
+  readonly #headers: ResponseHeaders;
   readonly #streams: OpenStreams;
   readonly #logger: Logger;
 
-  constructor(queue: OwnClient, headers: Headers, streams: OpenStreams, logger: Logger) {
+  constructor(queue: LockQueue, headers: ResponseHeaders, streams: OpenStreams, logger: Logger) {
     this.#queue = queue;
     this.#headers = headers;
     this.#streams = streams;
@@ -70,8 +70,8 @@ export class Election {
   }
 
   observe({ name }: LeaderRequest, stream: ServerStream<never, LeaderResponse>): void {
-    const observation = new Observation(prefixOf(name), stream, this.#queue, this.#headers, this.#streams);
-    observation
+    const observer = new LeaderObserver(prefixOf(name), stream, this.#queue, this.#headers, this.#streams);
+    observer
       .run()
       .catch((error: unknown) => stream.fail(statusOfError(this.#logger, stream.call.path, error)));
   }
@@ -90,16 +90,16 @@ export class Election {
     const queue = this.#queue;
     const prefix = prefixOf(name);
     const key = bytesOfLatin1(`${prefix}${lease.toString(16)}`);
-    const { header, found } = await queue.txn(candidacy(key, value, lease), call);
+    const { header, found } = await queue.txn(enqueueTxn(key, value, lease), call);
     const leader = { name, key, rev: createRevisionOf(found, header), lease };
     const existing = found.succeeded ? undefined : found.responses[0]?.responseRange?.kvs[0];
-    let isValueSet = existing === undefined || hasValue(plain(existing), value);
+    let isValueSet = existing === undefined || hasValue(decodedKeyValue(existing), value);
     try {
       if (!isValueSet) await this.#proclaim(leader, value, call);
       isValueSet = true;
       await queue.waitDeletes(prefix, leader.rev - 1, call);
     } catch (error) {
-      if (!isValueSet || isOver(error)) await this.#giveUp(leader, call);
+      if (!isValueSet || isCancellation(error)) await this.#giveUp(leader, call);
       throw error;
     }
     return { header, leader };

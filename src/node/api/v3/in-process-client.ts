@@ -7,10 +7,10 @@ import type { MethodMetrics } from "../../../wire/grpc/metrics.ts";
 import type { Methods, MethodType } from "../../../wire/grpc/service.ts";
 import { Code, RpcError } from "../../../wire/proto/rpc-error.ts";
 import type { RpcMethod } from "../../../wire/proto/rpc-method.ts";
-import { CallPlaces } from "./gateway/call-places.ts";
+import { CallLimiter } from "./gateway/call-limiter.ts";
 import { GatewayCall } from "./gateway/gateway-call.ts";
 
-export interface CallsOptions {
+export interface InProcessClientOptions {
   readonly methods: Methods;
   readonly metrics: (path: string, type: MethodType) => MethodMetrics;
 }
@@ -26,13 +26,13 @@ export interface Credentials {
   readonly remoteAddress: string;
 }
 
-const places = new CallPlaces(CALLS_MAX);
+const limiter = new CallLimiter(CALLS_MAX);
 
-export class OwnCalls {
-  readonly #options: CallsOptions;
+export class InProcessClient {
+  readonly #options: InProcessClientOptions;
   readonly #credentials: Credentials;
 
-  constructor(options: CallsOptions, credentials: Credentials) {
+  constructor(options: InProcessClientOptions, credentials: Credentials) {
     this.#options = options;
     this.#credentials = credentials;
   }
@@ -49,7 +49,7 @@ export class OwnCalls {
     const metadata = new Map(token === undefined ? [] : [["token", [token]]]);
     const metrics = this.#options.metrics(path, "unary");
     const call = new GatewayCall(
-      { path, metadata, remoteAddress, commonName, timeoutMs: 0, metrics, places },
+      { path, metadata, remoteAddress, commonName, timeoutMs: 0, metrics, limiter },
       () => undefined,
     );
     await new Promise<void>((resolve) => {
@@ -59,10 +59,10 @@ export class OwnCalls {
     try {
       const response = await method.answer(message, call);
       metrics.sent(response.length);
-      call.over(Code.ok);
+      call.finish(Code.ok);
       return decodeResponse(response);
     } catch (error) {
-      call.over(error instanceof RpcError ? error.code : Code.internal);
+      call.finish(error instanceof RpcError ? error.code : Code.internal);
       throw error;
     }
   }

@@ -8,14 +8,14 @@ import type { ServerStream } from "../../../wire/grpc/service.ts";
 import { statusOfError } from "../../../wire/grpc/status-of-error.ts";
 import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
-import type { Headers } from "./headers.ts";
 import type { OpenStream } from "./open-streams.ts";
+import type { ResponseHeaders } from "./response-headers.ts";
 
 /** The stream is paused while this many requests are unanswered. */
 const WAITING_MAX = 256;
 
 export interface KeepAliveOptions {
-  readonly headers: Headers;
+  readonly headers: ResponseHeaders;
   readonly logger: Logger;
   /** Resolves to the new TTL in seconds, or rejects with an RpcError. */
   readonly renew: (lease: bigint) => Promise<number>;

@@ -27,7 +27,7 @@ import {
   isReadOnlyTxn,
 } from "../../state/mvcc/txn-check.ts";
 import { checkProposal } from "../../state/permissions.ts";
-import type { Callers } from "./authenticator.ts";
+import type { Authenticator } from "./authenticator.ts";
 import { decodeBoundedTxn } from "./bounded-txn.ts";
 import { COMPARES_TOO_MANY_KEYS, comparesTooManyKeys } from "./compare-limit.ts";
 import type { DatabasePort, V3NodePort } from "./node-port.ts";
@@ -41,7 +41,7 @@ const LONG_RANGES_MAX = 4;
 export interface KvOptions {
   readonly node: V3NodePort;
   readonly database: DatabasePort;
-  readonly callers: Callers;
+  readonly authenticator: Authenticator;
   readonly proposer: Proposer;
   /** `--max-txn-ops`. */
   readonly maxTxnOps: number;
@@ -51,7 +51,7 @@ export interface KvOptions {
 export class Kv {
   readonly #node: V3NodePort;
   readonly #database: DatabasePort;
-  readonly #callers: Callers;
+  readonly #authenticator: Authenticator;
   readonly #proposer: Proposer;
   readonly #maxTxnOps: number;
   /** Spreads long ranges over turns of the event loop, so that a small request does not wait for all of them. */
@@ -60,10 +60,10 @@ export class Kv {
   /** Each of these reads a waiting long range again from its start. */
   readonly #waitingRanges: (() => void)[] = [];
 
-  constructor({ node, database, callers, proposer, maxTxnOps }: KvOptions) {
+  constructor({ node, database, authenticator, proposer, maxTxnOps }: KvOptions) {
     this.#node = node;
     this.#database = database;
-    this.#callers = callers;
+    this.#authenticator = authenticator;
     this.#proposer = proposer;
     this.#maxTxnOps = maxTxnOps;
   }
@@ -93,7 +93,7 @@ export class Kv {
     checkTxn(request, this.#maxTxnOps);
     if (comparesTooManyKeys(this.#node.machine.kv, request)) {
       // Permissions are checked first, because the refusal reveals how many keys a range has.
-      return andThen(this.#callers.of(call), (caller) => {
+      return andThen(this.#authenticator.callerOf(call), (caller) => {
         checkProposal(this.#node.machine, caller, { kind: "txn", request });
         throw COMPARES_TOO_MANY_KEYS;
       });
@@ -113,7 +113,7 @@ export class Kv {
   /** Runs a read once its caller is known and the client has room for the response. */
   #read<T>(call: Call, read: (caller: Caller) => T | Promise<T>): T | Promise<T> {
     const { flow } = call;
-    return andThen(this.#callers.of(call), (caller) =>
+    return andThen(this.#authenticator.callerOf(call), (caller) =>
       flow === undefined ? read(caller) : flow.whenRoom(() => read(caller)),
     );
   }

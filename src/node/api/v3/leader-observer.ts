@@ -6,26 +6,26 @@ import type { LeaderResponse } from "../../../wire/proto/gen/election.ts";
 import type { KeyValue } from "../../../wire/proto/gen/kv.ts";
 import { RpcError } from "../../../wire/proto/rpc-error.ts";
 import { needsLeader } from "./call-checks.ts";
-import type { Headers } from "./headers.ts";
-import { endOf, firstCreated, isPut, type OwnClient, plain } from "./lock-queue.ts";
+import { decodedKeyValue, endOf, firstCreated, isPut, type LockQueue } from "./lock-queue.ts";
 import type { OpenStream, OpenStreams } from "./open-streams.ts";
-import type { EventPull } from "./watch-iterator.ts";
+import type { ResponseHeaders } from "./response-headers.ts";
+import type { WatchIterator } from "./watch-iterator.ts";
 
-export class Observation implements OpenStream {
+export class LeaderObserver implements OpenStream {
   readonly #prefix: string;
   readonly #stream: ServerStream<never, LeaderResponse>;
-  readonly #queue: OwnClient;
-  readonly #headers: Headers;
+  readonly #queue: LockQueue;
+  readonly #headers: ResponseHeaders;
   readonly #streams: OpenStreams;
   #drained: (() => void) | undefined = undefined;
-  #iterator: EventPull | undefined = undefined;
+  #iterator: WatchIterator | undefined = undefined;
   #isClosed = false;
 
   constructor(
     prefix: string,
     stream: ServerStream<never, LeaderResponse>,
-    queue: OwnClient,
-    headers: Headers,
+    queue: LockQueue,
+    headers: ResponseHeaders,
     streams: OpenStreams,
   ) {
     this.#prefix = prefix;
@@ -75,7 +75,7 @@ export class Observation implements OpenStream {
         const { revision, events } = await iterator.next();
         for (const event of events) {
           if (!isPut(event) || event.kv === undefined) return;
-          await this.#send(revision, plain(event.kv));
+          await this.#send(revision, decodedKeyValue(event.kv));
         }
       }
     } finally {
@@ -89,7 +89,7 @@ export class Observation implements OpenStream {
     try {
       for (;;) {
         const put = (await iterator.next()).events.find(isPut);
-        if (put?.kv !== undefined) return plain(put.kv);
+        if (put?.kv !== undefined) return decodedKeyValue(put.kv);
       }
     } finally {
       iterator.close();
@@ -97,7 +97,7 @@ export class Observation implements OpenStream {
   }
 
   /** The caller must close the iterator. */
-  #watch(range: Parameters<OwnClient["watch"]>[0]): EventPull {
+  #watch(range: Parameters<LockQueue["watch"]>[0]): WatchIterator {
     this.#iterator = this.#queue.watch(range, this.#stream.call);
     return this.#iterator;
   }

@@ -16,20 +16,20 @@ import type {
 import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
 import type { Caller } from "../../state/auth/caller.ts";
 import { checkRenewal } from "../../state/permissions.ts";
-import type { Callers } from "./authenticator.ts";
+import type { Authenticator } from "./authenticator.ts";
 import { needsLeader } from "./call-checks.ts";
-import type { Headers } from "./headers.ts";
 import { KeepAliveStream } from "./keep-alive-stream.ts";
 import type { LeasePort, V3NodePort } from "./node-port.ts";
 import type { OpenStreams } from "./open-streams.ts";
 import type { Proposer } from "./proposer.ts";
+import type { ResponseHeaders } from "./response-headers.ts";
 
 export interface LeasesOptions {
   readonly node: V3NodePort;
   readonly leasePort: LeasePort;
-  readonly callers: Callers;
+  readonly authenticator: Authenticator;
   readonly proposer: Proposer;
-  readonly headers: Headers;
+  readonly headers: ResponseHeaders;
   readonly streams: OpenStreams;
   readonly logger: Logger;
 }
@@ -92,15 +92,15 @@ export class Leases {
   }
 
   async #renewAs(id: bigint, call: Call): Promise<number> {
-    const { node, callers } = this.#options;
-    checkRenewal(node.machine, await callers.of(call), id);
+    const { node, authenticator } = this.#options;
+    checkRenewal(node.machine, await authenticator.callerOf(call), id);
     return this.#options.leasePort.leaseKeepAlive(id);
   }
 
   /** @throws RpcError userEmpty, invalidAuthToken */
   async #userOf(call: Call): Promise<Caller> {
-    const { node, callers } = this.#options;
-    const caller = await callers.of(call);
+    const { node, authenticator } = this.#options;
+    const caller = await authenticator.callerOf(call);
     node.machine.auth.checkUser(caller);
     return caller;
   }

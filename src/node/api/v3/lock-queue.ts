@@ -26,12 +26,12 @@ import {
 } from "../../../wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import type { Encoded } from "../../../wire/proto/wire.ts";
-import type { Headers } from "./headers.ts";
 import type { Kv } from "./kv.ts";
 import type { Leases } from "./lease.ts";
 import type { LeasePort, V3NodePort } from "./node-port.ts";
 import type { OpenStreams } from "./open-streams.ts";
-import { EventPull } from "./watch-iterator.ts";
+import type { ResponseHeaders } from "./response-headers.ts";
+import { WatchIterator } from "./watch-iterator.ts";
 
 /** The TTL in seconds of the lease that is granted if the caller does not supply one. */
 const SESSION_TTL = 60;
@@ -43,7 +43,7 @@ export interface LockQueueOptions {
   readonly leasePort: LeasePort;
   readonly kv: Kv;
   readonly leases: Leases;
-  readonly headers: Headers;
+  readonly headers: ResponseHeaders;
   readonly streams: OpenStreams;
   readonly logger: Logger;
 }
@@ -54,7 +54,7 @@ export interface WithHeader<T> {
   readonly found: T;
 }
 
-export class OwnClient {
+export class LockQueue {
   readonly #options: LockQueueOptions;
 
   constructor(options: LockQueueOptions) {
@@ -65,7 +65,7 @@ export class OwnClient {
   async first(request: RangeRequest, call: Call): Promise<WithHeader<KeyValue | undefined>> {
     const { kv, headers } = this.#options;
     const { header, kvs } = await withoutCode(async () => kv.range(request, call, (found) => found));
-    return { header: headers.filled(header), found: kvs[0] && plain(kvs[0]) };
+    return { header: headers.filled(header), found: kvs[0] && decodedKeyValue(kvs[0]) };
   }
 
   async txn(request: TxnRequest, call: Call): Promise<WithHeader<TxnResponse>> {
@@ -116,13 +116,13 @@ export class OwnClient {
   }
 
   /** The caller must close the iterator. */
-  watch(range: ConstructorParameters<typeof EventPull>[3], call: Call): EventPull {
-    return new EventPull(this.#options.node, this.#options.streams, call, range);
+  watch(range: ConstructorParameters<typeof WatchIterator>[3], call: Call): WatchIterator {
+    return new WatchIterator(this.#options.node, this.#options.streams, call, range);
   }
 }
 
 /** Builds a transaction that creates the key, or reads it if it exists. Both branches then read `also`. */
-export function candidacy(
+export function enqueueTxn(
   key: Uint8Array,
   value: Uint8Array,
   lease: bigint,
@@ -134,13 +134,13 @@ export function candidacy(
   return { ...ifCreatedAt(key, 0, put), success: [put, ...others], failure: [get, ...others] };
 }
 
-/** Returns the create revision of the key from the response to `candidacy`. */
+/** Returns the create revision of the key from the response to `enqueueTxn`. */
 export function createRevisionOf(
   { succeeded, responses }: TxnResponse,
   { revision }: ResponseHeader,
 ): number {
   const existing = responses[0]?.responseRange?.kvs[0];
-  return succeeded || existing === undefined ? revision : plain(existing).createRevision;
+  return succeeded || existing === undefined ? revision : decodedKeyValue(existing).createRevision;
 }
 
 /** Builds a transaction that runs `op` if the key has this create revision. Revision 0 matches a missing key. */
@@ -179,7 +179,7 @@ function ofPrefix(prefix: string): { readonly key: Uint8Array; readonly rangeEnd
   return { key: bytesOfLatin1(prefix), rangeEnd: bytesOfLatin1(endOf(prefix)) };
 }
 
-export function plain(kv: KeyValue | Encoded): KeyValue {
+export function decodedKeyValue(kv: KeyValue | Encoded): KeyValue {
   return "encoded" in kv ? decodeKeyValue(kv.encoded) : kv;
 }
 
@@ -195,12 +195,12 @@ async function withoutCode<T>(run: () => Promise<T>): Promise<T> {
   try {
     return await run();
   } catch (error) {
-    if (!(error instanceof RpcError) || isOver(error) || error === RPC_ERRORS.stopped) throw error;
+    if (!(error instanceof RpcError) || isCancellation(error) || error === RPC_ERRORS.stopped) throw error;
     throw new RpcError(Code.unknown, error.message);
   }
 }
 
 /** Whether the call was cancelled or exceeded its deadline. */
-export function isOver(error: unknown): boolean {
+export function isCancellation(error: unknown): boolean {
   return error instanceof RpcError && (error.code === Code.canceled || error.code === Code.deadlineExceeded);
 }

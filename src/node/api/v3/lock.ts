@@ -11,12 +11,12 @@ import type {
 import { newRangeRequest } from "../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import { EMPTY_BYTES } from "../../../wire/proto/wire.ts";
-import { candidacy, createRevisionOf, firstCreated, type OwnClient, plain } from "./lock-queue.ts";
+import { createRevisionOf, decodedKeyValue, enqueueTxn, firstCreated, type LockQueue } from "./lock-queue.ts";
 
 export class Lock {
-  readonly #queue: OwnClient;
+  readonly #queue: LockQueue;
 
-  constructor(queue: OwnClient) {
+  constructor(queue: LockQueue) {
     this.#queue = queue;
   }
 
@@ -31,10 +31,13 @@ export class Lock {
   async #lockBy(prefix: string, lease: bigint, call: Call): Promise<LockResponse> {
     const queue = this.#queue;
     const key = bytesOfLatin1(`${prefix}${lease.toString(16)}`);
-    const { header, found } = await queue.txn(candidacy(key, EMPTY_BYTES, lease, firstCreated(prefix)), call);
+    const { header, found } = await queue.txn(
+      enqueueTxn(key, EMPTY_BYTES, lease, firstCreated(prefix)),
+      call,
+    );
     const revision = createRevisionOf(found, header);
     const owner = found.responses[1]?.responseRange?.kvs[0];
-    if (owner === undefined || plain(owner).createRevision === revision) return { header, key };
+    if (owner === undefined || decodedKeyValue(owner).createRevision === revision) return { header, key };
     try {
       await queue.waitDeletes(prefix, revision - 1, call);
       const own = await queue.first(newRangeRequest({ key }), call);

@@ -21,18 +21,18 @@ import {
   type StatusResponse,
 } from "../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
-import type { Headers } from "./headers.ts";
 import type { V3Ports } from "./node-port.ts";
 import type { OpenStreams } from "./open-streams.ts";
 import type { Proposer } from "./proposer.ts";
-import type { Admins } from "./root-only.ts";
+import type { ResponseHeaders } from "./response-headers.ts";
+import type { RootOnly } from "./root-only.ts";
 import { sendSnapshot } from "./snapshot-stream.ts";
 import type { Durations } from "./v3-metrics.ts";
 
 export interface MaintenanceOptions extends Pick<V3Ports, "node" | "database" | "leadership" | "downgrades"> {
   readonly proposer: Proposer;
-  readonly admins: Admins;
-  readonly headers: Headers;
+  readonly rootOnly: RootOnly;
+  readonly headers: ResponseHeaders;
   readonly streams: OpenStreams;
   readonly durations: Durations;
   readonly logger: Logger;
@@ -74,8 +74,8 @@ export class Maintenance {
   }
 
   async defragment(call: Call): Promise<DefragmentResponse> {
-    const { database, admins, durations, logger } = this.#options;
-    await admins.checkForMaintenance(call);
+    const { database, rootOnly, durations, logger } = this.#options;
+    await rootOnly.checkForMaintenance(call);
     logger.info("starting defragment");
     await measured(durations.defragment, () => database.defragment());
     logger.info("finished defragment");
@@ -83,37 +83,37 @@ export class Maintenance {
   }
 
   async hash(call: Call): Promise<HashResponse> {
-    const { database, admins, headers, durations } = this.#options;
-    await admins.checkForMaintenance(call);
+    const { database, rootOnly, headers, durations } = this.#options;
+    await rootOnly.checkForMaintenance(call);
     const hash = await measured(durations.hash, () => database.hash(call.signal));
     return { header: headers.filled(), hash };
   }
 
   async hashKv({ revision }: HashKVRequest, call: Call): Promise<HashKVResponse> {
-    const { database, admins, headers, durations } = this.#options;
-    await admins.checkForMaintenance(call);
+    const { database, rootOnly, headers, durations } = this.#options;
+    await rootOnly.checkForMaintenance(call);
     const hashed = await measured(durations.hashKv, () => database.hashKv(revision, call.signal));
     const { hash, compactRevision, revision: current } = hashed;
     return { header: headers.at(current), hash, compactRevision };
   }
 
   snapshot(stream: ServerStream<never, SnapshotResponse>): void {
-    const { database, admins, streams, durations, logger } = this.#options;
-    const mayRead = (): Promise<void> => admins.checkForMaintenance(stream.call);
+    const { database, rootOnly, streams, durations, logger } = this.#options;
+    const mayRead = (): Promise<void> => rootOnly.checkForMaintenance(stream.call);
     void measured(durations.snapshot, () => sendSnapshot({ database, stream, streams, mayRead, logger }));
   }
 
   async moveLeader({ targetId }: MoveLeaderRequest, call: Call): Promise<MoveLeaderResponse> {
-    const { node, leadership, admins } = this.#options;
-    await admins.check(call);
+    const { node, leadership, rootOnly } = this.#options;
+    await rootOnly.check(call);
     if (!node.isLeader) throw RPC_ERRORS.notLeader;
     await leadership.transferLeadership(targetId, call.signal);
     return { header: undefined };
   }
 
   async downgrade({ action, version }: DowngradeRequest, call: Call): Promise<DowngradeResponse> {
-    const { downgrades, admins, headers } = this.#options;
-    await admins.check(call);
+    const { downgrades, rootOnly, headers } = this.#options;
+    await rootOnly.check(call);
     const clusterVersion = await downgrades.downgrade(action, version);
     return { header: headers.filled(), version: clusterVersion };
   }

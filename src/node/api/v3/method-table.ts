@@ -8,7 +8,7 @@ import {
   unary,
 } from "../../../wire/grpc/service.ts";
 import type { RpcMethod, RpcType } from "../../../wire/proto/rpc-method.ts";
-import type { Gate } from "./call-checks.ts";
+import type { CallChecks } from "./call-checks.ts";
 
 /** The part of a generated method that a server needs. */
 export type ServerMethod<Request, Response, Type extends RpcType = "unary"> = Pick<
@@ -18,9 +18,9 @@ export type ServerMethod<Request, Response, Type extends RpcType = "unary"> = Pi
 
 export class MethodTable {
   readonly methods: Map<string, Method> = new Map();
-  readonly #checks: Gate;
+  readonly #checks: CallChecks;
 
-  constructor(checks: Gate) {
+  constructor(checks: CallChecks) {
     this.#checks = checks;
   }
 

@@ -7,7 +7,6 @@ import type { V3Kind, V3Requests, V3Responses } from "../../../wire/proto/v3-req
 import type { Auth } from "./auth.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Election } from "./election.ts";
-import type { Headers } from "./headers.ts";
 import type { Health } from "./health.ts";
 import type { Kv } from "./kv.ts";
 import type { Leases } from "./lease.ts";
@@ -15,6 +14,7 @@ import type { Lock } from "./lock.ts";
 import type { Maintenance } from "./maintenance.ts";
 import type { MethodTable, ServerMethod } from "./method-table.ts";
 import type { Proposer } from "./proposer.ts";
+import type { ResponseHeaders } from "./response-headers.ts";
 import type { WatchService } from "./watch.ts";
 
 export interface Services {
@@ -28,7 +28,7 @@ export interface Services {
   readonly locks: Lock;
   readonly elections: Election;
   readonly health: Health;
-  readonly headers: Headers;
+  readonly headers: ResponseHeaders;
 }
 
 interface HasHeader {

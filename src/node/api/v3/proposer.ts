@@ -11,16 +11,16 @@ import type { V3Kind, V3Requests, V3Responses } from "../../../wire/proto/v3-req
 import { type Caller, NOBODY } from "../../state/auth/caller.ts";
 import type { V3Command } from "../../state/command.ts";
 import { checkProposal, isBeyondApplied } from "../../state/permissions.ts";
-import type { Callers } from "./authenticator.ts";
+import type { Authenticator } from "./authenticator.ts";
 import type { V3NodePort } from "./node-port.ts";
 
 export class Proposer {
   readonly #node: V3NodePort;
-  readonly #callers: Callers;
+  readonly #authenticator: Authenticator;
 
-  constructor(node: V3NodePort, callers: Callers) {
+  constructor(node: V3NodePort, authenticator: Authenticator) {
     this.#node = node;
-    this.#callers = callers;
+    this.#authenticator = authenticator;
   }
 
   /** @throws RpcError, synchronously or as a rejection. */
@@ -41,12 +41,12 @@ export class Proposer {
     request: V3Requests[K],
     call: Call,
   ): Promise<V3Responses[K]> {
-    let caller = await this.#callers.of(call);
+    let caller = await this.#authenticator.callerOf(call);
     const isChecked = !isBeyondApplied(command) && passes(() => this.#check(command, caller));
     if (!isChecked) {
       // This member may lag, and must not miss permissions that were just granted or revoked.
       await this.#catchUp();
-      caller = await this.#callers.of(call);
+      caller = await this.#authenticator.callerOf(call);
       this.#check(command, caller);
     }
     return this.#node.propose(kind, request, caller === NOBODY ? undefined : caller);

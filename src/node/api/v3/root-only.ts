@@ -3,22 +3,22 @@
 import type { Call } from "../../../wire/grpc/service.ts";
 import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import type { Caller } from "../../state/auth/caller.ts";
-import type { Callers } from "./authenticator.ts";
+import type { Authenticator } from "./authenticator.ts";
 import type { V3NodePort } from "./node-port.ts";
 
-export class Admins {
+export class RootOnly {
   readonly #node: V3NodePort;
-  readonly #callers: Callers;
+  readonly #authenticator: Authenticator;
 
-  constructor(node: V3NodePort, callers: Callers) {
+  constructor(node: V3NodePort, authenticator: Authenticator) {
     this.#node = node;
-    this.#callers = callers;
+    this.#authenticator = authenticator;
   }
 
   /** Passes if auth is disabled. @throws RpcError userEmpty, userNotFound, permissionDenied, invalidAuthToken */
   async check(call: Call): Promise<void> {
     if (!this.#node.machine.auth.isEnabled) return;
-    const caller: Caller = await this.#callers.of(call);
+    const caller: Caller = await this.#authenticator.callerOf(call);
     this.#node.machine.auth.checkAdmin(caller);
   }
 

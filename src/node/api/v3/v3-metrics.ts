@@ -4,7 +4,7 @@
  * `server/mvcc/backend/metrics.go`.
  */
 import { exponentialBuckets, Histogram, type Registry } from "../../../lib/prom-client.ts";
-import { computedCounters, computedGauges, registerTallies } from "../computed-metrics.ts";
+import { computedCounters, computedGauges, registerPlainHistograms } from "../computed-metrics.ts";
 import type { DatabasePort, V3NodePort } from "./node-port.ts";
 
 export interface MetricSources {
@@ -58,10 +58,10 @@ export function registerDurations(registry: Registry): Durations {
 export function registerV3Metrics(registry: Registry, sources: MetricSources): void {
   registerGauges(registry, sources);
   registerCounters(registry, sources);
-  registerTallies(registry, {
+  registerPlainHistograms(registry, {
     name: "etcd_debugging_lease_ttl_total",
     help: "Bucketed histogram of lease TTLs.",
-    tallies: () => [{ labels: {}, tally: sources.node.machine.lessor.ttls }],
+    histograms: () => [{ labels: {}, histogram: sources.node.machine.lessor.ttls }],
   });
 }
 

@@ -9,13 +9,13 @@ import type { Watch, WatchBatch, WatchReceiver } from "../../state/mvcc/watch-hu
 import type { V3NodePort } from "./node-port.ts";
 import type { OpenStream, OpenStreams } from "./open-streams.ts";
 
-export interface PulledEvents {
+export interface EventBatch {
   /** The store's revision when the events were delivered. */
   readonly revision: number;
   readonly events: readonly Event[];
 }
 
-export class EventPull implements WatchReceiver, OpenStream {
+export class WatchIterator implements WatchReceiver, OpenStream {
   readonly #node: V3NodePort;
   readonly #streams: OpenStreams;
   readonly #call: Call;
@@ -62,7 +62,7 @@ export class EventPull implements WatchReceiver, OpenStream {
   }
 
   /** @throws RpcError if the watch has ended. */
-  async next(): Promise<PulledEvents> {
+  async next(): Promise<EventBatch> {
     while (this.#batch === undefined) {
       if (this.#error !== undefined) throw this.#error;
       await new Promise<void>((resolve) => {

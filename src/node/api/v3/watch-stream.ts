@@ -18,21 +18,21 @@ import {
 import { RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
 import type { Caller } from "../../state/auth/caller.ts";
 import type { Watch, WatchBatch, WatchReceiver } from "../../state/mvcc/watch-hub.ts";
-import type { Callers } from "./authenticator.ts";
+import type { Authenticator } from "./authenticator.ts";
 import { goErrorText } from "./go-error-text.ts";
-import type { Headers } from "./headers.ts";
 import type { V3NodePort } from "./node-port.ts";
 import type { OpenStream } from "./open-streams.ts";
+import type { ResponseHeaders } from "./response-headers.ts";
 import {
-  canceledAnswer,
-  compactedAnswer,
-  createdAnswer,
-  eventsAnswer,
+  canceledResponse,
+  compactedResponse,
+  createdResponse,
   eventsFragments,
+  eventsResponse,
   NO_WATCH_ID,
-  progressAnswer,
-  refusedAnswer,
-} from "./watch-answers.ts";
+  progressResponse,
+  refusedResponse,
+} from "./watch-responses.ts";
 
 /** The watch id that asks the server to assign one. */
 const AUTO_ID = 0;
@@ -55,8 +55,8 @@ const REPORTED_ERRORS: readonly RpcError[] = [
 
 export interface WatchStreamOptions {
   readonly node: V3NodePort;
-  readonly callers: Callers;
-  readonly headers: Headers;
+  readonly authenticator: Authenticator;
+  readonly headers: ResponseHeaders;
   readonly logger: Logger;
   /** The interval between progress notifications, for watches that request them. */
   readonly progressMs: number;
@@ -134,7 +134,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
     if (open.isFragmented) {
       for (const part of eventsFragments(header, open.id, batch, this.#options.fragmentBytes))
         this.#send(part);
-    } else this.#send(eventsAnswer(header, open.id, batch));
+    } else this.#send(eventsResponse(header, open.id, batch));
     if (open.isQuiet !== undefined) open.isQuiet = false;
     this.#options.onEvents(batch.events.length);
   }
@@ -143,7 +143,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
     const open = this.#byWatch.get(watch);
     if (open === undefined) return;
     open.isCompacted = true;
-    this.#send(compactedAnswer(this.#options.headers.at(0), open.id, compactRevision));
+    this.#send(compactedResponse(this.#options.headers.at(0), open.id, compactRevision));
   }
 
   fail(error: RpcError): void {
@@ -159,11 +159,11 @@ export class WatchStream implements WatchReceiver, OpenStream {
 
   #create(request: WatchCreateRequest): void {
     if (request.startRevision < 0) {
-      this.#send(refusedAnswer(this.#options.headers.filled(), RPC_ERRORS.compacted.message));
+      this.#send(refusedResponse(this.#options.headers.filled(), RPC_ERRORS.compacted.message));
       return;
     }
     try {
-      const caller = this.#options.callers.of(this.#stream.call);
+      const caller = this.#options.authenticator.callerOf(this.#stream.call);
       if (caller instanceof Promise) this.#createLater(request, caller);
       else this.#createAs(request, caller);
     } catch (error) {
@@ -199,9 +199,9 @@ export class WatchStream implements WatchReceiver, OpenStream {
     }
     const range = { key: latin1Of(key), rangeEnd: latin1Of(request.rangeEnd) };
     if (range.rangeEnd !== "" && range.rangeEnd !== "\0" && range.rangeEnd <= range.key)
-      this.#send(refusedAnswer(headers.filled(), EMPTY_RANGE));
+      this.#send(refusedResponse(headers.filled(), EMPTY_RANGE));
     else if (request.watchId !== AUTO_ID && this.#byId.has(request.watchId))
-      this.#send(refusedAnswer(headers.filled(), DUPLICATE_ID));
+      this.#send(refusedResponse(headers.filled(), DUPLICATE_ID));
     else this.#open(request, range);
   }
 
@@ -210,7 +210,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
     const { startRevision } = request;
     const bytes = WATCH_BYTES + range.key.length + range.rangeEnd.length;
     if (usage.bytes + bytes > usage.bytesMax && this.#bytes + bytes > FAIR_BYTES) {
-      this.#send(refusedAnswer(headers.filled(), TOO_MANY));
+      this.#send(refusedResponse(headers.filled(), TOO_MANY));
       return;
     }
     this.#count(bytes);
@@ -238,7 +238,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
     this.#byId.set(id, open);
     this.#byWatch.set(watch, open);
     if (request.progressNotify) this.#startTimer();
-    this.#send(createdAnswer(headers.filled(), id));
+    this.#send(createdResponse(headers.filled(), id));
   }
 
   #count(bytes: number): void {
@@ -257,7 +257,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
   #refuse(error: unknown): void {
     if (!(error instanceof RpcError)) throw error;
     const reported = REPORTED_ERRORS.includes(error) ? error : RPC_ERRORS.permissionDenied;
-    this.#send(refusedAnswer(this.#options.headers.filled(), goErrorText(reported)));
+    this.#send(refusedResponse(this.#options.headers.filled(), goErrorText(reported)));
   }
 
   /** An unknown id gets no response. */
@@ -268,14 +268,14 @@ export class WatchStream implements WatchReceiver, OpenStream {
     this.#byId.delete(id);
     this.#byWatch.delete(open.watch);
     if (!open.isCompacted) this.#options.node.watches.cancel(open.watch);
-    this.#send(canceledAnswer(this.#options.headers.filled(), id));
+    this.#send(canceledResponse(this.#options.headers.filled(), id));
   }
 
   /** Sends nothing if any watch lags, because progress promises that all events up to its revision were sent. */
   #sendStreamProgress(): void {
     if (this.#byId.size === 0) return;
     for (const open of this.#byId.values()) if (!this.#isUpToDate(open)) return;
-    this.#send(progressAnswer(this.#options.headers.filled(), NO_WATCH_ID));
+    this.#send(progressResponse(this.#options.headers.filled(), NO_WATCH_ID));
   }
 
   /** Whether the watch has received all its events. A watch that starts at a future revision does not qualify. */
@@ -297,7 +297,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
       if (open.isQuiet === undefined) continue;
       // A slow client still has unread responses and needs no notification.
       if (open.isQuiet && this.#isReading && this.#isUpToDate(open))
-        this.#send(progressAnswer(this.#options.headers.filled(), open.id));
+        this.#send(progressResponse(this.#options.headers.filled(), open.id));
       open.isQuiet = true;
     }
   }

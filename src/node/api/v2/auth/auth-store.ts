@@ -33,18 +33,18 @@ import {
 const ROOT_PATH = "/2";
 
 /** The v2 store rejected a request for an auth record. */
-export class TreeRefusal extends Error {
+export class StoreRefusal extends Error {
   readonly error: V2Error;
   constructor(error: V2Error) {
     super(error.name);
-    this.name = "TreeRefusal";
+    this.name = "StoreRefusal";
     this.error = error;
   }
 }
 
 /**
  * Synchronous methods read this member's applied state. Asynchronous methods go through the log, and may throw
- * AuthRefusal, TreeRefusal or ApiError.
+ * AuthRefusal, StoreRefusal or ApiError.
  */
 export class AuthStore {
   readonly #node: NodePort;
@@ -188,7 +188,7 @@ export class AuthStore {
 
   async #propose(request: Partial<Request> & Pick<Request, "method" | "path">): Promise<Event> {
     const result = await this.#node.propose({ ...EMPTY_REQUEST, ...request });
-    if (result instanceof V2Error) throw new TreeRefusal(result);
+    if (result instanceof V2Error) throw new StoreRefusal(result);
     return result;
   }
 
@@ -248,7 +248,7 @@ function refuseRoot(name: string): void {
 }
 
 function isRefused(error: unknown, name: V2Error["name"]): boolean {
-  return error instanceof TreeRefusal && error.error.name === name;
+  return error instanceof StoreRefusal && error.error.name === name;
 }
 
 function namesIn(event: Event | V2Error): string[] {

@@ -4,22 +4,22 @@ import { goString } from "../../../../lib/go-json.ts";
 import type { Logger } from "../../../../lib/logger.ts";
 import { ApiError } from "../../../replica/api-error.ts";
 import { cleanPath } from "../../../state/v2store/path.ts";
-import {
-  type Answer,
-  emptyAnswer,
-  type Headers,
-  JSON_HEADERS,
-  jsonAnswer,
-  messageError,
-  methodNotAllowed,
-  v2ErrorAnswer,
-} from "../../http/answer.ts";
-import { type Exchange, readJsonBody } from "../../http/exchange.ts";
 import { parseParameters } from "../../http/go-query.ts";
 import type { Json } from "../../http/json-splitter.ts";
+import { type ApiRequest, readJsonBody } from "../../http/request.ts";
+import {
+  type ApiResponse,
+  emptyResponse,
+  type HeaderList,
+  JSON_HEADERS,
+  jsonResponse,
+  messageError,
+  methodNotAllowed,
+  v2ErrorResponse,
+} from "../../http/response.ts";
 import { firstJsonValue } from "../json-value.ts";
-import { type AuthStore, TreeRefusal } from "./auth-store.ts";
-import type { Gate } from "./gate.ts";
+import { type AuthStore, StoreRefusal } from "./auth-store.ts";
+import type { Authorizer } from "./authorizer.ts";
 import {
   AuthRefusal,
   decodeRole,
@@ -32,7 +32,7 @@ import {
 
 export interface AuthRoutesOptions {
   readonly store: AuthStore;
-  readonly gate: Gate;
+  readonly authorizer: Authorizer;
   readonly clusterId: bigint;
   readonly logger: Logger;
 }
@@ -41,96 +41,96 @@ const NAMED_ALLOW = "GET,PUT,DELETE";
 
 export class AuthRoutes {
   readonly #store: AuthStore;
-  readonly #gate: Gate;
-  readonly #clusterHeaders: Headers;
+  readonly #authorizer: Authorizer;
+  readonly #clusterHeaders: HeaderList;
   readonly #logger: Logger;
 
-  constructor({ store, gate, clusterId, logger }: AuthRoutesOptions) {
+  constructor({ store, authorizer, clusterId, logger }: AuthRoutesOptions) {
     this.#store = store;
-    this.#gate = gate;
+    this.#authorizer = authorizer;
     this.#clusterHeaders = ["X-Etcd-Cluster-Id", clusterId.toString(16)];
     this.#logger = logger;
   }
 
   /** Serves the list of users or roles, or a single one. */
-  records(kind: "users" | "roles", exchange: Exchange): Answer | Promise<Answer> {
-    const [name = "", ...deeper] = cleanPath(exchange.path).slice(`/v2/auth/${kind}/`.length).split("/");
+  records(kind: "users" | "roles", request: ApiRequest): ApiResponse | Promise<ApiResponse> {
+    const [name = "", ...deeper] = cleanPath(request.path).slice(`/v2/auth/${kind}/`.length).split("/");
     if (deeper.length > 0) return messageError(400, "Invalid path");
     if (name === "") {
-      if (exchange.method !== "GET") return methodNotAllowed("GET");
-      return this.#asRoot(exchange, () =>
-        kind === "users" ? this.#allUsers(exchange) : this.#allRoles(exchange),
+      if (request.method !== "GET") return methodNotAllowed("GET");
+      return this.#asRoot(request, () =>
+        kind === "users" ? this.#allUsers(request) : this.#allRoles(request),
       );
     }
-    if (!NAMED_ALLOW.split(",").includes(exchange.method)) return methodNotAllowed(NAMED_ALLOW);
-    return this.#asRoot(exchange, () =>
-      kind === "users" ? this.#oneUser(exchange, name) : this.#oneRole(exchange, name),
+    if (!NAMED_ALLOW.split(",").includes(request.method)) return methodNotAllowed(NAMED_ALLOW);
+    return this.#asRoot(request, () =>
+      kind === "users" ? this.#oneUser(request, name) : this.#oneRole(request, name),
     );
   }
 
-  enable(exchange: Exchange): Answer | Promise<Answer> {
-    if (exchange.method === "GET") return this.#ok(`{"enabled":${this.#store.enabled}}`);
-    if (exchange.method !== "PUT" && exchange.method !== "DELETE") return methodNotAllowed(NAMED_ALLOW);
-    return this.#asRoot(exchange, async () => {
+  enable(request: ApiRequest): ApiResponse | Promise<ApiResponse> {
+    if (request.method === "GET") return this.#ok(`{"enabled":${this.#store.enabled}}`);
+    if (request.method !== "PUT" && request.method !== "DELETE") return methodNotAllowed(NAMED_ALLOW);
+    return this.#asRoot(request, async () => {
       // etcd also reads the flag here, and `/v2/stats/store` counts every read.
       void this.#store.enabled;
-      await (exchange.method === "PUT" ? this.#store.enable() : this.#store.disable());
+      await (request.method === "PUT" ? this.#store.enable() : this.#store.disable());
       return this.#done();
     });
   }
 
-  #ok(body: string, status = 200): Answer {
-    return jsonAnswer(status, `${body}\n`, this.#clusterHeaders);
+  #ok(body: string, status = 200): ApiResponse {
+    return jsonResponse(status, `${body}\n`, this.#clusterHeaders);
   }
 
-  #done(): Answer {
-    return emptyAnswer(200, [...this.#clusterHeaders, ...JSON_HEADERS]);
+  #done(): ApiResponse {
+    return emptyResponse(200, [...this.#clusterHeaders, ...JSON_HEADERS]);
   }
 
   /** Runs an action that requires the root role, and converts its errors to responses. */
-  async #asRoot(exchange: Exchange, run: () => Answer | Promise<Answer>): Promise<Answer> {
+  async #asRoot(request: ApiRequest, run: () => ApiResponse | Promise<ApiResponse>): Promise<ApiResponse> {
     try {
-      if (!(await this.#gate.isRoot(exchange))) return messageError(401, "Insufficient credentials");
+      if (!(await this.#authorizer.isRoot(request))) return messageError(401, "Insufficient credentials");
       return await run();
     } catch (error) {
       return this.#failure(error);
     }
   }
 
-  #failure(error: unknown): Answer {
+  #failure(error: unknown): ApiResponse {
     if (error instanceof AuthRefusal) return messageError(error.status, error.message, this.#clusterHeaders);
-    if (error instanceof TreeRefusal) return v2ErrorAnswer(error.error, this.#clusterHeaders);
+    if (error instanceof StoreRefusal) return v2ErrorResponse(error.error, this.#clusterHeaders);
     if (!(error instanceof ApiError) && !(error instanceof RefusedError)) throw error;
     this.#logger.warn("unexpected v2 response error", { "internal-server-error": error.message });
     return messageError(500, "Internal Server Error", this.#clusterHeaders);
   }
 
-  #refuse(message: string): Answer {
+  #refuse(message: string): ApiResponse {
     return messageError(400, message, this.#clusterHeaders);
   }
 
-  async #bodyOf(exchange: Exchange): Promise<Json | undefined> {
-    const body = await readJsonBody(exchange);
+  async #bodyOf(request: ApiRequest): Promise<Json | undefined> {
+    const body = await readJsonBody(request);
     return body === undefined ? undefined : firstJsonValue(body.toString());
   }
 
   /** No parameter is used, but etcd rejects a malformed query. */
-  #checkQuery(exchange: Exchange): void {
-    const { error } = parseParameters(exchange.query);
+  #checkQuery(request: ApiRequest): void {
+    const { error } = parseParameters(request.query);
     if (error !== undefined) throw new RefusedError("bad_query", error);
   }
 
-  #allRoles(exchange: Exchange): Answer {
+  #allRoles(request: ApiRequest): ApiResponse {
     const roles = this.#store.roleNames().map((name) => {
       const role = this.#store.role(name) ?? missingRecord("Role", name);
       return encodeRole(role);
     });
-    this.#checkQuery(exchange);
+    this.#checkQuery(request);
     return this.#ok(`{"roles":[${roles.join(",")}]}`);
   }
 
-  #allUsers(exchange: Exchange): Answer {
-    this.#checkQuery(exchange);
+  #allUsers(request: ApiRequest): ApiResponse {
+    this.#checkQuery(request);
     const users = this.#store.userNames().map((name) => {
       const user = this.#store.user(name) ?? missingRecord("User", name);
       return this.#withRoles(user, "skip");
@@ -149,17 +149,17 @@ export class AuthRoutes {
     return `{"user":${goString(user)}${found.length === 0 ? "" : `,"roles":[${found.join(",")}]`}}`;
   }
 
-  async #oneUser(exchange: Exchange, name: string): Promise<Answer> {
-    if (exchange.method === "GET") {
+  async #oneUser(request: ApiRequest, name: string): Promise<ApiResponse> {
+    if (request.method === "GET") {
       const user = this.#store.user(name) ?? missingRecord("User", name);
-      this.#checkQuery(exchange);
+      this.#checkQuery(request);
       return this.#ok(this.#withRoles(user, "refuse"));
     }
-    if (exchange.method === "DELETE") {
+    if (request.method === "DELETE") {
       await this.#store.deleteUser(name);
       return this.#done();
     }
-    const requested = decodeUser(await this.#bodyOf(exchange));
+    const requested = decodeUser(await this.#bodyOf(request));
     if (requested === undefined) return this.#refuse("Invalid JSON in request body.");
     if (requested.user !== name) return this.#refuse("User JSON name does not match the name in the URL");
     const withoutPassword = (user: User): string => encodeUser({ ...user, password: "" });
@@ -173,16 +173,16 @@ export class AuthRoutes {
     return this.#ok(withoutPassword(user), created ? 201 : 200);
   }
 
-  async #oneRole(exchange: Exchange, name: string): Promise<Answer> {
-    if (exchange.method === "GET") {
+  async #oneRole(request: ApiRequest, name: string): Promise<ApiResponse> {
+    if (request.method === "GET") {
       const role = this.#store.role(name) ?? missingRecord("Role", name);
       return this.#ok(encodeRole(role));
     }
-    if (exchange.method === "DELETE") {
+    if (request.method === "DELETE") {
       await this.#store.deleteRole(name);
       return this.#done();
     }
-    const requested = decodeRole(await this.#bodyOf(exchange));
+    const requested = decodeRole(await this.#bodyOf(request));
     if (requested === undefined) return this.#refuse("Invalid JSON in request body.");
     if (requested.role !== name) return this.#refuse("Role JSON name does not match the name in the URL");
     if (isEmpty(requested.grant) && isEmpty(requested.revoke)) {

@@ -4,7 +4,7 @@ import { timerMs } from "../../../../lib/timer-ms.ts";
 import type { MethodMetrics } from "../../../../wire/grpc/metrics.ts";
 import type { Call } from "../../../../wire/grpc/service.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../../../wire/proto/rpc-error.ts";
-import type { CallPlaces } from "./call-places.ts";
+import type { CallLimiter } from "./call-limiter.ts";
 import type { Metadata } from "./gateway-metadata.ts";
 
 const CANCELED = new RpcError(Code.canceled, "context canceled");
@@ -20,7 +20,7 @@ export interface GatewayCallOptions {
   /** Zero means no timeout. */
   readonly timeoutMs: number;
   readonly metrics: MethodMetrics;
-  readonly places: CallPlaces;
+  readonly limiter: CallLimiter;
 }
 
 export class GatewayCall implements Call {
@@ -30,13 +30,13 @@ export class GatewayCall implements Call {
   readonly commonName: string | undefined;
   readonly metrics: MethodMetrics;
   readonly #metadata: Metadata;
-  readonly #places: CallPlaces;
+  readonly #limiter: CallLimiter;
   readonly #sendError: (error: RpcError) => void;
   readonly #startedAt: number = performance.now();
   readonly #timer: NodeJS.Timeout | undefined;
   readonly #onCancel: ((reason: RpcError) => void)[] = [];
   #run: (() => void) | undefined;
-  #isOver = false;
+  #isFinished = false;
   #cancelReason: RpcError | undefined;
   #aborter: AbortController | undefined;
 
@@ -47,7 +47,7 @@ export class GatewayCall implements Call {
     this.commonName = options.commonName;
     this.metrics = options.metrics;
     this.#metadata = options.metadata;
-    this.#places = options.places;
+    this.#limiter = options.limiter;
     this.#sendError = sendError;
     this.metrics.started();
     if (options.timeoutMs === 0) return;
@@ -83,33 +83,33 @@ export class GatewayCall implements Call {
   /** Calls `run` as soon as the limiter allows it, unless the call has finished by then. */
   start(run: () => void): void {
     this.#run = () => {
-      if (!this.#isOver) run();
+      if (!this.#isFinished) run();
     };
-    this.#places.enter(this.#run);
+    this.#limiter.enter(this.#run);
   }
 
-  get isOver(): boolean {
-    return this.#isOver;
+  get isFinished(): boolean {
+    return this.#isFinished;
   }
 
   /** Records the final status. @returns False if the call had already finished. */
-  over(code: Code): boolean {
-    if (this.#isOver) return false;
-    this.#isOver = true;
+  finish(code: Code): boolean {
+    if (this.#isFinished) return false;
+    this.#isFinished = true;
     clearTimeout(this.#timer);
-    if (this.#run !== undefined) this.#places.leave(this.#run);
+    if (this.#run !== undefined) this.#limiter.leave(this.#run);
     this.metrics.handled(code, (performance.now() - this.#startedAt) / 1000);
     return true;
   }
 
   /** Cancels the call because the client has disconnected. */
-  lost(): void {
-    if (this.over(CANCELED.code)) this.#cancel(CANCELED);
+  disconnect(): void {
+    if (this.finish(CANCELED.code)) this.#cancel(CANCELED);
   }
 
   /** Ends the call with a status that its handler has not chosen, so the handler sees a cancellation. */
   abort(status: RpcError): void {
-    if (!this.over(status.code)) return;
+    if (!this.finish(status.code)) return;
     this.#sendError(status);
     this.#cancel(status);
   }

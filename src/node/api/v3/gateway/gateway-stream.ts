@@ -9,8 +9,8 @@ import type { ServerStream } from "../../../../wire/grpc/service.ts";
 import { statusOfError } from "../../../../wire/grpc/status-of-error.ts";
 import type { MessageDescriptor } from "../../../../wire/proto/descriptor.ts";
 import { Code, RpcError } from "../../../../wire/proto/rpc-error.ts";
-import type { Headers } from "../../http/answer.ts";
 import { JsonError, type JsonSplitter } from "../../http/json-splitter.ts";
+import type { HeaderList } from "../../http/response.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import { httpStatusOf } from "./http-status.ts";
 import { fieldsOfJson, requestSplitter } from "./json-message.ts";
@@ -22,13 +22,13 @@ const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
 /** One WebSocket message can hold millions of requests. After this many, other clients get a turn. */
 const VALUES_PER_TURN = 256;
 
-const RESULT_HEADERS: Headers = [
+const RESULT_HEADERS: HeaderList = [
   "Content-Type",
   "application/json",
   "Grpc-Metadata-Content-Type",
   "application/grpc",
 ];
-const ERROR_HEADERS: Headers = ["Content-Type", "application/json"];
+const ERROR_HEADERS: HeaderList = ["Content-Type", "application/json"];
 
 export interface GatewayStreamOptions extends GatewayCallOptions {
   readonly request: MessageDescriptor;
@@ -38,7 +38,7 @@ export interface GatewayStreamOptions extends GatewayCallOptions {
   /** Called whenever no part of a value is buffered any more. */
   readonly onConsumed: () => void;
   /** Called once, before the first line is written. */
-  readonly sendHead: (status: number, headers: Headers) => void;
+  readonly sendHead: (status: number, headers: HeaderList) => void;
   readonly logger: Logger;
 }
 
@@ -68,7 +68,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     this.#incoming = incoming;
     this.#body = body;
     this.call = new GatewayCall(options, (error) => this.#sendError(error));
-    this.#body.once("close", () => this.call.lost());
+    this.#body.once("close", () => this.call.disconnect());
     this.#body.on("drain", () => this.guard(() => this.#onDrain?.()));
     incoming.pause();
     incoming.on("data", (chunk: Uint8Array) => {
@@ -113,7 +113,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
 
   writeEncoded(message: Uint8Array): boolean {
     const { call } = this;
-    if (call.isOver) return true;
+    if (call.isFinished) return true;
     if (this.#body.writableLength > UNSENT_BYTES_MAX) {
       call.abort(new RpcError(Code.resourceExhausted, "grpc: too much was not read by the client"));
       this.#body.destroy();
@@ -131,13 +131,13 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
   }
 
   end(): void {
-    if (!this.call.over(Code.ok)) return;
+    if (!this.call.finish(Code.ok)) return;
     this.#writeHead(200, []);
     this.#body.end();
   }
 
   fail(error: RpcError): void {
-    if (this.call.over(error.code)) this.#sendError(error);
+    if (this.call.finish(error.code)) this.#sendError(error);
   }
 
   /** Runs part of a handler. An exception aborts the call. */
@@ -155,7 +155,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     this.#body.end(errorChunk(error));
   }
 
-  #writeHead(status: number, headers: Headers): void {
+  #writeHead(status: number, headers: HeaderList): void {
     if (!this.#hasHead) this.#options.sendHead(status, headers);
     this.#hasHead = true;
   }
@@ -164,7 +164,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
   #read(): void {
     if (this.#isReading || this.#onMessage === undefined) return;
     this.#isReading = true;
-    for (let count = 0; !this.#isPaused && !this.call.isOver && this.#rest.length > 0; count += 1) {
+    for (let count = 0; !this.#isPaused && !this.call.isFinished && this.#rest.length > 0; count += 1) {
       if (count === VALUES_PER_TURN) {
         setImmediate(() => {
           this.#isReading = false;
@@ -175,7 +175,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
       this.#readValue();
     }
     this.#isReading = false;
-    if (this.#isPaused || this.call.isOver) return;
+    if (this.#isPaused || this.call.isFinished) return;
     if (!this.#isEnded) this.#incoming.resume();
     else if (this.#pieces.length > 0) {
       this.#deliver(this.#pieces.take());

@@ -16,11 +16,11 @@ import { takeUpgrade } from "../../../../wire/net/upgrade.ts";
 import type { MessageDescriptor } from "../../../../wire/proto/descriptor.ts";
 import { MESSAGES } from "../../../../wire/proto/gen/descriptors.ts";
 import { Code, RpcError } from "../../../../wire/proto/rpc-error.ts";
-import { type Answer, type Headers, jsonAnswer, plainError } from "../../http/answer.ts";
-import { type Incoming, NodeExchange } from "../../http/exchange.ts";
 import { JsonError } from "../../http/json-splitter.ts";
-import { type Outgoing, sendAnswer, writeHead } from "../../http/send.ts";
-import { CallPlaces } from "./call-places.ts";
+import { type Incoming, IncomingRequest } from "../../http/request.ts";
+import { type ApiResponse, type HeaderList, jsonResponse, plainError } from "../../http/response.ts";
+import { type Outgoing, sendResponse, writeHead } from "../../http/send.ts";
+import { CallLimiter } from "./call-limiter.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import { metadataOf } from "./gateway-metadata.ts";
 import { GatewayStream } from "./gateway-stream.ts";
@@ -71,14 +71,14 @@ export class Gateway {
   readonly #options: GatewayOptions;
   readonly #jsonBytesMax: number;
   readonly #webSockets: WebSockets;
-  readonly #places: CallPlaces;
+  readonly #limiter: CallLimiter;
   readonly #routes = new Map<string, Route>();
 
   constructor(options: GatewayOptions) {
     this.#options = options;
     this.#jsonBytesMax = options.receiveBytesMax * JSON_SIZE_FACTOR;
     this.#webSockets = new WebSockets(this.#jsonBytesMax);
-    this.#places = new CallPlaces(options.concurrentStreamsMax);
+    this.#limiter = new CallLimiter(options.concurrentStreamsMax);
     for (const [url, { path, type, requestName, responseName }] of Object.entries(GATEWAY_ROUTES))
       this.#routes.set(url, {
         path,
@@ -93,14 +93,14 @@ export class Gateway {
    * Like etcd, rejects a client whose certificate has a common name, because the gateway would ignore that identity.
    * @param names The common names in the client's certificate chain, leaf first.
    */
-  refuseNames(names: readonly string[]): Answer | undefined {
+  refuseNames(names: readonly string[]): ApiResponse | undefined {
     if (!this.#options.clientCertAuth || !this.#options.isAuthEnabled() || (names[0] ?? "") === "")
       return undefined;
     return plainError(400, NAME_IGNORED);
   }
 
   /** @param path A clean path under `/v3/`. @param extra Headers that are added to every response. */
-  handle(incoming: Incoming, outgoing: Outgoing, path: string, extra: Headers): void {
+  handle(incoming: Incoming, outgoing: Outgoing, path: string, extra: HeaderList): void {
     const route = this.#routes.get(path);
     const upgrade = takeUpgrade(incoming, outgoing);
     if (upgrade !== undefined)
@@ -110,14 +110,14 @@ export class Gateway {
           logBug(this.#options.logger, `WebSocket ${path}`, error);
           upgrade.socket.destroy();
         });
-    else if (route === undefined) sendAnswer(outgoing, plainError(404, "Not Found"), extra);
-    else if (incoming.method !== "POST") sendAnswer(outgoing, plainError(405, "Method Not Allowed"), extra);
+    else if (route === undefined) sendResponse(outgoing, plainError(404, "Not Found"), extra);
+    else if (incoming.method !== "POST") sendResponse(outgoing, plainError(405, "Method Not Allowed"), extra);
     else this.#overHttp(incoming, outgoing, route, extra);
   }
 
-  #overHttp(incoming: Incoming, outgoing: Outgoing, route: Route, extra: Headers): void {
-    const call = callOptionsOf(incoming, incoming.headers, route, this.#places);
-    const refuse = (error: RpcError): void => sendAnswer(outgoing, errorAnswer(error), extra);
+  #overHttp(incoming: Incoming, outgoing: Outgoing, route: Route, extra: HeaderList): void {
+    const call = callOptionsOf(incoming, incoming.headers, route, this.#limiter);
+    const refuse = (error: RpcError): void => sendResponse(outgoing, errorResponse(error), extra);
     if (call instanceof RpcError) {
       refuse(call);
       return;
@@ -141,7 +141,7 @@ export class Gateway {
       send: (body) => sendMessage(outgoing, body, extra),
       onClose: (listener) => outgoing.once("close", listener),
     };
-    new NodeExchange(incoming).readBody(
+    new IncomingRequest(incoming).readBody(
       this.#jsonBytesMax,
       (body) => {
         bodyBytes = body?.length ?? this.#jsonBytesMax;
@@ -168,15 +168,15 @@ export class Gateway {
     callOptions: GatewayCallOptions,
   ): void {
     const call = new GatewayCall(callOptions, refuse);
-    onClose(() => call.lost());
+    onClose(() => call.disconnect());
     const failed = (error: unknown): void => {
       const status = statusOfError(this.#options.logger, call.path, error);
-      if (call.over(status.code)) refuse(status);
+      if (call.finish(status.code)) refuse(status);
     };
     const succeeded = (bytes: Uint8Array): void => {
-      if (call.isOver) return;
+      if (call.isFinished) return;
       const json = messageJson(response.decode(bytes), response);
-      call.over(Code.ok);
+      call.finish(Code.ok);
       call.metrics.sent(bytes.length);
       send(json);
     };
@@ -200,7 +200,7 @@ export class Gateway {
     body: Writable,
     { method, request, response }: Route,
     callOptions: GatewayCallOptions,
-    sendHead: (status: number, headers: Headers) => void,
+    sendHead: (status: number, headers: HeaderList) => void,
   ): void {
     const onConsumed = (): void => Http1Meter.of(socket)?.consumed();
     const opened = new GatewayStream(incoming, body, {
@@ -230,7 +230,7 @@ export class Gateway {
       body.end("Not Found");
       return;
     }
-    const callOptions = callOptionsOf(request, headersOfWebSocket(request.headers), route, this.#places);
+    const callOptions = callOptionsOf(request, headersOfWebSocket(request.headers), route, this.#limiter);
     if (callOptions instanceof RpcError) {
       refuse(callOptions);
       return;
@@ -259,7 +259,7 @@ function callOptionsOf(
   { socket }: Incoming,
   headers: IncomingHttpHeaders,
   { path, metrics }: Route,
-  places: CallPlaces,
+  limiter: CallLimiter,
 ): GatewayCallOptions | RpcError {
   const { "grpc-timeout": timeout = "" } = headers;
   const timeoutMs = timeout === "" ? 0 : parseTimeout(String(timeout));
@@ -272,7 +272,7 @@ function callOptionsOf(
     remoteAddress: remoteAddress === "" ? "" : `${remoteAddress}:${remotePort}`,
     timeoutMs,
     metrics,
-    places,
+    limiter,
   };
 }
 
@@ -294,9 +294,10 @@ function firstValue(
   return fieldsOfJson(end === -1 ? body : body.subarray(0, end), request);
 }
 
-const errorAnswer = (error: RpcError): Answer => jsonAnswer(httpStatusOf(error.code), errorJson(error));
+const errorResponse = (error: RpcError): ApiResponse =>
+  jsonResponse(httpStatusOf(error.code), errorJson(error));
 
-function sendMessage(outgoing: Outgoing, body: string, extra: Headers): void {
+function sendMessage(outgoing: Outgoing, body: string, extra: HeaderList): void {
   writeHead(outgoing, 200, [
     ...extra,
     "Content-Length",

@@ -8,31 +8,31 @@ import { V2_ERRORS, type V2Error } from "../../state/v2store/v2-error.ts";
 import { locationOf, movedPage } from "./go-path.ts";
 
 /** Alternating names and values. */
-export type Headers = readonly string[];
+export type HeaderList = readonly string[];
 
-export interface Answer {
+export interface ApiResponse {
   readonly status: number;
-  readonly headers: Headers;
+  readonly headers: HeaderList;
   /** True if no header contains client input, so that the headers need no validation. */
   readonly isOurs?: boolean;
   readonly body: string;
 }
 
 /** A response that is too long to build at once. */
-export interface LongAnswer {
+export interface LongResponse {
   /** Measures the memory kept for the part that is not written yet. */
   readonly heldBytes?: () => number;
   readonly status: number;
-  readonly headers: Headers;
+  readonly headers: HeaderList;
   /** Pieces are generated only as fast as the client reads them. */
   readonly pieces: Iterator<string, void, void>;
 }
 
 /** A response of unknown length. Its headers are sent immediately. */
-export interface StreamAnswer {
+export interface StreamResponse {
   /** Measures the memory kept for the part that is not written yet. */
   readonly heldBytes?: () => number;
-  readonly headers: Headers;
+  readonly headers: HeaderList;
   /** Called after the headers are sent. @returns A function to call when the response is closed. */
   start(sink: StreamSink): () => void;
 }
@@ -44,34 +44,34 @@ export interface StreamSink {
   onDrained(drained: () => void): void;
 }
 
-export const JSON_HEADERS: Headers = ["Content-Type", "application/json"];
-const TEXT_HEADERS: Headers = ["Content-Type", "text/plain; charset=utf-8"];
-const ERROR_HEADERS: Headers = [...TEXT_HEADERS, "X-Content-Type-Options", "nosniff"];
+export const JSON_HEADERS: HeaderList = ["Content-Type", "application/json"];
+const TEXT_HEADERS: HeaderList = ["Content-Type", "text/plain; charset=utf-8"];
+const ERROR_HEADERS: HeaderList = [...TEXT_HEADERS, "X-Content-Type-Options", "nosniff"];
 
-export function jsonAnswer(status: number, body: string, headers: Headers = []): Answer {
+export function jsonResponse(status: number, body: string, headers: HeaderList = []): ApiResponse {
   return { status, headers: [...headers, ...JSON_HEADERS], body };
 }
 
 /** Uses the content type that Go detects for text when a handler does not set one. */
-export function textAnswer(body: string): Answer {
+export function textResponse(body: string): ApiResponse {
   return { status: 200, headers: TEXT_HEADERS, body };
 }
 
-export function emptyAnswer(status: number, headers: Headers = []): Answer {
+export function emptyResponse(status: number, headers: HeaderList = []): ApiResponse {
   return { status, headers, body: "" };
 }
 
 /** Go's `http.Error`. */
-export function plainError(status: number, text: string, headers: Headers = []): Answer {
+export function plainError(status: number, text: string, headers: HeaderList = []): ApiResponse {
   return { status, headers: [...headers, ...ERROR_HEADERS], body: `${text}\n` };
 }
 
-export function notFound(): Answer {
+export function notFound(): ApiResponse {
   return plainError(404, "404 page not found");
 }
 
 /** Like Go, includes an HTML body only for GET. @param path The decoded target path. */
-export function redirect(method: string, path: string, query: string): Answer {
+export function redirect(method: string, path: string, query: string): ApiResponse {
   const location = locationOf(path, query);
   const isRead = method === "GET" || method === "HEAD";
   return {
@@ -82,17 +82,17 @@ export function redirect(method: string, path: string, query: string): Answer {
 }
 
 /** @param allow The allowed methods, separated by commas. If empty, the header is omitted. */
-export function methodNotAllowed(allow: string, headers: Headers = []): Answer {
+export function methodNotAllowed(allow: string, headers: HeaderList = []): ApiResponse {
   return plainError(405, "Method Not Allowed", allow === "" ? headers : [...headers, "Allow", allow]);
 }
 
 /** etcd's error format outside `/v2/keys`. It has no trailing newline. */
-export function messageError(status: number, message: string, headers: Headers = []): Answer {
-  return jsonAnswer(status, `{"message":${goString(message)}}`, headers);
+export function messageError(status: number, message: string, headers: HeaderList = []): ApiResponse {
+  return jsonResponse(status, `{"message":${goString(message)}}`, headers);
 }
 
 /** etcd's error format for `/v2/keys`. */
-export function v2ErrorAnswer(error: V2Error, headers: Headers = []): Answer {
+export function v2ErrorResponse(error: V2Error, headers: HeaderList = []): ApiResponse {
   return {
     status: V2_ERRORS[error.name].status,
     headers: [...headers, ...JSON_HEADERS, "X-Etcd-Index", String(error.index)],

@@ -12,20 +12,20 @@ import type { WatchBatch } from "../../state/mvcc/watch-hub.ts";
 /** The id in a response for all watches of a stream, or for a watch that was not created. */
 export const NO_WATCH_ID = -1;
 
-export function createdAnswer(header: ResponseHeader, watchId: number): Uint8Array {
+export function createdResponse(header: ResponseHeader, watchId: number): Uint8Array {
   return encodeWatchResponse({ ...WATCH_RESPONSE, header, watchId, created: true });
 }
 
-export function refusedAnswer(header: ResponseHeader, cancelReason: string): Uint8Array {
+export function refusedResponse(header: ResponseHeader, cancelReason: string): Uint8Array {
   const refused = { watchId: NO_WATCH_ID, created: true, canceled: true };
   return encodeWatchResponse({ ...WATCH_RESPONSE, header, ...refused, cancelReason });
 }
 
-export function canceledAnswer(header: ResponseHeader, watchId: number): Uint8Array {
+export function canceledResponse(header: ResponseHeader, watchId: number): Uint8Array {
   return encodeWatchResponse({ ...WATCH_RESPONSE, header, watchId, canceled: true });
 }
 
-export function compactedAnswer(
+export function compactedResponse(
   header: ResponseHeader,
   watchId: number,
   compactRevision: number,
@@ -33,11 +33,11 @@ export function compactedAnswer(
   return encodeWatchResponse({ ...WATCH_RESPONSE, header, watchId, canceled: true, compactRevision });
 }
 
-export function progressAnswer(header: ResponseHeader, watchId: number): Uint8Array {
+export function progressResponse(header: ResponseHeader, watchId: number): Uint8Array {
   return encodeWatchResponse({ ...WATCH_RESPONSE, header, watchId });
 }
 
-export function eventsAnswer(header: ResponseHeader, watchId: number, batch: WatchBatch): Uint8Array {
+export function eventsResponse(header: ResponseHeader, watchId: number, batch: WatchBatch): Uint8Array {
   return withFields(header, watchId, false, [batch.fields]);
 }
 
@@ -51,7 +51,7 @@ export function eventsFragments(
   batch: WatchBatch,
   bytesMax: number,
 ): readonly Uint8Array[] {
-  const whole = eventsAnswer(header, watchId, batch);
+  const whole = eventsResponse(header, watchId, batch);
   if (whole.length < bytesMax || batch.events.length < 2) return [whole];
   const headBytes = withFields(header, watchId, true, []).length;
   const parts: Uint8Array[][] = [];

@@ -2,7 +2,7 @@
 import type { ResponseHeader } from "../../../wire/proto/gen/rpc.ts";
 import type { V3NodePort } from "./node-port.ts";
 
-export class Headers {
+export class ResponseHeaders {
   readonly #node: V3NodePort;
 
   constructor(node: V3NodePort) {

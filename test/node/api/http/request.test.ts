@@ -3,7 +3,7 @@ import { createServer as createPlainServer } from "node:http";
 import { createServer, request } from "node:https";
 import { type AddressInfo, connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { BodyLostError, NodeExchange } from "../../../../src/node/api/http/exchange.ts";
+import { BodyLostError, IncomingRequest } from "../../../../src/node/api/http/request.ts";
 import { HAS_OPENSSL, type Issued, makeAuthority } from "../../../support/certificates.ts";
 
 const filesOf = ({ certFile, keyFile }: Issued): { cert: Buffer; key: Buffer } => ({
@@ -19,7 +19,7 @@ test.runIf(HAS_OPENSSL)(
     const server = createServer(
       { ...filesOf(authority.issue("server")), ca, requestCert: true },
       (incoming, outgoing) => {
-        outgoing.end(JSON.stringify(new NodeExchange(incoming).certificateNames()));
+        outgoing.end(JSON.stringify(new IncomingRequest(incoming).certificateNames()));
       },
     );
     onTestFinished(() => void server.close());
@@ -47,7 +47,7 @@ test("the body of a client that has gone is lost, and not waited for", async () 
   socket.write("PUT / HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nhalf");
   const outcome = new Promise((resolve) => {
     server.on("request", (incoming) => {
-      incoming.once("close", () => new NodeExchange(incoming).readBody(100, resolve, resolve));
+      incoming.once("close", () => new IncomingRequest(incoming).readBody(100, resolve, resolve));
       socket.destroy();
     });
   });

@@ -1,9 +1,9 @@
 /** Who is who: by certificate, by password, as a guest. Passwords on their own are in the transcripts. */
 import { expect, test } from "vitest";
 import { createLogger } from "../../../../../src/lib/logger.ts";
-import type { Exchange } from "../../../../../src/node/api/http/exchange.ts";
+import type { ApiRequest } from "../../../../../src/node/api/http/request.ts";
 import { AuthStore } from "../../../../../src/node/api/v2/auth/auth-store.ts";
-import { Gate } from "../../../../../src/node/api/v2/auth/gate.ts";
+import { Authorizer } from "../../../../../src/node/api/v2/auth/authorizer.ts";
 import { createOneMemberNode } from "../../../../support/one-member-node.ts";
 import { openPasswords } from "../../support/passwords.ts";
 
@@ -15,7 +15,7 @@ const user = (name: string, roles: string[]) =>
 const role = (name: string, permissions: { read: string[]; write: string[] }) =>
   ({ role: name, permissions, grant: undefined, revoke: undefined }) as const;
 
-async function open(clientCertAuth: boolean): Promise<Gate> {
+async function open(clientCertAuth: boolean): Promise<Authorizer> {
   const passwords = openPasswords();
   const store = new AuthStore(createOneMemberNode(), passwords, logger);
   await store.createUser(user("root", []));
@@ -23,10 +23,10 @@ async function open(clientCertAuth: boolean): Promise<Gate> {
   await store.createRole(role("reader", kv(["/a/*"], [])));
   await store.createRole(role("guest", kv(["/open"], [])));
   await store.enable();
-  return new Gate(store, passwords, clientCertAuth, logger);
+  return new Authorizer(store, passwords, clientCertAuth, logger);
 }
 
-function from(names: readonly string[], authorization = "", method = "GET"): Exchange {
+function from(names: readonly string[], authorization = "", method = "GET"): ApiRequest {
   return {
     method,
     path: "/v2/keys",
@@ -40,34 +40,34 @@ function from(names: readonly string[], authorization = "", method = "GET"): Exc
 const basic = (text: string): string => `Basic ${Buffer.from(text).toString("base64")}`;
 
 test("a certificate says who sends no password", async () => {
-  const gate = await open(true);
-  expect(gate.mayAccessKey(from(["bob"]), "/a/b", true)).toBe(true);
-  expect(gate.mayAccessKey(from(["bob"]), "/b", false)).toBe(false);
-  expect(gate.mayAccessKey(from(["bob"], "", "PUT"), "/a/b", false)).toBe(false);
-  expect(gate.mayAccessKey(from(["", "nobody", "root"]), "/b", false)).toBe(true);
-  expect(gate.isRoot(from(["root"]))).toBe(true);
-  expect(gate.isRoot(from(["bob"]))).toBe(false);
-  expect(gate.isRoot(from([]))).toBe(false);
+  const authorizer = await open(true);
+  expect(authorizer.mayAccessKey(from(["bob"]), "/a/b", true)).toBe(true);
+  expect(authorizer.mayAccessKey(from(["bob"]), "/b", false)).toBe(false);
+  expect(authorizer.mayAccessKey(from(["bob"], "", "PUT"), "/a/b", false)).toBe(false);
+  expect(authorizer.mayAccessKey(from(["", "nobody", "root"]), "/b", false)).toBe(true);
+  expect(authorizer.isRoot(from(["root"]))).toBe(true);
+  expect(authorizer.isRoot(from(["bob"]))).toBe(false);
+  expect(authorizer.isRoot(from([]))).toBe(false);
   // Who is nobody is a guest; who sends a password is not asked for a certificate.
-  expect(gate.mayAccessKey(from(["nobody"]), "/open", true)).toBe(true);
-  expect(gate.mayAccessKey(from(["nobody"]), "/a/b", false)).toBe(false);
-  expect(await gate.mayAccessKey(from(["root"], basic("bob:p")), "/b", false)).toBe(false);
-  expect(await gate.isRoot(from(["bob"], basic("root:p")))).toBe(true);
+  expect(authorizer.mayAccessKey(from(["nobody"]), "/open", true)).toBe(true);
+  expect(authorizer.mayAccessKey(from(["nobody"]), "/a/b", false)).toBe(false);
+  expect(await authorizer.mayAccessKey(from(["root"], basic("bob:p")), "/b", false)).toBe(false);
+  expect(await authorizer.isRoot(from(["bob"], basic("root:p")))).toBe(true);
 });
 
 test("without --client-cert-auth a certificate is no name", async () => {
-  const gate = await open(false);
-  expect(gate.mayAccessKey(from(["root"]), "/b", false)).toBe(false);
-  expect(gate.isRoot(from(["root"]))).toBe(false);
+  const authorizer = await open(false);
+  expect(authorizer.mayAccessKey(from(["root"]), "/b", false)).toBe(false);
+  expect(authorizer.isRoot(from(["root"]))).toBe(false);
 });
 
 test("what is no user and password is refused at once", async () => {
-  const gate = await open(true);
+  const authorizer = await open(true);
   for (const header of ["Bearer x", "Basic", "Basic ", "Basic %%%", "Basic Ym9i", basic("nobody:p")]) {
-    expect(gate.mayAccessKey(from(["root"], header), "/open", false)).toBe(false);
-    expect(gate.isRoot(from(["root"], header))).toBe(false);
+    expect(authorizer.mayAccessKey(from(["root"], header), "/open", false)).toBe(false);
+    expect(authorizer.isRoot(from(["root"], header))).toBe(false);
   }
-  expect(await gate.mayAccessKey(from([], basic("bob:wrong")), "/a/b", false)).toBe(false);
-  expect(await gate.mayAccessKey(from([], basic("bob:p")), "/a/b", false)).toBe(true);
+  expect(await authorizer.mayAccessKey(from([], basic("bob:wrong")), "/a/b", false)).toBe(false);
+  expect(await authorizer.mayAccessKey(from([], basic("bob:p")), "/a/b", false)).toBe(true);
   expect(logged.join("")).not.toContain("wrong");
 });

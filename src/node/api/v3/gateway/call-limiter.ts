@@ -2,7 +2,7 @@
  * Limits the number of concurrent calls. Further calls wait in order of arrival. etcd's gateway has the same limit,
  * because all its clients share one gRPC connection with `--max-concurrent-streams`.
  */
-export class CallPlaces {
+export class CallLimiter {
   #free: number;
   readonly #waiting = new Set<() => void>();
 

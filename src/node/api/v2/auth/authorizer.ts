@@ -5,13 +5,13 @@
 import type { Logger } from "../../../../lib/logger.ts";
 import { textOfRaw } from "../../../../lib/raw-text.ts";
 import { throttledLog } from "../../../../lib/throttled-log.ts";
-import type { Exchange } from "../../http/exchange.ts";
+import type { ApiRequest } from "../../http/request.ts";
 import type { Passwords } from "../../passwords.ts";
 import type { AuthStore } from "./auth-store.ts";
 import { GUEST, ROOT, roleAllows, type User } from "./permissions.ts";
 
 /** Decides synchronously unless a password must be hashed. Promises may reject with ApiError tooManyRequests or stopped. */
-export class Gate {
+export class Authorizer {
   readonly #store: AuthStore;
   readonly #passwords: Passwords;
   readonly #clientCertAuth: boolean;
@@ -25,11 +25,11 @@ export class Gate {
   }
 
   /** @param key The requested path after `/v2/keys`. */
-  mayAccessKey(exchange: Exchange, key: string, isRecursive: boolean): boolean | Promise<boolean> {
+  mayAccessKey(request: ApiRequest, key: string, isRecursive: boolean): boolean | Promise<boolean> {
     if (!this.#store.enabled) return true;
-    const isWrite = exchange.method !== "GET" && exchange.method !== "HEAD";
-    const header = exchange.header("authorization");
-    const certified = header === "" && this.#clientCertAuth ? this.#fromCertificate(exchange) : undefined;
+    const isWrite = request.method !== "GET" && request.method !== "HEAD";
+    const header = request.header("authorization");
+    const certified = header === "" && this.#clientCertAuth ? this.#fromCertificate(request) : undefined;
     if (header === "" && certified === undefined) {
       const guest = this.#store.role(GUEST);
       // Like etcd, do not require a guest's pattern to cover the keys below a recursive request.
@@ -50,9 +50,9 @@ export class Gate {
     return user instanceof Promise ? user.then(decide) : decide(user);
   }
 
-  isRoot(exchange: Exchange): boolean | Promise<boolean> {
+  isRoot(request: ApiRequest): boolean | Promise<boolean> {
     if (!this.#store.enabled) return true;
-    const header = exchange.header("authorization");
+    const header = request.header("authorization");
     const decide = (found: User | undefined): boolean => {
       if (found === undefined) return false;
       const isAllowed = found.roles?.includes(ROOT) === true;
@@ -60,13 +60,13 @@ export class Gate {
         this.#warn("a user does not have root role for resource", {
           "root-user": found.user,
           "root-role-name": ROOT,
-          "resource-path": exchange.path,
+          "resource-path": request.path,
         });
       }
       return isAllowed;
     };
     const user =
-      header === "" && this.#clientCertAuth ? this.#fromCertificate(exchange) : this.#fromPassword(header);
+      header === "" && this.#clientCertAuth ? this.#fromCertificate(request) : this.#fromPassword(header);
     return user instanceof Promise ? user.then(decide) : decide(user);
   }
 
@@ -86,8 +86,8 @@ export class Gate {
     return typeof matches === "boolean" ? settle(matches) : matches.then(settle);
   }
 
-  #fromCertificate(exchange: Exchange): User | undefined {
-    for (const name of exchange.certificateNames()) {
+  #fromCertificate(request: ApiRequest): User | undefined {
+    for (const name of request.certificateNames()) {
       const user = name === "" ? undefined : this.#store.user(name);
       if (user !== undefined) return user;
     }

@@ -4,11 +4,11 @@ import type { Http2ServerRequest } from "node:http2";
 import type { Socket } from "node:net";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 import { BodyBuffer } from "../../../lib/body-buffer.ts";
-import type { Answer } from "./answer.ts";
+import type { ApiResponse } from "./response.ts";
 
 export type Incoming = IncomingMessage | Http2ServerRequest;
 
-export interface Exchange {
+export interface ApiRequest {
   readonly method: string;
   /** The decoded and cleaned path, as Go's `ServeMux` provides it. */
   readonly path: string;
@@ -30,7 +30,7 @@ export interface Exchange {
   certificateNames(): readonly string[];
 }
 
-export type Handler = (exchange: Exchange) => Answer | Promise<Answer>;
+export type Handler = (request: ApiRequest) => ApiResponse | Promise<ApiResponse>;
 
 /** The client disconnected in the middle of its request, so no response is needed. */
 export class BodyLostError extends Error {
@@ -48,7 +48,7 @@ const CHUNK_COST_MIN = 256;
 /** A chain of certificates is not followed further than this. */
 const CHAIN_LENGTH_MAX = 16;
 
-export class NodeExchange implements Exchange {
+export class IncomingRequest implements ApiRequest {
   readonly method: string;
   readonly path: string;
   readonly query: string;
@@ -131,9 +131,9 @@ export class NodeExchange implements Exchange {
 const JSON_BYTES_MAX = 1024 * 1024;
 
 /** @returns undefined if the body is longer than `JSON_BYTES_MAX`. @throws BodyLostError */
-export function readJsonBody(exchange: Exchange): Promise<Buffer | undefined> {
+export function readJsonBody(request: ApiRequest): Promise<Buffer | undefined> {
   return new Promise((resolve, reject) => {
-    exchange.readBody(JSON_BYTES_MAX, resolve, reject);
+    request.readBody(JSON_BYTES_MAX, resolve, reject);
   });
 }
 
