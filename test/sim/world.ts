@@ -3,8 +3,8 @@
  * happens; then the faults end, and the group has to come to rest within a bounded time.
  */
 import { LEAVE_JOINT } from "../../src/node/raft/conf.ts";
-import { describeMessage } from "../../src/node/raft/describe.ts";
 import { type Message, MessageType } from "../../src/node/raft/message.ts";
+import { describeMessage } from "../node/raft/support/script-text.ts";
 import { Violation } from "./checkers/checker.ts";
 import { Clients } from "./clients.ts";
 import { isIn, isMajority, type Membership } from "./config-model.ts";

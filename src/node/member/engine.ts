@@ -20,7 +20,7 @@ import type { PeerStats } from "../peer/stats.ts";
 import type { ConfChangeV1 } from "../raft/conf.ts";
 import { type Message, NONE, type NodeId } from "../raft/message.ts";
 import { ApiError } from "../replica/api-error.ts";
-import type { DiskOrder, Effect } from "../replica/effects.ts";
+import type { DiskWrite, Effect } from "../replica/effects.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { Now } from "../replica/replica-options.ts";
 import { requestTimeoutMs } from "../replica/requests.ts";
@@ -128,9 +128,9 @@ export class Engine extends ReplicaView implements V3NodePort {
     this.watches = this.database.watches;
     this.#ticker = new Ticker(options.heartbeatMs, (sinceLastMs) => this.#tick(sinceLastMs));
     this.#disk = new WriteQueue(wal, snapshots, options.installDatabase, {
-      written: (order, v3) => {
-        if (v3 === undefined) this.input((replica) => replica.written(order));
-        else this.input((replica) => this.#installed(replica, order, v3));
+      written: (write, v3) => {
+        if (v3 === undefined) this.input((replica) => replica.written(write));
+        else this.input((replica) => this.#installed(replica, write, v3));
       },
       saved: ({ index }, seconds) => {
         options.metrics.snapshotSynced(seconds);
@@ -321,8 +321,8 @@ export class Engine extends ReplicaView implements V3NodePort {
     const { transport } = this.#options;
     switch (effect.type) {
       case "write":
-        if (effect.order.snapshot !== undefined) this.#options.metrics.snapshotApplying(true);
-        this.#disk.write(effect.order);
+        if (effect.write.snapshot !== undefined) this.#options.metrics.snapshotApplying(true);
+        this.#disk.write(effect.write);
         break;
       case "send":
         transport.send(effect.messages);
@@ -414,9 +414,9 @@ export class Engine extends ReplicaView implements V3NodePort {
   }
 
   /** Switches to a snapshot from the leader, which is now stored. */
-  #installed(replica: Replica, order: DiskOrder, v3: V3Machine): void {
+  #installed(replica: Replica, write: DiskWrite, v3: V3Machine): void {
     const replaced = this.database.replacing();
-    replica.written(order, v3);
+    replica.written(write, v3);
     replaced();
     this.#options.metrics.snapshotApplying(false);
   }

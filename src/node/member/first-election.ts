@@ -4,6 +4,7 @@
  */
 import { setTimeout } from "node:timers/promises";
 import type { NodeConfig } from "../config/node-config.ts";
+import { FOUNDING_TERM } from "../membership/founding.ts";
 import { NONE, type NodeId } from "../raft/message.ts";
 import type { Status } from "../raft/status.ts";
 import type { Engine } from "./engine.ts";
@@ -11,9 +12,6 @@ import type { Engine } from "./engine.ts";
 /** How long a broken connection to a leader can go unnoticed (rafthttp.ConnReadTimeout). */
 const WAIT_MS = 5_000;
 const STEP_MS = 20;
-
-/** The term of a new cluster's first entries. It has no leader. */
-const BOOTSTRAP_TERM = 1;
 
 export interface FirstElectionOptions {
   readonly engine: Engine;
@@ -61,7 +59,7 @@ function isFirstOfNewCluster(
 ): boolean {
   const connected = voters.filter((id) => id === memberId || isActive(id)).length;
   return (
-    hardState.term === BOOTSTRAP_TERM &&
+    hardState.term === FOUNDING_TERM &&
     softState.leader === NONE &&
     voters.includes(memberId) &&
     voters.every((id) => memberId <= id) &&

@@ -1,11 +1,11 @@
 /** Turns the replica's tickets into promises. */
 
 import { must } from "../../lib/assert.ts";
-import { RPC_ERRORS, type RpcError } from "../../wire/proto/rpc-error.ts";
+import { RPC_ERRORS } from "../../wire/proto/rpc-error.ts";
 import type { V3Response } from "../../wire/proto/v3-requests.ts";
 import { rpcRefusal } from "../api/v3/as-rpc.ts";
 import { ApiError } from "../replica/api-error.ts";
-import type { Answer, Outcome } from "../replica/effects.ts";
+import type { Outcome, TicketAnswer } from "../replica/effects.ts";
 import type { Event } from "../state/v2store/event.ts";
 import type { V2Error } from "../state/v2store/v2-error.ts";
 import type { NodeMetrics } from "./node-metrics.ts";
@@ -45,7 +45,7 @@ export class PendingAnswers {
           if (outcome.type === "refused") reject(outcome.error);
           else resolve(responseOf(outcome));
         },
-        fail: (outcome) => reject(rpcError(outcome)),
+        fail: (outcome) => reject(rpcRefusal(outcome.reason, outcome.message)),
       });
     });
   }
@@ -57,7 +57,7 @@ export class PendingAnswers {
     });
   }
 
-  answer(answers: readonly Answer[]): void {
+  answer(answers: readonly TicketAnswer[]): void {
     for (const { ticket, outcome } of answers) {
       const waiting = this.#waiting.get(ticket);
       if (waiting === undefined) continue;
@@ -102,8 +102,6 @@ function responseOf(outcome: Settled): V3Response {
 }
 
 const apiError = ({ reason, message }: Failed): ApiError => new ApiError(reason, message);
-
-const rpcError = ({ reason, message }: Failed): RpcError => rpcRefusal(reason, message);
 
 export function stoppedError(): ApiError {
   return apiError(STOPPED);

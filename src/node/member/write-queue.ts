@@ -4,14 +4,14 @@
  */
 
 import type { Snapshot } from "../raft/message.ts";
-import type { DiskOrder } from "../replica/effects.ts";
+import type { DiskWrite } from "../replica/effects.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
 import type { SnapshotFolder } from "../storage/snap/snapshot-folder.ts";
 import type { Wal } from "../storage/wal/ports.ts";
 
 export interface WriteListener {
   /** Called in write order. @param v3 The state from the received database, if the write has a snapshot. */
-  written(order: DiskOrder, v3: V3Machine | undefined): void;
+  written(write: DiskWrite, v3: V3Machine | undefined): void;
   /** @param seconds How long the snapshot file took to write. */
   saved(snapshot: Snapshot, seconds: number): void;
   /** Called at most once. Nothing can be written afterwards. */
@@ -29,7 +29,7 @@ export class WriteQueue {
   readonly #installDatabase: InstallDatabase;
   readonly #listener: WriteListener;
   /** Writes that wait for a received snapshot. Undefined unless one is being stored. */
-  #blocked: DiskOrder[] | undefined = undefined;
+  #blocked: DiskWrite[] | undefined = undefined;
   readonly #inFlight = new Set<Promise<void>>();
   #hasFailed = false;
 
@@ -40,10 +40,10 @@ export class WriteQueue {
     this.#listener = listener;
   }
 
-  write(order: DiskOrder): void {
-    if (this.#blocked !== undefined) this.#blocked.push(order);
-    else if (order.snapshot === undefined) this.#append(order);
-    else this.#run(this.#install(order, order.snapshot));
+  write(write: DiskWrite): void {
+    if (this.#blocked !== undefined) this.#blocked.push(write);
+    else if (write.snapshot === undefined) this.#append(write);
+    else this.#run(this.#install(write, write.snapshot));
   }
 
   /** Saves a local snapshot. @param durable Resolves when the v3 database is durable up to the snapshot's index. */
@@ -67,26 +67,26 @@ export class WriteQueue {
     await this.#wal.close();
   }
 
-  #append(order: DiskOrder): void {
-    const done = this.#wal.append([order], order.mustSync);
-    this.#run(order.mustSync ? done.then(() => this.#report(order, undefined)) : done);
+  #append(write: DiskWrite): void {
+    const done = this.#wal.append([write], write.mustSync);
+    this.#run(write.mustSync ? done.then(() => this.#report(write, undefined)) : done);
   }
 
-  #report(order: DiskOrder, v3: V3Machine | undefined): void {
-    if (!this.#hasFailed) this.#listener.written(order, v3);
+  #report(write: DiskWrite, v3: V3Machine | undefined): void {
+    if (!this.#hasFailed) this.#listener.written(write, v3);
   }
 
-  async #install(order: DiskOrder, snapshot: Snapshot): Promise<void> {
-    const blocked: DiskOrder[] = [];
+  async #install(write: DiskWrite, snapshot: Snapshot): Promise<void> {
+    const blocked: DiskWrite[] = [];
     this.#blocked = blocked;
     await this.#folder.save(snapshot);
     await this.#wal.mark(snapshot);
-    await this.#wal.append([order], true);
+    await this.#wal.append([write], true);
     this.#wal.release(snapshot.index);
     // This step comes last: after a crash, start-up finds the snapshot and installs the received database.
     const v3 = await this.#installDatabase(snapshot.index);
     this.#folder.named(snapshot.index);
-    this.#report(order, v3);
+    this.#report(write, v3);
     this.#blocked = undefined;
     // If one of these is another snapshot, the writes after it are blocked again.
     for (const each of blocked) this.write(each);

@@ -11,7 +11,7 @@ import type { Member } from "./member.ts";
 import { compareMembers, encodeMemberContext } from "./member-json.ts";
 
 /** The term of the founding entries; the first election is for the next. */
-const FOUNDING_TERM = 1;
+export const FOUNDING_TERM = 1;
 
 export interface FoundedCluster {
   readonly id: bigint;

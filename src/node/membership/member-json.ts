@@ -6,6 +6,7 @@ import { RefusedError } from "../../lib/errors.ts";
 import { goString } from "../../lib/go-json.ts";
 import { JsonReader } from "../../lib/json-reader.ts";
 import { utf8Encode } from "../../lib/utf8.ts";
+import { compareIds } from "../raft/conf.ts";
 import type { Attributes, Member } from "./member.ts";
 
 const ID_MAX = 0xffff_ffff_ffff_ffffn;
@@ -27,8 +28,7 @@ export function renderMembers(members: readonly Member[]): string {
 
 /** The order in which members are listed everywhere. */
 export function compareMembers(a: Member, b: Member): number {
-  if (a.id === b.id) return 0;
-  return a.id < b.id ? -1 : 1;
+  return compareIds(a.id, b.id);
 }
 
 function renderMember(member: Member): string {

@@ -2,7 +2,6 @@
  * Configurations and configuration changes (raftpb ConfState, ConfChange, ConfChangeV2), and their text in log lines.
  * confchange.ts applies a change, and conf-codec.ts encodes it.
  */
-import { RefusedError } from "../../lib/errors.ts";
 
 /**
  * The members of a group (raftpb.ConfState). Inside the core the lists are sorted and free of duplicates. A
@@ -130,36 +129,6 @@ export function compareIds(a: bigint, b: bigint): number {
   return a < b ? -1 : 1;
 }
 
-const LETTERS = { addNode: "v", addLearnerNode: "l", removeNode: "r", updateNode: "u" } as const;
-
-/** `v1 l2 r3 u4`: make 1 a voter, 2 a learner, remove 3, update 4. */
-export function describeChanges(changes: readonly ConfChangeSingle[]): string {
-  return changes.map((change) => `${LETTERS[change.type]}${change.nodeId}`).join(" ");
-}
-
-const TYPES = new Map<string, ConfChangeType>([
-  ["v", "addNode"],
-  ["l", "addLearnerNode"],
-  ["r", "removeNode"],
-  ["u", "updateNode"],
-]);
-
-/**
- * The inverse of `describeChanges`.
- * @throws RefusedError
- */
-export function parseChanges(text: string): ConfChangeSingle[] {
-  const words = text.split(/\s+/).filter((word) => word !== "");
-  return words.map((word) => {
-    const type = TYPES.get(word.charAt(0));
-    const digits = word.slice(1);
-    if (type === undefined || !/^\d+$/.test(digits)) {
-      throw new RefusedError("conf_change_text", `"${word}" is no membership change: write v1, l1, r1 or u1`);
-    }
-    return { type, nodeId: BigInt(digits) };
-  });
-}
-
 const TYPE_NAMES = {
   addNode: "ConfChangeAddNode",
   removeNode: "ConfChangeRemoveNode",
@@ -190,12 +159,3 @@ export function describeConfig(config: ConfState): string {
 }
 
 const describeIds = (ids: readonly bigint[]): string => `(${ids.map((id) => id.toString(16)).join(" ")})`;
-
-/** `Voters:[1 2] VotersOutgoing:[1] Learners:[] LearnersNext:[] AutoLeave:true`, as a snapshot is shown: ids in decimal. */
-export function describeConfState(config: ConfState): string {
-  return (
-    `Voters:[${config.voters.join(" ")}] VotersOutgoing:[${config.votersOutgoing.join(" ")}] ` +
-    `Learners:[${config.learners.join(" ")}] LearnersNext:[${config.learnersNext.join(" ")}] ` +
-    `AutoLeave:${config.autoLeave}`
-  );
-}

@@ -148,12 +148,8 @@ export function proposal(data: Uint8Array, type: EntryType = EntryType.normal): 
   return { type, term: 0, index: 0, data };
 }
 
-export function sameHardState(a: HardState, b: HardState): boolean {
-  return a.term === b.term && a.vote === b.vote && a.commit === b.commit;
-}
-
 export function isEmptyHardState(state: HardState): boolean {
-  return sameHardState(state, EMPTY_HARD_STATE);
+  return state.term === 0 && state.vote === NONE && state.commit === 0;
 }
 
 /** Whether the type is local to a member. Such a message from a peer is forged. */

@@ -1,11 +1,4 @@
 /** The output of the Raft core. Pure. */
-import {
-  describeEntries,
-  describeHardState,
-  describeMessage,
-  describeSnapshot,
-  roleName,
-} from "./describe.ts";
 import type { Entry, HardState, Message, NodeId, Snapshot } from "./message.ts";
 import type { ReadState, Role } from "./raft.ts";
 
@@ -38,22 +31,4 @@ export interface Ready {
   readonly messagesAfterSync: readonly Message[];
   /** Apply these once each, in order. */
   readonly committed: readonly Entry[];
-}
-
-/** Formats a `Ready` as etcd's scripts do. */
-export function describeReady(ready: Ready): string {
-  const { softState, hardState, readStates, entries, snapshot, committed } = ready;
-  let text = "";
-  if (softState !== undefined) text += `Lead:${softState.leader} State:${roleName(softState.role)}\n`;
-  if (hardState !== undefined) text += `HardState ${describeHardState(hardState)}\n`;
-  if (readStates.length > 0) {
-    const states = readStates.map(({ index, context }) => `{${index} [${context.join(" ")}]}`);
-    text += `ReadStates [${states.join(" ")}]\n`;
-  }
-  if (entries.length > 0) text += `Entries:\n${describeEntries(entries)}`;
-  if (snapshot !== undefined) text += `Snapshot ${describeSnapshot(snapshot)}\n`;
-  if (committed.length > 0) text += `CommittedEntries:\n${describeEntries(committed)}`;
-  const messages = [...ready.messages, ...ready.messagesAfterSync];
-  if (messages.length > 0) text += `Messages:\n${messages.map((m) => `${describeMessage(m)}\n`).join("")}`;
-  return text === "" ? "<empty Ready>" : `Ready MustSync=${ready.mustSync}:\n${text}`;
 }

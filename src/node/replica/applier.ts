@@ -8,79 +8,41 @@ import { decodePayload, type EntryPayload } from "../../wire/proto/payload.ts";
 import { EMPTY_REQUEST, type Request } from "../../wire/proto/request.ts";
 import type { ChangeOutcome } from "../membership/cluster.ts";
 import { renderAttributes } from "../membership/member-json.ts";
-import { CHANGE_REFUSALS, type ChangeRefusal } from "../membership/refusal.ts";
+import { CHANGE_REFUSALS } from "../membership/refusal.ts";
 import { attributesKey, VERSION_KEY } from "../membership/store-keys.ts";
 import { isBelowCluster } from "../membership/version.ts";
 import type { ConfChangeV1 } from "../raft/conf.ts";
 import { confChangeIn } from "../raft/conf-entry.ts";
 import { hex } from "../raft/describe.ts";
 import { type Entry, EntryType, NONE, type Snapshot } from "../raft/message.ts";
-import type { RawNode } from "../raft/raw-node.ts";
 import type { MembershipCommand } from "../state/command.ts";
 import { applyRequest } from "../state/v2store/apply.ts";
 import type { Event } from "../state/v2store/event.ts";
 import type { Nanoseconds } from "../state/v2store/store.ts";
 import { V2Error } from "../state/v2store/v2-error.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
-import type { ApiErrorReason } from "./api-error.ts";
-import type { Outbox } from "./effect-queue.ts";
 import type { Outcome } from "./effects.ts";
-import type { PendingRequests } from "./pending-requests.ts";
-import type { Now, ReplicaSettings } from "./replica-options.ts";
-import type { Machine } from "./replicated-state.ts";
-import type { RequestIds } from "./request-ids.ts";
-import { V3Applier, type V3ApplierPorts } from "./v3-applier.ts";
+import type { LeaderTasks } from "./leader-tasks.ts";
+import type { ReplicaContext } from "./replica-context.ts";
+import type { Now } from "./replica-options.ts";
+import { V3Applier } from "./v3-applier.ts";
 
 const CHANGED: Outcome = { type: "changed" };
 const EMPTY_PUT = { ...EMPTY_REQUEST, id: 0n, method: "PUT" } as const;
 
-const REASONS: Readonly<Record<ChangeRefusal, ApiErrorReason>> = {
-  idRemoved: "idRemoved",
-  idExists: "idExists",
-  idNotFound: "idNotFound",
-  peerUrlExists: "peerUrlExists",
-  notLearner: "notLearner",
-  tooManyLearners: "tooManyLearners",
-  malformed: "raft",
-};
-
 export class Applier {
-  readonly #options: ReplicaSettings;
-  readonly #machine: Machine;
-  readonly #core: RawNode;
-  readonly #pending: PendingRequests;
-  readonly #ids: RequestIds;
-  readonly #outbox: Outbox;
+  readonly #context: ReplicaContext;
   readonly #v3: V3Applier;
-  /** This member leads, and has met the entry that it opened its term with. */
-  readonly #opened: (now: Now) => void;
-  #isRemoved = false;
+  readonly #leaderTasks: LeaderTasks;
   readonly #lastAtStart: Pick<Entry, "index" | "term">;
+  #isRemoved = false;
 
-  /** @param last In the log at the start. */
-  constructor(
-    options: ReplicaSettings,
-    last: Pick<Entry, "index" | "term">,
-    machine: Machine,
-    core: RawNode,
-    pending: PendingRequests,
-    ids: RequestIds,
-    outbox: Outbox,
-    propose: V3ApplierPorts["propose"],
-    opened: (now: Now) => void,
-  ) {
-    this.#options = options;
-    this.#machine = machine;
-    this.#core = core;
-    this.#pending = pending;
-    this.#ids = ids;
-    this.#outbox = outbox;
-    this.#opened = opened;
-    this.#v3 = new V3Applier(options, machine, outbox, {
-      applyMembership: (command) => this.#applyMembership(command),
-      propose,
-    });
-    this.#lastAtStart = { index: last.index, term: last.term };
+  /** @param last The last entry of the stored log, if any. */
+  constructor(context: ReplicaContext, leaderTasks: LeaderTasks, last: Entry | undefined) {
+    this.#context = context;
+    this.#leaderTasks = leaderTasks;
+    this.#v3 = new V3Applier(context, (command) => this.#applyMembership(command));
+    this.#lastAtStart = { index: last?.index ?? 0, term: last?.term ?? 0 };
   }
 
   /** @param now The local time, for TTLs. */
@@ -90,8 +52,8 @@ export class Applier {
       if (entry.type === EntryType.normal) this.#applyNormal(entry, now);
       else this.#applyChange(entry, now.wall);
       this.#v3.end(entry);
-      this.#machine.applied = entry.index;
-      this.#machine.appliedTerm = entry.term;
+      this.#context.state.applied = entry.index;
+      this.#context.state.appliedTerm = entry.term;
     }
   }
 
@@ -102,11 +64,11 @@ export class Applier {
 
   /** Replaces the state with a received and stored snapshot. @param v3 The state from the snapshot's database. */
   install(snapshot: Snapshot, v3: V3Machine): void {
-    const { cluster } = this.#machine;
+    const { cluster } = this.#context.state;
     const before = cluster.version;
-    this.#machine.restore(snapshot, v3);
+    this.#context.state.restore(snapshot, v3);
     this.#v3.repairMembership(snapshot.index);
-    this.#outbox.add({ type: "resetPeers", index: snapshot.index, members: cluster.members });
+    this.#context.effects.add({ type: "resetPeers", index: snapshot.index, members: cluster.members });
     if (cluster.version !== undefined && cluster.version !== before) {
       this.#versionChanged(cluster.version);
     }
@@ -115,10 +77,11 @@ export class Applier {
 
   /** Emits the effects of the restored state. Call before any other method. */
   begin(): void {
-    this.#v3.repairMembership(this.#machine.applied);
-    const { cluster } = this.#machine;
+    this.#v3.repairMembership(this.#context.state.applied);
+    const { cluster } = this.#context.state;
     for (const { id, peerUrls } of cluster.members) {
-      if (id !== this.#options.memberId) this.#outbox.add({ type: "addPeer", id, peerUrls });
+      if (id !== this.#context.settings.memberId)
+        this.#context.effects.add({ type: "addPeer", id, peerUrls });
     }
     if (cluster.version !== undefined) this.#versionChanged(cluster.version);
     this.#leaveIfRemoved();
@@ -127,11 +90,11 @@ export class Applier {
   #applyNormal(entry: Entry, now: Now): void {
     const { index, term, data } = entry;
     if (data.length === 0) {
-      const { raft } = this.#core;
-      if (raft.role === "leader" && raft.term === term) this.#opened(now);
+      const { raft } = this.#context.core;
+      if (raft.role === "leader" && raft.term === term) this.#leaderTasks.firstEntryApplied(now);
       return;
     }
-    const own = this.#pending.takeByData(data);
+    const own = this.#context.pending.takeByData(data);
     if (own?.v3 !== undefined) this.#v3.apply(own.v3, index, own.ticket, now.monotonicMs);
     else if (own?.request !== undefined) this.#applyV2(own.request, own.ticket, now.wall);
     else this.#applyForeign(entry, now);
@@ -151,11 +114,11 @@ export class Applier {
   }
 
   #applyV2(request: Request, ticket: number | undefined, now: Nanoseconds): void {
-    const { applyMeter } = this.#options;
+    const { applyMeter } = this.#context.settings;
     applyMeter?.applyBegins();
     const result = this.#applyRequest(request, now);
     applyMeter?.applyEnds("v2", request.method, !(result instanceof V2Error));
-    if (ticket !== undefined) this.#outbox.answer(ticket, { type: "applied", result });
+    if (ticket !== undefined) this.#context.effects.answer(ticket, { type: "applied", result });
   }
 
   /** Treats an unreadable entry as empty. */
@@ -165,7 +128,7 @@ export class Applier {
     } catch (error) {
       if (!(error instanceof RefusedError)) throw error;
       // etcd crashes on such an entry at every start.
-      this.#options.logger.error(() => `passed over entry ${index}: ${error.message}`);
+      this.#context.settings.logger.error(() => `passed over entry ${index}: ${error.message}`);
       return { type: "empty" };
     }
   }
@@ -184,8 +147,8 @@ export class Applier {
       }
       case "downgradeInfoSet": {
         const { enabled, ver } = command.request;
-        this.#machine.downgrade = { isEnabled: enabled, targetVersion: enabled ? ver : "" };
-        this.#v3.downgradeSet(this.#machine.downgrade);
+        this.#context.state.downgrade = { isEnabled: enabled, targetVersion: enabled ? ver : "" };
+        this.#v3.downgradeSet(this.#context.state.downgrade);
         break;
       }
       default:
@@ -194,58 +157,61 @@ export class Applier {
   }
 
   #applyRequest(request: Request, now: Nanoseconds): Event | V2Error | undefined {
-    const { cluster, store } = this.#machine;
+    const { effects, settings, state } = this.#context;
+    const { cluster, store } = state;
     const own = cluster.applyRequest(request, now);
     if (own === undefined) return applyRequest(store, request, now);
     if (own.type === "version") {
       this.#v3.versionSet(own.to);
-      this.#outbox.add({ type: "clusterVersion", from: own.from, to: own.to });
+      effects.add({ type: "clusterVersion", from: own.from, to: own.to });
       this.#versionChanged(own.to);
     } else if (own.type === "attributes") {
       this.#v3.memberChanged(own.member);
     } else {
-      this.#options.logger.warn(() => `passed over a write to ${request.path}: ${own.why}`);
+      settings.logger.warn(() => `passed over a write to ${request.path}: ${own.why}`);
     }
     return undefined;
   }
 
   #versionChanged(version: string): void {
-    if (isBelowCluster(this.#options.version, version)) {
-      this.#outbox.add({ type: "versionTooLow", clusterVersion: version });
+    if (isBelowCluster(this.#context.settings.version, version)) {
+      this.#context.effects.add({ type: "versionTooLow", clusterVersion: version });
     }
   }
 
   #applyChange(entry: Entry, now: Nanoseconds): void {
+    const { effects, settings } = this.#context;
     const change = this.#readChange(entry);
     if (change === undefined) return;
     const outcome = this.#change(change, now);
     const ticket = this.#ticketOf(change.id, entry);
     if (outcome.type === "refused") {
       const message = CHANGE_REFUSALS[outcome.reason];
-      this.#options.logger.warn(() => `refused to change member ${hex(change.nodeId)}: ${message}`);
-      const reason = REASONS[outcome.reason];
-      if (ticket !== undefined) this.#outbox.answer(ticket, { type: "failed", reason, message });
+      settings.logger.warn(() => `refused to change member ${hex(change.nodeId)}: ${message}`);
+      const reason = outcome.reason === "malformed" ? "raft" : outcome.reason;
+      if (ticket !== undefined) effects.answer(ticket, { type: "failed", reason, message });
       return;
     }
     this.#membershipChanged(outcome);
-    if (ticket !== undefined) this.#outbox.answer(ticket, CHANGED);
+    if (ticket !== undefined) effects.answer(ticket, CHANGED);
   }
 
   /** Updates Raft before the cluster, because only Raft rejects a change that leaves no voter. */
   #change(change: ConfChangeV1, now: Nanoseconds): ChangeOutcome {
-    const { cluster } = this.#machine;
+    const { core, settings, state } = this.#context;
+    const { cluster } = state;
     const reason = cluster.check(change, now);
     if (reason !== undefined) {
       // Raft must still see the change, as a no-op.
-      this.#core.applyConfChange({ ...change, nodeId: NONE });
+      core.applyConfChange({ ...change, nodeId: NONE });
       return { type: "refused", reason };
     }
     try {
-      this.#machine.confState = this.#core.applyConfChange(change);
-      this.#v3.configured(this.#machine.confState);
+      state.confState = core.applyConfChange(change);
+      this.#v3.configured(state.confState);
     } catch (error) {
       if (!(error instanceof RefusedError)) throw error;
-      this.#options.logger.error(() => `refused to change member ${hex(change.nodeId)}: ${error.message}`);
+      settings.logger.error(() => `refused to change member ${hex(change.nodeId)}: ${error.message}`);
       return { type: "refused", reason: "malformed" };
     }
     return cluster.applyChecked(change, now);
@@ -253,7 +219,7 @@ export class Applier {
 
   /** Returns undefined for an unreadable or joint change. etcd crashes on both. */
   #readChange({ index, type, data }: Entry): ConfChangeV1 | undefined {
-    const { logger } = this.#options;
+    const { logger } = this.#context.settings;
     try {
       const change = confChangeIn({ type, term: 0, index, data });
       if (change?.version === 1) return change;
@@ -266,23 +232,25 @@ export class Applier {
   }
 
   #membershipChanged(outcome: Exclude<ChangeOutcome, { type: "refused" }>): void {
+    const { effects, settings } = this.#context;
     if (outcome.type === "removed") {
       this.#v3.removed(outcome.id);
-      if (outcome.id === this.#options.memberId) this.#leaveIfRemoved();
-      else this.#outbox.add({ type: "removePeer", id: outcome.id });
+      if (outcome.id === settings.memberId) this.#leaveIfRemoved();
+      else effects.add({ type: "removePeer", id: outcome.id });
       return;
     }
     const { id, peerUrls } = outcome.member;
     this.#v3.memberChanged(outcome.member);
-    if (id === this.#options.memberId) return;
-    if (outcome.type === "added") this.#outbox.add({ type: "addPeer", id, peerUrls });
-    else if (outcome.type === "updated") this.#outbox.add({ type: "updatePeer", id, peerUrls });
+    if (id === settings.memberId) return;
+    if (outcome.type === "added") effects.add({ type: "addPeer", id, peerUrls });
+    else if (outcome.type === "updated") effects.add({ type: "updatePeer", id, peerUrls });
   }
 
   #leaveIfRemoved(): void {
-    if (this.#isRemoved || !this.#machine.cluster.isRemoved(this.#options.memberId)) return;
+    const { effects, settings, state } = this.#context;
+    if (this.#isRemoved || !state.cluster.isRemoved(settings.memberId)) return;
     this.#isRemoved = true;
-    this.#outbox.add({ type: "removed" });
+    effects.add({ type: "removed" });
   }
 
   /**
@@ -291,7 +259,7 @@ export class Applier {
    */
   #ticketOf(id: bigint, { index, term }: Entry): number | undefined {
     if (index <= this.#lastAtStart.index && term <= this.#lastAtStart.term) return undefined;
-    const ticket = this.#ids.suffixOf(id);
-    return ticket === undefined ? undefined : this.#pending.take(ticket)?.ticket;
+    const ticket = this.#context.ids.suffixOf(id);
+    return ticket === undefined ? undefined : this.#context.pending.take(ticket)?.ticket;
   }
 }

@@ -1,11 +1,11 @@
 /** Collects the effects of one turn. Pure. */
 import type { Message } from "../raft/message.ts";
-import type { Answer, Effect, Outcome } from "./effects.ts";
+import type { Effect, Outcome, TicketAnswer } from "./effects.ts";
 
-export class Outbox {
+export class EffectQueue {
   #effects: Effect[] = [];
   #messages: Message[] = [];
-  #answers: Answer[] = [];
+  #answers: TicketAnswer[] = [];
 
   add(effect: Effect): void {
     this.#effects.push(effect);

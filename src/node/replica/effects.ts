@@ -12,7 +12,7 @@ import type { V2Error } from "../state/v2store/v2-error.ts";
 import type { ApiErrorReason } from "./api-error.ts";
 
 /** Writes are performed and reported in the order in which they were issued. */
-export interface DiskOrder {
+export interface DiskWrite {
   /**
    * A snapshot from the leader. Store its file, then its WAL mark, then the fields below. Finally install its database
    * and pass that to `Replica.written` (etcd `server/storage/storage.go`).
@@ -46,14 +46,14 @@ export type Outcome =
   /** `message` is etcd's text. A request that timed out may still be applied later. */
   | { readonly type: "failed"; readonly reason: ApiErrorReason; readonly message: string };
 
-export interface Answer {
+export interface TicketAnswer {
   /** The ticket that `Requests` returned. */
   readonly ticket: number;
   readonly outcome: Outcome;
 }
 
 export type Effect =
-  | { readonly type: "write"; readonly order: DiskOrder }
+  | { readonly type: "write"; readonly write: DiskWrite }
   /** These messages may be sent immediately. */
   | { readonly type: "send"; readonly messages: readonly Message[] }
   /** Send a snapshot to a peer, then call `Replica.reportSnapshot`. */
@@ -82,7 +82,7 @@ export type Effect =
   | { readonly type: "removePeer"; readonly id: NodeId }
   /** The snapshot at `index` was installed. Drop all peer connections and connect to these members. */
   | { readonly type: "resetPeers"; readonly index: number; readonly members: readonly Member[] }
-  | { readonly type: "answers"; readonly answers: readonly Answer[] }
+  | { readonly type: "answers"; readonly answers: readonly TicketAnswer[] }
   /** The leader changed. 0 means that no leader is known. */
   | { readonly type: "leader"; readonly leader: NodeId; readonly term: number; readonly isSelf: boolean }
   /** This member has published its name and client URLs and can serve clients. Emitted once. */

@@ -1,67 +1,93 @@
 /**
- * What a leader does of its own accord: expires keys, and watches over the version of the cluster. Pure. Sources: etcd
- * `server/etcdserver/server.go` (sync, monitorVersions).
+ * The leader's periodic work: it expires v2 keys and leases, and updates the cluster version. Pure. Source: etcd
+ * `server/etcdserver/server.go` (sync, monitorVersions, revokeExpiredLeases, processLeaseCheckpoints),
+ * `server/lease/lessor.go` (runLoop).
  */
 
-import { EMPTY_REQUEST, type Request } from "../../wire/proto/request.ts";
+import { EMPTY_REQUEST } from "../../wire/proto/request.ts";
 import type { Member } from "../membership/member.ts";
 import { VERSION_KEY } from "../membership/store-keys.ts";
 import { decideVersion } from "../membership/version.ts";
 import type { NodeId } from "../raft/message.ts";
-import type { Outbox } from "./effect-queue.ts";
-import type { Now, ReplicaSettings } from "./replica-options.ts";
-import type { Machine } from "./replicated-state.ts";
+import { ROOT } from "../state/auth/caller.ts";
+import type { ReplicaContext } from "./replica-context.ts";
+import type { Now } from "./replica-options.ts";
 
-/** Between two expirations; the length of a tick may make it longer. */
-const SYNC_MS = 500;
+/** How often keys and leases are expired. Rounded up to whole ticks. */
+const EXPIRY_MS = 500;
 
-/** Between two looks at the members' versions. */
+/** How often the members' versions are fetched. */
 const VERSIONS_MS = 4_000;
 
-/** A request without its number. */
-type Unnumbered = Omit<Request, "id">;
+export class LeaderTasks {
+  readonly #context: ReplicaContext;
+  #keysExpiredAt = Number.NEGATIVE_INFINITY;
+  #leasesExpiredAt = Number.NEGATIVE_INFINITY;
+  #versionsFetchedAt = Number.NEGATIVE_INFINITY;
 
-export class Chores {
-  readonly #options: ReplicaSettings;
-  readonly #machine: Machine;
-  #syncedAt = Number.NEGATIVE_INFINITY;
-  #versionsAskedAt = Number.NEGATIVE_INFINITY;
-
-  constructor(options: ReplicaSettings, machine: Machine) {
-    this.#options = options;
-    this.#machine = machine;
+  constructor(context: ReplicaContext) {
+    this.#context = context;
   }
 
-  /** This member leads, and knows all that is committed: the first look at versions need not wait. */
-  began(): void {
-    this.#versionsAskedAt = Number.NEGATIVE_INFINITY;
+  elected(): void {
+    this.#versionsFetchedAt = Number.NEGATIVE_INFINITY;
   }
 
-  /** Of a leader. Undefined: nothing is to be expired now. */
-  expiration({ monotonicMs, wall }: Now): Unnumbered | undefined {
-    if (!this.#machine.store.hasTtlKeys || monotonicMs - this.#syncedAt < SYNC_MS) return undefined;
-    this.#syncedAt = monotonicMs;
-    return { ...EMPTY_PUT, method: "SYNC", time: wall };
+  /** Starts the lease timers. The leader knows all leases once it has applied the first entry of its term. */
+  firstEntryApplied({ monotonicMs }: Now): void {
+    const { state, settings } = this.#context;
+    state.v3.lessor.promote(monotonicMs, settings.electionTicks * settings.heartbeatMs);
   }
 
-  /** Of a leader. */
-  fetchVersions({ monotonicMs }: Now, outbox: Outbox): void {
-    if (monotonicMs - this.#versionsAskedAt < VERSIONS_MS) return;
-    this.#versionsAskedAt = monotonicMs;
-    outbox.add({ type: "fetchVersions", members: this.#othersAmong(this.#machine.cluster.members) });
+  steppedDown(): void {
+    this.#context.state.v3.lessor.demote();
   }
 
-  /** What a leader proposes after it has seen what the others run. Undefined: the version of the cluster is right. */
-  version(seen: ReadonlyMap<NodeId, string | undefined>): Unnumbered | undefined {
-    const { cluster } = this.#machine;
-    const others = this.#othersAmong(cluster.members).map(({ id }) => seen.get(id));
-    const next = decideVersion(cluster.version, [this.#options.version, ...others]);
-    return next === undefined ? undefined : { ...EMPTY_PUT, path: VERSION_KEY, val: next };
+  tick(now: Now): void {
+    this.#expireKeys(now);
+    this.#expireLeases(now.monotonicMs);
   }
 
-  #othersAmong(members: readonly Member[]): readonly Member[] {
-    return members.filter(({ id }) => id !== this.#options.memberId);
+  fetchVersionsIfDue({ monotonicMs }: Now): void {
+    if (monotonicMs - this.#versionsFetchedAt < VERSIONS_MS) return;
+    this.#versionsFetchedAt = monotonicMs;
+    this.#context.effects.add({ type: "fetchVersions", members: this.#peers() });
+  }
+
+  updateClusterVersion(versions: ReadonlyMap<NodeId, string | undefined>): void {
+    const { state, settings, core, requests } = this.#context;
+    const others = this.#peers().map(({ id }) => versions.get(id));
+    const val = decideVersion(state.cluster.version, [settings.version, ...others]);
+    if (val === undefined) return;
+    core.propose([requests.encodeUntrackedV2({ ...EMPTY_REQUEST, method: "PUT", path: VERSION_KEY, val })]);
+  }
+
+  #expireKeys({ monotonicMs, wall }: Now): void {
+    const { state, core, requests } = this.#context;
+    if (!state.store.hasTtlKeys || monotonicMs - this.#keysExpiredAt < EXPIRY_MS) return;
+    this.#keysExpiredAt = monotonicMs;
+    core.propose([requests.encodeUntrackedV2({ ...EMPTY_REQUEST, method: "SYNC", path: "", time: wall })]);
+  }
+
+  /**
+   * etcd confirms its leadership before it revokes leases. Here the revocation enters the leader's own log in the same
+   * step that finds the lease expired. If another member leads by then, the entry is never committed.
+   */
+  #expireLeases(now: number): void {
+    const { state, core, requests } = this.#context;
+    const { lessor, auth } = state.v3;
+    if (!lessor.isPrimary || now - this.#leasesExpiredAt < EXPIRY_MS) return;
+    this.#leasesExpiredAt = now;
+    const root = auth.isEnabled ? { username: ROOT, authRevision: auth.revision } : undefined;
+    for (const id of lessor.takeExpired(now))
+      core.propose([requests.encodeUntrackedV3("leaseRevoke", { id }, root)]);
+    const checkpoints = lessor.takeCheckpoints(now);
+    if (checkpoints.length === 0) return;
+    core.propose([requests.encodeUntrackedV3("leaseCheckpoint", { checkpoints }, undefined)]);
+  }
+
+  #peers(): readonly Member[] {
+    const { state, settings } = this.#context;
+    return state.cluster.members.filter(({ id }) => id !== settings.memberId);
   }
 }
-
-const EMPTY_PUT: Unnumbered = { ...EMPTY_REQUEST, method: "PUT", path: "" };

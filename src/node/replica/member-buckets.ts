@@ -25,10 +25,10 @@ export interface Downgrade {
   readonly targetVersion: string;
 }
 
-export const NO_DOWNGRADE: Downgrade = { isEnabled: false, targetVersion: "" };
+const NO_DOWNGRADE: Downgrade = { isEnabled: false, targetVersion: "" };
 
 /** Stores the current state of a member. etcd 3.6 and later take their membership from this bucket. */
-export function keepMember(backend: Backend, member: Member): void {
+export function storeMember(backend: Backend, member: Member): void {
   const key = formatId(member.id);
   const stored = backend.get("members", key);
   // The v2 store lacks the name of a founding member until that member starts.
@@ -40,8 +40,8 @@ export function keepMember(backend: Backend, member: Member): void {
 export function repairMembers(backend: Backend, { members, removedIds }: Cluster): void {
   const keys = new Set(members.map(({ id }) => formatId(id)));
   for (const [key] of backend.entries("members")) if (!keys.has(key)) backend.delete("members", key);
-  for (const member of members) keepMember(backend, member);
-  for (const id of removedIds) keepRemoval(backend, id);
+  for (const member of members) storeMember(backend, member);
+  for (const id of removedIds) storeRemoval(backend, id);
 }
 
 /** The stored members, without unreadable rows. */
@@ -49,17 +49,17 @@ export function readMembers(backend: Backend): readonly Member[] {
   return backend.entries("members").flatMap(([, value]) => decodeContext(value)?.member ?? []);
 }
 
-export function keepRemoval(backend: Backend, id: bigint): void {
+export function storeRemoval(backend: Backend, id: bigint): void {
   const key = formatId(id);
   backend.delete("members", key);
   backend.put("members_removed", key, REMOVED);
 }
 
-export function keepVersion(backend: Backend, version: string): void {
+export function storeVersion(backend: Backend, version: string): void {
   backend.put("cluster", VERSION, utf8Encode(version));
 }
 
-export function keepDowngrade(backend: Backend, { isEnabled, targetVersion }: Downgrade): void {
+export function storeDowngrade(backend: Backend, { isEnabled, targetVersion }: Downgrade): void {
   const json = `{"target-version":${goString(targetVersion)},"enabled":${isEnabled}}`;
   backend.put("cluster", DOWNGRADE, utf8Encode(json));
 }
@@ -79,7 +79,7 @@ export function readDowngrade(backend: Backend): Downgrade {
 }
 
 /** Stores the configuration in Go's JSON encoding. */
-export function keepConfState(backend: Backend, state: ConfState): void {
+export function storeConfState(backend: Backend, state: ConfState): void {
   const { voters, learners, votersOutgoing, learnersNext, autoLeave } = state;
   const lists = { voters, learners, voters_outgoing: votersOutgoing, learners_next: learnersNext };
   const fields = Object.entries(lists)

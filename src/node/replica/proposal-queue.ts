@@ -18,7 +18,7 @@ interface Waiting {
   readonly change: ConfChangeV1 | undefined;
 }
 
-export class Proposals {
+export class ProposalQueue {
   #waiting: Waiting[] = [];
   /** Set when the core drops a batch. Nothing is proposed until `retry`. */
   #isHeld = false;

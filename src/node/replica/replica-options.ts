@@ -22,7 +22,7 @@ export interface StoredState {
 }
 
 /** A live view of the connections to peers. */
-export interface Connections {
+export interface PeerConnections {
   /** When the peer connected, in monotonic milliseconds. Undefined while it is disconnected. */
   activeSince(id: NodeId): number | undefined;
   /** The number of snapshot transfers in progress or just finished. They suspend log compaction. */
@@ -53,7 +53,7 @@ export interface ReplicaSettings {
   readonly snapshotCount: number;
   /** How many entries before a snapshot stay in memory for slow followers. */
   readonly snapshotCatchUpEntries: number;
-  readonly connections: Connections;
+  readonly connections: PeerConnections;
   readonly applyMeter?: ApplyMeter;
   readonly logger: RaftLogger;
   /** Returns a uniformly distributed integer in `[0, limit)`. */

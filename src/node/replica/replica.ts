@@ -27,23 +27,23 @@ import type { Ready, SoftState } from "../raft/ready.ts";
 import type { Status } from "../raft/status.ts";
 import type { V2Store } from "../state/v2store/store.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
-import { Publication } from "./announce-self.ts";
 import { Applier } from "./applier.ts";
-import { Outbox } from "./effect-queue.ts";
-import type { DiskOrder, Effect, Outcome } from "./effects.ts";
-import { Chores } from "./leader-tasks.ts";
-import { LeaseChores } from "./lease-expiry.ts";
+import { EffectQueue } from "./effect-queue.ts";
+import type { DiskWrite, Effect, Outcome } from "./effects.ts";
+import { LeaderTasks } from "./leader-tasks.ts";
 import { LinearizableReads } from "./linearizable-reads.ts";
 import type { Downgrade } from "./member-buckets.ts";
 import { PendingRequests } from "./pending-requests.ts";
-import { Proposals } from "./proposal-queue.ts";
+import { ProposalQueue } from "./proposal-queue.ts";
+import type { ReplicaContext } from "./replica-context.ts";
 import { ReplicaLog } from "./replica-log.ts";
 import type { Now, ReplicaOptions, ReplicaSettings } from "./replica-options.ts";
-import { Machine, objectionTo } from "./replicated-state.ts";
+import { ReplicatedState, snapshotProblem } from "./replicated-state.ts";
 import { RequestIds } from "./request-ids.ts";
 import { Requests, requestTimeoutMs } from "./requests.ts";
+import { SelfAnnouncement } from "./self-announcement.ts";
 import { SnapshotKeeper } from "./snapshot-keeper.ts";
-import { timedOut } from "./timeout-reason.ts";
+import { timeoutOutcome } from "./timeout-outcome.ts";
 
 /** etcd's values (`server/etcdserver/raft.go`). */
 const MESSAGE_BYTES_MAX = 2 ** 20;
@@ -59,21 +59,20 @@ export class Replica {
   readonly #options: ReplicaSettings;
   readonly #core: RawNode;
   readonly #log: ReplicaLog;
-  readonly #machine: Machine;
+  readonly #state: ReplicatedState;
   readonly #applier: Applier;
   readonly #snapshots: SnapshotKeeper;
   readonly #ids: RequestIds;
   readonly #pending = new PendingRequests();
-  readonly #proposals = new Proposals();
+  readonly #proposals = new ProposalQueue();
   readonly #reads = new LinearizableReads();
-  readonly #announcement: Publication;
-  readonly #chores: Chores;
-  readonly #leases: LeaseChores;
+  readonly #announcement: SelfAnnouncement;
+  readonly #leaderTasks: LeaderTasks;
   #now: Now;
 
-  readonly #outbox = new Outbox();
+  readonly #effects = new EffectQueue();
   /** Unfinished writes, oldest first. A write without `mustSync` is listed only after one with it. */
-  #writes: DiskOrder[] = [];
+  #writes: DiskWrite[] = [];
   /** When this member last became the leader, in monotonic milliseconds. */
   #electedAt: number | undefined = undefined;
   #reportedLeader: NodeId = NONE;
@@ -84,21 +83,14 @@ export class Replica {
     this.#options = options;
     this.#now = now;
     this.#ids = new RequestIds(memberId, Number(now.wall / 1_000_000n));
-    this.#machine = new Machine(options.clusterId, initialMembers, v3, stored.snapshot);
+    this.#state = new ReplicatedState(options.clusterId, initialMembers, v3, stored.snapshot);
     this.#log = new ReplicaLog(stored);
-    this.#snapshots = new SnapshotKeeper(
-      options,
-      this.#machine,
-      this.#log,
-      this.#outbox,
-      stored.snapshot?.index ?? 0,
-    );
     this.#core = new RawNode({
       id: memberId,
       electionTicks: options.electionTicks,
       heartbeatTicks: 1,
       storage: this.#log,
-      applied: this.#machine.applied,
+      applied: this.#state.applied,
       asyncStorageWrites: true,
       messageBytesMax: MESSAGE_BYTES_MAX,
       applyingBytesMax: APPLYING_BYTES_MAX,
@@ -119,57 +111,52 @@ export class Replica {
       pending: this.#pending,
       proposals: this.#proposals,
       reads: this.#reads,
-      outbox: this.#outbox,
+      effects: this.#effects,
       requestBytesMax: options.requestBytesMax,
       timeoutMs: requestTimeoutMs(this.#electionMs),
       applyGap: () => this.committed - this.applied,
     });
     this.requests.now = now.monotonicMs;
-    this.#applier = new Applier(
-      options,
-      stored.entries.at(-1) ?? { index: 0, term: 0 },
-      this.#machine,
-      this.#core,
-      this.#pending,
-      this.#ids,
-      this.#outbox,
-      (kind, request) => this.requests.proposeV3(kind, request),
-      (at) => this.#leases.began(at.monotonicMs),
-    );
-    this.#announcement = new Publication(options, this.#machine, this.#pending, this.#outbox, (request) =>
-      this.requests.proposeV2(request),
-    );
-    this.#chores = new Chores(options, this.#machine);
-    this.#leases = new LeaseChores(this.#machine, this.#electionMs, {
-      propose: (kind, request, caller) =>
-        this.#proposeUnasked(this.requests.encodeUntrackedV3(kind, request, caller)),
-    });
+    const context: ReplicaContext = {
+      settings: options,
+      core: this.#core,
+      log: this.#log,
+      state: this.#state,
+      requests: this.requests,
+      pending: this.#pending,
+      ids: this.#ids,
+      effects: this.#effects,
+    };
+    this.#snapshots = new SnapshotKeeper(context);
+    this.#leaderTasks = new LeaderTasks(context);
+    this.#applier = new Applier(context, this.#leaderTasks, stored.entries.at(-1));
+    this.#announcement = new SelfAnnouncement(context);
     this.#applier.begin();
     this.#announcement.proposeIfDue();
   }
 
   /** The applied tree. */
   get store(): V2Store {
-    return this.#machine.store;
+    return this.#state.store;
   }
 
   /** The applied membership. */
   get cluster(): Cluster {
-    return this.#machine.cluster;
+    return this.#state.cluster;
   }
 
   /** The applied v3 state. A snapshot from the leader replaces this object. */
   get v3(): V3Machine {
-    return this.#machine.v3;
+    return this.#state.v3;
   }
 
   get downgrade(): Downgrade {
-    return this.#machine.downgrade;
+    return this.#state.downgrade;
   }
 
   /** Index of the last entry applied to the tree. */
   get applied(): number {
-    return this.#machine.applied;
+    return this.#state.applied;
   }
 
   get committed(): number {
@@ -185,11 +172,6 @@ export class Replica {
     return this.#core.raft.leader;
   }
 
-  /** The target of a leadership transfer, or 0. */
-  get transferee(): NodeId {
-    return this.#core.raft.transferee;
-  }
-
   /** Copies the Raft status. Use the getters on hot paths. */
   status(): Status {
     return this.#core.status();
@@ -201,8 +183,8 @@ export class Replica {
     this.requests.now = now.monotonicMs;
     for (const { ticket, startedAt, v3 } of this.#pending.takeExpired(now.monotonicMs)) {
       if (this.#announcement.expired(ticket)) continue;
-      if (v3 !== undefined && this.#proposals.isWaiting(ticket)) this.#outbox.answer(ticket, NOT_PROPOSED);
-      else this.#outbox.answer(ticket, this.#timedOut(startedAt));
+      if (v3 !== undefined && this.#proposals.isWaiting(ticket)) this.#effects.answer(ticket, NOT_PROPOSED);
+      else this.#effects.answer(ticket, this.#timedOut(startedAt));
     }
   }
 
@@ -215,7 +197,7 @@ export class Replica {
     this.#proposals.retry();
     this.#reads.prune((ticket) => this.#pending.has(ticket));
     this.#announcement.proposeIfDue();
-    if (this.#isLeader) this.#lead();
+    if (this.#isLeader) this.#leaderTasks.tick(this.#now);
   }
 
   /** Starts an election now. */
@@ -236,7 +218,7 @@ export class Replica {
       return;
     }
     // Validate a snapshot before it reaches the disk.
-    const problem = m.snapshot === undefined ? undefined : objectionTo(m.snapshot.data);
+    const problem = m.snapshot === undefined ? undefined : snapshotProblem(m.snapshot.data);
     if (problem !== undefined) {
       logger.error(() => `dropped a snapshot of ${hex(m.from)}: ${problem}`);
       return;
@@ -257,8 +239,8 @@ export class Replica {
    * Reports that a write with `mustSync` is durable. Writes must be reported in order.
    * @param v3 The state from the received database, if the write has a snapshot.
    */
-  written(order: DiskOrder, v3?: V3Machine): void {
-    assert(this.#writes[0] === order, () => "a disk order was reported done out of its turn, or twice");
+  written(write: DiskWrite, v3?: V3Machine): void {
+    assert(this.#writes[0] === write, () => "a disk write was reported done out of its turn, or twice");
     let done = this.#writes.shift();
     while (done !== undefined) {
       this.#complete(done, v3);
@@ -291,14 +273,13 @@ export class Replica {
 
   /** Completes a `fetchVersions` effect. A member that did not respond maps to undefined. */
   versionsSeen(versions: ReadonlyMap<NodeId, string | undefined>): void {
-    const request = this.#isLeader ? this.#chores.version(versions) : undefined;
-    if (request !== undefined) this.#proposeUnasked(this.requests.encodeUntrackedV2(request));
+    if (this.#isLeader) this.#leaderTasks.updateClusterVersion(versions);
   }
 
   /** Processes pending Raft work and returns the new effects, in order. */
   takeEffects(): readonly Effect[] {
     this.#advance();
-    return this.#outbox.take();
+    return this.#effects.take();
   }
 
   get #isLeader(): boolean {
@@ -315,11 +296,11 @@ export class Replica {
     while (this.#core.hasReady()) this.#handleReady(this.#core.ready());
     this.#applier.release();
     for (const ticket of this.#reads.takeReadable(this.applied)) {
-      if (this.#pending.take(ticket) !== undefined) this.#outbox.answer(ticket, READABLE);
+      if (this.#pending.take(ticket) !== undefined) this.#effects.answer(ticket, READABLE);
     }
     this.#announcement.checkAnswer();
     if (this.#isLeader && this.#core.raft.hasCommittedInTerm()) {
-      this.#chores.fetchVersions(this.#now, this.#outbox);
+      this.#leaderTasks.fetchVersionsIfDue(this.#now);
     }
     this.#snapshots.begin();
   }
@@ -336,22 +317,22 @@ export class Replica {
 
   #leadershipChanged({ leader, role }: SoftState): void {
     this.#proposals.retry();
-    if (role !== "leader") this.#leases.ended();
+    if (role !== "leader") this.#leaderTasks.steppedDown();
     if (leader === this.#reportedLeader) return;
     this.#reportedLeader = leader;
     const isSelf = role === "leader";
     if (leader !== NONE) this.#refuseReads();
     if (isSelf) {
       this.#electedAt = this.#now.monotonicMs;
-      this.#chores.began();
+      this.#leaderTasks.elected();
     }
-    this.#outbox.add({ type: "leader", leader, term: this.term, isSelf });
+    this.#effects.add({ type: "leader", leader, term: this.term, isSelf });
   }
 
   /** Fails the reads that waited for the previous leader. */
   #refuseReads(): void {
     for (const ticket of this.#reads.leaderChanged()) {
-      if (this.#pending.take(ticket) !== undefined) this.#outbox.answer(ticket, LEADER_CHANGED);
+      if (this.#pending.take(ticket) !== undefined) this.#effects.answer(ticket, LEADER_CHANGED);
     }
   }
 
@@ -359,13 +340,13 @@ export class Replica {
   #write(m: Message, mustSync: boolean): void {
     const { term, vote, commit, entries, snapshot, responses } = m;
     const hardState = term === 0 ? undefined : { term, vote, commit };
-    const order = { snapshot, entries, hardState, mustSync: mustSync || snapshot !== undefined, responses };
-    if (order.mustSync || hardState !== undefined) this.#outbox.add({ type: "write", order });
-    if (order.mustSync || this.#writes.length > 0) this.#writes.push(order);
-    else this.#complete(order, undefined);
+    const write = { snapshot, entries, hardState, mustSync: mustSync || snapshot !== undefined, responses };
+    if (write.mustSync || hardState !== undefined) this.#effects.add({ type: "write", write });
+    if (write.mustSync || this.#writes.length > 0) this.#writes.push(write);
+    else this.#complete(write, undefined);
   }
 
-  #complete({ snapshot, entries, responses }: DiskOrder, v3: V3Machine | undefined): void {
+  #complete({ snapshot, entries, responses }: DiskWrite, v3: V3Machine | undefined): void {
     if (snapshot !== undefined) {
       assert(v3 !== undefined, () => `the snapshot of ${snapshot.index} was stored without its database`);
       this.#log.replaceBy(snapshot);
@@ -392,12 +373,12 @@ export class Replica {
 
   #send(m: Message): void {
     if (this.cluster.isRemoved(m.to)) return;
-    if (m.type === MessageType.snap) this.#outbox.add({ type: "sendSnapshot", message: m });
-    else this.#outbox.send(m);
+    if (m.type === MessageType.snap) this.#effects.add({ type: "sendSnapshot", message: m });
+    else this.#effects.send(m);
   }
 
   #timedOut(startedAt: number): Outcome {
-    return timedOut(startedAt, {
+    return timeoutOutcome(startedAt, {
       memberId: this.#options.memberId,
       leader: this.leader,
       electedAt: this.#electedAt,
@@ -405,18 +386,6 @@ export class Replica {
       members: this.cluster.members,
       connections: this.#options.connections,
     });
-  }
-
-  /** What a leader does as time passes. */
-  #lead(): void {
-    const request = this.#chores.expiration(this.#now);
-    if (request !== undefined) this.#proposeUnasked(this.requests.encodeUntrackedV2(request));
-    this.#leases.look(this.#now.monotonicMs);
-  }
-
-  /** Into the own log, at once, or nowhere. */
-  #proposeUnasked(data: Uint8Array): void {
-    this.#core.propose([data]);
   }
 }
 

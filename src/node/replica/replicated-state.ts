@@ -13,7 +13,7 @@ import { TreeStore } from "../state/v2store/tree-store.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
 import { type Downgrade, readDowngrade } from "./member-buckets.ts";
 
-export class Machine {
+export class ReplicatedState {
   readonly store: TreeStore = new TreeStore();
   readonly cluster: Cluster;
   /** May be more recent than the tree (see `v3-applier.ts`). A snapshot replaces this object. */
@@ -54,7 +54,7 @@ export class Machine {
 }
 
 /** Parses a snapshot's data in full. @returns Why it cannot be restored, or undefined if it can. */
-export function objectionTo(data: Uint8Array): string | undefined {
+export function snapshotProblem(data: Uint8Array): string | undefined {
   const store = new TreeStore();
   try {
     store.recover(data);

@@ -13,15 +13,14 @@ import type { ConfChangeV1 } from "../raft/conf.ts";
 import { NO_BYTES } from "../raft/message.ts";
 import type { Caller } from "../state/auth/caller.ts";
 import type { ApiErrorReason } from "./api-error.ts";
-import type { Outbox } from "./effect-queue.ts";
+import type { EffectQueue } from "./effect-queue.ts";
 import type { Outcome } from "./effects.ts";
 import type { LinearizableReads } from "./linearizable-reads.ts";
-import { wellFormed } from "./normalize-request.ts";
 import type { PendingRequests } from "./pending-requests.ts";
-import type { Proposals } from "./proposal-queue.ts";
+import type { ProposalQueue } from "./proposal-queue.ts";
 import type { RequestIds } from "./request-ids.ts";
 
-/** Proposals are rejected while more committed entries are unapplied (etcd maxGapBetweenApplyAndCommitIndex). */
+/** ProposalQueue are rejected while more committed entries are unapplied (etcd maxGapBetweenApplyAndCommitIndex). */
 const APPLY_GAP_MAX = 5_000;
 
 /** Larger proposals are rejected, because etcd 3.4 cannot read a WAL record of 10 MiB. */
@@ -35,9 +34,9 @@ export const requestTimeoutMs = (electionMs: number): number => 5_000 + 2 * elec
 export interface RequestsOptions {
   readonly ids: RequestIds;
   readonly pending: PendingRequests;
-  readonly proposals: Proposals;
+  readonly proposals: ProposalQueue;
   readonly reads: LinearizableReads;
-  readonly outbox: Outbox;
+  readonly effects: EffectQueue;
   readonly timeoutMs: number;
   /** Applies to v3 requests only. */
   readonly requestBytesMax: number;
@@ -57,7 +56,7 @@ export class Requests {
   proposeV2(request: Omit<Request, "id">, timeoutMs: number = this.#options.timeoutMs): number {
     const { ids, proposals } = this.#options;
     const ticket = ids.next();
-    const full = wellFormed({ ...request, id: ids.idOf(ticket) });
+    const full = normalizeRequest({ ...request, id: ids.idOf(ticket) });
     const data = encodeRequest(full);
     if (data.length > PROPOSAL_BYTES_MAX) {
       this.#refuse(ticket, "tooLarge", "etcdserver: request is too large");
@@ -68,12 +67,12 @@ export class Requests {
   }
 
   proposeV3<K extends V3Kind>(kind: K, request: V3Requests[K], caller?: Caller): number {
-    const { ids, proposals, outbox, requestBytesMax, timeoutMs } = this.#options;
+    const { ids, proposals, effects, requestBytesMax, timeoutMs } = this.#options;
     const ticket = ids.next();
     const full = this.#v3Request(ticket, kind, request, caller);
     const data = encodeInternalRaftRequest(full);
     if (data.length > requestBytesMax || data.length > PROPOSAL_BYTES_MAX) {
-      outbox.answer(ticket, TOO_LARGE);
+      effects.answer(ticket, TOO_LARGE);
     } else if (this.#admit(ticket, data, timeoutMs, undefined, full)) {
       proposals.addData(ticket, data);
     }
@@ -145,6 +144,27 @@ export class Requests {
   }
 
   #refuse(ticket: number, reason: ApiErrorReason, message: string): void {
-    this.#options.outbox.answer(ticket, { type: "failed", reason, message });
+    this.#options.effects.answer(ticket, { type: "failed", reason, message });
   }
+}
+
+/**
+ * Returns the request as other members will decode it: lone surrogates become U+FFFD, and times wrap to 64 bits. The
+ * proposer skips decoding, and must still apply the same request as the others.
+ */
+function normalizeRequest(request: Request): Request {
+  const { path, val, prevValue, expiration } = request;
+  const isNormal =
+    path.isWellFormed() &&
+    val.isWellFormed() &&
+    prevValue.isWellFormed() &&
+    (expiration === 0n || BigInt.asIntN(64, expiration) === expiration);
+  if (isNormal) return request;
+  return {
+    ...request,
+    path: path.toWellFormed(),
+    val: val.toWellFormed(),
+    prevValue: prevValue.toWellFormed(),
+    expiration: BigInt.asIntN(64, expiration),
+  };
 }

@@ -6,10 +6,7 @@
  */
 import { assert } from "../../lib/assert.ts";
 import type { Snapshot } from "../raft/message.ts";
-import type { Outbox } from "./effect-queue.ts";
-import type { ReplicaLog } from "./replica-log.ts";
-import type { ReplicaSettings } from "./replica-options.ts";
-import type { Machine } from "./replicated-state.ts";
+import type { ReplicaContext } from "./replica-context.ts";
 
 interface Gathering {
   readonly head: Omit<Snapshot, "data">;
@@ -19,10 +16,7 @@ interface Gathering {
 }
 
 export class SnapshotKeeper {
-  readonly #options: ReplicaSettings;
-  readonly #machine: Machine;
-  readonly #log: ReplicaLog;
-  readonly #outbox: Outbox;
+  readonly #context: ReplicaContext;
   /** The index of the last snapshot that was installed, or started in order to be saved. */
   #lastIndex: number;
   #gathering: Gathering | undefined = undefined;
@@ -30,35 +24,26 @@ export class SnapshotKeeper {
   /** The index to compact the log to once no snapshot is being sent, or 0. */
   #compactTo = 0;
 
-  /** @param lastIndex The index of the stored snapshot, or 0. */
-  constructor(
-    options: ReplicaSettings,
-    machine: Machine,
-    log: ReplicaLog,
-    outbox: Outbox,
-    lastIndex: number,
-  ) {
-    this.#options = options;
-    this.#machine = machine;
-    this.#log = log;
-    this.#outbox = outbox;
-    this.#lastIndex = lastIndex;
+  constructor(context: ReplicaContext) {
+    this.#context = context;
+    this.#lastIndex = context.state.applied;
   }
 
   /** Starts a snapshot if enough entries were applied since the last one, or if a peer needs one. */
   begin(): void {
-    const { applied, appliedTerm, confState } = this.#machine;
-    this.#log.withdrawIfOutdated(confState);
+    const { settings, state, log, effects } = this.#context;
+    const { applied, appliedTerm, confState } = state;
+    log.withdrawIfOutdated(confState);
     // Drop old snapshots first, because the next one may have the same index.
-    for (const index of this.#log.takeDropped()) this.#outbox.add({ type: "dropSnapshot", index });
+    for (const index of log.takeDropped()) effects.add({ type: "dropSnapshot", index });
     if (this.#gathering !== undefined) return;
-    const shouldSave = !this.#isSaving && applied - this.#lastIndex > this.#options.snapshotCount;
-    const isForPeers = this.#log.isSnapshotWanted;
+    const shouldSave = !this.#isSaving && applied - this.#lastIndex > settings.snapshotCount;
+    const isForPeers = log.isSnapshotWanted;
     if (!shouldSave && !isForPeers) return;
     if (shouldSave) this.#lastIndex = applied;
     this.#gathering = { head: { index: applied, term: appliedTerm, confState }, shouldSave, isForPeers };
-    const pieces = this.#machine.store.saveChunks();
-    this.#outbox.add({ type: "gatherSnapshot", index: applied, pieces, isForPeers });
+    const pieces = state.store.saveChunks();
+    effects.add({ type: "gatherSnapshot", index: applied, pieces, isForPeers });
   }
 
   gathered(data: Uint8Array): void {
@@ -66,19 +51,19 @@ export class SnapshotKeeper {
     assert(gathering !== undefined, () => "a snapshot was gathered that nobody has asked for");
     this.#gathering = undefined;
     const snapshot = { ...gathering.head, data };
-    if (gathering.isForPeers) this.#log.offer(snapshot);
+    if (gathering.isForPeers) this.#context.log.offer(snapshot);
     // A newer snapshot may have been received and stored in the meantime.
     if (!gathering.shouldSave || snapshot.index < this.#lastIndex) return;
     this.#isSaving = true;
-    this.#outbox.add({ type: "saveSnapshot", snapshot });
+    this.#context.effects.add({ type: "saveSnapshot", snapshot });
   }
 
   saved(index: number): void {
     this.#isSaving = false;
     // Compact at least entry 1, so that an empty member gets a snapshot rather than the founding entries.
-    this.#compactTo = Math.max(1, index - this.#options.snapshotCatchUpEntries);
+    this.#compactTo = Math.max(1, index - this.#context.settings.snapshotCatchUpEntries);
     this.compact();
-    this.#outbox.add({ type: "release", index });
+    this.#context.effects.add({ type: "release", index });
   }
 
   /** Call after a snapshot from the leader was installed. */
@@ -89,8 +74,8 @@ export class SnapshotKeeper {
 
   /** Compacts the in-memory log, unless a peer is receiving a snapshot and will need the entries after it. */
   compact(): void {
-    if (this.#compactTo === 0 || this.#options.connections.snapshotsInFlight > 0) return;
-    this.#log.compact(this.#compactTo);
+    if (this.#compactTo === 0 || this.#context.settings.connections.snapshotsInFlight > 0) return;
+    this.#context.log.compact(this.#compactTo);
     this.#compactTo = 0;
   }
 }

@@ -7,7 +7,7 @@
 import type { InternalRaftRequest } from "../../wire/proto/gen/raft-internal.ts";
 import { AlarmAction, AlarmType } from "../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "../../wire/proto/rpc-error.ts";
-import type { V3Kind, V3Requests, V3Responses } from "../../wire/proto/v3-requests.ts";
+import type { V3Responses } from "../../wire/proto/v3-requests.ts";
 import type { Member } from "../membership/member.ts";
 import type { ConfState } from "../raft/conf.ts";
 import type { Entry } from "../raft/message.ts";
@@ -15,42 +15,29 @@ import { commandIn, type MembershipCommand, operationIn, type V3Command } from "
 import type { Milliseconds } from "../state/lease/lease.ts";
 import { mayHaveOldMembers } from "../state/old-members.ts";
 import type { Backend } from "../storage/backend/backend.ts";
-import type { Outbox } from "./effect-queue.ts";
 import type { Outcome } from "./effects.ts";
 import {
   type Downgrade,
-  keepConfState,
-  keepDowngrade,
-  keepMember,
-  keepRemoval,
-  keepVersion,
   repairMembers,
+  storeConfState,
+  storeDowngrade,
+  storeMember,
+  storeRemoval,
+  storeVersion,
 } from "./member-buckets.ts";
-import type { ReplicaSettings } from "./replica-options.ts";
-import type { Machine } from "./replicated-state.ts";
-
-export interface V3ApplierPorts {
-  /** What is about the members is the applier's. */
-  readonly applyMembership: (command: MembershipCommand) => void;
-  /** @returns The ticket of its answer. */
-  readonly propose: <K extends V3Kind>(kind: K, request: V3Requests[K]) => number;
-}
+import type { ReplicaContext } from "./replica-context.ts";
 
 export class V3Applier {
-  readonly #options: ReplicaSettings;
-  readonly #machine: Machine;
-  readonly #outbox: Outbox;
-  readonly #ports: V3ApplierPorts;
+  readonly #context: ReplicaContext;
+  readonly #applyMembership: (command: MembershipCommand) => void;
   /** Answers that wait for a NOSPACE alarm to be raised, by the alarm's ticket. */
   readonly #heldBack = new Map<number, { readonly ticket: number; readonly outcome: Outcome }>();
   /** Whether the backend lacks the current entry. */
   #isNew = false;
 
-  constructor(options: ReplicaSettings, machine: Machine, outbox: Outbox, ports: V3ApplierPorts) {
-    this.#options = options;
-    this.#machine = machine;
-    this.#outbox = outbox;
-    this.#ports = ports;
+  constructor(context: ReplicaContext, applyMembership: (command: MembershipCommand) => void) {
+    this.#context = context;
+    this.#applyMembership = applyMembership;
   }
 
   begin({ index }: Entry): void {
@@ -69,8 +56,8 @@ export class V3Applier {
    */
   repairMembership(applied: number): void {
     if (applied === 0 || applied !== this.#backend.consistentIndex) return;
-    repairMembers(this.#backend, this.#machine.cluster);
-    keepConfState(this.#backend, this.#machine.confState);
+    repairMembers(this.#backend, this.#context.state.cluster);
+    storeConfState(this.#backend, this.#context.state.confState);
   }
 
   /** @param ticket The local request that waits for the answer, if any. */
@@ -78,15 +65,15 @@ export class V3Applier {
     if (!this.#isNew) {
       // Membership requests also change the tree.
       const command = commandIn(request);
-      if (command !== undefined && isMembership(command)) this.#ports.applyMembership(command);
+      if (command !== undefined && isMembership(command)) this.#applyMembership(command);
       return;
     }
-    const before = this.#machine.v3.kv.compactRevision;
-    const { applyMeter } = this.#options;
+    const before = this.#context.state.v3.kv.compactRevision;
+    const { applyMeter } = this.#context.settings;
     applyMeter?.applyBegins();
-    const hasOldMembers = mayHaveOldMembers(this.#machine.cluster.version);
+    const hasOldMembers = mayHaveOldMembers(this.#context.state.cluster.version);
     const entry = { index, now, isServing: ticket !== undefined, hasOldMembers };
-    const outcome = this.#machine.v3.apply(request, entry);
+    const outcome = this.#context.state.v3.apply(request, entry);
     const succeeded = outcome.type === "answered" || outcome.type === "membership";
     applyMeter?.applyEnds("v3", operationIn(request), succeeded);
     switch (outcome.type) {
@@ -99,13 +86,13 @@ export class V3Applier {
         else this.#answer(ticket, outcome);
         break;
       case "membership":
-        this.#ports.applyMembership(outcome.command);
+        this.#applyMembership(outcome.command);
         this.#answer(ticket, { type: "responded", response: DONE });
         break;
       case "skipped":
         break;
       case "unknown":
-        this.#options.logger.error(
+        this.#context.settings.logger.error(
           () => `passed over entry ${index}: no member of up to 3.5 knows what it asks for`,
         );
         this.#answer(ticket, { type: "refused", error: RPC_ERRORS.notCapable });
@@ -118,55 +105,55 @@ export class V3Applier {
   /** Releases the answers whose alarm was raised or has timed out. */
   release(): void {
     for (const [alarm, { ticket, outcome }] of this.#heldBack) {
-      if (this.#outbox.takeAnswer(alarm) === undefined) continue;
+      if (this.#context.effects.takeAnswer(alarm) === undefined) continue;
       this.#heldBack.delete(alarm);
-      this.#outbox.answer(ticket, outcome);
+      this.#context.effects.answer(ticket, outcome);
     }
   }
 
   memberChanged(member: Member): void {
-    if (this.#isNew) keepMember(this.#backend, member);
+    if (this.#isNew) storeMember(this.#backend, member);
   }
 
   removed(id: bigint): void {
-    if (this.#isNew) keepRemoval(this.#backend, id);
+    if (this.#isNew) storeRemoval(this.#backend, id);
   }
 
   versionSet(version: string): void {
-    if (this.#isNew) keepVersion(this.#backend, version);
+    if (this.#isNew) storeVersion(this.#backend, version);
   }
 
   downgradeSet(downgrade: Downgrade): void {
-    if (this.#isNew) keepDowngrade(this.#backend, downgrade);
+    if (this.#isNew) storeDowngrade(this.#backend, downgrade);
   }
 
   configured(confState: ConfState): void {
-    if (this.#isNew) keepConfState(this.#backend, confState);
+    if (this.#isNew) storeConfState(this.#backend, confState);
   }
 
   #emitCompaction(before: number): void {
-    const { compactRevision: revision } = this.#machine.v3.kv;
-    if (revision !== before) this.#outbox.add({ type: "compact", revision, before });
+    const { compactRevision: revision } = this.#context.state.v3.kv;
+    if (revision !== before) this.#context.effects.add({ type: "compact", revision, before });
   }
 
   get #backend(): Backend {
-    return this.#machine.v3.backend;
+    return this.#context.state.v3.backend;
   }
 
   #answer(ticket: number | undefined, outcome: Outcome): void {
-    if (ticket !== undefined) this.#outbox.answer(ticket, outcome);
+    if (ticket !== undefined) this.#context.effects.answer(ticket, outcome);
   }
 
   /** The proposer raises the alarm before it answers, so that every member rejects the next write. */
   #outOfSpace(ticket: number | undefined, outcome: Outcome): void {
     if (ticket === undefined) return;
-    if (this.#machine.v3.alarms.isActive(AlarmType.nospace)) {
-      this.#outbox.answer(ticket, outcome);
+    if (this.#context.state.v3.alarms.isActive(AlarmType.nospace)) {
+      this.#context.effects.answer(ticket, outcome);
       return;
     }
-    const { memberId } = this.#options;
+    const { memberId } = this.#context.settings;
     const alarm = { action: AlarmAction.activate, memberId, alarm: AlarmType.nospace };
-    this.#heldBack.set(this.#ports.propose("alarm", alarm), { ticket, outcome });
+    this.#heldBack.set(this.#context.requests.proposeV3("alarm", alarm), { ticket, outcome });
   }
 }
 

@@ -14,7 +14,7 @@ import {
   type Snapshot,
 } from "../../../src/node/raft/message.ts";
 import { SILENT } from "../../../src/node/raft/raft-logger.ts";
-import type { Answer, DiskOrder, Effect, Outcome } from "../../../src/node/replica/effects.ts";
+import type { DiskWrite, Effect, Outcome, TicketAnswer } from "../../../src/node/replica/effects.ts";
 import { Replica } from "../../../src/node/replica/replica.ts";
 import type { ReplicaOptions, StoredState } from "../../../src/node/replica/replica-options.ts";
 import type { V3Machine } from "../../../src/node/state/v3-machine.ts";
@@ -53,7 +53,7 @@ export class Node {
   readonly effects: Effect[] = [];
   readonly outcomes: Map<number, Outcome> = new Map();
   /** Not yet durable. */
-  readonly writing: DiskOrder[] = [];
+  readonly writing: DiskWrite[] = [];
   /** What the disk has. */
   snapshot: Snapshot | undefined;
   hardState: HardState = EMPTY_HARD_STATE;
@@ -119,7 +119,7 @@ export class Node {
   #perform(effect: Effect, messages: Message[]): void {
     switch (effect.type) {
       case "write":
-        this.writing.push(effect.order);
+        this.writing.push(effect.write);
         if (this.isDiskFast) this.finishWrites();
         break;
       case "sendSnapshot":
@@ -139,14 +139,14 @@ export class Node {
     }
   }
 
-  #received({ snapshot }: DiskOrder): V3Machine | undefined {
+  #received({ snapshot }: DiskWrite): V3Machine | undefined {
     if (snapshot === undefined) return undefined;
     const { index } = snapshot;
     this.database = must(this.#databases.get(index), () => `nobody has sent the database of ${index}`);
     return openV3(copyOf(this.database));
   }
 
-  #store({ snapshot, entries, hardState }: DiskOrder): void {
+  #store({ snapshot, entries, hardState }: DiskWrite): void {
     if (snapshot !== undefined) {
       this.snapshot = snapshot;
       this.entries = [];
@@ -158,7 +158,7 @@ export class Node {
     if (hardState !== undefined) this.hardState = hardState;
   }
 
-  #keep(answers: readonly Answer[]): void {
+  #keep(answers: readonly TicketAnswer[]): void {
     for (const { ticket, outcome } of answers) this.outcomes.set(ticket, outcome);
   }
 }

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { WriteQueue } from "../../../src/node/member/write-queue.ts";
 import { EMPTY_CONF_STATE } from "../../../src/node/raft/conf.ts";
 import { NO_BYTES, type Snapshot } from "../../../src/node/raft/message.ts";
-import type { DiskOrder } from "../../../src/node/replica/effects.ts";
+import type { DiskWrite } from "../../../src/node/replica/effects.ts";
 import type { V3Machine } from "../../../src/node/state/v3-machine.ts";
 import { openV3 } from "../../support/v3-state.ts";
 
@@ -14,7 +14,7 @@ const snapshotAt = (index: number): Snapshot => ({
   data: NO_BYTES,
 });
 
-const order = (commit: number, extra: Partial<DiskOrder> = {}): DiskOrder => ({
+const order = (commit: number, extra: Partial<DiskWrite> = {}): DiskWrite => ({
   snapshot: undefined,
   entries: [],
   hardState: { term: 1, vote: 0n, commit },
@@ -38,7 +38,7 @@ class Bench {
 
   constructor() {
     const wal = {
-      append: ([write]: readonly Pick<DiskOrder, "hardState">[], mustSync: boolean) =>
+      append: ([write]: readonly Pick<DiskWrite, "hardState">[], mustSync: boolean) =>
         this.#step(`append ${write?.hardState?.commit}${mustSync ? " sync" : ""}`),
       mark: ({ index }: { readonly index: number }) => this.#step(`mark ${index}`),
       release: (index: number) => void this.log.push(`release ${index}`),

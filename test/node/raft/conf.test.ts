@@ -6,16 +6,14 @@ import {
   type ConfState,
   confChangeV1,
   confChangeV2,
-  describeChanges,
   describeConfChange,
   describeConfig,
-  describeConfState,
   EMPTY_CONF_STATE,
   equivalent,
   kindOf,
   LEAVE_JOINT,
-  parseChanges,
 } from "../../../src/node/raft/conf.ts";
+import { describeChanges, describeConfState, parseChanges } from "./support/script-text.ts";
 
 const JOINT: ConfState = {
   voters: [1n, 0xabcn],

@@ -1,8 +1,9 @@
 import { RefusedError } from "../../../src/lib/errors.ts";
-import { type ConfChangeSingle, EMPTY_CONF_STATE, parseChanges } from "../../../src/node/raft/conf.ts";
+import { type ConfChangeSingle, EMPTY_CONF_STATE } from "../../../src/node/raft/conf.ts";
 import { type ConfChangeResult, enterJoint, leaveJoint, simple } from "../../../src/node/raft/confchange.ts";
 import { Tracker } from "../../../src/node/raft/tracker.ts";
 import { type Directive, type Environment, valueOf } from "./datadriven.ts";
+import { parseChanges } from "./support/script-text.ts";
 
 /**
  * Changes of a configuration that begins empty: `simple`, `enter-joint [autoleave=true]` and `leave-joint`, with the

@@ -9,7 +9,6 @@ import {
   EMPTY_CONF_STATE,
   equivalent,
   LEAVE_JOINT,
-  parseChanges,
 } from "../../../src/node/raft/conf.ts";
 import {
   type ConfChangeResult,
@@ -22,6 +21,7 @@ import {
 import { jointVote } from "../../../src/node/raft/quorum.ts";
 import { confchangeEnvironment } from "./confchange-environment.ts";
 import { testScripts } from "./script-tests.ts";
+import { parseChanges } from "./support/script-text.ts";
 
 testScripts(confchangeEnvironment);
 

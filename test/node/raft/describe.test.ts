@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { confChangeV1, confChangeV2 } from "../../../src/node/raft/conf.ts";
 import { confChangeProposal } from "../../../src/node/raft/conf-entry.ts";
-import { describeEntry, describeHardState, describeMessage, hex } from "../../../src/node/raft/describe.ts";
+import { hex } from "../../../src/node/raft/describe.ts";
 import {
   APPEND_THREAD,
   APPLY_THREAD,
@@ -10,8 +10,8 @@ import {
   message,
   proposal,
 } from "../../../src/node/raft/message.ts";
-import { describeReady } from "../../../src/node/raft/ready.ts";
 import { bytes, Member } from "./support/members.ts";
+import { describeEntry, describeHardState, describeMessage, describeReady } from "./support/script-text.ts";
 
 describe("entries", () => {
   test.each([

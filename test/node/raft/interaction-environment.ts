@@ -5,14 +5,8 @@ import {
   confChangeV1,
   confChangeV2,
   EMPTY_CONF_STATE,
-  parseChanges,
 } from "../../../src/node/raft/conf.ts";
-import {
-  describeEntries,
-  describeMessage,
-  messageTypeName,
-  roleName,
-} from "../../../src/node/raft/describe.ts";
+import { messageTypeName, roleName } from "../../../src/node/raft/describe.ts";
 import {
   MessageType,
   message,
@@ -24,6 +18,7 @@ import type { RaftConfig } from "../../../src/node/raft/raft-config.ts";
 import { type Directive, type Environment, type Execute, valueOf } from "./datadriven.ts";
 import { Group, type Member, REFUSALS } from "./interaction/group.ts";
 import { Output } from "./interaction/output.ts";
+import { describeEntries, describeMessage, parseChanges } from "./support/script-text.ts";
 
 /** One command: prints to the group's output. What it throws as `CommandError` is printed too, whatever the level. */
 type Command = (group: Group, directive: Directive) => void;

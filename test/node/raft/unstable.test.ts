@@ -67,7 +67,7 @@ describe("appending", () => {
       "append at 6 leaves a gap after the unstable log's end 5",
     );
     expect(() => unstable.truncateAndAppend([...entriesOf(1, 1, 1, 1), ...entriesOf(1)].slice(2))).toThrow(
-      "entry 1 appended in the place of 5",
+      "entry 1 appended instead of 5",
     );
     expect(() => unstable.slice(2, 4, Infinity)).toThrow("unstable slice [2, 4) is outside [3, 5)");
   });

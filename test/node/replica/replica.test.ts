@@ -497,7 +497,7 @@ describe("leadership", () => {
     old.replica.transferLeadership(next.id);
     const ticket = old.replica.requests.proposeV2(put("/1/a", "1"));
     group.settle();
-    expect(old.replica.transferee).toBe(next.id);
+    expect(old.replica.status().transferee).toBe(next.id);
     expect(old.outcomes.has(ticket)).toBe(false);
     // The transfer fails after an election timeout.
     group.tick(12);

@@ -53,7 +53,7 @@ test("the hard state that commits it is ordered before it", () => {
   let commit = 0;
   const kept: { readonly index: number; readonly commit: number }[] = [];
   for (const effect of node.effects) {
-    if (effect.type === "write") commit = effect.order.hardState?.commit ?? commit;
+    if (effect.type === "write") commit = effect.write.hardState?.commit ?? commit;
     if (effect.type === "saveSnapshot") kept.push({ index: effect.snapshot.index, commit });
   }
   expect(kept).toEqual([

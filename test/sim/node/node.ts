@@ -6,7 +6,6 @@
 import { must } from "../../../src/lib/assert.ts";
 import { foundingEntries } from "../../../src/node/membership/founding.ts";
 import type { Member } from "../../../src/node/membership/member.ts";
-import { describeMessage } from "../../../src/node/raft/describe.ts";
 import {
   EMPTY_HARD_STATE,
   type Message,
@@ -14,10 +13,11 @@ import {
   type Snapshot,
 } from "../../../src/node/raft/message.ts";
 import { SILENT } from "../../../src/node/raft/raft-logger.ts";
-import type { Answer, DiskOrder, Effect, Outcome } from "../../../src/node/replica/effects.ts";
+import type { DiskWrite, Effect, Outcome, TicketAnswer } from "../../../src/node/replica/effects.ts";
 import { Replica } from "../../../src/node/replica/replica.ts";
-import type { Connections, Now, StoredState } from "../../../src/node/replica/replica-options.ts";
+import type { Now, PeerConnections, StoredState } from "../../../src/node/replica/replica-options.ts";
 import type { V3Machine } from "../../../src/node/state/v3-machine.ts";
+import { describeMessage } from "../../node/raft/support/script-text.ts";
 import { copyOf, openV3 } from "../../support/v3-state.ts";
 import { Violation } from "../checkers/checker.ts";
 import type { Crash, Sufferer } from "../faults.ts";
@@ -49,7 +49,7 @@ export type NodeCrashPoint = (typeof NODE_CRASH_POINTS)[number];
 
 /** Work for the disk, in its order. */
 type Job =
-  | { readonly type: "order"; readonly order: DiskOrder }
+  | { readonly type: "order"; readonly order: DiskWrite }
   /** The file of a snapshot made here is there: its mark. */
   | { readonly type: "mark"; readonly snapshot: Snapshot };
 
@@ -268,7 +268,7 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
     this.#note(EVENT.start, this.replica.applied, () => `starts at ${this.replica.applied}`);
   }
 
-  #connections(): Connections {
+  #connections(): PeerConnections {
     const isConnected = (other: NodeId): boolean => this.#world.isConnected(this.id, other);
     const inFlight = (): number => this.#snapshotsInFlight;
     return {
@@ -318,7 +318,7 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
     const world = this.#world;
     switch (effect.type) {
       case "write":
-        this.#jobs.push({ type: "order", order: effect.order });
+        this.#jobs.push({ type: "order", order: effect.write });
         break;
       case "send":
         for (const m of effect.messages) this.#send(m);
@@ -402,7 +402,7 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
     this.#after(1 + world.random.below(20), () => this.replica.versionsSeen(seen));
   }
 
-  #answer(answers: readonly Answer[]): void {
+  #answer(answers: readonly TicketAnswer[]): void {
     for (const { ticket, outcome } of answers) {
       const tell = this.#waiting.get(ticket);
       this.#must(tell !== undefined, `ticket ${ticket} is answered, and nobody waits for it`);
@@ -463,7 +463,7 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
   }
 
   /** Puts the database in its place that came with a snapshot. */
-  #install({ snapshot }: DiskOrder): V3Machine | undefined {
+  #install({ snapshot }: DiskWrite): V3Machine | undefined {
     if (snapshot === undefined) return undefined;
     const { disk } = this;
     disk.database = must(disk.received.get(snapshot.index), () => "a snapshot came without its database");

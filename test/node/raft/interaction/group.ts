@@ -2,7 +2,6 @@
 import { must } from "../../../../src/lib/assert.ts";
 import type { ConfState } from "../../../../src/node/raft/conf.ts";
 import { confChangeIn } from "../../../../src/node/raft/conf-entry.ts";
-import { describeMessage } from "../../../../src/node/raft/describe.ts";
 import { MemoryStorage } from "../../../../src/node/raft/memory-storage.ts";
 import {
   EMPTY_HARD_STATE,
@@ -18,7 +17,7 @@ import {
 } from "../../../../src/node/raft/message.ts";
 import type { RaftConfig } from "../../../../src/node/raft/raft-config.ts";
 import { type DeliveryResult, RawNode } from "../../../../src/node/raft/raw-node.ts";
-import { describeReady } from "../../../../src/node/raft/ready.ts";
+import { describeMessage, describeReady } from "../support/script-text.ts";
 import type { Output } from "./output.ts";
 
 /** Gives always the newest snapshot of the state machine, whatever was compacted. */

@@ -5,25 +5,25 @@
 import type { Member } from "../membership/member.ts";
 import { NONE, type NodeId } from "../raft/message.ts";
 import type { Outcome } from "./effects.ts";
-import type { Connections } from "./replica-options.ts";
+import type { PeerConnections } from "./replica-options.ts";
 
-export interface TimeOutCircumstances {
+export interface TimeoutContext {
   readonly memberId: NodeId;
   readonly leader: NodeId;
   /** When this member last became the leader, if ever, in monotonic milliseconds. */
   readonly electedAt: number | undefined;
   readonly electionMs: number;
   readonly members: readonly Member[];
-  readonly connections: Connections;
+  readonly connections: PeerConnections;
 }
 
 /** @param startedAt When the request was made, in monotonic milliseconds. */
-export function timedOut(startedAt: number, context: TimeOutCircumstances): Outcome {
+export function timeoutOutcome(startedAt: number, context: TimeoutContext): Outcome {
   const suffix = reasonFor(startedAt, context);
   return { type: "failed", reason: "timeout", message: `etcdserver: request timed out${suffix}` };
 }
 
-function reasonFor(startedAt: number, context: TimeOutCircumstances): string {
+function reasonFor(startedAt: number, context: TimeoutContext): string {
   const { memberId, leader, electedAt, electionMs, members, connections } = context;
   // The previous leader failed some time before this member was elected.
   if (electedAt !== undefined && startedAt > electedAt - 2 * electionMs && startedAt < electedAt) {

@@ -1,7 +1,7 @@
 /** etcd `server/etcdserver/server.go`, parseProposeCtxErr: which words a time-out has. */
 import { expect, test } from "vitest";
 import type { Member } from "../../../src/node/membership/member.ts";
-import { type TimeOutCircumstances, timedOut } from "../../../src/node/replica/timeout-reason.ts";
+import { type TimeoutContext, timeoutOutcome } from "../../../src/node/replica/timeout-outcome.ts";
 
 const member = (id: bigint): Member => ({ id, peerUrls: [], isLearner: false, name: "", clientUrls: [] });
 const STARTED = 10_000;
@@ -34,7 +34,7 @@ const ROWS: readonly Row[] = [
 ];
 
 test.each(ROWS)("$what", ({ leader, electedAt, since = {}, size = 3, says }) => {
-  const circumstances: TimeOutCircumstances = {
+  const circumstances: TimeoutContext = {
     memberId: 1n,
     leader,
     electedAt,
@@ -42,7 +42,7 @@ test.each(ROWS)("$what", ({ leader, electedAt, since = {}, size = 3, says }) => 
     members: Array.from({ length: size }, (_, at) => member(BigInt(at + 1))),
     connections: { activeSince: (id) => since[String(id)], snapshotsInFlight: 0 },
   };
-  expect(timedOut(STARTED, circumstances)).toEqual({
+  expect(timeoutOutcome(STARTED, circumstances)).toEqual({
     type: "failed",
     reason: "timeout",
     message: `etcdserver: request timed out${says}`,

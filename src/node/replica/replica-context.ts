@@ -1,0 +1,20 @@
+/** The collaborators that the parts of a replica share. Pure. */
+import type { RawNode } from "../raft/raw-node.ts";
+import type { EffectQueue } from "./effect-queue.ts";
+import type { PendingRequests } from "./pending-requests.ts";
+import type { ReplicaLog } from "./replica-log.ts";
+import type { ReplicaSettings } from "./replica-options.ts";
+import type { ReplicatedState } from "./replicated-state.ts";
+import type { RequestIds } from "./request-ids.ts";
+import type { Requests } from "./requests.ts";
+
+export interface ReplicaContext {
+  readonly settings: ReplicaSettings;
+  readonly core: RawNode;
+  readonly log: ReplicaLog;
+  readonly state: ReplicatedState;
+  readonly requests: Requests;
+  readonly pending: PendingRequests;
+  readonly ids: RequestIds;
+  readonly effects: EffectQueue;
+}
