@@ -1,4 +1,4 @@
-/** What people and programs want of the group: proposals, reads, changes of membership, transfers, housekeeping. */
+/** The workload: proposals, reads, membership changes, leadership transfers and compactions. */
 import {
   type ConfChange,
   type ConfChangeSingle,
@@ -9,13 +9,13 @@ import {
   describeConfChange,
   LEAVE_JOINT,
 } from "../../src/node/raft/conf.ts";
-import type { Member, Surroundings } from "./member.ts";
+import type { Environment, Member } from "./member.ts";
 import { payload } from "./payload.ts";
 
-const EVENT = { propose: 101, read: 102, change: 103, transfer: 104, compact: 105, oddity: 106 } as const;
+const EVENT = { propose: 101, read: 102, change: 103, transfer: 104, compact: 105, rareCall: 106 } as const;
 
-/** Somebody who is up, more often than not the leader. */
-function whom(world: Surroundings, members: readonly Member[]): Member | undefined {
+/** Picks a running member, usually the leader. */
+function pickMember(world: Environment, members: readonly Member[]): Member | undefined {
   const up = members.filter((member) => member.isUp);
   if (up.length === 0) return undefined;
   const leaders = up.filter(({ raft }) => raft.role === "leader");
@@ -25,35 +25,34 @@ function whom(world: Surroundings, members: readonly Member[]): Member | undefin
 }
 
 export class Clients {
-  readonly #world: Surroundings;
+  readonly #world: Environment;
   readonly #members: readonly Member[];
   #numbers = 0;
 
-  constructor(world: Surroundings, members: readonly Member[]) {
+  constructor(world: Environment, members: readonly Member[]) {
     this.#world = world;
     this.#members = members;
   }
 
-  /** One tick: everybody may want something. */
   tick(): void {
-    const { random, weather } = this.#world;
-    if (random.chance(weather.proposals)) this.#with((member) => this.propose(member));
-    if (random.chance(weather.reads)) this.#with((member) => this.read(member));
-    if (random.chance(weather.changes)) this.#with((member) => this.change(member, this.#anyChange()));
-    if (random.chance(weather.transfers)) this.#with((member) => this.#transfer(member));
-    if (random.chance(weather.snapshots)) this.#with((member) => this.#compact(member));
-    if (random.chance(weather.oddities)) this.#with((member) => this.#oddity(member));
+    const { random, scenario } = this.#world;
+    if (random.chance(scenario.proposals)) this.#with((member) => this.propose(member));
+    if (random.chance(scenario.reads)) this.#with((member) => this.read(member));
+    if (random.chance(scenario.changes)) this.#with((member) => this.change(member, this.#anyChange()));
+    if (random.chance(scenario.transfers)) this.#with((member) => this.#transfer(member));
+    if (random.chance(scenario.snapshots)) this.#with((member) => this.#compact(member));
+    if (random.chance(scenario.oddities)) this.#with((member) => this.#rareCall(member));
   }
 
   /** @returns The number of the last proposal, or undefined if it was not taken. */
   propose(member: Member): number | undefined {
-    const { random, watch } = this.#world;
+    const { random, observer } = this.#world;
     const count = random.below(4) === 0 ? random.between(2, 5) : 1;
     const data = Array.from({ length: count }, () => payload(++this.#numbers, random.below(24)));
     for (let number = this.#numbers - count + 1; number <= this.#numbers; number++)
-      watch.proposed(member, number);
+      observer.proposed(member, number);
     const result = member.node.propose(data);
-    if (result === "dropped") watch.reached("proposals dropped");
+    if (result === "dropped") observer.reached("proposals dropped");
     this.#note(
       EVENT.propose,
       member,
@@ -66,7 +65,7 @@ export class Clients {
   /** @returns The number of the read. */
   read(member: Member): number {
     const number = ++this.#numbers;
-    this.#world.watch.readAsked(number);
+    this.#world.observer.readAsked(number);
     this.#note(EVENT.read, member, number, () => `is asked for read ${number}`);
     member.node.readIndex(payload(number));
     return number;
@@ -78,10 +77,10 @@ export class Clients {
   }
 
   #with(act: (member: Member) => void): void {
-    const member = whom(this.#world, this.#members);
+    const member = pickMember(this.#world, this.#members);
     if (member === undefined) return;
     act(member);
-    if (member.isUp) this.#world.watch.look(member);
+    if (member.isUp) this.#world.observer.observe(member);
   }
 
   #anyChange(): ConfChange {
@@ -117,13 +116,13 @@ export class Clients {
     member.compact(keep);
   }
 
-  /** What a caller may say at any time. */
-  #oddity(member: Member): void {
+  /** Makes one of the rare calls that are legal at any time. */
+  #rareCall(member: Member): void {
     const { random } = this.#world;
     const what = random.below(3);
     const { id } = random.pick(this.#members);
     this.#note(
-      EVENT.oddity,
+      EVENT.rareCall,
       member,
       what,
       () => ["forgets its leader", `cannot reach ${id}`, "campaigns"][what] ?? "",

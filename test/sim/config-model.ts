@@ -1,7 +1,4 @@
-/**
- * Membership as the thesis tells it (4.1 to 4.3), written anew with sets: what the core makes of a change is held
- * against this, and majorities are counted by it.
- */
+/** An independent model of membership changes (thesis 4.1 to 4.3), used to check the core and to count majorities. */
 import { asV2, type ConfChange, type ConfState } from "../../src/node/raft/conf.ts";
 
 export interface Membership {
@@ -34,7 +31,7 @@ export function confStateOf(membership: Membership): ConfState {
   };
 }
 
-/** @returns undefined for a change that does not suit: it is passed over by everybody. */
+/** @returns Undefined for an invalid change, which all members skip. */
 export function changed(before: Membership, change: ConfChange): Membership | undefined {
   const { changes, transition } = asV2(change);
   const isJoint = before.outgoing.size > 0;

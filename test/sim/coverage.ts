@@ -1,4 +1,4 @@
-/** States that a simulation wants to have been in: a simulator that never gets there proves nothing about them. */
+/** The states that simulations must reach. A simulator proves nothing about a state that it never reaches. */
 
 export const STATES = [
   "elections won",
@@ -31,8 +31,8 @@ export const STATES = [
 ] as const;
 export type State = (typeof STATES)[number];
 
-/** How often something happened, by its name. */
-export class Tally<K extends string> {
+/** Counts events by name. */
+export class EventCounts<K extends string> {
   readonly counts: Record<K, number>;
 
   constructor(names: readonly K[]) {

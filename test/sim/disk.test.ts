@@ -27,7 +27,7 @@ test("what was synced outlives a loss of power, and what follows it does up to t
     ends.add(last);
     expect(last).toBeGreaterThanOrEqual(2);
     expect(disk.durable.lastIndex()).toBe(last);
-    // The hard state was written behind the entries: it cannot be there without them.
+    // The hard state was written after the entries, so it cannot survive without them.
     expect(last === 8 || disk.view.initialState().hardState.commit === 1).toBe(true);
   }
   expect([...ends].toSorted((a, b) => a - b)).toEqual([2, 3, 4, 5, 6, 7, 8]);

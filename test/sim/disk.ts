@@ -1,21 +1,20 @@
 /**
- * A member's disk. What was written is there to be read at once; what of it outlives a loss of power is what was
- * synced, and of the rest as much as the log's reader can use: the log is a sequence of records with checksums, so
- * that it ends at the first one that is torn or missing, whatever may have reached the platter behind it.
+ * A simulated disk. Writes are readable immediately, but only synced ones are sure to survive a power loss. Records
+ * have checksums, so the recovered log ends at the first torn or missing record.
  */
 import type { ConfState } from "../../src/node/raft/conf.ts";
 import { MemoryStorage } from "../../src/node/raft/memory-storage.ts";
 import type { Entry, HardState, Snapshot } from "../../src/node/raft/message.ts";
 import type { Random } from "./random.ts";
 
-/** What is written as one record: whole, or not at all. */
+/** A record is written atomically. */
 interface DiskRecord {
   readonly snapshot: Snapshot | undefined;
   readonly entry: Entry | undefined;
   readonly hardState: HardState | undefined;
 }
 
-/** What is written at once; see `Ready`. */
+/** The writes of one `Ready`. */
 export interface DiskWrite {
   readonly hardState: HardState | undefined;
   readonly entries: readonly Entry[];
@@ -28,9 +27,9 @@ export interface CrashReport {
 }
 
 export class Disk {
-  /** What the running member reads. */
+  /** The state that the running member reads. */
   view: MemoryStorage = new MemoryStorage();
-  /** What is there whatever happens. */
+  /** The state that survives any crash. */
   readonly durable: MemoryStorage = new MemoryStorage();
   /** Called with each hard state that has become durable. */
   readonly #kept: (state: HardState) => void;
@@ -46,7 +45,7 @@ export class Disk {
 
   write(what: DiskWrite): void {
     const { hardState, entries, snapshot } = what;
-    // A snapshot is of use only with the commit index that covers it: recovery passes over one without.
+    // Recovery skips a snapshot that the commit index does not cover.
     if (snapshot !== undefined) this.#record({ snapshot, entry: undefined, hardState });
     for (const entry of entries) this.#record({ snapshot: undefined, entry, hardState: undefined });
     if (hardState !== undefined && snapshot === undefined) {
@@ -59,7 +58,7 @@ export class Disk {
     this.#pending = [];
   }
 
-  /** The program ends, and with `losesPower` the machine: then records that were not synced are lost here and there. */
+  /** Crashes the process. With `losesPower`, unsynced records are lost at random. */
   crash(losesPower: boolean, random: Random): CrashReport {
     let lost = 0;
     let reordered = 0;
@@ -98,7 +97,7 @@ export class Disk {
     const { durable } = this;
     const storage = new MemoryStorage();
     const snapshot = durable.snapshot();
-    // Entries before the snapshot's end may be there still; a member that starts has no use for them but to send them.
+    // Entries before the snapshot's index may remain. A restarted member needs them only for its peers.
     const first = durable.firstIndex();
     const last = durable.lastIndex();
     const before = first - 1;

@@ -1,22 +1,22 @@
-/** Makes things go wrong, as often as the weather of the run says; and puts them right again. */
+/** Injects faults at the scenario's rates, and heals them. */
 
 import type { NodeId } from "../../src/node/raft/message.ts";
-import { Tally } from "./coverage.ts";
+import { EventCounts } from "./coverage.ts";
 import type { Random } from "./random.ts";
+import { FAULT_KINDS, type FaultKind, TICK } from "./scenario.ts";
 import type { Trace } from "./trace.ts";
-import { FAULT_KINDS, type FaultKind, TICK } from "./weather.ts";
 
 const EVENT = { cut: 201, mend: 202, strike: 203 } as const;
 
-/** A crash that is to come when the member's loop gets to `at`. */
+/** A crash scheduled for the point `at` in the member's loop. */
 export interface Crash<P extends string> {
   readonly at: P;
   readonly losesPower: boolean;
   readonly downFor: number;
 }
 
-/** What faults need to know of a member, and do to it. `P`: where in its loop it can be made to crash. */
-export interface Sufferer<P extends string> {
+/** A member that faults can affect. `P` names its crash points. */
+export interface FaultTarget<P extends string> {
   readonly id: NodeId;
   readonly isUp: boolean;
   readonly isLeading: boolean;
@@ -24,7 +24,7 @@ export interface Sufferer<P extends string> {
   clockPausedUntil: number;
   diskSlowUntil: number;
   diskFullUntil: number;
-  doom: Crash<P> | undefined;
+  plannedCrash: Crash<P> | undefined;
   /** Units of time between two ticks of its clock. */
   tickLength: number;
   start(): void;
@@ -34,55 +34,55 @@ export interface FaultyWorld {
   readonly now: number;
   readonly random: Random;
   readonly trace: Trace;
-  readonly weather: {
+  readonly scenario: {
     readonly faults: Readonly<Record<FaultKind, number>>;
     readonly drift: number;
     readonly electionTicks: number;
   };
 }
 
-/** By the members' places, from 1 on. */
-export interface Wires {
+/** Members are numbered from 1. */
+export interface Links {
   cut(from: number, to: number): void;
   mend(): void;
 }
 
 export class Faults<P extends string> {
-  readonly injected: Tally<FaultKind> = new Tally(FAULT_KINDS);
+  readonly injected: EventCounts<FaultKind> = new EventCounts(FAULT_KINDS);
   readonly #world: FaultyWorld;
-  readonly #members: readonly Sufferer<P>[];
-  readonly #network: Wires;
+  readonly #members: readonly FaultTarget<P>[];
+  readonly #network: Links;
   readonly #crashPoints: readonly P[];
   #isCut = false;
 
   constructor(
     world: FaultyWorld,
-    members: readonly Sufferer<P>[],
-    network: Wires,
+    members: readonly FaultTarget<P>[],
+    network: Links,
     crashPoints: readonly P[],
   ) {
     this.#world = world;
     this.#members = members;
     this.#network = network;
     this.#crashPoints = crashPoints;
-    const { random, weather } = world;
+    const { random, scenario } = world;
     for (const member of members)
-      member.tickLength = TICK - weather.drift + random.below(2 * weather.drift + 1);
+      member.tickLength = TICK - scenario.drift + random.below(2 * scenario.drift + 1);
   }
 
-  /** True if a message meets this fault. */
+  /** Decides whether this fault hits a message. */
   meets(kind: FaultKind): boolean {
-    const isMet = this.#world.random.chance(this.#world.weather.faults[kind]);
+    const isMet = this.#world.random.chance(this.#world.scenario.faults[kind]);
     if (isMet) this.injected.add(kind);
     return isMet;
   }
 
-  /** One tick: what ends, and what begins. */
+  /** Starts and ends faults. */
   tick(): void {
     if (this.#isCut && this.#world.random.chance(120)) this.#mend();
     if (this.meets("partition")) this.#partition();
     if (this.meets("oneWay")) this.#cutOneWay();
-    if (this.meets("crash")) this.#strike("crash", (member) => this.#doom(member, false));
+    if (this.meets("crash")) this.#strike("crash", (member) => this.#plannedCrash(member, false));
     if (this.meets("powerLoss")) this.#losePower();
     if (this.meets("clockPause"))
       this.#strike("clockPause", (member, until) => (member.clockPausedUntil = until));
@@ -91,7 +91,7 @@ export class Faults<P extends string> {
     if (this.meets("fullDisk")) this.#strike("fullDisk", (member, until) => (member.diskFullUntil = until));
   }
 
-  /** All faults end: everybody starts, and all clocks are right but for what a clock may be wrong. */
+  /** Heals all faults. Every member restarts, and clocks keep only their normal drift. */
   end(): void {
     this.#mend();
     for (const member of this.#members) {
@@ -99,7 +99,7 @@ export class Faults<P extends string> {
       member.clockPausedUntil = 0;
       member.diskFullUntil = 0;
       member.diskSlowUntil = 0;
-      member.doom = undefined;
+      member.plannedCrash = undefined;
       member.tickLength = TICK;
       if (!member.isUp) member.start();
     }
@@ -111,7 +111,7 @@ export class Faults<P extends string> {
     this.#note(EVENT.mend, 0, () => "the network is whole");
   }
 
-  /** Two sides that do not hear of each other; often the leader is alone, or with too few. */
+  /** Splits the network in two, often with the leader in the minority. */
   #partition(): void {
     const { random } = this.#world;
     const leader = this.#members.find(({ isUp, isLeading }) => isUp && isLeading);
@@ -120,7 +120,7 @@ export class Faults<P extends string> {
     this.#cut((from, to) => side[from] !== side[to]);
   }
 
-  /** Some do not hear what others say, but are heard. */
+  /** Cuts some links in one direction. */
   #cutOneWay(): void {
     const { random } = this.#world;
     const permille = random.pick([150, 300, 500]);
@@ -142,21 +142,26 @@ export class Faults<P extends string> {
   }
 
   #losePower(): void {
-    // Now and then in the whole building.
-    if (this.#world.random.below(6) > 0) this.#strike("powerLoss", (member) => this.#doom(member, true));
-    else for (const member of this.#members) if (member.isUp) this.#doom(member, true);
+    // Occasionally all members lose power together.
+    if (this.#world.random.below(6) > 0)
+      this.#strike("powerLoss", (member) => this.#plannedCrash(member, true));
+    else for (const member of this.#members) if (member.isUp) this.#plannedCrash(member, true);
   }
 
-  #doom(member: Sufferer<P>, losesPower: boolean): void {
+  #plannedCrash(member: FaultTarget<P>, losesPower: boolean): void {
     const { random } = this.#world;
-    member.doom = { at: random.pick(this.#crashPoints), losesPower, downFor: random.between(1, 20 * TICK) };
+    member.plannedCrash = {
+      at: random.pick(this.#crashPoints),
+      losesPower,
+      downFor: random.between(1, 20 * TICK),
+    };
   }
 
-  #strike(kind: FaultKind, act: (member: Sufferer<P>, until: number) => void): void {
-    const { random, now, weather } = this.#world;
+  #strike(kind: FaultKind, act: (member: FaultTarget<P>, until: number) => void): void {
+    const { random, now, scenario } = this.#world;
     const member = random.pick(this.#members);
     if (!member.isUp) return;
-    const until = now + random.between(TICK, 3 * weather.electionTicks * TICK);
+    const until = now + random.between(TICK, 3 * scenario.electionTicks * TICK);
     this.#note(EVENT.strike, Number(member.id), () => `${member.id} ${kind} until ${until}`);
     act(member, until);
   }

@@ -1,11 +1,11 @@
-/** What the group has agreed on so far, as an outsider who sees everything writes it down. */
+/** The global record of the group's committed entries and states. */
 import type { Entry } from "../../src/node/raft/message.ts";
 import type { Membership } from "./config-model.ts";
 
-/** Where the group's log begins: its first members have a snapshot of this index, blank ones have nothing. */
+/** The index of the founders' initial snapshot. Other members start empty. */
 export const FIRST_INDEX = 5;
 
-/** The state machine of every member: a number that depends on all that was applied, in its order. */
+/** The simulated state machine: an order-dependent hash of all applied entries. */
 export function applyToState(state: number, entry: Entry): number {
   let next = Math.imul(state ^ entry.index, 0x01000193) ^ Math.imul(entry.term, 0x85ebca6b);
   for (const byte of entry.data) next = Math.imul(next ^ byte, 0x01000193);
@@ -13,7 +13,7 @@ export function applyToState(state: number, entry: Entry): number {
 }
 
 export class History {
-  /** Entries by index, as they were committed first, by whomever. */
+  /** The first entry that any member committed at each index. */
   readonly #committed: Entry[] = [];
   readonly #states: number[] = [];
   readonly #memberships: Membership[] = [];
@@ -54,7 +54,6 @@ export class History {
   }
 }
 
-/** Equal to the last byte. */
 export function sameEntry(a: Entry, b: Entry): boolean {
   if (a === b) return true;
   return (

@@ -1,6 +1,6 @@
 /**
- * One member of the simulated group: the core, its disk, its state machine and its clock, and the loop around them,
- * as `raw-node.ts` asks for it. Things take time, and it can crash between any two of them.
+ * A simulated member: the Raft core, a disk, a state machine, a clock and the loop that `raw-node.ts` requires. Each
+ * step takes time, and the member can crash between any two steps.
  */
 import { must } from "../../src/lib/assert.ts";
 import { RefusedError } from "../../src/lib/errors.ts";
@@ -20,28 +20,28 @@ import type { Ready } from "../../src/node/raft/ready.ts";
 import type { Violation } from "./checkers/checker.ts";
 import { changed, confStateOf, type Membership, membershipOf, sameMembership } from "./config-model.ts";
 import { Disk, type DiskWrite } from "./disk.ts";
-import type { Crash, Sufferer } from "./faults.ts";
+import type { Crash, FaultTarget } from "./faults.ts";
 import { applyToState } from "./history.ts";
+import type { Observer } from "./observer.ts";
 import { numberIn, payload, proposalIn } from "./payload.ts";
 import type { Random } from "./random.ts";
+import { type Scenario, TICK } from "./scenario.ts";
 import type { Trace } from "./trace.ts";
-import type { Watch } from "./watch.ts";
-import { TICK, type Weather } from "./weather.ts";
 
-/** Numbers of the things that happen to a member, for the hash of a run. */
+/** Event codes for the trace hash. */
 const EVENT = { start: 1, crash: 2, tick: 3, receive: 4, ready: 5, write: 6, apply: 7 } as const;
 
 /** Where in its loop a member may be made to crash. */
 export const CRASH_POINTS = ["now", "sent", "written", "synced", "answered", "applied"] as const;
 export type CrashPoint = (typeof CRASH_POINTS)[number];
 
-/** What a member's surroundings do for it. */
-export interface Surroundings {
+/** The services that the simulated world provides to a member. */
+export interface Environment {
   readonly now: number;
   readonly random: Random;
-  readonly weather: Weather;
+  readonly scenario: Scenario;
   readonly trace: Trace;
-  readonly watch: Watch;
+  readonly observer: Observer;
   send(m: Message): void;
 }
 
@@ -52,13 +52,13 @@ export interface Machine {
   membership: Membership;
 }
 
-/** Work that is done when its time has come. */
+/** Work that completes at a scheduled time. */
 interface Job<T> {
   readonly work: T;
   readonly done: number;
 }
 
-export class Member implements Sufferer<CrashPoint> {
+export class Member implements FaultTarget<CrashPoint> {
   readonly id: NodeId;
   readonly disk: Disk;
   node: RawNode;
@@ -66,20 +66,17 @@ export class Member implements Sufferer<CrashPoint> {
   isUp = true;
   /** A member that was removed and switched off does not come back. */
   isRetired = false;
-  /** Its whole process stands still until then. */
+  /** The process is paused until this time. */
   frozenUntil = 0;
-  /** Its clock stands still until then. */
   clockPausedUntil = 0;
-  /** Writes take long until then. */
   diskSlowUntil = 0;
   /** Writes fail until then. */
   diskFullUntil = 0;
-  /** A crash to come. */
-  doom: Crash<CrashPoint> | undefined = undefined;
+  plannedCrash: Crash<CrashPoint> | undefined = undefined;
   /** Units of time between its ticks. */
   tickLength: number = TICK;
 
-  readonly #world: Surroundings;
+  readonly #world: Environment;
   #nextTick: number;
   #restartAt = 0;
   #writing: Job<Ready> | undefined = undefined;
@@ -89,10 +86,10 @@ export class Member implements Sufferer<CrashPoint> {
   #applies: Message[] = [];
   #reports: { readonly to: NodeId; readonly result: "finished" | "failed" }[] = [];
 
-  constructor(id: NodeId, world: Surroundings) {
+  constructor(id: NodeId, world: Environment) {
     this.id = id;
     this.#world = world;
-    this.disk = new Disk((state) => world.watch.kept(this, state));
+    this.disk = new Disk((state) => world.observer.kept(this, state));
     this.#nextTick = 1 + world.random.below(TICK);
     this.machine = { applied: 0, state: 0, membership: membershipOf(EMPTY_CONF_STATE) };
     this.node = this.#boot();
@@ -106,7 +103,7 @@ export class Member implements Sufferer<CrashPoint> {
     return this.raft.role === "leader";
   }
 
-  /** Makes it a founder of the group: with a snapshot to begin from. */
+  /** Makes this member a founder by giving it the initial snapshot. */
   found(index: number, membership: Membership): void {
     const snapshot = { index, term: 1, confState: confStateOf(membership), data: payload(0) };
     this.disk.write({ hardState: { term: 1, vote: 0n, commit: index }, entries: [], snapshot });
@@ -124,18 +121,18 @@ export class Member implements Sufferer<CrashPoint> {
       log.committed,
       () => `starts in term ${term}, vote ${vote}, ${log.describe()}`,
     );
-    this.#world.watch.started(this);
+    this.#world.observer.started(this);
   }
 
-  /** All that is in memory is gone, and of the disk's cache what `losesPower` makes of it. */
+  /** Discards all memory. With `losesPower`, unsynced writes may also be lost. */
   crash(losesPower: boolean, downFor: number): void {
     // A write under way has reached the disk's cache in part, or not at all.
     const under =
       this.#writing !== undefined ? [this.#writing.work] : (this.#appending?.work.map(writeOf) ?? []);
     if (this.#world.now >= this.diskFullUntil) for (const write of under) this.disk.write(write);
     const { lost, reordered } = this.disk.crash(losesPower, this.#world.random);
-    if (lost > 0) this.#world.watch.reached("recoveries that cut the log");
-    this.#world.watch.tore(lost, reordered);
+    if (lost > 0) this.#world.observer.reached("recoveries that cut the log");
+    this.#world.observer.tore(lost, reordered);
     this.#note(
       EVENT.crash,
       lost,
@@ -143,7 +140,7 @@ export class Member implements Sufferer<CrashPoint> {
       () => `crashes${losesPower ? " without power" : ""}, ${lost} records lost`,
     );
     this.isUp = false;
-    this.doom = undefined;
+    this.plannedCrash = undefined;
     this.#restartAt = this.#world.now + downFor;
     this.#writing = undefined;
     this.#appending = undefined;
@@ -153,7 +150,7 @@ export class Member implements Sufferer<CrashPoint> {
     this.#reports = [];
   }
 
-  /** One unit of time. */
+  /** Advances by one unit of time. */
   run(): void {
     const { now } = this.#world;
     if (!this.isUp) {
@@ -164,7 +161,7 @@ export class Member implements Sufferer<CrashPoint> {
     if (now >= this.#nextTick) this.#tickClock();
     for (const { to, result } of this.#reports.splice(0)) {
       this.node.reportSnapshot(to, result);
-      this.#world.watch.look(this);
+      this.#world.observer.observe(this);
     }
     if (this.#writing !== undefined && now >= this.#writing.done && this.#diskWorks())
       this.#finishWrite(this.#writing.work);
@@ -179,27 +176,26 @@ export class Member implements Sufferer<CrashPoint> {
 
   receive(m: Message): void {
     this.node.step(m);
-    this.#world.watch.look(this);
+    this.#world.observer.observe(this);
   }
 
-  /** What became of a snapshot that it sent. */
   reportSnapshot(to: NodeId, result: "finished" | "failed"): void {
     this.#reports.push({ to, result });
   }
 
-  /** Makes a snapshot of the state machine and forgets the entries before it, but for the last few. */
+  /** Takes a snapshot and discards all but the last `keep` entries before it. */
   compact(keep: number): void {
     const { applied, state, membership } = this.machine;
     this.disk.sync();
     const { commit } = this.disk.durable.initialState().hardState;
-    // A snapshot ahead of the stored commit index would be passed over by recovery.
+    // Recovery would skip a snapshot beyond the stored commit index.
     if (applied <= this.disk.durable.snapshot().index || applied > commit) return;
     this.disk.compact(applied, confStateOf(membership), payload(state >>> 0), applied - keep);
-    this.#world.watch.reached("snapshots taken");
+    this.#world.observer.reached("snapshots taken");
   }
 
   #boot(): RawNode {
-    const { weather, random } = this.#world;
+    const { scenario, random } = this.#world;
     const snapshot = this.disk.view.snapshot();
     this.machine = {
       applied: snapshot.index,
@@ -208,22 +204,22 @@ export class Member implements Sufferer<CrashPoint> {
     };
     return new RawNode({
       id: this.id,
-      electionTicks: weather.electionTicks,
+      electionTicks: scenario.electionTicks,
       heartbeatTicks: 1,
       storage: this.disk.view,
       applied: snapshot.index,
-      asyncStorageWrites: weather.asyncStorageWrites,
-      messageBytesMax: weather.tight ? 60 : 4096,
-      applyingBytesMax: weather.tight ? 80 : 4096,
-      uncommittedBytesMax: weather.tightProposals ? 120 : 65_536,
-      inflightMessagesMax: weather.tight ? 2 : 64,
-      inflightBytesMax: weather.tight ? 90 : 0,
-      checkQuorum: weather.checkQuorum,
-      preVote: weather.preVote,
-      readOnly: weather.leaseReads ? "leaseBased" : "safe",
+      asyncStorageWrites: scenario.asyncStorageWrites,
+      messageBytesMax: scenario.tight ? 60 : 4096,
+      applyingBytesMax: scenario.tight ? 80 : 4096,
+      uncommittedBytesMax: scenario.tightProposals ? 120 : 65_536,
+      inflightMessagesMax: scenario.tight ? 2 : 64,
+      inflightBytesMax: scenario.tight ? 90 : 0,
+      checkQuorum: scenario.checkQuorum,
+      preVote: scenario.preVote,
+      readOnly: scenario.leaseReads ? "leaseBased" : "safe",
       disableProposalForwarding: false,
       disableConfChangeValidation: false,
-      stepDownOnRemoval: weather.stepDownOnRemoval,
+      stepDownOnRemoval: scenario.stepDownOnRemoval,
       logger: SILENT,
       random: (limit) => random.below(limit),
     });
@@ -235,31 +231,31 @@ export class Member implements Sufferer<CrashPoint> {
     if (now < this.clockPausedUntil) return;
     trace.event(now, EVENT.tick, Number(this.id), this.raft.term, () => `${this.id} tick`);
     this.node.tick();
-    this.#world.watch.look(this);
+    this.#world.observer.observe(this);
   }
 
   #takeReady(): void {
     const ready = this.node.ready();
-    const { watch, weather, now } = this.#world;
+    const { observer, scenario, now } = this.#world;
     this.#note(EVENT.ready, ready.entries.length, ready.messages.length, () => {
       const { role, term, log } = this.raft;
       const first = ready.entries[0]?.index;
       const wrote = first === undefined ? "" : `, writes ${first}-${ready.entries.at(-1)?.index}`;
       return `ready as ${role} of term ${term} [${log.describe()}]${wrote}`;
     });
-    watch.wrote(this, ready.entries);
-    for (const state of ready.readStates) watch.readAnswered(this, numberIn(state.context), state);
+    observer.wrote(this, ready.entries);
+    for (const state of ready.readStates) observer.readAnswered(this, numberIn(state.context), state);
     for (const m of ready.messages) {
       if (!isLocalThread(m.to)) this.#world.send(m);
       else if (m.to === APPEND_THREAD) this.#appends.push(m);
       else this.#applies.push(m);
     }
-    if (this.#meets("sent") || weather.asyncStorageWrites) return;
+    if (this.#meets("sent") || scenario.asyncStorageWrites) return;
     this.#writing = { work: ready, done: now + this.#writeTime() };
     if (this.#writing.done === now && this.#diskWorks()) this.#finishWrite(ready);
   }
 
-  /** The plain loop: all that a `Ready` says, then `advance`. */
+  /** Completes a `Ready` in synchronous mode, then calls `advance`. */
   #finishWrite(ready: Ready): void {
     this.#store(ready);
     this.#note(EVENT.write, ready.entries.length, ready.mustSync ? 1 : 0, () => "wrote");
@@ -274,7 +270,7 @@ export class Member implements Sufferer<CrashPoint> {
     if (this.#meets("applied")) return;
     this.#writing = undefined;
     this.node.advance();
-    this.#world.watch.look(this);
+    this.#world.observer.observe(this);
   }
 
   #beginJobs(): void {
@@ -323,26 +319,26 @@ export class Member implements Sufferer<CrashPoint> {
   #store(write: DiskWrite): void {
     const first = write.entries[0];
     if (first !== undefined && first.index <= this.disk.view.lastIndex())
-      this.#world.watch.reached("logs truncated");
+      this.#world.observer.reached("logs truncated");
     this.disk.write(write);
   }
 
-  /** A snapshot that is stored takes the place of the state machine. */
+  /** Replaces the state machine with a stored snapshot. */
   #restore({ snapshot }: DiskWrite): void {
     if (snapshot === undefined || snapshot.index <= this.machine.applied) return;
     const { index, confState, data } = snapshot;
     this.machine = { applied: index, state: numberIn(data) | 0, membership: membershipOf(confState) };
-    this.#world.watch.restored(this, snapshot);
+    this.#world.observer.restored(this, snapshot);
   }
 
   #apply(entries: readonly Entry[]): void {
-    const { watch } = this.#world;
+    const { observer } = this.#world;
     for (const entry of entries) {
       const { machine } = this;
-      // Handed out before the snapshot that has replaced it was received.
+      // A snapshot has overtaken this entry.
       if (entry.index <= machine.applied) continue;
       if (entry.index !== machine.applied + 1) {
-        throw watch.violation(`${this.id} was to apply ${entry.index} after ${machine.applied}`);
+        throw observer.violation(`${this.id} was to apply ${entry.index} after ${machine.applied}`);
       }
       machine.applied = entry.index;
       machine.state = applyToState(machine.state, entry);
@@ -353,17 +349,17 @@ export class Member implements Sufferer<CrashPoint> {
         machine.state,
         () => `applied ${entry.index} of term ${entry.term}`,
       );
-      watch.applied(this, entry);
+      observer.applied(this, entry);
       const proposal = proposalIn(entry);
-      if (proposal !== undefined) watch.appliedProposal(this, proposal, entry.index);
+      if (proposal !== undefined) observer.appliedProposal(this, proposal, entry.index);
     }
   }
 
-  /** As etcd does with a change that its own rules forbid: everybody passes over the same. */
+  /** All members skip an invalid change, as in etcd. */
   #applyChange(entry: Entry): void {
     const change = confChangeIn(entry);
     if (change === undefined) return;
-    const { watch } = this.#world;
+    const { observer } = this.#world;
     const before = this.machine.membership;
     const expected = changed(before, change);
     if (expected !== undefined) this.machine.membership = expected;
@@ -374,25 +370,25 @@ export class Member implements Sufferer<CrashPoint> {
       if (expected === undefined || !sameMembership(membershipOf(config), expected)) {
         throw this.#differs(before, describeConfChange(change), describeConfig(config));
       }
-      watch.changed(this, before, expected);
-      watch.look(this);
+      observer.changed(this, before, expected);
+      observer.observe(this);
     } catch (error) {
       if (!(error instanceof RefusedError)) throw error;
       if (expected !== undefined) throw this.#differs(before, describeConfChange(change), error.message);
-      watch.reached("membership changes passed over");
+      observer.reached("membership changes passed over");
     }
   }
 
   #differs(before: Membership, change: string, result: string): Violation {
-    return this.#world.watch.violation(
+    return this.#world.observer.violation(
       `${this.id} made of ${describeConfig(confStateOf(before))} by ${change}: ${result}; the model says otherwise`,
     );
   }
 
-  /** True if it crashes here: it does nothing more then. */
+  /** Crashes if a crash is planned at this point. @returns Whether it did. */
   #meets(point: CrashPoint): boolean {
-    if (this.doom?.at !== point) return false;
-    const { losesPower, downFor } = must(this.doom, () => "no doom");
+    if (this.plannedCrash?.at !== point) return false;
+    const { losesPower, downFor } = must(this.plannedCrash, () => "no plannedCrash");
     this.crash(losesPower, downFor);
     return true;
   }
@@ -403,8 +399,8 @@ export class Member implements Sufferer<CrashPoint> {
   }
 
   #writeTime(): number {
-    const { now, random, weather } = this.#world;
-    if (weather.leaseReads) return 0;
+    const { now, random, scenario } = this.#world;
+    if (scenario.leaseReads) return 0;
     return now < this.diskSlowUntil ? random.between(2 * TICK, 8 * TICK) : random.below(3);
   }
 
@@ -414,7 +410,7 @@ export class Member implements Sufferer<CrashPoint> {
   }
 }
 
-/** The order of a storageAppend message: its term is 0 where it has no hard state. */
+/** Extracts the write from a storageAppend message. A term of 0 means no hard state. */
 function writeOf(m: Message): DiskWrite {
   const { term, vote, commit, entries, snapshot } = m;
   return { hardState: term === 0 ? undefined : { term, vote, commit }, entries, snapshot };

@@ -1,16 +1,13 @@
-/**
- * Faults that somebody might make, each as a replacement of text in one file: in the Raft core, and in what whole nodes are
- * made of. A simulator is trusted while it finds them: each within so many seeds from the first.
- */
+/** Plausible bugs, each a text replacement in one source file. The simulators must find every one of them. */
 
 export interface Mutant {
   readonly name: string;
-  /** In src. */
+  /** Relative to src. */
   readonly file: string;
-  /** Stands there exactly once. */
+  /** Must occur exactly once in the file. */
   readonly text: string;
   readonly replacement: string;
-  /** It must be found by then. */
+  /** The bug must be found within this many seeds. */
   readonly seedsMax: number;
 }
 

@@ -1,12 +1,11 @@
-/** Messages on their way: each arrives when it is due, in an order that nobody promised. */
+/** Messages in flight. Each arrives at its own due time, so they can be reordered. */
 
-/** Longest way, in units of time. */
+/** The maximum latency, in units of time. */
 export const TRAVEL_MAX = 255;
 
-/** Messages on their way, at most: beyond, whatever is sent is lost. A storm of repetitions must end somewhere. */
+/** Further messages are dropped, which bounds a storm of duplicates. */
 const UNDERWAY_MAX = 2000;
 
-/** `T`: a message. */
 export class Network<T> {
   readonly #slots: T[][] = Array.from({ length: TRAVEL_MAX + 1 }, () => []);
   readonly #cuts: boolean[];
@@ -26,7 +25,7 @@ export class Network<T> {
     return true;
   }
 
-  /** What arrives now. */
+  /** Removes and returns the messages that are due. */
   arrivals(now: number): readonly T[] {
     const place = now % (TRAVEL_MAX + 1);
     const arrived = this.#slots[place] ?? [];

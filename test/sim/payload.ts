@@ -1,4 +1,4 @@
-/** Numbers of proposals and reads, as the bytes that the core carries around. */
+/** Encodes the numbers of proposals and reads as bytes. */
 import { type Entry, EntryType } from "../../src/node/raft/message.ts";
 
 /** @param padding Bytes beyond the number: entries have different sizes. */
@@ -12,7 +12,7 @@ export function numberIn(data: Uint8Array): number {
   return new DataView(data.buffer, data.byteOffset, data.byteLength).getUint32(0);
 }
 
-/** The number of the proposal that an entry holds; undefined for entries that are nobody's. */
+/** Returns the proposal number in an entry, or undefined if no client proposed it. */
 export function proposalIn(entry: Entry): number | undefined {
   return entry.type === EntryType.normal && entry.data.length >= 4 ? numberIn(entry.data) : undefined;
 }

@@ -1,4 +1,4 @@
-/** The only chance in a simulated world: what its seed is, everything else is. */
+/** The simulator's only source of randomness. The seed determines the whole run. */
 import { must } from "../../src/lib/assert.ts";
 
 export class Random {

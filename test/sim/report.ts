@@ -1,23 +1,23 @@
-/** Adds up what many runs met, in a table for people. */
-import { Tally } from "./coverage.ts";
+/** Summarizes many runs in a table. */
+import { EventCounts } from "./coverage.ts";
 import type { Outcome } from "./run.ts";
-import { FAULT_KINDS, type FaultKind } from "./weather.ts";
+import { FAULT_KINDS, type FaultKind } from "./scenario.ts";
 
 /** `S`: the names of the states that are counted. */
 export class Report<S extends string> {
   passed = 0;
   failed = 0;
   steps = 0;
-  /** Ticks to rest, of the run that took longest. */
+  /** The longest time that a run took to converge, in ticks. */
   restTicksMost = 0;
-  readonly faults: Tally<FaultKind> = new Tally(FAULT_KINDS);
-  readonly states: Tally<S>;
+  readonly faults: EventCounts<FaultKind> = new EventCounts(FAULT_KINDS);
+  readonly states: EventCounts<S>;
   stranded = 0;
   #lost = 0;
   #reordered = 0;
 
   constructor(states: readonly S[]) {
-    this.states = new Tally(states);
+    this.states = new EventCounts(states);
   }
 
   add({ failure, steps, faults, states, torn, restTicks, isStranded }: Outcome<S>): void {
@@ -40,7 +40,7 @@ export class Report<S extends string> {
     };
     return [
       `${count(this.steps)} steps; at rest at most ${this.restTicksMost} ticks after the faults`,
-      `${count(this.stranded)} groups left without rest by rules that are etcd's too`,
+      `${count(this.stranded)} groups unable to converge, as in etcd`,
       "faults injected",
       ...rows(faults),
       "states reached",

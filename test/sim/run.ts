@@ -1,9 +1,9 @@
-/** Runs one seed, and says what came of it. */
+/** Runs one seed of the Raft simulator. */
 
 import { InvariantError } from "../../src/lib/errors.ts";
 import { Violation } from "./checkers/checker.ts";
 import type { State } from "./coverage.ts";
-import type { FaultKind } from "./weather.ts";
+import type { FaultKind } from "./scenario.ts";
 import { World } from "./world.ts";
 
 export interface Failure {
@@ -26,39 +26,39 @@ export interface Outcome<S extends string = State> {
   readonly torn: { readonly lost: number; readonly reordered: number };
   /** Ticks from the end of the faults until all agreed; 0 for a run that failed. */
   readonly restTicks: number;
-  /** The group cannot come to rest, and that is no failure: see `World.isStranded`. */
+  /** Whether the group legitimately cannot converge (see `World.isStranded`). */
   readonly isStranded: boolean;
-  /** The last events in words, if any were wanted. */
+  /** The last events as text, if requested. */
   readonly lines: readonly string[];
 }
 
-/** @param keptLines How many of the last events to put into words. */
+/** @param keptLines How many of the last events to keep as text. */
 export function runSeed(seed: number, keptLines = 0): Outcome {
   const world = new World(seed, keptLines);
   let failure: Failure | undefined;
   let restTicks = 0;
   try {
-    world.suffer();
+    world.runWithFaults();
     restTicks = world.settle();
   } catch (error) {
     failure = failureOf(error);
   }
-  const { trace, faults, watch } = world;
+  const { trace, faults, observer } = world;
   return {
     seed,
     steps: trace.steps,
     hash: trace.text,
     failure,
     faults: faults.injected.counts,
-    states: watch.states.counts,
-    torn: watch.torn,
+    states: observer.states.counts,
+    torn: observer.torn,
     restTicks,
     isStranded: world.isStranded,
     lines: trace.lines,
   };
 }
 
-/** Whatever is thrown is a failure: also what only a core that is wrong can throw. */
+/** Treats any exception as a failure, since a buggy core may throw anything. */
 export function failureOf(error: unknown): Failure {
   if (!(error instanceof Error)) return { checker: "crash", message: String(error), stack: "" };
   const { message, stack = "" } = error;

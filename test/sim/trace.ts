@@ -1,11 +1,11 @@
-/** What happened, as a number that tells two runs apart, and as text where somebody wants to read it. */
+/** Records a run's events as a hash, and optionally as text. */
 
 export class Trace {
-  /** Of everything that happened so far, in its order. */
+  /** An order-dependent hash of all events so far. */
   hash = 0x811c9dc5;
-  /** Things that happened. */
+  /** The number of events. */
   steps = 0;
-  /** The last of them in words; empty unless they were wanted. */
+  /** The last events as text, if requested. */
   readonly lines: string[] = [];
   readonly #kept: number;
 

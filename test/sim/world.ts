@@ -1,6 +1,6 @@
 /**
- * A group of members in a world where one seed decides everything. First faults, with everything checked as it
- * happens; then the faults end, and the group has to come to rest within a bounded time.
+ * Simulates a Raft group from one seed. Safety is checked at every step of a phase of faults. Then the faults end, and
+ * the group must converge within a bounded time.
  */
 import { LEAVE_JOINT } from "../../src/node/raft/conf.ts";
 import { type Message, MessageType } from "../../src/node/raft/message.ts";
@@ -10,30 +10,30 @@ import { Clients } from "./clients.ts";
 import { isIn, isMajority, type Membership } from "./config-model.ts";
 import { Faults } from "./faults.ts";
 import { FIRST_INDEX, History } from "./history.ts";
-import { CRASH_POINTS, type CrashPoint, Member, type Surroundings } from "./member.ts";
+import { CRASH_POINTS, type CrashPoint, type Environment, Member } from "./member.ts";
 import { Network, TRAVEL_MAX } from "./network.ts";
+import { Observer } from "./observer.ts";
 import { Random } from "./random.ts";
+import { type Scenario, scenarioOf, TICK } from "./scenario.ts";
 import { Trace } from "./trace.ts";
-import { Watch } from "./watch.ts";
-import { TICK, type Weather, weatherOf } from "./weather.ts";
 
 const EVENT = { send: 301, lose: 302, arrive: 303, retire: 304 } as const;
 
-/** Election timeouts, at most, from the end of all faults until everybody agrees. */
+/** The time limit for converging after the faults, in election timeouts. */
 export const REST_TIMEOUTS_MAX = 100;
 
-export class World implements Surroundings {
+export class World implements Environment {
   now = 0;
   readonly random: Random;
-  readonly weather: Weather;
+  readonly scenario: Scenario;
   readonly trace: Trace;
-  readonly watch: Watch;
+  readonly observer: Observer;
   readonly members: readonly Member[];
   readonly faults: Faults<CrashPoint>;
   readonly history: History;
   readonly #network: Network<Message>;
   readonly #clients: Clients;
-  /** The group cannot come to rest, by rules that are etcd's too: see `nobodyCanWin` and `learnerIsAhead`. */
+  /** Set if the group cannot converge, and etcd could not either. See `nobodyCanWin` and `learnerIsAhead`. */
   isStranded = false;
   #isFaulty = true;
   #faultsEnd = 0;
@@ -41,9 +41,9 @@ export class World implements Surroundings {
   /** @param keptLines How many of the last events to keep as text. */
   constructor(seed: number, keptLines: number) {
     this.random = new Random(seed);
-    this.weather = weatherOf(this.random);
+    this.scenario = scenarioOf(this.random);
     this.trace = new Trace(keptLines);
-    const { members, voters } = this.weather;
+    const { members, voters } = this.scenario;
     const ids = Array.from({ length: members }, (_, at) => BigInt(at + 1));
     const membership: Membership = {
       incoming: new Set(ids.slice(0, voters)),
@@ -54,7 +54,7 @@ export class World implements Surroundings {
     };
     this.history = new History(membership);
     const group: Member[] = [];
-    this.watch = new Watch({ members: group, history: this.history }, this.weather.leaseReads);
+    this.observer = new Observer({ members: group, history: this.history }, this.scenario.leaseReads);
     for (const id of ids) group.push(new Member(id, this));
     this.members = group;
     for (const member of group.slice(0, voters)) member.found(FIRST_INDEX, membership);
@@ -63,9 +63,9 @@ export class World implements Surroundings {
     this.faults = new Faults(this, group, this.#network, CRASH_POINTS);
   }
 
-  /** Until the faults are over. @throws Violation, or InvariantError from the core itself. */
-  suffer(): void {
-    const end = this.weather.ticks * TICK;
+  /** @throws Violation, or InvariantError from the core itself. */
+  runWithFaults(): void {
+    const end = this.scenario.ticks * TICK;
     while (this.now < end) {
       this.#pass();
       if (this.now % TICK === 0) {
@@ -85,17 +85,17 @@ export class World implements Surroundings {
     this.faults.end();
     const start = this.now;
     this.#faultsEnd = start;
-    const end = start + REST_TIMEOUTS_MAX * this.weather.electionTicks * TICK;
+    const end = start + REST_TIMEOUTS_MAX * this.scenario.electionTicks * TICK;
     let wanted: number | undefined;
     while (this.now < end) {
       this.#pass();
       if (this.now % TICK > 0) continue;
       this.#operate();
-      if (wanted === undefined || this.now % (4 * this.weather.electionTicks * TICK) === 0)
-        wanted = this.#ask() ?? wanted;
+      if (wanted === undefined || this.now % (4 * this.scenario.electionTicks * TICK) === 0)
+        wanted = this.#probe() ?? wanted;
       const group = wanted === undefined ? undefined : this.#groupAtRest(wanted);
       if (group !== undefined) {
-        this.watch.settled(group);
+        this.observer.settled(group);
         return (this.now - start) / TICK;
       }
     }
@@ -112,15 +112,15 @@ export class World implements Surroundings {
   }
 
   send(m: Message): void {
-    const { random, weather, now, faults } = this;
-    this.watch.sent(m);
+    const { random, scenario, now, faults } = this;
+    this.observer.sent(m);
     if (this.#isFaulty && faults.meets("dropped")) {
       this.#lose(m);
       return;
     }
     const delay =
-      this.#isFaulty && faults.meets("delayed") ? random.between(1, TRAVEL_MAX - weather.travel) : 0;
-    const due = now + delay + random.between(1, weather.travel);
+      this.#isFaulty && faults.meets("delayed") ? random.between(1, TRAVEL_MAX - scenario.travel) : 0;
+    const due = now + delay + random.between(1, scenario.travel);
     if (!this.#network.send(m, due)) this.#lose(m);
     if (this.#isFaulty && faults.meets("duplicated"))
       this.#network.send(m, now + random.between(1, TRAVEL_MAX));
@@ -140,7 +140,7 @@ export class World implements Surroundings {
       return;
     }
     if (now < to.frozenUntil) {
-      // It waits in the buffers of a process that stands still.
+      // The message waits in the buffers of a paused process.
       if (!this.#network.send(m, now + this.random.between(1, TICK))) this.#lose(m);
       return;
     }
@@ -155,12 +155,12 @@ export class World implements Surroundings {
     if (m.type === MessageType.snap) this.members[Number(m.from) - 1]?.reportSnapshot(m.to, "failed");
   }
 
-  /** A leader that serves is asked for a proposal and a read. @returns The index that must be applied by all. */
-  #ask(): number | undefined {
+  /** Sends the leader a proposal and a read. @returns The index that all members must apply. */
+  #probe(): number | undefined {
     const leader = this.#leader();
     if (leader === undefined || !leader.raft.hasCommittedInTerm()) return undefined;
     const proposal = this.#clients.propose(leader);
-    this.watch.look(leader);
+    this.observer.observe(leader);
     if (proposal === undefined) return undefined;
     return leader.raft.log.lastIndex();
   }
@@ -170,7 +170,7 @@ export class World implements Surroundings {
     return leading.toSorted((a, b) => b.raft.term - a.raft.term)[0];
   }
 
-  /** What whoever runs the group does once all is well: leave a joint configuration, switch off who was removed. */
+  /** Acts as the operator after the faults: leaves a joint configuration and shuts down removed members. */
   #operate(): void {
     const { history } = this;
     const membership = history.membershipAt(history.lastChange);
@@ -178,17 +178,17 @@ export class World implements Surroundings {
     const leader = this.#leader();
     if (membership.outgoing.size > 0 && !membership.autoLeave && leader !== undefined) {
       this.#clients.change(leader, LEAVE_JOINT);
-      this.watch.look(leader);
+      this.observer.observe(leader);
     }
-    // A member can take no snapshot in which it is no member: etcd makes one of now when it has to send one.
+    // A member rejects a snapshot that does not list it, so take a fresh one, as etcd does.
     if (leader !== undefined && leader.disk.view.snapshot().index < history.lastChange) leader.compact(0);
     const knows = ({ id, machine }: Member): boolean =>
       !isIn(membership, id) || machine.applied >= history.lastChange;
-    // While messages of before may arrive, another change may.
+    // Old messages may still deliver another change.
     const isSteady =
       this.now > this.#faultsEnd + 2 * TRAVEL_MAX &&
       leader?.raft.hasCommittedInTerm() === true &&
-      // A leader that has left takes no more proposals, and may never commit those it has: etcd switches it off, too.
+      // A removed leader accepts no proposals and may never commit its own. etcd also shuts it down.
       (leader.machine.applied === leader.raft.log.lastIndex() || !isIn(leader.machine.membership, leader.id));
     if (!isSteady || !this.members.every(knows)) return;
     for (const member of this.members) {
@@ -200,10 +200,10 @@ export class World implements Surroundings {
   }
 
   /**
-   * True if no voter can win an election, because one whose vote it needs has a longer log and is, by what that one
-   * has applied, no voter itself. It comes of a leader that commits its own removal from a group of two, with more
-   * in its log, and fails before the other hears of it: configurations count here from when they are applied, as in
-   * etcd, and not from when they are appended, as in the thesis (4.2.2), where the other would know that it is alone.
+   * Whether no voter can win an election, because it needs the vote of a member that has a longer log but considers
+   * itself removed. This happens when the leader of two commits its own removal, with more entries in its log, and
+   * fails before its peer learns of the commit. As in etcd, a configuration takes effect when applied. In the thesis
+   * (4.2.2) it takes effect when appended, so the peer would know that it is alone.
    */
   #nobodyCanWin(): boolean {
     const isVoter = ({ id, machine }: Member): boolean =>
@@ -227,12 +227,12 @@ export class World implements Surroundings {
   }
 
   /**
-   * True if a learner is in a later term than its leader, and neither check-quorum nor pre-vote make it say so: as in
-   * etcd, messages of an earlier term are then passed over in silence, and a learner starts no election that would end
-   * that term. It comes of members that were removed, and hold elections until they are switched off.
+   * Whether a learner has a higher term than its leader while check-quorum and pre-vote are off. As in etcd, the
+   * learner then ignores the leader and never starts an election. Removed members cause this by campaigning until shut
+   * down.
    */
   #learnerIsAhead(): boolean {
-    const { preVote, checkQuorum } = this.weather;
+    const { preVote, checkQuorum } = this.scenario;
     const leader = this.#leader();
     if (preVote || checkQuorum || leader === undefined) return false;
     const { learners } = leader.machine.membership;

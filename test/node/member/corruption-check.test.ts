@@ -132,13 +132,13 @@ test("hashes of compactions are compared from the last one on, until all members
   );
   await bench.check.compareCompactionHashes();
   expect(bench.asked).toEqual(["http://m2:2380 9", "http://m3:2380 9"]);
-  // What is settled is not looked at again.
+  // A verified hash is not checked again.
   await bench.check.compareCompactionHashes();
   expect(bench.asked).toHaveLength(2);
   expect(bench.alarms).toBe(0);
 });
 
-test("where a member has not compacted the last one yet, the one before is compared, too", async () => {
+test("where a member has not compacted the last one yet, the previous one is also compared", async () => {
   const bench = new Bench(
     [],
     {

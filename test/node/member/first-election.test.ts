@@ -10,7 +10,7 @@ interface Situation {
   readonly mayAdvance?: boolean;
 }
 
-/** What a member does that starts so, for a tenth of a second. */
+/** Returns the member's actions during its first 100 ms. */
 async function whatItDoes(situation: Situation): Promise<readonly string[]> {
   const { memberId, voters, connected, term = 1, leader = 0n, mayAdvance = true } = situation;
   const done: string[] = [];

@@ -1,6 +1,5 @@
 /**
- * Replicas in one process, driven by hand: messages wait in a list until they are delivered, writes are durable when
- * the test says so, and time passes when it is told to. All that a test wants to see is kept.
+ * Replicas in one process. The test controls message delivery, write completion and time, and can inspect all effects.
  */
 
 import { must } from "../../../src/lib/assert.ts";
@@ -38,7 +37,7 @@ export const EMPTY: StoredState = {
   entries: [],
 };
 
-/** What a founding member finds on its disk. */
+/** The stored state of a founding member. */
 export function founding(members: readonly Member[]): StoredState {
   const entries = foundingEntries(members);
   return { ...EMPTY, entries, hardState: { term: 1, vote: 0n, commit: entries.length } };
@@ -54,11 +53,11 @@ export class Node {
   readonly outcomes: Map<number, Outcome> = new Map();
   /** Not yet durable. */
   readonly writing: DiskWrite[] = [];
-  /** What the disk has. */
+  /** The state on disk. */
   snapshot: Snapshot | undefined;
   hardState: HardState = EMPTY_HARD_STATE;
   entries: Entry[] = [];
-  /** What the disk has of the v3 part; the log has the rest. */
+  /** The committed part of the v3 database. */
   database: MemoryBackend;
   /** Databases of snapshots, by index: all members have the same at an index. */
   readonly #databases: Map<number, MemoryBackend>;

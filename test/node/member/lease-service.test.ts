@@ -1,4 +1,4 @@
-/** Whom a member asks how long leases live. What whole members answer: v3-port.test.ts. */
+/** Forwarding of lease requests. v3-port.test.ts tests leases with whole members. */
 import { createServer } from "node:http";
 import { expect, test } from "vitest";
 import { LeaseService, type LeaseServiceOptions } from "../../../src/node/member/lease-service.ts";

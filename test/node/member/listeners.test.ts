@@ -41,7 +41,7 @@ async function kept(listeners: Promise<Listener[]>): Promise<readonly string[]> 
   return opened.flatMap(({ urls }) => urls);
 }
 
-/** What the listener at this URL answers. */
+/** Sends bytes to a listener and returns its response. */
 async function answerOf(url: string, bytes: string): Promise<string> {
   const { hostname, port } = new URL(url);
   const socket = connect(Number(port), hostname.replaceAll(/[[\]]/g, ""));

@@ -35,7 +35,7 @@ const peer = ({ certFile, keyFile }: Issued, ...more: string[]): string[] => [
 ];
 const trusting = ({ caFile }: TestAuthority): string => `--peer-trusted-ca-file=${caFile}`;
 
-/** What a server says to those that it lets in. */
+/** The server's greeting to accepted clients. */
 const HELLO = "let in";
 
 /** A server with this TLS. */
@@ -59,7 +59,7 @@ async function serve(tls: ServerTls): Promise<{ readonly port: number; readonly 
   return { port: (server.address() as AddressInfo).port, refused: rejection.promise };
 }
 
-/** What a client of this side hears from the server, or why it did not come to that. */
+/** Connects and returns the server's greeting, or the error. */
 async function hear(side: TlsSide, port: number, host = "127.0.0.1"): Promise<string> {
   const options = side.client.options();
   return new Promise((resolve) => {

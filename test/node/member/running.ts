@@ -25,12 +25,12 @@ export interface Place {
   listener: RequestListener | undefined;
 }
 
-/** What a test has started, to be ended with it. */
+/** Starts members for a test and stops them afterwards. */
 export class Lab {
   readonly dir: string = mkdtempSync(join(tmpdir(), "quorate-node-"));
   readonly #places: Place[] = [];
   readonly #nodes: RunningNode[] = [];
-  /** Who hears nobody, and is heard by nobody: its place, and its id as it says it. */
+  /** The member that is partitioned from the others. */
   #cutOff: { readonly place: Place; readonly id: string } | undefined = undefined;
 
   /** A port, and a folder: where a member will be, with nobody there yet. */
@@ -88,7 +88,7 @@ export class Lab {
   }
 }
 
-/** Who has gone answers no more. */
+/** Stops serving peer requests when the node stops. */
 async function closeWith(node: RunningNode, place: Place): Promise<void> {
   await node.stopped;
   place.listener = undefined;

@@ -64,7 +64,7 @@ describe("one member", () => {
       const goal = acknowledged + 25;
       await until(() => acknowledged >= goal);
       const known = acknowledged;
-      // What a crash leaves, at this moment.
+      // Copy the files as a crash would leave them.
       const copy = { ...(await lab.place(`cut${cut}`)) };
       cpSync(place.dataDir, copy.dataDir, { recursive: true });
       rmSync(join(copy.dataDir, "member/lock-journal"), { force: true });
@@ -87,7 +87,7 @@ describe("one member", () => {
     await node.stop();
     const elsewhere = { ...config, walDir: join(lab.dir, "elsewhere") };
     expect(hasMemberData(elsewhere)).toBe(false);
-    // Whoever has taken a snapshot had a log: without it, it would begin anew with nothing of what it had.
+    // A snapshot proves that a log existed. Starting without that log would lose all data.
     writeFileSync(join(place.dataDir, "member/snap/0000000000000001-0000000000000001.snap"), "");
     expect(hasMemberData(config)).toBe(true);
     expect(() => hasMemberData(elsewhere)).toThrow(
@@ -95,7 +95,7 @@ describe("one member", () => {
     );
   });
 
-  test("does not begin anew on the database of a log that is gone, however often it is started", async () => {
+  test("does not bootstrap on the database of a log that is gone, however often it is started", async () => {
     const place = await lab.place("a");
     const node = await lab.start(place, newCluster([place]));
     await node.ready;
@@ -193,7 +193,7 @@ describe("a cluster", () => {
     expect(founder.port.raftStatus().progress.size).toBe(1);
   });
 
-  test("protects its quorum where it is told to", async () => {
+  test("protects its quorum with the strict reconfiguration check", async () => {
     const nodes = await threeMembers();
     const [node] = nodes;
     if (node === undefined) throw new Error("no node");

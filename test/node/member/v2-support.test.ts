@@ -27,7 +27,7 @@ test("nothing of the v2 API is proposed while a member runs etcd 3.6 or later", 
       return String(error);
     }
   };
-  // The first waits for an answer; later ones take what is known, and have it looked up anew after a while.
+  // Only the first check waits. Later ones use cached versions, which are refreshed periodically.
   expect(await isRefused()).toBe("no");
   const answers = [];
   for (now = 2_500; now <= 20_000; now += 2_500) answers.push(await isRefused());

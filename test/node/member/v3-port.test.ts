@@ -1,4 +1,4 @@
-/** What the v3 API asks of whole members, on real files and over real sockets. */
+/** The v3 ports of whole members, with real files and sockets. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { must } from "../../../src/lib/assert.ts";
 import { bytesOfLatin1 } from "../../../src/lib/latin1.ts";
@@ -145,7 +145,7 @@ describe("one member", () => {
     const node = await oneMember();
     await put(node, "k", "v");
     const { v3 } = node;
-    // Whoever takes a copy may read it as slowly as they like.
+    // A client may read its copy arbitrarily slowly.
     const copies = await Promise.all(Array.from({ length: 10 }, () => v3.database.snapshot()));
     const hashes = await Promise.all(Array.from({ length: 10 }, () => v3.database.hashKv(0)));
     expect(new Set(hashes.map(({ hash }) => hash)).size).toBe(1);
@@ -356,7 +356,7 @@ describe("three members", () => {
     expect(await again.v3.database.hashKv(0)).toEqual(await leader.v3.database.hashKv(0));
   });
 
-  test("do not start with other data than the others', if they are told to look", async () => {
+  test("do not start with other data than the others', if the initial check is enabled", async () => {
     const { leader, followers, placeOf } = await threeMembers();
     const [follower] = followers;
     if (follower === undefined) throw new Error("no follower");

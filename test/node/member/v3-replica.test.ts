@@ -176,7 +176,7 @@ test("leases end by the clock of the leader, with their keys, on all members", (
   expectEqual(group);
 });
 
-test("a new leader gives leases their whole time anew, and the old one forgets its own", () => {
+test("a new leader gives leases their full TTL again, and the old one forgets its own", () => {
   const group = new Group();
   const leader = group.ready();
   ask(group, leader, "leaseGrant", { id: 7n, ttl: 3 });
@@ -212,7 +212,7 @@ test("whoever finds no space left raises the alarm before it says so", () => {
   expectEqual(group);
 });
 
-test("what was compacted is told of, with the compaction before", () => {
+test("a compaction is reported with the previous compact revision", () => {
   const group = new Group({ size: 1 });
   const leader = group.ready();
   for (let at = 0; at < 9; at += 1) ask(group, leader, "put", put("k", `v${at}`));

@@ -1,4 +1,4 @@
-/** In which order things reach the disk, on a log and a folder that finish when they are told to. */
+/** The order of writes, with a WAL and a snapshot folder whose completion the test controls. */
 import { describe, expect, test } from "vitest";
 import { WriteQueue } from "../../../src/node/member/write-queue.ts";
 import { EMPTY_CONF_STATE } from "../../../src/node/raft/conf.ts";
@@ -158,7 +158,7 @@ describe("a snapshot made here", () => {
 });
 
 describe("a failure", () => {
-  test("is told once, and nothing is reported after it", async () => {
+  test("is reported once, and nothing is reported after it", async () => {
     const bench = new Bench();
     bench.disk.write(order(1));
     bench.disk.write(order(2));

@@ -102,7 +102,7 @@ describe("a member", () => {
     cluster.applyRequest(named, NOW);
     const outcome = cluster.apply(changeOf("updateNode", member(1n, "http://x:1")), NOW);
     expect(outcome).toEqual({ type: "updated", member: { ...member(1n, "http://x:1"), name: "n" } });
-    // As an etcd up to 3.5.30 proposes it.
+    // etcd up to 3.5.30 proposes this form.
     expect(cluster.apply(changeOf("updateNode", member(2n)), NOW)).toMatchObject({
       member: { isLearner: true },
     });

@@ -31,7 +31,7 @@ describe("a version", () => {
     "3.5.0+a/b",
     "-1.0.0",
     "3.5.99999999999999999999",
-  ])("%j is none", (text) => {
+  ])("%j is invalid", (text) => {
     expect(parseVersion(text)).toBeUndefined();
   });
 

@@ -47,7 +47,7 @@ interface Step {
 
 export interface Script {
   readonly steps: readonly Step[];
-  /** What follows the last output. */
+  /** The text after the last output. */
   readonly tail: string;
 }
 

@@ -101,7 +101,7 @@ describe("paper, 5.2: leader election", () => {
     expect(member.work()).toMatchObject([{ to: 3n, term: 2, reject: false }]);
   });
 
-  test("a vote is given anew to nobody after a restart (figure 2: votedFor is persistent)", () => {
+  test("a member does not vote again after a restart (figure 2: votedFor is persistent)", () => {
     const member = new Member(1n, { hardState: { term: 2, vote: 2n, commit: 0 } });
     member.receive(vote, 3n, 2);
     expect(member.work()).toMatchObject([{ type: voteResp, to: 3n, reject: true }]);
@@ -116,7 +116,7 @@ describe("paper, 5.2: leader election", () => {
     expect(ready.messagesAfterSync).toMatchObject([{ type: voteResp, to: 2n }]);
   });
 
-  test("election timeouts lie between one and two of what is configured, drawn anew each time", () => {
+  test("election timeouts lie between one and two of what is configured, drawn again each time", () => {
     const drawn: number[] = [];
     const timeouts = [0, 9, 4].map((chance) => {
       const random = (limit: number): number => {

@@ -20,10 +20,10 @@ import { Group, type Member, REFUSALS } from "./interaction/group.ts";
 import { Output } from "./interaction/output.ts";
 import { describeEntries, describeMessage, parseChanges } from "./support/script-text.ts";
 
-/** One command: prints to the group's output. What it throws as `CommandError` is printed too, whatever the level. */
+/** A command prints to the group's output. A `CommandError` is printed at any log level. */
 type Command = (group: Group, directive: Directive) => void;
 
-/** What a command has to say when it could not be done; part of the output, unlike a fault of the script. */
+/** An expected failure of a command, which becomes part of the output. */
 class CommandError extends Error {}
 
 const COMMANDS: Readonly<Record<string, Command>> = {

@@ -256,7 +256,7 @@ describe("thesis, 3.10: leadership transfer", () => {
     expect(leader.node.status().transferee).toBe(0n);
   });
 
-  test("a later wish replaces the first; the target that is removed is none", () => {
+  test("a later transfer replaces the first, and removing the target cancels it", () => {
     const group = makeGroup(THREE, THREE);
     group.isolate(2n);
     group.propose(1n, "a");
@@ -285,7 +285,7 @@ describe("what a leader takes", () => {
     expect(() => leader.node.propose([])).toThrow("1 was given a proposal without entries");
   });
 
-  test("what followers forward, unless they are told not to", () => {
+  test("what followers forward, unless forwarding is disabled", () => {
     const group = makeGroup(THREE, THREE);
     expect(group.get(2n).node.propose([bytes("a")])).toBe("accepted");
     group.settle();

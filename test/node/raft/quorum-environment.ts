@@ -44,7 +44,7 @@ function vote(directive: Directive): string {
 interface Voters {
   readonly incoming: readonly bigint[];
   readonly outgoing: readonly bigint[] | undefined;
-  /** Of both halves, in the order in which they are named. */
+  /** The voters of both halves, in script order. */
   readonly voters: readonly bigint[];
 }
 
@@ -58,7 +58,7 @@ function votersOf(directive: Directive): Voters {
   return { incoming, outgoing, voters: [...new Set([...incoming, ...(outgoing ?? [])])] };
 }
 
-/** What `key` says of each voter, without those of which it says nothing. */
+/** Returns each voter's value for `key`, omitting voters without one. */
 function given(
   directive: Directive,
   key: string,

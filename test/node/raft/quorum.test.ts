@@ -14,7 +14,7 @@ testScripts(quorumEnvironment);
 
 /** Up to seven voters out of nine, so that the halves of a joint configuration overlap often. */
 const voters = fc.uniqueArray(fc.integer({ min: 1, max: 9 }), { maxLength: 7 });
-/** What each of the nine has acknowledged, or that it was not heard of. */
+/** The index that each of the nine voters has acknowledged, if any. */
 const indexes = fc.array(fc.option(fc.integer({ min: 0, max: 12 }), { nil: undefined }), {
   minLength: 10,
   maxLength: 10,

@@ -14,7 +14,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true }));
 
-/** What `npm run raft:scripts -- …` prints, and its exit code. */
+/** Returns the output and exit code of `npm run raft:scripts -- …`. */
 function run(args: readonly string[], env: NodeJS.ProcessEnv = {}): { lines: string[]; code: number | null } {
   const done = spawnSync(process.execPath, ["scripts/raft-scripts.ts", ...args], {
     cwd: ROOT,

@@ -24,7 +24,7 @@ const IN_ROLE = {
 
 describe("paper, 5.1: terms", () => {
   test.each(["follower", "candidate", "leader"] as const)(
-    "a %s that hears of a later term follows in it, with its vote to give anew",
+    "a %s that hears of a later term follows in it, and may vote again",
     (role) => {
       const member = IN_ROLE[role]();
       expect(member.node.raft.role).toBe(role);
@@ -50,7 +50,7 @@ describe("paper, 5.1: terms", () => {
   );
 
   test.each([{ checkQuorum: true }, { preVote: true }])(
-    "with %o, a leader of an earlier term is told, for no election could",
+    "with %o, a leader of an earlier term gets a response, because no election could depose it",
     (option) => {
       const member = new Member(1n, { hardState: { term: 3, vote: NONE, commit: 0 } }, option);
       for (const type of [app, heartbeat] as const) {

@@ -157,7 +157,7 @@ describe("what does not belong is refused", () => {
     ["an entry of an unknown type", () => decodeEntry(bytes("0803")), "malformed entry: there is no type 3"],
     ["an index beyond all logs", () => decodeEntry(bytes("188080808080808010")), "field 3 is beyond 2^53"],
     ["a term beyond all terms", () => decodeMessage(bytes("20ffffffffffffffffff01")), "field 4 is beyond"],
-    ["an entry in it that is none", () => decodeMessage(bytes("3a020803")), "malformed entry"],
+    ["an invalid entry in it", () => decodeMessage(bytes("3a020803")), "malformed entry"],
     ["metadata that is no message", () => decodeSnapshot(bytes("1005")), "field 2 is not bytes"],
   ])("%s", (_, read, reason) => {
     expect(read).toThrow(RefusedError);

@@ -180,7 +180,7 @@ describe("the gate for messages from outside", () => {
     MessageType.checkQuorum,
     MessageType.unreachable,
     storageAppendResp,
-  ])("type %i is none of another member's", (type) => {
+  ])("type %i is rejected from a peer", (type) => {
     const member = new Member(1n);
     expect(member.receive(type, 2n, 0)).toBe("local");
     expect(member.node.hasReady()).toBe(false);

@@ -32,7 +32,7 @@ test("answers to different rounds add up: a later one counts for those before", 
   expect(taken(reads)).toEqual([]);
 });
 
-test("who is no voter confirms nothing, nor does a context that is none of ours", () => {
+test("neither a non-voter nor a foreign context confirms a read", () => {
   const { reads, contexts } = readsOf("a");
   for (const id of [7n, 8n, 9n]) reads.acknowledge(id, contexts[0] ?? bytes(""));
   for (const id of [1n, 2n, 3n]) reads.acknowledge(id, bytes("other"));

@@ -92,7 +92,7 @@ describe("thesis, 6.4: linearizable reads", () => {
     expect(readsOf(leader)).toEqual(["a@1"]);
   });
 
-  test("reads that nobody confirms do not pile up for ever", () => {
+  test("reads that nobody confirms do not pile up forever", () => {
     const leader = new Member(1n).elect(2n);
     for (let left = READS_WAITING_MAX + 5; left > 0; left -= 1) leader.node.readIndex(NO_BYTES);
     expect(leader.node.raft.readsBeforeCommit).toHaveLength(READS_WAITING_MAX);

@@ -55,7 +55,7 @@ describe("paper, 5.3: log replication", () => {
     expect(leader.node.raft.log.committed).toBe(0);
   });
 
-  test("an entry of a learner is none of a majority's (thesis 4.2.1)", () => {
+  test("an entry of a learner does not count towards a majority (thesis 4.2.1)", () => {
     const leader = new Member(1n, { voters: [1n, 2n], learners: [3n] }).elect(2n);
     leader.receive(appResp, 3n, 1, { index: 1 });
     expect(leader.node.raft.log.committed).toBe(0);

@@ -50,7 +50,7 @@ describe("members", () => {
     expect(tracker.progress(3n)).toBeUndefined();
   });
 
-  test("one removed and added again by the same change starts anew", () => {
+  test("one removed and added again by the same change has its progress reset", () => {
     const tracker = tracking({ voters: [1n, 2n] });
     acknowledge(tracker, { 2: 12 });
     const change = simple(tracker.config, parseChanges("r2 v2"));

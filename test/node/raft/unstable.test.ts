@@ -31,7 +31,7 @@ describe("what is being written", () => {
     expect([unstable.length, unstable.offset]).toEqual([0, 6]);
   });
 
-  test("and was replaced is handed out anew", () => {
+  test("and was replaced is handed out again", () => {
     unstable.acceptInProgress();
     unstable.truncateAndAppend(entriesOf(1, 1, 1, 2).slice(3));
     expect(all()).toEqual(["1/3", "2/4"]);

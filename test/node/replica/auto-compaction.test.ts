@@ -4,7 +4,7 @@ import { compactionPlan } from "../../../src/node/replica/auto-compaction.ts";
 const MINUTE = 60_000;
 const HOUR = 3_600_000;
 
-/** What is compacted when, with a revision a minute, by whoever leads. */
+/** Returns the leader's compactions when one revision is written per minute. */
 function compactions(
   plan: ReturnType<typeof compactionPlan>,
   untilMs: number,
@@ -59,7 +59,7 @@ test("a failed one is tried again at the next look", () => {
   expect(plan.poll(HOUR + plan.intervalMs, 11, true)).toBe(1);
 });
 
-test("by revisions, all but the last so many go every five minutes", () => {
+test("by revisions, all but the retained ones are compacted every five minutes", () => {
   const plan = compactionPlan({ mode: "revision", revisions: 10 }, 0, 1);
   expect(plan.intervalMs).toBe(5 * MINUTE);
   expect(compactions(plan, 20 * MINUTE)).toEqual(["10 min: 1", "15 min: 6", "20 min: 11"]);

@@ -23,7 +23,7 @@ test("finds by the very array, not by what is in it", () => {
   expect(requests.size).toBe(0);
 });
 
-test("a taken ticket is forgotten by its data too", () => {
+test("a taken ticket is also forgotten by its data", () => {
   const requests = new PendingRequests();
   const data = Uint8Array.of(1);
   requests.add(pending(7, 10, data));
@@ -31,7 +31,7 @@ test("a taken ticket is forgotten by its data too", () => {
   expect(requests.takeByData(data)).toBeUndefined();
 });
 
-test("there is room for so many, and for so many bytes", () => {
+test("the number of requests and their bytes are limited", () => {
   const requests = new PendingRequests();
   const data = new Uint8Array(2 ** 26);
   for (const ticket of [1, 2, 3, 4]) {

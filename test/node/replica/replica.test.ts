@@ -20,7 +20,7 @@ const valueAt = (node: Node, path: string): string | undefined => {
   return found instanceof V2Error ? undefined : found.node.value;
 };
 
-/** What is in the tree, but for what a member counts for itself. */
+/** Returns the tree without its member-local statistics. */
 function treeOf({ replica }: Node): unknown {
   const saved = JSON.parse(new TextDecoder().decode(replica.store.save())) as Record<string, unknown>;
   delete saved["Stats"];
@@ -504,7 +504,7 @@ describe("leadership", () => {
     expect(old.outcomes.get(ticket)).toMatchObject({ type: "applied" });
   });
 
-  test("a request that was lost with its leader is told so by the one who leads now", () => {
+  test("a request that was lost with its leader fails with that reason on the new leader", () => {
     const group = new Group();
     const old = group.ready();
     group.tick(70);
@@ -554,7 +554,7 @@ describe("what others send", () => {
     expect(leader.entries).toHaveLength(before);
   });
 
-  test("a snapshot that is none is dropped before it is stored", () => {
+  test("an invalid snapshot is dropped before it is stored", () => {
     const group = new Group();
     const leader = group.ready();
     const [follower] = group.followers;

@@ -23,7 +23,7 @@ function expectEqual(group: Group): void {
   expect(new Set(up.map(contents)).size).toBe(1);
 }
 
-test("one is kept when more than so many entries were applied since the last", () => {
+test("one is kept when more than snapshotCount entries were applied since the last", () => {
   const group = new Group({ size: 1, options: SMALL });
   const node = group.node(0);
   group.settle();
@@ -103,7 +103,7 @@ test("a member that lags a little catches up by the log, one that lags much by a
   // Not the one that was kept: that was made before the last writes.
   expect(reset?.index).toBeGreaterThan(kept);
   expect(slow.snapshot?.index).toBe(reset?.index);
-  // What it has got it keeps over a restart.
+  // The received snapshot survives a restart.
   slow.restart();
   group.tick(5);
   expectEqual(group);

@@ -26,7 +26,7 @@ const ROWS: readonly Row[] = [
   { what: "this member was elected long after", leader: 1n, electedAt: 12_001, since: { 2: 1 }, says: "" },
   { what: "another one was elected", leader: 2n, since: { 2: 1 }, says: "" },
   { what: "the leader cannot be reached", leader: 2n, says: LOST },
-  { what: "the leader was connected anew", leader: 2n, since: { 2: 10_001 }, says: LOST },
+  { what: "the leader reconnected", leader: 2n, since: { 2: 10_001 }, says: LOST },
   { what: "this leader has its quorum", leader: 1n, electedAt: 1, since: { 3: 1 }, says: "" },
   { what: "this leader has none", leader: 1n, electedAt: 1, says: LOST },
   { what: "this leader has half of four", leader: 1n, electedAt: 1, since: { 2: 1 }, size: 4, says: LOST },

@@ -1,20 +1,20 @@
-/** What a client was told is done, stays done: by a majority's disks at once, and in every state machine at the end. */
+/** An acknowledged proposal is already on a majority of disks, and ends up in every state machine. */
 
 import type { Member } from "../member.ts";
 import { proposalIn } from "../payload.ts";
-import { type Checker, type Scene, Violation } from "./checker.ts";
+import { type Checker, type GroupView, Violation } from "./checker.ts";
 
 export class AckedIsDurable implements Checker {
   readonly name = "acked-is-durable";
-  readonly #scene: Scene;
+  readonly #view: GroupView;
   readonly #acked = new Map<number, number>();
 
-  constructor(scene: Scene) {
-    this.#scene = scene;
+  constructor(view: GroupView) {
+    this.#view = view;
   }
 
   acknowledged(proposal: number, index: number): void {
-    const entry = this.#scene.history.entryAt(index);
+    const entry = this.#view.history.entryAt(index);
     if (entry === undefined || proposalIn(entry) !== proposal) {
       throw new Violation(
         this.name,
@@ -27,8 +27,8 @@ export class AckedIsDurable implements Checker {
   elected(leader: Member): void {
     const last = leader.raft.log.lastIndex();
     for (const [proposal, index] of this.#acked) {
-      // Votes may arrive late: a leader of a term that is over leads nobody.
-      const isOver = (this.#scene.history.entryAt(index)?.term ?? 0) > leader.raft.term;
+      // Late votes can elect a leader for a term that is already over.
+      const isOver = (this.#view.history.entryAt(index)?.term ?? 0) > leader.raft.term;
       if (index > last && !isOver) {
         throw new Violation(
           this.name,
@@ -40,7 +40,7 @@ export class AckedIsDurable implements Checker {
   }
 
   settled(group: readonly Member[]): void {
-    const { history } = this.#scene;
+    const { history } = this.#view;
     for (const [proposal, index] of this.#acked) {
       const entry = history.entryAt(index);
       for (const { id, machine } of group) {

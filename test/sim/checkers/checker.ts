@@ -1,40 +1,38 @@
-/** What a checker sees of the world, and how it says that something must not be. */
+/** The interface of checkers, and the error that they throw. */
 import type { Entry, HardState, Message, Snapshot } from "../../../src/node/raft/message.ts";
 import type { ReadState } from "../../../src/node/raft/raft.ts";
 import type { History } from "../history.ts";
 import type { Member } from "../member.ts";
 
-/** The members, and what they have agreed on. */
-export interface Scene {
+/** The members and their committed history. */
+export interface GroupView {
   readonly members: readonly Member[];
   readonly history: History;
 }
 
-/** Called as things happen; a checker has those of these that it looks at. */
+/** Event hooks. A checker implements the ones it needs. */
 export interface Checker {
   readonly name: string;
-  /** Something happened to a member that is up. */
+  /** A running member handled an event. */
   stepped?(member: Member): void;
-  /** It leads a term since just now. */
   elected?(member: Member): void;
-  /** Its commit index moved from `from`. */
+  /** The member's commit index advanced from `from`. */
   committed?(member: Member, from: number): void;
-  /** It hands out these entries to be stored: they are part of its log. */
+  /** The member added these entries to its log and requested their write. */
   wrote?(member: Member, entries: readonly Entry[]): void;
-  /** A hard state of it became durable. */
+  /** A hard state became durable. */
   kept?(member: Member, state: HardState): void;
-  /** Somebody sends a message. */
   sent?(m: Message): void;
-  /** It has applied an entry, and its state is what it is after it. */
+  /** Called after the entry has changed the state machine. */
   applied?(member: Member, entry: Entry): void;
   restored?(member: Member, snapshot: Snapshot): void;
-  /** It starts after a crash. */
+  /** The member restarted after a crash. */
   started?(member: Member): void;
-  /** A client was told that its proposal is done. */
+  /** A proposal was acknowledged to its client. */
   acknowledged?(proposal: number, index: number): void;
   readAsked?(read: number): void;
   readAnswered?(member: Member, read: number, state: ReadState): void;
-  /** Faults are over and the group has come to rest; `group` are the members of the final configuration. */
+  /** The group has converged after the faults. `group` is the final configuration. */
   settled?(group: readonly Member[]): void;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Every election and every commit has a majority of each half of the leader's configuration behind it, on their disks
- * and not in their words (thesis 4.3). Majorities and configurations are counted by `config-model.ts`.
+ * Every election and commit is backed by the disks of a majority in each half of the leader's configuration (thesis
+ * 4.3). `config-model.ts` computes the majorities and configurations.
  */
 
 import { describeConfig } from "../../../src/node/raft/conf.ts";
@@ -8,21 +8,21 @@ import { type HardState, type Message, MessageType } from "../../../src/node/raf
 import { COMPACTED } from "../../../src/node/raft/storage.ts";
 import { confStateOf, isMajority } from "../config-model.ts";
 import type { Member } from "../member.ts";
-import { type Checker, type Scene, Violation } from "./checker.ts";
+import { type Checker, type GroupView, Violation } from "./checker.ts";
 
 /** More terms than any run has. */
 const TERM_MAX = 1_000_000;
 
 export class JointMajorities implements Checker {
   readonly name = "joint-majorities";
-  readonly #scene: Scene;
+  readonly #view: GroupView;
   /** Votes that became durable, by voter and term. */
   readonly #votes = new Map<number, bigint>();
-  /** Votes that were given away, likewise. */
+  /** Votes that were sent, by voter and term. */
   readonly #granted = new Map<number, bigint>();
 
-  constructor(scene: Scene) {
-    this.#scene = scene;
+  constructor(view: GroupView) {
+    this.#view = view;
   }
 
   kept(member: Member, { term, vote }: HardState): void {
@@ -40,7 +40,7 @@ export class JointMajorities implements Checker {
     const supports = (id: bigint): boolean => {
       const key = Number(id) * TERM_MAX + term;
       if (this.#votes.get(key) === leader.id) return true;
-      // Who has stored a later term since can give no other vote in this one.
+      // A voter that has stored a later term cannot vote again in this one.
       return this.#granted.get(key) === leader.id && this.#storedTerm(id) > term;
     };
     if (isMajority(membership, supports)) return;
@@ -51,7 +51,7 @@ export class JointMajorities implements Checker {
   }
 
   #storedTerm(id: bigint): number {
-    return this.#scene.members[Number(id) - 1]?.disk.durable.initialState().hardState.term ?? 0;
+    return this.#view.members[Number(id) - 1]?.disk.durable.initialState().hardState.term ?? 0;
   }
 
   committed(member: Member): void {
@@ -66,7 +66,7 @@ export class JointMajorities implements Checker {
     }
     const { membership } = member.machine;
     const has = (id: bigint): boolean => {
-      const stored = this.#scene.members[Number(id) - 1]?.disk.durable.term(index);
+      const stored = this.#view.members[Number(id) - 1]?.disk.durable.term(index);
       return stored === term || stored === COMPACTED;
     };
     if (isMajority(membership, has)) return;

@@ -1,23 +1,23 @@
 /** Leader completeness (paper, figure 3): what is committed is in the log of every leader of a later term. */
 import { COMPACTED } from "../../../src/node/raft/storage.ts";
 import type { Member } from "../member.ts";
-import { type Checker, type Scene, Violation } from "./checker.ts";
+import { type Checker, type GroupView, Violation } from "./checker.ts";
 
 export class LeaderCompleteness implements Checker {
   readonly name = "leader-completeness";
-  readonly #scene: Scene;
+  readonly #view: GroupView;
 
-  constructor(scene: Scene) {
-    this.#scene = scene;
+  constructor(view: GroupView) {
+    this.#view = view;
   }
 
   elected(leader: Member): void {
     this.#compare(leader, leader.raft.log.firstIndex());
   }
 
-  /** Somebody has committed more: who leads a later term must have had it when elected. */
+  /** Leaders of later terms must have had the newly committed entries when they were elected. */
   committed(member: Member, from: number): void {
-    for (const other of this.#scene.members) {
+    for (const other of this.#view.members) {
       if (
         other !== member &&
         other.isUp &&
@@ -30,7 +30,7 @@ export class LeaderCompleteness implements Checker {
   }
 
   #compare(leader: Member, first: number): void {
-    const { history } = this.#scene;
+    const { history } = this.#view;
     const { term, log } = leader.raft;
     for (let index = first; index <= history.commit; index++) {
       const entry = history.entryAt(index);

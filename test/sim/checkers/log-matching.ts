@@ -1,7 +1,6 @@
 /**
- * Log matching (paper, figure 3): logs that have an entry of the same index and term have the same entries up to it.
- * By induction: each (index, term) is written down with what it holds and the term of the entry before it, and
- * whoever writes that entry again must agree on both.
+ * Log matching (paper, figure 3): logs that share an index and term are equal up to that entry. Checked by induction:
+ * every write of an (index, term) must agree on the data and on the previous entry's term.
  */
 import { type Entry, EntryType } from "../../../src/node/raft/message.ts";
 import { sameEntry } from "../history.ts";

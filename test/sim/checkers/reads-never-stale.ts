@@ -1,19 +1,19 @@
-/** A linearizable read sees everything that was committed, by whomever, before it was asked for (thesis 6.4). */
+/** A linearizable read sees everything that any member committed before the read began (thesis 6.4). */
 import type { ReadState } from "../../../src/node/raft/raft.ts";
 import type { Member } from "../member.ts";
-import { type Checker, type Scene, Violation } from "./checker.ts";
+import { type Checker, type GroupView, Violation } from "./checker.ts";
 
 export class ReadsNeverStale implements Checker {
   readonly name = "reads-never-stale";
-  readonly #scene: Scene;
+  readonly #view: GroupView;
   readonly #floors = new Map<number, number>();
 
-  constructor(scene: Scene) {
-    this.#scene = scene;
+  constructor(view: GroupView) {
+    this.#view = view;
   }
 
   readAsked(read: number): void {
-    this.#floors.set(read, this.#scene.history.commit);
+    this.#floors.set(read, this.#view.history.commit);
   }
 
   readAnswered(member: Member, read: number, { index }: ReadState): void {

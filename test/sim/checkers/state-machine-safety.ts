@@ -1,23 +1,23 @@
 /**
- * State machine safety (paper, figure 3): what anybody commits or applies at an index, everybody does; in order, once,
- * and over snapshots too.
+ * State machine safety (paper, figure 3): all members commit and apply the same entries, once and in order, even across
+ * snapshots.
  */
 import type { Entry, Snapshot } from "../../../src/node/raft/message.ts";
 import { sameMembership } from "../config-model.ts";
 import { sameEntry } from "../history.ts";
 import type { Member } from "../member.ts";
-import { type Checker, type Scene, Violation } from "./checker.ts";
+import { type Checker, type GroupView, Violation } from "./checker.ts";
 
 export class StateMachineSafety implements Checker {
   readonly name = "state-machine-safety";
-  readonly #scene: Scene;
+  readonly #view: GroupView;
 
-  constructor(scene: Scene) {
-    this.#scene = scene;
+  constructor(view: GroupView) {
+    this.#view = view;
   }
 
   committed(member: Member, from: number): void {
-    const { history } = this.#scene;
+    const { history } = this.#view;
     const { log } = member.raft;
     const first = Math.max(from + 1, log.firstIndex());
     if (first > log.committed) return;
@@ -37,7 +37,7 @@ export class StateMachineSafety implements Checker {
   }
 
   applied(member: Member, entry: Entry): void {
-    const { history } = this.#scene;
+    const { history } = this.#view;
     const { state, membership } = member.machine;
     const known = history.stateAt(entry.index);
     if (known === undefined) {
@@ -51,7 +51,7 @@ export class StateMachineSafety implements Checker {
   }
 
   restored(member: Member, snapshot: Snapshot): void {
-    const { history } = this.#scene;
+    const { history } = this.#view;
     const { state, membership } = member.machine;
     const known = history.membershipAt(snapshot.index);
     if (

@@ -1,4 +1,4 @@
-/** What is asked of the nodes: keys to be read, written and swapped, other things in the tree, members, transfers. */
+/** The v2 workload: reads, writes, swaps, other tree operations, membership changes and leadership transfers. */
 
 import { unreachable } from "../../../src/lib/assert.ts";
 import { addedMember } from "../../../src/node/membership/founding.ts";
@@ -12,56 +12,55 @@ import { EMPTY_REQUEST, type Request } from "../../../src/wire/proto/request.ts"
 import type { Operation } from "../../linearizability/history.ts";
 import type { Call, Outcome as Heard } from "../../linearizability/register.ts";
 import { Violation } from "../checkers/checker.ts";
+import type { NodeEnvironment } from "./environment.ts";
 import { type SimNode, UNIT_MS } from "./node.ts";
-import type { NodeSurroundings } from "./surroundings.ts";
-import { NODES_MAX } from "./weather.ts";
+import { NODES_MAX } from "./scenario.ts";
 
-/** Few, so that clients meet. */
+/** Few keys, so that clients conflict. */
 const KEYS = ["/a", "/b", "/c"];
 const NOISE = ["/n/x", "/n/y", "/n/_h/z", "/n/d", "/n/d/e"];
 
 const EMPTY: Omit<Request, "id"> = { ...EMPTY_REQUEST, method: "PUT", path: "" };
 
 /** Nodes come and go with the membership. */
-export interface Crew {
+export interface NodePool {
   readonly nodes: readonly SimNode[];
-  /** A member was asked for and may be added: it starts when some node knows it. */
+  /** Registers a proposed member. It starts once some node has added it. */
   expect(member: Member): void;
 }
 
 export class NodeClients {
   readonly history: Operation[] = [];
-  readonly #world: NodeSurroundings;
-  readonly #crew: Crew;
+  readonly #world: NodeEnvironment;
+  readonly #pool: NodePool;
   #clock = 0;
   #numbers = 0;
   #joined = 0;
   readonly #seen = new Map<string, { readonly value: string; readonly index: number }>();
 
-  constructor(world: NodeSurroundings, crew: Crew) {
+  constructor(world: NodeEnvironment, pool: NodePool) {
     this.#world = world;
-    this.#crew = crew;
+    this.#pool = pool;
   }
 
-  /** One tick: everybody may want something. */
   tick(): void {
-    const { random, weather } = this.#world;
-    if (random.chance(weather.requests))
+    const { random, scenario } = this.#world;
+    if (random.chance(scenario.requests))
       this.#with((node) => this.#use(node, random.pick(KEYS), this.#anyCall()));
-    if (random.chance(weather.noise)) this.#with((node) => this.#noise(node));
-    if (random.chance(weather.changes)) this.#with((node) => this.#change(node));
-    if (random.chance(weather.transfers))
-      this.#with((node) => node.replica.transferLeadership(random.pick(this.#crew.nodes).id));
+    if (random.chance(scenario.noise)) this.#with((node) => this.#noise(node));
+    if (random.chance(scenario.changes)) this.#with((node) => this.#change(node));
+    if (random.chance(scenario.transfers))
+      this.#with((node) => node.replica.transferLeadership(random.pick(this.#pool.nodes).id));
   }
 
-  /** Everything that was ever written is read, by this node. */
+  /** Reads every key through this node. */
   readAll(node: SimNode): void {
     for (const key of KEYS) this.#use(node, key, () => ({ type: "read" }));
   }
 
   #with(act: (node: SimNode) => void): void {
     const { random } = this.#world;
-    const up = this.#crew.nodes.filter(({ isUp }) => isUp);
+    const up = this.#pool.nodes.filter(({ isUp }) => isUp);
     if (up.length > 0) act(random.pick(up));
   }
 
@@ -110,7 +109,7 @@ export class NodeClients {
     );
   }
 
-  /** What fills the tree: its outcome is seen where trees are compared. */
+  /** Makes a random write, which only the comparison of trees checks. */
   #noise(node: SimNode): void {
     const { random, now } = this.#world;
     const path = `/1${random.pick(NOISE)}`;
@@ -139,26 +138,26 @@ export class NodeClients {
   #change(node: SimNode): void {
     const { random, world } = { random: this.#world.random, world: this.#world };
     const { members } = node.replica.cluster;
-    // Founders stay: without them a majority might be gone for good.
+    // Founders are never removed, since the quorum might be lost permanently.
     const others = members.filter(({ name }) => !name.startsWith("founder"));
-    // There is seldom somebody to remove: it is tried as often as all else.
+    // A removable member is rare, so removal is tried as often as all other changes.
     const kind = random.below(4);
-    if (kind === 0 && this.#crew.nodes.length < NODES_MAX) {
+    if (kind === 0 && this.#pool.nodes.length < NODES_MAX) {
       const number = ++this.#joined;
       const member = {
         ...addedMember([`http://joiner${number}:2380`], false, number),
         name: `joiner${number}`,
       };
-      this.#crew.expect(member);
+      this.#pool.expect(member);
       const context = encodeMemberContext({ ...member, name: "" });
-      this.#tell(node, "members added", (replica) =>
+      this.#onOutcome(node, "members added", (replica) =>
         replica.requests.proposeConfChange({ type: "addNode", nodeId: member.id, context }),
       );
       return;
     }
     const target = kind <= 2 && others.length > 0 ? random.pick(others) : undefined;
     if (target !== undefined) {
-      this.#tell(node, "members removed", (replica) =>
+      this.#onOutcome(node, "members removed", (replica) =>
         replica.requests.proposeConfChange({ type: "removeNode", nodeId: target.id, context: NO_BYTES }),
       );
       return;
@@ -171,13 +170,13 @@ export class NodeClients {
       name: "",
       clientUrls: [],
     });
-    this.#tell(node, "members updated", (replica) =>
+    this.#onOutcome(node, "members updated", (replica) =>
       replica.requests.proposeConfChange({ type: "updateNode", nodeId: updated.id, context }),
     );
     world.reached("members updated", 0);
   }
 
-  #tell(
+  #onOutcome(
     node: SimNode,
     state: "members added" | "members removed" | "members updated",
     ask: (replica: SimNode["replica"]) => number,

@@ -1,4 +1,4 @@
-/** States of whole nodes that a simulation wants to have been in. */
+/** The states that simulations of whole nodes must reach. */
 
 export const NODE_STATES = [
   "leaders",

@@ -1,6 +1,6 @@
 /**
- * A node's disk: the bytes of its log, as `src/node/storage/wal` writes them, and its snapshots. What was written and not synced is
- * lost sector by sector when power is, in any pattern; recovery is the real one, on files made of what is left.
+ * A node's simulated disk, with real WAL bytes and snapshots. A power loss drops any subset of the unsynced sectors.
+ * The real recovery code then reads the remains from files.
  */
 
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
@@ -22,18 +22,18 @@ import { encodeMetadata, type Metadata } from "../../../src/wire/proto/metadata.
 import { MemoryBackend } from "../../support/memory-backend.ts";
 import type { Random } from "../random.ts";
 
-/** What reaches the platter wholly or not at all. */
+/** The unit of atomic writes. */
 const SECTOR_BYTES = 512;
-/** Allocated ahead, as zeros. */
+/** Preallocated with zeros. */
 const ALLOCATED_BYTES = 4096;
 /** Segments are small, so that there are many. */
 const SEGMENT_BYTES = 2000;
 
 interface Segment {
   readonly name: SegmentName;
-  /** As a running program reads it. */
+  /** The content that a running process reads. */
   bytes: Uint8Array;
-  /** As it is after a loss of power, but for sectors that made it all the same. */
+  /** The content that is sure to survive a power loss. */
   durable: Uint8Array;
   /** Written so far, and synced so far. */
   length: number;
@@ -41,7 +41,7 @@ interface Segment {
 }
 
 export class NodeDisk {
-  /** Sectors of a loss of power that were lost, and those that were kept behind a lost one. */
+  /** Counts of lost sectors, and of sectors that survived after a lost one. */
   lostSectors = 0;
   keptSectors = 0;
   readonly #folder: string;
@@ -52,9 +52,9 @@ export class NodeDisk {
   #hardState: HardState = EMPTY_HARD_STATE;
   #lastIndex = 0;
   readonly #snapshots = new Map<string, Snapshot>();
-  /** What is durable of the v3 part. */
+  /** The durable part of the v3 database. */
   database: MemoryBackend = new MemoryBackend();
-  /** Databases that came with snapshots, by index, before they are in their place. */
+  /** Received databases that are not installed yet, by snapshot index. */
   readonly received: Map<number, MemoryBackend> = new Map();
 
   /** @param folder Where files are made when the member recovers. */
@@ -63,7 +63,7 @@ export class NodeDisk {
     this.#metadata = metadata;
   }
 
-  /** Begins a log: all of it is there, or there is none. */
+  /** Creates the log atomically. */
   found(founding: WalWrite): void {
     this.#begin({ sequence: 0, index: 0 });
     this.#encoder.mark({ index: 0, term: 0, confState: undefined });
@@ -82,7 +82,7 @@ export class NodeDisk {
     }
     this.#flush();
     if (this.#last.length < SEGMENT_BYTES) return;
-    // The old one is cut to what it holds, and synced; the new one gets its name when its head is synced.
+    // The old segment is truncated and synced. The new one is renamed once its header is synced.
     this.sync();
     this.#last.durable = this.#last.bytes.slice(0, this.#last.length);
     this.#begin({ sequence: this.#last.name.sequence + 1, index: this.#lastIndex + 1 });
@@ -102,12 +102,12 @@ export class NodeDisk {
     last.synced = last.length;
   }
 
-  /** Written beside, synced and renamed: it is there, or it is not. */
+  /** Stores a snapshot atomically. */
   keepSnapshot(snapshot: Snapshot): void {
     this.#snapshots.set(`${snapshot.index} ${snapshot.term}`, { ...snapshot, data: snapshot.data.slice() });
   }
 
-  /** Segments before the one with this index may go; and old snapshots. */
+  /** Purges old snapshots, and segments before the one that holds `index`. */
   release(index: number, keep: number): void {
     this.#released = Math.max(
       this.#released,
@@ -121,7 +121,7 @@ export class NodeDisk {
     for (const key of kept.slice(0, -keep)) this.#snapshots.delete(key);
   }
 
-  /** The program ends, and with `losesPower` the machine. */
+  /** Crashes the process. With `losesPower`, unsynced sectors are lost at random. */
   crash(losesPower: boolean, random: Random): void {
     const last = this.#last;
     if (!losesPower) {
@@ -144,10 +144,7 @@ export class NodeDisk {
     last.durable = durable;
   }
 
-  /**
-   * What a member that starts finds; what it does not, is cut off.
-   * @throws EnvironmentError where the files are damaged: they never are.
-   */
+  /** Reads the stored state and truncates a torn tail. @throws EnvironmentError on corruption, which is a bug. */
   recover(): StoredState {
     rmSync(this.#folder, { recursive: true, force: true });
     mkdirSync(this.#folder, { recursive: true });
@@ -167,7 +164,7 @@ export class NodeDisk {
     this.#encoder = new RecordEncoder(end.crc);
     this.#hardState = contents.hardState;
     this.#lastIndex = contents.entries.at(-1)?.index ?? start.index;
-    // A crash came before what was received was in its place.
+    // The node crashed before it installed the received database.
     const received = this.received.get(start.index);
     if (received !== undefined && this.database.consistentIndex < start.index) this.database = received;
     return { snapshot, hardState: contents.hardState, entries: contents.entries };
@@ -196,7 +193,7 @@ export class NodeDisk {
   }
 }
 
-/** A copy that is at least so long. */
+/** Returns a copy of at least `length` bytes. */
 function grown(bytes: Uint8Array, length: number): Uint8Array {
   const larger = new Uint8Array(Math.max(bytes.length, length));
   larger.set(bytes);

@@ -17,7 +17,7 @@ test("the same seed gives the same run of whole nodes, to the last event", () =>
   expect(runNodeSeed(1).hash).not.toBe(runNodeSeed(2).hash);
 });
 
-/** A minute at rest would do; beside other tests it may take several. */
+/** A minute is enough on an idle machine, but not while other tests run. */
 const TIMEOUT_MS = 300_000;
 
 test(`${SEEDS} worlds of whole nodes: nothing that must not happen, every fault and every state`, {

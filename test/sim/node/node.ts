@@ -1,6 +1,6 @@
 /**
- * One member: a replica, its disk, its clocks and its connections, and the loop around them that the shell has
- * (`src/node/member/engine.ts`, `src/node/member/write-queue.ts`). Things take time, and it can crash between any two of them.
+ * A simulated node: a replica, a disk, clocks, connections, and a loop that mirrors `src/node/member/engine.ts` and
+ * `src/node/member/write-queue.ts`. Each step takes time, and the node can crash between any two steps.
  */
 
 import { must } from "../../../src/lib/assert.ts";
@@ -20,25 +20,24 @@ import type { V3Machine } from "../../../src/node/state/v3-machine.ts";
 import { describeMessage } from "../../node/raft/support/script-text.ts";
 import { copyOf, openV3 } from "../../support/v3-state.ts";
 import { Violation } from "../checkers/checker.ts";
-import type { Crash, Sufferer } from "../faults.ts";
-import { TICK } from "../weather.ts";
+import type { Crash, FaultTarget } from "../faults.ts";
+import { TICK } from "../scenario.ts";
 import { NodeDisk } from "./disk.ts";
-import type { NodeSurroundings } from "./surroundings.ts";
+import type { NodeEnvironment } from "./environment.ts";
 
-/** What a node says it is. */
 export const VERSION = "3.5.16";
 const OLD_VERSION = "3.4.23";
 const CLUSTER_VERSIONS: readonly string[] = ["3.5.0", "3.4.0", "3.0.0"];
 /** One unit of the world's time: a tick is a heartbeat of 100 ms. */
 export const UNIT_MS = 10;
-/** 2026: expirations are times of day. */
+/** The wall clock's start, in 2026. */
 const EPOCH = 1_790_000_000_000_000_000n;
-/** From its removal to the end of a member. */
+/** How long a removed member keeps running. */
 const REMOVAL_UNITS = 100;
 const REQUEST_BYTES_MAX = 1_000_000;
-/** Of a unit of time: that the database is committed. */
+/** The chance of a database commit per unit of time. */
 const COMMIT_PERMILLE = 20;
-/** For so long after a snapshot was sent the log is not compacted. */
+/** How long sending a snapshot suspends log compaction. */
 const SENT_UNITS = 300;
 
 const EVENT = { start: 1, crash: 2, tick: 3, write: 5, save: 6, answer: 7, stop: 8 } as const;
@@ -47,10 +46,10 @@ const EVENT = { start: 1, crash: 2, tick: 3, write: 5, save: 6, answer: 7, stop:
 export const NODE_CRASH_POINTS = ["now", "told", "written", "synced", "reported", "kept", "marked"] as const;
 export type NodeCrashPoint = (typeof NODE_CRASH_POINTS)[number];
 
-/** Work for the disk, in its order. */
+/** A queued disk operation. */
 type Job =
   | { readonly type: "order"; readonly order: DiskWrite }
-  /** The file of a snapshot made here is there: its mark. */
+  /** Writes the WAL mark of a local snapshot whose file is stored. */
   | { readonly type: "mark"; readonly snapshot: Snapshot };
 
 interface Due<T> {
@@ -58,7 +57,7 @@ interface Due<T> {
   readonly work: T;
 }
 
-export class SimNode implements Sufferer<NodeCrashPoint> {
+export class SimNode implements FaultTarget<NodeCrashPoint> {
   readonly id: NodeId;
   readonly member: Member;
   readonly disk: NodeDisk;
@@ -69,11 +68,11 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
   clockPausedUntil = 0;
   diskSlowUntil = 0;
   diskFullUntil = 0;
-  doom: Crash<NodeCrashPoint> | undefined = undefined;
+  plannedCrash: Crash<NodeCrashPoint> | undefined = undefined;
   tickLength: number = TICK;
 
-  readonly #world: NodeSurroundings;
-  /** Of its wall clock, in nanoseconds. */
+  readonly #world: NodeEnvironment;
+  /** The wall clock's offset in nanoseconds. */
   readonly #skew: bigint;
   #current: Replica | undefined;
   #nextTick = 0;
@@ -92,12 +91,12 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
   #snapshotsInFlight = 0;
   #isCompacting = true;
 
-  constructor(member: Member, clusterId: bigint, world: NodeSurroundings) {
+  constructor(member: Member, clusterId: bigint, world: NodeEnvironment) {
     this.id = member.id;
     this.member = member;
     this.#world = world;
     this.disk = new NodeDisk(world.folderFor(member.id), { nodeId: member.id, clusterId });
-    this.#skew = BigInt(world.random.below(world.weather.skew + 1));
+    this.#skew = BigInt(world.random.below(world.scenario.skew + 1));
   }
 
   get replica(): Replica {
@@ -113,7 +112,6 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
     return this.isUp && this.replica.leader === this.id;
   }
 
-  /** By the clock that its replica goes by. */
   get monotonicMs(): number {
     return (this.#world.now - this.#startedAt) * UNIT_MS;
   }
@@ -123,7 +121,7 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
     return this.#waiting.size;
   }
 
-  /** Begins to be: a founder with all founders in its log, another one with nothing in it. */
+  /** Starts for the first time. A founder's log lists all founders, and any other log is empty. */
   begin(founders: readonly Member[], initialMembers: readonly Member[]): void {
     const entries = foundingEntries(founders);
     const last = entries.at(-1);
@@ -133,7 +131,7 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
     this.#boot({ snapshot: undefined, hardState, entries }, initialMembers);
   }
 
-  /** Again, from what is on its disk. */
+  /** Starts from the state on disk. */
   start(): void {
     const world = this.#world;
     let stored: StoredState;
@@ -146,20 +144,20 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
     this.#boot(stored, []);
   }
 
-  /** All that is in memory is gone, and of the disk's cache what `losesPower` makes of it. */
+  /** Discards all memory. With `losesPower`, unsynced writes may also be lost. */
   crash(losesPower: boolean, downFor: number): void {
     const world = this.#world;
-    // What was under way has reached the disk's cache in part, or not at all.
+    // A write in progress may have partly reached the disk's cache.
     if (this.#underWay !== undefined && this.#diskWorks()) this.#store(this.#underWay.work.slice(0, 1));
     const { lostSectors } = this.disk;
     this.disk.crash(losesPower, world.random);
     world.reached("torn logs cut", this.disk.lostSectors > lostSectors ? 1 : 0);
     this.#note(EVENT.crash, losesPower ? 1 : 0, () => `crashes${losesPower ? " without power" : ""}`);
     this.isUp = false;
-    this.doom = undefined;
+    this.plannedCrash = undefined;
     this.#restartAt = world.now + downFor;
-    for (const tell of this.#waiting.values())
-      tell({ type: "failed", reason: "stopped", message: "it crashed" });
+    for (const onOutcome of this.#waiting.values())
+      onOutcome({ type: "failed", reason: "stopped", message: "it crashed" });
     this.#waiting.clear();
     this.#jobs = [];
     this.#underWay = undefined;
@@ -170,13 +168,13 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
     this.#isCompacting = false;
   }
 
-  /** Switched off, never to be on again. */
+  /** Shuts the node down permanently. */
   retire(): void {
     this.isRetired = true;
     if (this.isUp) this.crash(false, 0);
   }
 
-  /** One unit of time. */
+  /** Advances by one unit of time. */
   run(): void {
     const { now } = this.#world;
     if (!this.isUp) {
@@ -199,13 +197,12 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
     this.#gather();
     if (this.#underWay !== undefined && now >= this.#underWay.at && this.#diskWorks()) this.#finish();
     if (this.isUp && this.#saving !== undefined && now >= this.#saving.at && this.#diskWorks()) this.#keep();
-    if (this.isUp) this.#crank();
+    if (this.isUp) this.#turn();
   }
 
-  /** @param from Who sends it. */
   receive(m: Message): void {
     this.#input(() => {
-      // One that is no member yet is answered all the same.
+      // A sender gets responses even before it is a known member.
       this.#peers.add(m.from);
       this.replica.step(m);
     });
@@ -220,12 +217,12 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
     return this.#removedPeers.has(id);
   }
 
-  /** @param ask Gives the ticket. */
-  request(ask: (replica: Replica) => number, tell: (outcome: Outcome) => void): void {
-    this.#input(() => this.#waiting.set(ask(this.replica), tell));
+  /** @param submit Submits the request and returns its ticket. */
+  request(submit: (replica: Replica) => number, onOutcome: (outcome: Outcome) => void): void {
+    this.#input(() => this.#waiting.set(submit(this.replica), onOutcome));
   }
 
-  /** What became of a message that it sent. */
+  /** Reports the result of sending a message. */
   sent(to: NodeId, result: "unreachable" | "snapshot finished" | "snapshot failed"): void {
     if (!this.isUp) return;
     this.#after(1, () => {
@@ -238,7 +235,7 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
   #boot(stored: StoredState, initialMembers: readonly Member[]): void {
     const { id } = this;
     const world = this.#world;
-    const { weather, random, now } = world;
+    const { scenario, random, now } = world;
     this.isUp = true;
     this.#startedAt = now;
     this.#nextTick = now + 1 + random.below(TICK);
@@ -252,15 +249,15 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
       version: VERSION,
       attributes: { name, clientUrls },
       stored,
-      v3: openV3(copyOf(this.disk.database), weather),
+      v3: openV3(copyOf(this.disk.database), scenario),
       initialMembers,
       now: this.#time(),
       heartbeatMs: TICK * UNIT_MS,
-      electionTicks: weather.electionTicks,
+      electionTicks: scenario.electionTicks,
       requestBytesMax: REQUEST_BYTES_MAX,
-      preVote: random.below(100) < weather.preVotePercent,
-      snapshotCount: weather.snapshotCount,
-      snapshotCatchUpEntries: weather.snapshotCatchUpEntries,
+      preVote: random.below(100) < scenario.preVotePercent,
+      snapshotCount: scenario.snapshotCount,
+      snapshotCatchUpEntries: scenario.snapshotCatchUpEntries,
       connections: this.#connections(),
       logger: SILENT,
       random: (limit) => random.below(limit),
@@ -301,11 +298,11 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
     give();
   }
 
-  #crank(): void {
+  #turn(): void {
     const { replica } = this;
     const world = this.#world;
     for (const effect of replica.takeEffects()) this.#perform(effect);
-    world.looked(this);
+    world.afterTurn(this);
     if (this.#meets("told")) return;
     if (this.#underWay === undefined && this.#jobs.length > 0) {
       // Several writes may share one sync.
@@ -339,7 +336,7 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
         this.#saving = { at: world.now + this.#writeTime(), work: effect.snapshot };
         break;
       case "release":
-        this.disk.release(effect.index, world.weather.filesKept);
+        this.disk.release(effect.index, world.scenario.filesKept);
         break;
       case "addPeer":
       case "updatePeer":
@@ -387,7 +384,7 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
 
   #send(m: Message): void {
     this.#must(m.to !== this.id && m.to !== 0n, `it sends ${describeMessage(m)}`);
-    // etcd's transport drops what has nowhere to go.
+    // etcd's transport drops messages to unknown peers.
     if (this.#peers.has(m.to)) this.#world.send(m);
     else if (m.snapshot !== undefined) this.sent(m.to, "snapshot failed");
   }
@@ -404,15 +401,15 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
 
   #answer(answers: readonly TicketAnswer[]): void {
     for (const { ticket, outcome } of answers) {
-      const tell = this.#waiting.get(ticket);
-      this.#must(tell !== undefined, `ticket ${ticket} is answered, and nobody waits for it`);
+      const onOutcome = this.#waiting.get(ticket);
+      this.#must(onOutcome !== undefined, `ticket ${ticket} is answered, and nobody waits for it`);
       this.#waiting.delete(ticket);
       this.#note(EVENT.answer, 0, () => `answers ${ticket}: ${outcome.type}`);
-      tell?.(outcome);
+      onOutcome?.(outcome);
     }
   }
 
-  /** A few pieces at a time: the tree goes on meanwhile. */
+  /** Gathers a few pieces at a time, while the tree keeps changing. */
   #gather(): void {
     const gathering = this.#gathering;
     const world = this.#world;
@@ -462,23 +459,23 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
     }
   }
 
-  /** Puts the database in its place that came with a snapshot. */
+  /** Installs the database that came with a snapshot. */
   #install({ snapshot }: DiskWrite): V3Machine | undefined {
     if (snapshot === undefined) return undefined;
     const { disk } = this;
     disk.database = must(disk.received.get(snapshot.index), () => "a snapshot came without its database");
     disk.received.delete(snapshot.index);
-    return openV3(copyOf(disk.database), this.#world.weather);
+    return openV3(copyOf(disk.database), this.#world.scenario);
   }
 
-  /** Now and then: what is committed so is not made again from the log. */
+  /** Commits at random times. Committed changes are not replayed from the log. */
   #commitDatabase(): void {
     const { random } = this.#world;
     if (this.#isCompacting) this.#isCompacting = this.replica.v3.kv.compactSlice();
     if (random.chance(COMMIT_PERMILLE)) this.disk.database = copyOf(this.replica.v3.backend);
   }
 
-  /** The file of a snapshot made here is written; its mark takes its place in the log. */
+  /** Stores a local snapshot's file and queues its WAL mark. */
   #keep(): void {
     const snapshot = this.#saving?.work;
     if (snapshot === undefined) return;
@@ -496,9 +493,9 @@ export class SimNode implements Sufferer<NodeCrashPoint> {
   }
 
   #meets(point: NodeCrashPoint): boolean {
-    const { doom } = this;
-    if (doom?.at !== point) return false;
-    this.crash(doom.losesPower, doom.downFor);
+    const { plannedCrash } = this;
+    if (plannedCrash?.at !== point) return false;
+    this.crash(plannedCrash.losesPower, plannedCrash.downFor);
     return true;
   }
 

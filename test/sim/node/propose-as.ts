@@ -1,7 +1,4 @@
-/**
- * What the v3 API does with a request before it is proposed, in the simulated node's way of waiting: who asks, and may
- * they? See `src/node/api/v3/proposer.ts`.
- */
+/** Mirrors the permission checks of `src/node/api/v3/proposer.ts` with the simulator's callbacks. */
 
 import type { Outcome } from "../../../src/node/replica/effects.ts";
 import { type Caller, NOBODY } from "../../../src/node/state/auth/caller.ts";
@@ -16,9 +13,9 @@ export function proposeAs<K extends V3Kind>(
   user: string,
   kind: K,
   request: V3Requests[K],
-  tell: (outcome: Outcome) => void,
+  onOutcome: (outcome: Outcome) => void,
 ): void {
-  // The pair is one of the union, which the compiler cannot know of two type parameters.
+  // The compiler cannot tell that `kind` and `request` form a member of the union.
   const command = { kind, request } as unknown as V3Command;
   const callerNow = (): Caller => {
     const { auth } = node.replica.v3;
@@ -27,7 +24,7 @@ export function proposeAs<K extends V3Kind>(
   const propose = (caller: Caller): void =>
     node.request(
       (replica) => replica.requests.proposeV3(kind, request, caller === NOBODY ? undefined : caller),
-      tell,
+      onOutcome,
     );
   const first = callerNow();
   if (!isBeyondApplied(command) && refusalOf(node, first, command) === undefined) {
@@ -38,13 +35,13 @@ export function proposeAs<K extends V3Kind>(
     (replica) => replica.requests.readIndex(),
     (outcome) => {
       if (outcome.type !== "readable") {
-        tell(outcome);
+        onOutcome(outcome);
         return;
       }
       const caller = callerNow();
       const error = refusalOf(node, caller, command);
       if (error === undefined) propose(caller);
-      else tell({ type: "refused", error });
+      else onOutcome({ type: "refused", error });
     },
   );
 }

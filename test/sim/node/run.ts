@@ -1,4 +1,4 @@
-/** Runs one seed of whole nodes, and says what came of it. */
+/** Runs one seed of the node simulator. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -6,14 +6,14 @@ import { failureOf, type Outcome } from "../run.ts";
 import type { NodeState } from "./coverage.ts";
 import { NodeWorld } from "./world.ts";
 
-/** @param keptLines How many of the last events to put into words. */
+/** @param keptLines How many of the last events to keep as text. */
 export function runNodeSeed(seed: number, keptLines = 0): Outcome<NodeState> {
   const folder = mkdtempSync(join(tmpdir(), "quorate-sim-"));
   const world = new NodeWorld(seed, keptLines, folder);
   let failure: Outcome<NodeState>["failure"];
   let restTicks = 0;
   try {
-    world.suffer();
+    world.runWithFaults();
     restTicks = world.settle();
   } catch (error) {
     failure = failureOf(error);

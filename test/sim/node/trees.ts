@@ -1,7 +1,4 @@
-/**
- * Two members that have applied the same entries have the same tree, with the same history, and the same members; the
- * same leases, with the same keys; and the same users, who may do the same.
- */
+/** Checks that members at the same index have equal trees, histories, memberships, leases and permissions. */
 
 import { renderMembers } from "../../../src/node/membership/member-json.ts";
 import type { Replica } from "../../../src/node/replica/replica.ts";
@@ -9,13 +6,13 @@ import type { V3Machine } from "../../../src/node/state/v3-machine.ts";
 import { formatId } from "../../../src/wire/proto/member-id.ts";
 import { Violation } from "../checkers/checker.ts";
 
-/** Applied entries from one comparison to the next: putting a tree into bytes takes a while. */
+/** Entries between comparisons, because serializing a tree is slow. */
 const COMPARED_EVERY = 24;
 
 /** Characters on each side of the first difference. */
 const SHOWN = 300;
 
-/** By index, as the first who came there had it. */
+/** The state of the first member to reach each index. */
 type Texts = Map<number, { readonly text: string; readonly by: bigint }>;
 
 export class Trees {
@@ -23,11 +20,11 @@ export class Trees {
   readonly #trees: Texts = new Map();
   readonly #machines: Texts = new Map();
 
-  /** Called when a member has applied something. @param isDue Compare at this index, whatever it is. */
-  look(id: bigint, replica: Replica, isDue: boolean): void {
+  /** Call after a member has applied entries. @param isDue Forces a comparison. */
+  observe(id: bigint, replica: Replica, isDue: boolean): void {
     const { applied, v3 } = replica;
     if (isDue || applied % COMPARED_EVERY === 0) this.#compare(this.#trees, id, applied, textOf(replica));
-    // It may be ahead of the tree, after a restart.
+    // After a restart, the backend may be more recent than the tree.
     const { consistentIndex } = v3.backend;
     if (isDue || consistentIndex % COMPARED_EVERY === 0)
       this.#compare(this.#machines, id, consistentIndex, leasesAndUsers(v3));
@@ -54,11 +51,11 @@ export class Trees {
 function textOf({ store, cluster, applied }: Replica): string {
   // The statistics are local to each member.
   const saved = new TextDecoder().decode(store.save()).replace(/"Stats":\{[^}]*\},/, "");
-  // What a watcher will be told of a time to live was counted by the member's own clock.
+  // TTLs in the event history depend on the member's own clock.
   const tree = saved.replaceAll(/"ttl":-?\d+,?/g, "");
-  // What a new member was told by others comes before what its log says.
+  // Until it applies entries, a new member has only the membership from bootstrap.
   if (applied === 0) return tree;
-  // The names of founders are known from their log, until a snapshot has only what they said themselves.
+  // Founders' names come from the log, but a snapshot holds only published names.
   const members = renderMembers(cluster.members.map((member) => ({ ...member, name: "", clientUrls: [] })));
   const removed = cluster.removedIds.map(formatId).toSorted().join(" ");
   return `${tree}\n${members}\nremoved ${removed}, version ${cluster.version}`;

@@ -1,6 +1,6 @@
 /**
- * What is asked of the v3 API: keys, transactions, leases, compactions; and watches, which go on elsewhere when their node
- * crashes. The log of all changes is what the first node to apply them says; all others must come to the same.
+ * The v3 workload: keys, transactions, leases, compactions, and watches that resume on another node after a crash. The
+ * first node to apply a change records it, and all others must agree.
  */
 
 import type { Outcome as NodeOutcome } from "../../../src/node/replica/effects.ts";
@@ -23,14 +23,14 @@ import type { Call, Change } from "../../linearizability/v3/keyspace.ts";
 import { messageOf, outcomeOf, textOf } from "../../linearizability/v3/requests.ts";
 import { CLERK, GUARDED, GUEST } from "../../linearizability/v3/seasons.ts";
 import { Violation } from "../checkers/checker.ts";
+import { AuthClients, RETRYABLE } from "./auth-clients.ts";
+import type { NodeEnvironment } from "./environment.ts";
+import { LEASED, LeaseClients } from "./lease-clients.ts";
 import type { SimNode } from "./node.ts";
-import { ASK_AGAIN, Officials } from "./officials.ts";
 import { proposeAs } from "./propose-as.ts";
-import type { NodeSurroundings } from "./surroundings.ts";
-import { LEASED, Tenants } from "./tenants.ts";
 
 const WATCHED = ["", ...FOLDERS, LEASED];
-/** Chances in a thousand, each tick. */
+/** The chance per tick, in permille. */
 const COMPACTIONS = 20;
 const MOVES = 40;
 const GUESTS = 200;
@@ -39,14 +39,14 @@ interface SimWatch {
   readonly name: string;
   readonly prefix: string;
   readonly events: Watched["events"][number][];
-  /** It has been told all before this. */
+  /** The next revision that the watcher expects. */
   next: number;
-  /** Where it is; undefined: its node is gone. */
+  /** Undefined after the watcher's node has crashed. */
   at: { readonly node: SimNode; readonly replica: Replica; readonly watch: Watch } | undefined;
 }
 
 export class V3Clients {
-  readonly #world: NodeSurroundings;
+  readonly #world: NodeEnvironment;
   readonly #nodes: readonly SimNode[];
   readonly #history: Operation[] = [];
   readonly #log: Change[][] = [];
@@ -58,37 +58,36 @@ export class V3Clients {
     next: FIRST_REVISION,
     at: undefined,
   }));
-  readonly #tenants: Tenants;
+  readonly #leaseClients: LeaseClients;
   /** Undefined: auth stays off. */
-  readonly #officials: Officials | undefined;
+  readonly #authClients: AuthClients | undefined;
   readonly #seen = new Map<string, number>();
   #clock = 0;
   #numbers = 0;
 
-  constructor(world: NodeSurroundings, nodes: readonly SimNode[]) {
+  constructor(world: NodeEnvironment, nodes: readonly SimNode[]) {
     this.#world = world;
     this.#nodes = nodes;
-    this.#tenants = new Tenants(world, nodes, (node, key, lease) =>
+    this.#leaseClients = new LeaseClients(world, nodes, (node, key, lease) =>
       this.#use(node, put(key, key), CLERK, lease),
     );
-    this.#officials = world.weather.hasAuth ? new Officials(world, () => this.#clock++) : undefined;
+    this.#authClients = world.scenario.hasAuth ? new AuthClients(world, () => this.#clock++) : undefined;
   }
 
-  /** One tick: everybody may want something. */
   tick(): void {
-    const { random, weather } = this.#world;
-    if (random.chance(weather.requests))
+    const { random, scenario } = this.#world;
+    if (random.chance(scenario.requests))
       this.#with((node) => this.#use(node, anyCall(random, this.#seen, `v${this.#numbers++}`)));
-    this.#with((node) => this.#tenants.tick(node));
-    this.#with((node) => this.#officials?.tick(node));
-    if ((this.#officials?.seasons.length ?? 0) > 0 && random.chance(GUESTS))
+    this.#with((node) => this.#leaseClients.tick(node));
+    this.#with((node) => this.#authClients?.tick(node));
+    if ((this.#authClients?.seasons.length ?? 0) > 0 && random.chance(GUESTS))
       this.#with((node) => this.#use(node, put(`${GUARDED}a`, `v${this.#numbers++}`), GUEST));
     if (random.chance(COMPACTIONS)) this.#with((node) => this.#compact(node));
     for (const watch of this.#watches)
       if (random.chance(MOVES)) this.#with((node) => this.#place(watch, node));
   }
 
-  /** In peace: what was ever written is read by this node, and watches have somebody to tell them. */
+  /** After the faults, reads every key through this node and reconnects the watchers. */
   readAll(node: SimNode): void {
     for (const folder of FOLDERS)
       this.#use(node, {
@@ -99,8 +98,8 @@ export class V3Clients {
     for (const watch of this.#watches) this.#place(watch, node);
   }
 
-  /** A node has done what its replica wanted. */
-  looked(node: SimNode): void {
+  /** Called after a node has performed its replica's effects. */
+  afterTurn(node: SimNode): void {
     const { replica } = node;
     const { kv } = replica.v3;
     if (kv.revision > this.#lastRevision) this.#append(replica);
@@ -114,7 +113,7 @@ export class V3Clients {
     while (known.hub.catchUp());
   }
 
-  /** Whether there is no lease left that has to end. */
+  /** Whether all leases have expired. */
   isAtRest({ replica }: SimNode): boolean {
     return replica.v3.lessor.list().length === 0;
   }
@@ -133,7 +132,7 @@ export class V3Clients {
       changes.every(({ key, value }) => key.startsWith(LEASED) && value === undefined);
     const wrong = checkOperations(this.#history, this.#log, isEndOfLease);
     if (wrong !== undefined) throw new Violation("linearizability", wrong);
-    this.#officials?.judge(this.#log);
+    this.#authClients?.judge(this.#log);
     for (const { name, prefix, events } of this.#watches) {
       const untold = checkWatch(
         { watcher: name, from: FIRST_REVISION, prefix, events, until: lastRevision },
@@ -161,7 +160,7 @@ export class V3Clients {
       const changes = this.#log[main - FIRST_REVISION];
       if (changes === undefined) this.#log.push([{ key, value }]);
       else changes.push({ key, value });
-      if (isTombstone) this.#tenants.ended(key);
+      if (isTombstone) this.#leaseClients.ended(key);
     }
   }
 
@@ -190,26 +189,26 @@ export class V3Clients {
       read();
       return;
     }
-    const tell = (outcome: NodeOutcome): void => {
+    const onOutcome = (outcome: NodeOutcome): void => {
       if (outcome.type === "readable") read();
       else if (outcome.type === "responded") hear(outcomeOf(message.kind, outcome.response));
       else if (outcome.type === "failed") hear({ type: "unknown" });
       else if (outcome.type !== "refused")
         throw new Violation("answers", `a ${message.kind} was answered with ${outcome.type}`);
       else if (outcome.error === RPC_ERRORS.permissionDenied && user === GUEST)
-        this.#officials?.denials.push({ called, returned: this.#clock++ });
+        this.#authClients?.denials.push({ called, returned: this.#clock++ });
       // A lease may have ended before its key was put.
-      else if (!ASK_AGAIN.has(outcome.error) && lease === 0n)
+      else if (!RETRYABLE.has(outcome.error) && lease === 0n)
         throw new Violation("answers", `a ${message.kind} was refused: ${outcome.error.message}`);
     };
-    if (isReading) node.request((replica) => replica.requests.readIndex(), tell);
-    else if (message.kind === "put") proposeAs(node, user, "put", message.request, tell);
-    else if (message.kind === "deleteRange") proposeAs(node, user, "deleteRange", message.request, tell);
-    else if (message.kind === "txn") proposeAs(node, user, "txn", message.request, tell);
+    if (isReading) node.request((replica) => replica.requests.readIndex(), onOutcome);
+    else if (message.kind === "put") proposeAs(node, user, "put", message.request, onOutcome);
+    else if (message.kind === "deleteRange") proposeAs(node, user, "deleteRange", message.request, onOutcome);
+    else if (message.kind === "txn") proposeAs(node, user, "txn", message.request, onOutcome);
     else throw new Violation("answers", "a range is no write");
   }
 
-  /** Not beyond what all watches have been told: nothing is missing in the end. */
+  /** Compacts only revisions that all watchers have received, so that their histories stay complete. */
   #compact(node: SimNode): void {
     const told = Math.min(...this.#watches.map(({ next }) => next - 1), node.replica.v3.kv.revision);
     if (told <= node.replica.v3.kv.compactRevision || told < FIRST_REVISION) return;

@@ -1,6 +1,6 @@
 /**
- * Whole nodes in a world where one seed decides everything: first faults, then peace, in which all members must agree
- * within a bounded time, and all that clients heard must have been possible.
+ * Simulates whole nodes from one seed. After a phase of faults, all members must converge within a bounded time, and
+ * the clients' history must be linearizable.
  */
 
 import { join } from "node:path";
@@ -12,32 +12,32 @@ import { checkHistory } from "../../linearizability/history.ts";
 import { describeMessage } from "../../node/raft/support/script-text.ts";
 import type { MemoryBackend } from "../../support/memory-backend.ts";
 import { Violation } from "../checkers/checker.ts";
-import { Tally } from "../coverage.ts";
+import { EventCounts } from "../coverage.ts";
 import { Faults } from "../faults.ts";
 import { Network, TRAVEL_MAX } from "../network.ts";
 import { Random } from "../random.ts";
+import { TICK } from "../scenario.ts";
 import { Trace } from "../trace.ts";
-import { TICK } from "../weather.ts";
 import { NodeClients } from "./clients.ts";
 import { NODE_STATES, type NodeState } from "./coverage.ts";
+import type { NodeEnvironment } from "./environment.ts";
 import { NODE_CRASH_POINTS, type NodeCrashPoint, SimNode } from "./node.ts";
-import type { NodeSurroundings } from "./surroundings.ts";
+import { NODES_MAX, type NodeScenario, nodeScenarioOf } from "./scenario.ts";
 import { Trees } from "./trees.ts";
 import { V3Clients } from "./v3-clients.ts";
-import { NODES_MAX, type NodeWeather, nodeWeatherOf } from "./weather.ts";
 
 const EVENT = { lose: 31, arrive: 32, retire: 33 } as const;
 
-/** Election timeouts, at most, from the end of all faults until everybody agrees. */
+/** The time limit for converging after the faults, in election timeouts. */
 const REST_TIMEOUTS_MAX = 200;
 
-export class NodeWorld implements NodeSurroundings {
+export class NodeWorld implements NodeEnvironment {
   now = 0;
   readonly random: Random;
-  readonly weather: NodeWeather;
+  readonly scenario: NodeScenario;
   readonly trace: Trace;
   readonly clusterId: bigint;
-  readonly states: Tally<NodeState> = new Tally(NODE_STATES);
+  readonly states: EventCounts<NodeState> = new EventCounts(NODE_STATES);
   readonly faults: Faults<NodeCrashPoint>;
   readonly nodes: SimNode[] = [];
   readonly #folder: string;
@@ -46,22 +46,22 @@ export class NodeWorld implements NodeSurroundings {
   readonly #v3Clients: V3Clients;
   readonly #trees = new Trees();
   readonly #leaders = new Map<number, NodeId>();
-  /** Of snapshots, by index. */
+  /** The databases of snapshots, by index. */
   readonly #databases = new Map<number, MemoryBackend>();
-  /** Asked for, and not known to any node yet. */
+  /** Proposed members that no node has added yet. */
   #expected: Member[] = [];
   #isFaulty = true;
   readonly hasOldMembers: boolean;
 
-  /** @param folder For files; whatever is in it goes. */
+  /** @param folder A scratch folder. Its contents are deleted. */
   constructor(seed: number, keptLines: number, folder: string) {
-    // Not drawn: a seed decides the rest as it did before.
+    // Derived without a random draw, so that recorded seeds replay unchanged.
     this.hasOldMembers = seed % 2 === 0;
     this.random = new Random(seed);
-    this.weather = nodeWeatherOf(this.random);
+    this.scenario = nodeScenarioOf(this.random);
     this.trace = new Trace(keptLines);
     this.#folder = folder;
-    const urls = Array.from({ length: this.weather.founders }, (_, at) => `http://founder${at + 1}:2380`);
+    const urls = Array.from({ length: this.scenario.founders }, (_, at) => `http://founder${at + 1}:2380`);
     const { id, members } = foundCluster(
       new Map(urls.map((url, at) => [`founder${at + 1}`, [url]])),
       "simulated",
@@ -77,9 +77,9 @@ export class NodeWorld implements NodeSurroundings {
     this.faults = new Faults(this, this.nodes, this.#network, NODE_CRASH_POINTS);
   }
 
-  /** Until the faults are over. @throws Violation, or InvariantError from the core itself. */
-  suffer(): void {
-    const end = this.weather.ticks * TICK;
+  /** @throws Violation, or InvariantError from the core itself. */
+  runWithFaults(): void {
+    const end = this.scenario.ticks * TICK;
     while (this.now < end) {
       this.#pass();
       if (this.now % TICK > 0) continue;
@@ -89,13 +89,13 @@ export class NodeWorld implements NodeSurroundings {
     }
   }
 
-  /** Without faults: all members serve, agree, and what was heard is possible. @returns Ticks that it took. */
+  /** Runs without faults until all members converge, then checks the history. @returns The ticks taken. */
   settle(): number {
     this.#isFaulty = false;
-    for (const node of this.nodes) if (node.isRetired) node.doom = undefined;
+    for (const node of this.nodes) if (node.isRetired) node.plannedCrash = undefined;
     this.faults.end();
     const start = this.now;
-    const end = start + REST_TIMEOUTS_MAX * this.weather.electionTicks * TICK;
+    const end = start + REST_TIMEOUTS_MAX * this.scenario.electionTicks * TICK;
     let asked: number | undefined;
     while (this.now < end) {
       this.#pass();
@@ -141,12 +141,12 @@ export class NodeWorld implements NodeSurroundings {
       this.#lose(m);
       return;
     }
-    const { random, weather, now } = this;
+    const { random, scenario, now } = this;
     const delay =
-      this.#isFaulty && this.faults.meets("delayed") ? random.between(1, TRAVEL_MAX - weather.travel) : 0;
-    if (!this.#network.send(m, now + delay + random.between(1, weather.travel))) this.#lose(m);
-    // A snapshot goes by a request of its own, which is made once. A proposal that comes twice would be carried out
-    // twice, which no connection between members ever makes of one: etcd counts on it.
+      this.#isFaulty && this.faults.meets("delayed") ? random.between(1, TRAVEL_MAX - scenario.travel) : 0;
+    if (!this.#network.send(m, now + delay + random.between(1, scenario.travel))) this.#lose(m);
+    // The real transport never duplicates snapshots or proposals. etcd relies on this: a duplicated proposal would be
+    // applied twice.
     const isOnce = m.snapshot !== undefined || m.type === MessageType.prop;
     if (!isOnce && this.#isFaulty && this.faults.meets("duplicated"))
       this.#network.send(m, now + random.between(1, TRAVEL_MAX));
@@ -157,9 +157,9 @@ export class NodeWorld implements NodeSurroundings {
     return this.#node(b)?.isUp === true && !this.#network.isCut(from, to) && !this.#network.isCut(to, from);
   }
 
-  looked(node: SimNode): void {
-    this.#trees.look(node.id, node.replica, false);
-    this.#v3Clients.looked(node);
+  afterTurn(node: SimNode): void {
+    this.#trees.observe(node.id, node.replica, false);
+    this.#v3Clients.afterTurn(node);
     this.#startExpected(node);
   }
 
@@ -174,7 +174,7 @@ export class NodeWorld implements NodeSurroundings {
     this.states.add(state, count);
   }
 
-  /** Sectors that losses of power cost, and those kept behind a lost one. */
+  /** Counts of lost sectors, and of sectors that survived after a lost one. */
   get torn(): { readonly lost: number; readonly reordered: number } {
     const { nodes } = this;
     return {
@@ -205,19 +205,19 @@ export class NodeWorld implements NodeSurroundings {
       this.#lose(m);
       return;
     }
-    trace.event(now, EVENT.arrive, m.type, m.index, () => `  ${shortly(m)}`);
+    trace.event(now, EVENT.arrive, m.type, m.index, () => `  ${summarize(m)}`);
     to.receive(m);
     if (m.snapshot !== undefined) from?.sent(m.to, "snapshot finished");
   }
 
   #lose(m: Message): void {
-    this.trace.event(this.now, EVENT.lose, m.type, m.index, () => `  lost: ${shortly(m)}`);
+    this.trace.event(this.now, EVENT.lose, m.type, m.index, () => `  lost: ${summarize(m)}`);
     const from = this.#node(m.from);
     if (m.snapshot !== undefined) from?.sent(m.to, "snapshot failed");
     if (this.random.below(2) === 0) from?.sent(m.to, "unreachable");
   }
 
-  /** A member that a node knows of, and that is not there yet, is started by whoever asked for it. */
+  /** Starts a proposed member once this node has added it. */
   #startExpected({ replica }: SimNode): void {
     for (const member of this.#expected) {
       if (replica.cluster.member(member.id) === undefined || this.nodes.length >= NODES_MAX) continue;
@@ -225,7 +225,7 @@ export class NodeWorld implements NodeSurroundings {
       const node = new SimNode(member, this.clusterId, this);
       this.nodes.push(node);
       node.begin([], replica.cluster.members);
-      // It knocks at the others' doors: a member that is not in their log yet is answered, too.
+      // Peers respond to the new member even before their logs list it.
       return;
     }
   }
@@ -263,7 +263,7 @@ export class NodeWorld implements NodeSurroundings {
   }
 
   #judge(): void {
-    for (const { id, replica } of this.#group()) this.#trees.look(id, replica, true);
+    for (const { id, replica } of this.#group()) this.#trees.observe(id, replica, true);
     this.reached("trees compared", this.#trees.compared);
     const verdict = checkHistory(this.#clients.history);
     if (verdict.type !== "linearizable") throw new Violation("linearizability", verdict.text);
@@ -283,8 +283,8 @@ export class NodeWorld implements NodeSurroundings {
   }
 }
 
-/** Without what its entries hold. */
-function shortly(m: Message): string {
+/** Describes a message without its entries' data. */
+function summarize(m: Message): string {
   const last = m.entries.at(-1)?.index;
   const entries = last === undefined ? "" : ` and ${m.entries.length} entries up to ${last}`;
   return `${describeMessage({ ...m, entries: [] })}${entries}`;

@@ -54,12 +54,12 @@ export interface Member {
   readonly config: RaftConfig;
   readonly node: RawNode;
   readonly storage: HistoryStorage;
-  /** What waits for the append thread, and for the apply thread. */
+  /** The queues of the append thread and the apply thread. */
   readonly appendWork: Message[];
   readonly applyWork: Message[];
 }
 
-/** What the core says of a message it did not take. */
+/** The error text for each way in which the core can reject a message. */
 export const REFUSALS: Readonly<Record<DeliveryResult, string | undefined>> = {
   accepted: undefined,
   dropped: "raft proposal dropped",

@@ -1,4 +1,4 @@
-/** What a command prints: its own words, and the log lines of the cores, from a level on. */
+/** Collects a command's output and the cores' log lines at or above a level. */
 import type { RaftLogger } from "../../../../src/node/raft/raft-logger.ts";
 
 const LEVELS = ["DEBUG", "INFO", "WARN", "ERROR", "FATAL", "NONE"] as const;
@@ -28,7 +28,7 @@ export class Output {
     this.write(`${text}\n`);
   }
 
-  /** What was printed since the last time. */
+  /** Returns the output since the last call. */
   take(): string {
     const text = this.#text;
     this.#text = "";

@@ -169,7 +169,7 @@ export class Group {
     this.loses = (m) => ids.includes(m.from) !== ids.includes(m.to);
   }
 
-  /** Lets messages travel until there are none. */
+  /** Delivers messages until the queue is empty. */
   settle(): void {
     for (let isQuiet = false; !isQuiet; ) {
       isQuiet = true;

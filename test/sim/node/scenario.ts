@@ -1,12 +1,12 @@
-/** What kind of world a seed gives to whole nodes: see `../weather.ts`, whose faults these are. */
+/** The parameters that a seed selects for whole nodes. The fault kinds are those of `../scenario.ts`. */
 import type { Random } from "../random.ts";
-import { FAULT_KINDS, FAULTS, type FaultKind } from "../weather.ts";
+import { FAULT_KINDS, FAULTS, type FaultKind } from "../scenario.ts";
 
-/** At most: founders, and those that join later. */
+/** Includes founders and members that join later. */
 export const NODES_MAX = 7;
 
-export interface NodeWeather {
-  /** They are never removed, so that the others may be. */
+export interface NodeScenario {
+  /** Founders are never removed, which makes it safe to remove other members. */
   readonly founders: number;
   /** Ticks before the faults end. */
   readonly ticks: number;
@@ -16,30 +16,29 @@ export interface NodeWeather {
   readonly travel: number;
   /** How far a wall clock may be from the others', in nanoseconds. */
   readonly skew: number;
-  /** Of a hundred members. */
+  /** The percentage of members that use pre-vote. */
   readonly preVotePercent: number;
   readonly snapshotCount: number;
   readonly snapshotCatchUpEntries: number;
   /** Segments and snapshots that a disk keeps. */
   readonly filesKept: number;
-  /** Chances in a thousand of each tick. */
+  /** Chances per tick, in permille. */
   readonly requests: number;
   readonly noise: number;
   readonly changes: number;
   readonly transfers: number;
-  /** Users, and what they may do. */
   readonly hasAuth: boolean;
-  /** Of leases: after so many milliseconds their age is written down; undefined: never. */
+  /** The lease checkpoint interval. Undefined disables checkpoints. */
   readonly checkpointMs: number | undefined;
   readonly isCheckpointKept: boolean;
 }
 
-export function nodeWeatherOf(random: Random): NodeWeather {
+export function nodeScenarioOf(random: Random): NodeScenario {
   const often = (most: number): number => (random.below(2) === 0 ? 0 : random.between(1, most));
   const only = random.below(6) === 0 ? random.pick(FAULT_KINDS) : undefined;
   const isCalm = random.below(12) === 0;
   const rateOf = (kind: FaultKind): number => {
-    // A node's requests time out after seconds: storms are milder than for the core alone, and longer.
+    // Requests take seconds to time out, so faults are rarer and runs longer than in the core's simulator.
     const rate = often(FAULTS[kind] >> 1);
     if (isCalm || (only !== undefined && only !== kind)) return 0;
     return only === kind ? FAULTS[kind] : rate;

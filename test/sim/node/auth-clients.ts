@@ -1,4 +1,4 @@
-/** An administrator who turns auth on, gives a right and takes it away again; and the guest who has it at times. */
+/** The auth workload: an administrator enables auth, then grants and revokes a permission that a guest tries to use. */
 import type { Outcome } from "../../../src/node/replica/effects.ts";
 import { RPC_ERRORS, type RpcError } from "../../../src/wire/proto/rpc-error.ts";
 import type { Log } from "../../linearizability/v3/check.ts";
@@ -12,30 +12,30 @@ import {
   type Step,
 } from "../../linearizability/v3/seasons.ts";
 import { Violation } from "../checkers/checker.ts";
+import type { NodeEnvironment } from "./environment.ts";
 import type { SimNode } from "./node.ts";
 import { proposeAs } from "./propose-as.ts";
-import type { NodeSurroundings } from "./surroundings.ts";
 
-/** Chances in a thousand, each tick, that a rest is over. */
+/** The chance per tick, in permille, that a pause ends. */
 const RESTS_END = 50;
-/** Not of the request, but of when and where it was made: ask again. */
-export const ASK_AGAIN: ReadonlySet<RpcError> = new Set([RPC_ERRORS.authOldRevision, RPC_ERRORS.userEmpty]);
+/** Transient errors, after which a client retries. */
+export const RETRYABLE: ReadonlySet<RpcError> = new Set([RPC_ERRORS.authOldRevision, RPC_ERRORS.userEmpty]);
 
-export class Officials {
+export class AuthClients {
   readonly seasons: Season[] = [];
   readonly denials: Denial[] = [];
-  readonly #world: NodeSurroundings;
+  readonly #world: NodeEnvironment;
   readonly #steps: Generator<Step, never, Heard>;
   #step: Step;
   #isWaiting = false;
 
-  constructor(world: NodeSurroundings, clock: () => number) {
+  constructor(world: NodeEnvironment, clock: () => number) {
     this.#world = world;
     this.#steps = administer(clock, this.seasons);
     this.#step = this.#steps.next().value;
   }
 
-  /** One tick, with a node that runs. */
+  /** @param node Must be running. */
   tick(node: SimNode): void {
     if (this.#isWaiting) return;
     const step = this.#step;
@@ -44,9 +44,9 @@ export class Officials {
       return;
     }
     this.#isWaiting = true;
-    const tell = (outcome: Outcome): void => this.#hear(heardOf(outcome, node));
-    if (step.type === "look") node.request((replica) => replica.requests.readIndex(), tell);
-    else proposeAs(node, ROOT, step.type, step.request, tell);
+    const onOutcome = (outcome: Outcome): void => this.#hear(heardOf(outcome, node));
+    if (step.type === "look") node.request((replica) => replica.requests.readIndex(), onOutcome);
+    else proposeAs(node, ROOT, step.type, step.request, onOutcome);
   }
 
   /** @throws Violation */
@@ -66,5 +66,5 @@ export class Officials {
 function heardOf(outcome: Outcome, { replica }: SimNode): Heard {
   if (outcome.type === "failed") return { type: "unknown" };
   if (outcome.type !== "refused") return { type: "done", revision: replica.v3.kv.revision };
-  return ASK_AGAIN.has(outcome.error) ? { type: "unknown" } : { type: "refused" };
+  return RETRYABLE.has(outcome.error) ? { type: "unknown" } : { type: "refused" };
 }

@@ -1,38 +1,38 @@
 /**
- * Who takes leases, keeps them alive for a while, and lets them go. A lease ends, and not before the time that its holder
- * was told; renewals go the way that they have in `src/node/member/lease-service.ts`.
+ * The lease workload: clients grant, renew and abandon leases. Each lease must expire, but not before its promised
+ * time. Renewals mirror `src/node/member/lease-service.ts`.
  */
 import { newLeaseGrantRequest } from "../../../src/wire/proto/gen/rpc.ts";
 import { Violation } from "../checkers/checker.ts";
+import type { NodeEnvironment } from "./environment.ts";
 import { type SimNode, UNIT_MS } from "./node.ts";
-import type { NodeSurroundings } from "./surroundings.ts";
 
 export const LEASED = "lease/";
-/** Chances in a thousand, each tick. */
+/** The chance per tick, in permille. */
 const LEASES = 30;
-/** Of those who hurry, and those who do not. */
+/** The same chance for eager and for lazy clients. */
 const RENEWALS = [300, 40];
-/** Of one lease. */
+/** The limit per lease. */
 const RENEWALS_MAX = 12;
 
-interface Tenancy {
+interface HeldLease {
   readonly id: bigint;
   readonly key: string;
-  /** Until then it was promised, in units of time. */
+  /** The earliest permitted expiry, in units of time. */
   promised: number;
   renewalsLeft: number;
   readonly renewals: number;
 }
 
-export class Tenants {
-  readonly #world: NodeSurroundings;
+export class LeaseClients {
+  readonly #world: NodeEnvironment;
   readonly #nodes: readonly SimNode[];
   readonly #put: (node: SimNode, key: string, lease: bigint) => void;
-  readonly #tenancies = new Map<string, Tenancy>();
+  readonly #heldLeases = new Map<string, HeldLease>();
   #leases = 0n;
 
   constructor(
-    world: NodeSurroundings,
+    world: NodeEnvironment,
     nodes: readonly SimNode[],
     put: (node: SimNode, key: string, lease: bigint) => void,
   ) {
@@ -41,24 +41,24 @@ export class Tenants {
     this.#put = put;
   }
 
-  /** One tick, with a node that runs. */
+  /** @param node Must be running. */
   tick(node: SimNode): void {
     const { random } = this.#world;
     if (random.chance(LEASES)) this.#grant(node);
-    for (const tenancy of this.#tenancies.values()) {
-      if (tenancy.renewalsLeft === 0 || !random.chance(tenancy.renewals)) continue;
-      tenancy.renewalsLeft--;
-      this.#keepAlive(node, tenancy);
+    for (const held of this.#heldLeases.values()) {
+      if (held.renewalsLeft === 0 || !random.chance(held.renewals)) continue;
+      held.renewalsLeft--;
+      this.#keepAlive(node, held);
     }
   }
 
-  /** The key was deleted, by nobody but the end of its lease. @throws Violation */
+  /** Call when a lease's expiry has deleted its key. @throws Violation */
   ended(key: string): void {
-    const tenancy = this.#tenancies.get(key);
-    if (tenancy === undefined) return;
-    this.#tenancies.delete(key);
+    const held = this.#heldLeases.get(key);
+    if (held === undefined) return;
+    this.#heldLeases.delete(key);
     this.#world.reached("leases that ended");
-    const early = tenancy.promised - this.#world.now;
+    const early = held.promised - this.#world.now;
     if (early > 0) throw new Violation("leases", `${key} ended ${early} units of time before its lease`);
   }
 
@@ -73,14 +73,14 @@ export class Tenants {
         if (outcome.type !== "responded") return;
         const promised = now + (ttl * 1000) / UNIT_MS;
         const renewalsLeft = random.below(RENEWALS_MAX + 1);
-        this.#tenancies.set(key, { id, key, promised, renewalsLeft, renewals: random.pick(RENEWALS) });
+        this.#heldLeases.set(key, { id, key, promised, renewalsLeft, renewals: random.pick(RENEWALS) });
         this.#put(node, key, id);
       },
     );
   }
 
-  /** The leader is asked, if it can be reached. */
-  #keepAlive(node: SimNode, tenancy: Tenancy): void {
+  /** Renews on the leader, if it is reachable. */
+  #keepAlive(node: SimNode, held: HeldLease): void {
     const { now } = this.#world;
     const { leader } = node.replica;
     const asked = this.#nodes.find(({ id }) => id === leader);
@@ -89,25 +89,25 @@ export class Tenants {
     asked.request(
       (replica) => replica.requests.readIndex(),
       (outcome) => {
-        if (outcome.type === "readable") this.#renew(asked, tenancy, now);
+        if (outcome.type === "readable") this.#renew(asked, held, now);
       },
     );
   }
 
-  /** @param askedAt From then on the holder counts. */
-  #renew(leader: SimNode, tenancy: Tenancy, askedAt: number): void {
-    const { id } = tenancy;
+  /** @param requestedAt The time from which the client counts the TTL. */
+  #renew(leader: SimNode, held: HeldLease, requestedAt: number): void {
+    const { id } = held;
     const renewal = leader.replica.v3.lessor.renew(id, leader.monotonicMs);
     if (renewal.type === "renewed") {
       this.#world.reached("leases renewed");
-      tenancy.promised = Math.max(tenancy.promised, askedAt + (renewal.ttl * 1000) / UNIT_MS);
+      held.promised = Math.max(held.promised, requestedAt + (renewal.ttl * 1000) / UNIT_MS);
     } else if (renewal.type === "checkpointed") {
       this.#world.reached("checkpoints taken back");
       leader.request(
         (replica) =>
           replica.requests.proposeV3("leaseCheckpoint", { checkpoints: [{ id, remainingTtl: 0 }] }),
         (outcome) => {
-          if (outcome.type === "responded") this.#renew(leader, tenancy, askedAt);
+          if (outcome.type === "responded") this.#renew(leader, held, requestedAt);
         },
       );
     }

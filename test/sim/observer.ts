@@ -1,8 +1,8 @@
-/** Passes on to all checkers what happens, and counts the states that were reached. */
+/** Passes events to all checkers, and counts the states that were reached. */
 import type { Entry, HardState, Message, Snapshot } from "../../src/node/raft/message.ts";
 import type { ReadState, Role } from "../../src/node/raft/raft.ts";
 import { AckedIsDurable } from "./checkers/acked-is-durable.ts";
-import { type Checker, type Scene, Violation } from "./checkers/checker.ts";
+import { type Checker, type GroupView, Violation } from "./checkers/checker.ts";
 import { CommitNeverBack } from "./checkers/commit-never-back.ts";
 import { JointMajorities } from "./checkers/joint-majorities.ts";
 import { LeaderCompleteness } from "./checkers/leader-completeness.ts";
@@ -12,41 +12,41 @@ import { OneVotePerTerm } from "./checkers/one-vote-per-term.ts";
 import { ReadsNeverStale } from "./checkers/reads-never-stale.ts";
 import { StateMachineSafety } from "./checkers/state-machine-safety.ts";
 import type { Membership } from "./config-model.ts";
-import { STATES, type State, Tally } from "./coverage.ts";
+import { EventCounts, STATES, type State } from "./coverage.ts";
 import type { Member } from "./member.ts";
 
-/** A member as it was when it was looked at last. */
+/** A member's state when it was last observed. */
 interface Seen {
   term: number;
   role: Role;
   commit: number;
 }
 
-export class Watch {
-  readonly states: Tally<State> = new Tally(STATES);
-  /** Records that a loss of power took from disks, and those that it left behind a hole. */
+export class Observer {
+  readonly states: EventCounts<State> = new EventCounts(STATES);
+  /** Counts of lost records, and of records that survived after a lost one. */
   readonly torn = { lost: 0, reordered: 0 };
   readonly #checkers: readonly Checker[];
   readonly #seen = new Map<bigint, Seen>();
-  /** Who waits for which proposal. */
+  /** The member that waits for each proposal. */
   readonly #proposers = new Map<number, bigint>();
-  readonly #scene: Scene;
+  readonly #view: GroupView;
   readonly #leaseReads: boolean;
 
-  constructor(scene: Scene, leaseReads: boolean) {
-    this.#scene = scene;
+  constructor(view: GroupView, leaseReads: boolean) {
+    this.#view = view;
     this.#leaseReads = leaseReads;
     this.#checkers = [
-      // The first writes down what is committed, for all others.
-      new StateMachineSafety(scene),
+      // This checker comes first, because it records the history that the others read.
+      new StateMachineSafety(view),
       new OneLeaderPerTerm(),
       new OneVotePerTerm(),
       new LogMatching(),
-      new LeaderCompleteness(scene),
-      new JointMajorities(scene),
+      new LeaderCompleteness(view),
+      new JointMajorities(view),
       new CommitNeverBack(),
-      new AckedIsDurable(scene),
-      new ReadsNeverStale(scene),
+      new AckedIsDurable(view),
+      new ReadsNeverStale(view),
     ];
   }
 
@@ -63,8 +63,8 @@ export class Watch {
     return new Violation("state-machine-safety", message);
   }
 
-  /** Something happened to a member. */
-  look(member: Member): void {
+  /** Call after a member has handled an event. */
+  observe(member: Member): void {
     const { raft } = member;
     const seen = this.#seenOf(member);
     const { term, role, log } = raft;
@@ -118,7 +118,7 @@ export class Watch {
     this.#proposers.set(proposal, member.id);
   }
 
-  /** Whose client waits for it can tell it now. */
+  /** Acknowledges the proposal if this member's client waits for it. */
   appliedProposal(member: Member, proposal: number, index: number): void {
     if (this.#proposers.get(proposal) !== member.id) return;
     this.#proposers.delete(proposal);
@@ -163,7 +163,7 @@ export class Watch {
     const { role, term } = raft;
     if (role === "leader") {
       this.reached("elections won");
-      const handsOver = this.#scene.members.some((member) => member.isUp && member.raft.transferee === id);
+      const handsOver = this.#view.members.some((member) => member.isUp && member.raft.transferee === id);
       if (handsOver) this.reached("transfers completed");
     }
     if (role === "candidate") this.reached("candidates");

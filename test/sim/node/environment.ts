@@ -1,4 +1,4 @@
-/** What a node's surroundings do for it. */
+/** The services that the simulated world provides to a node. */
 
 import type { Message, NodeId } from "../../../src/node/raft/message.ts";
 import type { MemoryBackend } from "../../support/memory-backend.ts";
@@ -6,25 +6,25 @@ import type { Random } from "../random.ts";
 import type { Trace } from "../trace.ts";
 import type { NodeState } from "./coverage.ts";
 import type { SimNode } from "./node.ts";
-import type { NodeWeather } from "./weather.ts";
+import type { NodeScenario } from "./scenario.ts";
 
-export interface NodeSurroundings {
+export interface NodeEnvironment {
   readonly now: number;
   readonly random: Random;
-  readonly weather: NodeWeather;
-  /** Nodes take each other for etcd 3.4, beside which some things are done as that does them. */
+  readonly scenario: NodeScenario;
+  /** Whether nodes treat each other as etcd 3.4 and follow its rules. */
   readonly hasOldMembers: boolean;
   readonly trace: Trace;
   readonly clusterId: bigint;
-  /** For the files of its recoveries. */
+  /** Returns the folder for a node's recovery files. */
   folderFor(id: NodeId): string;
   send(m: Message): void;
-  /** Goes with the snapshot of this index, whoever made it: all members have the same then. */
+  /** Stores the database for the snapshot at `index`. It is the same on all members. */
   keepDatabase(index: number, database: MemoryBackend): void;
   databaseOf(index: number): MemoryBackend;
   isConnected(a: NodeId, b: NodeId): boolean;
-  /** It has done what its replica wanted. */
-  looked(node: SimNode): void;
+  /** Called after a node has performed its replica's effects. */
+  afterTurn(node: SimNode): void;
   elected(node: SimNode, term: number): void;
   reached(state: NodeState, count?: number): void;
 }

@@ -1,13 +1,13 @@
 /**
- * What kind of world a seed gives: its group, and how much of each fault it has. Some runs have none of a kind, some
- * have nothing but one (swarm testing): mild weather lets a group reach states that a storm never lets it reach.
+ * The parameters that a seed selects: the group and the rate of each fault. Some runs omit a fault and some have only
+ * one (swarm testing), because calm runs reach states that faulty runs never do.
  */
 import type { Random } from "./random.ts";
 
-/** Units of time in a tick of a clock that is right. */
+/** Units of time per tick of an accurate clock. */
 export const TICK = 10;
 
-/** Faults by kind: the most that a run has, in a thousand messages (the first three) or ticks of the world. */
+/** The maximum rate of each fault, per thousand messages (the first three) or ticks. */
 export const FAULTS = {
   dropped: 250,
   duplicated: 200,
@@ -24,9 +24,9 @@ export const FAULTS = {
 export type FaultKind = keyof typeof FAULTS;
 export const FAULT_KINDS = Object.keys(FAULTS) as readonly FaultKind[];
 
-export interface Weather {
+export interface Scenario {
   readonly members: number;
-  /** How many of them are voters at first; the others are blank until they are added. */
+  /** The number of initial voters. The other members are empty until they are added. */
   readonly voters: number;
   /** Ticks before the faults end. */
   readonly ticks: number;
@@ -35,18 +35,18 @@ export interface Weather {
   readonly preVote: boolean;
   readonly checkQuorum: boolean;
   readonly stepDownOnRemoval: boolean;
-  /** Reads by lease: only where nothing can break a lease. */
+  /** Enables lease-based reads, only in runs where no fault can break a lease. */
   readonly leaseReads: boolean;
   /** Small windows and pages, so that every limit is reached. */
   readonly tight: boolean;
-  /** Few proposals may wait to be committed. Otherwise a leader that is cut off gathers a long tail that nobody has. */
+  /** Limits uncommitted proposals. Without it, a partitioned leader builds a long uncommitted tail. */
   readonly tightProposals: boolean;
   readonly faults: Readonly<Record<FaultKind, number>>;
   /** Units of time, at most, by which a clock's tick is longer or shorter than it should be. */
   readonly drift: number;
   /** Units of time that a message takes at most, where it is not delayed. */
   readonly travel: number;
-  /** Chances in a thousand of each tick, of what people want. */
+  /** Chances of client operations per tick, in permille. */
   readonly proposals: number;
   readonly reads: number;
   readonly changes: number;
@@ -55,7 +55,7 @@ export interface Weather {
   readonly oddities: number;
 }
 
-export function weatherOf(random: Random): Weather {
+export function scenarioOf(random: Random): Scenario {
   const members = random.between(3, 7);
   const often = (most: number): number => (random.below(2) === 0 ? 0 : random.between(1, most));
   const only = random.below(6) === 0 ? random.pick(FAULT_KINDS) : undefined;
