@@ -4,8 +4,6 @@ import type { RefusedRegistration } from "./refusal-log.ts";
 import type { CreateRequest, RegisterRequest } from "./requests.ts";
 import type { StoreStats, Tombstone } from "./store.ts";
 
-export type { CreateRequest, Declaration, RegisterRequest } from "./requests.ts";
-
 export interface Registration {
   /** False if the request repeated an existing registration. */
   readonly created: boolean;
@@ -20,7 +18,7 @@ export interface Registration {
 export type Found =
   | { readonly type: "live"; readonly cluster: Cluster; readonly index: number }
   | { readonly type: "gone"; readonly tombstone: Tombstone; readonly index: number }
-  | { readonly type: "unknown"; readonly index: number };
+  | { readonly type: "unknown"; readonly tombstone?: never; readonly index: number };
 
 export interface WaitRequest {
   readonly token: Token;
@@ -43,6 +41,7 @@ export type WaitOutcome =
 
 /** A durable change. `before` is undefined for a new cluster, and `after` for a deleted or expired one. */
 export interface ClusterChange {
+  readonly token: Token;
   readonly before: Cluster | undefined;
   readonly after: Cluster | undefined;
 }

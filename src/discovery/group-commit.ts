@@ -9,7 +9,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { assert } from "../lib/assert.ts";
 import { InvariantError } from "../lib/errors.ts";
 import type { Token } from "./cluster.ts";
-import { type Change, RejectedChangeError, type Store, tokenOfChange } from "./store.ts";
+import { type Change, RejectedChangeError, type Store } from "./store.ts";
 
 /** Callbacks that run at the end of a batch, before its promises settle. */
 export interface BatchCallbacks {
@@ -94,7 +94,7 @@ export class GroupCommit {
     for (const { resolve } of stored) resolve();
     for (const [token, error] of rejections) {
       const isLost = (staged: StagedChange): boolean =>
-        tokenOfChange(staged.change) === token && !stored.includes(staged);
+        staged.change.token === token && !stored.includes(staged);
       this.#fail([...batch, ...this.#nextBatch].filter(isLost), error);
       this.#nextBatch = this.#nextBatch.filter((staged) => !isLost(staged));
     }
@@ -112,10 +112,10 @@ export class GroupCommit {
       return batch;
     } catch (error) {
       if (!(error instanceof RejectedChangeError)) throw error;
-      const [token, position] = [tokenOfChange(error.change), changes.indexOf(error.change)];
+      const [token, position] = [error.change.token, changes.indexOf(error.change)];
       assert(position >= 0, () => "the store rejected a change that is not in the batch");
       rejections.set(token, error);
-      const rest = batch.filter(({ change }, at) => at < position || tokenOfChange(change) !== token);
+      const rest = batch.filter(({ change }, at) => at < position || change.token !== token);
       return this.#commit(rest, index, rejections);
     }
   }

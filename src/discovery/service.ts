@@ -7,10 +7,11 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { customAlphabet } from "nanoid";
 import { EnvironmentError, RefusedError } from "../lib/errors.ts";
-import type { ExpiryClock } from "../lib/expiry-clock.ts";
+import { ExpiryClock } from "../lib/expiry-clock.ts";
 import { logBug } from "../lib/log-bug.ts";
 import { type Logger, silentLogger } from "../lib/logger.ts";
 import { throttledLog } from "../lib/throttled-log.ts";
+import { timerMs } from "../lib/timer-ms.ts";
 import type { Cluster, MemberId, Token } from "./cluster.ts";
 import {
   createCluster,
@@ -31,26 +32,24 @@ import {
 } from "./cluster-rules.ts";
 import type {
   ClusterChange,
-  CreateRequest,
   Discovery,
   Found,
-  RegisterRequest,
   Registration,
   WaitOutcome,
   WaitRequest,
 } from "./discovery-port.ts";
 import { labelOfToken, tokenOfLabel } from "./domain-name.ts";
 import { Collector } from "./expiry.ts";
-import { createExpiryClock } from "./expiry-clock.ts";
 import { GroupCommit } from "./group-commit.ts";
-import { Waits } from "./long-polls.ts";
 import { answerFromHistory } from "./poll-answer.ts";
 import { refuse } from "./refusal.ts";
 import { RefusalLog, type RefusedRegistration } from "./refusal-log.ts";
 import { Registrations } from "./registration-limit.ts";
-import { type Change, type Store, type StoreStats, tokenOfChange } from "./store.ts";
+import type { CreateRequest, RegisterRequest } from "./requests.ts";
+import { type Change, type Store, type StoreStats } from "./store.ts";
 import { type Entry, Tokens } from "./token-cache.ts";
 import { tokenHash } from "./token-hash.ts";
+import { TokenWaiters } from "./token-waiters.ts";
 import { warningsOf } from "./warnings.ts";
 
 export interface DiscoveryOptions {
@@ -81,6 +80,9 @@ const WEEK_MS = 7 * 24 * 3_600_000;
 const PAGE_CLUSTERS = 200;
 /** How often the trusted time is stored. After a crash, the next start continues from the stored time. */
 const SAVE_TIME_INTERVAL_MS = 30_000;
+const CLOCK_TOLERANCE_MS = 60_000;
+/** Tokens live for days, so a clock jump must last an hour before it can expire any. */
+const CLOCK_JUMP_SETTLES_MS = 3_600_000;
 
 const mintHex = customAlphabet("0123456789abcdef", 32);
 
@@ -92,6 +94,10 @@ export async function createDiscovery(options: DiscoveryOptions): Promise<Discov
   return service;
 }
 
+interface LongPoll extends WaitRequest {
+  readonly end: (outcome: WaitOutcome) => void;
+}
+
 class DiscoveryService implements Discovery {
   readonly #store: Store;
   readonly #rules: Rules;
@@ -101,7 +107,7 @@ class DiscoveryService implements Discovery {
   readonly #logger: Logger;
   readonly #logFailedBatch: ReturnType<typeof throttledLog>;
   readonly #commits: GroupCommit;
-  readonly #waits: Waits;
+  readonly #polls: TokenWaiters<LongPoll>;
   readonly #registrations: Registrations;
   readonly #collector: Collector;
   readonly #listeners = new Set<(change: ClusterChange) => void>();
@@ -120,19 +126,23 @@ class DiscoveryService implements Discovery {
     };
     this.#mintToken = options.mintToken ?? (() => mintHex() as Token);
     this.#logger = (options.logger ?? silentLogger).named("discovery/service");
-    this.#clock = createExpiryClock(
-      {
-        systemNow: options.now ?? Date.now,
-        monotonicNow: options.monotonicNow ?? (() => performance.now()),
-        savedTime,
-      },
-      this.#logger,
-    );
+    this.#clock = new ExpiryClock({
+      systemNow: options.now ?? Date.now,
+      monotonicNow: options.monotonicNow ?? (() => performance.now()),
+      savedTime,
+      toleranceMs: CLOCK_TOLERANCE_MS,
+      settlesMs: CLOCK_JUMP_SETTLES_MS,
+      onJump: (differenceMs) =>
+        this.#logger.warn(
+          "the system clock jumped or the service was down; the difference expires no token until it has lasted",
+          { "difference-ms": differenceMs, "wait-ms": CLOCK_JUMP_SETTLES_MS },
+        ),
+    });
     this.#saveTimer = setInterval(() => void this.saveTime(), SAVE_TIME_INTERVAL_MS).unref();
     this.#logFailedBatch = throttledLog((msg, fields) => this.#logger.error(msg, fields));
     this.#tokens = new Tokens((token) => options.store.load(token));
     this.#registrations = new Registrations(options.registrationLimit ?? 0);
-    this.#waits = new Waits(options.maxWaits ?? 100_000);
+    this.#polls = new TokenWaiters((poll) => poll.end(this.#quiet()), options.maxWaits);
     this.#commits = new GroupCommit(options.store, lastIndex, {
       committed: (changes) => this.#committed(changes),
       failed: (changes, error) => this.#failed(changes, error),
@@ -151,7 +161,7 @@ class DiscoveryService implements Discovery {
   }
 
   get waiting(): number {
-    return this.#waits.size;
+    return this.#polls.size;
   }
 
   // ---- time
@@ -208,7 +218,7 @@ class DiscoveryService implements Discovery {
   /** A minted token needs no cache entry, because no client knows it before it is acknowledged. */
   #stageNew(cluster: Cluster): Promise<void> {
     const last = cluster.members.at(-1)?.createdIndex ?? cluster.createdIndex;
-    return this.#commits.stage({ type: "save", before: undefined, after: cluster }, last);
+    return this.#commits.stage({ token: cluster.token, before: undefined, after: cluster }, last);
   }
 
   createCustom(
@@ -285,7 +295,7 @@ class DiscoveryService implements Discovery {
       const cluster = this.#mustBeLive(entry);
       const index = this.#commits.nextIndex;
       const tombstone = deletionOf(this.#rules, token, this.#moment().now);
-      this.#stage(entry, { type: "retire", cluster, tombstone }, tombstone, index);
+      this.#stage(entry, { token: entry.token, before: cluster, after: undefined, tombstone }, index);
       return { cluster, index };
     });
   }
@@ -342,23 +352,36 @@ class DiscoveryService implements Discovery {
   async wait(request: WaitRequest): Promise<WaitOutcome> {
     const found = await this.find(request.token);
     // The rest of this method must be synchronous, or the poll could miss a change.
-    if (found.type !== "live")
-      return {
-        type: "gone",
-        tombstone: found.type === "gone" ? found.tombstone : undefined,
-        index: found.index,
-      };
+    if (found.type !== "live") return { type: "gone", tombstone: found.tombstone, index: found.index };
     const waitIndex = request.waitIndex === 0 ? this.index + 1 : request.waitIndex;
     const pinned = { ...request, waitIndex };
     const answer = this.#answer(found.cluster, pinned);
     if (answer !== undefined) return answer;
-    const quiet = (): WaitOutcome => ({ type: "quiet", index: this.index });
-    if (this.#closing || request.signal.aborted) return quiet();
-    const { cluster } = found;
-    const lifeMs =
-      cluster.expiresAt === undefined ? Number.POSITIVE_INFINITY : cluster.expiresAt - this.#now();
-    const onTimeout = (): WaitOutcome => (isExpired(cluster, this.#now()) ? this.#gone(cluster) : quiet());
-    return this.#waits.add(pinned, Math.min(request.timeoutMs, lifeMs), onTimeout, quiet);
+    if (this.#closing || request.signal.aborted) return this.#quiet();
+    return this.#openPoll(found.cluster, pinned);
+  }
+
+  /** Waits until a change ends the poll, the poll times out, the token expires or the client disconnects. */
+  #openPoll(cluster: Cluster, request: WaitRequest): Promise<WaitOutcome> {
+    const { promise, resolve } = Promise.withResolvers<WaitOutcome>();
+    const end = (outcome: WaitOutcome): void => {
+      clearTimeout(timer);
+      request.signal.removeEventListener("abort", onAbort);
+      this.#polls.delete(poll);
+      resolve(outcome);
+    };
+    const poll = { ...request, end };
+    const onAbort = (): void => end(this.#quiet());
+    const onTimeout = (): void => end(isExpired(cluster, this.#now()) ? this.#gone(cluster) : this.#quiet());
+    const lifeMs = (cluster.expiresAt ?? Number.POSITIVE_INFINITY) - this.#now();
+    const timer = setTimeout(onTimeout, timerMs(Math.min(request.timeoutMs, lifeMs))).unref();
+    request.signal.addEventListener("abort", onAbort);
+    this.#polls.add(poll);
+    return promise;
+  }
+
+  #quiet(): WaitOutcome {
+    return { type: "quiet", index: this.index };
   }
 
   #answer(cluster: Cluster, { id, waitIndex }: WaitRequest): WaitOutcome | undefined {
@@ -401,7 +424,7 @@ class DiscoveryService implements Discovery {
     clearInterval(this.#saveTimer);
     await this.#collector.stop();
     await this.#commits.settled();
-    this.#waits.endAll({ type: "quiet", index: this.index });
+    this.#polls.evictAll();
     await this.#store.close();
   }
 
@@ -420,37 +443,30 @@ class DiscoveryService implements Discovery {
 
   #stageSave(entry: Entry, after: Cluster, lastIndex: number): void {
     const before = isCluster(entry.newest) ? entry.newest : undefined;
-    this.#stage(entry, { type: "save", before, after }, after, lastIndex);
+    this.#stage(entry, { token: entry.token, before, after }, lastIndex);
   }
 
   #stageRetirement(entry: Entry, cluster: Cluster, now: number, lastIndex: number): void {
     const tombstone = tombstoneOf(this.#rules, cluster, now);
-    this.#stage(entry, { type: "retire", cluster, tombstone }, tombstone, lastIndex);
+    this.#stage(entry, { token: entry.token, before: cluster, after: undefined, tombstone }, lastIndex);
   }
 
-  #stage(entry: Entry, change: Change, newest: Kept, lastIndex: number): void {
-    this.#tokens.stage(entry, newest, this.#commits.stage(change, lastIndex));
+  #stage(entry: Entry, change: Change, lastIndex: number): void {
+    this.#tokens.stage(entry, change.after ?? change.tombstone, this.#commits.stage(change, lastIndex));
   }
 
   #committed(changes: readonly Change[]): void {
     // The whole batch must be visible before any listener runs, because a listener may read any token.
-    const events: ClusterChange[] = [];
+    for (const { token, after, tombstone } of changes) this.#tokens.commit(token, after ?? tombstone);
     for (const change of changes) {
-      const token = tokenOfChange(change);
-      const after = change.type === "save" ? change.after : undefined;
-      const before = change.type === "save" ? change.before : change.cluster;
-      events.push({ before, after });
-      this.#tokens.commit(token, change.type === "save" ? change.after : change.tombstone);
-    }
-    for (const event of events) {
-      this.#notifyListeners(event);
-      this.#wakePolls(event);
+      this.#notifyListeners(change);
+      this.#wakePolls(change);
     }
   }
 
   #failed(changes: readonly Change[], error: unknown): void {
     this.#logFailedBatch("a batch of changes could not be stored", { changes: changes.length, error });
-    for (const change of changes) this.#tokens.drop(tokenOfChange(change));
+    for (const change of changes) this.#tokens.drop(change.token);
   }
 
   #notifyListeners(change: ClusterChange): void {
@@ -463,16 +479,10 @@ class DiscoveryService implements Discovery {
     }
   }
 
-  #wakePolls({ before, after }: ClusterChange): void {
-    const token = after?.token ?? before?.token;
-    if (token === undefined) return;
-    for (const wait of this.#waits.on(token)) {
-      if (after !== undefined) {
-        const answer = this.#answer(after, wait.request);
-        if (answer !== undefined) wait.end(answer);
-      } else if (before !== undefined) {
-        wait.end(this.#gone(before));
-      }
+  #wakePolls({ token, before, after }: Change): void {
+    for (const poll of this.#polls.of(token)) {
+      const outcome = after === undefined ? this.#gone(before) : this.#answer(after, poll);
+      if (outcome !== undefined) poll.end(outcome);
     }
   }
 

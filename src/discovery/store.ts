@@ -3,15 +3,11 @@
 import { EnvironmentError, messageOf } from "../lib/errors.ts";
 import type { Cluster, Token } from "./cluster.ts";
 
-/** A change to one token. `before` is undefined for a new cluster. */
-export type Change =
-  | { readonly type: "save"; readonly before: Cluster | undefined; readonly after: Cluster }
-  /** Replaces a cluster with its tombstone. */
-  | { readonly type: "retire"; readonly cluster: Cluster; readonly tombstone: Tombstone };
-
-export function tokenOfChange(change: Change): Token {
-  return change.type === "save" ? change.after.token : change.cluster.token;
-}
+/** A change to one token: it saves a cluster or replaces it with a tombstone. A new cluster has no `before`. */
+export type Change = { readonly token: Token } & (
+  | { readonly before: Cluster | undefined; readonly after: Cluster; readonly tombstone?: never }
+  | { readonly before: Cluster; readonly after: undefined; readonly tombstone: Tombstone }
+);
 
 /** The store works, but it cannot hold one change. The rules should have refused that change, so this is a bug. */
 export class RejectedChangeError extends Error {

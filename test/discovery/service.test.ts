@@ -220,7 +220,7 @@ describe("acknowledged means durable", () => {
     const cluster = await create(discovery);
     end();
     await joinAs(discovery, cluster.token, 1);
-    expect(heard).toEqual([{ before: undefined, after: cluster }]);
+    expect(heard).toEqual([{ token: cluster.token, before: undefined, after: cluster }]);
   });
 });
 

@@ -4,7 +4,7 @@
  */
 
 import { RefusedError } from "../../lib/errors.ts";
-import type { CreateRequest, Declaration } from "../discovery-port.ts";
+import type { CreateRequest, Declaration } from "../requests.ts";
 import { warningsOf } from "../warnings.ts";
 import type { HttpContext, HttpHandler, HttpServices } from "./context.ts";
 import { formOf, queryText, quote } from "./parameters.ts";

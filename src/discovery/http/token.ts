@@ -7,9 +7,7 @@ import { RefusedError } from "../../lib/errors.ts";
 import { wantedBy } from "../../wire/web/accept.ts";
 import type { Cluster } from "../cluster.ts";
 import { refuseGone } from "../cluster-rules.ts";
-import type { Found } from "../discovery-port.ts";
 import { isLarge, pacer } from "../pacer.ts";
-import type { Tombstone } from "../store.ts";
 import { methods } from "./allowed-methods.ts";
 import type { BrowserPages, Sought } from "./browser/pages.ts";
 import { whenLost } from "./connection-loss.ts";
@@ -195,10 +193,9 @@ async function register(
   const { id } = key.node;
   if (prevExist === true) {
     const found = await discovery.find(key.token);
-    if (found.type !== "live" || !found.cluster.members.some((member) => member.id === id)) {
-      if (found.type !== "live") refuseGone(tombstoneIn(found));
+    if (found.type !== "live") refuseGone(found.tombstone);
+    if (!found.cluster.members.some((member) => member.id === id))
       throw new V2Refusal("keyNotFound", fullKey(key));
-    }
   }
   const path = pathOf(c.req.raw.url);
   const registration = await discovery.register({
@@ -283,12 +280,9 @@ async function lookUp(services: HttpServices, c: HttpContext): Promise<Sought> {
 /** @throws RefusedError token_unknown, token_expired or token_retired. */
 async function locate(services: HttpServices, c: HttpContext): Promise<Located> {
   const { key, found } = await lookUp(services, c);
-  if (key === undefined || found.type !== "live") return refuseGone(tombstoneIn(found));
+  if (found.type !== "live") return refuseGone(found.tombstone);
+  if (key === undefined) return refuseGone(undefined);
   return { key, cluster: found.cluster, index: found.index };
-}
-
-function tombstoneIn(found: Found): Tombstone | undefined {
-  return found.type === "gone" ? found.tombstone : undefined;
 }
 
 /** Returns the full key, which etcd reports as the cause of "Key not found". */

@@ -134,12 +134,12 @@ class SqliteStore implements SqliteRegistry {
       this.#transact(() => {
         for (const change of changes) {
           try {
-            if (change.type === "save") {
+            if (change.after !== undefined) {
               members += this.#save(change.before, change.after);
               if (change.before === undefined) clusters++;
             } else {
-              this.#retire(change.cluster, change.tombstone);
-              members -= change.cluster.members.length;
+              this.#retire(change.before, change.tombstone);
+              members -= change.before.members.length;
               clusters--;
             }
           } catch (error) {

@@ -17,10 +17,10 @@ import type { RpcError } from "../../wire/proto/rpc-error.ts";
 import type { Cluster, Token } from "../cluster.ts";
 import type { Discovery } from "../discovery-port.ts";
 import { LARGE_ANSWER_BYTES, pacer } from "../pacer.ts";
+import { TokenWaiters } from "../token-waiters.ts";
 import { headerAt } from "./header.ts";
 import { keyValueOf, type Pair, pairsIn, type TokenRange, tokenRangeOf } from "./keys.ts";
 import { OUTSIDE, rpcErrorOf } from "./refusals.ts";
-import type { TokenWatch, Watches } from "./watches.ts";
 
 /** The most watches per stream. etcd's discovery client uses one. */
 const PER_STREAM_MAX = 100;
@@ -33,7 +33,7 @@ const NO_ID = -1;
 
 export interface WatchStreamOptions {
   readonly discovery: Discovery;
-  readonly watches: Watches;
+  readonly watches: TokenWaiters<OpenWatch>;
   /** The client's address. */
   readonly address: string;
   readonly onFailure: (error: unknown) => void;
@@ -198,7 +198,7 @@ export class WatchStream {
   }
 }
 
-class OpenWatch implements TokenWatch {
+export class OpenWatch {
   readonly id: number;
   readonly token: Token;
   readonly wantsProgress: boolean;
@@ -226,6 +226,7 @@ class OpenWatch implements TokenWatch {
     this.#next = request.startRevision > 0 ? request.startRevision : revision + 1;
   }
 
+  /** Sends the events that the client has not received yet. */
   changed(cluster: Cluster): void {
     if (!this.#stream.checkRoom()) return;
     const pairs = pairsIn(cluster, this.#range, this.#next).toSorted((a, b) => a.revision - b.revision);

@@ -70,7 +70,7 @@ export class FakeDiscovery implements ClusterSource {
     const before = this.#live(token);
     this.index++;
     this.clusters.delete(token);
-    this.#tell({ before, after: undefined });
+    this.#tell({ token: before.token, before, after: undefined });
   }
 
   findByLabel(label: string): Promise<Cluster | undefined> {
@@ -113,7 +113,7 @@ export class FakeDiscovery implements ClusterSource {
   #save(after: Cluster): Cluster {
     const before = this.clusters.get(after.token);
     this.clusters.set(after.token, after);
-    this.#tell({ before, after });
+    this.#tell({ token: after.token, before, after });
     return after;
   }
 

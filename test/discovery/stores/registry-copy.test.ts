@@ -24,7 +24,7 @@ async function openPlace(): Promise<Place> {
   const store = await openSqliteStore(registry);
   onTestFinished(() => store.close().catch(() => {}));
   const after = newCluster(3);
-  await store.commit([{ type: "save", before: undefined, after }], after.createdIndex);
+  await store.commit([{ token: after.token, before: undefined, after }], after.createdIndex);
   return { registry, target: join(folder, "copy.db"), store };
 }
 

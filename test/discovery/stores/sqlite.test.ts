@@ -47,7 +47,7 @@ async function environmentError(work: Promise<unknown>): Promise<EnvironmentErro
 }
 
 function save(after: Cluster, before?: Cluster): Change {
-  return { type: "save", before, after };
+  return { token: after.token, before, after };
 }
 
 function numbered(n: number): Cluster {

@@ -41,10 +41,11 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       await store.close();
       store = await place.open();
     };
-    const save = (after: Cluster, before?: Cluster): Change => ({ type: "save", before, after });
+    const save = (after: Cluster, before?: Cluster): Change => ({ token: after.token, before, after });
     const retire = (cluster: Cluster, now: number): Change => ({
-      type: "retire",
-      cluster,
+      token: cluster.token,
+      before: cluster,
+      after: undefined,
       tombstone: tombstoneOf(rules(), cluster, now),
     });
     const token = (n: number): Token => n.toString(16).padStart(32, "0") as Token;
@@ -86,7 +87,7 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
         request(n, { protocol: "v3", id: memberIdOf([urlOf(n)], declared.token), discoveryUrls: [] });
       const complete = registered(declared, v3(1), v3(2));
       expect(complete.members.map(({ protocol }) => protocol)).toEqual(["v3", "v3"]);
-      await store.commit([{ type: "save", before: declared, after: complete }], 4);
+      await store.commit([{ token: complete.token, before: declared, after: complete }], 4);
       expect(await store.load(declared.token)).toEqual(complete);
       await restart();
       expect(await store.load(declared.token)).toEqual(complete);

@@ -1,7 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { MemberId, Token } from "../../../src/discovery/cluster.ts";
 import { memberIdOf } from "../../../src/discovery/member-id.ts";
-import { Watches } from "../../../src/discovery/v3/watches.ts";
 import type { KeyValue } from "../../../src/wire/proto/gen/kv.ts";
 import {
   newWatchCreateRequest,

@@ -53,10 +53,7 @@ export function createBrowserPages(services: HttpServices): BrowserPages {
     refreshMs: REFRESH_MS,
     onError: (error) => logFailure(logger, "update of an open page", error),
   });
-  discovery.onChange(({ before, after }) => {
-    const token = (after ?? before)?.token;
-    if (token !== undefined) streams.changed(token);
-  });
+  discovery.onChange(({ token }) => streams.changed(token));
 
   const contentOf = (base: string, root: string, { key, found }: Sought): Content => {
     if (key === undefined || found.type !== "live") {

@@ -55,7 +55,7 @@ export class MemoryRegistry implements ClusterSource {
     const before = this.#clusters.get(token as Token);
     this.index++;
     this.#clusters.delete(token as Token);
-    for (const listener of this.#listeners) listener({ before, after: undefined });
+    for (const listener of this.#listeners) listener({ token: before.token, before, after: undefined });
   }
 
   /** A complete cluster at 10.0.1.10, .11 … named infra0, infra1 …, as etcd's documents have it. */
@@ -114,7 +114,7 @@ export class MemoryRegistry implements ClusterSource {
 
   #change(before: Cluster | undefined, after: Cluster): Cluster {
     this.#clusters.set(after.token, after);
-    for (const listener of this.#listeners) listener({ before, after });
+    for (const listener of this.#listeners) listener({ token: after.token, before, after });
     return after;
   }
 }
