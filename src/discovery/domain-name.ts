@@ -4,13 +4,27 @@ import type { Token } from "./cluster.ts";
 /** The longest name, without its trailing dot (RFC 1035 §2.3.4). */
 export const DOMAIN_LENGTH_MAX = 253;
 
-const LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
+/** RFC 1123 §2.1, plus the underscore, which is common in container networks. */
+const LABEL = /^\w(?:[\w-]{0,61}\w)?$/;
 const MINTED = /^(?:[0-9a-f]{32}|[0-9a-f]{40})$/;
 const CUSTOM_FOLDER = "discovery/";
 
 /** Returns whether the text is a host name label, in any case (RFC 1123 §2.1). */
 export function isHostLabel(label: string): boolean {
-  return LABEL.test(label);
+  return LABEL.test(label) && !label.includes("_");
+}
+
+/** Returns a name in lower case without its trailing dot, or undefined if it is invalid. Underscores are allowed. */
+export function normalName(text: string): string | undefined {
+  const name = text.toLowerCase().replace(/\.$/, "");
+  const isValid = name.length <= DOMAIN_LENGTH_MAX && name.split(".").every((label) => LABEL.test(label));
+  return isValid ? name : undefined;
+}
+
+/** Like `normalName`, but rejects a mistyped IP address: no top-level domain is all digits (RFC 3696 §2). */
+export function normalHostName(text: string): string | undefined {
+  const name = normalName(text);
+  return name === undefined || /(?:^|\.)\d+$/.test(name) ? undefined : name;
 }
 
 /** Accepts 32 lower-case hex digits, or 40 as in the examples of etcd's documentation. */
@@ -20,14 +34,8 @@ export function isMintedToken(text: string): text is Token {
 
 /** Normalises a domain that a cluster wants to own. Returns undefined if it is invalid or has only one label. */
 export function normalDomain(text: string): string | undefined {
-  const domain = text.toLowerCase().replace(/\.$/, "");
-  const labels = domain.split(".");
-  const usable =
-    domain.length <= DOMAIN_LENGTH_MAX &&
-    labels.length >= 2 &&
-    labels.every(isHostLabel) &&
-    !/^\d+$/.test(labels.at(-1) ?? "");
-  return usable ? domain : undefined;
+  const domain = normalHostName(text);
+  return domain?.includes(".") === true && !domain.includes("_") ? domain : undefined;
 }
 
 /** Returns whether `domain` is `parent` or a subdomain of it. Both must be normalised. */
@@ -42,7 +50,7 @@ export function isWithin(domain: string, parent: string): boolean {
 export function labelOfToken(token: Token): string | undefined {
   if (MINTED.test(token)) return token;
   const label = token.startsWith(CUSTOM_FOLDER) ? token.slice(CUSTOM_FOLDER.length) : "";
-  return isHostLabel(label) && !isMintedToken(label) ? label : undefined;
+  return isHostLabel(label) && label === label.toLowerCase() && !isMintedToken(label) ? label : undefined;
 }
 
 /** The inverse of `labelOfToken`, for a label in any case. */

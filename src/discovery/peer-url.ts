@@ -5,6 +5,7 @@
 import ipaddr from "ipaddr.js";
 import { joinHostPort } from "../lib/host-port.ts";
 import type { Scheme } from "./cluster.ts";
+import { normalHostName } from "./domain-name.ts";
 import { refuse } from "./refusal.ts";
 
 /** The scope of a host's address. It is unknown (`name`) for host names other than `localhost`. */
@@ -23,10 +24,6 @@ export interface PeerUrl {
 const SHAPE = /^([a-z][a-z0-9+.-]*):\/\/(.*)$/i;
 const AUTHORITY = /^(?:\[([^\]]*)\]|([^:[\]]*))(?::([^:]*))?$/;
 const PORT_MAX = 65_535;
-/** RFC 1035 §2.3.4, in characters without the final dot. */
-const HOST_NAME_LENGTH_MAX = 253;
-/** A label of a host name; the underscore is common in container networks and harmless in a URL. */
-const LABEL = /^[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?$/;
 
 /** @throws RefusedError value_malformed. */
 export function parsePeerUrl(text: string): PeerUrl {
@@ -100,11 +97,8 @@ function readPlainHost(text: string): Host | undefined {
     // Go rejects "010.0.0.1", because parsers disagree on whether it is octal.
     return address.toString() === text ? { host: text, range: address.range() } : undefined;
   }
-  const host = text.toLowerCase().replace(/\.$/, "");
-  const labels = host.split(".");
-  if (host.length > HOST_NAME_LENGTH_MAX || !labels.every((label) => LABEL.test(label))) return undefined;
-  // No top-level domain is all digits (RFC 3696 §2), so such a name is a mistyped address.
-  return /^\d+$/.test(labels.at(-1) ?? "") ? undefined : { host, range: undefined };
+  const host = normalHostName(text);
+  return host === undefined ? undefined : { host, range: undefined };
 }
 
 function readIpv6(text: string): Host | undefined {

@@ -20,6 +20,7 @@ import { decodeZone } from "../lib/ipv6-zone.ts";
 import { LOG_LEVELS, type LogLevel } from "../lib/logger.ts";
 import { parseNetwork } from "../lib/networks.ts";
 import { ZonedUrl } from "../wire/net/zoned-url.ts";
+import { normalName } from "./domain-name.ts";
 
 const HOUR_MS = 3_600_000;
 /** Ten years. A longer duration is assumed to be a mistake. */
@@ -339,9 +340,8 @@ function parseNetworkText(given: string): string {
 }
 
 function parseDomain(given: string): string {
-  const domain = given.toLowerCase().replace(/\.$/, "");
-  const isLabel = (label: string): boolean => /^[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?$/.test(label);
-  if (domain.length > 253 || !domain.split(".").every(isLabel) || isIP(domain) !== 0) {
+  const domain = normalName(given);
+  if (domain === undefined || isIP(domain) !== 0) {
     throw new Error("expected a domain name such as discovery.example.com");
   }
   return domain;

@@ -7,6 +7,8 @@
  *
  * The table is set-associative, like a CPU cache: the question's hash selects a set of eight slots.
  */
+
+import { fnvFinish, fnvOfText, fnvStep } from "../../lib/fnv.ts";
 import type { Answer } from "./reply.ts";
 
 /** The most entries. A 60-byte question and its answer take about 300 bytes. */
@@ -16,7 +18,6 @@ const SLOTS_PER_SET = 8;
 const BYTES_MAX = 32 * 1024 * 1024;
 /** Scopes with the same hash share a generation, which only causes some extra invalidation. */
 const GENERATIONS = 65_536;
-const FNV_PRIME = 0x0100_0193;
 
 /** Maps ASCII letters to lower case. Label lengths are below 64 and stay unchanged. */
 const LOWER = Uint8Array.from({ length: 256 }, (_value, byte) =>
@@ -118,9 +119,7 @@ export class AnswerCache {
 
   /** Maps a name to a scope other than UNCHANGING. */
   scopeOf(name: string): number {
-    let hash = this.#seed;
-    for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), FNV_PRIME);
-    return 1 + ((hash >>> 0) % (GENERATIONS - 1));
+    return 1 + (fnvOfText(name, this.#seed) % (GENERATIONS - 1));
   }
 
   #isCurrent(entry: Entry): boolean {
@@ -154,10 +153,10 @@ export class AnswerCache {
   #hash(message: Uint8Array, questionEnd: number): number {
     let hash = this.#seed;
     const nameEnd = questionEnd - 4;
-    for (let at = 12; at < nameEnd; at++) hash = Math.imul(hash ^ (LOWER[message[at] ?? 0] ?? 0), FNV_PRIME);
+    for (let at = 12; at < nameEnd; at++) hash = fnvStep(hash, LOWER[message[at] ?? 0] ?? 0);
     // Type and class are numbers and must not be case-folded.
-    for (let at = nameEnd; at < questionEnd; at++) hash = Math.imul(hash ^ (message[at] ?? 0), FNV_PRIME);
-    return (hash ^ (hash >>> 15)) >>> 0;
+    for (let at = nameEnd; at < questionEnd; at++) hash = fnvStep(hash, message[at] ?? 0);
+    return fnvFinish(hash);
   }
 }
 

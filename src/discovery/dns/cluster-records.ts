@@ -6,7 +6,8 @@
  */
 import ipaddr from "ipaddr.js";
 import { type Cluster, isSealed, type Member, type Scheme, votersOf } from "../cluster.ts";
-import { isHostLabel, isName } from "./name.ts";
+import { isHostLabel } from "../domain-name.ts";
+import { isName } from "./name.ts";
 import type { RRset, Srv } from "./records.ts";
 import { addressSets, FORMING_TTL_SECONDS, STABLE_TTL_SECONDS } from "./zone.ts";
 

@@ -7,11 +7,11 @@
  * Each network has a token bucket, stored as the time at which it is full again. Threads share the table without locks,
  * so a race may allow one extra reply.
  */
+import { fnvOfText } from "../../lib/fnv.ts";
 
 /** The most networks tracked. A full bucket needs no slot. When slots collide, one network's bucket is reset. */
 const SLOTS = 65_536;
 const WINDOW_MS = 1_000;
-const FNV_PRIME = 0x0100_0193;
 
 /** The buckets, in shared memory. */
 export interface RateTable {
@@ -45,7 +45,7 @@ export class ResponseRateLimiter {
   /** Returns whether the client may get a full reply. All threads must read `nowMs` from the same clock. */
   allow(address: string, nowMs: number): boolean {
     const { fullAt, networks } = this.#table;
-    const network = hashOf(networkOf(address), this.#table.seed);
+    const network = fnvOfText(networkOf(address), this.#table.seed);
     const slot = this.#slotOf(network, nowMs);
     const known = networks[slot] === network ? (fullAt[slot] ?? 0) : 0;
     // The extra half reply absorbs floating-point error.
@@ -68,13 +68,6 @@ export class ResponseRateLimiter {
     if (networks[second] === network) return second;
     return (fullAt[first] ?? 0) <= nowMs ? first : second;
   }
-}
-
-/** FNV-1a, with its best mixed bits moved down. */
-function hashOf(text: string, seed: number): number {
-  let hash = seed;
-  for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), FNV_PRIME);
-  return (hash ^ (hash >>> 15)) >>> 0;
 }
 
 /** Returns the /24 of an IPv4 or IPv4-mapped address, or the /56 of an IPv6 address. One site may own all of it. */

@@ -3,12 +3,12 @@ import { getRandomValues } from "node:crypto";
 import { unreachable } from "../../lib/assert.ts";
 import type { Cluster } from "../cluster.ts";
 import type { ClusterChange, Discovery } from "../discovery-port.ts";
-import { labelOfToken } from "../domain-name.ts";
+import { isWithin, labelOfToken } from "../domain-name.ts";
 import { AnswerCache, createScopes, type Scopes, UNCHANGING } from "./answers.ts";
 import { clusterNames, clusterRecords } from "./cluster-records.ts";
 import { lookup, type Outcome, type Part } from "./lookup.ts";
 import { MessageWriter, type Section } from "./message.ts";
-import { isBelow, labelAbove, parentOf } from "./name.ts";
+import { labelAbove, parentOf } from "./name.ts";
 import { FLAG, MESSAGE_BYTES_MAX, OPCODE, OPT_BYTES, RCODE, type Rcode, TYPE } from "./protocol.ts";
 import { type Query, questionLabels, readQuery, refusalOf, UNUSABLE_LABEL } from "./query.ts";
 import { RecordCache } from "./record-cache.ts";
@@ -286,9 +286,7 @@ function join(parts: readonly Part[]): Part {
  */
 function domainsAround(zone: Zone, name: string): readonly string[] {
   if (name.includes(UNUSABLE_LABEL)) return [];
-  return [name, parentOf(name), parentOf(parentOf(name))].filter(
-    (domain) => domain === zone.name || isBelow(domain, zone.name),
-  );
+  return [name, parentOf(name), parentOf(parentOf(name))].filter((domain) => isWithin(domain, zone.name));
 }
 
 function answerOf(query: Query, message: Uint8Array, zone: Zone, outcome: Outcome): Answer {

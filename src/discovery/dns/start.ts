@@ -9,9 +9,9 @@ import { createNetworks } from "../../lib/networks.ts";
 import type { SlowClientBudget } from "../../lib/slow-client-budget.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
 import type { Cluster } from "../cluster.ts";
+import { isWithin } from "../domain-name.ts";
 import { createScopes } from "./answers.ts";
 import { addressesOf, bindTcp, bindUdp, probeUdp } from "./bind.ts";
-import { isBelow } from "./name.ts";
 import { createNotifier, isLoopback, type Notifier, notifyMessage } from "./notify.ts";
 import { createRateTable } from "./rate-limit.ts";
 import type { RRset } from "./records.ts";
@@ -285,8 +285,7 @@ function followChanges(
   return discovery.onChange(({ before, after }) => {
     const domain = (after ?? before)?.domain;
     const changed = responder.zones.filter(
-      ({ name, holdsTokens }) =>
-        holdsTokens || (domain !== undefined && (domain === name || isBelow(domain, name))),
+      ({ name, holdsTokens }) => holdsTokens || (domain !== undefined && isWithin(domain, name)),
     );
     notifier.changed(changed.map(({ name }) => name));
   });

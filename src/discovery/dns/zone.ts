@@ -1,7 +1,8 @@
 /** Our authoritative zones and their fixed records: SOA, NS and name server addresses. */
 import ipaddr from "ipaddr.js";
 import { UsageError } from "../../lib/errors.ts";
-import { isBelow, isName, NAME_CHARS_MAX } from "./name.ts";
+import { DOMAIN_LENGTH_MAX, isWithin } from "../domain-name.ts";
+import { isBelow, isName } from "./name.ts";
 import type { RRset } from "./records.ts";
 
 export interface Zone {
@@ -45,13 +46,15 @@ const TOKEN_CHARS = 40;
 export function zonesOf(options: ZoneOptions): readonly Zone[] {
   const tokens = new Set(
     options.zones.map((zone) =>
-      checked("--dns-zone", zone, NAME_CHARS_MAX - SERVICE_CHARS - TOKEN_CHARS - 1),
+      checked("--dns-zone", zone, DOMAIN_LENGTH_MAX - SERVICE_CHARS - TOKEN_CHARS - 1),
     ),
   );
   const domains = new Set(
-    options.allowedDomains.map((zone) => checked("--dns-allow-domain", zone, NAME_CHARS_MAX - SERVICE_CHARS)),
+    options.allowedDomains.map((zone) =>
+      checked("--dns-allow-domain", zone, DOMAIN_LENGTH_MAX - SERVICE_CHARS),
+    ),
   );
-  const servers = options.nameServers.map((name) => checked("--dns-name-server", name, NAME_CHARS_MAX));
+  const servers = options.nameServers.map((name) => checked("--dns-name-server", name, DOMAIN_LENGTH_MAX));
   const addresses = options.nameServerAddresses.map(checkedAddress);
   const names = [...new Set([...tokens, ...domains])].toSorted((a, b) => b.length - a.length);
   const apex = new Map(
@@ -75,7 +78,7 @@ export function zonesOf(options: ZoneOptions): readonly Zone[] {
 
 /** Returns the most specific zone that contains a lower-case name. `zones` must be in the order of `zonesOf`. */
 export function zoneOf(zones: readonly Zone[], name: string): Zone | undefined {
-  return zones.find((zone) => name === zone.name || isBelow(name, zone.name));
+  return zones.find((zone) => isWithin(name, zone.name));
 }
 
 /** @param index The registry's last index. It grows with every visible change, even across restarts. */
@@ -114,7 +117,7 @@ function primaryOf(zone: Zone): string {
 }
 
 function apexRecords(name: string, servers: readonly string[], addresses: readonly string[]): RRset[] {
-  const inside = servers.filter((server) => server === name || isBelow(server, name));
+  const inside = servers.filter((server) => isWithin(server, name));
   return [
     { name, type: "NS", ttl: STABLE_TTL_SECONDS, data: servers },
     ...inside.flatMap((server) => addressSets(server, STABLE_TTL_SECONDS, addresses)),

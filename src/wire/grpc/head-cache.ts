@@ -2,6 +2,8 @@
  * Decodes header blocks into request heads, with a cache. A client sends the same blocks repeatedly, and their meaning
  * stays the same until the HPACK table changes. Pure.
  */
+
+import { FNV_OFFSET_BASIS, fnvFinish, fnvStep } from "../../lib/fnv.ts";
 import { HpackDecoder } from "./hpack-decoder.ts";
 import { type RequestHead, readHead } from "./request-head.ts";
 
@@ -44,11 +46,10 @@ export class HeadCache {
   }
 }
 
-/** FNV-1a. */
 function slotOf(block: Uint8Array): number {
-  let hash = 0x811c_9dc5;
-  for (let at = 0; at < block.length; at++) hash = Math.imul(hash ^ (block[at] ?? 0), 0x0100_0193);
-  return (hash ^ (hash >>> 15)) & (SLOTS - 1);
+  let hash = FNV_OFFSET_BASIS;
+  for (let at = 0; at < block.length; at++) hash = fnvStep(hash, block[at] ?? 0);
+  return fnvFinish(hash) & (SLOTS - 1);
 }
 
 function isSame(one: Uint8Array, other: Uint8Array): boolean {

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { isBelow, isHostLabel, isName, labelAbove, parentOf } from "../../../src/discovery/dns/name.ts";
+import { isBelow, isName, labelAbove, parentOf } from "../../../src/discovery/dns/name.ts";
+import { isHostLabel } from "../../../src/discovery/domain-name.ts";
 
 describe("names that can be published", () => {
   const of63 = "a".repeat(63);
