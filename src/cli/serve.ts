@@ -1,7 +1,7 @@
 /** `quorate serve`: starts the discovery service's registry, DNS and HTTP, and stops them in order. */
 import { join } from "node:path";
 import type { Discovery } from "../discovery/discovery-port.ts";
-import { type DnsServer, startDns } from "../discovery/dns/start.ts";
+import { DnsServer } from "../discovery/dns/start.ts";
 import { createAccessLog } from "../discovery/http/access-log.ts";
 import { createApp } from "../discovery/http/app.ts";
 import { createClientAddresses } from "../discovery/http/client-address.ts";
@@ -137,7 +137,7 @@ async function openDns(
   logger: Logger,
 ): Promise<DnsServer | undefined> {
   if (options.listenDns.length === 0) return undefined;
-  return startDns({
+  return DnsServer.start({
     listen: options.listenDns,
     zones: options.dnsZones,
     allowedDomains: options.dnsAllowedDomains,

@@ -3,7 +3,7 @@
  * names both. etcd would notice only once the cluster is complete, and then every member would exit.
  */
 import { hasCome, type Member, type Protocol } from "./cluster.ts";
-import { canonicalUrl, knownPeerUrls, type PeerUrl, staysOnMachine } from "./peer-url.ts";
+import { canonicalUrl, isLoopbackAddress, knownPeerUrls, type PeerUrl, staysOnMachine } from "./peer-url.ts";
 import { refuse } from "./refusal.ts";
 
 /** The member that is trying to register. */
@@ -59,10 +59,6 @@ export function sameMachine(a: string, b: string): boolean {
 export function describeMember(member: Member): string {
   const origin = member.from === "" ? "declared at creation" : `registered from ${member.from}`;
   return `member ${JSON.stringify(member.name)} (id ${member.id}, ${origin})`;
-}
-
-function isLoopbackAddress(address: string): boolean {
-  return address === "::1" || address.startsWith("127.");
 }
 
 /** Example: `"infra1" (from 10.0.1.11)`. */

@@ -84,6 +84,11 @@ export function staysOnMachine(url: PeerUrl): boolean {
   return url.reach === "loopback" || url.reach === "unspecified";
 }
 
+/** @param address An IP address in its shortest form. */
+export function isLoopbackAddress(address: string): boolean {
+  return address === "::1" || address.startsWith("127.");
+}
+
 interface Host {
   readonly host: string;
   /** ipaddr.js's name for the address block; undefined for a host name. */

@@ -15,7 +15,7 @@ import {
   text,
 } from "../lib/flags/flags.ts";
 import { parseFlags, refuseArguments } from "../lib/flags/parse.ts";
-import { joinHostPort } from "../lib/host-port.ts";
+import { type HostPort, joinHostPort } from "../lib/host-port.ts";
 import { decodeZone } from "../lib/ipv6-zone.ts";
 import { LOG_LEVELS, type LogLevel } from "../lib/logger.ts";
 import { parseNetwork } from "../lib/networks.ts";
@@ -29,15 +29,8 @@ const LONGEST_MS = 87_600 * HOUR_MS;
 /** The registry's file name inside `--data`. */
 export const REGISTRY_FILE = "registry.db";
 
-export interface HttpAddress {
+export interface HttpAddress extends HostPort {
   readonly scheme: "http" | "https";
-  readonly host: string;
-  readonly port: number;
-}
-
-export interface HostPort {
-  readonly host: string;
-  readonly port: number;
 }
 
 const FLAGS = {

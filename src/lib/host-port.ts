@@ -4,3 +4,9 @@
 export function joinHostPort(host: string, port: number | string): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
+
+export interface HostPort {
+  /** A host name, or an IP address without brackets. */
+  readonly host: string;
+  readonly port: number;
+}

@@ -1,6 +1,6 @@
 /** A bug fails one request and is logged with its stack. An exception that escapes would fail the test run. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { startDns } from "../../src/discovery/dns/start.ts";
+import { DnsServer } from "../../src/discovery/dns/start.ts";
 import { InvariantError } from "../../src/lib/errors.ts";
 import { createLogger } from "../../src/lib/logger.ts";
 import { newWatchCreateRequest } from "../../src/wire/proto/gen/rpc.ts";
@@ -34,7 +34,7 @@ test.each([0, 1])(
   async (udpThreads) => {
     const discovery = new MemoryRegistry();
     const logged: string[] = [];
-    const dns = await startDns({
+    const dns = await DnsServer.start({
       listen: [{ host: "127.0.0.1", port: 0 }],
       zones: ["z"],
       allowedDomains: [],

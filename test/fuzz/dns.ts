@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import dnsPacket from "dns-packet";
 import * as fc from "fast-check";
-import type { Reply, Transport } from "../../src/discovery/dns/responder.ts";
-import { createServingResponder } from "../../src/discovery/dns/serving.ts";
-import { createTransfers } from "../../src/discovery/dns/transfer.ts";
+import type { Reply } from "../../src/discovery/dns/reply.ts";
+import { Responder, type Transport } from "../../src/discovery/dns/responder.ts";
+import { ZoneTransfers } from "../../src/discovery/dns/transfer.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
 import { FakeDiscovery } from "../discovery/dns/fake-discovery.ts";
 import { query } from "../discovery/dns/zone-text.ts";
@@ -66,22 +66,20 @@ const headed = fc
   );
 
 export async function fuzzDns(seed: number): Promise<number> {
-  const responder = createServingResponder(
-    {
-      zones: ["discovery.internal", "z"],
-      allowedDomains: ["example.com"],
-      clientPort: 2379,
-      nameServers: [],
-      nameServerAddresses: ["192.0.2.53", "2001:db8::53"],
-    },
-    createRegistry(),
-  );
-  const transfers = createTransfers({ responder, allowed: { has: () => true }, logger: silentLogger });
+  const responder = new Responder({
+    zones: ["discovery.internal", "z"],
+    allowedDomains: ["example.com"],
+    clientPort: 2379,
+    nameServers: [],
+    nameServerAddresses: ["192.0.2.53", "2001:db8::53"],
+    discovery: createRegistry(),
+  });
+  const transfers = new ZoneTransfers({ responder, allowed: { has: () => true }, logger: silentLogger });
   const kinds: fc.Arbitrary<Uint8Array>[] = [fc.uint8Array({ maxLength: 600 }), headed, valid, mutated];
   for (const kind of kinds) {
     const property = fc.asyncProperty(kind, transport, async (message, over) => {
       const original = Buffer.from(message);
-      const reply = await responder.respond(message, { transport: over });
+      const reply = await responder.respond(message, over);
       checkReply(original, reply, over);
       const questionEnd = original.indexOf(0, 12) + 5;
       if (kind === valid)

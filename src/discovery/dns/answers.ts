@@ -5,7 +5,8 @@
  * which invalidates all its entries at once. An entry carries the generation from before the registry was read, so a
  * slow lookup cannot cache stale data.
  *
- * The table is set-associative, like a CPU cache: the question's hash selects a set of eight slots.
+ * The table is set-associative, like a CPU cache: the question's hash selects a set of eight slots. lru-cache would
+ * need a string key for every query, and its hits measured 10 to 35 % slower.
  */
 
 import { fnvFinish, fnvOfText, fnvStep } from "../../lib/fnv.ts";

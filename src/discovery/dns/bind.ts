@@ -43,9 +43,7 @@ export async function probeUdp(address: string, port: number): Promise<number> {
   try {
     return await bindUdp(socket, address, port);
   } finally {
-    await new Promise<void>((resolve) => {
-      socket.close(resolve);
-    });
+    await socket[Symbol.asyncDispose]();
   }
 }
 

@@ -5,14 +5,13 @@
 import { randomInt } from "node:crypto";
 import { createSocket, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
-import { joinHostPort } from "../../lib/host-port.ts";
+import { type HostPort, joinHostPort } from "../../lib/host-port.ts";
 import type { Logger } from "../../lib/logger.ts";
+import { isLoopbackAddress } from "../peer-url.ts";
 import { MessageWriter } from "./message.ts";
 import { FLAG, HEADER_BYTES, OPCODE, RCODE, TYPE, UDP_BYTES_CLASSIC } from "./protocol.ts";
-import { type Query, uint16 } from "./query.ts";
+import { uint16 } from "./query.ts";
 import type { RRset } from "./records.ts";
-import { bareReply } from "./reply.ts";
-import type { Reply } from "./responder.ts";
 
 export interface NotifyTimes {
   /** The minimum time between NOTIFY messages for the same secondary and zone. */
@@ -28,31 +27,12 @@ export const NOTIFY_TIMES: NotifyTimes = { intervalMs: 250, retryMs: 1_000, retr
 const WARN_AFTER_ATTEMPTS = 3;
 
 export interface NotifyOptions {
-  /** IP addresses and ports. */
-  readonly secondaries: readonly { readonly host: string; readonly port: number }[];
   /** Our listen addresses. A NOTIFY is sent from one of them, because secondaries check its source. */
   readonly sources: readonly string[];
   /** Encodes a NOTIFY with the zone's current serial. */
   readonly write: (zone: string, id: number) => Uint8Array;
   readonly logger: Logger;
   readonly times?: NotifyTimes;
-}
-
-export interface Notifier {
-  changed(zones: readonly string[]): void;
-  close(): void;
-}
-
-export function createNotifier(options: NotifyOptions): Notifier {
-  const secondaries = options.secondaries.map((target) => new Secondary(target, options));
-  return {
-    changed: (zones) => {
-      for (const secondary of secondaries) for (const zone of zones) secondary.changed(zone);
-    },
-    close: () => {
-      for (const secondary of secondaries) secondary.close();
-    },
-  };
 }
 
 /** The notification state of one zone at one secondary. */
@@ -66,8 +46,9 @@ interface ZoneState {
   timer: NodeJS.Timeout | undefined;
 }
 
-class Secondary {
-  readonly #target: NotifyOptions["secondaries"][number];
+/** Notifies one secondary, which is given by IP address. */
+export class Notifier {
+  readonly #target: HostPort;
   readonly #options: NotifyOptions;
   readonly #times: NotifyTimes;
   readonly #name: string;
@@ -76,7 +57,7 @@ class Secondary {
   #hasWarned = false;
   #lastRcode = 0;
 
-  constructor(target: NotifyOptions["secondaries"][number], options: NotifyOptions) {
+  constructor(target: HostPort, options: NotifyOptions) {
     const { logger } = options;
     this.#target = target;
     this.#options = options;
@@ -88,7 +69,11 @@ class Secondary {
     this.#socket.bind(0, sourceFor(target.host, options.sources));
   }
 
-  changed(zone: string): void {
+  changed(zones: readonly string[]): void {
+    for (const zone of zones) this.#notify(zone);
+  }
+
+  #notify(zone: string): void {
     const state = this.#zones.get(zone) ?? {
       id: 0,
       sentAt: Number.NEGATIVE_INFINITY,
@@ -157,16 +142,12 @@ class Secondary {
   }
 }
 
-export function isLoopback(address: string): boolean {
-  return address === "::1" || address.startsWith("127.");
-}
-
 /** Returns the listen address to send from, or undefined to let the kernel choose. */
 export function sourceFor(target: string, sources: readonly string[]): string | undefined {
   return sources.find(
     (source) =>
       isIPv6(source) === isIPv6(target) &&
-      isLoopback(source) === isLoopback(target) &&
+      isLoopbackAddress(source) === isLoopbackAddress(target) &&
       source !== "0.0.0.0" &&
       source !== "::",
   );
@@ -179,9 +160,4 @@ export function notifyMessage(zone: string, soa: RRset, id: number): Uint8Array 
   writer.question(zone, TYPE.SOA);
   writer.add("answer", soa);
   return writer.finish();
-}
-
-/** To a NOTIFY that we get: we are the primary, and have no other to ask (RFC 1996 §3.10). @param ours For our zone. */
-export function answerNotify(query: Query, message: Uint8Array, ours: boolean): Reply {
-  return ours ? bareReply(query, message, RCODE.NOERROR, FLAG.AA) : bareReply(query, message, RCODE.NOTAUTH);
 }

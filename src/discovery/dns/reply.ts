@@ -10,6 +10,9 @@ import {
 } from "./protocol.ts";
 import { type Query, uint16 } from "./query.ts";
 
+/** Undefined means that the message is not a query and gets no reply. */
+export type Reply = Buffer | undefined;
+
 /** An encoded answer that is independent of the client: ID 0, a lower-case question and no OPT record. */
 export interface Answer {
   readonly wire: Buffer;
@@ -33,7 +36,7 @@ export function bareReply(query: Query, message: Uint8Array, rcode: number, flag
   const end = query.questionEnd;
   const reply = Buffer.allocUnsafe(end + (query.edns ? OPT_BYTES : 0));
   reply.set(message.subarray(0, end));
-  writeFlags(reply, FLAG.QR | flags | (query.flags & COPIED_FLAGS) | (rcode & 15));
+  reply.writeUInt16BE(FLAG.QR | flags | (query.flags & COPIED_FLAGS) | (rcode & 15), 2);
   reply.fill(0, 4, HEADER_BYTES);
   if (end > HEADER_BYTES) reply[5] = 1;
   if (query.edns) writeOpt(reply, end, query, rcode, 0);
@@ -66,11 +69,6 @@ export function replyWith(
   reply[11] = additional;
   if (query.edns) writeOpt(reply, end, query, 0, additional);
   return reply;
-}
-
-function writeFlags(reply: Buffer, flags: number): void {
-  reply[2] = flags >> 8;
-  reply[3] = flags;
 }
 
 /** Writes an OPT record with version 0, our UDP size, the high rcode bits and the query's DO bit (RFC 6891 §6.1.2). */

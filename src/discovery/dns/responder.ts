@@ -1,11 +1,10 @@
 /** Turns DNS queries into replies, without any sockets. It tries the cache (answers.ts) and then the registry. */
 import { getRandomValues } from "node:crypto";
-import { unreachable } from "../../lib/assert.ts";
 import type { Cluster } from "../cluster.ts";
 import type { ClusterChange, Discovery } from "../discovery-port.ts";
 import { isWithin, labelOfToken } from "../domain-name.ts";
 import { AnswerCache, createScopes, type Scopes, UNCHANGING } from "./answers.ts";
-import { clusterNames, clusterRecords } from "./cluster-records.ts";
+import { clusterNames, clusterRecords, type Site } from "./cluster-records.ts";
 import { lookup, type Outcome, type Part } from "./lookup.ts";
 import { MessageWriter, type Section } from "./message.ts";
 import { labelAbove, parentOf } from "./name.ts";
@@ -13,39 +12,27 @@ import { FLAG, MESSAGE_BYTES_MAX, OPCODE, OPT_BYTES, RCODE, type Rcode, TYPE } f
 import { type Query, questionLabels, readQuery, refusalOf, UNUSABLE_LABEL } from "./query.ts";
 import { RecordCache } from "./record-cache.ts";
 import type { RRset } from "./records.ts";
-import { type Answer, bareReply, replyBytesMax, replyWith } from "./reply.ts";
-import { negativeSoaOf, serialOf, soaOf, type Zone, zoneOf, zonesOf } from "./zone.ts";
+import { type Answer, bareReply, type Reply, replyBytesMax, replyWith } from "./reply.ts";
+import { snapshotOf } from "./snapshot.ts";
+import { negativeSoaOf, serialOf, soaOf, type Zone, type ZoneOptions, zoneOf, zonesOf } from "./zone.ts";
 
 export type Transport = "udp" | "tcp";
-
-export interface QueryContext {
-  readonly transport: Transport;
-}
-
-/** Undefined means that the message is not a query and gets no reply. */
-export type Reply = Buffer | undefined;
 
 export type ClusterSource = Pick<
   Discovery,
   "index" | "findByLabel" | "findByDomain" | "domainBelow" | "all" | "onChange"
 >;
 
-export interface ResponderOptions {
-  /** Zones in which every cluster has its names: without the final dot. */
-  readonly zones: readonly string[];
-  /** Domains that clusters may own, themselves or below them: zones too. */
-  readonly allowedDomains: readonly string[];
-  /** Port of the client records. */
+/** Plain values, which can be sent to another thread. */
+export interface ResponderSettings extends ZoneOptions {
+  /** The port in `_etcd-client` records. */
   readonly clientPort: number;
-  /** Names of the NS records, the first is the SOA's primary; empty: `ns.ZONE`. */
-  readonly nameServers: readonly string[];
-  /** Addresses published for name servers that lie inside a zone. */
-  readonly nameServerAddresses: readonly string[];
-  readonly discovery: ClusterSource;
-  /** Of a process with several responders; one of them must hear of the registry's changes. */
+  /** Shares cache invalidation between threads. At least one thread must receive the registry's changes. */
   readonly scopes?: Scopes;
-  /** Answers a NOTIFY (RFC 1996) whose one question is well formed. Without it: NOTIMP. */
-  readonly onNotify?: (query: Uint8Array, context: QueryContext) => Reply;
+}
+
+export interface ResponderOptions extends ResponderSettings {
+  readonly discovery: ClusterSource;
 }
 
 export interface ResponderStats {
@@ -57,42 +44,13 @@ export interface ResponderStats {
   readonly bytes: number;
 }
 
-export interface Responder {
-  /** Longest names first. */
-  readonly zones: readonly Zone[];
-  /**
-   * Answers any bytes. Synchronous where the answer needs no registry; the promise rejects when the registry cannot be
-   * read. The reply is the caller's to keep; the query must not be overwritten until it is there.
-   * AXFR and IXFR over TCP are refused here: a server that allows transfers handles them before.
-   */
-  respond(query: Uint8Array, context: QueryContext): Reply | Promise<Reply>;
-  /** The zone with exactly this name (any case, no final dot). */
-  zoneNamed(name: string): Zone | undefined;
-  /** A zone's SOA as of now; the serial is the registry's index (modulo 2^32). */
-  soa(zone: Zone): Extract<RRset, { type: "SOA" }>;
-  /**
-   * Every record of a zone but the SOA, for a transfer, which sends `soa(zone)`, taken before, first and last (RFC
-   * 5936 §2.2). Long sets come in pieces, so that each fits a message. This lists tokens: it is for secondaries only.
-   */
-  zoneRecords(zone: Zone): AsyncIterable<RRset>;
-  /** What all zones together hold of one cluster. */
-  recordsOf(cluster: Cluster): readonly RRset[];
-  readonly stats: ResponderStats;
-  /** Stops listening to the registry. */
-  close(): void;
-}
-
 /** The most queries waiting for the registry. Further queries get SERVFAIL, which resolvers retry. */
 const PENDING_MAX = 4096;
 /** The number of records that always fit in one transfer message, at up to 330 bytes each. */
 const PIECE_RECORDS = 100;
 
-/** @throws UsageError for a zone, domain or name server that is not a usable name. */
-export function createResponder(options: ResponderOptions): Responder {
-  return new ZoneResponder(options);
-}
-
-class ZoneResponder implements Responder {
+export class Responder {
+  /** Longest name first. */
   readonly zones: readonly Zone[];
   readonly #options: ResponderOptions;
   readonly #source: ClusterSource;
@@ -103,6 +61,7 @@ class ZoneResponder implements Responder {
   #misses = 0;
   #pending = 0;
 
+  /** @throws UsageError for an invalid zone, domain or name server. */
   constructor(options: ResponderOptions) {
     this.#options = options;
     this.#source = options.discovery;
@@ -111,18 +70,24 @@ class ZoneResponder implements Responder {
     this.#unsubscribe = options.discovery.onChange((change) => this.#invalidate(change));
   }
 
-  respond(message: Uint8Array, context: QueryContext): Reply | Promise<Reply> {
+  /**
+   * Accepts any bytes, which must not change until the reply is ready. The caller owns the reply.
+   * @returns a promise only if the registry is needed. It rejects if the registry cannot be read.
+   */
+  respond(message: Uint8Array, transport: Transport): Reply | Promise<Reply> {
     const query = readQuery(message);
     if (query === undefined) return undefined;
     const refusal = refusalOf(query);
     if (refusal !== RCODE.NOERROR) return bareReply(query, message, refusal);
     if (query.opcode === OPCODE.NOTIFY) {
-      const { onNotify } = this.#options;
-      return onNotify === undefined ? bareReply(query, message, RCODE.NOTIMP) : onNotify(message, context);
+      // A primary has nothing to fetch, so it only acknowledges a NOTIFY (RFC 1996 §3.10).
+      return this.zoneNamed(questionLabels(message).join(".")) === undefined
+        ? bareReply(query, message, RCODE.NOTAUTH)
+        : bareReply(query, message, RCODE.NOERROR, FLAG.AA);
     }
-    const bytesMax = replyBytesMax(query, context.transport === "udp");
+    const bytesMax = replyBytesMax(query, transport === "udp");
     if (query.type === TYPE.AXFR || query.type === TYPE.IXFR) {
-      return this.#respondTransfer(query, message, bytesMax, context);
+      return this.#respondTransfer(query, message, bytesMax, transport);
     }
 
     const cached = this.#answers.find(message, query.questionEnd);
@@ -146,10 +111,14 @@ class ZoneResponder implements Responder {
     return soaOf(zone, this.#source.index);
   }
 
+  /**
+   * Yields a snapshot of a zone without its SOA record, with large sets split to fit in a message.
+   * This reveals all tokens, so it is only for secondaries.
+   */
   async *zoneRecords(zone: Zone): AsyncIterable<RRset> {
     yield* zone.records;
     yield* zone.delegations;
-    for await (const cluster of this.#source.all()) {
+    for await (const cluster of snapshotOf(this.#source)) {
       for (const part of this.#partsIn(zone, cluster)) for (const set of part.records) yield* piecesOf(set);
     }
   }
@@ -167,14 +136,14 @@ class ZoneResponder implements Responder {
   }
 
   /** Over UDP, IXFR gets the current SOA so that the client retries over TCP (RFC 1995 §2), and AXFR is invalid. */
-  #respondTransfer(query: Query, message: Uint8Array, bytesMax: number, context: QueryContext): Reply {
-    if (context.transport !== "udp") return bareReply(query, message, RCODE.REFUSED);
+  #respondTransfer(query: Query, message: Uint8Array, bytesMax: number, transport: Transport): Reply {
+    // transfer.ts handles permitted TCP transfers before they get here.
+    if (transport !== "udp") return bareReply(query, message, RCODE.REFUSED);
     if (query.type === TYPE.AXFR) return bareReply(query, message, RCODE.FORMERR);
     const name = questionLabels(message).join(".");
     const zone = this.zoneNamed(name);
     if (zone === undefined) return bareReply(query, message, RCODE.NOTAUTH);
-    const sections = { answer: [soaOf(zone, 0)], authority: [], additional: [] };
-    const answer = encode(query, message, RCODE.NOERROR, sections);
+    const answer = encode(query, message, RCODE.NOERROR, { answer: [soaOf(zone, 0)] });
     return replyWith(answer, query, message, bytesMax, serialOf(this.#source.index));
   }
 
@@ -228,22 +197,17 @@ class ZoneResponder implements Responder {
 
   /** Returns a cluster's records in a zone: those below its token and those in its own domain. */
   #partsIn(zone: Zone, cluster: Cluster): readonly Part[] {
-    const site = { taken: zone.taken, clientPort: this.#options.clientPort };
+    const { clientPort } = this.#options;
+    const partAt = (origin: string, labels: Site["labels"]): Part => ({
+      records: clusterRecords(cluster, { origin, labels, taken: zone.taken, clientPort }),
+      names: clusterNames(origin),
+    });
     const parts: Part[] = [];
     const label = zone.holdsTokens ? labelOfToken(cluster.token) : undefined;
-    if (label !== undefined) {
-      const origin = `${label}.${zone.name}`;
-      parts.push({
-        records: clusterRecords(cluster, { ...site, origin, labels: "id" }),
-        names: clusterNames(origin),
-      });
-    }
+    if (label !== undefined) parts.push(partAt(`${label}.${zone.name}`, "id"));
     const { domain } = cluster;
     if (zone.holdsDomains && domain !== undefined && zoneOf(this.zones, domain) === zone) {
-      parts.push({
-        records: clusterRecords(cluster, { ...site, origin: domain, labels: "name" }),
-        names: clusterNames(domain),
-      });
+      parts.push(partAt(domain, "name"));
     }
     return parts;
   }
@@ -254,15 +218,13 @@ class ZoneResponder implements Responder {
     return label === undefined || label === UNUSABLE_LABEL ? UNCHANGING : this.#answers.scopeOf(label);
   }
 
-  #invalidate({ before, after }: ClusterChange): void {
-    for (const cluster of [before, after]) {
-      if (cluster === undefined) continue;
-      const label = labelOfToken(cluster.token);
-      for (const zone of this.zones) {
-        const isOwned = cluster.domain !== undefined && zoneOf(this.zones, cluster.domain) === zone;
-        if (isOwned || (zone.holdsTokens && label !== undefined))
-          this.#answers.invalidate(this.#scopeOf(zone, label));
-      }
+  #invalidate({ token, before, after }: ClusterChange): void {
+    const label = labelOfToken(token);
+    const domain = (after ?? before)?.domain;
+    for (const zone of this.zones) {
+      const isOwned = domain !== undefined && zoneOf(this.zones, domain) === zone;
+      if (isOwned || (zone.holdsTokens && label !== undefined))
+        this.#answers.invalidate(this.#scopeOf(zone, label));
     }
   }
 }
@@ -290,28 +252,13 @@ function domainsAround(zone: Zone, name: string): readonly string[] {
 }
 
 function answerOf(query: Query, message: Uint8Array, zone: Zone, outcome: Outcome): Answer {
-  switch (outcome.type) {
-    case "success":
-      return encode(query, message, RCODE.NOERROR, {
-        answer: [outcome.answer],
-        authority: [],
-        additional: outcome.additional,
-      });
-    case "noData":
-      return encode(query, message, RCODE.NOERROR, {
-        answer: [],
-        authority: [negativeSoaOf(zone)],
-        additional: [],
-      });
-    case "nameError":
-      return encode(query, message, RCODE.NXDOMAIN, {
-        answer: [],
-        authority: [negativeSoaOf(zone)],
-        additional: [],
-      });
-    default:
-      return unreachable(outcome);
-  }
+  if (outcome.type === "success")
+    return encode(query, message, RCODE.NOERROR, {
+      answer: [outcome.answer],
+      additional: outcome.additional,
+    });
+  const rcode = outcome.type === "nameError" ? RCODE.NXDOMAIN : RCODE.NOERROR;
+  return encode(query, message, rcode, { authority: [negativeSoaOf(zone)] });
 }
 
 /** Encodes an answer, or SERVFAIL if the records fit in no message. */
@@ -319,18 +266,18 @@ function encode(
   query: Query,
   message: Uint8Array,
   rcode: Rcode,
-  sections: Readonly<Record<Section, readonly RRset[]>>,
+  { answer = [], authority = [], additional = [] }: Partial<Record<Section, readonly RRset[]>>,
 ): Answer {
   const flags = rcode === RCODE.SERVFAIL ? FLAG.QR : FLAG.QR | FLAG.AA;
   const header = { id: 0, flags, opcode: OPCODE.QUERY, rcode };
   const writer = new MessageWriter(header, MESSAGE_BYTES_MAX - OPT_BYTES);
   writer.echoQuestion(message, query.questionEnd);
   const fits =
-    sections.answer.every((set) => writer.add("answer", set)) &&
-    sections.authority.every((set) => writer.add("authority", set));
-  if (!fits) return encode(query, message, RCODE.SERVFAIL, { answer: [], authority: [], additional: [] });
+    answer.every((set) => writer.add("answer", set)) &&
+    authority.every((set) => writer.add("authority", set));
+  if (!fits) return encode(query, message, RCODE.SERVFAIL, {});
   const additionalAt = writer.length;
-  for (const set of sections.additional) if (!writer.add("additional", set)) break;
+  for (const set of additional) if (!writer.add("additional", set)) break;
   // A small buffer from Node's pool would keep its whole slab in memory for as long as the answer is cached.
   const wire = Buffer.allocUnsafeSlow(writer.length);
   wire.set(writer.finish());

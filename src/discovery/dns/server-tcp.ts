@@ -10,7 +10,7 @@ import type { Meter, SlowClientBudget } from "../../lib/slow-client-budget.ts";
 import { LARGE_ANSWER_BYTES, Pacer } from "../pacer.ts";
 import { FrameReader, frame } from "./framing.ts";
 import { HEADER_BYTES } from "./protocol.ts";
-import type { Reply } from "./responder.ts";
+import type { Reply } from "./reply.ts";
 
 /**
  * Returns a reply, a promise that never rejects, or the messages of a zone transfer. It must not throw. If a transfer
@@ -46,13 +46,6 @@ const QUERIES_PER_TURN = 32;
 /** After this many queries that missed the answer cache, a connection waits for the pacer. */
 const MISSES_PER_TURN = 16;
 
-export interface TcpServer {
-  readonly server: Server;
-  readonly connections: number;
-  /** Takes no more queries, sends what is being answered, then closes; whoever does not read by then is cut off. */
-  close(graceMs: number): Promise<void>;
-}
-
 interface Shared {
   readonly pacer: Pacer;
   readonly limits: TcpLimits;
@@ -62,65 +55,61 @@ interface Shared {
   readonly connections: Set<TcpConnection>;
 }
 
-/** The caller listens on `server`. */
-export function createTcpServer(
-  answer: AnswerStream,
-  onError: (error: unknown) => void,
-  limits: TcpLimits = TCP_LIMITS,
-): TcpServer {
-  const connections = new Set<TcpConnection>();
-  const clients = new PerClientLimit(limits.connectionsPerClientMax);
-  const shared: Shared = { limits, answer, onError, connections, pacer: new Pacer() };
+export class TcpServer {
+  /** The caller must call `listen` on this server. */
+  readonly server: Server;
+  readonly #shared: Shared;
+  readonly #clients: PerClientLimit;
+  readonly #idleTimer: NodeJS.Timeout;
 
-  const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
+  constructor(answer: AnswerStream, onError: (error: unknown) => void, limits: TcpLimits) {
+    this.#shared = { limits, answer, onError, connections: new Set(), pacer: new Pacer() };
+    this.#clients = new PerClientLimit(limits.connectionsPerClientMax);
+    this.#idleTimer = setInterval(() => this.#closeIdle(), Math.ceil(limits.idleMs / 10)).unref();
+    this.server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#accept(socket));
+  }
+
+  get connections(): number {
+    return this.#shared.connections.size;
+  }
+
+  /** Stops accepting queries and sends the pending replies. Connections are cut after `graceMs`. */
+  async close(graceMs: number): Promise<void> {
+    const { connections } = this.#shared;
+    const closed = new Promise<void>((resolve) => this.server.close(() => resolve()));
+    for (const connection of connections) connection.finish();
+    const deadline = setTimeout(() => {
+      for (const connection of connections) connection.destroy();
+    }, graceMs);
+    await closed;
+    clearTimeout(deadline);
+    clearInterval(this.#idleTimer);
+  }
+
+  #accept(socket: Socket): void {
+    const { connections, limits } = this.#shared;
     const client = plainAddress(socket.remoteAddress ?? "");
-    const places = clients.of(client);
-    if (!places.take()) {
+    const slots = this.#clients.of(client);
+    if (!slots.take()) {
       socket.on("error", () => {});
       socket.destroy();
       return;
     }
-    if (connections.size >= limits.connectionsMax) {
-      for (const quietest of connections) {
-        quietest.destroy();
-        break;
-      }
-    }
-    const connection = new TcpConnection(socket, client, shared);
+    if (connections.size >= limits.connectionsMax) connections.values().next().value?.destroy();
+    const connection = new TcpConnection(socket, client, this.#shared);
     socket.once("close", () => {
-      places.release();
-      connection.closed();
+      slots.release();
+      connections.delete(connection);
     });
-  });
+  }
 
-  const sweep = setInterval(
-    () => {
-      const deadline = performance.now() - limits.idleMs;
-      for (const connection of connections) {
-        if (connection.activeAt > deadline) break;
-        connection.destroy();
-      }
-    },
-    Math.ceil(limits.idleMs / 10),
-  );
-  sweep.unref();
-
-  return {
-    server,
-    get connections() {
-      return connections.size;
-    },
-    close: async (graceMs) => {
-      const closed = new Promise<void>((resolve) => server.close(() => resolve()));
-      for (const connection of connections) connection.finish();
-      const cut = setTimeout(() => {
-        for (const connection of connections) connection.destroy();
-      }, graceMs);
-      await closed;
-      clearTimeout(cut);
-      clearInterval(sweep);
-    },
-  };
+  #closeIdle(): void {
+    const deadline = performance.now() - this.#shared.limits.idleMs;
+    for (const connection of this.#shared.connections) {
+      if (connection.activeAt > deadline) break;
+      connection.destroy();
+    }
+  }
 }
 
 class TcpConnection {
@@ -169,10 +158,6 @@ class TcpConnection {
   destroy(): void {
     this.#socket.destroy();
     // Do not wait for "close", or a burst of new connections would all evict this same one.
-    this.closed();
-  }
-
-  closed(): void {
     this.#shared.connections.delete(this);
   }
 

@@ -3,7 +3,7 @@
  */
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
-import type { Reply } from "./responder.ts";
+import type { Reply } from "./reply.ts";
 
 /** Absorbs bursts while the event loop is busy. The kernel may apply a lower limit. */
 const SOCKET_BUFFER_BYTES = 4 * 1024 * 1024;
@@ -11,66 +11,55 @@ const SOCKET_BUFFER_BYTES = 4 * 1024 * 1024;
 /** The handler must never throw or reject, and must limit its pending queries. */
 export type AnswerDatagram = (query: Buffer, from: string) => Reply | Promise<Reply>;
 
-export interface UdpServer {
+export class UdpServer {
+  /** The caller must bind this socket. */
   readonly socket: Socket;
-  /** Sends what is being answered, then closes. */
-  close(graceMs: number): Promise<void>;
-}
+  readonly #answer: AnswerDatagram;
+  readonly #inFlight = new Set<Promise<void>>();
+  #isClosed = false;
 
-/**
- * @param address An IP address: the socket is of its family. `::` takes IPv6 only, so that `0.0.0.0` can stand beside it.
- * The caller binds `socket`.
- * @param options `shared`: other sockets of this user on the same address get their part of the datagrams (Linux).
- */
-export function createUdpServer(
-  address: string,
-  answer: AnswerDatagram,
-  options: { readonly shared?: boolean } = {},
-): UdpServer {
-  const inFlight = new Set<Promise<void>>();
-  let closed = false;
-  const family = isIPv6(address) ? 6 : 4;
-  const socket = createSocket({
-    type: family === 6 ? "udp6" : "udp4",
-    ipv6Only: family === 6,
-    reusePort: options.shared === true,
-    recvBufferSize: SOCKET_BUFFER_BYTES,
-    sendBufferSize: SOCKET_BUFFER_BYTES,
-    // Node looks every destination up, addresses too, and calls back a tick later; ours are addresses already.
-    lookup: (host, _options, callback) => callback(null, host, family),
-  });
+  /**
+   * @param address Determines the address family. An IPv6 socket is IPv6-only, so `::` and `0.0.0.0` can share a port.
+   * @param reusePort Whether to share the address with the sockets of other threads (SO_REUSEPORT).
+   */
+  constructor(address: string, answer: AnswerDatagram, reusePort = false) {
+    const family = isIPv6(address) ? 6 : 4;
+    this.#answer = answer;
+    this.socket = createSocket({
+      type: family === 6 ? "udp6" : "udp4",
+      ipv6Only: family === 6,
+      reusePort,
+      recvBufferSize: SOCKET_BUFFER_BYTES,
+      sendBufferSize: SOCKET_BUFFER_BYTES,
+      // Node's default lookup costs a tick for every destination, even an IP address.
+      lookup: (host, _options, callback) => callback(null, host, family),
+    });
+    this.socket.on("message", (query, from) => this.#receive(query, from));
+  }
 
-  const send = (reply: Reply, to: RemoteInfo): void => {
-    // Without a callback: a datagram that the kernel refuses is lost like any other, and the client asks again.
-    if (reply !== undefined && !closed) socket.send(reply, 0, reply.length, to.port, to.address);
-  };
+  /** Waits up to `graceMs` for pending replies, then closes the socket. */
+  async close(graceMs: number): Promise<void> {
+    this.socket.removeAllListeners("message");
+    const grace = Promise.withResolvers<void>();
+    const timer = setTimeout(grace.resolve, graceMs);
+    await Promise.race([Promise.all(this.#inFlight), grace.promise]);
+    clearTimeout(timer);
+    this.#isClosed = true;
+    await this.socket[Symbol.asyncDispose]();
+  }
 
-  socket.on("message", (query, from) => {
-    // Port 0 cannot be answered (and `send` throws on it); only a forged datagram has it.
+  #receive(query: Buffer, from: RemoteInfo): void {
+    // Only a forged datagram has port 0, and `send` would throw on it.
     if (from.port === 0) return;
-    const reply = answer(query, from.address);
-    if (!(reply instanceof Promise)) {
-      send(reply, from);
-      return;
-    }
-    const sent = reply.then((late) => send(late, from)).finally(() => inFlight.delete(sent));
-    inFlight.add(sent);
-  });
+    const reply = this.#answer(query, from.address);
+    if (reply instanceof Promise) {
+      const sent = reply.then((late) => this.#send(late, from)).finally(() => this.#inFlight.delete(sent));
+      this.#inFlight.add(sent);
+    } else this.#send(reply, from);
+  }
 
-  return {
-    socket,
-    close: async (graceMs) => {
-      socket.removeAllListeners("message");
-      let timer: NodeJS.Timeout | undefined;
-      const grace = new Promise<void>((resolve) => {
-        timer = setTimeout(resolve, graceMs);
-      });
-      await Promise.race([Promise.all(inFlight), grace]);
-      clearTimeout(timer);
-      closed = true;
-      await new Promise<void>((resolve) => {
-        socket.close(resolve);
-      });
-    },
-  };
+  #send(reply: Reply, to: RemoteInfo): void {
+    // No callback is needed. To the client, a failed send is a lost datagram, which it retries.
+    if (reply !== undefined && !this.#isClosed) this.socket.send(reply, 0, reply.length, to.port, to.address);
+  }
 }

@@ -1,23 +1,13 @@
 /** The error handling and UDP rate limiting that every DNS thread puts around its responder. */
-import { answerNotify } from "./notify.ts";
-import { FLAG, RCODE } from "./protocol.ts";
-import { questionLabels, readQuery } from "./query.ts";
-import { type RateTable, ResponseRateLimiter } from "./rate-limit.ts";
-import { bareReply } from "./reply.ts";
-import {
-  createResponder,
-  type QueryContext,
-  type Reply,
-  type Responder,
-  type ResponderOptions,
-} from "./responder.ts";
-import type { AnswerDatagram } from "./server-udp.ts";
 
-/** What decides what the zones hold; plain values, which may be sent to another thread. */
-export type ZoneSettings = Pick<
-  ResponderOptions,
-  "zones" | "allowedDomains" | "clientPort" | "nameServers" | "nameServerAddresses" | "scopes"
->;
+import type { HostPort } from "../../lib/host-port.ts";
+import { bindUdp } from "./bind.ts";
+import { FLAG, RCODE } from "./protocol.ts";
+import { readQuery } from "./query.ts";
+import { type RateTable, ResponseRateLimiter } from "./rate-limit.ts";
+import { bareReply, type Reply } from "./reply.ts";
+import type { Responder, Transport } from "./responder.ts";
+import { type AnswerDatagram, UdpServer } from "./server-udp.ts";
 
 export interface RateSettings {
   /** UDP replies per second for each client network. 0 disables the limit. */
@@ -25,30 +15,15 @@ export interface RateSettings {
   readonly table: RateTable;
 }
 
-/** The counters of one thread. */
-export interface DatagramCounts {
-  queries: number;
-  rateLimited: number;
+/** Indexes into a thread's statistics, which are in shared memory and written only by that thread. */
+export const STAT = { queries: 0, rateLimited: 1, hits: 2, misses: 3, bytes: 4 } as const;
+
+export function createStats(): Float64Array {
+  return new Float64Array(new SharedArrayBuffer(Object.keys(STAT).length * Float64Array.BYTES_PER_ELEMENT));
 }
 
 /** Answers a message, with SERVFAIL on any error. Never throws or rejects. */
-export type Respond = (query: Uint8Array, context: QueryContext) => Reply | Promise<Reply>;
-
-export function createServingResponder(
-  settings: ZoneSettings,
-  discovery: ResponderOptions["discovery"],
-): Responder {
-  const responder: Responder = createResponder({
-    ...settings,
-    discovery,
-    onNotify: (message) => {
-      const query = readQuery(message);
-      const ours = responder.zoneNamed(questionLabels(message).join(".")) !== undefined;
-      return query === undefined ? undefined : answerNotify(query, message, ours);
-    },
-  });
-  return responder;
-}
+export type Respond = (query: Uint8Array, transport: Transport) => Reply | Promise<Reply>;
 
 /** @param onError Called with the exception behind each SERVFAIL. */
 export function respondAlways(
@@ -59,9 +34,9 @@ export function respondAlways(
     onError(error);
     return serverFailure(message);
   };
-  return (message, context) => {
+  return (message, transport) => {
     try {
-      const reply = responder.respond(message, context);
+      const reply = responder.respond(message, transport);
       return reply instanceof Promise ? reply.catch((error: unknown) => fail(message, error)) : reply;
     } catch (error) {
       return fail(message, error);
@@ -75,25 +50,54 @@ export function serverFailure(message: Uint8Array): Reply {
   return query === undefined ? undefined : bareReply(query, message, RCODE.SERVFAIL);
 }
 
-const UDP: QueryContext = { transport: "udp" };
+export interface UdpSettings {
+  /** IP addresses and non-zero ports. */
+  readonly listen: readonly HostPort[];
+  readonly rate: RateSettings;
+  readonly closeGraceMs: number;
+}
 
-export function createDatagramAnswer(
+export interface UdpService {
+  /** The statistics of each thread, indexed by `STAT`. */
+  readonly stats: readonly Float64Array[];
+  /** Finishes pending queries and closes the sockets. The registry must stay open until then. */
+  close(): Promise<void>;
+}
+
+/** Serves UDP on the calling thread. @throws EnvironmentError if an address cannot be bound. */
+export async function serveUdp(
+  { listen, rate, closeGraceMs }: UdpSettings,
   respond: Respond,
-  rate: RateSettings,
-  counts: DatagramCounts,
-): AnswerDatagram {
-  if (rate.perSecond === 0) {
-    return (query) => {
-      counts.queries++;
-      return respond(query, UDP);
-    };
+  stats: Float64Array,
+  onError: (error: Error) => void,
+  reusePort = false,
+): Promise<UdpService> {
+  const answer = rateLimited(respond, rate, stats);
+  const servers: UdpServer[] = [];
+  const close = async (): Promise<void> => {
+    await Promise.all(servers.map((server) => server.close(closeGraceMs)));
+  };
+  try {
+    for (const { host, port } of listen) {
+      const server = new UdpServer(host, answer, reusePort);
+      servers.push(server);
+      await bindUdp(server.socket, host, port);
+      server.socket.on("error", onError);
+    }
+  } catch (error) {
+    await close();
+    throw error;
   }
-  const limiter = new ResponseRateLimiter(rate.perSecond, rate.table);
+  return { stats: [stats], close };
+}
+
+function rateLimited(respond: Respond, rate: RateSettings, stats: Float64Array): AnswerDatagram {
+  const limiter = rate.perSecond === 0 ? undefined : new ResponseRateLimiter(rate.perSecond, rate.table);
   return (query, from) => {
-    counts.queries++;
+    stats[STAT.queries] = (stats[STAT.queries] ?? 0) + 1;
     // Only the wall clock is the same in all threads.
-    if (limiter.allow(from, Date.now())) return respond(query, UDP);
-    counts.rateLimited++;
+    if (limiter === undefined || limiter.allow(from, Date.now())) return respond(query, "udp");
+    stats[STAT.rateLimited] = (stats[STAT.rateLimited] ?? 0) + 1;
     return truncated(query);
   };
 }

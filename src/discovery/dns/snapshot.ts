@@ -3,12 +3,10 @@
  * its old value is saved. Memory use grows with the concurrent changes, not with the size of the registry.
  */
 import type { Cluster, Token } from "../cluster.ts";
-import type { ClusterSource } from "./responder.ts";
+import type { Discovery } from "../discovery-port.ts";
 
 /** The snapshot starts at the first `next()`. Clusters come by `createdIndex`, then those deleted in the meantime. */
-export async function* snapshotOf(
-  discovery: Pick<ClusterSource, "all" | "onChange">,
-): AsyncGenerator<Cluster> {
+export async function* snapshotOf(discovery: Pick<Discovery, "all" | "onChange">): AsyncGenerator<Cluster> {
   /** The old values of changed clusters. Undefined marks a cluster created after the snapshot started. */
   const saved = new Map<Token, Cluster | undefined>();
   let passedIndex = 0;
@@ -28,18 +26,4 @@ export async function* snapshotOf(
   } finally {
     unsubscribe();
   }
-}
-
-/** The same registry, whose `all` is a snapshot. */
-export function snapshotting(discovery: ClusterSource): ClusterSource {
-  return {
-    get index() {
-      return discovery.index;
-    },
-    findByLabel: (label) => discovery.findByLabel(label),
-    findByDomain: (domain) => discovery.findByDomain(domain),
-    domainBelow: (domain) => discovery.domainBelow(domain),
-    all: () => snapshotOf(discovery),
-    onChange: (listener) => discovery.onChange(listener),
-  };
 }

@@ -24,21 +24,46 @@ export interface TransferOptions {
   readonly logger: Logger;
 }
 
-export interface Transfers {
-  /** Transfers completed since the start. */
-  readonly completed: number;
-  /** @returns undefined when the query, which came over TCP, does not ask for a transfer. */
-  answer(query: Uint8Array, from: string): Uint8Array | AsyncIterable<Uint8Array> | undefined;
-}
+export class ZoneTransfers {
+  readonly #options: TransferOptions;
+  readonly #logRefusal = throttledLog((msg, fields) => this.#options.logger.warn(msg, fields));
+  #running = 0;
+  /** The number of successful transfers. */
+  completed = 0;
 
-export function createTransfers(options: TransferOptions): Transfers {
-  const { responder, allowed, logger } = options;
-  const refused = throttledLog((msg, fields) => logger.warn(msg, fields));
-  let running = 0;
-  let completed = 0;
+  constructor(options: TransferOptions) {
+    this.#options = options;
+  }
 
-  async function* stream(query: Query, zone: Zone, from: string): AsyncGenerator<Uint8Array> {
-    running++;
+  /** Answers a TCP query, or returns undefined if it is not a transfer request. */
+  answer(message: Uint8Array, from: string): Uint8Array | AsyncIterable<Uint8Array> | undefined {
+    const { responder, allowed } = this.#options;
+    const query = readQuery(message);
+    // The responder rejects invalid queries.
+    if (query?.problem !== RCODE.NOERROR || query.opcode !== OPCODE.QUERY || query.class !== CLASS.IN)
+      return undefined;
+    if (query.type !== TYPE.AXFR && query.type !== TYPE.IXFR) return undefined;
+
+    const zone = responder.zoneNamed(questionLabels(message).join("."));
+    if (!allowed.has(from)) {
+      const cure = "--dns-secondary or --dns-allow-transfer would allow it";
+      this.#logRefusal("refused a zone transfer", { from, zone: zone?.name, cure });
+      return bareReply(query, message, RCODE.REFUSED);
+    }
+    if (zone === undefined) return bareReply(query, message, RCODE.NOTAUTH);
+    if (query.type === TYPE.IXFR) {
+      const soa = responder.soa(zone);
+      const serial = clientSerial(message, query);
+      if (serial !== undefined && isCurrent(serial, soa.data[0]?.serial ?? 0))
+        return onlySoa(query, zone, soa);
+    }
+    if (this.#running >= TRANSFERS_MAX) return bareReply(query, message, RCODE.SERVFAIL);
+    return this.#stream(query, zone, from);
+  }
+
+  async *#stream(query: Query, zone: Zone, from: string): AsyncGenerator<Uint8Array> {
+    const { responder, logger } = this.#options;
+    this.#running++;
     const startedAt = performance.now();
     try {
       const soa = responder.soa(zone);
@@ -49,43 +74,14 @@ export function createTransfers(options: TransferOptions): Transfers {
         bytes += message.bytes.length;
         yield message.bytes;
       }
-      completed++;
+      this.completed++;
       const serial = soa.data[0]?.serial;
       const tookMs = Math.round(performance.now() - startedAt);
       logger.info("transferred a zone", { zone: zone.name, to: from, serial, records, bytes, tookMs });
     } finally {
-      running--;
+      this.#running--;
     }
   }
-
-  return {
-    get completed() {
-      return completed;
-    },
-    answer: (message, from) => {
-      const query = readQuery(message);
-      // The responder rejects invalid queries.
-      if (query?.problem !== RCODE.NOERROR || query.opcode !== OPCODE.QUERY || query.class !== CLASS.IN)
-        return undefined;
-      if (query.type !== TYPE.AXFR && query.type !== TYPE.IXFR) return undefined;
-
-      const zone = responder.zoneNamed(questionLabels(message).join("."));
-      if (!allowed.has(from)) {
-        const cure = "--dns-secondary or --dns-allow-transfer would allow it";
-        refused("refused a zone transfer", { from, zone: zone?.name, cure });
-        return bareReply(query, message, RCODE.REFUSED);
-      }
-      if (zone === undefined) return bareReply(query, message, RCODE.NOTAUTH);
-      if (query.type === TYPE.IXFR) {
-        const soa = responder.soa(zone);
-        const serial = clientSerial(message, query);
-        if (serial !== undefined && isCurrent(serial, soa.data[0]?.serial ?? 0))
-          return onlySoa(query, zone, soa);
-      }
-      if (running >= TRANSFERS_MAX) return bareReply(query, message, RCODE.SERVFAIL);
-      return stream(query, zone, from);
-    },
-  };
 }
 
 /** Builds the reply for a client that is up to date (RFC 1995 §2). */
@@ -95,6 +91,7 @@ function onlySoa(query: Query, zone: Zone, soa: RRset): Uint8Array {
   return finishMessage(writer, query);
 }
 
+/** A transfer starts and ends with the SOA record (RFC 5936 §2.2). */
 async function* transferSets(
   responder: Pick<Responder, "zoneRecords">,
   zone: Zone,

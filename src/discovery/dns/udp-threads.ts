@@ -8,27 +8,21 @@ import type { Worker } from "node:worker_threads";
 import { EnvironmentError } from "../../lib/errors.ts";
 import { threadStarter } from "../../lib/start-thread.ts";
 import { answerCall, type RegistryCall, type RegistryResult } from "./registry-port.ts";
-import type { ClusterSource, ResponderStats } from "./responder.ts";
-import type { DatagramCounts, RateSettings, ZoneSettings } from "./serving.ts";
+import type { ClusterSource, ResponderSettings } from "./responder.ts";
+import { createStats, type UdpService, type UdpSettings } from "./serving.ts";
+import { serialOf } from "./zone.ts";
 
 const startThread = threadStarter(import.meta.url, "udp-thread");
 
 /** Only Linux distributes datagrams among sockets that share a port. */
 export const CAN_SHARE_PORTS: boolean = process.platform === "linux";
 
-/** Indexes into `ThreadData.stats`. */
-export const STAT = { queries: 0, rateLimited: 1, hits: 2, misses: 3, bytes: 4 } as const;
-
 export interface ThreadData {
-  /** IP addresses and non-zero ports. */
-  readonly listen: readonly { readonly host: string; readonly port: number }[];
-  readonly settings: ZoneSettings;
-  readonly rate: RateSettings;
+  readonly udp: UdpSettings;
+  readonly settings: ResponderSettings;
   /** The last durable index modulo 2^32, in shared memory. */
   readonly index: Uint32Array;
-  /** Statistics in shared memory. Only the UDP thread writes them. */
   readonly stats: Float64Array;
-  readonly closeGraceMs: number;
 }
 
 /** A message from a UDP thread to the main thread. */
@@ -44,13 +38,6 @@ export type ThreadMessage =
 /** A message from the main thread to a UDP thread. */
 export type ThreadOrder = RegistryResult | { readonly type: "close" };
 
-export interface UdpThreads {
-  readonly counts: Readonly<DatagramCounts>;
-  readonly cache: ResponderStats;
-  /** Finishes pending queries and stops the threads. The registry must stay open until then. */
-  close(): Promise<void>;
-}
-
 export interface UdpThreadsOptions extends Omit<ThreadData, "stats" | "index"> {
   readonly threads: number;
   readonly discovery: ClusterSource;
@@ -58,23 +45,19 @@ export interface UdpThreadsOptions extends Omit<ThreadData, "stats" | "index"> {
 }
 
 /** @throws EnvironmentError when a thread cannot listen. */
-export async function startUdpThreads(options: UdpThreadsOptions): Promise<UdpThreads> {
-  const { threads, discovery, onError, listen, settings, rate, closeGraceMs } = options;
+export async function startUdpThreads(options: UdpThreadsOptions): Promise<UdpService> {
+  const { threads, discovery, onError, udp, settings } = options;
   const index = new Uint32Array(new SharedArrayBuffer(Uint32Array.BYTES_PER_ELEMENT));
   const publishIndex = (): void => {
-    Atomics.store(index, 0, discovery.index % 2 ** 32);
+    Atomics.store(index, 0, serialOf(discovery.index));
   };
   publishIndex();
   const unsubscribe = discovery.onChange(publishIndex);
 
   const all = Array.from({ length: threads }, () => {
-    const stats = new Float64Array(
-      new SharedArrayBuffer(Object.keys(STAT).length * Float64Array.BYTES_PER_ELEMENT),
-    );
-    const workerData: ThreadData = { listen, settings, rate, index, stats, closeGraceMs };
-    return { stats, ...listenOnThread(workerData, discovery, onError) };
+    const stats = createStats();
+    return { stats, ...listenOnThread({ udp, settings, index, stats }, discovery, onError) };
   });
-  const sum = (stat: number): number => all.reduce((total, { stats }) => total + (stats[stat] ?? 0), 0);
   const close = async (): Promise<void> => {
     for (const { worker } of all) {
       // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a thread, not a window
@@ -89,15 +72,7 @@ export async function startUdpThreads(options: UdpThreadsOptions): Promise<UdpTh
     await close();
     throw failure.reason;
   }
-  return {
-    get counts() {
-      return { queries: sum(STAT.queries), rateLimited: sum(STAT.rateLimited) };
-    },
-    get cache() {
-      return { hits: sum(STAT.hits), misses: sum(STAT.misses), bytes: sum(STAT.bytes) };
-    },
-    close,
-  };
+  return { stats: all.map(({ stats }) => stats), close };
 }
 
 interface Thread {

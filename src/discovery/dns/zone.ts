@@ -21,9 +21,13 @@ export interface Zone {
 }
 
 export interface ZoneOptions {
+  /** The zones in which every cluster is published. */
   readonly zones: readonly string[];
+  /** Domains that clusters may own, including subdomains. Each is also a zone. */
   readonly allowedDomains: readonly string[];
+  /** The names in NS records, starting with the primary. Default: `ns.ZONE`. */
   readonly nameServers: readonly string[];
+  /** The addresses published for name servers inside a zone. */
   readonly nameServerAddresses: readonly string[];
 }
 

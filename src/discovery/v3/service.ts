@@ -6,10 +6,9 @@ import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
 import { TOO_MANY_WAIT } from "../http/limits.ts";
 import type { OpenPolls } from "../http/open-polls.ts";
 import { logFailure } from "../log-failure.ts";
-import { TokenWaiters } from "../token-waiters.ts";
 import { RegistryKv, type RegistryKvServices } from "./kv.ts";
 import { ONLY_DISCOVERY } from "./refusals.ts";
-import { OpenWatch, WatchStream } from "./watch-stream.ts";
+import { trackWatches, WatchStream } from "./watch-stream.ts";
 
 export interface V3Services extends RegistryKvServices {
   readonly polls: OpenPolls;
@@ -28,14 +27,7 @@ const UNKNOWN_SERVICE = new RpcError(Code.notFound, "unknown service");
 
 export function createV3Face(services: V3Services): V3Face {
   const kv = new RegistryKv(services);
-  // After this error, an evicted client reconnects and resumes from its last event.
-  const watches = new TokenWaiters<OpenWatch>((watch) => watch.fail(RPC_ERRORS.stopped));
-  services.discovery.onChange(({ token, before, after }) => {
-    for (const watch of watches.of(token)) {
-      if (after !== undefined) watch.changed(after);
-      else if (before !== undefined) watch.gone(before);
-    }
-  });
+  const watches = trackWatches(services.discovery);
 
   const methods = new Map<string, Method>([
     [

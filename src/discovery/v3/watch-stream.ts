@@ -14,6 +14,7 @@ import {
   type WatchResponse,
 } from "../../wire/proto/gen/rpc.ts";
 import type { RpcError } from "../../wire/proto/rpc-error.ts";
+import { RPC_ERRORS } from "../../wire/proto/rpc-error.ts";
 import type { Cluster, Token } from "../cluster.ts";
 import type { Discovery } from "../discovery-port.ts";
 import { LARGE_ANSWER_BYTES, pacer } from "../pacer.ts";
@@ -31,9 +32,24 @@ const PROGRESS_MS = 600_000;
 /** The watch ID in responses that concern the whole stream or a rejected watch. */
 const NO_ID = -1;
 
+export type Watches = TokenWaiters<Pick<OpenWatch, "token" | "changed" | "gone" | "fail">>;
+
+/** Returns the set of watches that all streams share, and subscribes it to the registry's changes. */
+export function trackWatches(discovery: Pick<Discovery, "onChange">, max?: number): Watches {
+  // After this error, an evicted client reconnects and resumes from its last event.
+  const watches: Watches = new TokenWaiters((watch) => watch.fail(RPC_ERRORS.stopped), max);
+  discovery.onChange(({ token, before, after }) => {
+    for (const watch of watches.of(token)) {
+      if (after !== undefined) watch.changed(after);
+      else if (before !== undefined) watch.gone(before);
+    }
+  });
+  return watches;
+}
+
 export interface WatchStreamOptions {
   readonly discovery: Discovery;
-  readonly watches: TokenWaiters<OpenWatch>;
+  readonly watches: Watches;
   /** The client's address. */
   readonly address: string;
   readonly onFailure: (error: unknown) => void;
@@ -198,7 +214,7 @@ export class WatchStream {
   }
 }
 
-export class OpenWatch {
+class OpenWatch {
   readonly id: number;
   readonly token: Token;
   readonly wantsProgress: boolean;

@@ -3,9 +3,8 @@ import { createSocket, type RemoteInfo } from "node:dgram";
 import { once } from "node:events";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import {
-  createNotifier,
   NOTIFY_TIMES,
-  type Notifier,
+  Notifier,
   type NotifyTimes,
   notifyMessage,
   sourceFor,
@@ -71,7 +70,7 @@ class Secondary {
 
 interface Bench {
   readonly secondary: Secondary;
-  readonly notifier: Notifier;
+  readonly notifier: Pick<Notifier, "changed" | "close">;
   readonly log: readonly Record<string, unknown>[];
   /** The serial that NOTIFYs carry. */
   serial: number;
@@ -81,20 +80,26 @@ async function bench(times: Partial<NotifyTimes> = {}): Promise<Bench> {
   const secondary = await Secondary.start();
   const log: Record<string, unknown>[] = [];
   const state: { serial: number } = { serial: 1 };
-  const notifier = createNotifier({
-    secondaries: [{ host: "127.0.0.1", port: secondary.socket.address().port }],
-    sources: ["127.0.0.1"],
-    write: (zone, id) => notifyMessage(zone, soaOf(zone, state.serial), id),
-    logger: createLogger("info", (line) => log.push(JSON.parse(line) as Record<string, unknown>)),
-    times: { ...NOTIFY_TIMES, ...times },
-  });
+  const notifier = new Notifier(
+    { host: "127.0.0.1", port: secondary.socket.address().port },
+    {
+      sources: ["127.0.0.1"],
+      write: (zone, id) => notifyMessage(zone, soaOf(zone, state.serial), id),
+      logger: createLogger("info", (line) => log.push(JSON.parse(line) as Record<string, unknown>)),
+      times: { ...NOTIFY_TIMES, ...times },
+    },
+  );
   let isOpen = true;
   const close = (): void => {
     if (isOpen) notifier.close();
     isOpen = false;
   };
   onTestFinished(close);
-  return Object.assign(state, { secondary, notifier: { ...notifier, close }, log });
+  return Object.assign(state, {
+    secondary,
+    notifier: { changed: notifier.changed.bind(notifier), close },
+    log,
+  });
 }
 
 const soaOf = (name: string, serial: number): Parameters<typeof notifyMessage>[1] => ({

@@ -1,25 +1,21 @@
 import dnsPacket from "dns-packet";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { AnswerCache } from "../../../src/discovery/dns/answers.ts";
-import {
-  createResponder,
-  type Reply,
-  type Responder,
-  type ResponderOptions,
-} from "../../../src/discovery/dns/responder.ts";
+import type { Reply } from "../../../src/discovery/dns/reply.ts";
+import { Responder, type ResponderOptions } from "../../../src/discovery/dns/responder.ts";
 import { longValueOf } from "../make.ts";
 import { FakeDiscovery } from "./fake-discovery.ts";
 import { type QueryShape, query, replyText, setLines } from "./zone-text.ts";
 
 const TOKEN = "11112222333344445555666677778888";
 const ZONE = "discovery.internal";
-const UDP = { transport: "udp" } as const;
-const TCP = { transport: "tcp" } as const;
+const UDP = "udp" as const;
+const TCP = "tcp" as const;
 const SERVERS = `_etcd-server._tcp.${TOKEN}.${ZONE}`;
 
 function setUp(options: Partial<ResponderOptions> = {}): { discovery: FakeDiscovery; responder: Responder } {
   const discovery = new FakeDiscovery();
-  const responder = createResponder({
+  const responder = new Responder({
     zones: [ZONE],
     allowedDomains: ["example.com"],
     clientPort: 2379,
@@ -240,20 +236,13 @@ test("a deep name asks for three domains and no more", async () => {
   expect(discovery.reads).toHaveLength(4);
 });
 
-test("a NOTIFY goes to whoever asked for it, a response to one does not", async () => {
-  const heard: Uint8Array[] = [];
-  const { responder } = setUp({
-    onNotify: (message) => {
-      heard.push(message);
-      return undefined;
-    },
-  });
-  const notify = query({ name: ZONE, type: "SOA", opcode: 4 });
-  expect(await responder.respond(notify, UDP)).toBeUndefined();
+test("a NOTIFY is acknowledged, and a response to one is ignored", async () => {
+  const { responder } = setUp();
+  const reply = await responder.respond(query({ name: ZONE, type: "SOA", opcode: 4 }), UDP);
+  expect((reply?.readUInt16BE(2) ?? 0) & 0xfc0f).toBe(0xa400);
   expect(
     await responder.respond(query({ name: ZONE, type: "SOA", opcode: 4, flags: 0x8000 }), UDP),
   ).toBeUndefined();
-  expect(heard).toEqual([notify]);
 });
 
 test("closing ends the subscription", () => {
@@ -365,7 +354,7 @@ describe("the work for a question is bounded", () => {
 test("memory does not grow with the names asked for", async () => {
   const { responder } = setUp();
   for (let i = 0; i < 100_000; i++) {
-    await responder.respond(query({ name: `n${i}.discovery.internal`, type: "A" }), { transport: "udp" });
+    await responder.respond(query({ name: `n${i}.discovery.internal`, type: "A" }), "udp");
   }
   // 8192 places are for names that do not exist, with some 130 bytes each.
   expect(responder.stats.bytes).toBeLessThan(8192 * 150);

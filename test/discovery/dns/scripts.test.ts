@@ -9,12 +9,8 @@
 import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { expect, test } from "vitest";
-import {
-  createResponder,
-  type Reply,
-  type Responder,
-  type Transport,
-} from "../../../src/discovery/dns/responder.ts";
+import type { Reply } from "../../../src/discovery/dns/reply.ts";
+import { Responder, type Transport } from "../../../src/discovery/dns/responder.ts";
 import { UsageError } from "../../../src/lib/errors.ts";
 import { FakeDiscovery } from "./fake-discovery.ts";
 import { query, replyText, setLines } from "./zone-text.ts";
@@ -74,7 +70,7 @@ class Session {
   #serve(zones: readonly string[], options: Options): string {
     this.#discovery = new FakeDiscovery();
     try {
-      this.#responder = createResponder({
+      this.#responder = new Responder({
         zones,
         allowedDomains: options["allow"] ?? [],
         clientPort: Number(options["client-port"]?.[0] ?? 2379),
@@ -92,8 +88,8 @@ class Session {
   /** Asks twice: the second answer comes from the wire cache and must be the same bytes. */
   async #answer(message: Buffer, plain: readonly string[]): Promise<Reply> {
     const transport: Transport = plain.includes("tcp") ? "tcp" : "udp";
-    const reply = await this.#current.respond(message, { transport });
-    const again = await this.#current.respond(message, { transport });
+    const reply = await this.#current.respond(message, transport);
+    const again = await this.#current.respond(message, transport);
     if (again?.toString("hex") !== reply?.toString("hex")) throw new Error("the kept answer differs");
     return reply;
   }

@@ -2,12 +2,7 @@
 import { once } from "node:events";
 import { type AddressInfo, connect } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
-import {
-  type AnswerStream,
-  createTcpServer,
-  TCP_LIMITS,
-  type TcpServer,
-} from "../../../src/discovery/dns/server-tcp.ts";
+import { type AnswerStream, TCP_LIMITS, TcpServer } from "../../../src/discovery/dns/server-tcp.ts";
 import { silentLogger } from "../../../src/lib/logger.ts";
 import { SlowClientBudget } from "../../../src/lib/slow-client-budget.ts";
 import { stopClock } from "../../support/stop-clock.ts";
@@ -21,7 +16,7 @@ interface Running {
 
 async function serve(answer: AnswerStream, limits: Partial<typeof TCP_LIMITS> = {}): Promise<Running> {
   const errors: unknown[] = [];
-  const tcp = createTcpServer(answer, (error) => errors.push(error), { ...TCP_LIMITS, ...limits });
+  const tcp = new TcpServer(answer, (error) => errors.push(error), { ...TCP_LIMITS, ...limits });
   tcp.server.listen(0, "127.0.0.1");
   await once(tcp.server, "listening");
   onTestFinished(() => tcp.close(0));

@@ -5,13 +5,9 @@ import { createServer } from "node:net";
 import dnsPacket from "dns-packet";
 import * as fc from "fast-check";
 import { describe, expect, onTestFinished, test } from "vitest";
-import {
-  type DnsOptions,
-  type DnsServer,
-  type Endpoint,
-  startDns,
-} from "../../../src/discovery/dns/start.ts";
+import { type DnsOptions, DnsServer } from "../../../src/discovery/dns/start.ts";
 import { EnvironmentError } from "../../../src/lib/errors.ts";
+import type { HostPort } from "../../../src/lib/host-port.ts";
 import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
 import { stopClock } from "../../support/stop-clock.ts";
 import { decode, isTruncated, queryFor, rcodeOf, TcpClient, UdpClient } from "./support/ask.ts";
@@ -39,22 +35,22 @@ function optionsFor(registry: MemoryRegistry, changed: Partial<DnsOptions> = {})
 
 async function start(
   changed: Partial<DnsOptions> = {},
-): Promise<{ registry: MemoryRegistry; dns: DnsServer; at: Endpoint }> {
+): Promise<{ registry: MemoryRegistry; dns: DnsServer; at: HostPort }> {
   const registry = new MemoryRegistry();
   registry.textbook(TOKEN, 3, "example.com");
-  const dns = await startDns(optionsFor(registry, changed));
+  const dns = await DnsServer.start(optionsFor(registry, changed));
   onTestFinished(() => dns.close());
   const at = dns.addresses[0] ?? { host: "", port: 0 };
   return { registry, dns, at };
 }
 
-function udp(at: Endpoint): UdpClient {
+function udp(at: HostPort): UdpClient {
   const client = new UdpClient(at);
   onTestFinished(() => client.close());
   return client;
 }
 
-async function tcp(at: Endpoint): Promise<TcpClient> {
+async function tcp(at: HostPort): Promise<TcpClient> {
   const client = await TcpClient.open(at);
   onTestFinished(() => client.close());
   return client;
@@ -216,29 +212,37 @@ describe("addresses that cannot be listened on", () => {
     });
     const address = other.address();
     const port = typeof address === "object" && address !== null ? address.port : 0;
-    const starting = startDns(optionsFor(new MemoryRegistry(), { listen: [{ host: "127.0.0.1", port }] }));
+    const starting = DnsServer.start(
+      optionsFor(new MemoryRegistry(), { listen: [{ host: "127.0.0.1", port }] }),
+    );
     await expect(starting).rejects.toThrow(`--listen-dns 127.0.0.1:${port} (TCP): the port is in use`);
   });
 
   test("a port in use by another server; the first address is given back", async () => {
     const { at } = await start();
     const registry = new MemoryRegistry();
-    const starting = startDns(optionsFor(registry, { listen: [{ host: "127.0.0.3", port: at.port }, at] }));
+    const starting = DnsServer.start(
+      optionsFor(registry, { listen: [{ host: "127.0.0.3", port: at.port }, at] }),
+    );
     await expect(starting).rejects.toThrow(EnvironmentError);
     expect(registry.listeners).toBe(0);
-    const next = await startDns(optionsFor(registry, { listen: [{ host: "127.0.0.3", port: at.port }] }));
+    const next = await DnsServer.start(
+      optionsFor(registry, { listen: [{ host: "127.0.0.3", port: at.port }] }),
+    );
     await next.close();
   });
 
   test("an address of another machine", async () => {
-    const starting = startDns(optionsFor(new MemoryRegistry(), { listen: [{ host: "192.0.2.1", port: 0 }] }));
+    const starting = DnsServer.start(
+      optionsFor(new MemoryRegistry(), { listen: [{ host: "192.0.2.1", port: 0 }] }),
+    );
     await expect(starting).rejects.toThrow(
       "--listen-dns 192.0.2.1:0 (UDP): this machine does not have that address",
     );
   });
 
   test("a name that nobody knows", async () => {
-    const starting = startDns(
+    const starting = DnsServer.start(
       optionsFor(new MemoryRegistry(), { listen: [{ host: "no-such-host.invalid", port: 0 }] }),
     );
     await expect(starting).rejects.toThrow(
@@ -296,13 +300,13 @@ test("any bytes whatever over TCP: other connections are served", async () => {
 
 test("closing ends everything: sockets, the registry's listeners, and it can start again on the same port", async () => {
   const registry = new MemoryRegistry();
-  const first = await startDns(optionsFor(registry));
+  const first = await DnsServer.start(optionsFor(registry));
   const [at] = first.addresses;
   const idle = await TcpClient.open(at ?? { host: "", port: 0 });
   await first.close();
   expect(await idle.next()).toBeUndefined();
   expect(registry.listeners).toBe(0);
-  const again = await startDns(optionsFor(registry, { listen: first.addresses }));
+  const again = await DnsServer.start(optionsFor(registry, { listen: first.addresses }));
   expect(again.addresses).toEqual(first.addresses);
   await again.close();
   idle.close();

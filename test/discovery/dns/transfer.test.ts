@@ -1,9 +1,8 @@
 /** AXFR and IXFR: who gets them, what is in them, and that they are one moment (RFC 5936, RFC 1995). */
 import dnsPacket, { type Answer } from "dns-packet";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { createResponder } from "../../../src/discovery/dns/responder.ts";
-import { snapshotting } from "../../../src/discovery/dns/snapshot.ts";
-import { createTransfers, type Transfers } from "../../../src/discovery/dns/transfer.ts";
+import { Responder } from "../../../src/discovery/dns/responder.ts";
+import { ZoneTransfers } from "../../../src/discovery/dns/transfer.ts";
 import { createLogger } from "../../../src/lib/logger.ts";
 import { createNetworks } from "../../../src/lib/networks.ts";
 import { decode, queryFor, rcodeOf } from "./support/ask.ts";
@@ -14,28 +13,28 @@ const SECONDARY = "192.0.2.53";
 
 interface Primary {
   readonly registry: MemoryRegistry;
-  readonly transfers: Transfers;
+  readonly transfers: ZoneTransfers;
   readonly log: readonly Record<string, unknown>[];
 }
 
 function primary(registry = new MemoryRegistry()): Primary {
   const log: Record<string, unknown>[] = [];
-  const responder = createResponder({
+  const responder = new Responder({
     zones: ["discovery.internal"],
     allowedDomains: ["example.com"],
     clientPort: 2379,
     nameServers: [],
     nameServerAddresses: [],
-    discovery: snapshotting(registry),
+    discovery: registry,
   });
   onTestFinished(() => responder.close());
   const logger = createLogger("info", (line) => log.push(JSON.parse(line) as Record<string, unknown>));
-  const transfers = createTransfers({ responder, allowed: createNetworks([SECONDARY]), logger });
+  const transfers = new ZoneTransfers({ responder, allowed: createNetworks([SECONDARY]), logger });
   return { registry, transfers, log };
 }
 
 /** All messages of an answer that must be a transfer. */
-async function messagesOf(answer: ReturnType<Transfers["answer"]>): Promise<Buffer[]> {
+async function messagesOf(answer: ReturnType<ZoneTransfers["answer"]>): Promise<Buffer[]> {
   if (answer === undefined || answer instanceof Uint8Array) throw new Error("this is not a transfer");
   const messages: Buffer[] = [];
   for await (const message of answer) messages.push(Buffer.from(message));
@@ -43,7 +42,7 @@ async function messagesOf(answer: ReturnType<Transfers["answer"]>): Promise<Buff
 }
 
 /** One message that is not a transfer. */
-function messageOf(answer: ReturnType<Transfers["answer"]>): Buffer {
+function messageOf(answer: ReturnType<ZoneTransfers["answer"]>): Buffer {
   if (!(answer instanceof Uint8Array)) throw new Error("this is not one message");
   return Buffer.from(answer);
 }

@@ -1,12 +1,8 @@
 /** Several threads answer UDP as one: nobody can tell, least of all by a stale answer. */
 import { expect, onTestFinished, test } from "vitest";
-import {
-  type DnsOptions,
-  type DnsServer,
-  type Endpoint,
-  startDns,
-} from "../../../src/discovery/dns/start.ts";
+import { type DnsOptions, DnsServer } from "../../../src/discovery/dns/start.ts";
 import { EnvironmentError } from "../../../src/lib/errors.ts";
+import type { HostPort } from "../../../src/lib/host-port.ts";
 import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
 import { decode, isTruncated, queryFor, rcodeOf, TcpClient, UdpClient } from "./support/ask.ts";
 import { MemoryRegistry } from "./support/memory-registry.ts";
@@ -36,14 +32,14 @@ function optionsFor(registry: MemoryRegistry, changed: Partial<DnsOptions> = {})
 interface Running {
   readonly registry: MemoryRegistry;
   readonly dns: DnsServer;
-  readonly at: Endpoint;
+  readonly at: HostPort;
   readonly clients: readonly UdpClient[];
 }
 
 async function start(changed: Partial<DnsOptions> = {}): Promise<Running> {
   const registry = new MemoryRegistry();
   registry.textbook(TOKEN, 3, "example.com");
-  const dns = await startDns(optionsFor(registry, changed));
+  const dns = await DnsServer.start(optionsFor(registry, changed));
   onTestFinished(() => dns.close());
   const at = dns.addresses[0] ?? { host: "", port: 0 };
   const clients = Array.from({ length: CLIENTS }, () => new UdpClient(at));
@@ -114,19 +110,19 @@ test("a client network has one rate, whichever thread it reaches", async () => {
 
 test("a port in use is found out, though threads share theirs", async () => {
   const { at } = await start();
-  const second = startDns(optionsFor(new MemoryRegistry(), { listen: [at] }));
+  const second = DnsServer.start(optionsFor(new MemoryRegistry(), { listen: [at] }));
   await expect(second).rejects.toThrow(`--listen-dns 127.0.0.1:${at.port} (UDP): the port is in use`);
 });
 
 test("closing ends the threads: the port is free again, and so is the registry", async () => {
   const registry = new MemoryRegistry();
-  const first = await startDns(optionsFor(registry));
+  const first = await DnsServer.start(optionsFor(registry));
   const at = first.addresses[0] ?? { host: "", port: 0 };
   const idle = await TcpClient.open(at);
   await first.close();
   expect(await idle.next()).toBeUndefined();
   idle.close();
   expect(registry.listeners).toBe(0);
-  const alone = await startDns(optionsFor(registry, { listen: [at], udpThreads: 0 }));
+  const alone = await DnsServer.start(optionsFor(registry, { listen: [at], udpThreads: 0 }));
   await alone.close();
 });

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { MemberId, Token } from "../../../src/discovery/cluster.ts";
 import { memberIdOf } from "../../../src/discovery/member-id.ts";
+import { trackWatches, type Watches } from "../../../src/discovery/v3/watch-stream.ts";
 import type { KeyValue } from "../../../src/wire/proto/gen/kv.ts";
 import {
   newWatchCreateRequest,
@@ -416,7 +417,7 @@ describe("a watch", () => {
   });
 
   test("too many: the oldest ends as if the service had stopped", () => {
-    const watches = new Watches({ onChange: () => () => {} }, 2);
+    const watches = trackWatches({ onChange: () => () => {} }, 2);
     const ended: string[] = [];
     const watch = (name: string): Parameters<Watches["add"]>[0] => {
       const self: Parameters<Watches["add"]>[0] = {

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import dnsPacket, { type DecodedPacket, type RecordType } from "dns-packet";
 
-export interface Endpoint {
+export interface HostPort {
   readonly host: string;
   readonly port: number;
 }
@@ -31,12 +31,12 @@ export const isTruncated = (message: Buffer): boolean => (message.readUInt16BE(2
 
 /** Sends datagrams from one socket, and gives the answers in the order in which they come. */
 export class UdpClient {
-  readonly #to: Endpoint;
+  readonly #to: HostPort;
   readonly #socket: UdpSocket;
   readonly #answers: Buffer[] = [];
   readonly #wake = new Set<() => void>();
 
-  constructor(to: Endpoint) {
+  constructor(to: HostPort) {
     this.#to = to;
     this.#socket = createSocket(to.host.includes(":") ? "udp6" : "udp4");
     this.#socket.on("message", (answer) => {
@@ -108,7 +108,7 @@ export class TcpClient {
     });
   }
 
-  static async open(to: Endpoint): Promise<TcpClient> {
+  static async open(to: HostPort): Promise<TcpClient> {
     const socket = connect({ host: to.host, port: to.port, allowHalfOpen: true, noDelay: true });
     const client = new TcpClient(socket);
     await once(socket, "connect");

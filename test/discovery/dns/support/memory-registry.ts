@@ -55,7 +55,7 @@ export class MemoryRegistry implements ClusterSource {
     const before = this.#clusters.get(token as Token);
     this.index++;
     this.#clusters.delete(token as Token);
-    for (const listener of this.#listeners) listener({ token: before.token, before, after: undefined });
+    for (const listener of this.#listeners) listener({ token: token as Token, before, after: undefined });
   }
 
   /** A complete cluster at 10.0.1.10, .11 … named infra0, infra1 …, as etcd's documents have it. */
