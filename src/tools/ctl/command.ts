@@ -15,7 +15,7 @@ export interface Command<S, F extends FlagTable = FlagTable> {
     args: readonly string[],
     flags: FlagValues<F>,
     /** The arguments after `--`, or undefined if there is no `--`. */
-    behind: readonly string[] | undefined,
+    afterDashes: readonly string[] | undefined,
   ) => Promise<void>;
 }
 
@@ -51,7 +51,7 @@ export type Commands<S> = Readonly<Record<string, CommandEntry<S> | CommandGroup
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** All commands for one API. */
-export interface CommandSet<S> {
+export interface CommandTable<S> {
   /** The global flags. Each has an environment variable: `--write-out` is `ETCDCTL_WRITE_OUT`. */
   readonly flags: FlagTable;
   /** Known environment variables that belong to no flag. */
@@ -66,10 +66,10 @@ export interface CommandSet<S> {
   /** The exit code for an unknown command. */
   readonly unknownCommandCode: number;
   /** Describes a failed call and suggests a fix. Returns undefined for any other error. */
-  readonly explain: (session: S, error: unknown) => Promise<Explained | undefined>;
+  readonly explain: (session: S, error: unknown) => Promise<Explanation | undefined>;
 }
 
-export interface Explained {
+export interface Explanation {
   /** The message in etcdctl's wording. */
   readonly message: string;
   readonly hint?: string | undefined;

@@ -4,7 +4,7 @@ import { proxyFor } from "../../wire/net/proxy-for.ts";
 import type { ClientTls } from "../../wire/pki/tls.ts";
 import type { Environment } from "./command.ts";
 
-const PATIENCE_MS = 1000;
+const PROBE_TIMEOUT_MS = 1000;
 
 export interface DiagnoseOptions {
   readonly tls: ClientTls;
@@ -34,7 +34,7 @@ export async function diagnose(
   const proxy = proxyFor(host, Number(port), environment);
   if (port !== "" && proxy !== undefined)
     return `${target} is asked through the proxy ${proxy.host} (HTTPS_PROXY): does it let you through? NO_PROXY=HOST leaves it out`;
-  const found = await probeConnection(url, tls, PATIENCE_MS);
+  const found = await probeConnection(url, tls, PROBE_TIMEOUT_MS);
   switch (found.type) {
     case "refused":
       return scheme.startsWith("unix")
@@ -60,14 +60,14 @@ export async function diagnose(
         return /UNABLE_TO|SELF_SIGNED/.test(refusal)
           ? `the certificate of ${target} is of an unknown authority: ${flags.authority} names it`
           : `the certificate of ${target} is refused here: ${refusal}`;
-      return isSecure ? undefined : sayOfPlain(target, found.answer);
+      return isSecure ? undefined : hintForPlaintext(target, found.answer);
     }
     default:
       return found satisfies never;
   }
 }
 
-function sayOfPlain(target: string, answer: string): string | undefined {
+function hintForPlaintext(target: string, answer: string): string | undefined {
   if (isPeerPortResponse(answer))
     return `${target} is where members reach each other: clients have another port, mostly 2379`;
   return /^HTTP\/1\.\d /.test(answer) ? undefined : `${target} is no etcd`;

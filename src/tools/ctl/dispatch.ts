@@ -5,11 +5,11 @@ import { valuesOf, withVariables } from "../../lib/flags/parse.ts";
 import { unknownVariables, unknownVariableWarning } from "../../lib/flags/unknown-variables.ts";
 import { quoted } from "../../lib/go-quote.ts";
 import { suggestion } from "../../lib/suggestion.ts";
-import type { CommandGroup, CommandSet, Environment, Explained } from "./command.ts";
+import type { CommandGroup, CommandTable, Environment, Explanation } from "./command.ts";
 import { ETCDCTL_DIALECT, FlagError, readFlags } from "./etcdctl-dialect.ts";
-import { CallFailure, ExitCode, Failure, type Meaning } from "./exit.ts";
+import { CallFailure, ExitCode, Failure, type FailureStyle } from "./exit.ts";
 import { findCommand } from "./find-command.ts";
-import { endWithOutput, write } from "./output.ts";
+import { exitOnOutputError, write } from "./output.ts";
 import { systemErrorText } from "./system-error.ts";
 
 const PREFIX = ETCDCTL_DIALECT.variablePrefix;
@@ -20,48 +20,48 @@ const COMPLETE = "__complete";
 
 /** @returns the exit code. */
 export async function dispatch<S>(
-  set: CommandSet<S>,
+  table: CommandTable<S>,
   argv: readonly string[],
   environment: Environment,
 ): Promise<number> {
-  endWithOutput();
-  const root: CommandGroup<S> = { summary: "operate a cluster, as with etcdctl", commands: set.commands };
+  exitOnOutputError();
+  const root: CommandGroup<S> = { summary: "operate a cluster, as with etcdctl", commands: table.commands };
   if (argv[0] === COMPLETE) {
     const { candidates } = await import("./complete.ts");
-    for (const [word, description] of await candidates(root, set.flags, argv.slice(1)))
+    for (const [word, description] of await candidates(root, table.flags, argv.slice(1)))
       write(`${word}\t${description}\n`);
     return 0;
   }
   const isHelp = argv[0] === "help";
   const line = isHelp ? argv.slice(1) : VERSION_FLAGS.includes(argv[0] ?? "") ? ["version"] : argv;
-  const { words, entry, rest, unknown } = findCommand(root, set.flags, line);
+  const { words, entry, rest, unknown } = findCommand(root, table.flags, line);
   const name = [NAME, ...words].join(" ");
-  const { prefix } = set;
+  const { prefix } = table;
   if ("commands" in entry) {
     if (unknown !== undefined) {
       const near = suggestion("", unknown, Object.keys(entry.commands));
-      return fail(prefix, set.unknownCommandCode, {
+      return fail(prefix, table.unknownCommandCode, {
         message: `unknown command ${quoted(unknown)} for ${quoted(name)}`,
         hint: `${near.slice(2)} Run '${name} --help' for usage.`.trim(),
       });
     }
     const { groupHelp } = await import("./help.ts");
-    write(groupHelp(name, entry, set.flags));
+    write(groupHelp(name, entry, table.flags));
     return 0;
   }
   const command = await entry.load();
   try {
-    const flags = { ...set.flags, ...command.flags };
+    const flags = { ...table.flags, ...command.flags };
     const read = readFlags(flags, rest);
     if (read.isHelp || isHelp) {
       const { commandHelp } = await import("./help.ts");
-      write(commandHelp(name, entry.summary, command, set.flags));
+      write(commandHelp(name, entry.summary, command, table.flags));
       return 0;
     }
-    const given = withVariables(set.flags, read.given, environment, ETCDCTL_DIALECT);
-    warnOfUnknown(set, environment);
-    const session = set.open(given, environment);
-    return await runIn(set, session, () =>
+    const given = withVariables(table.flags, read.given, environment, ETCDCTL_DIALECT);
+    warnOfUnknown(table, environment);
+    const session = table.open(given, environment);
+    return await runIn(table, session, () =>
       command.run(session, read.args, valuesOf(command.flags, given), read.afterDashes),
     );
   } catch (error) {
@@ -71,38 +71,38 @@ export async function dispatch<S>(
   }
 }
 
-async function runIn<S>(set: CommandSet<S>, session: S, run: () => Promise<void>): Promise<number> {
+async function runIn<S>(table: CommandTable<S>, session: S, run: () => Promise<void>): Promise<number> {
   try {
     await run();
     return 0;
   } catch (error) {
-    const { cause, meaning }: { readonly cause?: unknown; readonly meaning: Meaning } =
-      error instanceof CallFailure ? error : { cause: error, meaning: { exitCode: ExitCode.error } };
-    if (cause instanceof Failure) return fail(set.prefix, cause.exitCode, cause);
-    const explained = (await set.explain(session, cause)) ?? explainSystemError(cause);
-    if (explained === undefined) throw error;
-    const message = meaning.message?.(explained.message, cause) ?? explained.message;
-    return fail(set.prefix, meaning.exitCode, { ...explained, message });
+    const { cause, style }: { readonly cause?: unknown; readonly style: FailureStyle } =
+      error instanceof CallFailure ? error : { cause: error, style: { exitCode: ExitCode.error } };
+    if (cause instanceof Failure) return fail(table.prefix, cause.exitCode, cause);
+    const explanation = (await table.explain(session, cause)) ?? explainSystemError(cause);
+    if (explanation === undefined) throw error;
+    const message = style.message?.(explanation.message, cause) ?? explanation.message;
+    return fail(table.prefix, style.exitCode, { ...explanation, message });
   } finally {
-    set.close(session);
+    table.close(session);
   }
 }
 
 /** Describes errors such as a full disk or a domain without records. Node marks system errors with `syscall`. */
-function explainSystemError(error: unknown): Explained | undefined {
+function explainSystemError(error: unknown): Explanation | undefined {
   if (error instanceof EnvironmentError || error instanceof RefusedError) return { message: error.message };
   return error instanceof Error && "syscall" in error ? { message: systemErrorText(error) } : undefined;
 }
 
 /** A misspelled flag is rejected, but a misspelled variable would otherwise be ignored silently. */
-function warnOfUnknown<S>({ flags, variables }: CommandSet<S>, environment: Environment): void {
+function warnOfUnknown<S>({ flags, variables }: CommandTable<S>, environment: Environment): void {
   for (const name of unknownVariables(environment, [{ flags }], PREFIX))
     if (!variables.includes(name))
       process.stderr.write(`warning: ${unknownVariableWarning(name, [{ flags }], PREFIX)}\n`);
 }
 
 /** An empty message means that the command has already printed the error. */
-function fail(prefix: string, exitCode: number, { message, hint = "" }: Explained): number {
+function fail(prefix: string, exitCode: number, { message, hint = "" }: Explanation): number {
   const line = message === "" ? "" : `${prefix}${message}\n`;
   process.stderr.write(`${line}${hint === "" ? "" : `hint: ${hint}\n`}`);
   return exitCode;

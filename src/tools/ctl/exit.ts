@@ -40,13 +40,13 @@ export function refuse(message: string, hint?: string): never {
 }
 
 /** Returns the command's single argument. @throws Failure with exit code 128. */
-export function only(args: readonly string[], otherwise: string): string {
+export function singleArgument(args: readonly string[], message: string, hint?: string): string {
   const [first] = args;
-  return first === undefined || args.length > 1 ? refuse(otherwise) : first;
+  return first === undefined || args.length > 1 ? refuse(message, hint) : first;
 }
 
 /** The way a command reports a failed call. */
-export interface Meaning {
+export interface FailureStyle {
   readonly exitCode: number;
   /** Wraps the error's text, which is printed unchanged by default. */
   readonly message?: (why: string, error: unknown) => string;
@@ -54,20 +54,20 @@ export interface Meaning {
 
 /** Wraps the error of a failed call, which becomes its `cause`. */
 export class CallFailure extends Error {
-  readonly meaning: Meaning;
+  readonly style: FailureStyle;
 
-  constructor(meaning: Meaning, cause: unknown) {
+  constructor(style: FailureStyle, cause: unknown) {
     super("a call has failed", { cause });
     this.name = "CallFailure";
-    this.meaning = meaning;
+    this.style = style;
   }
 }
 
 /** @throws CallFailure */
-export async function failingWith<T>(meaning: Meaning, call: Promise<T>): Promise<T> {
+export async function failingWith<T>(style: FailureStyle, call: Promise<T>): Promise<T> {
   try {
     return await call;
   } catch (error) {
-    throw new CallFailure(meaning, error);
+    throw new CallFailure(style, error);
   }
 }

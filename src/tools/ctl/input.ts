@@ -37,7 +37,7 @@ export function nextLine(): Promise<string> {
 }
 
 /** Prompts without echo. Without a terminal, reads a line of standard input. @throws Failure */
-export async function askSecret(prompt: string): Promise<string> {
+export async function promptPassword(prompt: string): Promise<string> {
   if (!process.stdin.isTTY) return nextLine();
   process.stderr.write(prompt);
   const { createInterface } = await import("node:readline");
@@ -55,7 +55,7 @@ export async function askSecret(prompt: string): Promise<string> {
 }
 
 /** Returns a function that prompts on its first call and remembers the password. */
-export function secretAskedOnce(prompt: string): () => Promise<string> {
+export function promptPasswordOnce(prompt: string): () => Promise<string> {
   let password: Promise<string> | undefined;
-  return () => (password ??= askSecret(prompt));
+  return () => (password ??= promptPassword(prompt));
 }

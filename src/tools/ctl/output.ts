@@ -6,7 +6,7 @@ import { ExitCode } from "./exit.ts";
 const PIPE_CODE = 128 + 13;
 
 /** Ends the process when standard output becomes unwritable. */
-export function endWithOutput(): void {
+export function exitOnOutputError(): void {
   process.stdout.once("error", (error: NodeJS.ErrnoException) => {
     // The reader has closed the pipe, as `| head` does.
     if (error.code === "EPIPE") process.exit(PIPE_CODE);

@@ -11,7 +11,7 @@ export function progress(text: string): ProgressLine {
 }
 
 /** Shows the line until the work is done. */
-export async function telling<T>(text: string, work: Promise<T>): Promise<T> {
+export async function withProgress<T>(text: string, work: Promise<T>): Promise<T> {
   const line = progress(text);
   try {
     return await work;

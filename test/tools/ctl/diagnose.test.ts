@@ -1,4 +1,4 @@
-/** What people are told who ask at the wrong place, or in the wrong way. */
+/** The hints for a wrong address, port or protocol. */
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
@@ -11,7 +11,7 @@ import { HAS_OPENSSL, makeAuthority } from "../../support/certificates.ts";
 const NO_FILES: TlsFlags = { cert: "", key: "", cacert: "", insecureSkipTlsVerify: false, serverName: "" };
 const FLAGS = { authority: "--cacert=FILE", certificate: "--cert=FILE --key=FILE" };
 
-/** @returns what is said about it, with HERE for its address. */
+/** @returns the hint, with HERE instead of the server's address. */
 async function told(
   scheme: string,
   server: Server,
@@ -81,7 +81,7 @@ test.skipIf(!HAS_OPENSSL)("what TLS can have against us", async () => {
   expect(await told("https", answering("HTTP/1.1 400 Bad Request\r\n\r\n"), { cacert })).toBe(
     "HERE speaks no TLS: --endpoints=http://HERE, without --cacert=FILE and --cert=FILE --key=FILE",
   );
-  // As etcd's port for clients: whatever is neither HTTP nor expected is cut off without a word.
+  // Like etcd's client port, this server silently closes connections with an unknown protocol.
   const curt = createServer((socket) =>
     socket.once("data", (bytes) => {
       if (bytes[0] === 0x16) socket.destroy();

@@ -19,11 +19,11 @@ test.each([
   ["--endpoints x get a", "get", "--endpoints x a"],
   ["--endpoints=x --hex get a", "get", "--endpoints=x --hex a"],
   ["-w json member --hex list b", "member list", "-w json --hex b"],
-  // A command's own flags may stand ahead of it, too.
+  // A command's own flags may also precede it.
   ["--data-dir x get a", "get", "--data-dir x a"],
   ["member --learner add a", "member add", "--learner a"],
   ["--prefix --rev 5 get a", "get", "--prefix --rev 5 a"],
-  // As far as it is clear which one is meant.
+  // Unambiguous prefixes are accepted.
   ["g a", "get", "a"],
   ["mem l", "member list", ""],
 ])("%s is %s with %s", (line, words, rest) => {

@@ -1,5 +1,5 @@
 /** `/v2/auth`. Source: etcd `client/auth_user.go@v3.4.23`, `client/auth_role.go`. */
-import type { Client, Limits, Request } from "./client.ts";
+import type { RequestLimits, V2Client, V2Request } from "./client.ts";
 import { parseBody, RequestError } from "./failures.ts";
 
 export interface Permissions {
@@ -17,27 +17,27 @@ export interface User {
   readonly roles?: readonly (string | Role)[] | null;
 }
 
-const DONE: readonly number[] = [200, 201];
+const SUCCESS_STATUSES: readonly number[] = [200, 201];
 
 /**
  * @param path `users/NAME`, `roles`, `enable`
  * @throws RequestError with the member's message.
  */
-export async function askAuth(
-  client: Client,
-  limits: Limits,
-  method: Request["method"],
+export async function requestAuth(
+  client: V2Client,
+  limits: RequestLimits,
+  method: V2Request["method"],
   path: string,
   value?: object,
 ): Promise<unknown> {
-  const request: Request = {
+  const request: V2Request = {
     method,
     path: `/v2/auth/${path}`,
     ...(value && { body: { type: "json", value } }),
   };
-  const { status, body } = await client.ask(request, limits);
-  const answer = body === "" ? undefined : parseBody(body);
-  if (DONE.includes(status)) return answer;
-  const { message = `unexpected status code ${status}` } = (answer ?? {}) as { readonly message?: string };
+  const { status, body } = await client.send(request, limits);
+  const response = body === "" ? undefined : parseBody(body);
+  if (SUCCESS_STATUSES.includes(status)) return response;
+  const { message = `unexpected status code ${status}` } = (response ?? {}) as { readonly message?: string };
   throw new RequestError(message);
 }

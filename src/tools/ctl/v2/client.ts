@@ -1,26 +1,26 @@
 /**
- * The v2 API of a cluster: a request goes to one endpoint after the other until one answers, but for those that could be
- * done twice. Source: etcd `client/client.go@v3.4.23`.
+ * A client for the v2 API. It tries the endpoints in turn until one responds, unless a request must not be repeated.
+ * Source: etcd `client/client.go@v3.4.23`.
  */
 
 import { quoted } from "../../../lib/go-quote.ts";
 import { type HttpClient, UnreachableError } from "../../../wire/net/http-client.ts";
 import { ZonedUrl } from "../../../wire/net/zoned-url.ts";
+import type { Credentials } from "../credentials.ts";
 import { ClusterError, DeadlineError, NetworkError } from "./failures.ts";
 import { networkErrorOf } from "./network-error.ts";
 
-export interface ClientOptions {
-  /** URLs. */
+export interface V2ClientOptions {
   readonly endpoints: readonly string[];
   readonly http: HttpClient;
-  readonly user: { readonly name: string; readonly password: string } | undefined;
-  /** Of one endpoint, until its answer begins; 0: as long as it takes. */
+  readonly user: Credentials | undefined;
+  /** The time limit for each endpoint's response headers. 0 means no limit. */
   readonly timeoutMs: number;
-  /** Told of each request, as a command line of curl. */
+  /** Receives each request as a curl command line. */
   readonly onRequest: (commandLine: string) => void;
 }
 
-export interface Request {
+export interface V2Request {
   readonly method: "GET" | "PUT" | "POST" | "DELETE";
   readonly path: string;
   readonly query?: Query;
@@ -29,32 +29,31 @@ export interface Request {
     | { readonly type: "json"; readonly value: object };
 }
 
-/** Those that are undefined are left out. */
+/** Undefined values are omitted. */
 export type Query = Readonly<Record<string, string | Uint8Array | number | boolean | undefined>>;
 
-export interface Limits {
-  /** When nobody waits for the answer any more. */
+export interface RequestLimits {
   readonly signal: AbortSignal;
-  /** The answer may take as long as it wants to begin. */
+  /** Disables the header timeout, for long polls. */
   readonly isWait?: boolean;
-  /** One endpoint is asked, and no other. */
+  /** Disables failover to other endpoints. */
   readonly isOnce?: boolean;
 }
 
-export interface Answer {
+export interface V2Response {
   readonly status: number;
-  /** Of the v2 tree: `X-Etcd-Index`. */
+  /** The store's current index, from `X-Etcd-Index`. */
   readonly index: number;
   readonly body: string;
 }
 
-export class Client {
-  readonly #options: ClientOptions;
+export class V2Client {
+  readonly #options: V2ClientOptions;
   #endpoints: readonly string[];
-  /** The endpoint that is asked first: it has answered. */
+  /** The index of the endpoint to try first. */
   #pinned = 0;
 
-  constructor(options: ClientOptions) {
+  constructor(options: V2ClientOptions) {
     this.#options = options;
     this.#endpoints = options.endpoints;
   }
@@ -68,31 +67,35 @@ export class Client {
     this.#pinned = 0;
   }
 
-  /** @throws ClusterError, DeadlineError; where only one is asked, NetworkError. */
-  async ask(request: Request, limits: Limits): Promise<Answer> {
+  /** @throws ClusterError, DeadlineError, or with `isOnce` NetworkError. */
+  async send(request: V2Request, limits: RequestLimits): Promise<V2Response> {
     const errors: Error[] = [];
     const { length } = this.#endpoints;
     for (let tries = 0; tries < length; tries++) {
       const at = this.#pinned;
       const endpoint = this.#endpoints[at] ?? "";
-      const answer = await this.#askOne(endpoint, request, limits);
-      if (!(answer instanceof Error)) return answer;
+      const response = await this.#tryEndpoint(endpoint, request, limits);
+      if (!(response instanceof Error)) return response;
       this.#pinned = (at + 1) % length;
-      if (limits.isOnce === true) throw answer;
-      errors.push(answer);
+      if (limits.isOnce === true) throw response;
+      errors.push(response);
     }
     throw new ClusterError(errors);
   }
 
-  /** @returns why another endpoint is to be asked, if so. @throws DeadlineError */
-  async #askOne(endpoint: string, request: Request, limits: Limits): Promise<Answer | Error> {
+  /** @returns an Error if the next endpoint should be tried. @throws DeadlineError */
+  async #tryEndpoint(
+    endpoint: string,
+    request: V2Request,
+    limits: RequestLimits,
+  ): Promise<V2Response | Error> {
     try {
-      const answer = await this.askAt(endpoint, request, limits);
-      if (answer.status < 500) return answer;
+      const response = await this.sendTo(endpoint, request, limits);
+      if (response.status < 500) return response;
       return new Error(
-        answer.status === 500 || answer.status === 503
+        response.status === 500 || response.status === 503
           ? `client: etcd member ${endpoint} has no leader`
-          : `client: etcd member ${endpoint} returns server error [${STATUS_TEXTS[answer.status] ?? ""}]`,
+          : `client: etcd member ${endpoint} returns server error [${STATUS_TEXTS[response.status] ?? ""}]`,
       );
     } catch (error) {
       if (error instanceof NetworkError) return error;
@@ -100,14 +103,18 @@ export class Client {
     }
   }
 
-  /** One endpoint, whatever it answers. @throws NetworkError, DeadlineError */
-  async askAt(endpoint: string, request: Request, { signal, isWait = false }: Limits): Promise<Answer> {
+  /** Sends to one endpoint and accepts any status. @throws NetworkError, DeadlineError */
+  async sendTo(
+    endpoint: string,
+    request: V2Request,
+    { signal, isWait = false }: RequestLimits,
+  ): Promise<V2Response> {
     const { http, timeoutMs, user, onRequest } = this.#options;
     const url = urlOf(endpoint, request);
     const body = bodyOf(request);
     onRequest(`curl -X ${request.method} ${url}${body === undefined ? "" : ` -d ${quoted(body.text)}`}`);
     try {
-      const answer = await http.request(new ZonedUrl(url), {
+      const response = await http.request(new ZonedUrl(url), {
         method: request.method,
         signal,
         timeoutMs: isWait || timeoutMs <= 0 ? undefined : timeoutMs,
@@ -122,9 +129,9 @@ export class Client {
         body: body?.text,
       });
       return {
-        status: answer.status,
-        index: Number(answer.headers["x-etcd-index"] ?? 0),
-        body: answer.body,
+        status: response.status,
+        index: Number(response.headers["x-etcd-index"] ?? 0),
+        body: response.body,
       };
     } catch (error) {
       if (signal.aborted) throw new DeadlineError();
@@ -136,21 +143,21 @@ export class Client {
   }
 }
 
-/** Of those that a proxy answers with. */
+/** The server errors that a proxy responds with. */
 const STATUS_TEXTS: Readonly<Record<number, string>> = {
   501: "Not Implemented",
   502: "Bad Gateway",
   504: "Gateway Timeout",
 };
 
-function urlOf(endpoint: string, { path, query = {} }: Request): string {
+function urlOf(endpoint: string, { path, query = {} }: V2Request): string {
   const base = endpoint.replace(/\/+$/, "");
   const escaped = encodeURI(path).replaceAll(/[?#!'()*]/g, escapeCharacter);
   const search = encodeForm(query);
   return `${base}${escaped}${search === "" ? "" : `?${search}`}`;
 }
 
-function bodyOf({ body }: Request): { readonly type: string; readonly text: string } | undefined {
+function bodyOf({ body }: V2Request): { readonly type: string; readonly text: string } | undefined {
   if (body === undefined) return undefined;
   return body.type === "json"
     ? { type: "application/json", text: JSON.stringify(body.value) }
@@ -160,8 +167,8 @@ function bodyOf({ body }: Request): { readonly type: string; readonly text: stri
 const escapeCharacter = (character: string): string =>
   `%${character.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`;
 
-/** In the order of the names, as Go writes it; bytes that are no UTF-8 stay as they are. */
-export function encodeForm(fields: Query): string {
+/** Sorts the fields by name, as Go does, and preserves bytes that are not UTF-8. */
+function encodeForm(fields: Query): string {
   return Object.entries(fields)
     .filter(([, value]) => value !== undefined)
     .toSorted(([a], [b]) => (a < b ? -1 : 1))

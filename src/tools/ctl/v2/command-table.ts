@@ -3,9 +3,9 @@
 import { boolean, text, withShort } from "../../../lib/flags/flags.ts";
 import { goDuration, goList } from "../../../lib/flags/go-values.ts";
 import { valuesOf } from "../../../lib/flags/parse.ts";
-import type { CommandSet } from "../command.ts";
+import type { CommandTable } from "../command.ts";
 import { COMMANDS } from "./commands.ts";
-import { Session } from "./session.ts";
+import { V2Session } from "./session.ts";
 
 const FLAGS = {
   debug: boolean("print each request as a command line of curl"),
@@ -13,7 +13,7 @@ const FLAGS = {
   output: withShort("o", text("how answers are printed: simple, extended, json", "simple")),
   "discovery-srv": withShort("D", text("domain whose SRV records name the members")),
   "discovery-srv-name": text("suffix of the service's name in those records"),
-  "insecure-discovery": boolean("take members without TLS, too, from SRV records"),
+  "insecure-discovery": boolean("also accept members without TLS from SRV records"),
   endpoints: goList("URLs of members; without it http://127.0.0.1:2379 and http://127.0.0.1:4001"),
   endpoint: goList("an old name of --endpoints"),
   peers: withShort("C", goList("an old name of --endpoints")),
@@ -26,11 +26,11 @@ const FLAGS = {
 };
 
 /** Source: etcd `etcdctl/ctlv2/ctl.go@v3.4.23`; github.com/urfave/cli for unknown commands. */
-export const V2: CommandSet<Session> = {
+export const V2: CommandTable<V2Session> = {
   flags: FLAGS,
   variables: [],
   commands: COMMANDS,
-  open: (given, environment) => new Session(valuesOf(FLAGS, given), environment),
+  open: (given, environment) => new V2Session(valuesOf(FLAGS, given), environment),
   close: (session) => session.close(),
   prefix: "",
   unknownCommandCode: 3,

@@ -1,7 +1,7 @@
 /** All commands for the v2 API. */
 import { type Commands, from } from "../command.ts";
 import { COMPLETION } from "../completion-group.ts";
-import type { Session } from "./session.ts";
+import type { V2Session } from "./session.ts";
 
 const auth = async () => import("./commands/auth.ts");
 const clusterHealth = async () => import("./commands/cluster-health.ts");
@@ -13,7 +13,7 @@ const user = async () => import("./commands/user.ts");
 const watch = async () => import("./commands/watch.ts");
 const write = async () => import("./commands/write.ts");
 
-export const COMMANDS: Commands<Session> = {
+export const COMMANDS: Commands<V2Session> = {
   get: from(read, "get", "print the value of a key"),
   ls: from(read, "ls", "list a directory"),
   set: from(write, "set", "store a value under a key"),

@@ -1,29 +1,31 @@
-/** The cluster that flags name. Source: etcd `etcdctl/ctlv2/command/util.go@v3.4.23`, `client/client.go` (Sync). */
+/** Creates a client from flags. Source: etcd `etcdctl/ctlv2/command/util.go@v3.4.23`, `client/client.go` (Sync). */
 
 import { HttpClient } from "../../../wire/net/http-client.ts";
 import { ConnectionPool } from "../../../wire/net/http-request.ts";
 import { proxyFor } from "../../../wire/net/proxy-for.ts";
 import { ZonedUrl } from "../../../wire/net/zoned-url.ts";
 import type { ClientTls } from "../../../wire/pki/tls.ts";
-import { ExitCode, Failure, failingWith } from "../exit.ts";
+import type { Environment } from "../command.ts";
+import { readCredentials } from "../credentials.ts";
+import { CallFailure, ExitCode, Failure } from "../exit.ts";
+import { promptPassword } from "../input.ts";
 import { srvEndpoints } from "../srv-endpoints.ts";
 import { openTls } from "../tls.ts";
-import { Client } from "./client.ts";
+import { type RequestLimits, V2Client } from "./client.ts";
 import { BAD_CONNECTION, isConnectionError, RequestError, SERVER_ERROR } from "./failures.ts";
+import type { GlobalValues } from "./global-values.ts";
 import { listMembers } from "./members.ts";
-import { splitUser } from "./password.ts";
-import type { GlobalValues, Session } from "./session.ts";
 
 const DEFAULT_ENDPOINTS = ["http://127.0.0.1:2379", "http://127.0.0.1:4001"];
 
-export interface Connection {
-  readonly client: Client;
-  readonly pool: ConnectionPool;
-}
+type DebugLog = (line: string) => void;
 
-/** Nothing is connected yet. @throws Failure */
-export async function open(session: Session): Promise<Connection> {
-  const { values, environment } = session;
+/** Does not connect yet. The caller closes the pool. @throws Failure */
+export async function createClient(
+  values: GlobalValues,
+  environment: Environment,
+  debug: DebugLog,
+): Promise<{ readonly client: V2Client; readonly pool: ConnectionPool }> {
   const endpoints = await endpointsOf(values);
   const { certFile, keyFile, caFile } = values;
   const hasTls = endpoints.some((url) => url.startsWith("https:")) || `${certFile}${keyFile}${caFile}` !== "";
@@ -36,12 +38,15 @@ export async function open(session: Session): Promise<Connection> {
     proxyFor: ({ host, port, secure }) =>
       proxyFor(host, port, environment, secure ? "HTTPS_PROXY" : "HTTP_PROXY"),
   });
-  const client = new Client({
+  const client = new V2Client({
     endpoints,
     http,
-    user: values.username === "" ? undefined : await splitUser(values.username, "Password: "),
+    user:
+      values.username === ""
+        ? undefined
+        : await readCredentials(values.username, () => promptPassword("Password: ")),
     timeoutMs: values.timeout,
-    onRequest: (commandLine) => session.debug(`cURL Command: ${commandLine}`),
+    onRequest: (commandLine) => debug(`cURL Command: ${commandLine}`),
   });
   return { client, pool };
 }
@@ -53,12 +58,12 @@ export async function tlsOf(values: GlobalValues): Promise<ClientTls> {
   return openTls({ cert, key, cacert, serverName, insecureSkipTlsVerify: false });
 }
 
-/** Goes over to the endpoints that the members name. @throws Failure, CallFailure */
-export async function synchronize(client: Client, session: Session): Promise<void> {
+/** Switches to the client URLs that the members advertise. @throws Failure, CallFailure */
+export async function synchronize(client: V2Client, limits: RequestLimits, debug: DebugLog): Promise<void> {
   const given = client.endpoints.join(",");
-  session.debug(`start to sync cluster using endpoints(${given})`);
+  debug(`start to sync cluster using endpoints(${given})`);
   try {
-    const members = await listMembers(client, session.limits());
+    const members = await listMembers(client, limits);
     const urls = members.flatMap(({ clientURLs }) => clientURLs);
     if (urls.length === 0) {
       process.stderr.write(
@@ -68,11 +73,11 @@ export async function synchronize(client: Client, session: Session): Promise<voi
     }
     client.endpoints = urls;
   } catch (error) {
-    // Whoever answers with nonsense here may do better with the command itself.
+    // An endpoint that sends an invalid member list may still handle the command.
     if (!(error instanceof RequestError)) throw error;
-    if (isConnectionError(error)) await failingWith(BAD_CONNECTION, Promise.reject(error));
+    if (isConnectionError(error)) throw new CallFailure(BAD_CONNECTION, error);
   }
-  session.debug(`got endpoints(${client.endpoints.join(",")}) after sync`);
+  debug(`got endpoints(${client.endpoints.join(",")}) after sync`);
 }
 
 async function endpointsOf(values: GlobalValues): Promise<readonly string[]> {

@@ -1,16 +1,16 @@
 /** Describes a failed request and suggests a fix. */
-import type { Explained } from "../command.ts";
+import type { Explanation } from "../command.ts";
 import { diagnoseAll } from "../diagnose.ts";
 import { RESTORE_QUORUM } from "../quorum-advice.ts";
 import { tlsOf } from "./connect.ts";
 import { ClusterError, DeadlineError, NetworkError, RequestError } from "./failures.ts";
-import type { Session } from "./session.ts";
+import type { V2Session } from "./session.ts";
 
 const FLAGS = { authority: "--ca-file=FILE", certificate: "--cert-file=FILE --key-file=FILE" };
 const NO_MAJORITY = `a cluster needs more than half of its members: 'cluster-health' says which of them answer. ${RESTORE_QUORUM}`;
 
 /** @returns undefined if the error does not come from a request. */
-export async function explain(session: Session, error: unknown): Promise<Explained | undefined> {
+export async function explain(session: V2Session, error: unknown): Promise<Explanation | undefined> {
   if (!(error instanceof RequestError)) return undefined;
   const isUnanswered = [ClusterError, DeadlineError, NetworkError].some((kind) => error instanceof kind);
   if (!isUnanswered) return { message: error.message };

@@ -2,7 +2,7 @@
  * Request errors in the wording of etcd's client, and their exit codes. Source: etcd `client/cluster_error.go@v3.4.23`,
  * `etcdctl/ctlv2/command/error.go`.
  */
-import { Failure, type Meaning } from "../exit.ts";
+import { Failure, type FailureStyle } from "../exit.ts";
 
 export const ExitCode = {
   badArguments: 1,
@@ -65,8 +65,8 @@ const formatError = (why: string, error?: unknown): string =>
   `Error:  ${why}${error instanceof ClusterError ? `\n${error.detail}` : ""}`;
 
 /** Key commands fail this way. Other commands exit with 1 and print the bare message. */
-export const SERVER_ERROR: Meaning = { exitCode: ExitCode.serverError, message: formatError };
-export const BAD_CONNECTION: Meaning = { exitCode: ExitCode.badConnection, message: formatError };
+export const SERVER_ERROR: FailureStyle = { exitCode: ExitCode.serverError, message: formatError };
+export const BAD_CONNECTION: FailureStyle = { exitCode: ExitCode.badConnection, message: formatError };
 
 /** @throws Failure */
 export function refuse(why: string): never {

@@ -1,7 +1,7 @@
 /** `/v2/keys`. Source: etcd `client/keys.go@v3.4.23`. */
 import { posix } from "node:path";
 import { failingWith } from "../exit.ts";
-import type { Client, Limits, Request } from "./client.ts";
+import type { RequestLimits, V2Client, V2Request } from "./client.ts";
 import { parseBody, RequestError, SERVER_ERROR } from "./failures.ts";
 
 export interface Node {
@@ -17,7 +17,7 @@ export interface Node {
   readonly ttl?: number;
 }
 
-export interface KeysAnswer {
+export interface KeysResponse {
   readonly action: string;
   readonly node: Node;
   readonly prevNode?: Node;
@@ -25,31 +25,31 @@ export interface KeysAnswer {
   readonly index: number;
 }
 
-const DONE: readonly number[] = [200, 201];
+const SUCCESS_STATUSES: readonly number[] = [200, 201];
 /** Responses omit these fields for the root. */
 const ROOT = { key: "", createdIndex: 0, modifiedIndex: 0 };
 
 /** @throws CallFailure */
-export async function askKeys(
-  client: Client,
+export async function requestKeys(
+  client: V2Client,
   key: string,
-  request: Omit<Request, "path">,
-  limits: Limits,
-): Promise<KeysAnswer> {
+  request: Omit<V2Request, "path">,
+  limits: RequestLimits,
+): Promise<KeysResponse> {
   return failingWith(SERVER_ERROR, send(client, { ...request, path: pathOf(key) }, limits));
 }
 
 /** Cleans the path like Go's `path.Clean`, but keeps a trailing slash. */
 const pathOf = (key: string): string => posix.normalize(`/v2/keys/${key}`);
 
-async function send(client: Client, request: Request, limits: Limits): Promise<KeysAnswer> {
+async function send(client: V2Client, request: V2Request, limits: RequestLimits): Promise<KeysResponse> {
   for (;;) {
-    const { status, body, index } = await client.ask(request, limits);
-    if (DONE.includes(status) && body !== "") {
-      const answer = parseBody(body) as KeysAnswer;
-      return { ...answer, node: { ...ROOT, ...answer.node }, index };
+    const { status, body, index } = await client.send(request, limits);
+    if (SUCCESS_STATUSES.includes(status) && body !== "") {
+      const response = parseBody(body) as KeysResponse;
+      return { ...response, node: { ...ROOT, ...response.node }, index };
     }
-    if (!DONE.includes(status)) throw refusal(body);
+    if (!SUCCESS_STATUSES.includes(status)) throw refusal(body);
     // A member that shuts down ends its watches with an empty body.
     if (limits.isWait !== true) throw new RequestError("client: response body is empty");
   }
@@ -67,18 +67,18 @@ function refusal(body: string): RequestError {
 
 /** Yields the changes of a key after the index `after`, or from now on if that is 0. @throws CallFailure */
 export async function* watchKey(
-  client: Client,
+  client: V2Client,
   key: string,
   {
     after,
     isRecursive,
     signal,
   }: { readonly after: number; readonly isRecursive: boolean; readonly signal: AbortSignal },
-): AsyncGenerator<KeysAnswer, void, void> {
+): AsyncGenerator<KeysResponse, void, void> {
   for (let waitIndex = after === 0 ? 0 : after + 1; ; ) {
     const query = { wait: true, waitIndex, recursive: isRecursive };
-    const answer = await askKeys(client, key, { method: "GET", query }, { signal, isWait: true });
-    waitIndex = answer.node.modifiedIndex + 1;
-    yield answer;
+    const response = await requestKeys(client, key, { method: "GET", query }, { signal, isWait: true });
+    waitIndex = response.node.modifiedIndex + 1;
+    yield response;
   }
 }

@@ -1,5 +1,5 @@
 /** `/v2/members`. Source: etcd `client/members.go@v3.4.23`. */
-import type { Client, Limits, Request } from "./client.ts";
+import type { RequestLimits, V2Client, V2Request } from "./client.ts";
 import { parseBody, RequestError } from "./failures.ts";
 
 export interface Member {
@@ -15,20 +15,20 @@ const PATH = "/v2/members";
 const HTTP = { ok: 200, created: 201, noContent: 204, notFound: 404, conflict: 409, gone: 410 } as const;
 
 /** @throws RequestError */
-export async function listMembers(client: Client, limits: Limits): Promise<readonly Member[]> {
+export async function listMembers(client: V2Client, limits: RequestLimits): Promise<readonly Member[]> {
   const body = await send(client, limits, { method: "GET", path: PATH }, HTTP.ok);
   return (body as { readonly members?: readonly Member[] }).members ?? [];
 }
 
 /** @throws RequestError */
-export async function leaderOf(client: Client, limits: Limits): Promise<Member> {
+export async function leaderOf(client: V2Client, limits: RequestLimits): Promise<Member> {
   return (await send(client, limits, { method: "GET", path: `${PATH}/leader` }, HTTP.ok)) as Member;
 }
 
 /** @throws RequestError */
 export async function addMember(
-  client: Client,
-  limits: Limits,
+  client: V2Client,
+  limits: RequestLimits,
   peerUrls: readonly string[],
 ): Promise<Member> {
   const body = { type: "json", value: { peerURLs: peerUrls } } as const;
@@ -37,8 +37,8 @@ export async function addMember(
 
 /** @throws RequestError */
 export async function updateMember(
-  client: Client,
-  limits: Limits,
+  client: V2Client,
+  limits: RequestLimits,
   id: string,
   peerUrls: readonly string[],
 ): Promise<void> {
@@ -47,13 +47,18 @@ export async function updateMember(
 }
 
 /** Succeeds if the member has already been removed. @throws RequestError */
-export async function removeMember(client: Client, limits: Limits, id: string): Promise<void> {
-  const { status } = await client.ask({ method: "DELETE", path: `${PATH}/${id}` }, limits);
+export async function removeMember(client: V2Client, limits: RequestLimits, id: string): Promise<void> {
+  const { status } = await client.send({ method: "DELETE", path: `${PATH}/${id}` }, limits);
   if (status !== HTTP.noContent && status !== HTTP.gone) throw unexpected(status);
 }
 
-async function send(client: Client, limits: Limits, request: Request, expected: number): Promise<unknown> {
-  const { status, body } = await client.ask(request, limits);
+async function send(
+  client: V2Client,
+  limits: RequestLimits,
+  request: V2Request,
+  expected: number,
+): Promise<unknown> {
+  const { status, body } = await client.send(request, limits);
   if (status === expected) return body === "" ? undefined : parseBody(body);
   if (status !== HTTP.conflict && (status !== HTTP.notFound || request.method !== "PUT"))
     throw unexpected(status);

@@ -1,4 +1,4 @@
-/** Why an endpoint could not be asked, in the words of Go's HTTP client. Source: Go `net/http/transport.go`, `net/net.go`. */
+/** Describes a network error in the wording of Go's HTTP client. Source: Go `net/http/transport.go`, `net/net.go`. */
 import { messageOf } from "../../../lib/errors.ts";
 import { joinHostPort } from "../../../lib/host-port.ts";
 import { DialTimeoutError } from "../../../wire/net/dial.ts";

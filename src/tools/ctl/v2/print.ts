@@ -1,18 +1,20 @@
 /** Prints a response in the `--output` format. Source: etcd `etcdctl/ctlv2/command/format.go@v3.4.23`. */
 import { goString } from "../../../lib/go-json.ts";
 import { write } from "../output.ts";
-import type { KeysAnswer, Node } from "./keys.ts";
+import type { KeysResponse, Node } from "./keys.ts";
 
-export function printAnswer(answer: KeysAnswer, output: string): void {
-  const form = Object.hasOwn(FORMS, output) ? FORMS[output as keyof typeof FORMS] : undefined;
-  if (form === undefined) process.stderr.write(`Unsupported output format: ${output}\n`);
-  else write(form(answer));
+export function printResponse(response: KeysResponse, output: string): void {
+  const formatter = Object.hasOwn(FORMATTERS, output)
+    ? FORMATTERS[output as keyof typeof FORMATTERS]
+    : undefined;
+  if (formatter === undefined) process.stderr.write(`Unsupported output format: ${output}\n`);
+  else write(formatter(response));
 }
 
-const FORMS = {
-  simple: ({ action, node, prevNode }: KeysAnswer): string =>
+const FORMATTERS = {
+  simple: ({ action, node, prevNode }: KeysResponse): string =>
     action === "delete" ? `PrevNode.Value: ${prevNode?.value ?? ""}\n` : `${node.value ?? ""}\n`,
-  extended: ({ action, node, prevNode, index }: KeysAnswer): string =>
+  extended: ({ action, node, prevNode, index }: KeysResponse): string =>
     [
       `Key: ${node.key}`,
       `Created-Index: ${node.createdIndex}`,
@@ -23,7 +25,7 @@ const FORMS = {
       ...(action === "delete" ? [] : ["", node.value ?? ""]),
       "",
     ].join("\n"),
-  json: ({ action, node, prevNode }: KeysAnswer): string =>
+  json: ({ action, node, prevNode }: KeysResponse): string =>
     `{"action":${goString(action)},"node":${jsonOf(node)},"prevNode":${jsonOf(prevNode)}}\n`,
 };
 

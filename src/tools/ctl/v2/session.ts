@@ -1,32 +1,14 @@
-/** What a command gets: its flags, and the cluster. Source: etcd `etcdctl/ctlv2/command/util.go@v3.4.23`. */
+/** The context of a v2 command: global flags and a client. Source: etcd `etcdctl/ctlv2/command/util.go@v3.4.23`. */
 
 import type { ConnectionPool } from "../../../wire/net/http-request.ts";
 import type { Environment } from "../command.ts";
-import type { Client, Limits } from "./client.ts";
+import type { RequestLimits, V2Client } from "./client.ts";
+import type { GlobalValues } from "./global-values.ts";
 
-/** The flags of all commands. Times are in milliseconds. */
-export interface GlobalValues {
-  readonly debug: boolean;
-  readonly noSync: boolean;
-  readonly output: string;
-  readonly discoverySrv: string;
-  readonly discoverySrvName: string;
-  readonly insecureDiscovery: boolean;
-  readonly endpoints: readonly string[];
-  readonly endpoint: readonly string[];
-  readonly peers: readonly string[];
-  readonly certFile: string;
-  readonly keyFile: string;
-  readonly caFile: string;
-  readonly username: string;
-  readonly timeout: number;
-  readonly totalTimeout: number;
-}
-
-export class Session {
+export class V2Session {
   readonly values: GlobalValues;
   readonly environment: Environment;
-  #client: Client | undefined;
+  #client: V2Client | undefined;
   #pool: ConnectionPool | undefined;
 
   constructor(values: GlobalValues, environment: Environment) {
@@ -34,38 +16,37 @@ export class Session {
     this.environment = environment;
   }
 
-  /** URLs that are asked; none before anything was connected. */
+  /** The client's endpoints. The list is empty before `connect`. */
   get endpoints(): readonly string[] {
     return this.#client?.endpoints ?? [];
   }
 
-  /** For one request, from now on. */
-  limits(): Limits {
+  /** Starts a `--total-timeout` period. */
+  limits(): RequestLimits {
     return { signal: AbortSignal.timeout(this.values.totalTimeout) };
   }
 
-  /** Asks all members that there are, unless `--no-sync` was given. @throws Failure, CallFailure */
-  async connect(): Promise<Client> {
-    const client = await this.connectAsTold();
+  /** Returns a client for all members of the cluster, unless `--no-sync` was given. @throws Failure, CallFailure */
+  async connect(): Promise<V2Client> {
+    const client = await this.connectWithoutSync();
     const { synchronize } = await import("./connect.ts");
-    if (!this.values.noSync) await synchronize(client, this);
-    this.debug(`Cluster-Endpoints: ${client.endpoints.join(", ")}`);
+    if (!this.values.noSync) await synchronize(client, this.limits(), this.#debug);
+    this.#debug(`Cluster-Endpoints: ${client.endpoints.join(", ")}`);
     return client;
   }
 
-  /** Asks the endpoints that were given, and no others. @throws Failure */
-  async connectAsTold(): Promise<Client> {
-    const { open } = await import("./connect.ts");
-    const { client, pool } = await open(this);
+  /** Returns a client for only the given endpoints. @throws Failure */
+  async connectWithoutSync(): Promise<V2Client> {
+    const { createClient } = await import("./connect.ts");
+    const { client, pool } = await createClient(this.values, this.environment, this.#debug);
     this.#client = client;
     this.#pool = pool;
     return client;
   }
 
-  /** A line for `--debug`. */
-  debug(line: string): void {
+  readonly #debug = (line: string): void => {
     if (this.values.debug) process.stderr.write(`${line}\n`);
-  }
+  };
 
   close(): void {
     this.#pool?.close();

@@ -3,17 +3,17 @@
 import { boolean, text, withShort } from "../../../lib/flags/flags.ts";
 import { goDuration, goList } from "../../../lib/flags/go-values.ts";
 import { valuesOf } from "../../../lib/flags/parse.ts";
-import type { CommandSet } from "../command.ts";
+import type { CommandTable } from "../command.ts";
 import { ExitCode } from "../exit.ts";
 import { COMMANDS } from "./commands.ts";
-import { Session } from "./session.ts";
+import { V3Session } from "./session.ts";
 
 const FLAGS = {
   endpoints: goList("members to ask: HOST:PORT, or URLs", ["127.0.0.1:2379"]),
   "discovery-srv": withShort("d", text("domain whose SRV records name the members")),
   "discovery-srv-name": text("suffix of the service's name in those records"),
   "discovery-url": text("a cluster's discovery token: https://HOST/TOKEN; its members are asked"),
-  "insecure-discovery": boolean("take members without TLS, too, from SRV records", true),
+  "insecure-discovery": boolean("also accept members without TLS from SRV records", true),
   "write-out": withShort(
     "w",
     text("how answers are printed: simple, json, fields, table, protobuf", "simple"),
@@ -33,11 +33,11 @@ const FLAGS = {
   debug: boolean("taken as etcdctl takes it; without effect"),
 };
 
-export const V3: CommandSet<Session> = {
+export const V3: CommandTable<V3Session> = {
   flags: FLAGS,
   variables: ["ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"],
   commands: COMMANDS,
-  open: (given, environment) => new Session(valuesOf(FLAGS, given), new Set(given.keys()), environment),
+  open: (given, environment) => new V3Session(valuesOf(FLAGS, given), new Set(given.keys()), environment),
   close: (session) => session.close(),
   prefix: "Error: ",
   unknownCommandCode: ExitCode.error,

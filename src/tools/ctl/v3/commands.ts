@@ -1,7 +1,7 @@
 /** All commands for the v3 API. */
 import { type Commands, from } from "../command.ts";
 import { COMPLETION } from "../completion-group.ts";
-import type { Session } from "./session.ts";
+import type { V3Session } from "./session.ts";
 
 const alarm = async () => import("./commands/alarm.ts");
 const auth = async () => import("./commands/auth.ts");
@@ -12,7 +12,7 @@ const member = async () => import("./commands/member.ts");
 const role = async () => import("./commands/role.ts");
 const user = async () => import("./commands/user.ts");
 
-export const COMMANDS: Commands<Session> = {
+export const COMMANDS: Commands<V3Session> = {
   get: from(async () => import("./commands/get.ts"), "get", "print a key, or a range of keys"),
   put: from(async () => import("./commands/put.ts"), "put", "store a value under a key"),
   del: from(async () => import("./commands/del.ts"), "del", "delete a key, or a range of keys"),

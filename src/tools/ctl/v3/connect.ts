@@ -2,10 +2,11 @@
 
 import { GrpcClient } from "../../../wire/net/grpc-client.ts";
 import { grpcTarget } from "../../../wire/net/grpc-target.ts";
+import { type Credentials, readCredentials } from "../credentials.ts";
 import { CallFailure, ExitCode, Failure, refuse } from "../exit.ts";
-import { secretAskedOnce } from "../input.ts";
+import { promptPasswordOnce } from "../input.ts";
 import { openTls, type TlsFlags } from "../tls.ts";
-import type { GlobalValues, Session } from "./session.ts";
+import type { GlobalValues } from "./global-values.ts";
 
 /** A cluster's endpoints and credentials, from the global flags or the `--dest-…` flags of `make-mirror`. */
 export interface ClusterFlags extends TlsFlags {
@@ -15,19 +16,19 @@ export interface ClusterFlags extends TlsFlags {
   readonly user: string;
   readonly password: string;
   /** Called if only a name was given. */
-  readonly askPassword: () => Promise<string>;
+  readonly getPassword: () => Promise<string>;
 }
 
 /** Resolves the global flags, including endpoint discovery. @throws Failure */
-export async function clusterOf({ values, given }: Session): Promise<ClusterFlags> {
+export async function clusterOf(values: GlobalValues, given: ReadonlySet<string>): Promise<ClusterFlags> {
   for (const name of ["cert", "key", "cacert"] as const)
     if (given.has(name) && values[name] === "") refuse(`empty string is passed to --${name} option`);
   const { discoverySrv, discoveryUrl, insecureDiscovery } = values;
   const serverName = insecureDiscovery ? "" : discoverySrv;
-  const cluster = { ...values, serverName, askPassword: secretAskedOnce("Password: ") };
+  const cluster = { ...values, serverName, getPassword: promptPasswordOnce("Password: ") };
   if (discoverySrv === "" && discoveryUrl === "") return cluster;
-  const { discoveredEndpoints } = await import("./endpoint-discovery.ts");
-  const endpoints = await discoveredEndpoints(values);
+  const { discoverEndpoints } = await import("./endpoint-discovery.ts");
+  const endpoints = await discoverEndpoints(values);
   return endpoints.length === 0 ? cluster : { ...cluster, endpoints };
 }
 
@@ -64,16 +65,8 @@ export async function connect(cluster: ClusterFlags, times: GlobalValues): Promi
 }
 
 /** Like etcd's client, skips authentication without a password: a certificate may identify the user. */
-async function userOf({
-  user,
-  password,
-  askPassword,
-}: ClusterFlags): Promise<{ name: string; password: string } | undefined> {
+async function userOf({ user, password, getPassword }: ClusterFlags): Promise<Credentials | undefined> {
   if (user === "") return undefined;
-  const colon = password === "" ? user.indexOf(":") : -1;
-  const named =
-    colon === -1
-      ? { name: user, password: password || (await askPassword()) }
-      : { name: user.slice(0, colon), password: user.slice(colon + 1) };
-  return named.password === "" ? undefined : named;
+  const credentials = password === "" ? await readCredentials(user, getPassword) : { name: user, password };
+  return credentials.password === "" ? undefined : credentials;
 }

@@ -7,10 +7,10 @@ import { HttpClient } from "../../../wire/net/http-client.ts";
 import { ZonedUrl } from "../../../wire/net/zoned-url.ts";
 import { ExitCode, Failure } from "../exit.ts";
 import { srvEndpoints } from "../srv-endpoints.ts";
-import type { GlobalValues } from "./session.ts";
+import type { GlobalValues } from "./global-values.ts";
 
 /** @throws Failure */
-export async function discoveredEndpoints(values: GlobalValues): Promise<readonly string[]> {
+export async function discoverEndpoints(values: GlobalValues): Promise<readonly string[]> {
   try {
     return await (values.discoveryUrl === "" ? srvEndpoints(values) : byToken(values));
   } catch (error) {
@@ -28,12 +28,12 @@ async function byToken(values: GlobalValues): Promise<readonly string[]> {
   const http = HttpClient.fromFiles({ caFile, certFile, keyFile });
   const url = parseTokenUrl(discoveryUrl);
   const { status, body, headers } = await http.request(url, { method: "GET", timeoutMs });
-  const answer = parseTokenResponse(status, headers["x-etcd-index"], body, 0);
-  if (answer.type !== "node")
+  const result = parseTokenResponse(status, headers["x-etcd-index"], body, 0);
+  if (result.type !== "node")
     throw new Failure(ExitCode.error, `${url.href} names no cluster`, {
-      hint: "reason" in answer ? answer.reason : "is it the URL that the members were started with?",
+      hint: "reason" in result ? result.reason : "is it the URL that the members were started with?",
     });
-  const peers = answer.children.flatMap(({ value }) =>
+  const peers = result.children.flatMap(({ value }) =>
     value.split(",").map((pair) => pair.replace(/^.*?=/, "")),
   );
   const failures: string[] = [];

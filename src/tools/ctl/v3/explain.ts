@@ -5,7 +5,7 @@ import { CallFailure } from "../exit.ts";
 import { RESTORE_QUORUM } from "../quorum-advice.ts";
 import { openTls } from "../tls.ts";
 import { usesTls } from "./connect.ts";
-import type { Session } from "./session.ts";
+import type { V3Session } from "./session.ts";
 
 const TEXTS: ReadonlySet<string> = new Set(
   Object.values(RPC_ERRORS)
@@ -64,7 +64,7 @@ const HINTS: Partial<Record<keyof typeof RPC_ERRORS, string>> = {
 
 /** @param text The result of `textOf`. @param endpoints The endpoints of the call, by default all. */
 export async function hintFor(
-  session: Session,
+  session: V3Session,
   text: string,
   endpoints?: readonly string[],
 ): Promise<string | undefined> {

@@ -1,9 +1,9 @@
 /** Holds a lock or a leadership with a lease, and releases it at the end. */
 import { KV, newRangeRequest } from "../../../wire/proto/gen/rpc.ts";
 import { ExitCode, Failure } from "../exit.ts";
-import { onInterrupt } from "../interrupted.ts";
+import { onInterrupt } from "../interruption.ts";
 import { holdLease } from "./keep-alive.ts";
-import { type Connected, FOREVER } from "./session.ts";
+import { type Connected, NO_TIMEOUT } from "./session.ts";
 
 export interface LeaseHold {
   readonly lease: bigint;
@@ -14,16 +14,16 @@ export interface LeaseHold {
 }
 
 /** @param ttl The seconds until the lease expires if this process dies. */
-export async function withTenure(
+export async function holdWithLease(
   { client, show }: Connected,
   ttl: number,
   run: (hold: LeaseHold) => Promise<void>,
 ): Promise<void> {
-  const { signal, came } = onInterrupt();
+  const { signal, received } = onInterrupt();
   const { id, lost, release } = await holdLease(client, ttl);
   const keep: LeaseHold["keep"] = async (key, expired) => {
-    show("get", { response: await client.call(KV.Range, newRangeRequest({ key }), FOREVER) });
-    const isLost = await Promise.race([lost.then(() => true), came.then(() => false)]);
+    show("get", { response: await client.call(KV.Range, newRangeRequest({ key }), NO_TIMEOUT) });
+    const isLost = await Promise.race([lost.then(() => true), received.then(() => false)]);
     if (isLost) throw new Failure(ExitCode.error, expired);
   };
   try {

@@ -1,9 +1,9 @@
 /** Keeps a lease alive. Source: etcd `client/v3/lease.go`. */
 
-import { setTimeout as pause } from "node:timers/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { canReopen, type GrpcClient } from "../../../wire/net/grpc-client.ts";
 import { Lease, type LeaseKeepAliveResponse } from "../../../wire/proto/gen/rpc.ts";
-import { FOREVER } from "./session.ts";
+import { NO_TIMEOUT } from "./session.ts";
 
 const RETRY_MS = 500;
 
@@ -25,14 +25,14 @@ export async function* keepAlive(
         if (response.ttl <= 0) return;
         expiresAt = Date.now() + response.ttl * 1000;
         yield response;
-        await pause((response.ttl * 1000) / 3, undefined, { signal: ended });
+        await sleep((response.ttl * 1000) / 3, undefined, { signal: ended });
         stream.write({ id });
       }
     } catch (error) {
       if (ended.aborted) return;
       if (!canReopen(error)) throw error;
     }
-    await pause(RETRY_MS);
+    await sleep(RETRY_MS);
   }
 }
 
@@ -46,7 +46,7 @@ export interface HeldLease {
 
 /** Grants a lease and renews it in the background. @param ttl Seconds. */
 export async function holdLease(client: GrpcClient, ttl: number): Promise<HeldLease> {
-  const { id } = await client.call(Lease.LeaseGrant, { ttl, id: 0n }, FOREVER);
+  const { id } = await client.call(Lease.LeaseGrant, { ttl, id: 0n }, NO_TIMEOUT);
   const ending = new AbortController();
   const renewals = keepAlive(client, id, ending.signal);
   const lost = (async (): Promise<void> => {

@@ -1,8 +1,8 @@
 /** Loads the printer for a `--write-out` format. Each format is a table of formatters in `printers/`. */
 import { ExitCode, Failure } from "../exit.ts";
-import type { Forms, Printer } from "./answers.ts";
+import type { Formatters, Printer } from "./results.ts";
 
-const FORMATS: Readonly<Record<string, (isHex: boolean) => Promise<Forms>>> = {
+const FORMATS: Readonly<Record<string, (isHex: boolean) => Promise<Formatters>>> = {
   simple: async (isHex) => (await import("./printers/simple.ts")).simple(isHex),
   json: async (isHex) => (await import("./printers/json.ts")).json(isHex),
   fields: async () => (await import("./printers/fields.ts")).FIELDS,
@@ -12,11 +12,11 @@ const FORMATS: Readonly<Record<string, (isHex: boolean) => Promise<Forms>>> = {
 
 /** @returns undefined for an unknown format. */
 export async function createPrinter(format: string, isHex: boolean): Promise<Printer | undefined> {
-  const forms = Object.hasOwn(FORMATS, format) ? await FORMATS[format]?.(isHex) : undefined;
-  if (forms === undefined) return undefined;
-  return (kind, answer) => {
-    const form = forms[kind];
-    if (form !== undefined) return form(answer);
+  const formatters = Object.hasOwn(FORMATS, format) ? await FORMATS[format]?.(isHex) : undefined;
+  if (formatters === undefined) return undefined;
+  return (kind, result) => {
+    const formatter = formatters[kind];
+    if (formatter !== undefined) return formatter(result);
     const hint = "print this answer in another format: --write-out=simple, or json";
     throw new Failure(ExitCode.badFeature, `${format} not supported as output format`, { hint });
   };

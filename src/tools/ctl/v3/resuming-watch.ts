@@ -1,6 +1,6 @@
 /** A watch that resumes at the next revision after a lost connection. Source: etcd `client/v3/watch.go`. */
 
-import { setTimeout as pause } from "node:timers/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { canReopen, type GrpcClient } from "../../../wire/net/grpc-client.ts";
 import type { GrpcClientStream } from "../../../wire/net/grpc-client-stream.ts";
 import {
@@ -17,19 +17,19 @@ import { decoded } from "../../../wire/proto/wire.ts";
 
 const RETRY_MS = 250;
 
-export interface WatchingOptions extends Partial<WatchCreateRequest> {
+export interface ResumingWatchOptions extends Partial<WatchCreateRequest> {
   /** Whether to end the watch when the member has no leader, instead of waiting on stale data. */
   readonly needsLeader: boolean;
 }
 
-export class Watching {
+export class ResumingWatch {
   readonly #client: GrpcClient;
   readonly #request: Partial<WatchCreateRequest>;
   readonly #metadata: Readonly<Record<string, string>>;
   #stream: GrpcClientStream<WatchRequest, WatchResponse> | undefined;
   #wantsProgress = false;
 
-  constructor(client: GrpcClient, { needsLeader, ...request }: WatchingOptions) {
+  constructor(client: GrpcClient, { needsLeader, ...request }: ResumingWatchOptions) {
     this.#client = client;
     this.#request = request;
     this.#metadata = needsLeader ? { hasleader: "true" } : {};
@@ -65,7 +65,7 @@ export class Watching {
           return;
         }
       }
-      await pause(RETRY_MS);
+      await sleep(RETRY_MS);
     }
   }
 

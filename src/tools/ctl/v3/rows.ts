@@ -1,15 +1,15 @@
 /** List results as rows, for the table and simple formats. Source: etcd `etcdctl/ctlv3/command/printer.go`. Pure. */
 import { humanBytes } from "../../../lib/human-bytes.ts";
-import type { Answers, Forms } from "./answers.ts";
+import type { CommandResults, Formatters } from "./results.ts";
 
 interface Rows<T> {
   readonly headings: readonly string[];
-  readonly cells: (answer: T) => readonly (readonly string[])[];
+  readonly cells: (result: T) => readonly (readonly string[])[];
 }
 
 type Lists = "memberList" | "endpointHealth" | "endpointStatus" | "endpointHashKv" | "snapshotStatus";
 
-export const ROWS: { readonly [K in Lists]: Rows<Answers[K]> } = {
+export const ROWS: { readonly [K in Lists]: Rows<CommandResults[K]> } = {
   memberList: {
     headings: ["ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS", "IS LEARNER"],
     cells: ({ response: { members } }) =>
@@ -67,10 +67,10 @@ export const ROWS: { readonly [K in Lists]: Rows<Answers[K]> } = {
 };
 
 /** Formats each row as a comma-separated line. */
-export function lineOf<K extends Lists>(kind: K): NonNullable<Forms[K]> {
-  const { cells } = ROWS[kind] as Rows<Answers[K]>;
-  return ((answer: Answers[K]) =>
-    cells(answer)
+export function lineOf<K extends Lists>(kind: K): NonNullable<Formatters[K]> {
+  const { cells } = ROWS[kind] as Rows<CommandResults[K]>;
+  return ((result: CommandResults[K]) =>
+    cells(result)
       .map((row) => `${row.join(", ")}\n`)
-      .join("")) as NonNullable<Forms[K]>;
+      .join("")) as NonNullable<Formatters[K]>;
 }

@@ -1,44 +1,24 @@
 /** The context of a v3 command: global flags, the printer, and clients that connect on demand. */
+
 import { quoted } from "../../../lib/go-quote.ts";
 import type { CallOptions, GrpcClient } from "../../../wire/net/grpc-client.ts";
 import type { Environment } from "../command.ts";
 import { ExitCode, Failure } from "../exit.ts";
 import { write } from "../output.ts";
-import type { Answers, Printer } from "./answers.ts";
 import type { ClusterFlags } from "./connect.ts";
-
-/** The values of the global flags. Times are in milliseconds. */
-export interface GlobalValues {
-  readonly endpoints: readonly string[];
-  readonly discoverySrv: string;
-  readonly discoverySrvName: string;
-  readonly discoveryUrl: string;
-  readonly insecureDiscovery: boolean;
-  readonly writeOut: string;
-  readonly hex: boolean;
-  readonly commandTimeout: number;
-  readonly dialTimeout: number;
-  readonly keepaliveTime: number;
-  readonly keepaliveTimeout: number;
-  readonly cacert: string;
-  readonly cert: string;
-  readonly key: string;
-  readonly insecureTransport: boolean;
-  readonly insecureSkipTlsVerify: boolean;
-  readonly user: string;
-  readonly password: string;
-}
+import type { GlobalValues } from "./global-values.ts";
+import type { CommandResults, Printer } from "./results.ts";
 
 /** The options for calls to which etcdctl does not apply `--command-timeout`. */
-export const FOREVER: CallOptions = { timeoutMs: undefined };
+export const NO_TIMEOUT: CallOptions = { timeoutMs: undefined };
 
 export interface Connected {
   readonly client: GrpcClient;
   /** Prints to standard output. @throws Failure if the format does not support the result. */
-  readonly show: <K extends keyof Answers>(kind: K, answer: Answers[K]) => void;
+  readonly show: <K extends keyof CommandResults>(kind: K, result: CommandResults[K]) => void;
 }
 
-export class Session {
+export class V3Session {
   readonly values: GlobalValues;
   /** The names of the flags set on the command line or in the environment. */
   readonly given: ReadonlySet<string>;
@@ -59,7 +39,9 @@ export class Session {
 
   /** Resolves the target cluster once. @throws Failure */
   cluster(): Promise<ClusterFlags> {
-    this.#cluster ??= import("./connect.ts").then(async ({ clusterOf }) => clusterOf(this));
+    this.#cluster ??= import("./connect.ts").then(async ({ clusterOf }) =>
+      clusterOf(this.values, this.given),
+    );
     return this.#cluster;
   }
 
@@ -67,7 +49,7 @@ export class Session {
   async connect(): Promise<Connected> {
     const print = await this.printer();
     const client = await this.open(await this.cluster());
-    return { client, show: (kind, answer) => write(print(kind, answer)) };
+    return { client, show: (kind, result) => write(print(kind, result)) };
   }
 
   /** Opens a client that closes with the session. @throws Failure, or CallFailure if authentication fails. */

@@ -5,7 +5,7 @@ import { ExitCode, Failure } from "../exit.ts";
 const WORD = /"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\s]\S*[^'"\s]?/g;
 
 /** @throws Failure */
-export function wordsOf(line: string): readonly string[] {
+export function splitWords(line: string): readonly string[] {
   return (line.match(WORD) ?? []).map((word) => {
     if (word.startsWith("'")) return word.slice(1, -1);
     if (!word.startsWith('"')) return word;

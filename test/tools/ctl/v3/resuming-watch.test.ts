@@ -1,10 +1,10 @@
 import { Duplex } from "node:stream";
 import { expect, test } from "vitest";
-import { cancelReasonOf, Watching } from "../../../../src/tools/ctl/v3/resuming-watch.ts";
+import { cancelReasonOf, ResumingWatch } from "../../../../src/tools/ctl/v3/resuming-watch.ts";
 import type { GrpcClient } from "../../../../src/wire/net/grpc-client.ts";
 import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
 
-test("a watch that needs a leader ends where there is none, rather than ask the same member again", async () => {
+test("a watch that needs a leader ends without a retry when the member has no leader", async () => {
   const calls: unknown[] = [];
   const open = (_rpc: unknown, { metadata }: { readonly metadata: unknown }): Promise<Duplex> => {
     calls.push(metadata);
@@ -15,7 +15,7 @@ test("a watch that needs a leader ends where there is none, rather than ask the 
     });
     return Promise.resolve(stream);
   };
-  const watching = new Watching({ stream: open } as unknown as GrpcClient, { needsLeader: true });
+  const watching = new ResumingWatch({ stream: open } as unknown as GrpcClient, { needsLeader: true });
   const reasons: string[] = [];
   for await (const response of watching.responses()) reasons.push(cancelReasonOf(response));
   expect(reasons).toEqual(["etcdserver: no leader"]);

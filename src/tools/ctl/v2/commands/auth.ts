@@ -1,21 +1,21 @@
 /** `auth …`: enables or disables authentication. Source: etcd `etcdctl/ctlv2/command/auth_commands.go@v3.4.23`. */
 import { type Command, command } from "../../command.ts";
 import { write } from "../../output.ts";
-import { askAuth } from "../auth.ts";
+import { requestAuth } from "../auth.ts";
 import { refusePlainly } from "../failures.ts";
-import type { Session } from "../session.ts";
+import type { V2Session } from "../session.ts";
 
-export const authEnable: Command<Session> = switchAuth("enable", "PUT", "Enabled");
-export const authDisable: Command<Session> = switchAuth("disable", "DELETE", "Disabled");
+export const authEnable: Command<V2Session> = switchAuth("enable", "PUT", "Enabled");
+export const authDisable: Command<V2Session> = switchAuth("disable", "DELETE", "Disabled");
 
-function switchAuth(name: string, method: "PUT" | "DELETE", done: string): Command<Session> {
+function switchAuth(name: string, method: "PUT" | "DELETE", done: string): Command<V2Session> {
   return command({
     usage: name,
     flags: {},
     async run(session, args) {
       if (args.length > 0) refusePlainly("No arguments accepted");
       const client = await session.connect();
-      await askAuth(client, session.limits(), method, "enable");
+      await requestAuth(client, session.limits(), method, "enable");
       write(`Authentication ${done}\n`);
     },
   });

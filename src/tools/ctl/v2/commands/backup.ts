@@ -23,10 +23,10 @@ import { readContents } from "../../../../node/storage/wal/contents.ts";
 import { createWal, validMarks } from "../../../../node/storage/wal/wal.ts";
 import { type Command, command } from "../../command.ts";
 import { refusePlainly } from "../failures.ts";
-import type { Session } from "../session.ts";
+import type { V2Session } from "../session.ts";
 import { translateBuckets, translateEntry, translateTree } from "../translate.ts";
 
-export const backup: Command<Session> = command({
+export const backup: Command<V2Session> = command({
   usage: "backup --data-dir=<dir> --backup-dir=<dir> [options]",
   more: "A member with --force-new-cluster begins a new cluster from it. With --with-v3 the copied one must not run.",
   flags: {
@@ -34,7 +34,7 @@ export const backup: Command<Session> = command({
     "wal-dir": text("where its log is, if not below the data directory"),
     "backup-dir": text("the data directory that is made"),
     "backup-wal-dir": text("where its log goes, if not below"),
-    "with-v3": boolean("the keys of the v3 API, too"),
+    "with-v3": boolean("also back up the keys of the v3 API"),
   },
   async run(_session, _args, { dataDir, walDir, backupDir, backupWalDir, withV3 }) {
     if (dataDir === "" || backupDir === "") refusePlainly("--data-dir and --backup-dir are needed");

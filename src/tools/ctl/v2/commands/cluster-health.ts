@@ -1,22 +1,22 @@
 /** `cluster-health`. Source: etcd `etcdctl/ctlv2/command/cluster_health.go@v3.4.23`. */
-import { setTimeout as pause } from "node:timers/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { boolean, withShort } from "../../../../lib/flags/flags.ts";
 import { type Command, command } from "../../command.ts";
 import { Failure, failingWith } from "../../exit.ts";
-import { onInterrupt } from "../../interrupted.ts";
+import { onInterrupt } from "../../interruption.ts";
 import { write } from "../../output.ts";
-import type { Client } from "../client.ts";
+import type { V2Client } from "../client.ts";
 import { ExitCode, parseBody, RequestError, SERVER_ERROR } from "../failures.ts";
 import { listMembers, type Member } from "../members.ts";
-import type { Session } from "../session.ts";
+import type { V2Session } from "../session.ts";
 
 const EVERY_SECONDS = 10;
 
-export const clusterHealth: Command<Session> = command({
+export const clusterHealth: Command<V2Session> = command({
   usage: "cluster-health [options]",
   flags: { forever: withShort("f", boolean("look again every 10 seconds")) },
   async run(session, _args, { forever }) {
-    const client = await session.connectAsTold();
+    const client = await session.connectWithoutSync();
     const members = await failingWith(SERVER_ERROR, membersOf(client, session));
     const { signal } = onInterrupt();
     for (;;) {
@@ -27,13 +27,13 @@ export const clusterHealth: Command<Session> = command({
       if (!forever && healthy === members.length) return;
       if (!forever) throw new Failure(ExitCode.unhealthy, "");
       write(`\nnext check after ${EVERY_SECONDS} second...\n\n`);
-      await pause(EVERY_SECONDS * 1000, undefined, { signal }).catch(() => undefined);
+      await sleep(EVERY_SECONDS * 1000, undefined, { signal }).catch(() => undefined);
       if (signal.aborted) return;
     }
   },
 });
 
-async function membersOf(client: Client, session: Session): Promise<readonly Member[]> {
+async function membersOf(client: V2Client, session: V2Session): Promise<readonly Member[]> {
   try {
     return await listMembers(client, session.limits());
   } catch (error) {
@@ -42,14 +42,14 @@ async function membersOf(client: Client, session: Session): Promise<readonly Mem
   }
 }
 
-async function isHealthy(client: Client, session: Session, { id, clientURLs }: Member): Promise<boolean> {
+async function isHealthy(client: V2Client, session: V2Session, { id, clientURLs }: Member): Promise<boolean> {
   if (clientURLs.length === 0) {
     write(`member ${id} is unreachable: no available published client urls\n`);
     return false;
   }
   for (const url of clientURLs) {
     try {
-      const { body } = await client.askAt(url, { method: "GET", path: "/health" }, session.limits());
+      const { body } = await client.sendTo(url, { method: "GET", path: "/health" }, session.limits());
       const { health } = parseBody(body) as { readonly health?: unknown };
       const isOk = String(health) === "true";
       const state = isOk ? "healthy" : "unhealthy";

@@ -8,9 +8,9 @@ import { write } from "../../output.ts";
 import { warnOfLostQuorum } from "../../quorum-advice.ts";
 import { RequestError, refusePlainly } from "../failures.ts";
 import { addMember, leaderOf, listMembers, removeMember, updateMember } from "../members.ts";
-import type { Session } from "../session.ts";
+import type { V2Session } from "../session.ts";
 
-export const memberList: Command<Session> = command({
+export const memberList: Command<V2Session> = command({
   usage: "list",
   flags: {},
   async run(session, args) {
@@ -32,7 +32,7 @@ export const memberList: Command<Session> = command({
   },
 });
 
-export const memberAdd: Command<Session> = command({
+export const memberAdd: Command<V2Session> = command({
   usage: "add <name> <peerURL>",
   more: "Prints the variables that the new member is to be started with.",
   flags: {},
@@ -57,7 +57,7 @@ ETCD_INITIAL_CLUSTER_STATE="existing"
   },
 });
 
-export const memberRemove: Command<Session> = command({
+export const memberRemove: Command<V2Session> = command({
   usage: "remove <memberID>",
   flags: {},
   async run(session, args) {
@@ -78,7 +78,7 @@ export const memberRemove: Command<Session> = command({
   },
 });
 
-export const memberUpdate: Command<Session> = command({
+export const memberUpdate: Command<V2Session> = command({
   usage: "update <memberID> <peerURLs>",
   flags: {},
   async run(session, args) {
@@ -94,7 +94,7 @@ export const memberUpdate: Command<Session> = command({
   },
 });
 
-/** @throws Failure in etcd's words. */
+/** @throws Failure with etcd's message. */
 function peerUrls(given: readonly string[]): readonly string[] {
   try {
     return parseUrls(given.join(",")).map(({ text }) => text);

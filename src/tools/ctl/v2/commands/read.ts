@@ -4,29 +4,29 @@ import { boolean, withShort } from "../../../../lib/flags/flags.ts";
 import { type Command, command } from "../../command.ts";
 import { write } from "../../output.ts";
 import { refuse, refusePlainly } from "../failures.ts";
-import { askKeys, type Node } from "../keys.ts";
-import { printAnswer } from "../print.ts";
-import type { Session } from "../session.ts";
+import { type Node, requestKeys } from "../keys.ts";
+import { printResponse } from "../print.ts";
+import type { V2Session } from "../session.ts";
 
 const FLAGS = {
   sort: boolean("in the order of the keys"),
   quorum: withShort("q", boolean("ask the majority, so that nothing old is printed")),
 };
 
-export const get: Command<Session> = command({
+export const get: Command<V2Session> = command({
   usage: "get [options] <key>",
   flags: FLAGS,
   async run(session, [key], { sort, quorum }) {
     if (key === undefined) refuse("key required");
     const client = await session.connect();
     const query = { quorum, recursive: false, sorted: sort };
-    const answer = await askKeys(client, key, { method: "GET", query }, session.limits());
-    if (answer.node.dir === true) refusePlainly(`${answer.node.key}: is a directory`);
-    printAnswer(answer, session.values.output);
+    const response = await requestKeys(client, key, { method: "GET", query }, session.limits());
+    if (response.node.dir === true) refusePlainly(`${response.node.key}: is a directory`);
+    printResponse(response, session.values.output);
   },
 });
 
-export const ls: Command<Session> = command({
+export const ls: Command<V2Session> = command({
   usage: "ls [options] [key]",
   flags: {
     ...FLAGS,
@@ -36,9 +36,9 @@ export const ls: Command<Session> = command({
   async run(session, [key = "/"], { sort, quorum, recursive, p }) {
     const client = await session.connect();
     const query = { quorum, recursive, sorted: sort };
-    const answer = await askKeys(client, key, { method: "GET", query }, session.limits());
-    const { node } = answer;
-    if (session.values.output !== "simple") printAnswer(answer, session.values.output);
+    const response = await requestKeys(client, key, { method: "GET", query }, session.limits());
+    const { node } = response;
+    if (session.values.output !== "simple") printResponse(response, session.values.output);
     else if (node.dir === true) write((node.nodes ?? []).map((each) => listed(each, p)).join(""));
     else write(`${node.key}\n`);
   },

@@ -5,14 +5,14 @@ import { goDecimal } from "../../../../lib/flags/go-values.ts";
 import { type Command, command } from "../../command.ts";
 import type { Query } from "../client.ts";
 import { refuse } from "../failures.ts";
-import { askKeys } from "../keys.ts";
-import { printAnswer } from "../print.ts";
-import type { Session } from "../session.ts";
+import { requestKeys } from "../keys.ts";
+import { printResponse } from "../print.ts";
+import type { V2Session } from "../session.ts";
 
-export const rm: Command<Session> = command({
+export const rm: Command<V2Session> = command({
   usage: "rm [options] <key>",
   flags: {
-    dir: boolean("an empty directory, too"),
+    dir: boolean("also remove an empty directory"),
     recursive: withShort("r", boolean("a directory with all that is in it")),
     "with-value": text("only if this is the value"),
     "with-index": goDecimal("only if it was changed last at this index"),
@@ -27,7 +27,7 @@ export const rm: Command<Session> = command({
   },
 });
 
-export const rmdir: Command<Session> = command({
+export const rmdir: Command<V2Session> = command({
   usage: "rmdir <key>",
   flags: {},
   async run(session, [key]) {
@@ -35,12 +35,12 @@ export const rmdir: Command<Session> = command({
   },
 });
 
-async function remove(session: Session, key: string | undefined, query: Query): Promise<void> {
+async function remove(session: V2Session, key: string | undefined, query: Query): Promise<void> {
   if (key === undefined) refuse("key required");
   const { output } = session.values;
   const client = await session.connect();
   const request = { method: "DELETE", query } as const;
   // A retry would fail if the first attempt was applied.
-  const answer = await askKeys(client, key, request, { ...session.limits(), isOnce: true });
-  if (answer.node.dir !== true || output !== "simple") printAnswer(answer, output);
+  const response = await requestKeys(client, key, request, { ...session.limits(), isOnce: true });
+  if (response.node.dir !== true || output !== "simple") printResponse(response, output);
 }

@@ -3,35 +3,40 @@ import { posix } from "node:path";
 import { boolean, text } from "../../../../lib/flags/flags.ts";
 import { type Command, command } from "../../command.ts";
 import { write } from "../../output.ts";
-import { askAuth, type Role } from "../auth.ts";
+import { type Role, requestAuth } from "../auth.ts";
 import { RequestError, refusePlainly } from "../failures.ts";
-import type { Session } from "../session.ts";
+import type { V2Session } from "../session.ts";
 
-export const roleAdd: Command<Session> = command({
+export const roleAdd: Command<V2Session> = command({
   usage: "add <role>",
   flags: {},
   async run(session, args) {
     const role = nameIn(args);
     const client = await session.connect();
     const limits = session.limits();
-    const existing = await askAuth(client, limits, "GET", `roles/${role}`).catch((error: unknown) => {
+    const existing = await requestAuth(client, limits, "GET", `roles/${role}`).catch((error: unknown) => {
       if (error instanceof RequestError) return undefined;
       throw error;
     });
     if (existing !== undefined) refusePlainly(`Role ${role} already exists`);
     const permissions = { kv: { read: null, write: null } };
-    await askAuth(client, limits, "PUT", `roles/${role}`, { role, permissions });
+    await requestAuth(client, limits, "PUT", `roles/${role}`, { role, permissions });
     write(`Role ${role} created\n`);
   },
 });
 
-export const roleGet: Command<Session> = command({
+export const roleGet: Command<V2Session> = command({
   usage: "get <role>",
   flags: {},
   async run(session, args) {
     const name = nameIn(args);
     const client = await session.connect();
-    const { role, permissions } = (await askAuth(client, session.limits(), "GET", `roles/${name}`)) as Role;
+    const { role, permissions } = (await requestAuth(
+      client,
+      session.limits(),
+      "GET",
+      `roles/${name}`,
+    )) as Role;
     const listed = (keys: readonly string[] | null): string =>
       (keys ?? []).map((key) => `\t${key}\n`).join("");
     const { kv } = permissions;
@@ -39,33 +44,33 @@ export const roleGet: Command<Session> = command({
   },
 });
 
-export const roleList: Command<Session> = command({
+export const roleList: Command<V2Session> = command({
   usage: "list",
   flags: {},
   async run(session, args) {
     if (args.length > 0) refusePlainly("No arguments accepted");
     const client = await session.connect();
-    const answer = await askAuth(client, session.limits(), "GET", "roles");
-    const { roles } = answer as { readonly roles: readonly Role[] | null };
+    const response = await requestAuth(client, session.limits(), "GET", "roles");
+    const { roles } = response as { readonly roles: readonly Role[] | null };
     write((roles ?? []).map(({ role }) => `${role}\n`).join(""));
   },
 });
 
-export const roleRemove: Command<Session> = command({
+export const roleRemove: Command<V2Session> = command({
   usage: "remove <role>",
   flags: {},
   async run(session, args) {
     const role = nameIn(args);
     const client = await session.connect();
-    await askAuth(client, session.limits(), "DELETE", `roles/${role}`);
+    await requestAuth(client, session.limits(), "DELETE", `roles/${role}`);
     write(`Role ${role} removed\n`);
   },
 });
 
-export const roleGrant: Command<Session> = changePermissions("grant");
-export const roleRevoke: Command<Session> = changePermissions("revoke");
+export const roleGrant: Command<V2Session> = changePermissions("grant");
+export const roleRevoke: Command<V2Session> = changePermissions("revoke");
 
-function changePermissions(change: "grant" | "revoke"): Command<Session> {
+function changePermissions(change: "grant" | "revoke"): Command<V2Session> {
   return command({
     usage: `${change} --path=<path> [--read|--write|--readwrite] <role>`,
     more: "A path that ends in * is of all keys that begin with it.",
@@ -88,8 +93,8 @@ function changePermissions(change: "grant" | "revoke"): Command<Session> {
       const limits = session.limits();
       const kv = { read: read || isBoth ? [path] : null, write: isWrite || isBoth ? [path] : null };
       const value = { role, permissions: { kv: { read: null, write: null } }, [change]: { kv } };
-      await askAuth(client, limits, "GET", `roles/${role}`);
-      await askAuth(client, limits, "PUT", `roles/${role}`, value);
+      await requestAuth(client, limits, "GET", `roles/${role}`);
+      await requestAuth(client, limits, "PUT", `roles/${role}`, value);
       write(`Role ${role} updated\n`);
     },
   });

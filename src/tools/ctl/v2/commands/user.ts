@@ -2,34 +2,34 @@
 
 import { goList } from "../../../../lib/flags/go-values.ts";
 import { type Command, command } from "../../command.ts";
-import { askSecret } from "../../input.ts";
+import { readCredentials } from "../../credentials.ts";
+import { promptPassword } from "../../input.ts";
 import { write } from "../../output.ts";
-import { askAuth, type User } from "../auth.ts";
+import { requestAuth, type User } from "../auth.ts";
 import { refusePlainly } from "../failures.ts";
-import { splitUser } from "../password.ts";
-import type { Session } from "../session.ts";
+import type { V2Session } from "../session.ts";
 
 const ROLES = { roles: goList("roles: ROLE,ROLE") };
 const PROMPT = "New password: ";
 
-export const userAdd: Command<Session> = command({
+export const userAdd: Command<V2Session> = command({
   usage: "add <user or user:password>",
   flags: {},
   async run(session, args) {
-    const { name: user, password } = await splitUser(nameIn(args), PROMPT);
+    const { name: user, password } = await readCredentials(nameIn(args), () => promptPassword(PROMPT));
     const client = await session.connect();
-    await askAuth(client, session.limits(), "PUT", `users/${user}`, { user, password, roles: null });
+    await requestAuth(client, session.limits(), "PUT", `users/${user}`, { user, password, roles: null });
     write(`User ${user} created\n`);
   },
 });
 
-export const userGet: Command<Session> = command({
+export const userGet: Command<V2Session> = command({
   usage: "get <user>",
   flags: {},
   async run(session, args) {
     const name = nameIn(args);
     const client = await session.connect();
-    const { user, roles } = (await askAuth(client, session.limits(), "GET", `users/${name}`)) as User;
+    const { user, roles } = (await requestAuth(client, session.limits(), "GET", `users/${name}`)) as User;
     const names = (roles ?? []).map((role) => (typeof role === "string" ? role : role.role));
     // etcdctl first decodes whole roles as empty names and keeps those, so it prints a space for each.
     const blanks = " ".repeat((roles ?? []).filter((role) => typeof role !== "string").length);
@@ -37,45 +37,45 @@ export const userGet: Command<Session> = command({
   },
 });
 
-export const userList: Command<Session> = command({
+export const userList: Command<V2Session> = command({
   usage: "list",
   flags: {},
   async run(session, args) {
     if (args.length > 0) refusePlainly("No arguments accepted");
     const client = await session.connect();
-    const answer = await askAuth(client, session.limits(), "GET", "users");
-    const { users } = answer as { readonly users: readonly User[] | null };
+    const response = await requestAuth(client, session.limits(), "GET", "users");
+    const { users } = response as { readonly users: readonly User[] | null };
     write((users ?? []).map(({ user }) => `${user}\n`).join(""));
   },
 });
 
-export const userRemove: Command<Session> = command({
+export const userRemove: Command<V2Session> = command({
   usage: "remove <user>",
   flags: {},
   async run(session, args) {
     const user = nameIn(args);
     const client = await session.connect();
-    await askAuth(client, session.limits(), "DELETE", `users/${user}`);
+    await requestAuth(client, session.limits(), "DELETE", `users/${user}`);
     write(`User ${user} removed\n`);
   },
 });
 
-export const userPasswd: Command<Session> = command({
+export const userPasswd: Command<V2Session> = command({
   usage: "passwd <user>",
   flags: {},
   async run(session, args) {
     const user = nameIn(args);
-    const password = await askSecret(PROMPT);
+    const password = await promptPassword(PROMPT);
     const client = await session.connect();
-    await askAuth(client, session.limits(), "PUT", `users/${user}`, { user, password, roles: null });
+    await requestAuth(client, session.limits(), "PUT", `users/${user}`, { user, password, roles: null });
     write("Password updated\n");
   },
 });
 
-export const userGrant: Command<Session> = changeRoles("grant");
-export const userRevoke: Command<Session> = changeRoles("revoke");
+export const userGrant: Command<V2Session> = changeRoles("grant");
+export const userRevoke: Command<V2Session> = changeRoles("revoke");
 
-function changeRoles(change: "grant" | "revoke"): Command<Session> {
+function changeRoles(change: "grant" | "revoke"): Command<V2Session> {
   return command({
     usage: `${change} --roles=<roles> <user>`,
     flags: ROLES,
@@ -84,7 +84,7 @@ function changeRoles(change: "grant" | "revoke"): Command<Session> {
       const user = nameIn(args);
       const client = await session.connect();
       const value = { user, roles: null, [change]: roles };
-      await askAuth(client, session.limits(), "PUT", `users/${user}`, value);
+      await requestAuth(client, session.limits(), "PUT", `users/${user}`, value);
       write(`User ${user} updated\n`);
     },
   });

@@ -3,46 +3,46 @@
 import { boolean, withShort } from "../../../../lib/flags/flags.ts";
 import { goDecimal } from "../../../../lib/flags/go-values.ts";
 import { type Command, command } from "../../command.ts";
-import { onInterrupt } from "../../interrupted.ts";
+import { onInterrupt } from "../../interruption.ts";
 import { write } from "../../output.ts";
 import { runProgram } from "../../run-program.ts";
 import { refuse, refusePlainly } from "../failures.ts";
-import { type KeysAnswer, watchKey } from "../keys.ts";
-import { printAnswer } from "../print.ts";
-import type { Session } from "../session.ts";
+import { type KeysResponse, watchKey } from "../keys.ts";
+import { printResponse } from "../print.ts";
+import type { V2Session } from "../session.ts";
 
 const FLAGS = {
   "after-index": goDecimal("changes after this index, also those that were before"),
-  recursive: withShort("r", boolean("changes of all keys below, too")),
+  recursive: withShort("r", boolean("also watch all keys below")),
 };
 
-export const watch: Command<Session> = command({
+export const watch: Command<V2Session> = command({
   usage: "watch [options] <key>",
   flags: { ...FLAGS, forever: withShort("f", boolean("go on after the first change")) },
   async run(session, [key], flags) {
     if (key === undefined) refuse("key required");
-    for await (const answer of changes(session, key, flags)) {
-      if (answer.node.dir === true) continue;
-      if (flags.recursive) write(`[${answer.action}] ${answer.node.key}\n`);
-      printAnswer(answer, session.values.output);
+    for await (const response of changes(session, key, flags)) {
+      if (response.node.dir === true) continue;
+      if (flags.recursive) write(`[${response.action}] ${response.node.key}\n`);
+      printResponse(response, session.values.output);
       if (!flags.forever) return;
     }
   },
 });
 
-export const execWatch: Command<Session> = command({
+export const execWatch: Command<V2Session> = command({
   usage: "exec-watch [options] <key> -- <command> [args...]",
   more: "Runs the command for each change: ETCD_WATCH_ACTION, _KEY, _VALUE and _MODIFIED_INDEX say which.",
   flags: FLAGS,
-  async run(session, args, flags, behind = []) {
+  async run(session, args, flags, afterDashes = []) {
     if (args.length < 2) refuse("key and command to exec required");
     // If all arguments follow `--`, etcdctl uses the last one as the key.
-    const at = behind.length === args.length ? args.length - 1 : 0;
+    const at = afterDashes.length === args.length ? args.length - 1 : 0;
     const key = args[at] ?? "";
     const program = args.toSpliced(at, 1);
     const stopping = new AbortController();
     let failure = "";
-    const handle = async ({ action, node }: KeysAnswer): Promise<void> => {
+    const handle = async ({ action, node }: KeysResponse): Promise<void> => {
       const failed = await runProgram(program, {
         ...session.environment,
         ETCD_WATCH_ACTION: action,
@@ -54,10 +54,10 @@ export const execWatch: Command<Session> = command({
       failure = failed.message;
       stopping.abort();
     };
-    for await (const answer of changes(session, key, flags, stopping.signal)) {
-      if (answer.node.dir === true) process.stderr.write(`Ignored dir ${answer.node.key} change\n`);
+    for await (const response of changes(session, key, flags, stopping.signal)) {
+      if (response.node.dir === true) process.stderr.write(`Ignored dir ${response.node.key} change\n`);
       // The next change does not wait for the program.
-      else void handle(answer);
+      else void handle(response);
     }
     if (failure !== "") refusePlainly(failure);
   },
@@ -65,11 +65,11 @@ export const execWatch: Command<Session> = command({
 
 /** Yields changes until the process is interrupted or `stopped` aborts. */
 async function* changes(
-  session: Session,
+  session: V2Session,
   key: string,
   { afterIndex, recursive }: { readonly afterIndex: number; readonly recursive: boolean },
   stopped: AbortSignal = new AbortController().signal,
-): AsyncGenerator<KeysAnswer, void, void> {
+): AsyncGenerator<KeysResponse, void, void> {
   const client = await session.connect();
   const signal = AbortSignal.any([onInterrupt().signal, stopped]);
   try {

@@ -5,14 +5,14 @@ import { goDecimal } from "../../../../lib/flags/go-values.ts";
 import { type Command, command } from "../../command.ts";
 import { readStdin } from "../../input.ts";
 import { refuse } from "../failures.ts";
-import { askKeys } from "../keys.ts";
-import { printAnswer } from "../print.ts";
-import type { Session } from "../session.ts";
+import { requestKeys } from "../keys.ts";
+import { printResponse } from "../print.ts";
+import type { V2Session } from "../session.ts";
 
 const TTL = { ttl: goDecimal("after how many seconds it goes by itself") };
 const VALUE = "Without a value it is what comes on standard input. Put -- ahead of one that begins with -.";
 
-export const set: Command<Session> = command({
+export const set: Command<V2Session> = command({
   usage: "set [options] <key> <value>",
   more: VALUE,
   flags: {
@@ -28,7 +28,7 @@ export const set: Command<Session> = command({
   },
 });
 
-export const mk: Command<Session> = command({
+export const mk: Command<V2Session> = command({
   usage: "mk [options] <key> <value>",
   more: VALUE,
   flags: { ...TTL, "in-order": boolean("make a key with a number for its name, below <key>") },
@@ -37,7 +37,7 @@ export const mk: Command<Session> = command({
   },
 });
 
-export const update: Command<Session> = command({
+export const update: Command<V2Session> = command({
   usage: "update [options] <key> <value>",
   more: VALUE,
   flags: TTL,
@@ -46,9 +46,9 @@ export const update: Command<Session> = command({
   },
 });
 
-export const setdir: Command<Session> = directory("setdir", undefined);
-export const mkdir: Command<Session> = directory("mkdir", false);
-export const updatedir: Command<Session> = directory("updatedir", true);
+export const setdir: Command<V2Session> = directory("setdir", undefined);
+export const mkdir: Command<V2Session> = directory("mkdir", false);
+export const updatedir: Command<V2Session> = directory("updatedir", true);
 
 interface Condition {
   readonly prevValue?: string | undefined;
@@ -58,7 +58,7 @@ interface Condition {
 
 /** @param condition Undefined creates an in-order key in the directory. */
 async function write(
-  session: Session,
+  session: V2Session,
   [key, given]: readonly string[],
   ttl: number,
   condition: Condition | undefined,
@@ -74,10 +74,13 @@ async function write(
   } as const;
   // A retry would fail if the first attempt was applied.
   const isOnce = condition?.prevExist === false;
-  printAnswer(await askKeys(client, key, request, { ...session.limits(), isOnce }), session.values.output);
+  printResponse(
+    await requestKeys(client, key, request, { ...session.limits(), isOnce }),
+    session.values.output,
+  );
 }
 
-function directory(name: string, prevExist: boolean | undefined): Command<Session> {
+function directory(name: string, prevExist: boolean | undefined): Command<V2Session> {
   return command({
     usage: `${name} [options] <key>`,
     flags: TTL,
@@ -89,11 +92,11 @@ function directory(name: string, prevExist: boolean | undefined): Command<Sessio
         query: { dir: true, prevExist },
         body: { type: "form", fields: { ttl: ttl > 0 ? ttl : undefined } },
       } as const;
-      const answer = await askKeys(client, key, request, {
+      const response = await requestKeys(client, key, request, {
         ...session.limits(),
         isOnce: prevExist === false,
       });
-      if (session.values.output !== "simple") printAnswer(answer, session.values.output);
+      if (session.values.output !== "simple") printResponse(response, session.values.output);
     },
   });
 }

@@ -7,9 +7,9 @@ import {
 } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { refuse } from "../../exit.ts";
-import type { Session } from "../session.ts";
+import type { V3Session } from "../session.ts";
 
-export const alarmList: Command<Session> = command({
+export const alarmList: Command<V3Session> = command({
   usage: "list",
   flags: {},
   async run(session, args) {
@@ -20,7 +20,7 @@ export const alarmList: Command<Session> = command({
   },
 });
 
-export const alarmDisarm: Command<Session> = command({
+export const alarmDisarm: Command<V3Session> = command({
   usage: "disarm",
   more: "After NOSPACE, make room first: compaction, then defrag; else the alarm is soon back.",
   flags: {},

@@ -6,9 +6,9 @@ import { RPC_ERRORS, RpcError } from "../../../../wire/proto/rpc-error.ts";
 import { type Command, command } from "../../command.ts";
 import { refuse } from "../../exit.ts";
 import { write } from "../../output.ts";
-import type { Session } from "../session.ts";
+import type { V3Session } from "../session.ts";
 
-export const authStatus: Command<Session> = command({
+export const authStatus: Command<V3Session> = command({
   usage: "status",
   flags: {},
   async run(session, args) {
@@ -18,7 +18,7 @@ export const authStatus: Command<Session> = command({
   },
 });
 
-export const authEnable: Command<Session> = command({
+export const authEnable: Command<V3Session> = command({
   usage: "enable",
   more: "There must be a user root: 'user add root'. It gets the role root, if it has not.",
   flags: {},
@@ -36,7 +36,7 @@ export const authEnable: Command<Session> = command({
   },
 });
 
-export const authDisable: Command<Session> = command({
+export const authDisable: Command<V3Session> = command({
   usage: "disable",
   flags: {},
   async run(session, args) {
@@ -47,7 +47,7 @@ export const authDisable: Command<Session> = command({
   },
 });
 
-async function grantRootRole(client: GrpcClient, session: Session): Promise<void> {
+async function grantRootRole(client: GrpcClient, session: V3Session): Promise<void> {
   await client.call(Auth.RoleAdd, { name: "root" }, session);
   await client.call(Auth.UserGrantRole, { user: "root", role: "root" }, session);
 }

@@ -1,7 +1,7 @@
 /** `check …`: measures a cluster's throughput and memory use. Source: etcd `etcdctl/ctlv3/command/check.go`. */
 
 import { randomBytes } from "node:crypto";
-import { setTimeout as pause } from "node:timers/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { boolean, text } from "../../../../lib/flags/flags.ts";
 import { quoted } from "../../../../lib/go-quote.ts";
 import { rawOfText } from "../../../../lib/raw-text.ts";
@@ -17,12 +17,12 @@ import {
 import { prefixEnd } from "../../../../wire/proto/prefix-end.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure } from "../../exit.ts";
-import { onInterrupt } from "../../interrupted.ts";
+import { onInterrupt } from "../../interruption.ts";
 import { write } from "../../output.ts";
 import { bar, progress } from "../../progress.ts";
 import { textOf } from "../explain.ts";
 import { residentMemory } from "../resident-memory.ts";
-import { FOREVER, type Session } from "../session.ts";
+import { NO_TIMEOUT, type V3Session } from "../session.ts";
 
 const MODELS = {
   s: "s",
@@ -69,7 +69,7 @@ const flags = (prefix: string) =>
     "auto-defrag": boolean("defragment the database at the end"),
   }) as const;
 
-export const checkPerf: Command<Session> = command({
+export const checkPerf: Command<V3Session> = command({
   usage: "perf [options]",
   more: "Writes for a minute: 150, 1000, 8000 or 15000 keys a second, by --load.",
   flags: flags("/etcdctl-check-perf/"),
@@ -89,7 +89,7 @@ export const checkPerf: Command<Session> = command({
     const work = async (client: GrpcClient): Promise<void> => {
       while (!isOver()) {
         if (sent >= seconds() * rate) {
-          await pause(1);
+          await sleep(1);
           continue;
         }
         sent += 1;
@@ -140,7 +140,7 @@ function reportPerf(writer: Writer, rate: number, wanted: number): void {
   throw new Failure(ExitCode.error, "");
 }
 
-export const checkDatascale: Command<Session> = command({
+export const checkDatascale: Command<V3Session> = command({
   usage: "datascale [options]",
   more: "Writes 10,000, 100,000, 1,000,000 or 3,000,000 keys of 1 KiB, by --load, and says how much memory the first endpoint has taken for them.",
   flags: flags("/etcdctl-check-datascale/"),
@@ -199,7 +199,7 @@ class Writer {
     const key = Buffer.concat([this.#prefix, randomBytes(8), Buffer.alloc(this.#keyBytes - 8)]);
     const begin = performance.now();
     try {
-      await client.call(KV.Put, newPutRequest({ key, value: this.#value }), FOREVER);
+      await client.call(KV.Put, newPutRequest({ key, value: this.#value }), NO_TIMEOUT);
     } catch (error) {
       const why = textOf(error);
       this.#errors.set(why, (this.#errors.get(why) ?? 0) + 1);
@@ -222,7 +222,7 @@ function modelOf(load: string): Model {
   throw new Failure(ExitCode.badFeature, `unknown load option ${load}`, { hint: "s, m, l or xl" });
 }
 
-async function connections(session: Session, count: number): Promise<readonly GrpcClient[]> {
+async function connections(session: V3Session, count: number): Promise<readonly GrpcClient[]> {
   const cluster = await session.cluster();
   return Promise.all(Array.from({ length: count }, async () => session.open(cluster)));
 }
@@ -231,7 +231,7 @@ async function connections(session: Session, count: number): Promise<readonly Gr
 async function requireEmptyPrefix(client: GrpcClient, prefix: string): Promise<void> {
   const key = rawOfText(prefix);
   const request = newRangeRequest({ key, rangeEnd: prefixEnd(key), limit: 1 });
-  const { kvs } = await client.call(KV.Range, request, FOREVER);
+  const { kvs } = await client.call(KV.Range, request, NO_TIMEOUT);
   if (kvs.length === 0) return;
   const message = `prefix ${quoted(prefix)} has keys. Delete with 'etcdctl del --prefix ${prefix}' first`;
   throw new Failure(ExitCode.invalidInput, message);

@@ -7,12 +7,12 @@ import { KV, newCompactionRequest } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure, refuse } from "../../exit.ts";
 import { write } from "../../output.ts";
-import type { Session } from "../session.ts";
+import type { V3Session } from "../session.ts";
 
-export const compaction: Command<Session> = command({
+export const compaction: Command<V3Session> = command({
   usage: "compaction [options] <revision>",
   more: "The keys as they are now stay, and so does what they were at REVISION and after it.",
-  flags: { physical: boolean("wait until it is gone from the database, too") },
+  flags: { physical: boolean("wait until the old revisions are removed from the database") },
   async run(session, args, { physical }) {
     const [given, ...more] = args;
     if (given === undefined || more.length > 0) refuse("compaction command needs 1 argument");

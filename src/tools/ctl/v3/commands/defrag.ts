@@ -6,12 +6,12 @@ import { Maintenance } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure } from "../../exit.ts";
 import { write } from "../../output.ts";
-import { telling } from "../../progress.ts";
+import { withProgress } from "../../progress.ts";
 import { endpointsOf } from "../endpoints.ts";
 import { textOf } from "../explain.ts";
-import type { Session } from "../session.ts";
+import type { V3Session } from "../session.ts";
 
-export const defrag: Command<Session> = command({
+export const defrag: Command<V3Session> = command({
   usage: "defrag",
   more: "One member after the other. An etcd answers nobody while it does that: leave the leader for last.",
   flags: {
@@ -25,7 +25,7 @@ export const defrag: Command<Session> = command({
     for (const endpoint of await endpointsOf(session, cluster)) {
       const options = { timeoutMs: session.timeoutMs, endpoint };
       try {
-        await telling(`defragmenting ${endpoint}`, client.call(Maintenance.Defragment, {}, options));
+        await withProgress(`defragmenting ${endpoint}`, client.call(Maintenance.Defragment, {}, options));
         write(`Finished defragmenting etcd member[${endpoint}]\n`);
       } catch (error) {
         process.stderr.write(`Failed to defragment etcd member[${endpoint}] (${textOf(error)})\n`);
@@ -40,6 +40,6 @@ async function defragmentStopped(dataDir: string): Promise<void> {
   const { defragmentFile } = await import("../../../../node/storage/backend/defragment-file.ts");
   const { withStoppedMember } = await import("../stopped-member.ts");
   const work = withStoppedMember({ dataDir, walDir: "" }, defragmentFile);
-  const { bytesBefore, bytes } = await telling(`defragmenting ${dataDir}`, work);
+  const { bytesBefore, bytes } = await withProgress(`defragmenting ${dataDir}`, work);
   write(`Finished defragmenting ${dataDir}: ${humanBytes(bytes)} instead of ${humanBytes(bytesBefore)}\n`);
 }

@@ -7,7 +7,7 @@ import { type Command, command } from "../../command.ts";
 import { readFlags } from "../../etcdctl-dialect.ts";
 import { refuse } from "../../exit.ts";
 import { keyRange } from "../key-range.ts";
-import type { Session } from "../session.ts";
+import type { V3Session } from "../session.ts";
 
 const FLAGS = {
   prefix: boolean("all keys that begin so"),
@@ -16,7 +16,7 @@ const FLAGS = {
   range: boolean("says that the second argument is meant: the end of a range"),
 };
 
-export const del: Command<Session> = command({
+export const del: Command<V3Session> = command({
   usage: "del [options] <key> [range_end]",
   more: "With two arguments all keys from the first up to the second are deleted, not two keys.",
   flags: FLAGS,

@@ -6,16 +6,16 @@ import { Election } from "../../../../wire/proto/gen/election.ts";
 import { newRangeResponse } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure, refuse } from "../../exit.ts";
-import { onInterrupt } from "../../interrupted.ts";
-import { withTenure } from "../hold-with-lease.ts";
-import type { Connected, Session } from "../session.ts";
+import { onInterrupt } from "../../interruption.ts";
+import { holdWithLease } from "../hold-with-lease.ts";
+import type { Connected, V3Session } from "../session.ts";
 
 // A retry is safe here, because the same lease means the same candidate.
 const CAMPAIGN = { ...Election.Campaign, isRepeatable: true };
 const RESIGN = { ...Election.Resign, isRepeatable: true };
 const TTL_SECONDS = 60;
 
-export const elect: Command<Session> = command({
+export const elect: Command<V3Session> = command({
   usage: "elect <election-name> [proposal]",
   more: "Waits until it is elected, prints the proposal, and leads until it is interrupted.",
   flags: { listen: withShort("l", boolean("print who leads, whenever that changes")) },
@@ -47,13 +47,13 @@ async function observe({ client, show }: Connected, name: Uint8Array): Promise<v
 }
 
 async function campaign(
-  session: Session,
+  session: V3Session,
   connected: Connected,
   name: Uint8Array,
   value: Uint8Array,
 ): Promise<void> {
   const { client } = connected;
-  await withTenure(connected, TTL_SECONDS, async ({ lease, signal, keep }) => {
+  await holdWithLease(connected, TTL_SECONDS, async ({ lease, signal, keep }) => {
     const { leader } = await client.call(CAMPAIGN, { name, lease, value }, { signal });
     await keep(leader?.key ?? new Uint8Array(), "elect: session expired");
     await client.call(RESIGN, { leader }, session);

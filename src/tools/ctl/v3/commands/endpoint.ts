@@ -17,14 +17,14 @@ import { RPC_ERRORS, RpcError } from "../../../../wire/proto/rpc-error.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure } from "../../exit.ts";
 import { write } from "../../output.ts";
-import type { Health, OfEndpoint } from "../answers.ts";
 import { endpointsOf } from "../endpoints.ts";
 import { hintFor, textOf } from "../explain.ts";
-import type { Session } from "../session.ts";
+import type { EndpointResult, Health } from "../results.ts";
+import type { V3Session } from "../session.ts";
 
 const CLUSTER = boolean("ask all members of the cluster, not only --endpoints");
 
-export const endpointHealth: Command<Session> = command({
+export const endpointHealth: Command<V3Session> = command({
   usage: "health",
   more: "Each member is asked to read through the cluster: it is healthy if it has a leader and a majority.",
   flags: { cluster: CLUSTER },
@@ -47,7 +47,7 @@ export const endpointHealth: Command<Session> = command({
 
 /** Collects the distinct hints for the failed endpoints. */
 async function adviceOn(
-  session: Session,
+  session: V3Session,
   failed: readonly { readonly endpoint: string; readonly error: string }[],
 ): Promise<{ readonly hint?: string }> {
   const hints = await Promise.all(
@@ -59,7 +59,7 @@ async function adviceOn(
   return distinct.size === 0 ? {} : { hint: [...distinct].join("\nhint: ") };
 }
 
-async function healthOf(session: Session, cluster: Parameters<Session["open"]>[0]): Promise<Health> {
+async function healthOf(session: V3Session, cluster: Parameters<V3Session["open"]>[0]): Promise<Health> {
   const [endpoint = ""] = cluster.endpoints;
   let client: GrpcClient;
   const begin = performance.now();
@@ -100,7 +100,7 @@ const ALARMS: Readonly<Record<number, string>> = {
   [AlarmType.corrupt]: "CORRUPT",
 };
 
-export const endpointStatus: Command<Session> = command({
+export const endpointStatus: Command<V3Session> = command({
   usage: "status",
   more: "A line is: endpoint, id, version, size of the database, whether it leads, whether it is a learner, Raft's term, index, applied index, errors.",
   flags: { cluster: CLUSTER },
@@ -114,7 +114,7 @@ export const endpointStatus: Command<Session> = command({
   },
 });
 
-export const endpointHashKv: Command<Session> = command({
+export const endpointHashKv: Command<V3Session> = command({
   usage: "hashkv",
   more: "Members with the same keys and history have the same hash, at the same --rev.",
   flags: { cluster: CLUSTER, rev: goDecimal("up to this revision; 0 for all") },
@@ -137,12 +137,12 @@ interface EndpointFailure {
 
 /** Calls the endpoints one at a time and prints each failure. */
 async function callEach<R>(
-  session: Session,
+  session: V3Session,
   isCluster: boolean,
   what: string,
   call: (options: CallOptions) => Promise<R>,
-): Promise<{ readonly results: readonly OfEndpoint<R>[]; readonly failed: readonly EndpointFailure[] }> {
-  const results: OfEndpoint<R>[] = [];
+): Promise<{ readonly results: readonly EndpointResult<R>[]; readonly failed: readonly EndpointFailure[] }> {
+  const results: EndpointResult<R>[] = [];
   const failed: EndpointFailure[] = [];
   for (const endpoint of await endpointsOf(session, isCluster)) {
     try {

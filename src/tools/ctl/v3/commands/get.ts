@@ -14,7 +14,7 @@ import { type Command, command } from "../../command.ts";
 import { readFlags } from "../../etcdctl-dialect.ts";
 import { ExitCode, Failure, refuse } from "../../exit.ts";
 import { keyRange } from "../key-range.ts";
-import type { Session } from "../session.ts";
+import type { V3Session } from "../session.ts";
 
 const FLAGS = {
   consistency: text("l: as of now (linearizable); s: as the asked member knows it (serializable)", "l"),
@@ -39,7 +39,7 @@ const TARGETS = {
   VERSION: SortTarget.version,
 };
 
-export const get: Command<Session> = command({
+export const get: Command<V3Session> = command({
   usage: "get [options] <key> [range_end]",
   flags: FLAGS,
   async run(session, args, flags) {

@@ -5,19 +5,18 @@ import { boolean } from "../../../../lib/flags/flags.ts";
 import { parseGoDecimal } from "../../../../lib/flags/go-values.ts";
 import { Lease, newLeaseGrantRequest } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
-import { ExitCode, Failure, failingWith, refuse } from "../../exit.ts";
+import { ExitCode, Failure, failingWith, refuse, singleArgument } from "../../exit.ts";
 import { write } from "../../output.ts";
-import { leaseId } from "../ids.ts";
+import { leaseId } from "../hex-ids.ts";
 import { keepAlive } from "../keep-alive.ts";
-import { FOREVER, type Session } from "../session.ts";
+import { NO_TIMEOUT, type V3Session } from "../session.ts";
 
-export const leaseGrant: Command<Session> = command({
+export const leaseGrant: Command<V3Session> = command({
   usage: "grant <ttl>",
   more: "TTL is in seconds.",
   flags: {},
   async run(session, args) {
-    const [given = ""] = args;
-    if (args.length !== 1) refuse("lease grant command needs TTL argument");
+    const given = singleArgument(args, "lease grant command needs TTL argument");
     const request = newLeaseGrantRequest({ ttl: secondsOf(given) });
     const { client, show } = await session.connect();
     const response = await failingWith(
@@ -28,13 +27,12 @@ export const leaseGrant: Command<Session> = command({
   },
 });
 
-export const leaseRevoke: Command<Session> = command({
+export const leaseRevoke: Command<V3Session> = command({
   usage: "revoke <leaseID>",
   more: "The keys of the lease go with it.",
   flags: {},
   async run(session, args) {
-    const [given = ""] = args;
-    if (args.length !== 1) refuse("lease revoke command needs 1 argument");
+    const given = singleArgument(args, "lease revoke command needs 1 argument");
     const id = leaseId(given);
     const { client, show } = await session.connect();
     const response = await failingWith(
@@ -45,38 +43,36 @@ export const leaseRevoke: Command<Session> = command({
   },
 });
 
-export const leaseTimeToLive: Command<Session> = command({
+export const leaseTimeToLive: Command<V3Session> = command({
   usage: "timetolive <leaseID> [options]",
-  flags: { keys: boolean("print the lease's keys, too") },
+  flags: { keys: boolean("also print the lease's keys") },
   async run(session, args, { keys }) {
-    const [given = ""] = args;
-    if (args.length !== 1) refuse("lease timetolive command needs lease ID as argument");
+    const given = singleArgument(args, "lease timetolive command needs lease ID as argument");
     const { client, show } = await session.connect();
     const response = await failingWith(
       { exitCode: ExitCode.badConnection },
-      client.call(Lease.LeaseTimeToLive, { id: leaseId(given), keys }, FOREVER),
+      client.call(Lease.LeaseTimeToLive, { id: leaseId(given), keys }, NO_TIMEOUT),
     );
     show("leaseTimeToLive", { response, hasKeys: keys });
   },
 });
 
-export const leaseList: Command<Session> = command({
+export const leaseList: Command<V3Session> = command({
   usage: "list",
   flags: {},
   async run(session) {
     const { client, show } = await session.connect();
-    const call = client.call(Lease.LeaseLeases, {}, FOREVER);
+    const call = client.call(Lease.LeaseLeases, {}, NO_TIMEOUT);
     show("leases", { response: await failingWith({ exitCode: ExitCode.badConnection }, call) });
   },
 });
 
-export const leaseKeepAlive: Command<Session> = command({
+export const leaseKeepAlive: Command<V3Session> = command({
   usage: "keep-alive [options] <leaseID>",
   more: "Goes on until it is interrupted, or the lease is gone.",
   flags: { once: boolean("renew it once, and end") },
   async run(session, args, { once }) {
-    const [given = ""] = args;
-    if (args.length !== 1) refuse("lease keep-alive command needs lease ID as argument");
+    const given = singleArgument(args, "lease keep-alive command needs lease ID as argument");
     const id = leaseId(given);
     const { client, show } = await session.connect();
     const renewals = keepAlive(client, id);

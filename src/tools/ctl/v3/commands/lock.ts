@@ -6,14 +6,14 @@ import { Lock } from "../../../../wire/proto/gen/lock.ts";
 import { type Command, command } from "../../command.ts";
 import { Failure, refuse } from "../../exit.ts";
 import { runProgram } from "../../run-program.ts";
-import { withTenure } from "../hold-with-lease.ts";
-import type { Session } from "../session.ts";
+import { holdWithLease } from "../hold-with-lease.ts";
+import type { V3Session } from "../session.ts";
 
 // A retry is safe here, because the same lease keeps the same position in the queue.
 const LOCK = { ...Lock.Lock, isRepeatable: true };
 const UNLOCK = { ...Lock.Unlock, isRepeatable: true };
 
-export const lock: Command<Session> = command({
+export const lock: Command<V3Session> = command({
   usage: "lock <lockname> [exec-command arg1 arg2 ...]",
   more: "The program finds the lock's key in ETCD_LOCK_KEY and its revision in ETCD_LOCK_REV; its exit code is ours.",
   flags: { ttl: goDecimal("after how many seconds the lock is free if this process dies", 10) },
@@ -22,7 +22,7 @@ export const lock: Command<Session> = command({
     if (name === undefined) refuse("lock takes a lock name argument and an optional command to execute");
     const connected = await session.connect();
     const { client } = connected;
-    await withTenure(connected, ttl, async ({ lease, signal, keep }) => {
+    await holdWithLease(connected, ttl, async ({ lease, signal, keep }) => {
       const request = { name: rawOfText(name), lease };
       const { key, header } = await client.call(LOCK, request, { signal });
       if (program.length === 0) {

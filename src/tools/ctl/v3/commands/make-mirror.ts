@@ -21,13 +21,13 @@ import { prefixEnd } from "../../../../wire/proto/prefix-end.ts";
 import { RPC_ERRORS } from "../../../../wire/proto/rpc-error.ts";
 import { decoded } from "../../../../wire/proto/wire.ts";
 import { type Command, command } from "../../command.ts";
-import { ExitCode, Failure, refuse } from "../../exit.ts";
-import { secretAskedOnce } from "../../input.ts";
+import { ExitCode, Failure, refuse, singleArgument } from "../../exit.ts";
+import { promptPasswordOnce } from "../../input.ts";
 import { write } from "../../output.ts";
 import { progress } from "../../progress.ts";
 import type { KeyRange } from "../key-range.ts";
-import { cancelReasonOf, Watching } from "../resuming-watch.ts";
-import { FOREVER, type Session } from "../session.ts";
+import { cancelReasonOf, ResumingWatch } from "../resuming-watch.ts";
+import { NO_TIMEOUT, type V3Session } from "../session.ts";
 
 const FLAGS = {
   prefix: text("copy keys that begin so; without it all"),
@@ -46,13 +46,12 @@ const BATCH = 1000;
 const TXN_OPS = 128;
 const REPORT_INTERVAL_MS = 30_000;
 
-export const makeMirror: Command<Session> = command({
+export const makeMirror: Command<V3Session> = command({
   usage: "make-mirror [options] <destination>",
   more: "Prints every 30 s how many changes were copied. Leases are not.",
   flags: FLAGS,
   async run(session, args, flags) {
-    const [destination = ""] = args;
-    if (args.length !== 1) refuse("make-mirror takes one destination argument");
+    const destination = singleArgument(args, "make-mirror takes one destination argument");
     if (flags.noDestPrefix && flags.destPrefix !== "")
       refuse("`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one");
     const to = await session.open({
@@ -65,7 +64,7 @@ export const makeMirror: Command<Session> = command({
       serverName: "",
       user: flags.destUser,
       password: flags.destPassword,
-      askPassword: secretAskedOnce("Destination Password: "),
+      getPassword: promptPasswordOnce("Destination Password: "),
     });
     const { client: from } = await session.connect();
     await new Mirror(from, to, flags).run();
@@ -94,13 +93,13 @@ class Mirror {
     try {
       const key = this.#prefix.length === 0 ? Uint8Array.of(0) : this.#prefix;
       const range = { key, rangeEnd: this.#prefix.length === 0 ? key : prefixEnd(key) };
-      const { header } = await this.#from.call(KV.Range, newRangeRequest({ key }), FOREVER);
+      const { header } = await this.#from.call(KV.Range, newRangeRequest({ key }), NO_TIMEOUT);
       const revision = header?.revision ?? 0;
       await this.#copy(range, revision, () =>
         line.show(`copied ${this.#copied} keys as of revision ${revision}`),
       );
       line.show(`${this.#copied} keys copied; following changes`);
-      const watcher = new Watching(this.#from, {
+      const watcher = new ResumingWatch(this.#from, {
         ...range,
         startRevision: revision + 1,
         needsLeader: false,
@@ -120,10 +119,10 @@ class Mirror {
   async #copy({ key, rangeEnd }: KeyRange, revision: number, onBatch: () => void): Promise<void> {
     for (let next = key; ; ) {
       const request = newRangeRequest({ key: next, rangeEnd, revision, limit: BATCH });
-      const { kvs, more } = await this.#from.call(KV.Range, request, FOREVER);
+      const { kvs, more } = await this.#from.call(KV.Range, request, NO_TIMEOUT);
       const pairs = kvs.map((kv) => decoded(kv)).filter((kv) => kv !== undefined);
       for (const kv of pairs) {
-        await this.#to.call(KV.Put, this.#put(kv), FOREVER);
+        await this.#to.call(KV.Put, this.#put(kv), NO_TIMEOUT);
         this.#copied += 1;
       }
       onBatch();
@@ -145,7 +144,7 @@ class Mirror {
           : [newRequestOp({ requestPut: this.#put(kv) })];
       });
       for (let at = 0; at < success.length; at += TXN_OPS)
-        await this.#to.call(KV.Txn, newTxnRequest({ success: success.slice(at, at + TXN_OPS) }), FOREVER);
+        await this.#to.call(KV.Txn, newTxnRequest({ success: success.slice(at, at + TXN_OPS) }), NO_TIMEOUT);
       this.#copied += success.length;
     }
   }

@@ -5,15 +5,15 @@ import { boolean, text } from "../../../../lib/flags/flags.ts";
 import { parseUrls } from "../../../../lib/flags/go-url.ts";
 import { Cluster } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
-import { ExitCode, Failure, refuse } from "../../exit.ts";
+import { ExitCode, Failure, refuse, singleArgument } from "../../exit.ts";
 import { warnOfLostQuorum } from "../../quorum-advice.ts";
-import { memberId } from "../ids.ts";
+import { memberId } from "../hex-ids.ts";
 import { listMembers } from "../list-members.ts";
-import type { Session } from "../session.ts";
+import type { V3Session } from "../session.ts";
 
 const PEER_URLS = text("where the other members reach it: URLs, with commas");
 
-export const memberList: Command<Session> = command({
+export const memberList: Command<V3Session> = command({
   usage: "list",
   more: "A line is: id, status, name, peer URLs, client URLs, whether it is a learner.",
   flags: {},
@@ -23,7 +23,7 @@ export const memberList: Command<Session> = command({
   },
 });
 
-export const memberAdd: Command<Session> = command({
+export const memberAdd: Command<V3Session> = command({
   usage: "add <memberName> [options]",
   more: "Prints the variables that the new member is to be started with.",
   flags: { "peer-urls": PEER_URLS, learner: boolean("it follows without a vote, until 'member promote'") },
@@ -46,7 +46,7 @@ export const memberAdd: Command<Session> = command({
   },
 });
 
-export const memberRemove: Command<Session> = command({
+export const memberRemove: Command<V3Session> = command({
   usage: "remove <memberID>",
   flags: {},
   async run(session, args) {
@@ -56,7 +56,7 @@ export const memberRemove: Command<Session> = command({
   },
 });
 
-export const memberUpdate: Command<Session> = command({
+export const memberUpdate: Command<V3Session> = command({
   usage: "update <memberID> [options]",
   flags: { "peer-urls": PEER_URLS },
   async run(session, args, flags) {
@@ -68,7 +68,7 @@ export const memberUpdate: Command<Session> = command({
   },
 });
 
-export const memberPromote: Command<Session> = command({
+export const memberPromote: Command<V3Session> = command({
   usage: "promote <memberID>",
   more: "A learner gets its vote. It must have caught up with the leader.",
   flags: {},
@@ -81,8 +81,7 @@ export const memberPromote: Command<Session> = command({
 
 /** @throws Failure */
 function onlyId(args: readonly string[]): bigint {
-  const [id = ""] = args;
-  if (args.length !== 1) refuse("member ID is not provided", "'member list' prints the ids");
+  const id = singleArgument(args, "member ID is not provided", "'member list' prints the ids");
   return memberId(id);
 }
 
@@ -92,7 +91,7 @@ function urlsOf(given: string): readonly string[] {
   return given.split(",");
 }
 
-/** @throws Failure in etcd's words. */
+/** @throws Failure with etcd's message. */
 function checked(urls: readonly string[]): readonly string[] {
   try {
     parseUrls(urls.join(","));

@@ -3,17 +3,16 @@
 import { quoted } from "../../../../lib/go-quote.ts";
 import { Maintenance } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
-import { refuse } from "../../exit.ts";
-import { memberId } from "../ids.ts";
-import type { Session } from "../session.ts";
+import { refuse, singleArgument } from "../../exit.ts";
+import { memberId } from "../hex-ids.ts";
+import type { V3Session } from "../session.ts";
 
-export const moveLeader: Command<Session> = command({
+export const moveLeader: Command<V3Session> = command({
   usage: "move-leader <transferee-member-id>",
   more: "The leader has to be among --endpoints.",
   flags: {},
   async run(session, args) {
-    const [id = ""] = args;
-    if (args.length !== 1) refuse("move-leader command needs 1 argument", "'member list' prints the ids");
+    const id = singleArgument(args, "move-leader command needs 1 argument", "'member list' prints the ids");
     const to = memberId(id, (why) => why);
     const { client, show } = await session.connect();
     for (const endpoint of client.endpoints) {

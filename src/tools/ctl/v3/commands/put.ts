@@ -9,19 +9,19 @@ import { type Command, command } from "../../command.ts";
 import { readFlags } from "../../etcdctl-dialect.ts";
 import { refuse } from "../../exit.ts";
 import { readStdin } from "../../input.ts";
-import { leaseId } from "../ids.ts";
-import type { Session } from "../session.ts";
+import { leaseId } from "../hex-ids.ts";
+import type { V3Session } from "../session.ts";
 
 const FLAGS = {
   lease: text("lease that the key goes with, in hexadecimal", "0"),
-  "prev-kv": boolean("print what was there before, too"),
+  "prev-kv": boolean("also print the previous key and value"),
   "ignore-value": boolean("keep the value: only the lease changes"),
   "ignore-lease": boolean("keep the lease: only the value changes"),
 };
 
 const NEEDS = "put command needs 1 argument and input from stdin or 2 arguments";
 
-export const put: Command<Session> = command({
+export const put: Command<V3Session> = command({
   usage: "put [options] <key> <value> (<value> can also be given from stdin)",
   more: "A value that begins with - needs -- ahead of it: put KEY -- VALUE. Without a value, standard input is it.",
   flags: FLAGS,

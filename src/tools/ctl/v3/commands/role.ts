@@ -6,9 +6,9 @@ import { PermissionType } from "../../../../wire/proto/gen/auth.ts";
 import { Auth } from "../../../../wire/proto/gen/rpc.ts";
 import { prefixEnd } from "../../../../wire/proto/prefix-end.ts";
 import { type Command, command } from "../../command.ts";
-import { only, refuse } from "../../exit.ts";
+import { refuse, singleArgument } from "../../exit.ts";
 import { type KeyRange } from "../key-range.ts";
-import { FOREVER, type Session } from "../session.ts";
+import { NO_TIMEOUT, type V3Session } from "../session.ts";
 
 const RANGE_FLAGS = {
   prefix: boolean("all keys that begin so"),
@@ -16,47 +16,47 @@ const RANGE_FLAGS = {
 };
 const TYPES: Readonly<Record<string, PermissionType>> = PermissionType;
 
-export const roleAdd: Command<Session> = command({
+export const roleAdd: Command<V3Session> = command({
   usage: "add <role name>",
   flags: {},
   async run(session, args) {
-    const role = only(args, "role add command requires role name as its argument");
+    const role = singleArgument(args, "role add command requires role name as its argument");
     const { client, show } = await session.connect();
-    show("roleAdd", { response: await client.call(Auth.RoleAdd, { name: role }, FOREVER), role });
+    show("roleAdd", { response: await client.call(Auth.RoleAdd, { name: role }, NO_TIMEOUT), role });
   },
 });
 
-export const roleDelete: Command<Session> = command({
+export const roleDelete: Command<V3Session> = command({
   usage: "delete <role name>",
   flags: {},
   async run(session, args) {
-    const role = only(args, "role delete command requires role name as its argument");
+    const role = singleArgument(args, "role delete command requires role name as its argument");
     const { client, show } = await session.connect();
-    show("roleDelete", { response: await client.call(Auth.RoleDelete, { role }, FOREVER), role });
+    show("roleDelete", { response: await client.call(Auth.RoleDelete, { role }, NO_TIMEOUT), role });
   },
 });
 
-export const roleGet: Command<Session> = command({
+export const roleGet: Command<V3Session> = command({
   usage: "get <role name>",
   flags: {},
   async run(session, args) {
-    const role = only(args, "role get command requires role name as its argument");
+    const role = singleArgument(args, "role get command requires role name as its argument");
     const { client, show } = await session.connect();
-    show("roleGet", { response: await client.call(Auth.RoleGet, { role }, FOREVER), role });
+    show("roleGet", { response: await client.call(Auth.RoleGet, { role }, NO_TIMEOUT), role });
   },
 });
 
-export const roleList: Command<Session> = command({
+export const roleList: Command<V3Session> = command({
   usage: "list",
   flags: {},
   async run(session, args) {
     if (args.length > 0) refuse("role list command requires no arguments");
     const { client, show } = await session.connect();
-    show("roleList", { response: await client.call(Auth.RoleList, {}, FOREVER) });
+    show("roleList", { response: await client.call(Auth.RoleList, {}, NO_TIMEOUT) });
   },
 });
 
-export const roleGrantPermission: Command<Session> = command({
+export const roleGrantPermission: Command<V3Session> = command({
   usage: "grant-permission [options] <role name> <permission type> <key> [endkey]",
   more: "The type is read, write or readwrite.",
   flags: RANGE_FLAGS,
@@ -69,13 +69,13 @@ export const roleGrantPermission: Command<Session> = command({
     const perm = { permType, ...permissionRange(keys, flags) };
     const { client, show } = await session.connect();
     show("roleGrant", {
-      response: await client.call(Auth.RoleGrantPermission, { name: role, perm }, FOREVER),
+      response: await client.call(Auth.RoleGrantPermission, { name: role, perm }, NO_TIMEOUT),
       role,
     });
   },
 });
 
-export const roleRevokePermission: Command<Session> = command({
+export const roleRevokePermission: Command<V3Session> = command({
   usage: "revoke-permission <role name> <key> [endkey]",
   flags: RANGE_FLAGS,
   async run(session, args, flags) {
@@ -85,7 +85,7 @@ export const roleRevokePermission: Command<Session> = command({
       refuse("role revoke-permission command requires role name and key [endkey] as its argument");
     const range = permissionRange(keys, flags);
     const { client, show } = await session.connect();
-    const response = await client.call(Auth.RoleRevokePermission, { role, ...range }, FOREVER);
+    const response = await client.call(Auth.RoleRevokePermission, { role, ...range }, NO_TIMEOUT);
     show("roleRevoke", { response, role, key, rangeEnd: textOfRaw(range.rangeEnd) });
   },
 });

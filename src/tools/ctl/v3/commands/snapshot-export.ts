@@ -8,10 +8,10 @@ import { exportForEtcd, exportSnapshot } from "../../../../node/storage/backend/
 import { type Command, command } from "../../command.ts";
 import { refuse } from "../../exit.ts";
 import { write } from "../../output.ts";
-import type { Session } from "../session.ts";
+import type { V3Session } from "../session.ts";
 import { withStoppedMember } from "../stopped-member.ts";
 
-export const snapshotExport: Command<Session> = command({
+export const snapshotExport: Command<V3Session> = command({
   usage: "export --data-dir <directory> [filename]",
   more: `Without a filename it is written as DIRECTORY/member/snap/db: an etcd 3.5 started there goes on where quorate stopped, and
   quorate goes on after that etcd. With one it is a snapshot, as 'snapshot save' writes it. Either way what the log has

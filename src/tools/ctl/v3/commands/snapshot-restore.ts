@@ -37,9 +37,9 @@ import { systemResolver } from "../../../../wire/net/resolver.ts";
 import { RetryingResolver } from "../../../../wire/net/retrying-resolver.ts";
 import { formatId } from "../../../../wire/proto/member-id.ts";
 import { type Command, command } from "../../command.ts";
-import { only, refuse } from "../../exit.ts";
+import { refuse, singleArgument } from "../../exit.ts";
 import { write } from "../../output.ts";
-import type { Session } from "../session.ts";
+import type { V3Session } from "../session.ts";
 
 const DEFAULT_URL = "http://localhost:2380";
 
@@ -61,13 +61,13 @@ const FLAGS = {
   "initial-memory-map-size": goDecimal("taken as etcdctl takes it; without effect"),
 };
 
-export const snapshotRestore: Command<Session> = command({
+export const snapshotRestore: Command<V3Session> = command({
   usage: "restore <filename> [options]",
   more: `Run it once for each member, with the same file, --initial-cluster and --initial-cluster-token, then start
   'quorate node' (or an etcd) with the same --name, --data-dir and --wal-dir. Members of the old cluster do not belong to the new one.`,
   flags: FLAGS,
   async run(_session, args, values) {
-    const path = only(args, "snapshot restore requires exactly one argument");
+    const path = singleArgument(args, "snapshot restore requires exactly one argument");
     if (values.markCompacted !== values.bumpRevision > 0)
       refuse("--mark-compacted required if --bump-revision > 0, and only then");
     const { name, skipHashCheck, bumpRevision } = values;
@@ -99,7 +99,7 @@ interface ClusterFlags {
   readonly initialAdvertisePeerUrls: readonly { readonly text: string }[];
 }
 
-/** @throws RefusedError in etcd's words. */
+/** @throws RefusedError with etcd's message. */
 async function newCluster(flags: ClusterFlags): Promise<FoundedCluster> {
   const cluster = staticCluster(flags.initialCluster, flags.initialClusterToken);
   ownUrls(cluster, flags.name);

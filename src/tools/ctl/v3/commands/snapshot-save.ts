@@ -8,30 +8,29 @@ import type { CallOptions, GrpcClient } from "../../../../wire/net/grpc-client.t
 import { Maintenance } from "../../../../wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "../../../../wire/proto/rpc-error.ts";
 import { type Command, command } from "../../command.ts";
-import { ExitCode, Failure, failingWith, refuse } from "../../exit.ts";
-import { onInterrupt } from "../../interrupted.ts";
+import { ExitCode, Failure, failingWith, singleArgument } from "../../exit.ts";
+import { onInterrupt } from "../../interruption.ts";
 import { write } from "../../output.ts";
 import { bar, progress } from "../../progress.ts";
 import { systemErrorText } from "../../system-error.ts";
-import type { Session } from "../session.ts";
+import type { V3Session } from "../session.ts";
 
 /** A snapshot consists of pages, whose size is a multiple of 512 bytes, followed by a SHA-256 hash. */
 const SECTOR = 512;
 const HASH_BYTES = 32;
 const PRIVATE = 0o600;
 
-export const snapshotSave: Command<Session> = command({
+export const snapshotSave: Command<V3Session> = command({
   usage: "save <filename>",
   more: `Uses the first of --endpoints that answers and has a leader, or else any that answers. The transfer has no time limit
   unless --command-timeout is given.`,
   flags: {},
   async run(session, args) {
-    const [path = ""] = args;
-    if (args.length !== 1) refuse("snapshot save expects one argument");
+    const path = singleArgument(args, "snapshot save expects one argument");
     const { client } = await session.connect();
     const endpoint = await failingWith({ exitCode: ExitCode.interrupted }, chooseEndpoint(client, session));
     // Closing the client fails the transfer, which removes the partial file.
-    void onInterrupt().came.then(() => client.close());
+    void onInterrupt().received.then(() => client.close());
     const timeoutMs = session.given.has("command-timeout") ? session.timeoutMs : undefined;
     const part = `${path}.part`;
     try {

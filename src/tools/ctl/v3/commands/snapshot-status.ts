@@ -2,17 +2,17 @@
 import { bboltStatus } from "../../../../node/storage/backend/bbolt-status.ts";
 import { BboltReader } from "../../../../node/storage/bbolt/reader.ts";
 import { type Command, command } from "../../command.ts";
-import { only } from "../../exit.ts";
+import { singleArgument } from "../../exit.ts";
 import { write } from "../../output.ts";
-import type { Session } from "../session.ts";
+import type { V3Session } from "../session.ts";
 
-export const snapshotStatus: Command<Session> = command({
+export const snapshotStatus: Command<V3Session> = command({
   usage: "status <filename>",
   more: `A line is: hash, revision, number of keys, size. All of the file is read, and damage is reported. The hash at the
   end of a snapshot is not looked at: 'snapshot restore' does.`,
   flags: {},
   async run(session, args) {
-    const path = only(args, "snapshot status requires exactly one argument");
+    const path = singleArgument(args, "snapshot status requires exactly one argument");
     const print = await session.printer();
     const reader = BboltReader.open(path);
     try {

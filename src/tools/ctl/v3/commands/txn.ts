@@ -9,17 +9,17 @@ import { ExitCode, Failure, refuse } from "../../exit.ts";
 import { inputLines } from "../../input.ts";
 import { write } from "../../output.ts";
 import { readCompare } from "../compare.ts";
-import { FOREVER, type Session } from "../session.ts";
-import { wordsOf } from "../split-words.ts";
+import { NO_TIMEOUT, type V3Session } from "../session.ts";
+import { splitWords } from "../split-words.ts";
 import { readDel } from "./del.ts";
 import { readGet } from "./get.ts";
 import { readPut } from "./put.ts";
 
 const MORE = `Reads three lists from standard input, each ended by an empty line: comparisons, what is done if all of them are true, and what is done if not.
   value("KEY") = "TEXT"     also: version, create, mod (revisions), lease; and !=, <, >
-  put KEY VALUE             get and del, too, with their flags`;
+  put KEY VALUE             also: get and del, with their flags`;
 
-export const txn: Command<Session> = command({
+export const txn: Command<V3Session> = command({
   usage: "txn [options]",
   more: MORE,
   flags: { interactive: withShort("i", boolean("say what is wanted next")) },
@@ -37,7 +37,7 @@ export const txn: Command<Session> = command({
     prompt("failure requests (get, put, del):");
     const failure = await untilEmpty(lines, readOperation);
     await lines.return();
-    const response = await client.call(KV.Txn, { compare, success, failure }, FOREVER);
+    const response = await client.call(KV.Txn, { compare, success, failure }, NO_TIMEOUT);
     show("txn", { response });
   },
 });
@@ -68,7 +68,7 @@ const VERBS: Readonly<Record<string, (argv: readonly string[]) => Promise<Reques
 
 /** @throws Failure */
 async function readOperation(line: string): Promise<RequestOp> {
-  const [verb = "", ...argv] = wordsOf(line);
+  const [verb = "", ...argv] = splitWords(line);
   if (argv.length === 0) throw new Failure(ExitCode.invalidInput, `invalid txn compare request: ${line}`);
   const read = Object.hasOwn(VERBS, verb) ? VERBS[verb] : undefined;
   const invalid = (hint: string): Failure =>

@@ -19,8 +19,8 @@ import {
 } from "../../../../node/storage/wal/log-reader.ts";
 import { RecordType } from "../../../../node/storage/wal/record.ts";
 import { type Command, command } from "../../command.ts";
-import { Failure, only } from "../../exit.ts";
-import type { Session } from "../session.ts";
+import { Failure, singleArgument } from "../../exit.ts";
+import type { V3Session } from "../session.ts";
 
 /** Values are cut to this length unless `--full` is given. */
 const VALUE_CHARS = 200;
@@ -28,7 +28,7 @@ const VALUE_CHARS = 200;
 /** The exit code for a readable log whose last write is torn. */
 const EXIT_TORN = 3;
 
-export const walDump: Command<Session> = command({
+export const walDump: Command<V3Session> = command({
   usage: "dump [options] <directory>",
   more: `The directory is a member's, or the folder of a log. Exit code 0: all was read; 3: all but a last write that was cut off,
   which a start would cut away; 1: the log is damaged, or missing.`,
@@ -40,7 +40,7 @@ export const walDump: Command<Session> = command({
     full: boolean("print values whole, however long"),
   },
   async run(_session, args, values) {
-    const given = only(args, "wal dump requires exactly one argument");
+    const given = singleArgument(args, "wal dump requires exactly one argument");
     const directory = findLog(given);
     const kinds: ReadonlySet<EntryKind> = new Set(
       values.entryType.length === 0 ? ENTRY_KINDS : values.entryType,

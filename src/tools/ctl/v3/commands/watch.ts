@@ -1,13 +1,13 @@
 /** `watch`: prints changes to keys as they happen. Source: etcd `etcdctl/ctlv3/command/watch_command.go`. */
+
 import { messageOf } from "../../../../lib/errors.ts";
 import { boolean, type FlagValues, withShort } from "../../../../lib/flags/flags.ts";
 import { goDecimal } from "../../../../lib/flags/go-values.ts";
 import { valuesOf } from "../../../../lib/flags/parse.ts";
 import { quoted } from "../../../../lib/go-quote.ts";
-import { rawOfText, textOfRaw } from "../../../../lib/raw-text.ts";
+import { textOfRaw } from "../../../../lib/raw-text.ts";
 import { EventType } from "../../../../wire/proto/gen/kv.ts";
 import type { WatchResponse } from "../../../../wire/proto/gen/rpc.ts";
-import { prefixEnd } from "../../../../wire/proto/prefix-end.ts";
 import { decoded } from "../../../../wire/proto/wire.ts";
 import { type Command, command } from "../../command.ts";
 import { FlagError, readFlags } from "../../etcdctl-dialect.ts";
@@ -15,32 +15,33 @@ import { ExitCode, Failure, refuse } from "../../exit.ts";
 import { inputLines } from "../../input.ts";
 import { write } from "../../output.ts";
 import { runProgram } from "../../run-program.ts";
-import { cancelReasonOf, Watching } from "../resuming-watch.ts";
-import type { Connected, Session } from "../session.ts";
-import { wordsOf } from "../split-words.ts";
+import { keyRange } from "../key-range.ts";
+import { cancelReasonOf, ResumingWatch } from "../resuming-watch.ts";
+import type { Connected, V3Session } from "../session.ts";
+import { splitWords } from "../split-words.ts";
 
 const FLAGS = {
   interactive: withShort("i", boolean("read watches from standard input: 'watch KEY', and 'progress'")),
   prefix: boolean("all keys that begin so"),
   rev: goDecimal("from this revision on; 0 for what comes"),
-  "prev-kv": boolean("print what was there before, too"),
+  "prev-kv": boolean("also print the previous key and value"),
   "progress-notify": boolean("say now and then up to which revision nothing was missed"),
 };
 type Values = FlagValues<typeof FLAGS>;
 
 const ARGS = "bad number of arguments";
 
-export const watch: Command<Session> = command({
+export const watch: Command<V3Session> = command({
   usage: "watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
   more: `What follows -- is run for each event, which it finds in ETCD_WATCH_REVISION, _EVENT_TYPE, _KEY and _VALUE.
   The key may also be in ETCDCTL_WATCH_KEY, and the end of a range in ETCDCTL_WATCH_RANGE_END.`,
   flags: FLAGS,
-  async run(session, args, flags, behind) {
+  async run(session, args, flags, afterDashes) {
     if (flags.interactive) {
       await interactive(session);
       return;
     }
-    const [keys, program] = split(session, args, behind);
+    const [keys, program] = split(session, args, afterDashes);
     const connected = await session.connect();
     const watcher = createWatcher(connected, keys, flags);
     await follow(session, connected, watcher, program);
@@ -52,7 +53,7 @@ type Split = readonly [keys: readonly string[], program: readonly string[]];
 
 /** @throws Failure */
 function split(
-  { environment }: Session,
+  { environment }: V3Session,
   args: readonly string[],
   program: readonly string[] | undefined,
 ): Split {
@@ -69,16 +70,13 @@ function split(
 }
 
 /** @throws Failure */
-function createWatcher({ client }: Connected, [first = "", end]: readonly string[], flags: Values): Watching {
-  if (end !== undefined && flags.prefix) refuse("`range_end` and `--prefix` are mutually exclusive");
-  const named = rawOfText(first);
-  // etcd has no empty key. The smallest key is a zero byte.
-  const key = named.length === 0 ? Uint8Array.of(0) : named;
-  const isAll = flags.prefix && named.length === 0;
-  return new Watching(client, {
-    key,
-    ...(flags.prefix && { rangeEnd: isAll ? Uint8Array.of(0) : prefixEnd(key) }),
-    ...(end !== undefined && { rangeEnd: rawOfText(end) }),
+function createWatcher({ client }: Connected, keys: readonly string[], flags: Values): ResumingWatch {
+  if (keys.length > 1 && flags.prefix) refuse("`range_end` and `--prefix` are mutually exclusive");
+  const { key, rangeEnd } = keyRange(keys, { prefix: flags.prefix, fromKey: false });
+  return new ResumingWatch(client, {
+    // etcd has no empty key. The smallest key is a zero byte.
+    key: key.length === 0 ? Uint8Array.of(0) : key,
+    rangeEnd,
     startRevision: flags.rev,
     prevKv: flags.prevKv,
     progressNotify: flags.progressNotify,
@@ -87,9 +85,9 @@ function createWatcher({ client }: Connected, [first = "", end]: readonly string
 }
 
 async function follow(
-  session: Session,
+  session: V3Session,
   { show }: Connected,
-  watcher: Watching,
+  watcher: ResumingWatch,
   program: readonly string[],
 ): Promise<void> {
   for await (const response of watcher.responses()) {
@@ -103,7 +101,7 @@ async function follow(
 
 /** @throws Failure with the first program that fails. */
 async function runForEach(
-  { environment }: Session,
+  { environment }: V3Session,
   { header, events }: WatchResponse,
   program: readonly string[],
 ): Promise<void> {
@@ -124,19 +122,16 @@ async function runForEach(
 }
 
 /** Starts a concurrent watch for each input line, until the input ends. */
-async function interactive(session: Session): Promise<never> {
+async function interactive(session: V3Session): Promise<never> {
   const connected = await session.connect();
-  const watchers: Watching[] = [];
+  const watchers: ResumingWatch[] = [];
   const printInvalid = (line: string, why: string): void => {
     process.stderr.write(`Invalid command ${line} (${why})\n`);
   };
-  let failed: (error: unknown) => void = () => {};
-  const failure = new Promise<never>((_resolve, reject) => {
-    failed = reject;
-  });
+  const failure = Promise.withResolvers<never>();
   const reading = (async (): Promise<never> => {
     for await (const line of inputLines()) {
-      const [verb, ...argv] = wordsOf(line);
+      const [verb, ...argv] = splitWords(line);
       if (verb === undefined)
         process.stderr.write(`Invalid command: ${line} (watch and progress supported)\n`);
       else if (verb === "progress") for (const each of watchers) each.requestProgress();
@@ -148,7 +143,7 @@ async function interactive(session: Session): Promise<never> {
         try {
           const watcher = createWatcher(connected, keys, flags);
           watchers.push(watcher);
-          follow(session, connected, watcher, program).catch(failed);
+          follow(session, connected, watcher, program).catch(failure.reject);
         } catch (error) {
           printInvalid(line, messageOf(error));
         }
@@ -157,7 +152,7 @@ async function interactive(session: Session): Promise<never> {
     throw new Failure(ExitCode.invalidInput, "error reading watch request line: EOF");
   })();
   try {
-    return await Promise.race([reading, failure]);
+    return await Promise.race([reading, failure.promise]);
   } finally {
     // An open standard input would keep the process running after a failure.
     process.stdin.destroy();
@@ -165,10 +160,10 @@ async function interactive(session: Session): Promise<never> {
 }
 
 /** @throws Failure */
-function readWatch(session: Session, argv: readonly string[]): readonly [...Split, Values] {
+function readWatch(session: V3Session, argv: readonly string[]): readonly [...Split, Values] {
   try {
-    const { args, given, afterDashes: behind } = readFlags(FLAGS, argv);
-    return [...split(session, args, behind), valuesOf(FLAGS, given)];
+    const { args, given, afterDashes: afterDashes } = readFlags(FLAGS, argv);
+    return [...split(session, args, afterDashes), valuesOf(FLAGS, given)];
   } catch (error) {
     if (error instanceof FlagError) refuse(error.message);
     throw error;

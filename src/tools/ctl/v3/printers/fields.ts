@@ -9,7 +9,7 @@ import type {
   ResponseHeader,
 } from "../../../../wire/proto/gen/rpc.ts";
 import { decoded, type Encoded } from "../../../../wire/proto/wire.ts";
-import type { Forms } from "../answers.ts";
+import type { CommandResults, Formatters } from "../results.ts";
 
 /** The names of AlarmType and PermissionType values, by number. */
 const ALARMS = ["NONE", "NOSPACE", "CORRUPT"] as const;
@@ -62,7 +62,14 @@ const headerOnly = ({
   readonly response: { readonly header: ResponseHeader | undefined };
 }): string => header(response.header);
 
-export const FIELDS: Forms = {
+const lease = ({ response }: CommandResults["leaseKeepAlive"]): string =>
+  header(response.header) +
+  lines([
+    ["ID", response.id],
+    ["TTL", response.ttl],
+  ]);
+
+export const FIELDS: Formatters = {
   get: ({ response }) => get(response),
   put: ({ response }) => put(response),
   del: ({ response }) => del(response),
@@ -84,19 +91,9 @@ export const FIELDS: Forms = {
           lines([["Type", type === EventType.delete ? "DELETE" : "PUT"]]) + pair(prevKv, "Prev") + pair(kv),
       )
       .join(""),
-  leaseGrant: ({ response }) =>
-    header(response.header) +
-    lines([
-      ["ID", response.id],
-      ["TTL", response.ttl],
-    ]),
+  leaseGrant: lease,
   leaseRevoke: headerOnly,
-  leaseKeepAlive: ({ response }) =>
-    header(response.header) +
-    lines([
-      ["ID", response.id],
-      ["TTL", response.ttl],
-    ]),
+  leaseKeepAlive: lease,
   leaseTimeToLive: ({ response }) =>
     header(response.header) +
     lines([

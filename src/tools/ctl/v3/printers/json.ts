@@ -8,10 +8,10 @@ import type { FieldDescriptor } from "../../../../wire/proto/descriptor.ts";
 import { MESSAGES } from "../../../../wire/proto/gen/descriptors.ts";
 import type { MemberListResponse, ResponseHeader } from "../../../../wire/proto/gen/rpc.ts";
 import { decoded, type Encoded } from "../../../../wire/proto/wire.ts";
-import type { Forms, OfEndpoint } from "../answers.ts";
+import type { EndpointResult, Formatters } from "../results.ts";
 
-export function json(isHex: boolean): Forms {
-  return { ...FORMS, ...(isHex && { memberList: ({ response }) => hexMembers(response) }) };
+export function json(isHex: boolean): Formatters {
+  return { ...FORMATTERS, ...(isHex && { memberList: ({ response }) => hexMembers(response) }) };
 }
 
 /** Formats the response as the given protobuf message. */
@@ -20,7 +20,7 @@ const as =
   ({ response }: { readonly response: object }): string =>
     `${message(`etcdserverpb.${type}`, response)}\n`;
 
-const FORMS: Forms = {
+const FORMATTERS: Formatters = {
   get: as("RangeResponse"),
   put: as("PutResponse"),
   del: as("DeleteRangeResponse"),
@@ -108,7 +108,7 @@ function flat(header: ResponseHeader | undefined): Fields {
   };
 }
 
-function byEndpoint(all: readonly OfEndpoint<object>[], name: string, type: string): string {
+function byEndpoint(all: readonly EndpointResult<object>[], name: string, type: string): string {
   const objects = all.map(({ endpoint, response }) =>
     object({ Endpoint: goString(endpoint), [name]: message(`etcdserverpb.${type}`, response) }),
   );

@@ -1,13 +1,13 @@
 /** The response in its wire encoding. Source: etcd `etcdctl/ctlv3/command/printer_protobuf.go`. Pure. */
 import * as m from "../../../../wire/proto/gen/rpc.ts";
-import type { Forms } from "../answers.ts";
+import type { Formatters } from "../results.ts";
 
 const as =
   <R>(encode: (response: R) => Uint8Array) =>
   ({ response }: { readonly response: R }): Uint8Array =>
     encode(response);
 
-export const PROTOBUF: Forms = {
+export const PROTOBUF: Formatters = {
   get: as(m.encodeRangeResponse),
   put: as(m.encodePutResponse),
   del: as(m.encodeDeleteRangeResponse),

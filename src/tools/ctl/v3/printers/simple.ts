@@ -13,11 +13,11 @@ import {
 } from "../../../../wire/proto/gen/rpc.ts";
 import { prefixEnd } from "../../../../wire/proto/prefix-end.ts";
 import { decoded, type Encoded } from "../../../../wire/proto/wire.ts";
-import type { Answers, Forms } from "../answers.ts";
+import type { CommandResults, Formatters } from "../results.ts";
 import { lineOf } from "../rows.ts";
 
 /** @param isHex Whether to print bytes as `\x66\x6f\x6f`. */
-export function simple(isHex: boolean): Forms {
+export function simple(isHex: boolean): Formatters {
   const bytes = isHex ? hexOf : textOfRaw;
   const pair = (given: KeyValue | Encoded | undefined, isValueOnly = false): string => {
     const kv = decoded(given);
@@ -30,7 +30,7 @@ export function simple(isHex: boolean): Forms {
   const del = ({ deleted, prevKvs }: DeleteRangeResponse): string =>
     `${deleted}\n${prevKvs.map((kv) => pair(kv)).join("")}`;
   return {
-    ...FORMS,
+    ...FORMATTERS,
     get: ({ response, isValueOnly }) => get(response, isValueOnly),
     put: ({ response }) => put(response),
     del: ({ response }) => del(response),
@@ -52,7 +52,7 @@ export function simple(isHex: boolean): Forms {
   };
 }
 
-const FORMS: Forms = {
+const FORMATTERS: Formatters = {
   leaseGrant: ({ response: { id, ttl } }) => `lease ${lease(id)} granted with TTL(${ttl}s)\n`,
   leaseRevoke: ({ id }) => `lease ${lease(id)} revoked\n`,
   leaseKeepAlive: ({ response: { id, ttl } }) => `lease ${lease(id)} keepalived with TTL(${ttl})\n`,
@@ -63,8 +63,8 @@ const FORMS: Forms = {
   },
   leases: ({ response: { leases } }) =>
     `found ${leases.length} leases\n${leases.map(({ id }) => `${lease(id)}\n`).join("")}`,
-  memberAdd: (answer) =>
-    `Member ${member(answer.response.member?.id)} added to cluster ${cluster(answer.response)}\n\n${variables(answer)}`,
+  memberAdd: (result) =>
+    `Member ${member(result.response.member?.id)} added to cluster ${cluster(result.response)}\n\n${variables(result)}`,
   memberRemove: ({ response, id }) => `Member ${member(id)} removed from cluster ${cluster(response)}\n`,
   memberUpdate: ({ response, id }) => `Member ${member(id)} updated in cluster ${cluster(response)}\n`,
   memberPromote: ({ response, id }) => `Member ${member(id)} promoted in cluster ${cluster(response)}\n`,
@@ -123,7 +123,7 @@ const cluster = ({ header }: { readonly header: ResponseHeader | undefined }): s
   member(header?.clusterId);
 
 /** The environment variables to start the new member with. */
-function variables({ response, name, peerUrls }: Answers["memberAdd"]): string {
+function variables({ response, name, peerUrls }: CommandResults["memberAdd"]): string {
   const members = response.members.flatMap((each) =>
     each.peerUrls.map((url) => `${each.id === response.member?.id ? name : each.name}=${url}`),
   );

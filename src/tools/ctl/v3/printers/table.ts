@@ -2,18 +2,18 @@
  * Tables with centered headings and right-aligned, wrapped cells. Source: etcd
  * `etcdctl/ctlv3/command/printer_table.go`; github.com/olekukonko/tablewriter. Pure.
  */
-import type { Forms } from "../answers.ts";
+import type { Formatters } from "../results.ts";
 import { ROWS } from "../rows.ts";
 
 /** Longer cells are wrapped at spaces. */
 const CELL_WIDTH = 30;
 
-export const TABLE: Forms = {
-  memberList: (answer) => table(ROWS.memberList.headings, ROWS.memberList.cells(answer)),
-  endpointHealth: (answer) => table(ROWS.endpointHealth.headings, ROWS.endpointHealth.cells(answer)),
-  endpointStatus: (answer) => table(ROWS.endpointStatus.headings, ROWS.endpointStatus.cells(answer)),
-  endpointHashKv: (answer) => table(ROWS.endpointHashKv.headings, ROWS.endpointHashKv.cells(answer)),
-  snapshotStatus: (answer) => table(ROWS.snapshotStatus.headings, ROWS.snapshotStatus.cells(answer)),
+export const TABLE: Formatters = {
+  memberList: (result) => table(ROWS.memberList.headings, ROWS.memberList.cells(result)),
+  endpointHealth: (result) => table(ROWS.endpointHealth.headings, ROWS.endpointHealth.cells(result)),
+  endpointStatus: (result) => table(ROWS.endpointStatus.headings, ROWS.endpointStatus.cells(result)),
+  endpointHashKv: (result) => table(ROWS.endpointHashKv.headings, ROWS.endpointHashKv.cells(result)),
+  snapshotStatus: (result) => table(ROWS.snapshotStatus.headings, ROWS.snapshotStatus.cells(result)),
 };
 
 function table(headings: readonly string[], rows: readonly (readonly string[])[]): string {

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { valuesOf } from "../../../../../src/lib/flags/parse.ts";
 import { utf8Encode } from "../../../../../src/lib/utf8.ts";
 import { makeMirror } from "../../../../../src/tools/ctl/v3/commands/make-mirror.ts";
-import type { Session } from "../../../../../src/tools/ctl/v3/session.ts";
+import type { V3Session } from "../../../../../src/tools/ctl/v3/session.ts";
 import { EventType, newEvent, newKeyValue } from "../../../../../src/wire/proto/gen/kv.ts";
 import {
   newRangeResponse,
@@ -29,7 +29,7 @@ test("a range that was deleted at once may have more keys than a transaction tak
   };
   const session = { open: () => Promise.resolve(to), connect: () => Promise.resolve({ client: from }) };
   const values = valuesOf(makeMirror.flags, new Map());
-  const mirroring = makeMirror.run(session as unknown as Session, ["there:2379"], values, undefined);
+  const mirroring = makeMirror.run(session as unknown as V3Session, ["there:2379"], values, undefined);
   await expect(mirroring).rejects.toThrow("enough");
   expect(sizes).toEqual([128, 72]);
 });

@@ -32,7 +32,7 @@ test("for an etcd: the same file as of the same data in memory", async () => {
   expect([code, stderr]).toEqual([0, ""]);
   expect(stdout).toBe(`exported ${db}: ${expected.length} bytes, revision 300, up to entry 40 of the log\n`);
   expect(readFileSync(db)).toEqual(expected);
-  // Again, in place of what it has written.
+  // A second export replaces the first.
   expect((await exported("--data-dir", dataDir)).code).toBe(0);
 });
 

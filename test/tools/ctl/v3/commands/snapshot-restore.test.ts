@@ -21,7 +21,7 @@ afterAll(() => rmSync(all, { recursive: true, force: true }));
 
 const snapshot = join(all, "snapshot");
 const bare = join(all, "bare");
-/** Of the old cluster. */
+/** The id of a member that was removed from the old cluster. */
 const REMOVED = "aaaa";
 
 beforeAll(async () => {
@@ -189,7 +189,7 @@ test.each<[string, readonly string[], number, string]>([
     "--initial-cluster has",
   ],
   [
-    "a cluster that is none",
+    "an invalid cluster",
     [snapshot, "--initial-cluster", "default=nothing"],
     1,
     "error setting up initial cluster",

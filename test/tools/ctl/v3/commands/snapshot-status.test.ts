@@ -12,7 +12,7 @@ const golden = join(import.meta.dirname, "../../../../node/storage/bbolt/golden/
 const status = async (...args: readonly string[]): ReturnType<typeof quorate> =>
   quorate(["ctl", "snapshot", "status", ...args]);
 
-/** What `etcdctl snapshot status` of 3.5.16 prints of the same file. */
+/** The output of etcdctl 3.5.16's `snapshot status` for the same file. */
 const PRINTED: Readonly<Record<string, string>> = {
   simple: "54a053a9, 2, 7, 20 kB\n",
   json: '{"hash":1419793321,"revision":2,"totalKey":7,"totalSize":20480}\n',

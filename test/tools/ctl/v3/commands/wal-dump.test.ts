@@ -7,7 +7,7 @@ import { quorate } from "../../../../cli/support/command.ts";
 const all = mkdtempSync(join(tmpdir(), "quorate-dump-"));
 afterAll(() => rmSync(all, { recursive: true, force: true }));
 
-/** A data directory whose log etcd 3.5.16 has written. @param change What has happened to it since. */
+/** A data directory whose log etcd 3.5.16 has written. @param change Modifies the log. */
 function dataDir(change: (bytes: Buffer) => Buffer = (bytes) => bytes): {
   readonly dir: string;
   readonly path: string;
@@ -61,7 +61,7 @@ test("some entries of it", async () => {
   );
 });
 
-describe("what is wrong is told, after what could be read", () => {
+describe("errors are reported after the readable records", () => {
   test("a last write that was cut off", async () => {
     const { dir, path } = dataDir((bytes) => bytes.subarray(0, 4700));
     const { code, stdout } = await dump(dir);

@@ -3,17 +3,17 @@
 export interface Interruption {
   readonly signal: AbortSignal;
   /** Resolves on the first signal. */
-  readonly came: Promise<void>;
+  readonly received: Promise<void>;
 }
 
 export function onInterrupt(): Interruption {
   const controller = new AbortController();
-  const came = new Promise<void>((resolve) => {
+  const received = new Promise<void>((resolve) => {
     for (const name of ["SIGINT", "SIGTERM"] as const)
       process.once(name, () => {
         controller.abort();
         resolve();
       });
   });
-  return { signal: controller.signal, came };
+  return { signal: controller.signal, received };
 }

@@ -2,7 +2,7 @@
 import type * as m from "../../../wire/proto/gen/rpc.ts";
 
 /** The result of each command: the response, plus any context that the output mentions. */
-export interface Answers {
+export interface CommandResults {
   readonly get: Result<m.RangeResponse, { readonly isValueOnly?: boolean }>;
   readonly put: Result<m.PutResponse>;
   readonly del: Result<m.DeleteRangeResponse>;
@@ -19,8 +19,8 @@ export interface Answers {
   readonly memberPromote: Result<m.MemberPromoteResponse, { readonly id: bigint }>;
   readonly memberList: Result<m.MemberListResponse>;
   readonly endpointHealth: readonly Health[];
-  readonly endpointStatus: readonly OfEndpoint<m.StatusResponse>[];
-  readonly endpointHashKv: readonly OfEndpoint<m.HashKVResponse>[];
+  readonly endpointStatus: readonly EndpointResult<m.StatusResponse>[];
+  readonly endpointHashKv: readonly EndpointResult<m.HashKVResponse>[];
   readonly moveLeader: Result<m.MoveLeaderResponse, { readonly from: bigint; readonly to: bigint }>;
   readonly alarm: Result<m.AlarmResponse>;
   readonly authStatus: Result<m.AuthStatusResponse>;
@@ -53,7 +53,7 @@ interface WithRole {
   readonly role: string;
 }
 
-export interface OfEndpoint<R> {
+export interface EndpointResult<R> {
   readonly endpoint: string;
   readonly response: R;
 }
@@ -76,5 +76,5 @@ export interface SnapshotStatus {
 
 /** A string holds bytes that are not UTF-8 in the form of `raw-text.ts`. */
 export type Printed = string | Uint8Array;
-export type Forms = { readonly [K in keyof Answers]?: (answer: Answers[K]) => Printed };
-export type Printer = <K extends keyof Answers>(kind: K, answer: Answers[K]) => Printed;
+export type Formatters = { readonly [K in keyof CommandResults]?: (result: CommandResults[K]) => Printed };
+export type Printer = <K extends keyof CommandResults>(kind: K, result: CommandResults[K]) => Printed;
