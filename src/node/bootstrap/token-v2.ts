@@ -24,7 +24,7 @@ export interface Joined {
   readonly before: boolean;
 }
 
-/** etcd's own limit for everything but a long poll. */
+/** etcd's limit for requests other than long polls. */
 const REQUEST_TIMEOUT_MS = 5000;
 /** A long poll is restarted after this time, because a NAT or proxy may have dropped the connection silently. */
 const POLL_TIMEOUT_MS = 120_000;

@@ -57,7 +57,7 @@ export class Generator {
     if (planned !== undefined) return planned;
     if (this.#untilTurn-- <= 0) {
       this.#untilTurn = 100 + this.#random.below(150);
-      this.#authSteps = this.#isGuarded ? this.#openDoors() : this.#shutDoors();
+      this.#authSteps = this.#isGuarded ? this.#disableAuthSteps() : this.#enableAuthSteps();
       this.#isGuarded = !this.#isGuarded;
       return this.#authSteps.shift() ?? { type: "endWatches" };
     }
@@ -286,7 +286,7 @@ export class Generator {
     return one(rpc.AlarmAction.activate);
   }
 
-  #shutDoors(): Step[] {
+  #enableAuthSteps(): Step[] {
     const steps: Step[] = [
       this.#asked(ask("authEnable", rpc.encodeAuthEnableRequest, {})),
       this.#asked(
@@ -321,7 +321,7 @@ export class Generator {
     return [{ type: "endWatches" }, ...steps];
   }
 
-  #openDoors(): Step[] {
+  #disableAuthSteps(): Step[] {
     return [
       { type: "endWatches" },
       this.#asked(ask("authStatus", rpc.encodeAuthStatusRequest, {}, "root")),

@@ -44,7 +44,7 @@ test("the first that answers counts", async () => {
   );
 });
 
-test("URLs match by their addresses, too", async () => {
+test("URLs also match by their addresses", async () => {
   const { result } = await join({ [A]: CLUSTER }, `a=${A},b=${B},c=http://192.0.2.3:2380`);
   expect(result.memberId).toBe(3n);
 });

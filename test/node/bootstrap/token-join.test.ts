@@ -168,7 +168,7 @@ describe("a member that comes again", () => {
     expect(asked).toEqual(["size", "list", "watchPeers 12"]);
   });
 
-  test("after completion: gets the same cluster, and is told that it had registered before", () => {
+  test("after completion: gets the same cluster, and learns that it had registered before", () => {
     const service = new Service(2);
     service.put("a");
     service.put("b");
@@ -235,7 +235,7 @@ describe("an observer", () => {
   });
 });
 
-test("who comes after the last member is told the members, in order", () => {
+test("a node that finds the cluster full gets the members, in order", () => {
   const service = new Service(2);
   service.put("b");
   service.put("a");
@@ -301,7 +301,7 @@ describe("polls", () => {
   test("one that ended quietly is asked again at once, from the same index", () => {
     expect(waiting().answered({ type: "quiet", afterMs: 50_000 }, 0)).toEqual({
       type: "request",
-      ask: { type: "watchPeers", waitIndex: 12 },
+      request: { type: "watchPeers", waitIndex: 12 },
     });
   });
 
@@ -318,12 +318,12 @@ describe("polls", () => {
   test.each([
     ["a deletion", { action: "delete", id: "b" }],
     ["a member counted already", { action: "set", id: idOf("a") }],
-  ])("%s is no new member: the list is read anew", (_what, { action, id }) => {
+  ])("%s is no new member: the list is read again", (_what, { action, id }) => {
     const node = { id, value: "", createdIndex: 11, modifiedIndex: 13 };
     const join = waiting();
     expect(join.answered({ type: "node", action, node, children: [], index: 13 }, 0)).toEqual({
       type: "request",
-      ask: { type: "size" },
+      request: { type: "size" },
     });
   });
 
@@ -342,7 +342,7 @@ describe("polls", () => {
     join.answered({ ...plain, node: { ...own, value: "2" }, children: [] }, 0);
     expect(join.answered({ ...plain, node: own, children: [own] }, 0)).toEqual({
       type: "request",
-      ask: { type: "watchPeers", waitIndex: 21 },
+      request: { type: "watchPeers", waitIndex: 21 },
     });
   });
 });
@@ -410,7 +410,7 @@ describe("what cannot go on says why", () => {
   });
 });
 
-test("any number of members in any order, with answers lost before or after their effect: all agree, extras are told", () => {
+test("any number of members in any order, with answers lost before or after their effect: all agree, extras are refused", () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 7 }),

@@ -64,7 +64,7 @@ describe("members", () => {
     expect(cluster.text).toBe("a=http://a:2380,b=http://b:2380");
   });
 
-  test("of a service that is gone are told so, and when they try again", async () => {
+  test("log an unreachable service and the next retry", async () => {
     const { logger, lines } = recordingLogger();
     const controller = new AbortController();
     const service = await startTokenService(1);
@@ -155,7 +155,7 @@ describe("a proxy on the way", () => {
     expect(proxy.seen.at(-1)).toBe("GET -");
   });
 
-  test.each(["http://", "a b", "://"])("%j is none", async (text) => {
+  test.each(["http://", "a b", "://"])("%j is invalid", async (text) => {
     await expect(join("http://127.0.0.1:1/t", "a", text)).rejects.toThrow(
       /^invalid proxy address .*--discovery-proxy/,
     );

@@ -12,7 +12,7 @@ interface Entry {
 
 export interface TokenService {
   readonly tokenUrl: string;
-  /** As another node did before. */
+  /** Registers on behalf of another node. */
   register(name: string, peerUrls?: readonly string[]): void;
   names(): readonly string[];
   close(): Promise<void>;

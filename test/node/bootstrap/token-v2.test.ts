@@ -68,7 +68,7 @@ test("requests are those that etcd's client sends, below a path of any depth, wi
   ]);
 });
 
-test("a service that is away is told of and asked again", async () => {
+test("an unreachable service is reported and retried", async () => {
   let requests = 0;
   const { url } = await serve((_request, response) => {
     requests++;

@@ -1,4 +1,4 @@
-/** The order of calls, and what becomes of each answer; with a registry in memory that fails when it is told to. */
+/** The order of calls, and what becomes of each answer; with a registry in memory that fails on demand. */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
@@ -22,12 +22,12 @@ const urlOf = (n: number): string => `http://10.0.0.${n}:2380`;
 const keyOf = (n: number): string => `${FOLDER}/members/${formatId(memberId([urlOf(n)], TOKEN))}`;
 const valueOf = (n: number): string => `m${n}=${urlOf(n)}`;
 
-/** A registry, the calls that came, and what they are told instead of an answer. */
+/** A fake registry that records calls and injects failures. */
 class Registry implements DiscoveryRpc {
   readonly calls: string[] = [];
   /** Text of a call to the failures that it has yet to meet. */
   readonly failures = new Map<string, RpcError[]>();
-  /** What each watch tells; one that has told all fails. */
+  /** The events of each watch, which fails after the last one. */
   readonly watches: RegistryEvent[][] = [];
   pairs: RegistryPair[] = [];
   revision = 1;
@@ -100,7 +100,7 @@ function join(
         waited.push(ms);
         if (waited.length === options.abortAfter) controller.abort(new Error("told to stop"));
         controller.signal.throwIfAborted();
-        // Whoever waits for calls to come has a turn of the loop, too.
+        // Yield to a test that is waiting for calls.
         await nextTurn();
       },
       progress() {},
@@ -153,7 +153,7 @@ describe("what fails is tried again", () => {
   const failures = (count: number, code: Code = UNAVAILABLE, text = "down"): RpcError[] =>
     Array.from({ length: count }, () => new RpcError(code, text));
 
-  test("the check from its beginning, the put by itself; 2 s, 4 s … 256 s, and anew after a success", async () => {
+  test("the check from its beginning, the put by itself; 2 s, 4 s … 256 s, and reset after a success", async () => {
     const registry = new Registry("1");
     registry.failures.set("size", failures(9));
     registry.failures.set("members", failures(1));
@@ -174,7 +174,7 @@ describe("what fails is tried again", () => {
     ]);
   });
 
-  test("a watch that ends: the list is read anew, and nobody is missed or counted twice", async () => {
+  test("a watch that ends: the list is read again, and nobody is missed or counted twice", async () => {
     const registry = new Registry("2");
     const joining = join(registry);
     registry.watches.push([]);
@@ -204,7 +204,7 @@ describe("what fails is tried again", () => {
     ]);
   });
 
-  test("until it is told to stop", async () => {
+  test("until it is canceled", async () => {
     const registry = new Registry();
     registry.failures.set("size", failures(9));
     await expect(join(registry, { abortAfter: 3 }).cluster).rejects.toThrow("told to stop");

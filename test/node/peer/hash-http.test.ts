@@ -68,7 +68,7 @@ test.each(["", "x", "[]", '{"revision":"4"}', '{"revision":1.5}', "null"])(
   },
 );
 
-test("a database that cannot be read is told of", async () => {
+test("a database that cannot be read is reported", async () => {
   const url = await servePeers({
     hashKv: () => Promise.reject(new EnvironmentError("disk_error", "broken")),
   });

@@ -51,7 +51,7 @@ describe("a peer whose streams carry", () => {
     expect(wire.sink.delivered).toEqual([]);
   });
 
-  test("frames within their bounds, for ever, takes no memory", async () => {
+  test("endless frames within their bounds takes no memory", async () => {
     const frame = Buffer.concat([Buffer.from("020000000000100000", "hex"), Buffer.alloc(MIB, 0)]);
     let sent = 0;
     const before = process.memoryUsage().arrayBuffers;

@@ -47,7 +47,7 @@ test.each([
   ["notFound", 404, "lease not found\n"],
   ["notPrimary", 400, "not a primary lessor\n"],
   ["behind", 408, "waiting for node to catch up its applied index has timed out\n"],
-] as const)("%s is told by status and text", async (type, status, text) => {
+] as const)("%s is reported by status and text", async (type, status, text) => {
   const url = await servePeers({ leases: refusing(type) });
   expect(await renewLease(url, 7n, OPTIONS)).toEqual({ type });
   expect(await leaseState(url, 7n, false, OPTIONS)).toEqual({ type });

@@ -5,7 +5,7 @@ import { type Message, MessageType, message } from "../../../src/node/raft/messa
 import { anyMessage, cut, frameOf, heartbeatOf, isRefusal, refusalOf, take } from "./support/codec.ts";
 
 const MIB = 1024 * 1024;
-/** What an idle stream of etcd 3.4.23 and 3.5.16 carries every 5/3 s. */
+/** The frame that an idle stream of etcd 3.4.23 and 3.5.16 carries every 5/3 s. */
 const LINK_HEARTBEAT = "000000000000001e08081000180020002800300040004a0a12080a0228001000180050005800";
 
 test("the heartbeat of the link is etcd's to the byte, and nobody hears of it", () => {

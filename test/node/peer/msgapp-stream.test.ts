@@ -94,12 +94,12 @@ test("appends come out as they went in, however the bytes are cut", () => {
 });
 
 test.for([
-  ["a kind that is none", "03", /no frame is of kind 3/],
+  ["an unknown kind", "03", /no frame is of kind 3/],
   ["more entries than an append can have", "010000000000040001", /262145 entries in one append/],
   ["entries without end", "01ffffffffffffffff", /entries in one append/],
   ["an entry that is too long", "0100000000000000010000000000100000", /a message of 1048584 bytes/],
   ["a length without end", "02ffffffffffffffff", /a message of \d+ bytes/],
-  ["an entry that is none", "010000000000000001000000000000000108", /malformed entry/],
+  ["an invalid entry", "010000000000000001000000000000000108", /malformed entry/],
   ["a commit index beyond all", `01${"0".repeat(16)}ffffffffffffffff`, /commit index/],
   [
     "a message of another type",

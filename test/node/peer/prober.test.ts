@@ -37,7 +37,7 @@ test("round trips are measured every four seconds", async () => {
   expect(saying(lines, "prober")).toEqual([]);
 });
 
-test("Go writes its time with nanoseconds and a zone; a clock that is off is told, but not each time", async () => {
+test("Go writes its time with nanoseconds and a zone; a clock that is off is logged, but not each time", async () => {
   const { wire, lines } = await probing('{"OK":true,"Now":"2020-01-02T03:04:05.123456789+01:00"}\n');
   const { roundTripSeconds } = wire.stats.counters(2n);
   for (const count of [1, 2]) {
@@ -48,7 +48,7 @@ test("Go writes its time with nanoseconds and a zone; a clock that is off is tol
 });
 
 test.for(["", "{}", '{"OK":true,"Now":"soon"}', "x".repeat(10_000)])(
-  "an answer of %j is no answer, which is told",
+  "an answer of %j is logged as a failure",
   async (body) => {
     const { lines } = await probing(body);
     vi.advanceTimersByTime(4_000);

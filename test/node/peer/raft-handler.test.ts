@@ -54,7 +54,7 @@ describe("before anything else", () => {
     expect(wire.sink.delivered).toEqual([]);
   });
 
-  test("paths below /raft that are none", async () => {
+  test("unknown paths below /raft", async () => {
     const wire = await openWire(OWN);
     for (const path of ["/raft/", "/raft/nothing", "/raft/stream"]) {
       expect(await ask(wire, "GET", path)).toMatchObject({ status: 404, body: "404 page not found\n" });
@@ -175,7 +175,7 @@ describe("streams", () => {
     expect(answer.headers["x-server-version"]).toBe("3.5.16");
   });
 
-  test("for another member: 412, and without saying for whom too", async () => {
+  test("for another member, or without a recipient: 412", async () => {
     const wire = await openWire(OWN);
     wire.transport.addPeer(3n, ["http://127.0.0.1:1"]);
     for (const headers of [{ ...GOOD, "X-Raft-To": "2" }, without("X-Raft-To")]) {

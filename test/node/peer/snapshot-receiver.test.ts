@@ -57,7 +57,7 @@ test("a database without end does not fill the disk", async () => {
   expect(sink.delivered).toHaveLength(1);
 });
 
-test("of four that do not come to their end, the fifth is told", async () => {
+test("a fifth concurrent transfer is refused", async () => {
   const sink = new Recorder();
   const service = await receiving(sink);
   const senders = Array.from({ length: 4 }, () => {

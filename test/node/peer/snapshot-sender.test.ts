@@ -53,7 +53,7 @@ test("nobody has to wait while a large database is put together: no receiver doe
   expect([one.sink.snapshots, waiting]).toEqual([["2 finished"], 0]);
 });
 
-test("an empty database is one too", async () => {
+test("an empty database is transferred", async () => {
   const [one, two] = await openPair();
   one.transport.sendSnapshot(snapshotOf(1n, 2n), () => databaseOf());
   await one.sink.until("its end", () => one.sink.snapshots.length > 0);

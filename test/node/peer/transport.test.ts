@@ -45,7 +45,7 @@ test("an entry that came in is plain bytes, not node's Buffer", async () => {
   expect(Buffer.isBuffer(data)).toBe(false);
 });
 
-test("broken connections are made anew, and the peer works in between and after", async () => {
+test("broken connections are reopened, and the peer works in between and after", async () => {
   const [one, two] = await openPair();
   const since = one.transport.activeSince(2n);
   expect(since).toBeLessThanOrEqual(performance.now());
@@ -84,7 +84,7 @@ test("a peer that asks for a stream again gets it in place of the one before", a
   second.destroy();
 });
 
-test("without streams, and without a listener, messages to a peer go by requests, and their loss is told", async () => {
+test("without streams, and without a listener, messages to a peer go by requests, and their loss is reported", async () => {
   const one = await openWire(1n);
   const two = await openWire(2n);
   // Two does not know one as a peer: it gives no stream, but takes requests.

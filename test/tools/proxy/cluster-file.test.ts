@@ -1,4 +1,4 @@
-/** What a proxy remembers of its cluster. */
+/** The proxy's saved peer URLs. */
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

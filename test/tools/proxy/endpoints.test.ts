@@ -75,7 +75,7 @@ test("one that failed is passed over for a while, and no longer after a refresh"
   endpoints.close();
 });
 
-test("while there is none, the members are asked every second, but not against a shorter wish", async () => {
+test("without endpoints, it refreshes every second unless a short interval is set", async () => {
   for (const [refreshIntervalMs, times] of [
     [30_000, 4],
     [20_000, 1],

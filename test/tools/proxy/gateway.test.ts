@@ -100,7 +100,7 @@ test("closing ends what is open", async () => {
   expect(socket.destroyed).toBe(true);
 });
 
-test("it is none of its own endpoints", async () => {
+test("it refuses to be its own endpoint", async () => {
   const port = await freePort();
   await expect(gateway([port], { listen: { host: "localhost", port } })).rejects.toThrow(
     "should not resolve to the gateway listen addr",

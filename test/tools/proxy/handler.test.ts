@@ -1,4 +1,4 @@
-/** What a proxy answers itself, and what it says of the members' answers. */
+/** The proxy's own responses, and those that it relays. */
 import { type AddressInfo, connect, createServer } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { BODY_BYTES_MAX } from "../../../src/tools/proxy/body.ts";

@@ -117,7 +117,7 @@ test("a list of members that cannot be kept is used all the same", async () => {
   expect(proxy.lines.join("")).toContain("proxy failed to write cluster file");
 });
 
-test("a truncated body is told so as etcd's proxy does", async () => {
+test("a truncated body gets the same error as from etcd's proxy", async () => {
   const member = await openCluster();
   const proxy = await start([member.url]);
   const socket = connect(Number(new URL(proxy.clientUrls[0] ?? "").port), "127.0.0.1");

@@ -16,7 +16,7 @@ import { Listener } from "../../../src/wire/net/listener.ts";
 export interface FakeMember {
   readonly url: string;
   readonly server: Server;
-  /** Of every request: its line, its headers and its body. */
+  /** The requests received. */
   readonly seen: { readonly line: string; readonly headers: readonly string[]; readonly body: string }[];
   readonly sockets: Set<Socket>;
 }

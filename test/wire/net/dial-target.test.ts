@@ -28,6 +28,6 @@ test.for([
   "http://a\r\nX: y:2380",
   "ftp://10.0.1.10:21",
   "unix://",
-])("%j is none", (text) => {
+])("%j is invalid", (text) => {
   expect(dialTarget(text)).toBeUndefined();
 });

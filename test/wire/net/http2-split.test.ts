@@ -12,7 +12,7 @@ const CALL = headers(1, grpcHeaders("/test.Echo/Echo"));
 
 interface Taken {
   readonly by: "grpc" | "http";
-  /** What the server that took over reads. */
+  /** The bytes that the chosen server reads. */
   readonly bytes: () => Buffer;
 }
 

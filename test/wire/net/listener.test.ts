@@ -368,7 +368,7 @@ describe.skipIf(!HAS_OPENSSL)("TLS (needs openssl)", () => {
     expect(socket.alpnProtocol).toBe(chosen);
   });
 
-  test("who is refused is told of, as etcd tells it", async () => {
+  test("a rejected client is logged with etcd's fields", async () => {
     const { listener, authority, ca } = await secured(
       {},
       { mutual: true, allowed: { commonNames: ["good"], hostnames: [] } },

@@ -15,7 +15,7 @@ export const anyEntry: fc.Arbitrary<Entry> = fc.record({
   data: fc.uint8Array({ maxLength: 40 }),
 });
 
-/** Of any type that travels, but snapshots. */
+/** A message of any wire type except snapshots. */
 export const anyMessage: fc.Arbitrary<Message> = fc
   .record({
     type: fc.constantFrom(
@@ -75,7 +75,7 @@ export function take(decoder: StreamDecoder): Message[] {
   return messages;
 }
 
-/** What the decoder ends with; undefined where it waits for more. */
+/** The decoder's error, or undefined if it needs more input. */
 export function refusalOf(decoder: StreamDecoder): unknown {
   try {
     take(decoder);

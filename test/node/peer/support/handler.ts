@@ -1,4 +1,4 @@
-/** What is served on a listener for peers, by a member of whom nothing is known but what a test says. */
+/** The peer handler of a fake member. */
 import { createServer } from "node:http";
 import { silentLogger } from "../../../../src/lib/logger.ts";
 import { createPeerHandler } from "../../../../src/node/peer/peer-handler.ts";

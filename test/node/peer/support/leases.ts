@@ -1,4 +1,4 @@
-/** Whoever asks for a lease is told that there is none. */
+/** A lease keeper without leases. */
 import type { LeaseKeeper } from "../../../../src/node/peer/ports.ts";
 
 export const NO_LEASES: LeaseKeeper = {

@@ -60,7 +60,7 @@ export class RaftMember implements PeerSink {
   readonly transport: PeerTransport;
   readonly node: RawNode;
   readonly stats: PeerStats;
-  /** What was applied, without changes of the configuration. */
+  /** The applied entries, without configuration changes. */
   readonly applied: Entry[] = [];
   /** Types of the messages that came in. */
   readonly received: Set<MessageType> = new Set();
@@ -73,7 +73,7 @@ export class RaftMember implements PeerSink {
   readonly #closers: (() => unknown)[] = [];
   readonly #watchers = new Set<() => void>();
 
-  private constructor({ name, founders, hasFoundingEntries = true }: RaftMemberOptions) {
+  constructor({ name, founders, hasFoundingEntries = true }: RaftMemberOptions) {
     const founded = foundedBy(founders);
     const self = must(
       founded.members.find((member) => member.name === name),

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { type IncomingMessage, type OutgoingHttpHeaders, request } from "node:http";
 import { CLUSTER, type Wire } from "./wire.ts";
 
-/** What etcd 3.5.16 sends as the member 3. */
+/** The headers that etcd 3.5.16 sends as member 3. */
 export const GOOD: Readonly<Record<string, string>> = {
   "X-Server-From": "3",
   "X-Server-Version": "3.5.16",

@@ -1,4 +1,4 @@
-/** A transport on a port of 127.0.0.1, whose sink writes down what it is told. */
+/** A transport on a port of 127.0.0.1, whose sink records its calls. */
 import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -11,10 +11,10 @@ import { type Message, MessageType, message, NO_BYTES } from "../../../../src/no
 
 export const CLUSTER = 0xc1a5n;
 const PATIENCE_MS = 20_000;
-/** What only asks whether there is a connection has this as its commit. */
+/** The commit index that marks a message as a connectivity check. */
 const PROBE = 0xbeef;
 
-/** What a sink was told, and a wait for more. */
+/** A sink that records its calls and lets tests wait for them. */
 export class Recorder implements PeerSink {
   /** Without probes, which may come late. */
   readonly delivered: Message[] = [];
@@ -24,7 +24,7 @@ export class Recorder implements PeerSink {
   readonly removed: Set<bigint> = new Set();
   readonly databases: Map<number, Uint8Array> = new Map();
   removedSelfTimes = 0;
-  /** What `saveDatabase` fails with. */
+  /** The error that `saveDatabase` throws. */
   diskError: Error | undefined = undefined;
   members: PeerSink["members"] = [];
   readonly #watchers = new Set<() => void>();
@@ -92,7 +92,7 @@ export interface Wire {
   readonly sink: Recorder;
   readonly transport: PeerTransport;
   readonly stats: PeerStats;
-  /** Answers that are streams to peers, the ended ones too. */
+  /** The stream responses to peers, including ended ones. */
   readonly streams: readonly ServerResponse[];
   /** Breaks all connections that came in. */
   cut(): void;
