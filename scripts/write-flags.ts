@@ -1,9 +1,10 @@
 /** Writes the flags of the service and its tools into docs/flags.md, between its marks, as `--help` prints them. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describeDiscoverFlags } from "../src/cli/discover.ts";
-import { describeNewFlags } from "../src/cli/new.ts";
+import { discover } from "../src/cli/discover.ts";
+import { newToken } from "../src/cli/new.ts";
 import { describeServeFlags } from "../src/discovery/serve-flags.ts";
+import { describeFlags } from "../src/lib/flags/flags.ts";
 import { root } from "./tools.ts";
 
 const BEGIN = "<!-- flags: written by scripts/write-flags.ts -->";
@@ -11,8 +12,8 @@ const END = "<!-- end of flags -->";
 
 const COMMANDS: Readonly<Record<string, () => string>> = {
   serve: describeServeFlags,
-  new: describeNewFlags,
-  discover: describeDiscoverFlags,
+  new: () => describeFlags(newToken.flags),
+  discover: () => describeFlags(discover.flags),
 };
 
 /** The document with that section as it should be. @throws Error when a mark is missing. */

@@ -4,8 +4,7 @@ import { REGISTRY_FILE } from "../discovery/serve-flags.ts";
 import { copyRegistry } from "../discovery/stores/registry-copy.ts";
 import { UsageError } from "../lib/errors.ts";
 import { text } from "../lib/flags/flags.ts";
-import type { Command } from "./run.ts";
-import { toolCommand } from "./tool.ts";
+import { type Command, defineCommand } from "./command.ts";
 
 const FLAGS = {
   Registry: {
@@ -21,10 +20,11 @@ FILE is a registry itself. To restore it, stop the service, put it in the place 
 registry.db-wal, and start the service. A node is backed up by \`quorate ctl snapshot save\`.
 `;
 
-export const backup: Command = toolCommand({
+export const backup: Command = defineCommand({
   flags: FLAGS,
   help: HELP,
-  async run({ data }, file) {
+  argumentsMax: 1,
+  async run({ data }, [file]) {
     if (file === undefined) throw new UsageError("into which file? quorate backup [--data DIR] FILE");
     const { clusters, members } = await copyRegistry(join(data, REGISTRY_FILE), file);
     process.stdout.write(`Registry saved at ${file}: tokens ${clusters}, members ${members}\n`);

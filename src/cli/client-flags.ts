@@ -23,8 +23,3 @@ export function clientTls(
     throw new UsageError(`${certFlag} and ${keyFlag} go together`);
   return values;
 }
-
-/** On standard error, one a line: standard output is for what was asked for. */
-export function tellWarnings(warnings: readonly string[]): void {
-  for (const warning of warnings) process.stderr.write(`quorate: warning: ${warning}\n`);
-}

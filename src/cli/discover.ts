@@ -6,16 +6,15 @@
 
 import { parseMemberValue } from "../discovery/member-value.ts";
 import { EnvironmentError, RefusedError, UsageError } from "../lib/errors.ts";
-import { choice, describeFlags, duration, formatDuration, list, text } from "../lib/flags/flags.ts";
-import { parseFlags, refuseArguments } from "../lib/flags/parse.ts";
-import { createProgressLine, type ProgressLine } from "../lib/progress-line.ts";
+import { choice, duration, formatDuration, list, text } from "../lib/flags/flags.ts";
+import { ProgressLine } from "../lib/progress-line.ts";
 import type { InitialCluster } from "../node/bootstrap/initial-cluster.ts";
 import type { JoinRequest } from "../node/bootstrap/token-join.ts";
 import type { Progress } from "../node/bootstrap/token-rules.ts";
 import { joinByToken, parseTokenUrl } from "../node/bootstrap/token-v2.ts";
-import { clientTls, TLS_FLAGS, tellWarnings } from "./client-flags.ts";
+import { clientTls, TLS_FLAGS } from "./client-flags.ts";
+import { type Command, defineCommand, printNote } from "./command.ts";
 import { FORMATS, formatEnvironment } from "./environment-format.ts";
-import type { Command } from "./run.ts";
 
 /** Timers hold 31 bits of milliseconds; 500 h is below that. */
 const TIMEOUT_MAX_MS = 500 * 3_600_000;
@@ -59,10 +58,6 @@ Then, for example:
 Exit codes: 0 printed, 1 failed, 2 bad usage, ${EXIT_FULL} the cluster is full.
 `;
 
-export function describeDiscoverFlags(): string {
-  return describeFlags(FLAGS);
-}
-
 class Interrupted extends RefusedError {
   readonly exitCode: number;
 
@@ -75,20 +70,14 @@ class Interrupted extends RefusedError {
   }
 }
 
-export const discover: Command = {
+export const discover: Command = defineCommand({
   flags: FLAGS,
-  async run(argv, warnings) {
-    const { values, rest, help } = parseFlags(FLAGS, argv, process.env);
-    if (help) {
-      process.stdout.write(`${HELP}\n${describeDiscoverFlags()}\n`);
-      return 0;
-    }
-    refuseArguments(rest);
-    tellWarnings(warnings);
+  help: HELP,
+  async run(values) {
     const request: JoinRequest = { tokenUrl: values.tokenUrl, name: values.name, peerUrls: values.peerUrl };
     checkRequest(request);
     const tls = clientTls(values);
-    const line = createProgressLine(process.stderr, () => performance.now());
+    const line = new ProgressLine(process.stderr, () => performance.now());
     let registration: keyof typeof AFTER_TIMEOUT = "none";
     const stop = abortOnSignalOrTimeout(values.timeout, () => AFTER_TIMEOUT[registration]);
     try {
@@ -113,14 +102,14 @@ export const discover: Command = {
     } catch (error) {
       line.end();
       if (!(error instanceof RefusedError)) throw error;
-      process.stderr.write(`quorate: ${error.message}\n`);
+      printNote(error.message);
       if (error instanceof Interrupted) return error.exitCode;
       return error.code === "cluster_full" ? EXIT_FULL : 1;
     } finally {
       stop.done();
     }
   },
-};
+});
 
 function variablesOf({ name, peerUrls }: JoinRequest, cluster: InitialCluster): Record<string, string> {
   return {
@@ -144,8 +133,6 @@ function checkRequest({ tokenUrl, name, peerUrls }: JoinRequest): void {
   try {
     parseTokenUrl(tokenUrl);
     parseMemberValue(peerUrls.map((url) => `${name}=${url}`).join(","));
-    if (/[=,]/.test(name))
-      throw new RefusedError("name", `the name ${JSON.stringify(name)} holds "=" or ","`);
   } catch (error) {
     if (error instanceof RefusedError) throw new UsageError(error.message, { cause: error });
     throw error;

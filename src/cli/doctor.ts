@@ -1,11 +1,10 @@
 /** `quorate doctor`: explains why a cluster does not form or is unhealthy, and how to fix it. */
-import { boolean, describeFlags, duration, text } from "../lib/flags/flags.ts";
-import { parseFlags } from "../lib/flags/parse.ts";
+import { boolean, duration, text } from "../lib/flags/flags.ts";
 import { diagnose } from "../tools/doctor/diagnose.ts";
 import { countOf, describeReport, isHealthy } from "../tools/doctor/report.ts";
 import { readSubject } from "../tools/doctor/subject.ts";
-import { clientTls, tellWarnings } from "./client-flags.ts";
-import type { Command } from "./run.ts";
+import { clientTls } from "./client-flags.ts";
+import { type Command, defineCommand } from "./command.ts";
 
 const FLAGS = {
   Output: {
@@ -40,20 +39,15 @@ Without any, it takes the ETCD_ variables of this shell, or else http://127.0.0.
 Exit code 0: no fault was found; 1: something is wrong; 2: bad usage.
 `;
 
-export const doctor: Command = {
+export const doctor: Command = defineCommand({
   flags: FLAGS,
-  async run(argv, warnings) {
-    const end = argv.indexOf("--");
-    const [before, command] = end === -1 ? [argv, undefined] : [argv.slice(0, end), argv.slice(end + 1)];
-    const { values, rest, help } = parseFlags(FLAGS, before, process.env);
-    if (help) {
-      process.stdout.write(`${HELP}\n${describeFlags(FLAGS)}\n`);
-      return 0;
-    }
-    tellWarnings(warnings);
+  help: HELP,
+  argumentsMax: Number.POSITIVE_INFINITY,
+  wrapsProgram: true,
+  async run(values, args, { afterDashes }) {
     const { cacert: caFile, cert: certFile, key: keyFile, json, timeout: timeoutMs } = values;
     const tls = clientTls({ caFile, certFile, keyFile }, ["--cert", "--key"]);
-    const sections = await diagnose(readSubject(rest, command, process.env), { tls, timeoutMs });
+    const sections = await diagnose(readSubject(args, afterDashes, process.env), { tls, timeoutMs });
     process.stdout.write(
       json
         ? `${JSON.stringify({ well: isHealthy(sections), sections }, undefined, 2)}\n`
@@ -61,4 +55,4 @@ export const doctor: Command = {
     );
     return countOf(sections, "error") === 0 ? 0 : 1;
   },
-};
+});

@@ -4,7 +4,7 @@ import { createLogger } from "../lib/logger.ts";
 import { TcpGateway } from "../tools/proxy/gateway.ts";
 import { GATEWAY_FLAGS, readGatewayOptions } from "../tools/proxy/gateway-flags.ts";
 import { srvEndpoints } from "../tools/proxy/srv-endpoints.ts";
-import type { Command } from "./run.ts";
+import type { Command } from "./command.ts";
 import { startCommand } from "./start-command.ts";
 
 export const gateway: Command = startCommand({

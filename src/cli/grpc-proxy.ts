@@ -3,7 +3,7 @@
 import { createLogger } from "../lib/logger.ts";
 import { GRPC_PROXY_FLAGS, readGrpcProxyOptions } from "../tools/proxy/grpc-proxy/flags.ts";
 import { startGrpcProxy } from "../tools/proxy/grpc-proxy/start.ts";
-import type { Command } from "./run.ts";
+import type { Command } from "./command.ts";
 import { startCommand } from "./start-command.ts";
 
 /** The time that calls in flight get to finish at shutdown. */

@@ -1,47 +1,42 @@
-/** HTTP/2 connections that come while what will serve them is being started: they wait, as requests do. */
+/** Holds the HTTP/2 connections that arrive before the gRPC server is ready. */
 import type { Socket } from "node:net";
 
-/** More than these are closed at once. */
+/** Further connections are closed at once. */
 const HELD_MAX = 1024;
 
-export interface HeldConnections {
-  readonly onHttp2: (socket: Socket) => void;
-  /** What waits, and whatever comes later, goes there. */
-  release(to: (socket: Socket) => void): void;
-  /** What waits is closed; so is what comes later, if nothing serves it. */
-  close(): void;
-}
+export class HeldConnections {
+  readonly #held = new Set<Socket>();
+  #serve: ((socket: Socket) => void) | undefined;
 
-export function holdConnections(): HeldConnections {
-  const held = new Set<Socket>();
-  let serve: ((socket: Socket) => void) | undefined;
-  return {
-    onHttp2(socket) {
-      if (serve !== undefined) {
-        serve(socket);
-      } else if (held.size >= HELD_MAX) {
-        socket.destroy();
-      } else {
-        held.add(socket);
-        socket.once("close", () => held.delete(socket));
-        socket.once("error", ignore);
-      }
-    },
-    release(to) {
-      serve = to;
-      for (const socket of held) {
-        socket.removeListener("error", ignore);
-        to(socket);
-      }
-      held.clear();
-    },
-    close() {
-      serve ??= (socket) => socket.destroy();
-      for (const socket of held) socket.destroy();
-      held.clear();
-    },
+  readonly onHttp2 = (socket: Socket): void => {
+    if (this.#serve !== undefined) {
+      this.#serve(socket);
+    } else if (this.#held.size >= HELD_MAX) {
+      socket.destroy();
+    } else {
+      this.#held.add(socket);
+      socket.once("close", () => this.#held.delete(socket));
+      socket.once("error", ignoreError);
+    }
   };
+
+  /** Passes the held connections, and all later ones, to `serve`. */
+  release(serve: (socket: Socket) => void): void {
+    this.#serve = serve;
+    for (const socket of this.#held) {
+      socket.removeListener("error", ignoreError);
+      serve(socket);
+    }
+    this.#held.clear();
+  }
+
+  /** Closes the held connections and all later ones, unless `release` was called. */
+  close(): void {
+    this.#serve ??= (socket) => socket.destroy();
+    for (const socket of this.#held) socket.destroy();
+    this.#held.clear();
+  }
 }
 
-/** It closes then, which is all that there is to know. */
-function ignore(): void {}
+/** A "close" event follows every error. */
+function ignoreError(): void {}

@@ -1,48 +1,39 @@
-/**
- * Requests that come while what will answer them is being started. etcd leaves their connections in the kernel's queue;
- * here they are taken, and wait.
- */
+/** Holds the requests that arrive before their handler is ready. etcd leaves them in the kernel's accept queue. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 
 export type RequestHandler = (incoming: IncomingMessage, outgoing: ServerResponse) => void;
 
-/** More than these are answered 503 at once. */
+/** Further requests get a 503 at once. */
 const HELD_MAX = 1024;
-
-export interface HeldRequests {
-  readonly onRequest: RequestHandler;
-  /** What waits, and whatever comes later, goes there. */
-  release(to: RequestHandler): void;
-  /** There will be nobody to answer them: unless they were released before they are told so. */
-  giveUp(): void;
-}
 
 const refuse: RequestHandler = (_incoming, outgoing) => {
   outgoing.writeHead(503, { "Content-Type": "text/plain", Connection: "close" }).end("not started\n");
 };
 
-export function holdRequests(): HeldRequests {
-  const held = new Map<ServerResponse, IncomingMessage>();
-  let handler: RequestHandler | undefined;
-  const release = (to: RequestHandler): void => {
-    handler = to;
-    for (const [outgoing, incoming] of held) to(incoming, outgoing);
-    held.clear();
+export class HeldRequests {
+  readonly #held = new Map<ServerResponse, IncomingMessage>();
+  #handler: RequestHandler | undefined;
+
+  readonly onRequest: RequestHandler = (incoming, outgoing) => {
+    if (this.#handler !== undefined) {
+      this.#handler(incoming, outgoing);
+    } else if (this.#held.size >= HELD_MAX) {
+      refuse(incoming, outgoing);
+    } else {
+      this.#held.set(outgoing, incoming);
+      outgoing.once("close", () => this.#held.delete(outgoing));
+    }
   };
-  return {
-    onRequest(incoming, outgoing) {
-      if (handler !== undefined) {
-        handler(incoming, outgoing);
-      } else if (held.size >= HELD_MAX) {
-        refuse(incoming, outgoing);
-      } else {
-        held.set(outgoing, incoming);
-        outgoing.once("close", () => held.delete(outgoing));
-      }
-    },
-    release,
-    giveUp() {
-      if (handler === undefined) release(refuse);
-    },
-  };
+
+  /** Passes the held requests, and all later ones, to `handler`. */
+  release(handler: RequestHandler): void {
+    this.#handler = handler;
+    for (const [outgoing, incoming] of this.#held) handler(incoming, outgoing);
+    this.#held.clear();
+  }
+
+  /** Answers the held requests and all later ones with 503, unless `release` was called. */
+  close(): void {
+    if (this.#handler === undefined) this.release(refuse);
+  }
 }

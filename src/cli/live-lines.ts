@@ -1,46 +1,38 @@
-/** A few lines at the end of a terminal that are written anew as they change; what happens scrolls by above them. */
+/** A block of lines at the bottom of a terminal that is redrawn in place, while notes scroll by above it. */
+import { fitLine, type TerminalStream } from "../lib/progress-line.ts";
 
-export interface LiveStream {
-  readonly isTTY?: boolean;
-  readonly columns?: number;
-  readonly rows?: number;
-  write(text: string): unknown;
-}
+const ROWS = 24;
 
-export interface LiveLines {
-  /** False where nothing can be rewritten (a pipe, a journal): then only notes are written. */
+export class LiveLines {
+  /** False for a pipe or journal, which gets only the notes. */
   readonly isLive: boolean;
-  /** What stays. */
-  note(line: string): void;
-  /** What is so until the next call. */
-  show(lines: readonly string[]): void;
-}
+  readonly #stream: TerminalStream;
+  #lines: readonly string[] = [];
+  #drawnRows = 0;
 
-const [COLUMNS, ROWS] = [80, 24];
+  constructor(stream: TerminalStream) {
+    this.isLive = stream.isTTY === true;
+    this.#stream = stream;
+  }
 
-export function createLiveLines(stream: LiveStream): LiveLines {
-  const isLive = stream.isTTY === true;
-  let shown: readonly string[] = [];
-  let drawn = 0;
-  const erase = (): string => {
-    const up = drawn === 0 ? "" : `\u001b[${drawn}A`;
-    return `\r${up}\u001b[J`;
-  };
-  // A terminal that does not know its size says 0. A line that wraps, or one that has left the screen, could not be rewritten.
-  const draw = (): string => {
-    const fitting = shown.slice(0, (stream.rows || ROWS) - 1);
-    drawn = fitting.length;
-    return fitting.map((line) => `${line.slice(0, (stream.columns || COLUMNS) - 1)}\n`).join("");
-  };
-  return {
-    isLive,
-    note(line) {
-      stream.write(isLive ? `${erase()}${line}\n${draw()}` : `${line}\n`);
-    },
-    show(lines) {
-      if (!isLive || lines.join("\n") === shown.join("\n")) return;
-      shown = lines;
-      stream.write(`${erase()}${draw()}`);
-    },
-  };
+  /** Prints a permanent line above the block. */
+  note(line: string): void {
+    if (this.isLive) this.#redraw(`${line}\n`);
+    else this.#stream.write(`${line}\n`);
+  }
+
+  show(lines: readonly string[]): void {
+    if (!this.isLive || lines.join("\n") === this.#lines.join("\n")) return;
+    this.#lines = lines;
+    this.#redraw("");
+  }
+
+  #redraw(above: string): void {
+    const stream = this.#stream;
+    const cursorUp = this.#drawnRows === 0 ? "" : `\u001b[${this.#drawnRows}A`;
+    // A line that has scrolled off the screen cannot be redrawn.
+    const rows = this.#lines.slice(0, (stream.rows || ROWS) - 1).map((line) => `${fitLine(line, stream)}\n`);
+    this.#drawnRows = rows.length;
+    stream.write(`\r${cursorUp}\u001b[J${above}${rows.join("")}`);
+  }
 }

@@ -1,13 +1,12 @@
 /** `quorate new`: gets a token and prints its discovery URL, alone on standard output. */
 
 import { RefusedError } from "../lib/errors.ts";
-import { describeFlags, duration, integer, list, text } from "../lib/flags/flags.ts";
-import { parseFlags, refuseArguments } from "../lib/flags/parse.ts";
+import { duration, integer, list, text } from "../lib/flags/flags.ts";
 import { excerpt } from "../node/bootstrap/token-response.ts";
 import { HttpClient } from "../wire/net/http-client.ts";
 import { ZonedUrl } from "../wire/net/zoned-url.ts";
-import { clientTls, TLS_FLAGS, tellWarnings } from "./client-flags.ts";
-import type { Command } from "./run.ts";
+import { clientTls, TLS_FLAGS } from "./client-flags.ts";
+import { type Command, defineCommand, printNote } from "./command.ts";
 
 const FLAGS = {
   Token: {
@@ -30,20 +29,10 @@ const HELP = `quorate new: get a token for a new cluster and print its discovery
 Usage: quorate new [--size N] [--server URL] [FLAGS]
 `;
 
-export function describeNewFlags(): string {
-  return describeFlags(FLAGS);
-}
-
-export const newToken: Command = {
+export const newToken: Command = defineCommand({
   flags: FLAGS,
-  async run(argv, warnings) {
-    const { values, rest, help } = parseFlags(FLAGS, argv, process.env);
-    if (help) {
-      process.stdout.write(`${HELP}\n${describeNewFlags()}\n`);
-      return 0;
-    }
-    refuseArguments(rest);
-    tellWarnings(warnings);
+  help: HELP,
+  async run(values) {
     const client = HttpClient.fromFiles(clientTls(values));
     const url = new ZonedUrl(`${values.server}/new`);
     url.searchParams.set("size", String(values.size));
@@ -54,11 +43,11 @@ export const newToken: Command = {
       timeoutMs: values.timeout,
     });
     const warning = headers["x-quorate-warning"];
-    if (warning !== undefined) tellWarnings([warning]);
+    if (warning !== undefined) printNote(`warning: ${warning}`);
     process.stdout.write(`${url.addZone(readUrl(url, status, body, headers["retry-after"]))}\n`);
     return 0;
   },
-};
+});
 
 /** @throws RefusedError with the service's message, or with an excerpt if the server is not a discovery service. */
 function readUrl(requested: URL, status: number, body: string, retryAfter: string | undefined): string {

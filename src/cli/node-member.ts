@@ -33,8 +33,8 @@ import { systemResolver } from "../wire/net/resolver.ts";
 import type { TlsSide } from "../wire/pki/tls.ts";
 import { ETCD_VERSION } from "../wire/proto/etcd-version.ts";
 import { formatId } from "../wire/proto/member-id.ts";
-import { type HeldConnections, holdConnections } from "./held-connections.ts";
-import { holdRequests } from "./held-requests.ts";
+import { HeldConnections } from "./held-connections.ts";
+import { HeldRequests } from "./held-requests.ts";
 import type { NodeLog } from "./node-log.ts";
 import { acceptingDomain } from "./srv-identity.ts";
 
@@ -80,9 +80,9 @@ class MemberLifecycle {
   readonly #peerListeners: Listener[] = [];
   readonly #clientListeners: Listener[] = [];
   /** Requests that arrived before their handlers were ready. */
-  readonly #held = { peers: holdRequests(), clients: holdRequests(), metrics: holdRequests() };
+  readonly #held = { peers: new HeldRequests(), clients: new HeldRequests(), metrics: new HeldRequests() };
   #api: V2Api | undefined = undefined;
-  #calls: HeldConnections | undefined = undefined;
+  readonly #calls = new HeldConnections();
   #v3Api: V3Api | undefined = undefined;
   #grpc: GrpcServer | undefined = undefined;
   #node: RunningNode | undefined = undefined;
@@ -99,13 +99,17 @@ class MemberLifecycle {
     const clientTls = await this.#openTls("client");
     // Listen before registering, so that a port in use does not spoil a discovery token.
     const { peers, clients, metrics } = this.#held;
-    const calls = holdConnections();
-    this.#calls = calls;
+    const calls = this.#calls;
     this.#logger.info("configuring peer listeners", { "listen-peer-urls": texts(config.listenPeerUrls) });
     const budget = new SlowClientBudget(KEYSPACE_LIMITS, this.#logger);
-    const serving = { budget, onHttp2: calls.onHttp2, endsEmptyBodies: true, ...clients };
+    const serving = { budget, onHttp2: calls.onHttp2, endsEmptyBodies: true, onRequest: clients.onRequest };
     this.#peerListeners.push(
-      ...(await openPeerListeners(config, peerTls, { onHttp2: undefined, ...peers }, this.#logger)),
+      ...(await openPeerListeners(
+        config,
+        peerTls,
+        { onHttp2: undefined, onRequest: peers.onRequest },
+        this.#logger,
+      )),
     );
     this.#logger.info("configuring client listeners", {
       "listen-client-urls": texts(config.listenClientUrls),
@@ -364,11 +368,11 @@ class MemberLifecycle {
   }
 
   async #closeClients(): Promise<void> {
-    this.#held.clients.giveUp();
-    this.#held.metrics.giveUp();
+    this.#held.clients.close();
+    this.#held.metrics.close();
     const listeners = this.#clientListeners.splice(0);
     const closed = Promise.all(listeners.map((listener) => listener.close(CLIENTS_DEADLINE_MS)));
-    this.#calls?.close();
+    this.#calls.close();
     const [grpc, v3Api] = [this.#grpc, this.#v3Api];
     this.#grpc = undefined;
     this.#v3Api = undefined;
@@ -381,7 +385,7 @@ class MemberLifecycle {
   /** Closes the clients, the node and the peers, in this order. It is safe to call repeatedly. */
   async close(): Promise<void> {
     await this.#closeClients();
-    this.#held.peers.giveUp();
+    this.#held.peers.close();
     await this.#node?.stop();
     await Promise.all(this.#peerListeners.splice(0).map((listener) => listener.close(PEERS_DEADLINE_MS)));
   }

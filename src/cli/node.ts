@@ -11,20 +11,19 @@ import { VERSION } from "../lib/version.ts";
 import { logClockJumps } from "../lib/wall-clock.ts";
 import { type BootstrapTools, proxyPeerUrls } from "../node/bootstrap/bootstrap.ts";
 import { NAME_SERVER_FLAGS, useNameServers } from "../node/config/name-servers.ts";
-import { describeNodeFlags, readNodeConfig } from "../node/config/node.ts";
 import type { NodeConfig } from "../node/config/node-config.ts";
+import { describeNodeFlags, readNodeConfig } from "../node/config/read-node-config.ts";
 import type { StopReason } from "../node/member/engine.ts";
 import { systemResolver } from "../wire/net/resolver.ts";
 import { ETCD_VERSION } from "../wire/proto/etcd-version.ts";
+import type { Command } from "./command.ts";
 import { openDataDir } from "./data-dir.ts";
-import { endBySignal } from "./end-by-signal.ts";
 import { NodeLog } from "./node-log.ts";
 import { startMember } from "./node-member.ts";
-import type { Command } from "./run.ts";
 import { logStartFailure } from "./start-failure.ts";
-import { stopSignal } from "./stop-signal.ts";
+import { endBySignal, logSignal, stopSignal } from "./stop-signal.ts";
 import { surviveExceptions } from "./survive-exceptions.ts";
-import { systemdNotifier } from "./systemd-notify.ts";
+import { SystemdNotifier } from "./systemd-notify.ts";
 
 /** The time that a proxy's requests in flight get to finish at shutdown. */
 const PROXY_DEADLINE_MS = 5000;
@@ -97,23 +96,23 @@ async function runNode(config: NodeConfig, log: NodeLog): Promise<number> {
     logger.warn("stopped at once by a second signal", { signal: second });
     endBySignal(second);
   });
-  void signalled.then((signal) => starting.abort(new StoppedError(signal)));
+  void signalled.then((signal) => starting.abort(new Error(`stopped by ${signal} while starting`)));
 
   let serving: Serving;
   try {
     serving = await start(config, log, starting.signal);
   } catch (error) {
-    if (starting.signal.aborted) return ended(await signalled, logger);
+    if (starting.signal.aborted) return abandonStart(await signalled, logger);
     if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
     logStartFailure(error, config, logger);
     return 1;
   }
-  const systemd = systemdNotifier(process.env, logger.named("etcdmain/main.go"));
-  await systemd.tell("READY=1");
+  const systemd = new SystemdNotifier(process.env, logger.named("etcdmain/main.go"));
+  await systemd.notify("READY=1");
   flushCompileCache();
 
   const first = await Promise.race([signalled, serving.stopped]);
-  await systemd.tell("STOPPING=1");
+  await systemd.notify("STOPPING=1");
   if (typeof first === "string") {
     logSignal(first, logger);
     await serving.stop();
@@ -122,21 +121,9 @@ async function runNode(config: NodeConfig, log: NodeLog): Promise<number> {
   return exitCode(first, logger);
 }
 
-class StoppedError extends Error {
-  constructor(signal: string) {
-    super(`stopped by ${signal} while starting`);
-    this.name = "StoppedError";
-  }
-}
-
-function ended(signal: NodeJS.Signals, logger: Logger): never {
+function abandonStart(signal: NodeJS.Signals, logger: Logger): never {
   logSignal(signal, logger);
   endBySignal(signal);
-}
-
-function logSignal(signal: NodeJS.Signals, logger: Logger): void {
-  const name = signal === "SIGTERM" ? "terminated" : "interrupt";
-  logger.named("osutil/interrupt_unix.go").info("received signal; shutting down", { signal: name });
 }
 
 function exitCode(reason: StopReason, logger: Logger): number {

@@ -3,9 +3,8 @@ import { boolean } from "../lib/flags/flags.ts";
 import { certificateFiles } from "../wire/pki/authority.ts";
 import { dayOf, daysUntil } from "../wire/pki/certificate-faults.ts";
 import { type CertificateReport, inspectFile } from "../wire/pki/inspect.ts";
+import { type Command, defineCommand } from "./command.ts";
 import { DIR } from "./pki-issue.ts";
-import type { Command } from "./run.ts";
-import { toolCommand } from "./tool.ts";
 
 const FLAGS = {
   Certificates: { dir: DIR },
@@ -20,11 +19,11 @@ Without FILE, those of the folder. FILE may be any certificate (PEM), also one t
 is well; 1: something is wrong, or will be: a certificate expires within 30 days.
 `;
 
-export const pkiInspect: Command = toolCommand({
+export const pkiInspect: Command = defineCommand({
   flags: FLAGS,
   help: HELP,
   argumentsMax: Number.POSITIVE_INFINITY,
-  run({ dir, json }, _first, named) {
+  run({ dir, json }, named) {
     const now = new Date();
     const files = named.length > 0 ? named : certificateFiles(dir);
     const found = files.flatMap((file) => inspectFile(file, now));

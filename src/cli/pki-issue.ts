@@ -13,15 +13,9 @@ import {
 } from "../wire/pki/authority.ts";
 import { dayOf } from "../wire/pki/certificate-faults.ts";
 import type { KeyPairFiles } from "../wire/pki/key-pair.ts";
-import type { Command } from "./run.ts";
-import { toolCommand } from "./tool.ts";
+import { type Command, defineCommand, printNote } from "./command.ts";
 
 export const DIR: Flag<string> = text("folder of the authority and what it signs", "pki", "DIR");
-
-/** On standard error: standard output is for scripts. */
-export function tellPerson(sentence: string): void {
-  process.stderr.write(`quorate: ${sentence}\n`);
-}
 
 interface CertificateKind {
   readonly name: "server" | "peer" | "client";
@@ -99,7 +93,7 @@ function issueCommand({
   flags,
 }: CertificateKind): Command {
   const needsHosts = kind !== "client";
-  return toolCommand({
+  return defineCommand({
     flags: {
       Certificate: {
         hosts: list("names and addresses that it is for", { placeholder: "HOST", each: parseHost }),
@@ -121,7 +115,6 @@ Usage: quorate pki ${kind} ${needsHosts ? "--hosts HOST,… [--name NAME]" : "--
 
 ${explanation}It prints the flags ${kind === "client" ? "of etcdctl" : "of etcd and of `quorate node`"} that use the certificate.
 `,
-    argumentsMax: 0,
     run({ hosts, name: given, validity, dir }) {
       const name = given === "" ? (hosts[0] ?? "") : given;
       if (needsHosts && hosts.length === 0) {
@@ -137,7 +130,7 @@ ${explanation}It prints the flags ${kind === "client" ? "of etcdctl" : "of etcd 
       issuePair(authority, files, { commonName: name, hosts: all, usages }, validity, new Date());
       const [made] = readCertificates(files.certFile);
       const until = made === undefined ? "" : ` until ${dayOf(made.validToDate)}`;
-      tellPerson(`${files.certFile} is for ${all.length === 0 ? name : all.join(", ")}${until}`);
+      printNote(`${files.certFile} is for ${all.length === 0 ? name : all.join(", ")}${until}`);
       process.stdout.write(`${flags(files, authority).join(" ")}\n`);
       return 0;
     },

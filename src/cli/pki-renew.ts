@@ -10,9 +10,8 @@ import {
 } from "../wire/pki/authority.ts";
 import { dayOf, EXPIRES_SOON_DAYS } from "../wire/pki/certificate-faults.ts";
 import { isSignedBy } from "../wire/pki/key-pair.ts";
-import { DIR, tellPerson } from "./pki-issue.ts";
-import type { Command } from "./run.ts";
-import { toolCommand } from "./tool.ts";
+import { type Command, defineCommand, printNote } from "./command.ts";
+import { DIR } from "./pki-issue.ts";
 
 const FLAGS = {
   Certificates: {
@@ -35,11 +34,11 @@ nothing is restarted; copy it to the member if that is another machine. Run it e
 The authority is renewed like the others: give the new ca.pem to everybody before the old one expires.
 `;
 
-export const pkiRenew: Command = toolCommand({
+export const pkiRenew: Command = defineCommand({
   flags: FLAGS,
   help: HELP,
   argumentsMax: Number.POSITIVE_INFINITY,
-  run({ dir, within }, _first, named) {
+  run({ dir, within }, named) {
     const now = new Date();
     const authority = openAuthority(dir);
     addDerList(authority, now);
@@ -53,11 +52,11 @@ export const pkiRenew: Command = toolCommand({
       );
     };
     const files = named.length > 0 ? named : certificateFiles(dir).filter(isDue);
-    if (files.length === 0) tellPerson(`nothing to renew in ${dir}`);
+    if (files.length === 0) printNote(`nothing to renew in ${dir}`);
     for (const file of files) {
       // Reopen the authority, because the previous file may have been its own certificate.
       const { validToDate } = renewCertificate(openAuthority(dir), file, now);
-      tellPerson(`${file} is valid until ${dayOf(validToDate)}`);
+      printNote(`${file} is valid until ${dayOf(validToDate)}`);
     }
     return 0;
   },

@@ -1,13 +1,74 @@
 /** `quorate pki`: selects a subcommand. The two small ones, `init` and `revoke`, are defined here. */
 
 import { UsageError } from "../lib/errors.ts";
-import type { FlagGroups } from "../lib/flags/flags.ts";
-import { pkiInit } from "./pki-init.ts";
+import { duration, flagsOf, text } from "../lib/flags/flags.ts";
+import {
+  createAuthority,
+  openAuthority,
+  readCertificates,
+  revocationFiles,
+  revoke,
+} from "../wire/pki/authority.ts";
+import { dayOf } from "../wire/pki/certificate-faults.ts";
+import { type Command, defineCommand, needsHelp, printHelp, printNote } from "./command.ts";
 import { pkiInspect } from "./pki-inspect.ts";
-import { pkiClient, pkiPeer, pkiServer } from "./pki-issue.ts";
+import { DIR, pkiClient, pkiPeer, pkiServer } from "./pki-issue.ts";
 import { pkiRenew } from "./pki-renew.ts";
-import { pkiRevoke } from "./pki-revoke.ts";
-import type { Command } from "./run.ts";
+
+const INIT_FLAGS = {
+  Authority: {
+    dir: DIR,
+    name: text("what certificates say of who signed them", "etcd authority", "NAME"),
+    validity: duration("how long it may sign and be trusted", "3650d", 3_600_000, 100 * 365 * 86_400_000),
+  },
+};
+
+const INIT_HELP = `quorate pki init: make an authority, which signs the certificates of a cluster
+
+Usage: quorate pki init [--dir DIR] [FLAGS]
+
+It writes ca.pem, which everybody has to trust, its key ca.key, and crl.der, the list of certificates that count no
+more. Who has the key can make certificates that your cluster accepts: keep it on one machine, and a copy in a safe.
+An authority that you have already needs no init: put it into the folder as ca.pem and ca.key.
+`;
+
+const pkiInit: Command = defineCommand({
+  flags: INIT_FLAGS,
+  help: INIT_HELP,
+  run({ dir, name, validity }) {
+    const { caFile, certificate } = createAuthority(dir, name, validity, new Date());
+    printNote(
+      `${caFile} is an authority until ${dayOf(certificate.validToDate)}; keep ${dir}/ca.key to yourself`,
+    );
+    return 0;
+  },
+});
+
+const REVOKE_HELP = `quorate pki revoke: make certificates count no more, because a key was lost or a person has left
+
+Usage: quorate pki revoke [--dir DIR] FILE…
+
+It adds them to crl.der of the folder. Members that run with --client-crl-file (clients) and --peer-crl-file (members)
+read it for every new connection; connections that stand stay. Copy it to every member.
+`;
+
+const pkiRevoke: Command = defineCommand({
+  flags: { Certificates: { dir: DIR } },
+  help: REVOKE_HELP,
+  argumentsMax: Number.POSITIVE_INFINITY,
+  run({ dir }, files) {
+    if (files.length === 0) throw new UsageError("which ones? quorate pki revoke FILE…");
+    const authority = openAuthority(dir);
+    // Any further certificates in a file are the issuers of the first.
+    revoke(
+      authority,
+      files.flatMap((file) => readCertificates(file).slice(0, 1)),
+      new Date(),
+    );
+    for (const file of files) printNote(`${file} is on the list ${revocationFiles(authority).join(" and ")}`);
+    return 0;
+  },
+});
 
 interface Tool {
   readonly summary: string;
@@ -48,13 +109,12 @@ where it is.
 `;
 
 export const pki: Command = {
-  flags: Object.assign({}, ...Object.values(TOOLS).map(({ command }) => command.flags)) as FlagGroups,
+  flags: Object.fromEntries(
+    Object.entries(TOOLS).map(([name, { command }]) => [name, flagsOf(command.flags)]),
+  ),
   async run(argv, warnings) {
     const [first, ...rest] = argv;
-    if (first === undefined || ["help", "--help", "-help", "-h"].includes(first)) {
-      (first === undefined ? process.stderr : process.stdout).write(HELP);
-      return first === undefined ? 2 : 0;
-    }
+    if (needsHelp(first)) return printHelp(HELP, first);
     const tool = Object.hasOwn(TOOLS, first) ? TOOLS[first] : undefined;
     if (tool === undefined)
       throw new UsageError(`unknown tool ${JSON.stringify(first)}; \`quorate pki --help\` lists the tools`);

@@ -3,20 +3,9 @@
  */
 
 import { EnvironmentError, RefusedError, UsageError } from "../lib/errors.ts";
-import type { FlagGroups } from "../lib/flags/flags.ts";
 import { unknownVariables, unknownVariableWarning } from "../lib/flags/unknown-variables.ts";
 import { suggestion } from "../lib/suggestion.ts";
-
-export interface Command {
-  /** Their variables are known. */
-  readonly flags: FlagGroups;
-  /**
-   * Runs to the end.
-   * @param warnings Sentences about the environment, to be told where this command tells such things.
-   * @returns the exit code.
-   */
-  readonly run: (argv: readonly string[], warnings: readonly string[]) => Promise<number>;
-}
+import { type Command, needsHelp, printHelp, printNote } from "./command.ts";
 
 /** Commands are loaded on demand, so `quorate new` does not wait for the service's modules. */
 export type Commands = Readonly<Record<string, CommandEntry>>;
@@ -99,10 +88,7 @@ async function warningsFor({ flags }: Command, commands: Commands): Promise<read
 export async function runCli(argv: readonly string[], commands: Commands = COMMANDS): Promise<number> {
   const [name, ...rest] = argv;
   try {
-    if (name === undefined || ["help", "--help", "-help", "-h"].includes(name)) {
-      (name === undefined ? process.stderr : process.stdout).write(help(commands));
-      return name === undefined ? 2 : 0;
-    }
+    if (needsHelp(name)) return printHelp(help(commands), name);
     if (["version", "--version", "-version"].includes(name)) {
       const { VERSION } = await import("../lib/version.ts");
       process.stdout.write(`quorate Version: ${VERSION}\n`);
@@ -117,7 +103,7 @@ export async function runCli(argv: readonly string[], commands: Commands = COMMA
     return await loaded.run(rest, await warningsFor(loaded, commands));
   } catch (error) {
     if (error instanceof RefusedError || error instanceof EnvironmentError) {
-      process.stderr.write(`quorate: ${error.message}\n`);
+      printNote(error.message);
       return error instanceof UsageError ? 2 : 1;
     }
     throw error;

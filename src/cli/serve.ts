@@ -28,9 +28,9 @@ import { DISCOVERY_LIMITS, SlowClientBudget } from "../lib/slow-client-budget.ts
 import { VERSION } from "../lib/version.ts";
 import { openServerTls } from "../wire/pki/server-tls.ts";
 import type { ServerTls } from "../wire/pki/tls.ts";
-import type { Command } from "./run.ts";
+import type { Command } from "./command.ts";
 import { stopSignal } from "./stop-signal.ts";
-import { systemdNotifier } from "./systemd-notify.ts";
+import { SystemdNotifier } from "./systemd-notify.ts";
 
 /** The time that requests in flight get to finish at shutdown. */
 const SHUTDOWN_DEADLINE_MS = 10_000;
@@ -61,11 +61,11 @@ export const serve: Command = {
       process.exit(1);
     });
     const serving = await startServing(options, logger);
-    const systemd = systemdNotifier(process.env, logger);
-    await systemd.tell("READY=1");
+    const systemd = new SystemdNotifier(process.env, logger);
+    await systemd.notify("READY=1");
     const signal = await stopping;
     logger.info("stopping: answering what is in flight", { signal, "deadline-ms": SHUTDOWN_DEADLINE_MS });
-    await systemd.tell("STOPPING=1");
+    await systemd.notify("STOPPING=1");
     await serving.close();
     logger.info("stopped");
     return 0;

@@ -3,11 +3,10 @@
 import { UsageError } from "../lib/errors.ts";
 import { describeFlags, type FlagGroups } from "../lib/flags/flags.ts";
 import type { Logger } from "../lib/logger.ts";
-import { endBySignal } from "./end-by-signal.ts";
-import type { Command } from "./run.ts";
-import { stopSignal } from "./stop-signal.ts";
+import { type Command, needsHelp, printHelp } from "./command.ts";
+import { endBySignal, logSignal, stopSignal } from "./stop-signal.ts";
 import { surviveExceptions } from "./survive-exceptions.ts";
-import { systemdNotifier } from "./systemd-notify.ts";
+import { SystemdNotifier } from "./systemd-notify.ts";
 
 export interface Started {
   readonly logger: Logger;
@@ -34,10 +33,7 @@ ${describeFlags(flags)}
     flags,
     async run(argv, warnings) {
       const [first] = argv;
-      if (first === undefined || ["help", "--help", "-help", "-h"].includes(first)) {
-        (first === undefined ? process.stderr : process.stdout).write(help);
-        return first === undefined ? 2 : 0;
-      }
+      if (needsHelp(first)) return printHelp(help, first);
       const at = firstWord(argv);
       if (argv[at] !== "start") {
         throw new UsageError(
@@ -65,12 +61,11 @@ function firstWord(argv: readonly string[]): number {
 async function untilSignal(started: Started): Promise<never> {
   const { logger } = started;
   surviveExceptions(logger);
-  const systemd = systemdNotifier(process.env, logger.named("etcdmain/main.go"));
-  await systemd.tell("READY=1");
+  const systemd = new SystemdNotifier(process.env, logger.named("etcdmain/main.go"));
+  await systemd.notify("READY=1");
   const signal = await stopSignal(endBySignal);
-  const name = signal === "SIGTERM" ? "terminated" : "interrupt";
-  logger.named("osutil/interrupt_unix.go").info("received signal; shutting down", { signal: name });
-  await systemd.tell("STOPPING=1");
+  logSignal(signal, logger);
+  await systemd.notify("STOPPING=1");
   await started.close();
   return endBySignal(signal);
 }

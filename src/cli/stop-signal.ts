@@ -1,3 +1,6 @@
+/** Handles the signals that stop a server. */
+import type { Logger } from "../lib/logger.ts";
+
 const SIGNALS = ["SIGTERM", "SIGINT"] as const;
 
 /** A second signal within this time is a duplicate of the first. */
@@ -27,4 +30,20 @@ export function stopSignal(
     };
     for (const signal of SIGNALS) process.on(signal, onSignal);
   });
+}
+
+/** Logs the signal with etcd's line. */
+export function logSignal(signal: NodeJS.Signals, logger: Logger): void {
+  const name = signal === "SIGTERM" ? "terminated" : "interrupt";
+  logger.named("osutil/interrupt_unix.go").info("received signal; shutting down", { signal: name });
+}
+
+/**
+ * Re-raises the signal, so that the parent sees what ended the process. PID 1 in a container does not receive such
+ * signals, and exits with 0 instead. Source: etcd `pkg/osutil/interrupt_unix.go`.
+ */
+export function endBySignal(signal: NodeJS.Signals): never {
+  process.removeAllListeners(signal);
+  if (process.pid !== 1) process.kill(process.pid, signal);
+  process.exit(0);
 }

@@ -4,69 +4,60 @@
  */
 import { execFile } from "node:child_process";
 import { setTimeout as pause } from "node:timers/promises";
+import type { Environment } from "../lib/flags/parse.ts";
 import type { Logger } from "../lib/logger.ts";
 
 const TIMEOUT_MS = 5000;
 /** With three pings per watchdog period, one may be lost or late. */
 const PINGS_PER_WATCHDOG = 3;
 
-export interface SystemdNotifier {
+/** Does nothing unless `NOTIFY_SOCKET` is set. */
+export class SystemdNotifier {
+  readonly #environment: Environment;
+  readonly #logger: Logger;
+  readonly #program: string;
+
+  constructor(environment: Environment, logger: Logger, program = "systemd-notify") {
+    this.#environment = environment;
+    this.#logger = logger;
+    this.#program = program;
+  }
+
   /**
-   * Resolves when it was told, or could not be; then the log says why. Never rejects. From `READY=1` on, signs of life
-   * follow where the unit has `WatchdogSec=`: they end when the event loop stands still, and systemd ends the process.
+   * Logs a failure and never rejects. `READY=1` also starts the pings for a unit with `WatchdogSec=`. A blocked event
+   * loop stops them, and systemd then kills the process.
    */
-  tell(state: "READY=1" | "STOPPING=1"): Promise<void>;
-}
+  async notify(state: "READY=1" | "STOPPING=1"): Promise<void> {
+    if ((this.#environment["NOTIFY_SOCKET"] ?? "") === "") return;
+    this.#logger.info("notifying init daemon", { state });
+    if (await this.#send(state)) this.#logger.info("successfully notified init daemon", { state });
+    const watchdogMs = watchdogMsOf(this.#environment);
+    if (state === "READY=1" && watchdogMs !== undefined) void this.#ping(watchdogMs / PINGS_PER_WATCHDOG);
+  }
 
-type Environment = Readonly<Record<string, string | undefined>>;
+  /** Continues during shutdown, until the process exits. */
+  async #ping(intervalMs: number): Promise<never> {
+    for (;;) {
+      await pause(intervalMs, undefined, { ref: false });
+      await this.#send("WATCHDOG=1");
+    }
+  }
 
-/** @param environment Without `NOTIFY_SOCKET` nobody wants to know. */
-export function systemdNotifier(
-  environment: Environment,
-  logger: Logger,
-  program = "systemd-notify",
-): SystemdNotifier {
-  if ((environment["NOTIFY_SOCKET"] ?? "") === "") return { tell: () => Promise.resolve() };
-
-  /** @returns why it could not be told. */
-  const send = (state: string): Promise<string | undefined> =>
-    new Promise((resolve) => {
-      const args = [`--pid=${process.pid}`, state];
-      const options = { timeout: TIMEOUT_MS, env: { ...environment } };
-      execFile(program, args, options, (error, _stdout, stderr) => {
-        resolve(error === null ? undefined : stderr.trim() || error.message);
+  /** Resolves to true on success. */
+  #send(state: string): Promise<boolean> {
+    const options = { timeout: TIMEOUT_MS, env: { ...this.#environment } };
+    return new Promise((resolve) => {
+      execFile(this.#program, [`--pid=${process.pid}`, state], options, (error, _stdout, stderr) => {
+        if (error !== null) {
+          this.#logger.error("failed to notify systemd for readiness", {
+            state,
+            error: stderr.trim() || error.message,
+            hint: "systemd-notify must be installed, and the unit needs NotifyAccess=all",
+          });
+        }
+        resolve(error === null);
       });
     });
-  const failed = (state: string, error: string): void =>
-    logger.error("failed to notify systemd for readiness", {
-      state,
-      error,
-      hint: "systemd-notify must be installed, and the unit needs NotifyAccess=all",
-    });
-
-  return {
-    async tell(state) {
-      logger.info("notifying init daemon", { state });
-      const error = await send(state);
-      if (error === undefined) logger.info("successfully notified init daemon", { state });
-      else failed(state, error);
-      const watchdogMs = watchdogMsOf(environment);
-      if (state === "READY=1" && watchdogMs !== undefined)
-        void keepTelling(watchdogMs / PINGS_PER_WATCHDOG, () => send("WATCHDOG=1"), failed);
-    },
-  };
-}
-
-/** Until the process ends, also while it stops. */
-async function keepTelling(
-  intervalMs: number,
-  ping: () => Promise<string | undefined>,
-  failed: (state: string, error: string) => void,
-): Promise<never> {
-  for (;;) {
-    await pause(intervalMs, undefined, { ref: false });
-    const error = await ping();
-    if (error !== undefined) failed("WATCHDOG=1", error);
   }
 }
 

@@ -3,8 +3,8 @@ import { existsSync } from "node:fs";
 import { delimiter, join, relative, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { UsageError } from "../lib/errors.ts";
-import { boolean, describeFlags, integer, text } from "../lib/flags/flags.ts";
-import { parseFlags, refuseArguments } from "../lib/flags/parse.ts";
+import { boolean, integer, text } from "../lib/flags/flags.ts";
+import type { Environment } from "../lib/flags/parse.ts";
 import { PACKAGE_FOLDER } from "../lib/package-folder.ts";
 import { plural } from "../lib/plural.ts";
 import { describeChanges } from "../tools/up/changes.ts";
@@ -21,9 +21,8 @@ import { openPlan } from "../tools/up/open-plan.ts";
 import { foundersOf, type Plan } from "../tools/up/plan.ts";
 import type { ProcessStatus } from "../tools/up/process-state.ts";
 import { tableOf } from "../tools/up/table.ts";
-import { tellWarnings } from "./client-flags.ts";
-import { createLiveLines, type LiveLines } from "./live-lines.ts";
-import type { Command } from "./run.ts";
+import { type Command, defineCommand } from "./command.ts";
+import { LiveLines } from "./live-lines.ts";
 import { stopSignal } from "./stop-signal.ts";
 
 const DEFAULT_FOLDER = "./quorate-up";
@@ -67,18 +66,11 @@ Usage: quorate up [FLAGS] [-- FLAGS OF EVERY MEMBER]
        quorate up --kill|--pause|--resume|--start NAME
 `;
 
-export const up: Command = {
+export const up: Command = defineCommand({
   flags: FLAGS,
-  async run(argv, warnings) {
-    const end = argv.indexOf("--");
-    const [own, moreFlags] = end === -1 ? [argv, []] : [argv.slice(0, end), argv.slice(end + 1)];
-    const { values, given, rest, help } = parseFlags(FLAGS, own, process.env);
-    if (help) {
-      process.stdout.write(`${HELP}\n${describeFlags(FLAGS)}\n`);
-      return 0;
-    }
-    refuseArguments(rest);
-    tellWarnings(warnings);
+  help: HELP,
+  wrapsProgram: true,
+  async run(values, _args, { given, afterDashes: moreFlags = [] }) {
     if (values.data === "") throw new UsageError("--data needs a folder");
     if (values.dns && values.etcd !== "") {
       throw new UsageError(
@@ -86,10 +78,11 @@ export const up: Command = {
       );
     }
     const folder = new ClusterFolder(shortPath(values.data));
-    const orders = CONTROL_ACTIONS.filter((order) => values[order] !== "");
-    if (orders.length > 1) throw new UsageError(`--${orders.join(" and --")}: one at a time`);
-    for (const order of orders) {
-      process.stdout.write(`${await sendControlRequest(folder.socket, order, values[order])}\n`);
+    const actions = CONTROL_ACTIONS.filter((action) => values[action] !== "");
+    if (actions.length > 1) throw new UsageError(`--${actions.join(" and --")}: one at a time`);
+    const [action] = actions;
+    if (action !== undefined) {
+      process.stdout.write(`${await sendControlRequest(folder.socket, action, values[action])}\n`);
       return 0;
     }
     folder.make();
@@ -98,7 +91,7 @@ export const up: Command = {
     const data = given.has("data") ? ` --data ${folder.path}` : "";
     return runCluster(plan, folder, moreFlags, { data, isRemoved: values.rm });
   },
-};
+});
 
 interface FolderOptions {
   /** The `--data` flag to repeat in suggested commands, or "". */
@@ -112,21 +105,23 @@ async function runCluster(
   moreFlags: readonly string[],
   { data, isRemoved }: FolderOptions,
 ): Promise<number> {
-  const screen = createLiveLines(process.stdout);
+  const screen = new LiveLines(process.stdout);
   const quorate = ownName();
   printPlan(plan, folder, screen);
   const environment = cleanEnvironment();
   const cluster = new LocalCluster({ plan, folder, quorate: LAUNCHER, environment, moreFlags, isRemoved });
   const stopping = new AbortController();
   const signalled = stopSignal(() => void cluster.kill()).then(() => stopping.abort());
-  const closeOrders = await serveControlSocket(folder.socket, (order, name) => cluster.perform(order, name));
+  const closeControlSocket = await serveControlSocket(folder.socket, (action, name) =>
+    cluster.perform(action, name),
+  );
   try {
     await show(cluster, plan, hintsFor(plan, quorate, data), screen, stopping.signal);
     await signalled;
     screen.note("stopping");
   } finally {
     screen.show([]);
-    closeOrders();
+    closeControlSocket();
     await cluster.stop();
     if (isRemoved) folder.remove();
   }
@@ -152,7 +147,7 @@ async function show(
   let isUp = false;
   while (!signal.aborted) {
     const now = await cluster.probe();
-    for (const news of describeChanges(before, now, founders)) screen.note(news);
+    for (const change of describeChanges(before, now, founders)) screen.note(change);
     before = now;
     const table = tableOf(now);
     if (!isUp && (await cluster.advance())) {
@@ -178,7 +173,7 @@ function printPlan(
 }
 
 /** Drops the shell's etcd and quorate variables, which are meant for other clusters. */
-function cleanEnvironment(): Readonly<Record<string, string | undefined>> {
+function cleanEnvironment(): Environment {
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(?:ETCD|QUORATE)_/.test(name)));
 }
 

@@ -35,7 +35,7 @@ export class Http1Meter {
     return attached.#meter;
   }
 
-  private constructor(socket: Counters, account: Account) {
+  constructor(socket: Counters, account: Account) {
     this.#socket = socket;
     this.#meter = account.meter(
       () => socket.writableLength + socket.bytesRead - this.#consumedBytes + (this.heldBytes?.() ?? 0),

@@ -2,11 +2,6 @@
 import { BlockList, isIP } from "node:net";
 import { UsageError } from "./errors.ts";
 
-export interface Networks {
-  /** @param address As Node gives a peer's: `::ffff:10.0.0.1` counts as `10.0.0.1`, a zone id is ignored. */
-  has(address: string): boolean;
-}
-
 const familyOf = (address: string): "ipv4" | "ipv6" => (isIP(address) === 6 ? "ipv6" : "ipv4");
 
 /** Normalises `::ffff:10.0.0.1` to `10.0.0.1`, and `fe80::1%eth0` to `fe80::1`. */
@@ -15,22 +10,23 @@ export function plainAddress(address: string): string {
   return /^::ffff:\d+\.\d+\.\d+\.\d+$/i.test(unzoned) ? unzoned.slice("::ffff:".length) : unzoned;
 }
 
-/**
- * @param list `10.0.0.0/8`, `2001:db8::/32`, or single addresses.
- * @throws UsageError naming what cannot be read as a network.
- */
-export function createNetworks(list: readonly string[]): Networks {
-  const known = new BlockList();
-  for (const text of list) {
-    const { address, prefix } = parseNetwork(text);
-    known.addSubnet(address, prefix, familyOf(address));
+export class Networks {
+  readonly #subnets = new BlockList();
+
+  /**
+   * @param list Networks such as `10.0.0.0/8` and `2001:db8::/32`, or single addresses.
+   * @throws UsageError for an invalid entry.
+   */
+  constructor(list: readonly string[]) {
+    for (const { address, prefix } of list.map(parseNetwork))
+      this.#subnets.addSubnet(address, prefix, familyOf(address));
   }
-  return {
-    has: (address) => {
-      const plain = plainAddress(address);
-      return isIP(plain) !== 0 && known.check(plain, familyOf(plain));
-    },
-  };
+
+  /** Accepts every spelling that `plainAddress` normalises. */
+  has(address: string): boolean {
+    const plain = plainAddress(address);
+    return isIP(plain) !== 0 && this.#subnets.check(plain, familyOf(plain));
+  }
 }
 
 /** @throws UsageError unless it is `ADDRESS` or `ADDRESS/PREFIX`. */

@@ -14,7 +14,7 @@ export class PerClientLimit {
   /** The slots in use, by client. Clients without any are removed. */
   readonly #taken = new Map<string, number>();
 
-  /** @param max ClientSlots of one client; 0: as many as it likes. */
+  /** @param max The number of slots per client, or 0 for no limit. */
   constructor(max: number) {
     this.#max = max === 0 ? Number.POSITIVE_INFINITY : max;
   }

@@ -1,20 +1,10 @@
-/**
- * Tells a person on standard error how a wait is going: one line that is rewritten on a terminal, and otherwise (in a
- * journal, a pipe) a line only when something changed.
- */
+/** Shows the progress of a wait. A terminal gets one line that is redrawn. A pipe or journal gets a line per change. */
 
-export interface ProgressLine {
-  /** What is so until the next call. */
-  show(text: string): void;
-  /** Something that happened: stays on the screen. */
-  note(text: string): void;
-  /** Takes the line away; what follows begins on a clean one. */
-  end(): void;
-}
-
-export interface ProgressStream {
+export interface TerminalStream {
   readonly isTTY?: boolean;
+  /** A terminal that does not know its size reports 0. */
   readonly columns?: number;
+  readonly rows?: number;
   write(text: string): unknown;
 }
 
@@ -22,48 +12,49 @@ const ERASE_LINE = "\r\u001b[K";
 const TICK_MS = 1000;
 const COLUMNS = 80;
 
-/** @param now Milliseconds that only grow: a terminal's line shows for how long it has been so. */
-export function createProgressLine(stream: ProgressStream, now: () => number): ProgressLine {
-  if (stream.isTTY !== true) {
-    let last = "";
-    return {
-      show(text) {
-        if (text !== last) stream.write(`quorate: ${text}\n`);
-        last = text;
-      },
-      note(text) {
-        stream.write(`quorate: ${text}\n`);
-      },
-      end() {},
-    };
+/** Cuts a line to the terminal's width, because a wrapped line cannot be redrawn. */
+export function fitLine(line: string, { columns }: TerminalStream): string {
+  return line.slice(0, (columns || COLUMNS) - 1);
+}
+
+export class ProgressLine {
+  readonly #stream: TerminalStream;
+  readonly #now: () => number;
+  readonly #timer: NodeJS.Timeout | undefined;
+  #status = "";
+  #since = 0;
+
+  /** @param now Returns monotonic milliseconds. A terminal shows the age of the status. */
+  constructor(stream: TerminalStream, now: () => number) {
+    this.#stream = stream;
+    this.#now = now;
+    this.#timer = stream.isTTY ? setInterval(() => this.#draw(), TICK_MS) : undefined;
   }
-  let shown = "";
-  let since = now();
-  const draw = (): void => {
-    if (shown === "") return;
-    const seconds = Math.floor((now() - since) / TICK_MS);
-    // A line that wraps could not be rewritten. Some terminals say that they have no columns.
-    const line = `quorate: ${shown}${seconds > 0 ? ` (${seconds}s)` : ""}`.slice(
-      0,
-      (stream.columns || COLUMNS) - 1,
-    );
-    stream.write(`${ERASE_LINE}${line}`);
-  };
-  const timer = setInterval(draw, TICK_MS);
-  return {
-    show(text) {
-      if (text === shown) return;
-      since = now();
-      shown = text;
-      draw();
-    },
-    note(text) {
-      stream.write(`${ERASE_LINE}quorate: ${text}\n`);
-      draw();
-    },
-    end() {
-      clearInterval(timer);
-      if (shown !== "") stream.write(ERASE_LINE);
-    },
-  };
+
+  show(status: string): void {
+    if (status === this.#status) return;
+    this.#status = status;
+    this.#since = this.#now();
+    if (this.#stream.isTTY) this.#draw();
+    else this.note(status);
+  }
+
+  /** Prints a permanent line above the status. */
+  note(text: string): void {
+    this.#stream.write(`${this.#stream.isTTY ? ERASE_LINE : ""}quorate: ${text}\n`);
+    this.#draw();
+  }
+
+  /** Erases the status, so that later output starts on an empty line. */
+  end(): void {
+    clearInterval(this.#timer);
+    if (this.#stream.isTTY && this.#status !== "") this.#stream.write(ERASE_LINE);
+  }
+
+  #draw(): void {
+    if (!this.#stream.isTTY || this.#status === "") return;
+    const seconds = Math.floor((this.#now() - this.#since) / TICK_MS);
+    const line = `quorate: ${this.#status}${seconds > 0 ? ` (${seconds}s)` : ""}`;
+    this.#stream.write(ERASE_LINE + fitLine(line, this.#stream));
+  }
 }

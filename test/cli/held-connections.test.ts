@@ -1,9 +1,9 @@
 import { Socket } from "node:net";
 import { expect, test } from "vitest";
-import { holdConnections } from "../../src/cli/held-connections.ts";
+import { HeldConnections } from "../../src/cli/held-connections.ts";
 
 test("connections wait for what serves them, in order, and later ones go straight to it", () => {
-  const held = holdConnections();
+  const held = new HeldConnections();
   const [first, second, later] = [new Socket(), new Socket(), new Socket()];
   held.onHttp2(first);
   held.onHttp2(second);
@@ -15,7 +15,7 @@ test("connections wait for what serves them, in order, and later ones go straigh
 });
 
 test("who has gone meanwhile is forgotten, also by an error", async () => {
-  const held = holdConnections();
+  const held = new HeldConnections();
   const [gone, stays] = [new Socket(), new Socket()];
   held.onHttp2(gone);
   held.onHttp2(stays);
@@ -27,14 +27,14 @@ test("who has gone meanwhile is forgotten, also by an error", async () => {
 });
 
 test("more than a thousand do not wait", () => {
-  const held = holdConnections();
+  const held = new HeldConnections();
   const all = Array.from({ length: 1025 }, () => new Socket());
   for (const socket of all) held.onHttp2(socket);
   expect(all.filter(({ destroyed }) => destroyed)).toEqual([all.at(-1)]);
 });
 
 test("with nothing to serve them, all are closed", () => {
-  const held = holdConnections();
+  const held = new HeldConnections();
   const [waiting, later] = [new Socket(), new Socket()];
   held.onHttp2(waiting);
   held.close();
@@ -43,7 +43,7 @@ test("with nothing to serve them, all are closed", () => {
 });
 
 test("closing after the release leaves the connections to what serves them", () => {
-  const held = holdConnections();
+  const held = new HeldConnections();
   const socket = new Socket();
   held.release(() => undefined);
   held.close();

@@ -1,7 +1,7 @@
 import { IncomingMessage, ServerResponse } from "node:http";
 import { Socket } from "node:net";
 import { expect, test } from "vitest";
-import { holdRequests } from "../../src/cli/held-requests.ts";
+import { HeldRequests } from "../../src/cli/held-requests.ts";
 
 function exchange(): { readonly incoming: IncomingMessage; readonly outgoing: ServerResponse } {
   const incoming = new IncomingMessage(new Socket());
@@ -9,7 +9,7 @@ function exchange(): { readonly incoming: IncomingMessage; readonly outgoing: Se
 }
 
 test("requests wait for their handler, in order, and later ones go straight to it", () => {
-  const held = holdRequests();
+  const held = new HeldRequests();
   const [first, second, later] = [exchange(), exchange(), exchange()];
   held.onRequest(first.incoming, first.outgoing);
   held.onRequest(second.incoming, second.outgoing);
@@ -21,7 +21,7 @@ test("requests wait for their handler, in order, and later ones go straight to i
 });
 
 test("who has gone meanwhile is forgotten", () => {
-  const held = holdRequests();
+  const held = new HeldRequests();
   const [gone, stays] = [exchange(), exchange()];
   held.onRequest(gone.incoming, gone.outgoing);
   held.onRequest(stays.incoming, stays.outgoing);
@@ -32,7 +32,7 @@ test("who has gone meanwhile is forgotten", () => {
 });
 
 test("more than a thousand do not wait", () => {
-  const held = holdRequests();
+  const held = new HeldRequests();
   const all = Array.from({ length: 1025 }, exchange);
   for (const { incoming, outgoing } of all) held.onRequest(incoming, outgoing);
   expect(all.map(({ outgoing }) => outgoing.statusCode).filter((status) => status === 503)).toHaveLength(1);
@@ -40,15 +40,15 @@ test("more than a thousand do not wait", () => {
 });
 
 test("those who wait for a start that fails are told so, and nobody after it was done", () => {
-  const held = holdRequests();
+  const held = new HeldRequests();
   const [waits, later, served] = [exchange(), exchange(), exchange()];
   held.onRequest(waits.incoming, waits.outgoing);
-  held.giveUp();
+  held.close();
   held.onRequest(later.incoming, later.outgoing);
   expect([waits, later].map(({ outgoing }) => outgoing.statusCode)).toEqual([503, 503]);
-  const other = holdRequests();
+  const other = new HeldRequests();
   other.release(() => undefined);
-  other.giveUp();
+  other.close();
   other.onRequest(served.incoming, served.outgoing);
   expect(served.outgoing.headersSent).toBe(false);
 });

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { createLiveLines } from "../../src/cli/live-lines.ts";
+import { LiveLines } from "../../src/cli/live-lines.ts";
 import { screenOf } from "../support/screen.ts";
 
 test("notes scroll by above lines that are written anew", () => {
   let written = "";
-  const screen = createLiveLines({ isTTY: true, columns: 8, rows: 3, write: (text) => (written += text) });
+  const screen = new LiveLines({ isTTY: true, columns: 8, rows: 3, write: (text) => (written += text) });
   screen.show(["a 1", "b 1"]);
   screen.note("news");
   screen.show(["a 2", "b 2 and more", "beyond the screen"]);
@@ -18,7 +18,7 @@ test("notes scroll by above lines that are written anew", () => {
 
 test("where nothing can be rewritten there are only notes", () => {
   let written = "";
-  const screen = createLiveLines({ write: (text) => (written += text) });
+  const screen = new LiveLines({ write: (text) => (written += text) });
   screen.show(["a 1"]);
   screen.note("news");
   expect([screen.isLive, written]).toEqual([false, "news\n"]);

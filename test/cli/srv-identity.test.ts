@@ -2,7 +2,7 @@ import type { PeerCertificate } from "node:tls";
 import { expect, test } from "vitest";
 import { acceptingDomain } from "../../src/cli/srv-identity.ts";
 import { createLogger } from "../../src/lib/logger.ts";
-import { readNodeConfig } from "../../src/node/config/node.ts";
+import { readNodeConfig } from "../../src/node/config/read-node-config.ts";
 
 /** A certificate for these names, as far as the check is concerned. */
 const named = (...names: string[]): PeerCertificate =>

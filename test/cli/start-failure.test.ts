@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { logStartFailure } from "../../src/cli/start-failure.ts";
 import { EnvironmentError, RefusedError } from "../../src/lib/errors.ts";
 import { createLogger } from "../../src/lib/logger.ts";
-import { readNodeConfig } from "../../src/node/config/node.ts";
+import { readNodeConfig } from "../../src/node/config/read-node-config.ts";
 
 function tell(error: Error, ...argv: string[]): readonly string[] {
   const command = readNodeConfig(argv, {}, createLogger("fatal"), () => undefined);

@@ -2,7 +2,7 @@ import { chmodSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { systemdNotifier } from "../../src/cli/systemd-notify.ts";
+import { SystemdNotifier } from "../../src/cli/systemd-notify.ts";
 import { createLogger } from "../../src/lib/logger.ts";
 
 function setUp(script: string) {
@@ -17,17 +17,17 @@ function setUp(script: string) {
 
 test("without a socket nobody wants to know", async () => {
   const { program, lines, logger, folder } = setUp('touch "$(dirname "$0")/called"');
-  await systemdNotifier({}, logger, program).tell("READY=1");
-  await systemdNotifier({ NOTIFY_SOCKET: "" }, logger, program).tell("READY=1");
+  await new SystemdNotifier({}, logger, program).notify("READY=1");
+  await new SystemdNotifier({ NOTIFY_SOCKET: "" }, logger, program).notify("READY=1");
   expect(lines).toEqual([]);
   expect(() => readFileSync(join(folder, "called"))).toThrow("ENOENT");
 });
 
 test("systemd's program is told the state and whose it is", async () => {
   const { program, lines, logger, folder } = setUp('echo "$NOTIFY_SOCKET $*" >> "$(dirname "$0")/called"');
-  const daemon = systemdNotifier({ NOTIFY_SOCKET: "/run/s", PATH: process.env["PATH"] }, logger, program);
-  await daemon.tell("READY=1");
-  await daemon.tell("STOPPING=1");
+  const daemon = new SystemdNotifier({ NOTIFY_SOCKET: "/run/s", PATH: process.env["PATH"] }, logger, program);
+  await daemon.notify("READY=1");
+  await daemon.notify("STOPPING=1");
   const pid = process.pid;
   expect(readFileSync(join(folder, "called"), "utf8")).toBe(
     `/run/s --pid=${pid} READY=1\n/run/s --pid=${pid} STOPPING=1\n`,
@@ -43,14 +43,14 @@ test.each([
   ["one that says nothing", "exit 3", "Command failed"],
 ])("%s is told in the log, and is no reason to stop", async (_what, script, error) => {
   const { program, lines, logger } = setUp(script);
-  await systemdNotifier({ NOTIFY_SOCKET: "/run/s" }, logger, program).tell("READY=1");
+  await new SystemdNotifier({ NOTIFY_SOCKET: "/run/s" }, logger, program).notify("READY=1");
   expect(lines.at(-1)).toMatchObject({ level: "error", msg: "failed to notify systemd for readiness" });
   expect(lines.at(-1)?.error).toContain(error);
 });
 
 test("so is one that is not there", async () => {
   const { lines, logger } = setUp("");
-  await systemdNotifier({ NOTIFY_SOCKET: "/run/s" }, logger, "/nowhere/systemd-notify").tell("READY=1");
+  await new SystemdNotifier({ NOTIFY_SOCKET: "/run/s" }, logger, "/nowhere/systemd-notify").notify("READY=1");
   expect(lines.at(-1)?.error).toContain("ENOENT");
 });
 
@@ -66,7 +66,7 @@ describe("a unit with WatchdogSec=", () => {
     ["our launcher's", process.ppid],
   ])("hears of us from READY=1 on, by the id %s", async (_whose, pid) => {
     const { program, lines, logger, folder } = setUp('echo "$*" >> "$(dirname "$0")/called"');
-    await systemdNotifier({ ...env, WATCHDOG_PID: String(pid) }, logger, program).tell("READY=1");
+    await new SystemdNotifier({ ...env, WATCHDOG_PID: String(pid) }, logger, program).notify("READY=1");
     await expect
       .poll(() => toldTo(folder).slice(0, 4), { timeout: 60_000 })
       .toEqual(["READY=1", "WATCHDOG=1", "WATCHDOG=1", "WATCHDOG=1"]);
@@ -78,10 +78,10 @@ describe("a unit with WatchdogSec=", () => {
     const { program, lines, logger, folder } = setUp(
       'echo "$*" >> "$(dirname "$0")/called"; test "$2" = READY=1',
     );
-    await systemdNotifier({ ...env, WATCHDOG_PID: "1999999999" }, logger, program).tell("READY=1");
-    await systemdNotifier({ ...env, WATCHDOG_USEC: "0" }, logger, program).tell("READY=1");
+    await new SystemdNotifier({ ...env, WATCHDOG_PID: "1999999999" }, logger, program).notify("READY=1");
+    await new SystemdNotifier({ ...env, WATCHDOG_USEC: "0" }, logger, program).notify("READY=1");
     const before = toldTo(folder);
-    await systemdNotifier(env, logger, program).tell("READY=1");
+    await new SystemdNotifier(env, logger, program).notify("READY=1");
     await expect
       .poll(() => lines.find(({ level }) => level === "error"))
       .toMatchObject({ state: "WATCHDOG=1" });

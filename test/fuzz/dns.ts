@@ -6,6 +6,7 @@ import type { Reply } from "../../src/discovery/dns/reply.ts";
 import { Responder, type Transport } from "../../src/discovery/dns/responder.ts";
 import { ZoneTransfers } from "../../src/discovery/dns/transfer.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
+import { Networks } from "../../src/lib/networks.ts";
 import { FakeDiscovery } from "../discovery/dns/fake-discovery.ts";
 import { query } from "../discovery/dns/zone-text.ts";
 import { longValueOf } from "../discovery/make.ts";
@@ -74,7 +75,11 @@ export async function fuzzDns(seed: number): Promise<number> {
     nameServerAddresses: ["192.0.2.53", "2001:db8::53"],
     discovery: createRegistry(),
   });
-  const transfers = new ZoneTransfers({ responder, allowed: { has: () => true }, logger: silentLogger });
+  const transfers = new ZoneTransfers({
+    responder,
+    allowed: new Networks(["0.0.0.0/0"]),
+    logger: silentLogger,
+  });
   const kinds: fc.Arbitrary<Uint8Array>[] = [fc.uint8Array({ maxLength: 600 }), headed, valid, mutated];
   for (const kind of kinds) {
     const property = fc.asyncProperty(kind, transport, async (message, over) => {

@@ -1,15 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { UsageError } from "../../src/lib/errors.ts";
-import { createNetworks, plainAddress } from "../../src/lib/networks.ts";
+import { Networks, plainAddress } from "../../src/lib/networks.ts";
 
 describe("networks", () => {
-  const networks = createNetworks([
-    "10.1.0.0/16",
-    "192.0.2.7",
-    "2001:db8::/32",
-    "fe80::1",
-    "::ffff:192.0.2.9",
-  ]);
+  const networks = new Networks(["10.1.0.0/16", "192.0.2.7", "2001:db8::/32", "fe80::1", "::ffff:192.0.2.9"]);
 
   test.each([
     "10.1.255.255",
@@ -31,9 +25,9 @@ describe("networks", () => {
 });
 
 test("no network holds nobody, a prefix of 0 everybody of its family", () => {
-  expect(createNetworks([]).has("127.0.0.1")).toBe(false);
-  expect(createNetworks(["0.0.0.0/0"]).has("203.0.113.9")).toBe(true);
-  expect(createNetworks(["0.0.0.0/0"]).has("2001:db8::1")).toBe(false);
+  expect(new Networks([]).has("127.0.0.1")).toBe(false);
+  expect(new Networks(["0.0.0.0/0"]).has("203.0.113.9")).toBe(true);
+  expect(new Networks(["0.0.0.0/0"]).has("2001:db8::1")).toBe(false);
 });
 
 test.each([
@@ -46,7 +40,7 @@ test.each([
   "/8",
   "10.0.0/8",
 ])("%j is not a network", (text) => {
-  expect(() => createNetworks([text])).toThrow(UsageError);
+  expect(() => new Networks([text])).toThrow(UsageError);
 });
 
 test("one spelling for one peer", () => {

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { createProgressLine } from "../../src/lib/progress-line.ts";
+import { ProgressLine } from "../../src/lib/progress-line.ts";
 
 const ERASE = "\r\u001b[K";
 let written = "";
@@ -16,7 +16,7 @@ afterEach(() => {
 });
 
 test("without a terminal: whole lines, and only what changed", () => {
-  const line = createProgressLine({ write }, () => 0);
+  const line = new ProgressLine({ write }, () => 0);
   line.show("1 of 3");
   line.show("1 of 3");
   line.note("connection refused");
@@ -30,7 +30,7 @@ describe("on a terminal", () => {
   const terminal = { isTTY: true, columns: 30, write };
 
   test("one line is rewritten, shows for how long it has been so, and is taken away", () => {
-    const line = createProgressLine(terminal, () => Date.now());
+    const line = new ProgressLine(terminal, () => Date.now());
     line.show("1 of 3");
     line.show("1 of 3");
     vi.advanceTimersByTime(2000);
@@ -43,7 +43,7 @@ describe("on a terminal", () => {
   });
 
   test("what happened stays above it", () => {
-    const line = createProgressLine(terminal, () => Date.now());
+    const line = new ProgressLine(terminal, () => Date.now());
     line.show("1 of 3");
     line.note("refused");
     line.end();
@@ -55,7 +55,7 @@ describe("on a terminal", () => {
     // As a console says that does not know.
     [0, 70],
   ])("it never wraps: with %d columns it has %d characters", (columns, length) => {
-    const line = createProgressLine({ ...terminal, columns }, () => Date.now());
+    const line = new ProgressLine({ ...terminal, columns }, () => Date.now());
     line.show("x".repeat(100));
     line.end();
     expect(written).toBe(`${ERASE}quorate: ${"x".repeat(length)}${ERASE}`);

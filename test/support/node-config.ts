@@ -1,8 +1,8 @@
 /** A node's configuration as its command line makes it. */
 
 import { silentLogger } from "../../src/lib/logger.ts";
-import { readNodeConfig } from "../../src/node/config/node.ts";
 import type { NodeConfig } from "../../src/node/config/node-config.ts";
+import { readNodeConfig } from "../../src/node/config/read-node-config.ts";
 
 /** @param flags `--name=value`. */
 export function nodeConfig(...flags: readonly string[]): NodeConfig {

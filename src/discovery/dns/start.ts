@@ -5,7 +5,7 @@ import { codeOf, EnvironmentError } from "../../lib/errors.ts";
 import { type HostPort, joinHostPort } from "../../lib/host-port.ts";
 import { logBug } from "../../lib/log-bug.ts";
 import type { Logger } from "../../lib/logger.ts";
-import { createNetworks } from "../../lib/networks.ts";
+import { Networks } from "../../lib/networks.ts";
 import type { SlowClientBudget } from "../../lib/slow-client-budget.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
 import type { Cluster } from "../cluster.ts";
@@ -108,7 +108,7 @@ export class DnsServer {
     this.#respond = respondAlways(this.#responder, this.#onError);
     this.#transfers = new ZoneTransfers({
       responder: this.#responder,
-      allowed: createNetworks([...options.allowTransfer, ...options.secondaries.map(({ host }) => host)]),
+      allowed: new Networks([...options.allowTransfer, ...options.secondaries.map(({ host }) => host)]),
       logger: options.logger.named("dns/transfer"),
     });
   }

@@ -2,7 +2,7 @@
 import type { Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 import ipaddr from "ipaddr.js";
-import { createNetworks } from "../../lib/networks.ts";
+import { Networks } from "../../lib/networks.ts";
 import type { Call } from "../../wire/grpc/service.ts";
 import { type Connection, connectionOf, type HttpContext } from "./context.ts";
 
@@ -28,7 +28,7 @@ export interface ClientAddresses {
 
 /** @param trusted Networks of the proxies. @throws UsageError */
 export function createClientAddresses(trusted: readonly string[]): ClientAddresses {
-  const proxies = createNetworks(trusted);
+  const proxies = new Networks(trusted);
   const isTrusted = (address: string): boolean => trusted.length > 0 && proxies.has(address);
   const socketAddress = (incoming: Connection["incoming"] | undefined): string =>
     normalise(incoming?.socket.remoteAddress ?? "");

@@ -4,7 +4,8 @@
  */
 
 import { suggestion } from "../suggestion.ts";
-import { type FlagGroups, variableName } from "./flags.ts";
+import { type FlagGroups, QUORATE_PREFIX, variableName } from "./flags.ts";
+import type { Environment } from "./parse.ts";
 
 /**
  * Matches the variables that Docker and Kubernetes set for a service, such as `QUORATE_SERVICE_HOST` and
@@ -15,9 +16,9 @@ export const SERVICE_LINK_VARIABLE: RegExp =
 
 /** @param tables The flags of all commands that may share the environment. */
 export function unknownVariables(
-  environment: Readonly<Record<string, string | undefined>>,
+  environment: Environment,
   tables: readonly FlagGroups[],
-  prefix = "QUORATE_",
+  prefix: string = QUORATE_PREFIX,
 ): readonly string[] {
   const known = namesOf(tables, prefix);
   return Object.entries(environment)
@@ -29,7 +30,7 @@ export function unknownVariables(
 export function unknownVariableWarning(
   name: string,
   tables: readonly FlagGroups[],
-  prefix = "QUORATE_",
+  prefix: string = QUORATE_PREFIX,
 ): string {
   return `the variable ${name} is not known and changes nothing${suggestion("", name, namesOf(tables, prefix))}`;
 }

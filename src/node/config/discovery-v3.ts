@@ -1,5 +1,4 @@
 /** The part of `NodeConfig` for bootstrapping with `--discovery-token`. Pure. */
-import { RefusedError } from "../../lib/errors.ts";
 import type { NodeSettings } from "./node-flags.ts";
 
 /** Source: etcd `server/embed/config.go@release-3.6`, `client/v3/config.go` (ConfigSpec). */
@@ -53,38 +52,4 @@ export function discoveryV3Config(settings: NodeSettings, serverName: string): D
     user: hasUser ? settings.discoveryUser : "",
     password: hasUser ? settings.discoveryPassword : "",
   };
-}
-
-/** @throws RefusedError flags, in etcd's words. */
-export function checkDiscoveryV3(settings: NodeSettings): void {
-  const { discoveryToken: token, discoveryEndpoints: endpoints } = settings;
-  const given = [
-    token,
-    ...endpoints,
-    settings.discoveryCert,
-    settings.discoveryKey,
-    settings.discoveryCacert,
-    settings.discoveryUser,
-    settings.discoveryPassword,
-  ].some((text) => text !== "");
-  if (settings.discoveryProxy !== "" && given) {
-    refuse(
-      "both v2 discovery settings (discovery, discovery-proxy) and v3 discovery settings (discovery-token, " +
-        "discovery-endpoints, discovery-cert, discovery-key, discovery-cacert, discovery-user, discovery-password) are set",
-    );
-  }
-  if ((token !== "") !== endpoints.length > 0)
-    refuse("both --discovery-token and --discovery-endpoints must be set");
-  if (endpoints.some((endpoint) => endpoint.trim() === ""))
-    refuse("--discovery-endpoints must not contain empty endpoints");
-  if (token !== "" && settings.proxy !== "off")
-    refuse(
-      "--proxy has no part in --discovery-token; a proxy finds its members by --discovery or --initial-cluster",
-    );
-  if ((settings.discoveryCert === "") !== (settings.discoveryKey === ""))
-    refuse("--discovery-cert and --discovery-key go together; one of them is not set");
-}
-
-function refuse(message: string): never {
-  throw new RefusedError("flags", message);
 }

@@ -4,7 +4,7 @@
  */
 import { Resolver, setServers } from "node:dns/promises";
 import { type Flag, list } from "../../lib/flags/flags.ts";
-import { parseFlags } from "../../lib/flags/parse.ts";
+import { type Environment, parseFlags } from "../../lib/flags/parse.ts";
 
 export const NAME_SERVER_FLAGS: { readonly DNS: { readonly "name-server": Flag<readonly string[]> } } = {
   DNS: {
@@ -16,13 +16,13 @@ export const NAME_SERVER_FLAGS: { readonly DNS: { readonly "name-server": Flag<r
 };
 
 /** @throws UsageError for an invalid address. */
-export function useNameServers(environment: Readonly<Record<string, string | undefined>>): void {
+export function useNameServers(environment: Environment): void {
   const nameServer = nameServersIn(environment);
   if (nameServer.length > 0) setServers(nameServer);
 }
 
 /** @throws UsageError for an invalid address. */
-export function nameServersIn(environment: Readonly<Record<string, string | undefined>>): readonly string[] {
+export function nameServersIn(environment: Environment): readonly string[] {
   return parseFlags(NAME_SERVER_FLAGS, [], environment).values.nameServer;
 }
 

@@ -3,7 +3,6 @@ import { isIP } from "node:net";
 import { messageOf, RefusedError } from "../../lib/errors.ts";
 import type { ListenUrl } from "../../lib/flags/go-url.ts";
 import { formatGoDuration, parseGoDuration } from "../../lib/go-duration.ts";
-import { checkDiscoveryV3 } from "./discovery-v3.ts";
 import { DEFAULT_LOG_OUTPUT, type NodeSettings } from "./node-flags.ts";
 
 const ELECTION_MAX_MS = 50_000;
@@ -81,6 +80,35 @@ function checkBootstrap(settings: NodeSettings): void {
     );
   }
   checkDiscoveryV3(settings);
+}
+
+function checkDiscoveryV3(settings: NodeSettings): void {
+  const { discoveryToken: token, discoveryEndpoints: endpoints } = settings;
+  const given = [
+    token,
+    ...endpoints,
+    settings.discoveryCert,
+    settings.discoveryKey,
+    settings.discoveryCacert,
+    settings.discoveryUser,
+    settings.discoveryPassword,
+  ].some((text) => text !== "");
+  if (settings.discoveryProxy !== "" && given) {
+    refuse(
+      "both v2 discovery settings (discovery, discovery-proxy) and v3 discovery settings (discovery-token, " +
+        "discovery-endpoints, discovery-cert, discovery-key, discovery-cacert, discovery-user, discovery-password) are set",
+    );
+  }
+  if ((token !== "") !== endpoints.length > 0)
+    refuse("both --discovery-token and --discovery-endpoints must be set");
+  if (endpoints.some((endpoint) => endpoint.trim() === ""))
+    refuse("--discovery-endpoints must not contain empty endpoints");
+  if (token !== "" && settings.proxy !== "off")
+    refuse(
+      "--proxy has no part in --discovery-token; a proxy finds its members by --discovery or --initial-cluster",
+    );
+  if ((settings.discoveryCert === "") !== (settings.discoveryKey === ""))
+    refuse("--discovery-cert and --discovery-key go together; one of them is not set");
 }
 
 function checkTimes({ heartbeatInterval: heartbeat, electionTimeout: election }: NodeSettings): void {

@@ -4,12 +4,12 @@
  * --config-file`.
  */
 
+import { createRequire } from "node:module";
 import { must, unreachable } from "../../lib/assert.ts";
 import { messageOf, RefusedError } from "../../lib/errors.ts";
 import { type Flag, type FlagTable, text, type ValueType } from "../../lib/flags/flags.ts";
 import { goList } from "../../lib/flags/go-values.ts";
 import { type GivenFlags, valuesOf } from "../../lib/flags/parse.ts";
-import { parseDocument } from "../../lib/flags/yaml.ts";
 import { suggestion } from "../../lib/suggestion.ts";
 import type { LogNote } from "./etcd-dialect.ts";
 import { NODE_FLAGS } from "./node-flags.ts";
@@ -145,6 +145,8 @@ function unknownKey(key: string, section: Section): LogNote {
 const ALIASES_MAX = 100;
 
 function parseYaml(content: string): ReadonlyMap<string, unknown> {
+  // The YAML parser is loaded on demand, because it is larger than the rest of this module.
+  const { parseDocument } = createRequire(import.meta.url)("yaml") as typeof import("yaml");
   // etcd's library reads YAML 1.1: `yes` and `on` are booleans. Big integers stay exact until they are checked.
   const document = parseDocument(content, {
     version: "1.1",

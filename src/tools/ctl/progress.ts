@@ -1,11 +1,11 @@
 /** A progress line for long operations, shown only on a terminal. */
-import { createProgressLine, type ProgressLine } from "../../lib/progress-line.ts";
+import { ProgressLine } from "../../lib/progress-line.ts";
 
-const SILENT: ProgressLine = { show: () => {}, note: () => {}, end: () => {} };
+const SILENT = new ProgressLine({ write: () => {} }, () => 0);
 
 export function progress(text: string): ProgressLine {
   if (!process.stderr.isTTY) return SILENT;
-  const line = createProgressLine(process.stderr, () => performance.now());
+  const line = new ProgressLine(process.stderr, () => performance.now());
   line.show(text);
   return line;
 }

@@ -4,7 +4,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { Responder } from "../../../src/discovery/dns/responder.ts";
 import { ZoneTransfers } from "../../../src/discovery/dns/transfer.ts";
 import { createLogger } from "../../../src/lib/logger.ts";
-import { createNetworks } from "../../../src/lib/networks.ts";
+import { Networks } from "../../../src/lib/networks.ts";
 import { decode, queryFor, rcodeOf } from "./support/ask.ts";
 import { MemoryRegistry } from "./support/memory-registry.ts";
 
@@ -29,7 +29,7 @@ function primary(registry = new MemoryRegistry()): Primary {
   });
   onTestFinished(() => responder.close());
   const logger = createLogger("info", (line) => log.push(JSON.parse(line) as Record<string, unknown>));
-  const transfers = new ZoneTransfers({ responder, allowed: createNetworks([SECONDARY]), logger });
+  const transfers = new ZoneTransfers({ responder, allowed: new Networks([SECONDARY]), logger });
   return { registry, transfers, log };
 }
 

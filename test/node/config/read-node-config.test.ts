@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { createLogger } from "../../../src/lib/logger.ts";
-import { describeNodeFlags, readNodeConfig } from "../../../src/node/config/node.ts";
 import type { NodeConfig } from "../../../src/node/config/node-config.ts";
 import { NODE_FLAGS } from "../../../src/node/config/node-flags.ts";
+import { describeNodeFlags, readNodeConfig } from "../../../src/node/config/read-node-config.ts";
 
 interface Line {
   readonly level: string;
@@ -214,8 +214,7 @@ test("help and version end it, a bad flag before them does not wait", () => {
 
 test("help has every flag with its variable", () => {
   const help = describeNodeFlags();
-  for (const name of Object.values(NODE_FLAGS).flatMap((table) => Object.keys(table)))
-    expect(help).toContain(`  --${name}`);
+  for (const name of Object.keys(NODE_FLAGS)) expect(help).toContain(`  --${name}`);
   expect(help).toContain("ETCD_INITIAL_CLUSTER_STATE");
 });
 

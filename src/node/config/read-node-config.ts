@@ -3,12 +3,12 @@
  * Source: etcd `server/etcdmain/config.go`, `server/embed/config.go` (Validate).
  */
 import { readFileSync } from "node:fs";
-import { codeOf, RefusedError } from "../../lib/errors.ts";
+import { codeOf, messageOf, RefusedError } from "../../lib/errors.ts";
 import { describeFlags } from "../../lib/flags/flags.ts";
 import type { ListenUrl } from "../../lib/flags/go-url.ts";
-import type { GivenFlags } from "../../lib/flags/parse.ts";
+import type { Environment, GivenFlags } from "../../lib/flags/parse.ts";
 import { joinHostPort } from "../../lib/host-port.ts";
-import type { Logger } from "../../lib/logger.ts";
+import { LOG_THRESHOLDS, type Logger } from "../../lib/logger.ts";
 import { findDefaultHost } from "./default-host.ts";
 import { discoveryV3Config } from "./discovery-v3.ts";
 import { ETCD_PREFIX, type LogNote, readEtcdFlags, withEtcdVariables } from "./etcd-dialect.ts";
@@ -47,7 +47,7 @@ export function describeNodeFlags(): string {
  */
 export function readNodeConfig(
   argv: readonly string[],
-  environment: Readonly<Record<string, string | undefined>>,
+  environment: Environment,
   early: Logger,
   defaultHost: () => string | undefined = findDefaultHost,
   readFile: (path: string) => string = readConfigFile,
@@ -83,12 +83,7 @@ export function readConfigFile(file: string): string {
   try {
     return readFileSync(file, "utf8");
   } catch (error) {
-    const missing = codeOf(error) === "ENOENT";
-    const why = missing
-      ? "no such file or directory"
-      : error instanceof Error
-        ? error.message
-        : String(error);
+    const why = codeOf(error) === "ENOENT" ? "no such file or directory" : messageOf(error);
     throw new RefusedError("config_file", `open ${file}: ${why}`, { cause: error });
   }
 }
@@ -309,13 +304,11 @@ function tlsVersion(given: string): "TLSv1.2" | "TLSv1.3" | undefined {
   return given === "TLS1.3" ? "TLSv1.3" : given === "TLS1.2" ? "TLSv1.2" : undefined;
 }
 
-const LEVELS: readonly NodeConfig["logLevel"][] = ["debug", "info", "warn", "error", "panic", "fatal"];
-
 /** zap also accepts upper case, `dpanic`, and an empty string for `info`. */
 function logLevel({ logLevel: given, debug }: NodeSettings): NodeConfig["logLevel"] {
   if (debug) return "debug";
   const level = given.toLowerCase().replace("dpanic", "panic");
-  return LEVELS.find((each) => each === level) ?? "info";
+  return LOG_THRESHOLDS.find((each) => each === level) ?? "info";
 }
 
 function logOutputs({ logOutputs: given, logOutput }: NodeSettings): readonly string[] {

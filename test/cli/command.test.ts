@@ -1,14 +1,15 @@
 import { expect, test, vi } from "vitest";
-import { toolCommand } from "../../src/cli/tool.ts";
+import { defineCommand } from "../../src/cli/command.ts";
 import { UsageError } from "../../src/lib/errors.ts";
 import { text } from "../../src/lib/flags/flags.ts";
 
 /** Of the last run: what it was given. */
 let seen: readonly unknown[] = [];
-const tool = toolCommand({
+const tool = defineCommand({
   flags: { Flags: { from: text("where it begins", "there", "PLACE") } },
   help: "a tool\n",
-  run({ from }, given) {
+  argumentsMax: 1,
+  run({ from }, [given]) {
     seen = [from, given];
     return 3;
   },

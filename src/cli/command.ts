@@ -1,0 +1,65 @@
+/** The interface of a command, and the handling of flags, help and warnings that commands share. */
+import { describeFlags, type FlagGroups } from "../lib/flags/flags.ts";
+import { type ParsedFlags, parseFlags, refuseArguments } from "../lib/flags/parse.ts";
+
+export interface Command {
+  /** A `QUORATE_` variable that matches no command's flags causes a warning. */
+  readonly flags: FlagGroups;
+  /**
+   * @param warnings Warnings about the environment, which the command prints or logs.
+   * @returns The exit code.
+   */
+  readonly run: (argv: readonly string[], warnings: readonly string[]) => Promise<number>;
+}
+
+interface CommandDefinition<G extends FlagGroups> {
+  readonly flags: G;
+  /** The text that `--help` prints above the flags. */
+  readonly help: string;
+  /** The maximum number of positional arguments. The default is 0. */
+  readonly argumentsMax?: number;
+  /** Treats the arguments after `--` as another program's command line, and leaves them out of `args`. */
+  readonly wrapsProgram?: boolean;
+  /** @returns The exit code. */
+  readonly run: (
+    values: ParsedFlags<G>["values"],
+    args: readonly string[],
+    parsed: ParsedFlags<G>,
+  ) => number | Promise<number>;
+}
+
+export function defineCommand<G extends FlagGroups>(definition: CommandDefinition<G>): Command {
+  const { flags, help, argumentsMax = 0, wrapsProgram, run } = definition;
+  return {
+    flags,
+    // oxlint-disable-next-line require-await -- an exception must reject the promise
+    async run(argv, warnings) {
+      const parsed = parseFlags(flags, argv, process.env);
+      if (parsed.help) {
+        process.stdout.write(`${help}\n${describeFlags(flags)}\n`);
+        return 0;
+      }
+      const { values, rest, afterDashes = [] } = parsed;
+      const args = wrapsProgram ? rest.slice(0, rest.length - afterDashes.length) : rest;
+      refuseArguments(args.slice(argumentsMax));
+      for (const warning of warnings) printNote(`warning: ${warning}`);
+      return run(values, args, parsed);
+    },
+  };
+}
+
+/** Prints a line for the user on standard error, because standard output is for scripts. */
+export function printNote(sentence: string): void {
+  process.stderr.write(`quorate: ${sentence}\n`);
+}
+
+/** Checks the argument that should name a subcommand. */
+export function needsHelp(word: string | undefined): word is "help" | "--help" | "-help" | "-h" | undefined {
+  return word === undefined || ["help", "--help", "-help", "-h"].includes(word);
+}
+
+/** Prints help and returns the exit code. A missing subcommand is a usage error. */
+export function printHelp(help: string, word: string | undefined): number {
+  (word === undefined ? process.stderr : process.stdout).write(help);
+  return word === undefined ? 2 : 0;
+}
