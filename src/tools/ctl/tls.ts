@@ -27,7 +27,7 @@ export async function openTls({
       `KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`,
       "--cert and --key go together",
     );
-  const { openClientTls } = await import("../../wire/pki/client-tls.ts");
+  const { acceptingName, openClientTls } = await import("../../wire/pki/client-tls.ts");
   const { silentLogger } = await import("../../lib/logger.ts");
   const files = cert === "" ? undefined : { certFile: cert, keyFile: key };
   const allowed = { commonNames: [], hostnames: [] };
@@ -45,18 +45,4 @@ export async function openTls({
   } catch (error) {
     return refuse(messageOf(error));
   }
-}
-
-function acceptingName(name: string, tls: ClientTls): ClientTls {
-  return {
-    options() {
-      const options = tls.options();
-      const check = options.checkServerIdentity;
-      return {
-        ...options,
-        checkServerIdentity: (host, certificate) =>
-          check?.(name, certificate) === undefined ? undefined : check(host, certificate),
-      };
-    },
-  };
 }

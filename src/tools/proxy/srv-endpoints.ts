@@ -9,7 +9,7 @@ import type { Logger } from "../../lib/logger.ts";
 import { type ClientService, clientServices } from "../../node/bootstrap/client-services.ts";
 import { dial } from "../../wire/net/dial.ts";
 import type { DialTarget } from "../../wire/net/dial-target.ts";
-import { openClientTls } from "../../wire/pki/client-tls.ts";
+import { acceptingName, openClientTls } from "../../wire/pki/client-tls.ts";
 import type { ClientTls } from "../../wire/pki/tls.ts";
 import { tlsErrorText } from "../../wire/pki/tls-error.ts";
 import type { SrvOptions } from "./gateway-flags.ts";
@@ -61,18 +61,7 @@ function openTls(trustedCaFile: string, domain: string, logger: Logger): ClientT
     { ...files, skipVerification: false, allowed: { commonNames: [], hostnames: [] } },
     logger,
   );
-  return {
-    options() {
-      const options = tls.options();
-      const check = options.checkServerIdentity;
-      return {
-        ...options,
-        // A certificate may name the SRV domain instead of the host.
-        checkServerIdentity: (host, certificate) =>
-          check?.(domain, certificate) === undefined ? undefined : check(host, certificate),
-      };
-    },
-  };
+  return acceptingName(domain, tls);
 }
 
 async function problemOf(endpoint: SrvEndpoint, tls: ClientTls | undefined): Promise<string | undefined> {

@@ -75,3 +75,18 @@ function hostMismatchText(certificate: X509Certificate, host: string): string {
     ? `x509: certificate is not valid for any names, but wanted to match ${host}`
     : `x509: certificate is valid for ${names.join(", ")}, not ${host}`;
 }
+
+/** Also accepts certificates for `name`. With SRV discovery, a certificate may name the domain instead of the host. */
+export function acceptingName(name: string, tls: ClientTls): ClientTls {
+  return {
+    options() {
+      const options = tls.options();
+      const check = options.checkServerIdentity;
+      return {
+        ...options,
+        checkServerIdentity: (host, certificate) =>
+          check?.(name, certificate) === undefined ? undefined : check(host, certificate),
+      };
+    },
+  };
+}

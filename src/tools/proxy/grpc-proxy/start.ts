@@ -204,13 +204,16 @@ function openClusterTls({ clusterTls }: GrpcProxyOptions, logger: Logger): Clien
     { files, trustedCaFile: trustedCaFile || undefined, skipVerification, allowed: NO_NAMES },
     logger,
   );
-  const name = files && commonNameOf(certificateIn(certFile, readFileSync(certFile)));
+  if (files === undefined) return tls;
+  const name = commonNameOf(certificateIn(certFile, readFileSync(certFile)));
   if (name) {
     throw new UsageError(
       `cert has non empty Common Name (${name}): ${certFile}; members would take every client without a token for that user`,
     );
   }
-  return tls;
+  // A renewed certificate would bypass this check, so the proxy keeps the current one until it restarts.
+  const checked = tls.options();
+  return { options: () => checked };
 }
 
 /** Any of these flags enables TLS for endpoints without a scheme. */
