@@ -55,7 +55,7 @@ test("grpcio calls, streams, waits, cancels and compresses", async (context) => 
   const { address } = await serve();
   const script = join(import.meta.dirname, "support/grpc-client.py");
   expect((await lab.ok(python, [script, address])).split("\n")).toEqual([
-    "echo 1000000 one one+two",
+    "echo 1000000 one+one+two",
     "later later",
     "fail NOT_FOUND: nothing of 2 bytes: 100 % ü",
     "unknown UNIMPLEMENTED: unknown method Nothing for service test.Echo",

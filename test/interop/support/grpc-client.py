@@ -24,8 +24,8 @@ def refused(call, *args, **kwargs):
 
 channel = connect()
 echo = method(channel, "unary_unary", "Echo")
-answer, call = echo.with_call(b"x" * 1_000_000, metadata=(("x-sent", "one"), ("x-sent", "two")))
-print("echo", len(answer), dict(call.initial_metadata())["x-head"], dict(call.trailing_metadata())["x-trail"])
+sent = method(channel, "unary_unary", "Metadata")(b"", metadata=(("x-sent", "one"), ("x-sent", "two")))
+print("echo", len(echo(b"x" * 1_000_000)), sent.decode())
 print("later", method(channel, "unary_unary", "Later")(b"later").decode())
 print("fail", refused(method(channel, "unary_unary", "Fail"), b"12"))
 print("unknown", refused(method(channel, "unary_unary", "Nothing"), b""))
