@@ -121,7 +121,7 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
 
   const connections = new PerClientLimit(options.clientLimit);
   const requests = new PerClientLimit(options.clientLimit);
-  const placesOf = (socket: Socket): ClientSlots | undefined => {
+  const slotsOf = (socket: Socket): ClientSlots | undefined => {
     const client = options.clients.neighbourOf(socket);
     return client === undefined ? undefined : requests.of(client);
   };
@@ -142,7 +142,7 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
     onFlood: (socket) => grpc.serve(socket),
     // This matches HTTP/1.1, which has one active request per connection.
     requestsMax: CONNECTIONS_MAX,
-    placesOf,
+    slotsOf,
     headerBytesMax: HEADER_BYTES_MAX,
     headerCountMax: HEADER_COUNT_MAX,
     headersMs: timeouts.headersMs,
@@ -155,7 +155,7 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
     methods: options.v3?.methods ?? new Map(),
     limits: { receiveBytesMax: MESSAGE_BYTES_MAX, concurrentStreamsMax: CALLS_MAX, rejectsGzip: true },
     keepalive: GRPC_KEEPALIVE,
-    placesOf,
+    slotsOf,
     fallback: onRequest,
     logger,
   });

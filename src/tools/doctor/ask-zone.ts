@@ -5,7 +5,7 @@ import ipaddr from "ipaddr.js";
 import { queryServer } from "./dns-query.ts";
 import type { NameServer, Zone } from "./judge-zone.ts";
 
-export interface ZoneQuestion {
+export interface ZoneQuery {
   /** The names of the SRV records, by the scheme of their members. */
   readonly names: Readonly<Record<"https" | "http", string>>;
   readonly resolver: Resolver;
@@ -31,7 +31,7 @@ const canonical = (name: string): string => name.toLowerCase().replace(/\.$/, ""
 const isWithin = (name: string, zone: string): boolean => `.${canonical(name)}`.endsWith(`.${zone}`);
 
 /** @returns undefined if the resolver knows no name servers for the domain or any domain above it. */
-export async function askZone(domain: string, question: ZoneQuestion): Promise<Zone | undefined> {
+export async function askZone(domain: string, question: ZoneQuery): Promise<Zone | undefined> {
   const [closest, above] = await enclosingZones(domain, question.resolver);
   if (closest === undefined) return undefined;
   const referral =
@@ -66,7 +66,7 @@ async function enclosingZones(domain: string, resolver: Resolver): Promise<reado
   return zones.filter(({ servers }) => servers.size > 0);
 }
 
-async function askServers(zone: Delegation, question: ZoneQuestion): Promise<readonly QueriedServer[]> {
+async function askServers(zone: Delegation, question: ZoneQuery): Promise<readonly QueriedServer[]> {
   const servers = await Promise.all(
     [...zone.servers]
       .slice(0, SERVER_ADDRESSES_MAX)
@@ -87,7 +87,7 @@ async function askServers(zone: Delegation, question: ZoneQuestion): Promise<rea
 async function askServer(
   server: Pick<NameServer, "name" | "address">,
   zone: string,
-  { names, timeoutMs }: ZoneQuestion,
+  { names, timeoutMs }: ZoneQuery,
 ): Promise<QueriedServer> {
   const failed = (problem: NameServer["problem"]): QueriedServer => ({
     ...server,

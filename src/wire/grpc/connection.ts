@@ -47,7 +47,7 @@ export interface ConnectionHost {
   /** The connections update this count. */
   readonly open: OpenStreams;
   /** Returns the client's limit on open streams, if it has one. */
-  readonly placesOf: ((socket: Socket) => ClientSlots | undefined) | undefined;
+  readonly slotsOf: ((socket: Socket) => ClientSlots | undefined) | undefined;
   /** Creates the stream for a request. @param head undefined if the headers were too large. */
   accept(connection: Http2Connection, id: number, head: RequestHead | undefined): Stream;
   closed(connection: Http2Connection): void;
@@ -95,7 +95,7 @@ export class Http2Connection implements FrameContext, StreamHost {
     this.#startedAt = now;
     this.headerListBytesMax = host.headerListBytesMax;
     this.sender = new Sender(socket);
-    this.streams = new StreamTable(host.streamsMax, host.open, host.placesOf?.(socket));
+    this.streams = new StreamTable(host.streamsMax, host.open, host.slotsOf?.(socket));
     this.guard = new FloodGuard(now);
     this.keepalive = new Keepalive(host.keepalive, now);
     this.budget = new ReceiveBudget();

@@ -34,7 +34,7 @@ export interface GrpcServerOptions {
   readonly limits: GrpcLimits;
   readonly keepalive: KeepaliveTimes;
   /** Returns the limit on the streams that a client may have open across its connections, if it has one. */
-  readonly placesOf?: (socket: Socket) => ClientSlots | undefined;
+  readonly slotsOf?: (socket: Socket) => ClientSlots | undefined;
   /** Handles HTTP/2 requests that are not gRPC. Without it they get 415. */
   readonly fallback: ((incoming: IncomingMessage, outgoing: ServerResponse) => void) | undefined;
   /** Called once for each method. */
@@ -76,7 +76,7 @@ export class GrpcServer {
       headerListBytesMax: HEADER_LIST_BYTES_MAX,
       keepalive,
       open: { streams: 0, streamsMax: ALL_STREAMS_MAX },
-      placesOf: options.placesOf,
+      slotsOf: options.slotsOf,
       accept: (connection, id, head) => this.#accept(connection, id, head),
       closed: (connection) => this.#remove(connection),
       onBug: (error) => logBug(logger, "an HTTP/2 frame", error),

@@ -21,18 +21,18 @@ export class StreamTable {
   /** The last stream ID announced in GOAWAY. Higher streams are ignored. */
   lastServedId: number = STREAM_ID_MAX;
   readonly #all: OpenStreams;
-  readonly #places: ClientSlots | undefined;
+  readonly #slots: ClientSlots | undefined;
   readonly #streamsMax: number;
   readonly #streams = new Map<number, Stream>();
   readonly #recent = new Set<number>();
   /** Cancelled calls whose handlers still run. They count against the limit, so that resets cannot bypass it. */
   #abandoned = 0;
 
-  /** @param places The client's limit on open streams across its connections, if it has one. */
-  constructor(streamsMax: number, all: OpenStreams, places: ClientSlots | undefined) {
+  /** @param slots The client's limit on open streams across its connections, if it has one. */
+  constructor(streamsMax: number, all: OpenStreams, slots: ClientSlots | undefined) {
     this.#streamsMax = streamsMax;
     this.#all = all;
-    this.#places = places;
+    this.#slots = slots;
   }
 
   get size(): number {
@@ -43,7 +43,7 @@ export class StreamTable {
     return (
       this.#streams.size + this.#abandoned >= this.#streamsMax ||
       this.#all.streams >= this.#all.streamsMax * (this.#streams.size < FAIR_STREAMS ? 1 : GREEDY_SHARE) ||
-      this.#places?.isFull === true
+      this.#slots?.isFull === true
     );
   }
 
@@ -58,13 +58,13 @@ export class StreamTable {
   add(stream: Stream): void {
     this.#streams.set(stream.id, stream);
     this.#all.streams++;
-    this.#places?.take();
+    this.#slots?.take();
   }
 
   delete(stream: Stream): void {
     if (!this.#streams.delete(stream.id)) return;
     this.#all.streams--;
-    this.#places?.release();
+    this.#slots?.release();
   }
 
   /** @param calls 1 when a call is abandoned, -1 when its handler ends. */

@@ -44,7 +44,7 @@ export interface Http2Options {
   /** Concurrent requests on all connections. More get REFUSED_STREAM, which is safe to retry (RFC 9113 §8.7). */
   readonly requestsMax: number;
   /** The client's share of `requestsMax` across its connections; undefined means no limit. */
-  readonly placesOf?: (socket: Socket) => ClientSlots | undefined;
+  readonly slotsOf?: (socket: Socket) => ClientSlots | undefined;
   /** The uncompressed size of a request's headers, plus 32 bytes for each. */
   readonly headerBytesMax: number;
   readonly headerCountMax: number;
@@ -106,7 +106,7 @@ export class Http2Server {
   }
 
   #onSession(session: ServerHttp2Session, socket: Socket, client: string): void {
-    this.#connections.set(session, { socket, slots: this.#options.placesOf?.(socket) });
+    this.#connections.set(session, { socket, slots: this.#options.slotsOf?.(socket) });
     const close = closeWhenIdle(session, socket, this.#options);
     session.on("stream", (stream) =>
       stream.once("close", () => {

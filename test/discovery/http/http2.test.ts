@@ -359,9 +359,9 @@ describe("bounds", () => {
 
   test("nothing is kept of a TLS client that has not chosen HTTP/2", async () => {
     const begun: Socket[] = [];
-    const placesOf = (socket: Socket): undefined => void begun.push(socket);
+    const slotsOf = (socket: Socket): undefined => void begun.push(socket);
     let connections = 0;
-    const { port } = await bare({ placesOf }, (socket) => {
+    const { port } = await bare({ slotsOf }, (socket) => {
       // As node:tls says it.
       if (connections++ === 0) Object.assign(socket, { alpnProtocol: false });
     });

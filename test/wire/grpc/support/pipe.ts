@@ -43,7 +43,7 @@ export class Pipe {
       headerListBytesMax: 65_536,
       keepalive: { minTimeMs: 0, intervalMs: 0, timeoutMs: 0 },
       open: { streams: 0, streamsMax: 1000 },
-      placesOf: undefined,
+      slotsOf: undefined,
       accept: (connection, id) => new RefusedRequest(connection, id, [":status", "404"]),
       closed: () => {
         this.isClosed = true;
