@@ -2,8 +2,8 @@
 import { enableCompileCache } from "node:module";
 import { join } from "node:path";
 
-// What was compiled is kept beside the sources, for whoever may write there; elsewhere others might have put it.
-// `bin/quorate` names it already, for this file; programs that we start have theirs.
+// The compile cache is kept inside the installation, because other users could plant code in a shared folder.
+// `bin/quorate` sets the variable for this file only, and child processes must not inherit it.
 delete process.env["NODE_COMPILE_CACHE"];
 enableCompileCache(join(import.meta.dirname, "../.cache/compile"));
 const { runCli } = await import("./cli/run.ts");

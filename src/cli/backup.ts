@@ -16,7 +16,7 @@ const HELP = `quorate backup: copy the discovery service's registry into a file,
 
 Usage: quorate backup [--data DIR] FILE
 
-FILE is a registry itself. To restore it, stop the service, put it in the place of registry.db in the folder, remove
+FILE is a registry itself. To restore it, stop the service, copy it over registry.db in the folder, remove
 registry.db-wal, and start the service. A node is backed up by \`quorate ctl snapshot save\`.
 `;
 

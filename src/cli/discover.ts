@@ -28,7 +28,7 @@ const FLAGS = {
   Output: {
     format: choice("how the variables are printed", FORMATS, "env"),
     timeout: duration(
-      "give up when the cluster is not complete by then; 0s waits for ever",
+      "give up when the cluster is not complete by then; 0s waits forever",
       "0s",
       0,
       TIMEOUT_MAX_MS,

@@ -18,7 +18,7 @@ const FLAGS = {
     member: list("a member declared before it runs, for pure DNS bootstrap; once for each", {
       placeholder: "NAME=URL",
     }),
-    domain: text("DNS domain that the cluster shall own; the service must allow it", "", "DOMAIN"),
+    domain: text("DNS domain that the cluster will own; the service must allow it", "", "DOMAIN"),
     timeout: duration("give up when the service has not answered by then", "10s", 1, 3_600_000),
   },
   TLS: TLS_FLAGS,

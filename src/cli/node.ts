@@ -153,10 +153,10 @@ async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Pro
 
 /** A proxy queries members over its own connections, so it needs no peer client here. */
 function proxyTools({ logger }: NodeLog, signal: AbortSignal): BootstrapTools {
-  const nobody = (): Promise<never> => Promise.reject(new Error("a proxy asks nobody at its start"));
+  const unused = (): Promise<never> => Promise.reject(new Error("a proxy asks nobody at its start"));
   return {
     names: systemResolver,
-    client: { members: nobody, version: nobody, downgradeEnabled: nobody },
+    client: { members: unused, version: unused, downgradeEnabled: unused },
     logger: logger.named("etcdserver/bootstrap.go"),
     signal,
   };

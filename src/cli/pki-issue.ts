@@ -35,7 +35,7 @@ const SERVER: CertificateKind = {
   name: "server",
   summary: "make a certificate that a member shows to clients",
   explanation: `--hosts has all names and addresses by which clients reach the member: those of --advertise-client-urls, at least.
-localhost, 127.0.0.1 and ::1 are added. It may be shown by a client, too: etcd does so, to itself, for its JSON API.
+localhost, 127.0.0.1 and ::1 are added. It may also be shown by a client: etcd does so, to itself, for its JSON API.
 \`quorate serve\` takes the same flags with an https:// address in --listen-http. Give it only --cert-file and --key-file
 if members use etcd's --discovery, which sends no client certificate.
 `,

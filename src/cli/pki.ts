@@ -27,8 +27,8 @@ const INIT_HELP = `quorate pki init: make an authority, which signs the certific
 
 Usage: quorate pki init [--dir DIR] [FLAGS]
 
-It writes ca.pem, which everybody has to trust, its key ca.key, and crl.der, the list of certificates that count no
-more. Who has the key can make certificates that your cluster accepts: keep it on one machine, and a copy in a safe.
+It writes ca.pem, which everybody has to trust, its key ca.key, and crl.der, the list of revoked certificates.
+Anyone with the key can make certificates that your cluster accepts: keep it on one machine, and a copy in a safe.
 An authority that you have already needs no init: put it into the folder as ca.pem and ca.key.
 `;
 
@@ -44,7 +44,7 @@ const pkiInit: Command = defineCommand({
   },
 });
 
-const REVOKE_HELP = `quorate pki revoke: make certificates count no more, because a key was lost or a person has left
+const REVOKE_HELP = `quorate pki revoke: make certificates invalid, because a key was lost or a person has left
 
 Usage: quorate pki revoke [--dir DIR] FILE…
 
@@ -81,7 +81,7 @@ const TOOLS: Readonly<Record<string, Tool>> = {
   peer: { summary: "make a certificate that a member shows to other members", command: pkiPeer },
   client: { summary: "make a certificate for a client; its name is its user", command: pkiClient },
   renew: { summary: "give certificates a new date, without a restart", command: pkiRenew },
-  revoke: { summary: "make certificates count no more", command: pkiRevoke },
+  revoke: { summary: "make certificates invalid", command: pkiRevoke },
   inspect: { summary: "say what certificates are for, how long, and what is wrong", command: pkiInspect },
 };
 

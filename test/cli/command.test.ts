@@ -3,7 +3,7 @@ import { defineCommand } from "../../src/cli/command.ts";
 import { UsageError } from "../../src/lib/errors.ts";
 import { text } from "../../src/lib/flags/flags.ts";
 
-/** Of the last run: what it was given. */
+/** The inputs of the last run. */
 let seen: readonly unknown[] = [];
 const tool = defineCommand({
   flags: { Flags: { from: text("where it begins", "there", "PLACE") } },

@@ -30,7 +30,7 @@ test.each(["health", "status"])(
   },
 );
 
-test("who forgets the quotes around a value is told what was stored", async () => {
+test("a value without quotes gets a note on what was stored", async () => {
   const server = createServer().on("stream", (stream) => {
     stream.respond({ ":status": 200, "content-type": "application/grpc" }, { waitForTrailers: true });
     stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
@@ -53,7 +53,7 @@ test.each(["4", "constructor"])("API %s, which there is not, is refused", async 
   });
 });
 
-test("what works on files is there for those who use the v2 API, too", async () => {
+test("file commands are also available with the v2 API", async () => {
   for (const line of [
     ["snapshot", "status", "absent.db"],
     ["wal", "dump", "absent.etcd"],
@@ -64,7 +64,7 @@ test("what works on files is there for those who use the v2 API, too", async () 
   }
 });
 
-test("a misspelt variable is told, a known one is not", async () => {
+test("a misspelt variable is reported, a known one is not", async () => {
   const env = { ETCDCTL_ENDPOINT: "x", ETCDCTL_WATCH_KEY: "x", ETCDCTL_HEX: "true" };
   expect(await quorate(["ctl", "version"], { env })).toMatchObject({
     code: 0,

@@ -40,7 +40,7 @@ test("with both it is refused, with what to do", () => {
   expect(open).toThrow(/^invalid datadir; both member and proxy directories exist; move one of .* away$/);
 });
 
-test("what does not belong there is told, and so is a folder that others may read", () => {
+test("an unexpected file is reported, and so is a folder that others may read", () => {
   const { dataDir, open, lines } = setUp("lost+found");
   chmodSync(dataDir, 0o755);
   expect(open()).toBe("empty");

@@ -6,7 +6,7 @@ const plain = {
   ETCD_NAME: "infra0",
   ETCD_INITIAL_CLUSTER: "infra0=http://[fd00::1]:2380,infra1=http://b.example.com:2380",
 };
-/** As bad as names and URLs can be; blanks and control characters are refused before. */
+/** The worst possible names and URLs. Spaces and control characters are rejected earlier. */
 const hostile = {
   ETCD_NAME: "a$HOME`id`\"'\\;&|<>*?~#()!é",
   ETCD_INITIAL_CLUSTER_TOKEN: "http://d/t?x=1&y=2",

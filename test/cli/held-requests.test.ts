@@ -39,7 +39,7 @@ test("more than a thousand do not wait", () => {
   expect(all.at(-1)?.outgoing.statusCode).toBe(503);
 });
 
-test("those who wait for a start that fails are told so, and nobody after it was done", () => {
+test("closing answers with 503, unless the requests were released", () => {
   const held = new HeldRequests();
   const [waits, later, served] = [exchange(), exchange(), exchange()];
   held.onRequest(waits.incoming, waits.outgoing);

@@ -43,12 +43,12 @@ function checkout(main: string, options: { readonly pinned: boolean }): string {
 
 const TELL = "process.stdout.write(JSON.stringify(process.argv.slice(2) as string[])); process.exitCode = 3;";
 const WAIT = 'setInterval(() => {}, 1000); process.on("SIGTERM", () => process.exit(7)); console.log("up");';
-/** What Node 18 and 20 do: they stay as the parent. */
+/** Node 18 and 20 lack execve and stay as the parent. */
 const AS_PARENT = `
   process.execve = undefined;
   const { runUnderRightNode } = require(process.argv[1] + "/bin/runtime.cjs");
   runUnderRightNode(process.argv[1] + "/src/main.ts", process.argv.slice(2));`;
-/** The ways in, as argv. */
+/** The command lines of the launchers. */
 const ways = (file: string): [string, string[]][] => [
   [file, []],
   ["sh", [file]],

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { LiveLines } from "../../src/cli/live-lines.ts";
 import { screenOf } from "../support/screen.ts";
 
-test("notes scroll by above lines that are written anew", () => {
+test("notes scroll by above lines that are redrawn", () => {
   let written = "";
   const screen = new LiveLines({ isTTY: true, columns: 8, rows: 3, write: (text) => (written += text) });
   screen.show(["a 1", "b 1"]);

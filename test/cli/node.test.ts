@@ -41,7 +41,7 @@ interface Node {
   readonly ends: Promise<number | NodeJS.Signals>;
 }
 
-/** What waits to be answered until a node is ready. @returns when the node has it; its status comes later. */
+/** Sends a request that is held until the node is ready. Resolves once the node has it; the status follows later. */
 async function askEarly(url: string): Promise<{ readonly status: Promise<number | undefined> }> {
   const asked = request(url, { headers: { Expect: "100-continue" } });
   asked.flushHeaders();
@@ -125,7 +125,7 @@ describe("a member", () => {
     }
     expect(readdirSync(join(folder, "data"))).toEqual(["member"]);
 
-    // With other bootstrap flags, which do not count any more.
+    // A restart ignores the changed bootstrap flags.
     const again = await start(["--discovery=http://127.0.0.1:1/t"], { flags: node.flags });
     await again.says(READY);
     expect(again.lines.map(({ msg }) => msg)).toContain("server has been already initialized");
@@ -167,18 +167,18 @@ describe("a member", () => {
     expect(readFileSync(told, "utf8")).toBe("READY=1\nSTOPPING=1\n");
   });
 
-  test("that waits for others stops at once when it is told to", async () => {
+  test("that waits for others stops at once on a signal", async () => {
     const service = await startTokenService(2);
     const node = await start([`--discovery=${service.tokenUrl}`]);
     await node.says("found peers from discovery server; waiting for more");
     const health = await askEarly(`${node.clientUrl}/health`);
     node.child.kill("SIGTERM");
-    // Not after the time that open connections are given.
+    // The node does not wait for the shutdown deadline.
     expect(await health.status).toBe(503);
     expect(await node.ends).toBe("SIGTERM");
     expect(readdirSync(join(folder, "data"))).toEqual(["discovery-registration"]);
 
-    // It has not lost its data, it never had any: its place is still its own.
+    // The node never had data to lose, so its registration is still valid.
     service.register("b", ["http://127.0.0.1:1"]);
     const again = await start([`--discovery=${service.tokenUrl}`], { flags: node.flags });
     await again.says("found all needed peers from discovery server");
@@ -191,7 +191,7 @@ describe("a member", () => {
 
 test("a member whose log could not be made keeps its place under the token", async () => {
   const discovery = `--discovery=${(await startTokenService(1)).tokenUrl}`;
-  // As a disk has it that is mounted there.
+  // A disk mounted there would have this folder.
   mkdirSync(join(folder, "wal/lost+found"), { recursive: true });
   const node = await start([discovery, `--wal-dir=${join(folder, "wal")}`]);
   expect(await node.ends).toBe(1);
@@ -254,9 +254,13 @@ describe("what cannot be started ends with code 1 and the reason", () => {
       ["--peer-cert-file=/nowhere/c"],
       /KeyFile and CertFile must both be present/,
     ],
-    ["a discovery URL that is none", ["--discovery=http://127.0.0.1:1"], /is not a discovery URL/],
+    ["a discovery URL that is invalid", ["--discovery=http://127.0.0.1:1"], /is not a discovery URL/],
     ["a log that cannot be written", ["--log-outputs=/nowhere/node.log"], /--log-outputs/],
-    ["a WAL in a folder that is none", ["--wal-dir=/dev/null/wal"], /cannot use the log in \/dev\/null\/wal/],
+    [
+      "a WAL in a folder that is a file",
+      ["--wal-dir=/dev/null/wal"],
+      /cannot use the log in \/dev\/null\/wal/,
+    ],
   ])("%s", async (_what, flags, error) => {
     const node = await start(flags);
     expect(await node.ends).toBe(1);

@@ -143,7 +143,7 @@ test.each([
   expect(outcome.stderr).toContain(sentence);
 });
 
-test("a registry file that is none is refused in one line", async () => {
+test("an invalid registry file is refused in one line", async () => {
   const data = folder();
   writeFileSync(
     join(data, "registry.db"),

@@ -23,7 +23,7 @@ test("without a socket nobody wants to know", async () => {
   expect(() => readFileSync(join(folder, "called"))).toThrow("ENOENT");
 });
 
-test("systemd's program is told the state and whose it is", async () => {
+test("systemd's program receives the state and our PID", async () => {
   const { program, lines, logger, folder } = setUp('echo "$NOTIFY_SOCKET $*" >> "$(dirname "$0")/called"');
   const daemon = new SystemdNotifier({ NOTIFY_SOCKET: "/run/s", PATH: process.env["PATH"] }, logger, program);
   await daemon.notify("READY=1");
@@ -41,7 +41,7 @@ test("systemd's program is told the state and whose it is", async () => {
 test.each([
   ["a program that refuses", 'echo "No notification socket" >&2; exit 1', "No notification socket"],
   ["one that says nothing", "exit 3", "Command failed"],
-])("%s is told in the log, and is no reason to stop", async (_what, script, error) => {
+])("%s is logged, and is no reason to stop", async (_what, script, error) => {
   const { program, lines, logger } = setUp(script);
   await new SystemdNotifier({ NOTIFY_SOCKET: "/run/s" }, logger, program).notify("READY=1");
   expect(lines.at(-1)).toMatchObject({ level: "error", msg: "failed to notify systemd for readiness" });

@@ -74,7 +74,7 @@ test("integers of any size are exact", () => {
   expect(readerOf("-7").integer()).toBe(-7n);
 });
 
-test("escapes make characters, also of two halves; a half that stands alone is none", () => {
+test("escapes make characters, also of two halves; a lone surrogate is replaced", () => {
   expect(readerOf(String.raw`"\ud83d\ude00 \u0041\/\b\f\n\r\t\"\\"`).string()).toBe('😀 A/\b\f\n\r\t"\\');
   expect(readerOf(String.raw`"\ud83d!"`).string()).toBe("\ufffd!");
 });

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 
 const CLI = join(import.meta.dirname, "../../src/cli");
 
-/** Whether a process that loads this file loads Node's own web client, too. */
+/** Whether loading this file also loads Node's web client. */
 function loadsWebClient(code: string): boolean {
   const report = `${code}; process.stdout.write(String(process.moduleLoadList.some((each) => /undici/.test(each))))`;
   const flags = ["--disable-warning=ExperimentalWarning", "--input-type=module", "--eval", report];

@@ -1,14 +1,14 @@
-/** Places of clients: as many as each may have, and an IPv6 client is its /64. */
+/** Each client has a limited number of slots, and an IPv6 client is its /64. */
 import { expect, test } from "vitest";
 import { clientKey, PerClientLimit } from "../../src/lib/per-client-limit.ts";
 
 test("a client takes what it may have, and what it has left can be taken again", () => {
-  const places = new PerClientLimit(2);
-  const one = places.of("10.0.0.1");
+  const slots = new PerClientLimit(2);
+  const one = slots.of("10.0.0.1");
   expect([one.take(), one.take(), one.isFull, one.take()]).toEqual([true, true, true, false]);
-  expect(places.of("10.0.0.2").take()).toBe(true);
-  // Whoever asks for the same client shares its places.
-  places.of("::ffff:10.0.0.1").release();
+  expect(slots.of("10.0.0.2").take()).toBe(true);
+  // All handles for the same client share its slots.
+  slots.of("::ffff:10.0.0.1").release();
   expect([one.isFull, one.take(), one.take()]).toEqual([false, true, false]);
 });
 

@@ -52,7 +52,7 @@ describe("on a terminal", () => {
 
   test.each([
     [30, 20],
-    // As a console says that does not know.
+    // A terminal that does not know its width reports 0.
     [0, 70],
   ])("it never wraps: with %d columns it has %d characters", (columns, length) => {
     const line = new ProgressLine({ ...terminal, columns }, () => Date.now());

@@ -1,17 +1,32 @@
-import { collectDefaultMetrics as collectAll, Registry as Whole } from "prom-client";
+import * as official from "prom-client";
 import { expect, test } from "vitest";
-import { collectDefaultMetrics, Registry } from "../../src/lib/prom-client.ts";
+import {
+  Counter,
+  collectDefaultMetrics,
+  exponentialBuckets,
+  Gauge,
+  Histogram,
+  Registry,
+} from "../../src/lib/prom-client.ts";
 
-/** Names, with what they say of themselves. */
+/** The HELP and TYPE lines. */
 const headersIn = (text: string): string[] => (text.match(/^# .*$/gm) ?? []).toSorted();
 
 test("metrics of the process are those of the whole package, and the processor time is all there was", async () => {
-  const [ours, whole] = [new Registry(), new Whole()];
+  const [ours, whole] = [new Registry(), new official.Registry()];
   collectDefaultMetrics(ours);
-  collectAll({ register: whole });
+  official.collectDefaultMetrics({ register: whole });
   const text = await ours.metrics();
   expect(headersIn(text)).toEqual(headersIn(await whole.metrics()));
   const seconds = Number(/^process_cpu_seconds_total (\S+)$/m.exec(text)?.[1]);
   expect(seconds).toBeGreaterThan(0);
   expect(seconds).toBeLessThanOrEqual(process.cpuUsage().user / 1e6 + process.cpuUsage().system / 1e6);
+});
+
+test("the inner files export the same objects as the package", () => {
+  expect(Registry).toBe(official.Registry);
+  expect(Counter).toBe(official.Counter);
+  expect(Gauge).toBe(official.Gauge);
+  expect(Histogram).toBe(official.Histogram);
+  expect(exponentialBuckets).toBe(official.exponentialBuckets);
 });

@@ -36,7 +36,7 @@ test("one that is too long, or beyond Unicode, is no character", () => {
   }
 });
 
-test("text and bytes that are none may stand side by side", () => {
+test("text and invalid bytes may stand side by side", () => {
   const bytes = new Uint8Array(
     Buffer.concat([Buffer.from("é😀\ufffd"), Uint8Array.of(0xff), Buffer.from("€a")]),
   );

@@ -9,7 +9,7 @@ const FOR_EVER = { expiration: undefined, refresh: false };
 const KEYS = 3_000;
 const VALUE = "v".repeat(1_000);
 
-/** Keeps the thread for so long. */
+/** Blocks the thread for the given time. */
 function spin(ms: number): void {
   const end = performance.now() + ms;
   while (performance.now() < end);

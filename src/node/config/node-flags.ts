@@ -57,7 +57,7 @@ const GROUPS = {
       4_294_967_295,
       "uint32",
     ),
-    "enable-grpc-gateway": boolean("serve the v3 API as JSON, too", true),
+    "enable-grpc-gateway": boolean("also serve the v3 API as JSON", true),
     "grpc-keepalive-min-time": goDuration("pings from a client that come faster end its connection", "5s"),
     "grpc-keepalive-interval": goDuration("time between pings to a silent client; 0: none", "2h0m0s"),
     "grpc-keepalive-timeout": goDuration("a ping without an answer for this long ends the connection", "20s"),
@@ -73,7 +73,7 @@ const GROUPS = {
     ),
   },
   Clustering: {
-    "initial-advertise-peer-urls": goUrls("own URLs that the other members are told", DEFAULT_PEER_URL),
+    "initial-advertise-peer-urls": goUrls("peer URLs to advertise to other members", DEFAULT_PEER_URL),
     "initial-cluster": text(
       "the first members; each name with its peer URLs",
       `${DEFAULT_NAME}=${DEFAULT_PEER_URL}`,
@@ -85,7 +85,7 @@ const GROUPS = {
       "new",
     ),
     "initial-cluster-token": text("tells clusters apart that have the same URLs", "etcd-cluster"),
-    "advertise-client-urls": goUrls("own URLs that clients are told", DEFAULT_CLIENT_URL),
+    "advertise-client-urls": goUrls("URLs to advertise to clients", DEFAULT_CLIENT_URL),
     discovery: text("discovery URL for the first start, as `quorate new` prints it", "", "URL"),
     "discovery-fallback": goChoice(
       "what a node becomes that comes after the token's last member",
@@ -237,7 +237,7 @@ const GROUPS = {
     "proxy-refresh-interval": goInteger("milliseconds between looks at the membership", 30_000, "uint"),
     "proxy-dial-timeout": goInteger("milliseconds to connect to a member", 1000, "uint"),
     "proxy-write-timeout": goInteger("milliseconds to write to a member", 5000, "uint"),
-    "proxy-read-timeout": goInteger("milliseconds to wait for a member's bytes; 0: for ever", 0, "uint"),
+    "proxy-read-timeout": goInteger("milliseconds to wait for a member's bytes; 0: no limit", 0, "uint"),
   },
   Experimental: {
     "experimental-initial-corrupt-check": boolean("compare v3 data with the other members' before serving"),
@@ -304,7 +304,7 @@ const GROUPS = {
       NOT_BBOLT,
     ),
   },
-  "Ignored by etcd, too": {
+  "Also ignored by etcd": {
     "cluster-active-size": OBSOLETE,
     "cluster-remove-delay": OBSOLETE,
     "cluster-sync-interval": OBSOLETE,

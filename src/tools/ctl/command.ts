@@ -1,5 +1,6 @@
 /** The types of a command, a tree of commands, and the command table of one API version. */
 import type { FlagTable, FlagValues } from "../../lib/flags/flags.ts";
+import type { Environment } from "../../lib/flags/parse.ts";
 
 /** @template S The session, which gives a command its connection and printers. */
 export interface Command<S, F extends FlagTable = FlagTable> {
@@ -47,8 +48,6 @@ export interface CommandGroup<S> {
 
 /** Commands and groups by name. */
 export type Commands<S> = Readonly<Record<string, CommandEntry<S> | CommandGroup<S>>>;
-
-export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** All commands for one API. */
 export interface CommandTable<S> {

@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { codeOf, messageOf } from "../../lib/errors.ts";
-import type { Environment } from "./command.ts";
+import type { Environment } from "../../lib/flags/parse.ts";
 
 export interface ProgramFailure {
   readonly exitCode: number;

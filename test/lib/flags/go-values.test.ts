@@ -26,7 +26,7 @@ describe("whole numbers are Go's, with its prefixes", () => {
   });
 
   test.each(["", "-1", "+1", "1.5", "abc", "08", "1__0", "1_", "_1", "0x", "1e3", " 1", "½"])(
-    "%j is none without a sign",
+    "%j is invalid without a sign",
     (text) => {
       expect(() => goInteger("", 1, "uint").parse(text)).toThrow(/^parse error$/);
     },
@@ -94,7 +94,7 @@ describe("durations", () => {
     ["5d", 'time: unknown unit "d" in duration "5d"'],
     [".s", 'time: invalid duration ".s"'],
     ["2600000h", 'time: invalid duration "2600000h"'],
-  ])("%j is none", (text, message) => {
+  ])("%j is invalid", (text, message) => {
     expect(() => parseGoDuration(text)).toThrow(message);
     expect(() => goDuration("", "5s").parse(text)).toThrow(message);
   });
@@ -115,7 +115,7 @@ describe("durations", () => {
   });
 });
 
-test("a word of a few; the others are told", () => {
+test("an invalid choice lists the valid ones", () => {
   const flag = goChoice("", ["new", "existing"], "new");
   expect(flag.parse("existing")).toBe("existing");
   expect(() => flag.parse("old")).toThrow("invalid value; expected new or existing");

@@ -20,7 +20,7 @@ function read(
 
 const BOTH = "--discovery-token=T --discovery-endpoints=http://h:1";
 
-test("without a token there is none", () => {
+test("without a token there is no configuration", () => {
   expect(read("")).toBeUndefined();
 });
 

@@ -77,7 +77,7 @@ describe("variables", () => {
     return withEtcdVariables(FLAGS, commandLine, environment);
   };
 
-  test("count for flags that are not given, and are told", () => {
+  test("set the flags that are not given, and are logged", () => {
     const { given, notes } = read(["--max-wals=1"], { ETCD_NAME: "x", ETCD_PRE_VOTE: "false", PATH: "/" });
     expect(valuesOf(FLAGS, given)).toMatchObject({
       name: "x",

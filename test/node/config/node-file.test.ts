@@ -67,7 +67,7 @@ socket-options: {reuse-port: true, reuse-address: true}
   expect(fileOnly.clientAllowedCommonNames).toEqual(["x"]);
 });
 
-test("the one key that is spelt otherwise than its flag", () => {
+test("the one key that is spelt differently from its flag", () => {
   expect(given("experimental-snapshot-catch-up-entries: 7")).toEqual({
     "experimental-snapshot-catchup-entries": 7,
   });
@@ -102,7 +102,7 @@ describe("a value of another type is refused with its key and what is expected",
   });
 });
 
-test("a key that changes nothing is told, with the one that would", () => {
+test("a key that changes nothing is reported, with the one that would", () => {
   const { notes, given: values } = readNodeFile(
     "nam: x\ncert-file: y\npeer-transport-security: {foo: z}\nconfig: a",
   );

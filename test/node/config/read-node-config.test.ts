@@ -90,7 +90,7 @@ describe("what follows from other settings", () => {
     },
   );
 
-  test("a node that listens everywhere is told by the machine's address", () => {
+  test("a node that listens everywhere advertises the machine's address", () => {
     const listen = ["--listen-peer-urls=http://0.0.0.0:1", "--listen-client-urls=http://0.0.0.0:2"];
     const { config: found } = read(
       [...listen, "--advertise-client-urls=http://localhost:2379"],

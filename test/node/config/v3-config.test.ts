@@ -39,7 +39,7 @@ test("without flags it has etcd's defaults", () => {
   });
 });
 
-test("a quota of 0 is 2 GiB, a negative one is none", () => {
+test("a quota of 0 is 2 GiB, a negative one is unlimited", () => {
   expect(read("--quota-backend-bytes=0").quotaBytes).toBe(2 ** 31);
   expect(read("--quota-backend-bytes=-1").quotaBytes).toBe(Number.POSITIVE_INFINITY);
   expect(read("--quota-backend-bytes=8000000").quotaBytes).toBe(8_000_000);
