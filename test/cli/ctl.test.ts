@@ -83,8 +83,8 @@ test("without a terminal, passwords are lines of standard input", async () => {
 });
 
 test("a password is asked for once, however many connections there are", async () => {
-  const asking = `import { secretAskedOnce } from "${ROOT}/src/tools/ctl/input.ts";
-    const ask = secretAskedOnce("");
+  const asking = `import { promptPasswordOnce } from "${ROOT}/src/tools/ctl/input.ts";
+    const ask = promptPasswordOnce("");
     console.log(await ask(), await ask());`;
   const typed = `printf 'one\\ntwo\\n' | "$NODE" --input-type=module -e "$ASKING"`;
   const env = { NODE: process.execPath, ASKING: asking };

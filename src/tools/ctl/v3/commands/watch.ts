@@ -162,7 +162,7 @@ async function interactive(session: V3Session): Promise<never> {
 /** @throws Failure */
 function readWatch(session: V3Session, argv: readonly string[]): readonly [...Split, Values] {
   try {
-    const { args, given, afterDashes: afterDashes } = readFlags(FLAGS, argv);
+    const { args, given, afterDashes } = readFlags(FLAGS, argv);
     return [...split(session, args, afterDashes), valuesOf(FLAGS, given)];
   } catch (error) {
     if (error instanceof FlagError) refuse(error.message);

@@ -18,7 +18,7 @@ test("a range that was deleted at once may have more keys than a transaction tak
   const told = [newWatchResponse({ events }), newWatchResponse({ canceled: true, cancelReason: "enough" })];
   const from = {
     call: () => Promise.resolve(newRangeResponse()),
-    talk: () => {
+    stream: () => {
       const stream = Duplex.from(told);
       return Promise.resolve(Object.assign(stream, { write: () => true, cancel: () => stream.destroy() }));
     },
