@@ -3,7 +3,7 @@
  * splitter must agree with `JSON.parse`, and the gateway must either read it or reject it with an RpcError.
  */
 import { deepStrictEqual, strictEqual } from "node:assert";
-import { JsonError } from "../../src/node/api/http/json-splitter.ts";
+import { JsonError, JsonSplitter } from "../../src/node/api/http/json-splitter.ts";
 import { onlyJsonValue } from "../../src/node/api/v2/json-value.ts";
 import { fieldsOfJson } from "../../src/node/api/v3/gateway/json-message.ts";
 import { messageJson } from "../../src/node/api/v3/gateway/message-json.ts";
@@ -58,10 +58,16 @@ function damage(random: Random, json: string): string {
 function checkDamaged(json: string, descriptor: MessageDescriptor): void {
   const isValid = !(onlyJsonValue(json) instanceof JsonError);
   strictEqual(isValid, parses(json), "the splitter and JSON.parse disagree");
+  const bytes = Buffer.from(json);
+  const splitter = new JsonSplitter();
   try {
-    descriptor.decode(descriptor.encode(fieldsOfJson(Buffer.from(json), descriptor)));
+    const end = splitter.scan(bytes);
+    if (splitter.isIncomplete || json.trim() === "") return;
+    const value = end === -1 ? bytes : bytes.subarray(0, end);
+    descriptor.decode(descriptor.encode(fieldsOfJson(value, descriptor)));
+    strictEqual(parses(value.toString()), true, "the gateway accepted invalid JSON");
   } catch (error) {
-    if (!(error instanceof RpcError)) throw error;
+    if (!(error instanceof RpcError || error instanceof JsonError)) throw error;
   }
 }
 

@@ -1,6 +1,6 @@
 /**
  * Finds where each JSON value ends in input that arrives in pieces, and limits what parsing the value may cost. The
- * splitter only follows the structure. `parseJson` checks the rest of the syntax. Pure.
+ * splitter checks the structure. The parser must check literals and escapes. Pure.
  */
 
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [name: string]: Json };
@@ -41,6 +41,8 @@ export class JsonSplitter {
   /** The token that must come next unless a bracket closes: `KEY`, `COLON`, `VALUE` or `COMMA`. */
   #expected = VALUE;
   #literalLength = 0;
+  /** Whether the innermost object or array is still empty. */
+  #isEmpty = false;
   #isInString = false;
   #isEscaped = false;
 
@@ -49,9 +51,14 @@ export class JsonSplitter {
     this.#valuesMax = valuesMax;
   }
 
+  /** Whether an object, array or string is open, so that the input must not end here. */
+  get isIncomplete(): boolean {
+    return this.#closers.length > 0 || this.#isInString;
+  }
+
   /** Whether only white space has followed the last value. */
   get isBetweenValues(): boolean {
-    return this.#closers.length === 0 && !this.#isInString && this.#literalLength === 0;
+    return !this.isIncomplete && this.#literalLength === 0;
   }
 
   /**
@@ -109,15 +116,19 @@ export class JsonSplitter {
       if (this.#closers.length >= DEPTH_MAX) throw new JsonError("exceeded max depth");
       this.#closers.push(byte === OPEN_OBJECT ? CLOSE_OBJECT : CLOSE_ARRAY);
       this.#expected = this.#nextMember;
+      this.#isEmpty = true;
     } else if (byte === QUOTE) {
       if (this.#expected === KEY) this.#expected = COLON;
       else this.#startValue(byte);
       this.#isInString = true;
+      this.#isEmpty = false;
     } else if (byte === COLON || byte === COMMA) {
       if (this.#expected !== byte) throw unexpected(byte);
       this.#expected = byte === COLON ? VALUE : this.#nextMember;
-    } else if (byte === this.#closers.pop()) this.#expected = COMMA;
-    else throw unexpected(byte);
+    } else if (byte === this.#closers.pop() && (this.#expected === COMMA || this.#isEmpty)) {
+      this.#expected = COMMA;
+      this.#isEmpty = false;
+    } else throw unexpected(byte);
   }
 
   get #nextMember(): number {
@@ -127,6 +138,7 @@ export class JsonSplitter {
   #startValue(byte: number): void {
     if (this.#expected !== VALUE) throw unexpected(byte);
     this.#expected = COMMA;
+    this.#isEmpty = false;
     this.#values += 1;
     if (this.#values > this.#valuesMax) throw new JsonError(`exceeded max of ${this.#valuesMax} values`);
   }

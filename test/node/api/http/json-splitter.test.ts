@@ -51,9 +51,26 @@ test("a piece may end anywhere in an escape", () => {
   for (let cut = 0; cut < text.length; cut++) expect(ends(text, [cut, 0, 1])).toEqual([text.length]);
 });
 
-test.each(["x", "é", "\u0001", "'a'", "{a", "[1}", '"a\n', "trux", "1.x", "[,", "[1 2", '{"a":1:', "]"])(
-  "%j is rejected without waiting for more input",
-  (text) => expect(ends(text)).toMatch(/^invalid JSON: unexpected /),
+test.each([
+  "x",
+  "é",
+  "\u0001",
+  "'a'",
+  "{a",
+  "[1}",
+  '"a\n',
+  "trux",
+  "1.x",
+  "[,",
+  "[1,]",
+  "[[],]",
+  '{"a"}',
+  '{"a":}',
+  "[1 2",
+  '{"a":1:',
+  "]",
+])("%j is rejected without waiting for more input", (text) =>
+  expect(ends(text)).toMatch(/^invalid JSON: unexpected /),
 );
 
 test("the limit on values applies to each top-level value, and keys do not count", () => {

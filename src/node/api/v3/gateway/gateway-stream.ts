@@ -13,7 +13,7 @@ import { JsonError, type JsonSplitter } from "../../http/json-splitter.ts";
 import type { HeaderList } from "../../http/response.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import { httpStatusOf } from "./http-status.ts";
-import { fieldsOfJson, requestSplitter } from "./json-message.ts";
+import { fieldsOfJson, requestSplitter, UNEXPECTED_END } from "./json-message.ts";
 import { errorChunk, resultLine } from "./message-json.ts";
 
 /** A slow client is disconnected when its stream has this many unsent bytes. */
@@ -178,7 +178,8 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     if (this.#isPaused || this.call.isFinished) return;
     if (!this.#isEnded) this.#incoming.resume();
     else if (this.#pieces.length > 0) {
-      this.#deliver(this.#pieces.take());
+      if (this.#splitter.isIncomplete) this.#stopReading(UNEXPECTED_END);
+      else this.#deliver(this.#pieces.take());
       this.#read();
     } else if (!this.#isEndReported && this.#onEnd !== undefined) {
       this.#isEndReported = true;

@@ -25,7 +25,7 @@ import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import { metadataOf } from "./gateway-metadata.ts";
 import { GatewayStream } from "./gateway-stream.ts";
 import { httpStatusOf } from "./http-status.ts";
-import { fieldsOfJson, requestSplitter } from "./json-message.ts";
+import { fieldsOfJson, requestSplitter, UNEXPECTED_END } from "./json-message.ts";
 import { errorJson, messageJson } from "./message-json.ts";
 import { GATEWAY_ROUTES } from "./routes.ts";
 import { headersOfWebSocket, type WebSocketStream, WebSockets } from "./web-socket.ts";
@@ -291,6 +291,7 @@ function firstValue(
     throw new RpcError(Code.invalidArgument, error.message, { cause: error });
   }
   if (end === -1 && splitter.isBetweenValues) return {};
+  if (splitter.isIncomplete) throw UNEXPECTED_END;
   return fieldsOfJson(end === -1 ? body : body.subarray(0, end), request);
 }
 

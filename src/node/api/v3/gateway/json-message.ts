@@ -33,19 +33,21 @@ export function requestSplitter(jsonBytesMax: number): JsonSplitter {
   return new JsonSplitter(Math.max(VALUES_MIN, Math.floor(jsonBytesMax / BYTES_PER_VALUE)));
 }
 
+export const UNEXPECTED_END: RpcError = new RpcError(Code.invalidArgument, "invalid JSON: unexpected end");
+
 type Fields = Readonly<Record<string, unknown>>;
 
 /**
- * @param bytes One value that has passed the limits of a `JsonSplitter`.
+ * @param bytes One complete value that has passed a `JsonSplitter`.
  * @returns The fields of the message, keyed by the property names of its generated type.
  * @throws RpcError invalidArgument
  */
 export function fieldsOfJson(bytes: Uint8Array, descriptor: MessageDescriptor): Fields {
   const { buffer, byteOffset, byteLength } = bytes;
-  return new JsonMessage(validated(Buffer.from(buffer, byteOffset, byteLength).toString())).read(descriptor);
+  return new JsonMessage(Buffer.from(buffer, byteOffset, byteLength).toString()).read(descriptor);
 }
 
-/** Reads valid JSON from its source text, because `JSON.parse` would round 64-bit numbers. */
+/** Reads JSON token by token. `JSON.parse` would round 64-bit numbers, and build objects for unknown fields. */
 class JsonMessage {
   readonly #text: string;
   #at = 0;
@@ -104,7 +106,7 @@ class JsonMessage {
     WORD.lastIndex = this.#at;
     const [raw = ""] = WORD.exec(this.#text) ?? [];
     this.#at += raw.length;
-    return raw;
+    return validated(raw);
   }
 
   /** Skips a value of any depth without recursion. */
@@ -153,7 +155,8 @@ class JsonMessage {
       while (this.#text[end - 1 - slashes] === "\\") slashes += 1;
     } while (slashes % 2 === 1);
     this.#at = end + 1;
-    return this.#text.slice(start, this.#at);
+    const raw = this.#text.slice(start, this.#at);
+    return raw.includes("\\") ? validated(raw) : raw;
   }
 
   #space(): void {

@@ -142,6 +142,13 @@ test.each([
   expect(complaint(JSON.stringify({ key }))).toBe(`illegal base64 data at input byte ${at}`);
 });
 
+test.each(["01", "1.", "-", "1e", "tru", "nulll", '"\\q"', '"\\u12"', '{"\\q":1}'])(
+  "%s is rejected even in an unknown field",
+  (value) => {
+    expect(complaint(`{"x":${value}}`)).toMatch(/^invalid JSON: /);
+  },
+);
+
 test("line breaks in base64 are passed over", () => {
   const json = JSON.stringify({ key: "\nYW\r\nI\n=\n" });
   expect(read(json, of("etcdserverpb.PutRequest"))).toMatchObject({ key: utf8Encode("ab") });
@@ -153,7 +160,7 @@ test.each([
   ["5 x", expect.stringMatching(/^invalid JSON: /)],
   ["{}", "json: cannot unmarshal object into Go value of type int64"],
   ["true", "json: cannot unmarshal bool into Go value of type int64"],
-  [" 7 ", ""],
+  [" 7\t", ""],
   ["null", ""],
 ])("a number in quotes is read as if there were none: %j", (lease, said) => {
   expect(complaint(`{"lease":"${lease}"}`)).toEqual(said);
