@@ -4,7 +4,7 @@ import { Passwords } from "../../../src/node/api/passwords.ts";
 import { DEFAULT_COST } from "../../../src/node/state/auth/bcrypt.ts";
 import { openPasswords, REFUSALS } from "./support/passwords.ts";
 
-/** Of `b`, made by etcd 3.4.23. */
+/** The hash of `b`, made by etcd 3.4.23. */
 const ETCD_HASH = "$2a$10$vWPZaSOttoZ6SvS5.FCqTeFuIZstNPDHC/0BrligU5Sn2N5lP1jn.";
 
 test("a hash that etcd made is checked", async () => {

@@ -95,7 +95,7 @@ const wide = (signed: boolean): fc.Arbitrary<bigint> =>
     ? fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n })
     : fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
 
-/** As protobufjs takes 64 bits where no library for them is asked. */
+/** Converts a bigint to protobufjs's representation of 64 bits. */
 const asLong = (value: bigint, unsigned: boolean): unknown => ({
   low: Number(BigInt.asIntN(32, value)),
   high: Number(BigInt.asIntN(32, value >> 32n)),
@@ -306,7 +306,7 @@ test("any bytes are read or refused, never anything else", () => {
     }),
     { numRuns: 5000 },
   );
-  // Cut or changed anywhere, too.
+  // The same holds for valid messages that are truncated or damaged.
   const some = all.filter(({ type }) => type.fieldsArray.length > 0);
   const valid = fc.constantFrom(...some).chain(({ decode, encode, type }) =>
     fc.tuple(

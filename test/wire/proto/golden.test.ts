@@ -1,4 +1,4 @@
-/** What an etcd 3.5.16 has written to its log and its database: read, and written again, it is the same to the byte. */
+/** Log entries and database records of etcd 3.5.16 survive decoding and encoding unchanged. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

@@ -14,7 +14,7 @@ export interface ApiResponse {
   readonly status: number;
   readonly headers: HeaderList;
   /** True if no header contains client input, so that the headers need no validation. */
-  readonly isOurs?: boolean;
+  readonly hasTrustedHeaders?: boolean;
   readonly body: string;
 }
 

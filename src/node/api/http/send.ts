@@ -19,8 +19,8 @@ const KNOWN_LENGTH_MAX = 2048;
 export function sendResponse(outgoing: Outgoing, response: ApiResponse, extra: HeaderList): void {
   const { status, headers, body } = response;
   const bytes = Buffer.byteLength(body);
-  if (response.isOurs === true && bytes <= KNOWN_LENGTH_MAX && staysOpen(outgoing)) {
-    sendAtOnce(outgoing, response, bytes, extra);
+  if (response.hasTrustedHeaders === true && bytes <= KNOWN_LENGTH_MAX && canBypassWriteHead(outgoing)) {
+    sendWithRawHead(outgoing, response, bytes, extra);
     return;
   }
   const isHead = outgoing.req.method === "HEAD";
@@ -43,7 +43,7 @@ interface WithHead extends ServerResponse {
  * An response over HTTP/1.1 after which the connection stays. Where a node keeps its heads somewhere else, no response is
  * one: all take the longer way.
  */
-function staysOpen(outgoing: Outgoing): outgoing is WithHead {
+function canBypassWriteHead(outgoing: Outgoing): outgoing is WithHead {
   if (isHttp2(outgoing)) return false;
   const { method, httpVersionMinor } = outgoing.req;
   return (
@@ -59,7 +59,7 @@ function staysOpen(outgoing: Outgoing): outgoing is WithHead {
  * The same bytes as `writeHead` and `end` would send, at a third of the cost: node looks at every name and value, for the
  * characters in it and for what it might mean, and these were made here.
  */
-function sendAtOnce(outgoing: WithHead, response: ApiResponse, bytes: number, extra: HeaderList): void {
+function sendWithRawHead(outgoing: WithHead, response: ApiResponse, bytes: number, extra: HeaderList): void {
   const { status, headers, body } = response;
   let head = `HTTP/1.1 ${status} ${http.STATUS_CODES[status]}\r\n${linesOf(extra)}`;
   for (let at = 0; at < headers.length; at += 2) head += `${headers[at]}: ${headers[at + 1]}\r\n`;

@@ -175,7 +175,7 @@ export class KeysHandler {
     return {
       status: isCreated(result) ? 201 : 200,
       headers,
-      isOurs: true,
+      hasTrustedHeaders: true,
       body: isShort ? `{"action":"${result.action}"}\n` : `${renderEvent(result)}\n`,
     };
   }

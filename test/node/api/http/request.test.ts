@@ -32,7 +32,7 @@ test.runIf(HAS_OPENSSL)(
         asked.on("error", reject).end();
       });
     expect(await namesOf(authority.issue("alice"))).toBe('["alice","test authority"]');
-    // Of several the last one counts, as in Go.
+    // Like Go, use the last of several common names.
     expect(await namesOf(authority.issue("bob+CN=root"))).toBe('["root","test authority"]');
     // Without a common name, but with another one.
     expect(await namesOf(authority.issue("/O=nobody"))).toBe('["","test authority"]');

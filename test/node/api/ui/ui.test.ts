@@ -172,7 +172,7 @@ test("the v2 tree is read and changed by its own rules", async () => {
   expect((await get("/ui/v2?key=/app/one")).slice(0, 2)).toEqual([200, "/app/one"]);
   expect((await post("/ui/v2", { key: "/app/one", revision: "0", value: "2" })).status).toBe(409);
 
-  // What ends by itself still does after a change.
+  // A key keeps its TTL after a change.
   await fetch(`${url}/v2/keys/brief?value=1&ttl=100`, { method: "PUT" });
   const revision = String(node.store.index);
   expect((await post("/ui/v2", { key: "/brief", revision, value: "2" })).status).toBe(303);
@@ -211,7 +211,7 @@ test("the v2 page leads to users' keys only, and to no other than it says", asyn
   expect((await get("/ui/v2?key=/a/../b"))[0]).toBe(401);
 });
 
-test("over HTTP/2 a page's forms are its own, too", async () => {
+test("over HTTP/2 a page's forms pass the origin check", async () => {
   const { api } = await serveUi({ mayWrite: true });
   const server = createHttp2Server(api.listener).listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -230,7 +230,7 @@ test("over HTTP/2 a page's forms are its own, too", async () => {
   expect([await signOutFrom(url), await signOutFrom("http://evil.example")]).toEqual([303, 403]);
 });
 
-test("the rules of the client port hold for pages, too", async () => {
+test("the rules of the client port also apply to pages", async () => {
   const { url } = await serveUi({}, { hostWhitelist: ["good.example"], cors: ["http://a.example:80"] });
   expect((await fetch(`${url}/ui/`)).status).toBe(421);
   const allowed = await serveUi({}, { cors: ["http://a.example:80"], enableV2: false });

@@ -1,4 +1,4 @@
-/** The door: who may ask, what every answer has, what is served where, and what hostile requests do. */
+/** The HTTP entry point: host checks, CORS, routes and hostile requests. */
 import { once } from "node:events";
 import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
 import { type AddressInfo, connect } from "node:net";
@@ -233,7 +233,7 @@ test("whatever is asked is answered, and never by a failure of ours", async () =
         `${asked.method} ${target} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n` +
           `Content-Type: ${asked.type}\r\nContent-Length: ${payload.length}\r\n\r\n${payload}`,
       );
-      // etcd's own: lists of users and roles do not like a query that is none.
+      // Like etcd, the lists of users and roles fail on a malformed query.
       const isEtcds = asked.path.startsWith("/v2/auth/") && /%zz|;/.test(asked.parameters);
       expect(answer).toMatch(isEtcds ? /^HTTP\/1\.1 [2-5]\d\d / : /^HTTP\/1\.1 [2-4]\d\d /);
     }),

@@ -44,7 +44,7 @@ test.each([true, false])("each trouble has its reason (v2: %s)", async (enableV2
   expect(served.logged.at(-1)).toContain('"msg":"/health error"');
 });
 
-test("checks are told one by one, as etcd 3.5 does without the v2 API", async () => {
+test("checks are reported one by one, as etcd 3.5 does without the v2 API", async () => {
   const served = await serveApi({ enableV2: false });
   const { node } = served;
   expect(await ask(served, "/livez")).toEqual([200, "ok\n", TEXT]);

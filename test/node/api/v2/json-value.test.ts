@@ -13,7 +13,7 @@ const parse = (text: string): { value: unknown } | undefined => {
   }
 };
 
-/** What both make of a text: the same value, or none. */
+/** Whether both parsers return the same value, or both reject the text. */
 function isReadAlike(text: string): boolean {
   const result = onlyJsonValue(text);
   const expected = parse(text);

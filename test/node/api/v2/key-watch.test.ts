@@ -4,7 +4,7 @@ import { connect, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { type Served, serveApi } from "./support/serve.ts";
 
-/** What is kept at hand of an answer of megabytes. */
+/** The length of the tail that is kept of a large response. */
 const TAIL = 20_000;
 
 /** A connection whose bytes are read as they come. */

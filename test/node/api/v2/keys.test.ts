@@ -1,4 +1,4 @@
-/** What a node refuses, as answers on `/v2/keys`; everything else of it is in the transcripts. */
+/** The responses of `/v2/keys` to a node's errors. The transcripts cover the rest. */
 import { expect, test } from "vitest";
 import { ApiError } from "../../../../src/node/replica/api-error.ts";
 import { serveApi } from "./support/serve.ts";

@@ -1,4 +1,4 @@
-/** What a node says to membership changes, as answers on `/v2/members`; bodies and paths are in the transcripts. */
+/** The responses of `/v2/members` to membership errors. Bodies and paths are in the transcripts. */
 import { once } from "node:events";
 import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
@@ -59,7 +59,7 @@ test("a member comes, moves and goes", async () => {
   expect((await ask("GET", ""))[1]).not.toContain('"1"');
 });
 
-test("who leads is told, or that nobody does", async () => {
+test("the leader, or its absence, is reported", async () => {
   const { url, node } = await serveApi();
   node.leader = 0n;
   const during = await fetch(`${url}/v2/members/leader`);

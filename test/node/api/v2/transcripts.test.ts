@@ -1,4 +1,4 @@
-/** What etcd 3.4 answered is what the API answers; `test/interop/api-transcripts.test.ts` asks a real one again. */
+/** Replays responses recorded from etcd 3.4; `test/interop/api-transcripts.test.ts` asks a real one again. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

@@ -67,14 +67,14 @@ test("a user without a password does not log in by one", async () => {
 test("a token that another member gave is good, though this one has not heard of it yet", async () => {
   const { api, node } = openApi();
   await enableAuth(api);
-  // As etcd 3.5 names it: by the entry before the one that assigns it.
+  // Like etcd 3.5, the token carries the index of the entry before the one that assigns it.
   const token = `T.${node.applied}`;
   node.catchUp = () => node.applyNow("authenticate", { name: "alice", password: "", simpleToken: "T" });
   const request = newPutRequest({ key: bytes("a") });
   expect((await ask(api, PUT, request, new TestCall("", { token }))).header?.revision).toBe(2);
 });
 
-test("tokens that are none, or nobody's, are refused", async () => {
+test("malformed and unknown tokens are refused", async () => {
   const { api, logged } = openApi();
   await enableAuth(api);
   for (const token of ["", "x", "x.y", "x.1", "x.99"]) {

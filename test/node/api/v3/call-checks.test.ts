@@ -1,4 +1,4 @@
-/** What keeps calls out whatever they ask for. */
+/** The checks that run before every call. */
 import { expect, test } from "vitest";
 import { newPutRequest, newRangeRequest } from "../../../../src/wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "../../../../src/wire/proto/rpc-error.ts";
@@ -25,7 +25,7 @@ test("a learner serves its own state only", async () => {
   expect(snapshot.status).toBe("ok");
 });
 
-test("a client that needs a leader is told when there is none", async () => {
+test("a client that needs a leader gets an error without one", async () => {
   const { api, node } = openApi();
   node.leader = 0n;
   const needy = (): TestCall => new TestCall("", { hasleader: "true" });

@@ -65,7 +65,7 @@ test("only root changes members", async () => {
   expect(node.members).toHaveLength(1);
   const root = await callOf(api, "root", ROOT_PASSWORD);
   expect((await ask(api, MEMBER_ADD, { peerUrls, isLearner: true }, root())).members).toHaveLength(2);
-  // A leader that is another member wants to know, too.
+  // The token is passed on, because a remote leader also checks it.
   await ask(api, MEMBER_PROMOTE, { id: 5n }, root());
   expect(node.promotedBy).toBe(root().metadata("token"));
 });

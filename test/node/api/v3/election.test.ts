@@ -99,7 +99,7 @@ async function settle({ node }: Opened): Promise<void> {
   await turns();
 }
 
-test("who observes is told of the leader at once, and of every change", async () => {
+test("an observer gets the leader at once, and then every change", async () => {
   const opened = await openLeases(10n, 11n);
   const { api, node } = opened;
   const stream = openServerStream(api, OBSERVE, encodeLeaderRequest({ name }));
@@ -140,7 +140,7 @@ test("who observes for long keeps nothing of the leaders that are gone", async (
   expect(new Set(counts).size).toBe(1);
 });
 
-test("who observes and reads slowly is told later", async () => {
+test("a slow observer gets its updates later", async () => {
   const opened = await openLeases(10n);
   const { api } = opened;
   const leader = await campaign(opened, 10n, "1");
@@ -154,7 +154,7 @@ test("who observes and reads slowly is told later", async () => {
   expect(said(stream).at(-1)).toBe("e/a=3@4");
 });
 
-test("who observes and needs a leader is let go where there is none, and watches nothing any more", async () => {
+test("an observer that needs a leader ends without one, and leaves no watch", async () => {
   const opened = await openLeases(10n);
   const { api, node } = opened;
   await campaign(opened, 10n, "1");
@@ -167,7 +167,7 @@ test("who observes and needs a leader is let go where there is none, and watches
   await expect.poll(() => node.watches.watchCount).toBe(0);
 });
 
-test("who may not observe is told nothing, as by etcd", async () => {
+test("an observer without permission gets an empty stream, as from etcd", async () => {
   const opened = await openLeases(10n);
   const { api } = opened;
   await enableAuth(api);

@@ -1,4 +1,4 @@
-/** What is counted of calls and clients. */
+/** The metrics of calls and client versions. */
 import { Registry } from "prom-client";
 import { expect, test } from "vitest";
 import { createLogger } from "../../../../src/lib/logger.ts";
@@ -59,13 +59,13 @@ test("a call that takes long is worth a line, a stream is not", () => {
   });
 });
 
-test("how long calls take is told where it is asked for", async () => {
+test("how long calls take is reported with extensive metrics", async () => {
   const { registry, ofMethod } = open(true);
   ofMethod("/etcdserverpb.KV/Put", "unary").handled(Code.ok, 0.1);
   expect(await lines(registry, /grpc_server_handling_seconds_count/)).toHaveLength(1);
 });
 
-test("clients are counted by their versions, of which there may be only so many", async () => {
+test("clients are counted by their versions, up to a limit", async () => {
   const { registry, ...metrics } = open();
   metrics.countRequest("unary", "3.5");
   metrics.countRequest("unary", undefined);

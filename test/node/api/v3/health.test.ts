@@ -42,7 +42,7 @@ test("the server serves, and knows no other service", () => {
   );
 });
 
-test("it serves while it defragments, unless it is told not to", () => {
+test("it serves while it defragments, unless configured not to", () => {
   const opened = openApi();
   opened.node.isDefragmenting = true;
   expect(check(opened)).toBe(ServingStatus.serving);
@@ -51,7 +51,7 @@ test("it serves while it defragments, unless it is told not to", () => {
   expect(check(strict)).toBe(ServingStatus.notServing);
 });
 
-test("who watches is told of each change, until it leaves or the server ends", async () => {
+test("a watcher gets each change, until it leaves or the server ends", async () => {
   vi.useFakeTimers();
   try {
     const opened = openApi({ stopsOnDefragment: true });

@@ -83,7 +83,7 @@ test.each([
   ],
   ["a deletion without a key", DELETE, newDeleteRangeRequest(), RPC_ERRORS.emptyKey],
   [
-    "a transaction with an operation that is none",
+    "a transaction with an empty operation",
     TXN,
     newTxnRequest({ success: [newRequestOp()] }),
     RPC_ERRORS.keyNotFound,
@@ -132,7 +132,7 @@ test("a transaction whose read must fail is not proposed: the others would do it
   expect(await valueOf(api, "b")).toBe("2");
 });
 
-test("a member that is behind catches up before it says that a revision is none yet", async () => {
+test("a member that is behind catches up before it rejects a future revision", async () => {
   const { api, node } = openApi();
   node.catchUp = () => {
     node.applyNow("put", newPutRequest({ key: bytes("a"), value: bytes("1") }));
@@ -177,7 +177,7 @@ test("a long range is read in slices, of one revision, while others go on", asyn
   await ask(api, DELETE, newDeleteRangeRequest({ key: bytes("k29999") }));
   const { kvs, count } = await reading;
   expect([kvs.length, count]).toEqual([keys, keys]);
-  // Who has gone away is not read for.
+  // A cancelled call stops reading.
   const call = new TestCall(RANGE.path);
   const lost = ask(api, RANGE, request, call);
   call.cancel();

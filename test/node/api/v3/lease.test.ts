@@ -28,7 +28,7 @@ test("a lease gets a name where it has none, and lives as long as it is granted 
   expect(await refusalOf(ask(api, GRANT, { id: 7n, ttl: 1 }))).toBe("9 etcdserver: lease already exists");
 });
 
-test("what is left of a lease is told, with its keys to who may read them", async () => {
+test("the remaining TTL is reported, with the keys for users who may read them", async () => {
   const { api } = openApi();
   await ask(api, GRANT, { id: 7n, ttl: 100 });
   await ask(api, PUT, newPutRequest({ key: bytes("a"), lease: 7n }));
@@ -84,7 +84,7 @@ test("leases are for users: of those with keys for who may read them, or keep th
   expect(await renewals(root())).toEqual(["7: 100 @3", "8: 100 @3", false]);
 });
 
-test("keys that are told while rights change are not told", async () => {
+test("keys are withheld if permissions change during the call", async () => {
   const { api, node } = openApi();
   await enableAuth(api);
   await node.propose("leaseGrant", { id: 7n, ttl: 100 });

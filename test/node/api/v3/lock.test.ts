@@ -50,7 +50,7 @@ test("who goes away while waiting does not stand in the way", async () => {
   expect([await valueOf(api, "l/b"), node.watches.watchCount]).toEqual([undefined, 0]);
 });
 
-test("who waits when the server stops is told so, and may ask another", async () => {
+test("a waiter gets a retryable error when the server stops", async () => {
   const { api, node } = await openLeases(10n, 11n);
   await ask(api, LOCK, { name, lease: 10n });
   const waiting = refusalOf(ask(api, LOCK, { name, lease: 11n }));

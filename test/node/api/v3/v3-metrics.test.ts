@@ -1,4 +1,4 @@
-/** What `/metrics` tells of the v3 state. */
+/** The metrics of the v3 state. */
 import { expect, test } from "vitest";
 import {
   encodeWatchRequest,
@@ -28,7 +28,7 @@ import {
 } from "./support/methods.ts";
 import { bytes, openApi } from "./support/open.ts";
 
-test("operations, leases, watches and the database are told of", async () => {
+test("operations, leases, watches and the database have metrics", async () => {
   const { api, registry, node } = openApi({ quotaBytes: 1000 });
   const key = bytes("a");
   const stream = openStream(api, WATCH);

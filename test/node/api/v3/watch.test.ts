@@ -83,7 +83,7 @@ test("watches are named from 0 on, or as they ask to be", () => {
   ]);
 });
 
-test("events are told as they happen, and what has happened is told after the watch is made", () => {
+test("events are sent as they happen, and past events after the watch is created", () => {
   const { stream, node } = opened();
   put(node, "a", "1");
   put(node, "a", "2");
@@ -118,7 +118,7 @@ test("a watch of what is compacted says so, and keeps its name until it is cance
   expect(said(stream)).toEqual(["0@3 canceled", "-1@3"]);
 });
 
-test("progress is told when all watches of the stream have seen all there is", () => {
+test("progress is sent when all watches of the stream have seen all there is", () => {
   const { stream, node } = opened();
   askProgress(stream);
   expect(said(stream)).toEqual([]);
@@ -151,7 +151,7 @@ test("a watch of a later revision has no progress before that", () => {
   expect(said(stream)).toEqual(["0@3 a=2", "-1@3"]);
 });
 
-test("who asks for progress is told it while nothing else is", () => {
+test("progress notifications are sent only while a watch is idle", () => {
   vi.useFakeTimers();
   onTestFinished(() => {
     vi.useRealTimers();
@@ -173,7 +173,7 @@ test("who asks for progress is told it while nothing else is", () => {
   expect(said(stream)).toEqual(["0@3 canceled"]);
 });
 
-test("what is large is told in fragments to who has asked for it, and whole to others", () => {
+test("large responses are fragmented only on request", () => {
   // 512 KiB are taken beyond it.
   const { stream, node } = opened({ maxRequestBytes: 0 });
   const value = "x".repeat(200 * 1024);
@@ -199,7 +199,7 @@ test("what is large is told in fragments to who has asked for it, and whole to o
   expect(said(stream).map((answer) => answer.slice(0, 14))).toEqual(["0@3 a1=yyyyyyy", "1@3 a1=yyyyyyy"]);
 });
 
-test("a client that reads slowly is told later, all of it, and is not asked for more meanwhile", () => {
+test("a client that reads slowly gets all events later, and its requests are paused meanwhile", () => {
   const { stream, node } = opened();
   create(stream, "a");
   said(stream);

@@ -1,4 +1,4 @@
-/** What goes into the tree for users and roles, and what happens when the log does not take it. */
+/** The stored form of users and roles, and the handling of failed proposals. */
 import { expect, test } from "vitest";
 import { ApiError } from "../../../../../src/node/replica/api-error.ts";
 import { V2Error } from "../../../../../src/node/state/v2store/v2-error.ts";

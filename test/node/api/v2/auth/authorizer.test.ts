@@ -1,4 +1,4 @@
-/** Who is who: by certificate, by password, as a guest. Passwords on their own are in the transcripts. */
+/** Authorization by certificate, by password and as a guest. Passwords on their own are in the transcripts. */
 import { expect, test } from "vitest";
 import { createLogger } from "../../../../../src/lib/logger.ts";
 import type { ApiRequest } from "../../../../../src/node/api/http/request.ts";
@@ -48,7 +48,7 @@ test("a certificate says who sends no password", async () => {
   expect(authorizer.isRoot(from(["root"]))).toBe(true);
   expect(authorizer.isRoot(from(["bob"]))).toBe(false);
   expect(authorizer.isRoot(from([]))).toBe(false);
-  // Who is nobody is a guest; who sends a password is not asked for a certificate.
+  // An unknown name is a guest. A password takes precedence over the certificate.
   expect(authorizer.mayAccessKey(from(["nobody"]), "/open", true)).toBe(true);
   expect(authorizer.mayAccessKey(from(["nobody"]), "/a/b", false)).toBe(false);
   expect(await authorizer.mayAccessKey(from(["root"], basic("bob:p")), "/b", false)).toBe(false);

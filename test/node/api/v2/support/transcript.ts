@@ -23,7 +23,7 @@ export interface Place {
   readonly memberId: string;
   readonly peerUrl: string;
   readonly clientUrl: string;
-  /** What else differs each time, and how it is shown. */
+  /** Patterns for other values that vary between runs, with their replacements. */
   readonly masks?: readonly (readonly [RegExp, string])[];
 }
 
@@ -32,7 +32,7 @@ interface Ask {
   readonly target: string;
   readonly headers: readonly (readonly [string, string])[];
   readonly body: string | undefined;
-  /** After which the client leaves. */
+  /** The client disconnects after this many lines. */
   readonly lines: number;
 }
 

@@ -110,7 +110,7 @@ test("errors are a code, and what there is to say", () => {
   expect(errorJson(new RpcError(Code.internal, ""))).toBe('{"code":13}');
 });
 
-/** What is said of a request to put that cannot be read. */
+/** Returns the error message for a put request, or "" if it is valid. */
 function complaint(json: string | Uint8Array): string {
   const bytes = typeof json === "string" ? utf8Encode(json) : json;
   try {
@@ -121,7 +121,7 @@ function complaint(json: string | Uint8Array): string {
   }
 }
 
-test("text that is none is read as far as it goes", () => {
+test("invalid Unicode is replaced", () => {
   const name = (json: string | Uint8Array): unknown =>
     fieldsOfJson(typeof json === "string" ? utf8Encode(json) : json, of("etcdserverpb.AuthRoleAddRequest"));
   const notUtf8 = Buffer.concat([Buffer.from('{"name":"a'), Buffer.from([0xff]), Buffer.from('"}')]);

@@ -1,4 +1,4 @@
-/** What etcd 3.5 answered is what the gateway answers; `test/interop/gateway.test.ts` asks a real one again. */
+/** Replays responses recorded from etcd 3.5; `test/interop/gateway.test.ts` asks a real one again. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -8,7 +8,7 @@ import { serveGateway } from "./support/serve.ts";
 
 const folder = join(import.meta.dirname, "transcripts");
 
-// What is asked of a cluster needs a cluster: that transcript is the interop test's alone.
+// cluster.txt needs a real cluster, so only the interop test replays it.
 test.each(["auth.txt", "json.txt", "kv.txt", "lease.txt", "../messages.txt"])("%s", async (file) => {
   const { node, port } = await serveGateway();
   const transcript = readFileSync(join(folder, file), "utf8");

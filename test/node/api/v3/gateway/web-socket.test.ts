@@ -53,7 +53,7 @@ test.each([
   const { socket, told, closed } = await connect(await serveGateway(), path);
   socket.send('{"key":"YQ=="}');
   expect(await told(1)).toEqual([expect.stringMatching(answer)]);
-  // As etcd's: without a word of farewell.
+  // Like etcd, the server sends no close frame.
   expect(await closed).toBe(1006);
 });
 

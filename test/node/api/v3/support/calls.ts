@@ -28,7 +28,7 @@ export class TestCall implements Call {
     return this.#controller.signal;
   }
 
-  /** Who are to be told when it ends. */
+  /** The listeners for cancellation. */
   get listenerCount(): number {
     return this.#listeners.length + getEventListeners(this.signal, "abort").length;
   }
@@ -149,20 +149,20 @@ export class TestStream implements ServerStream<Uint8Array, Uint8Array> {
 
 export interface Method<Request, Response> {
   readonly path: string;
-  readonly encode: Encode<Request>;
-  readonly decode: Decode<Response>;
+  readonly encodeRequest: Encode<Request>;
+  readonly decodeResponse: Decode<Response>;
 }
 
 /** @throws RpcError, by the promise. */
 export async function ask<Request, Response>(
   api: Pick<V3Api, "methods">,
-  { path, encode, decode }: Method<Request, Response>,
+  { path, encodeRequest, decodeResponse }: Method<Request, Response>,
   request: Request,
   call: TestCall = new TestCall(path),
 ): Promise<Response> {
   const method = api.methods.get(path);
   if (method?.type !== "unary") throw new Error(`${path} is not unary`);
-  return decode(await method.answer(encode(request), call));
+  return decodeResponse(await method.answer(encodeRequest(request), call));
 }
 
 export function openStream(
@@ -202,7 +202,7 @@ export async function refusalOf(asking: Promise<unknown>): Promise<string> {
   throw new Error("it was not refused");
 }
 
-/** What is in the event loop by now has happened. */
+/** Waits until the work that is already scheduled has run. */
 export async function turns(count = 4): Promise<void> {
   for (let i = 0; i < count; i += 1) {
     await new Promise<void>((resolve) => {

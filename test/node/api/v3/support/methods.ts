@@ -1,213 +1,46 @@
-/** Methods of the services, as clients know them. */
+/** Short names for the methods that tests call. */
 import * as election from "../../../../../src/wire/proto/gen/election.ts";
 import * as lock from "../../../../../src/wire/proto/gen/lock.ts";
 import * as rpc from "../../../../../src/wire/proto/gen/rpc.ts";
-import type { Method } from "./calls.ts";
 
-function of<Request, Response>(
-  path: string,
-  encode: (request: Request) => Uint8Array,
-  decode: (bytes: Uint8Array) => Response,
-): Method<Request, Response> {
-  return { path, encode, decode };
-}
+export const RANGE: typeof rpc.KV.Range = rpc.KV.Range;
+export const PUT: typeof rpc.KV.Put = rpc.KV.Put;
+export const DELETE: typeof rpc.KV.DeleteRange = rpc.KV.DeleteRange;
+export const TXN: typeof rpc.KV.Txn = rpc.KV.Txn;
+export const COMPACT: typeof rpc.KV.Compact = rpc.KV.Compact;
+export const GRANT: typeof rpc.Lease.LeaseGrant = rpc.Lease.LeaseGrant;
+export const REVOKE: typeof rpc.Lease.LeaseRevoke = rpc.Lease.LeaseRevoke;
+export const TIME_TO_LIVE: typeof rpc.Lease.LeaseTimeToLive = rpc.Lease.LeaseTimeToLive;
+export const LEASES: typeof rpc.Lease.LeaseLeases = rpc.Lease.LeaseLeases;
+export const AUTH_ENABLE: typeof rpc.Auth.AuthEnable = rpc.Auth.AuthEnable;
+export const AUTH_STATUS: typeof rpc.Auth.AuthStatus = rpc.Auth.AuthStatus;
+export const AUTHENTICATE: typeof rpc.Auth.Authenticate = rpc.Auth.Authenticate;
+export const USER_ADD: typeof rpc.Auth.UserAdd = rpc.Auth.UserAdd;
+export const USER_GET: typeof rpc.Auth.UserGet = rpc.Auth.UserGet;
+export const CHANGE_PASSWORD: typeof rpc.Auth.UserChangePassword = rpc.Auth.UserChangePassword;
+export const GRANT_ROLE: typeof rpc.Auth.UserGrantRole = rpc.Auth.UserGrantRole;
+export const ROLE_ADD: typeof rpc.Auth.RoleAdd = rpc.Auth.RoleAdd;
+export const GRANT_PERMISSION: typeof rpc.Auth.RoleGrantPermission = rpc.Auth.RoleGrantPermission;
+export const MEMBER_ADD: typeof rpc.Cluster.MemberAdd = rpc.Cluster.MemberAdd;
+export const MEMBER_REMOVE: typeof rpc.Cluster.MemberRemove = rpc.Cluster.MemberRemove;
+export const MEMBER_UPDATE: typeof rpc.Cluster.MemberUpdate = rpc.Cluster.MemberUpdate;
+export const MEMBER_LIST: typeof rpc.Cluster.MemberList = rpc.Cluster.MemberList;
+export const MEMBER_PROMOTE: typeof rpc.Cluster.MemberPromote = rpc.Cluster.MemberPromote;
+export const ALARM: typeof rpc.Maintenance.Alarm = rpc.Maintenance.Alarm;
+export const STATUS: typeof rpc.Maintenance.Status = rpc.Maintenance.Status;
+export const DEFRAGMENT: typeof rpc.Maintenance.Defragment = rpc.Maintenance.Defragment;
+export const HASH: typeof rpc.Maintenance.Hash = rpc.Maintenance.Hash;
+export const HASH_KV: typeof rpc.Maintenance.HashKV = rpc.Maintenance.HashKV;
+export const MOVE_LEADER: typeof rpc.Maintenance.MoveLeader = rpc.Maintenance.MoveLeader;
+export const DOWNGRADE: typeof rpc.Maintenance.Downgrade = rpc.Maintenance.Downgrade;
+export const LOCK: typeof lock.Lock.Lock = lock.Lock.Lock;
+export const UNLOCK: typeof lock.Lock.Unlock = lock.Lock.Unlock;
+export const CAMPAIGN: typeof election.Election.Campaign = election.Election.Campaign;
+export const PROCLAIM: typeof election.Election.Proclaim = election.Election.Proclaim;
+export const LEADER: typeof election.Election.Leader = election.Election.Leader;
+export const RESIGN: typeof election.Election.Resign = election.Election.Resign;
 
-const kv = "/etcdserverpb.KV";
-export const RANGE: Method<rpc.RangeRequest, rpc.RangeResponse> = of(
-  `${kv}/Range`,
-  rpc.encodeRangeRequest,
-  rpc.decodeRangeResponse,
-);
-export const PUT: Method<rpc.PutRequest, rpc.PutResponse> = of(
-  `${kv}/Put`,
-  rpc.encodePutRequest,
-  rpc.decodePutResponse,
-);
-export const DELETE: Method<rpc.DeleteRangeRequest, rpc.DeleteRangeResponse> = of(
-  `${kv}/DeleteRange`,
-  rpc.encodeDeleteRangeRequest,
-  rpc.decodeDeleteRangeResponse,
-);
-export const TXN: Method<rpc.TxnRequest, rpc.TxnResponse> = of(
-  `${kv}/Txn`,
-  rpc.encodeTxnRequest,
-  rpc.decodeTxnResponse,
-);
-export const COMPACT: Method<rpc.CompactionRequest, rpc.CompactionResponse> = of(
-  `${kv}/Compact`,
-  rpc.encodeCompactionRequest,
-  rpc.decodeCompactionResponse,
-);
-
-const lease = "/etcdserverpb.Lease";
-export const GRANT: Method<rpc.LeaseGrantRequest, rpc.LeaseGrantResponse> = of(
-  `${lease}/LeaseGrant`,
-  rpc.encodeLeaseGrantRequest,
-  rpc.decodeLeaseGrantResponse,
-);
-export const REVOKE: Method<rpc.LeaseRevokeRequest, rpc.LeaseRevokeResponse> = of(
-  `${lease}/LeaseRevoke`,
-  rpc.encodeLeaseRevokeRequest,
-  rpc.decodeLeaseRevokeResponse,
-);
-export const TIME_TO_LIVE: Method<rpc.LeaseTimeToLiveRequest, rpc.LeaseTimeToLiveResponse> = of(
-  `${lease}/LeaseTimeToLive`,
-  rpc.encodeLeaseTimeToLiveRequest,
-  rpc.decodeLeaseTimeToLiveResponse,
-);
-export const LEASES: Method<rpc.LeaseLeasesRequest, rpc.LeaseLeasesResponse> = of(
-  `${lease}/LeaseLeases`,
-  rpc.encodeLeaseLeasesRequest,
-  rpc.decodeLeaseLeasesResponse,
-);
-
-const auth = "/etcdserverpb.Auth";
-export const AUTH_ENABLE: Method<rpc.AuthEnableRequest, rpc.AuthEnableResponse> = of(
-  `${auth}/AuthEnable`,
-  rpc.encodeAuthEnableRequest,
-  rpc.decodeAuthEnableResponse,
-);
-export const AUTH_STATUS: Method<rpc.AuthStatusRequest, rpc.AuthStatusResponse> = of(
-  `${auth}/AuthStatus`,
-  rpc.encodeAuthStatusRequest,
-  rpc.decodeAuthStatusResponse,
-);
-export const AUTHENTICATE: Method<rpc.AuthenticateRequest, rpc.AuthenticateResponse> = of(
-  `${auth}/Authenticate`,
-  rpc.encodeAuthenticateRequest,
-  rpc.decodeAuthenticateResponse,
-);
-export const USER_ADD: Method<rpc.AuthUserAddRequest, rpc.AuthUserAddResponse> = of(
-  `${auth}/UserAdd`,
-  rpc.encodeAuthUserAddRequest,
-  rpc.decodeAuthUserAddResponse,
-);
-export const USER_GET: Method<rpc.AuthUserGetRequest, rpc.AuthUserGetResponse> = of(
-  `${auth}/UserGet`,
-  rpc.encodeAuthUserGetRequest,
-  rpc.decodeAuthUserGetResponse,
-);
-export const CHANGE_PASSWORD: Method<rpc.AuthUserChangePasswordRequest, rpc.AuthUserChangePasswordResponse> =
-  of(
-    `${auth}/UserChangePassword`,
-    rpc.encodeAuthUserChangePasswordRequest,
-    rpc.decodeAuthUserChangePasswordResponse,
-  );
-export const GRANT_ROLE: Method<rpc.AuthUserGrantRoleRequest, rpc.AuthUserGrantRoleResponse> = of(
-  `${auth}/UserGrantRole`,
-  rpc.encodeAuthUserGrantRoleRequest,
-  rpc.decodeAuthUserGrantRoleResponse,
-);
-export const ROLE_ADD: Method<rpc.AuthRoleAddRequest, rpc.AuthRoleAddResponse> = of(
-  `${auth}/RoleAdd`,
-  rpc.encodeAuthRoleAddRequest,
-  rpc.decodeAuthRoleAddResponse,
-);
-export const GRANT_PERMISSION: Method<
-  rpc.AuthRoleGrantPermissionRequest,
-  rpc.AuthRoleGrantPermissionResponse
-> = of(
-  `${auth}/RoleGrantPermission`,
-  rpc.encodeAuthRoleGrantPermissionRequest,
-  rpc.decodeAuthRoleGrantPermissionResponse,
-);
-
-const cluster = "/etcdserverpb.Cluster";
-export const MEMBER_ADD: Method<rpc.MemberAddRequest, rpc.MemberAddResponse> = of(
-  `${cluster}/MemberAdd`,
-  rpc.encodeMemberAddRequest,
-  rpc.decodeMemberAddResponse,
-);
-export const MEMBER_REMOVE: Method<rpc.MemberRemoveRequest, rpc.MemberRemoveResponse> = of(
-  `${cluster}/MemberRemove`,
-  rpc.encodeMemberRemoveRequest,
-  rpc.decodeMemberRemoveResponse,
-);
-export const MEMBER_UPDATE: Method<rpc.MemberUpdateRequest, rpc.MemberUpdateResponse> = of(
-  `${cluster}/MemberUpdate`,
-  rpc.encodeMemberUpdateRequest,
-  rpc.decodeMemberUpdateResponse,
-);
-export const MEMBER_LIST: Method<rpc.MemberListRequest, rpc.MemberListResponse> = of(
-  `${cluster}/MemberList`,
-  rpc.encodeMemberListRequest,
-  rpc.decodeMemberListResponse,
-);
-export const MEMBER_PROMOTE: Method<rpc.MemberPromoteRequest, rpc.MemberPromoteResponse> = of(
-  `${cluster}/MemberPromote`,
-  rpc.encodeMemberPromoteRequest,
-  rpc.decodeMemberPromoteResponse,
-);
-
-const maintenance = "/etcdserverpb.Maintenance";
-export const ALARM: Method<rpc.AlarmRequest, rpc.AlarmResponse> = of(
-  `${maintenance}/Alarm`,
-  rpc.encodeAlarmRequest,
-  rpc.decodeAlarmResponse,
-);
-export const STATUS: Method<rpc.StatusRequest, rpc.StatusResponse> = of(
-  `${maintenance}/Status`,
-  rpc.encodeStatusRequest,
-  rpc.decodeStatusResponse,
-);
-export const DEFRAGMENT: Method<rpc.DefragmentRequest, rpc.DefragmentResponse> = of(
-  `${maintenance}/Defragment`,
-  rpc.encodeDefragmentRequest,
-  rpc.decodeDefragmentResponse,
-);
-export const HASH: Method<rpc.HashRequest, rpc.HashResponse> = of(
-  `${maintenance}/Hash`,
-  rpc.encodeHashRequest,
-  rpc.decodeHashResponse,
-);
-export const HASH_KV: Method<rpc.HashKVRequest, rpc.HashKVResponse> = of(
-  `${maintenance}/HashKV`,
-  rpc.encodeHashKVRequest,
-  rpc.decodeHashKVResponse,
-);
-export const MOVE_LEADER: Method<rpc.MoveLeaderRequest, rpc.MoveLeaderResponse> = of(
-  `${maintenance}/MoveLeader`,
-  rpc.encodeMoveLeaderRequest,
-  rpc.decodeMoveLeaderResponse,
-);
-export const DOWNGRADE: Method<rpc.DowngradeRequest, rpc.DowngradeResponse> = of(
-  `${maintenance}/Downgrade`,
-  rpc.encodeDowngradeRequest,
-  rpc.decodeDowngradeResponse,
-);
-export const SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot";
-export const WATCH = "/etcdserverpb.Watch/Watch";
-export const KEEP_ALIVE = "/etcdserverpb.Lease/LeaseKeepAlive";
-
-export const LOCK: Method<lock.LockRequest, lock.LockResponse> = of(
-  "/v3lockpb.Lock/Lock",
-  lock.encodeLockRequest,
-  lock.decodeLockResponse,
-);
-export const UNLOCK: Method<lock.UnlockRequest, lock.UnlockResponse> = of(
-  "/v3lockpb.Lock/Unlock",
-  lock.encodeUnlockRequest,
-  lock.decodeUnlockResponse,
-);
-const elections = "/v3electionpb.Election";
-export const CAMPAIGN: Method<election.CampaignRequest, election.CampaignResponse> = of(
-  `${elections}/Campaign`,
-  election.encodeCampaignRequest,
-  election.decodeCampaignResponse,
-);
-export const PROCLAIM: Method<election.ProclaimRequest, election.ProclaimResponse> = of(
-  `${elections}/Proclaim`,
-  election.encodeProclaimRequest,
-  election.decodeProclaimResponse,
-);
-export const LEADER: Method<election.LeaderRequest, election.LeaderResponse> = of(
-  `${elections}/Leader`,
-  election.encodeLeaderRequest,
-  election.decodeLeaderResponse,
-);
-export const RESIGN: Method<election.ResignRequest, election.ResignResponse> = of(
-  `${elections}/Resign`,
-  election.encodeResignRequest,
-  election.decodeResignResponse,
-);
-export const OBSERVE: string = `${elections}/Observe`;
+export const WATCH: string = rpc.Watch.Watch.path;
+export const KEEP_ALIVE: string = rpc.Lease.LeaseKeepAlive.path;
+export const SNAPSHOT: string = rpc.Maintenance.Snapshot.path;
+export const OBSERVE: string = election.Election.Observe.path;

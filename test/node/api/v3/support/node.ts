@@ -57,7 +57,7 @@ export class TestNode implements V3NodePort {
   failure: RpcError | undefined = undefined;
   /** Before anything is applied, and before `linearize` resolves: other members are heard of. */
   catchUp: (() => void) | undefined = undefined;
-  /** What has been proposed is about to be applied. */
+  /** Called just before a proposal is applied. */
   beforeApply: ((kind: V3Kind) => void) | undefined = undefined;
   snapshotChunks: AsyncIterable<Uint8Array> | undefined = undefined;
   snapshotSize = 0;
@@ -97,7 +97,7 @@ export class TestNode implements V3NodePort {
     return this.applyNow(kind, request, caller);
   }
 
-  /** As if another member had proposed it, or this one. @throws RpcError */
+  /** Applies a request as if any member had proposed it. @throws RpcError */
   applyNow<K extends V3Kind>(kind: K, request: V3Requests[K], caller: Caller = NOBODY): V3Responses[K] {
     this.committed += 1;
     this.applied = this.committed;

@@ -8,7 +8,7 @@ import { serveApi } from "../../../v2/support/serve.ts";
 import type { TestNode } from "../../support/node.ts";
 import { openApi } from "../../support/open.ts";
 
-/** What was counted of a method. */
+/** The counters of one method. */
 export interface Counted {
   started: number;
   received: number;
