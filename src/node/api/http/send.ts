@@ -34,15 +34,12 @@ export function sendResponse(outgoing: Outgoing, response: ApiResponse, extra: H
   else outgoing.end(body);
 }
 
-/** What node keeps the head of a response in, once `writeHead` has made it; null before. */
+/** Node's private field for the serialized response head. It is null until `writeHead` runs. */
 interface WithHead extends ServerResponse {
   _header: string | null;
 }
 
-/**
- * An response over HTTP/1.1 after which the connection stays. Where a node keeps its heads somewhere else, no response is
- * one: all take the longer way.
- */
+/** True for an HTTP/1.1 keep-alive response with a body, provided that this version of Node has `_header`. */
 function canBypassWriteHead(outgoing: Outgoing): outgoing is WithHead {
   if (isHttp2(outgoing)) return false;
   const { method, httpVersionMinor } = outgoing.req;
@@ -56,8 +53,9 @@ function canBypassWriteHead(outgoing: Outgoing): outgoing is WithHead {
 }
 
 /**
- * The same bytes as `writeHead` and `end` would send, at a third of the cost: node looks at every name and value, for the
- * characters in it and for what it might mean, and these were made here.
+ * Sends the same bytes as `writeHead` and `end`, but skips Node's validation of each header by setting the private
+ * `_header`. This saves about 7 % of the CPU time of a v2 GET (43.5 instead of 46.9 µs with 100 connections on Node 26).
+ * `test/node/api/http/send.test.ts` fails if Node changes the field.
  */
 function sendWithRawHead(outgoing: WithHead, response: ApiResponse, bytes: number, extra: HeaderList): void {
   const { status, headers, body } = response;

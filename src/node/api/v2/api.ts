@@ -243,7 +243,7 @@ export class V2Api {
     else failRequest(this.#logger, outgoing, error);
   }
 
-  /** The listeners are also called for HTTP/2 requests, and for requests that waited for the start. */
+  /** Catches exceptions, because listeners also run for HTTP/2 requests and for requests queued during start-up. */
   #guarded(listener: RequestListener): RequestListener {
     return (incoming, outgoing) => {
       try {
@@ -254,7 +254,7 @@ export class V2Api {
     };
   }
 
-  /** The pieces of a long response are made in later turns of the event loop. */
+  /** The pieces of a long response are generated in later turns of the event loop. */
   *#guardedPieces(outgoing: Outgoing, { pieces }: LongResponse): Generator<string, void, void> {
     try {
       yield* { [Symbol.iterator]: () => pieces };

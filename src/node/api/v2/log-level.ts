@@ -1,4 +1,4 @@
-/** `PUT /config/local/log`, as etcd 3.4 has it. Source: etcd `etcdserver/api/etcdhttp/base.go` logHandleFunc. */
+/** `PUT /config/local/log`, as in etcd 3.4. Source: etcd `etcdserver/api/etcdhttp/base.go` logHandleFunc. */
 import type { Logger, LogLevel } from "../../../lib/logger.ts";
 import { type Handler, readJsonBody } from "../http/request.ts";
 import { emptyResponse, messageError, methodNotAllowed } from "../http/response.ts";
