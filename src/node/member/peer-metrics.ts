@@ -4,8 +4,9 @@
  */
 
 import type { PlainHistogram } from "../../lib/plain-histogram.ts";
-import { Counter, Gauge, Histogram, type Registry } from "../../lib/prom-client.ts";
+import { Counter, Gauge, type Registry } from "../../lib/prom-client.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
+import { registerPlainHistograms } from "../api/computed-metrics.ts";
 import type { PeerCounters } from "../peer/counters.ts";
 import { NONE, type NodeId } from "../raft/message.ts";
 
@@ -13,97 +14,64 @@ export interface CountedPeers {
   allCounters(): ReadonlyMap<NodeId, PeerCounters>;
 }
 
-/** A metric, the label that holds the peer's id, and how to read the value. */
-interface Row<T> {
-  readonly name: string;
-  readonly help: string;
-  readonly label: "To" | "From";
-  readonly read: (counters: PeerCounters) => T;
-}
+/** The fields of `PeerCounters` that hold a `T`. */
+type Field<T> = { [K in keyof PeerCounters]: PeerCounters[K] extends T ? K : never }[keyof PeerCounters];
 
-const to = <T>(name: string, help: string, read: Row<T>["read"]): Row<T> => ({
-  name,
-  help,
-  label: "To",
-  read,
-});
-const from = <T>(name: string, help: string, read: Row<T>["read"]): Row<T> => ({
-  name,
-  help,
-  label: "From",
-  read,
-});
+/** `label` is the label that holds the peer's id. */
+type Row<T> = readonly [name: string, label: "To" | "From", field: Field<T>, help: string];
 
 const PREFIX = "etcd_network_";
 
 const COUNTERS: readonly Row<number>[] = [
-  to("peer_sent_bytes_total", "The total number of bytes sent to peers.", ({ sentBytes }) => sentBytes),
-  from(
-    "peer_received_bytes_total",
-    "The total number of bytes received from peers.",
-    ({ receivedBytes }) => receivedBytes,
-  ),
-  to(
-    "peer_sent_failures_total",
-    "The total number of send failures from peers.",
-    ({ sentFailures }) => sentFailures,
-  ),
-  from(
+  ["peer_sent_bytes_total", "To", "sentBytes", "The total number of bytes sent to peers."],
+  ["peer_received_bytes_total", "From", "receivedBytes", "The total number of bytes received from peers."],
+  ["peer_sent_failures_total", "To", "sentFailures", "The total number of send failures from peers."],
+  [
     "peer_received_failures_total",
+    "From",
+    "receivedFailures",
     "The total number of receive failures from peers.",
-    ({ receivedFailures }) => receivedFailures,
-  ),
-  to(
-    "snapshot_send_success",
-    "Total number of successful snapshot sends",
-    ({ snapshotSendSuccess }) => snapshotSendSuccess,
-  ),
-  to(
-    "snapshot_send_failures",
-    "Total number of snapshot send failures",
-    ({ snapshotSendFailures }) => snapshotSendFailures,
-  ),
-  from(
+  ],
+  ["snapshot_send_success", "To", "snapshotSendSuccess", "Total number of successful snapshot sends"],
+  ["snapshot_send_failures", "To", "snapshotSendFailures", "Total number of snapshot send failures"],
+  [
     "snapshot_receive_success",
+    "From",
+    "snapshotReceiveSuccess",
     "Total number of successful snapshot receives",
-    ({ snapshotReceiveSuccess }) => snapshotReceiveSuccess,
-  ),
-  from(
+  ],
+  [
     "snapshot_receive_failures",
+    "From",
+    "snapshotReceiveFailures",
     "Total number of snapshot receive failures",
-    ({ snapshotReceiveFailures }) => snapshotReceiveFailures,
-  ),
+  ],
 ];
 
 const GAUGES: readonly Row<number>[] = [
-  to(
-    "snapshot_send_inflights_total",
-    "Total number of inflight snapshot sends",
-    ({ snapshotSendInflights }) => snapshotSendInflights,
-  ),
-  from(
+  ["snapshot_send_inflights_total", "To", "snapshotSendInflights", "Total number of inflight snapshot sends"],
+  [
     "snapshot_receive_inflights_total",
+    "From",
+    "snapshotReceiveInflights",
     "Total number of inflight snapshot receives",
-    ({ snapshotReceiveInflights }) => snapshotReceiveInflights,
-  ),
+  ],
 ];
 
-const DISTRIBUTIONS: readonly Row<PlainHistogram>[] = [
-  to(
-    "peer_round_trip_time_seconds",
-    "Round-Trip-Time histogram between peers",
-    ({ roundTripSeconds }) => roundTripSeconds,
-  ),
-  to(
+const HISTOGRAMS: readonly Row<PlainHistogram>[] = [
+  ["peer_round_trip_time_seconds", "To", "roundTripSeconds", "Round-Trip-Time histogram between peers"],
+  [
     "snapshot_send_total_duration_seconds",
+    "To",
+    "snapshotSendSeconds",
     "Total latency distributions of v3 snapshot sends",
-    ({ snapshotSendSeconds }) => snapshotSendSeconds,
-  ),
-  from(
+  ],
+  [
     "snapshot_receive_total_duration_seconds",
+    "From",
+    "snapshotReceiveSeconds",
     "Total latency distributions of v3 snapshot receives",
-    ({ snapshotReceiveSeconds }) => snapshotReceiveSeconds,
-  ),
+  ],
 ];
 
 export function registerPeerMetrics(registry: Registry, memberId: NodeId, peers: CountedPeers): void {
@@ -111,7 +79,7 @@ export function registerPeerMetrics(registry: Registry, memberId: NodeId, peers:
   const registers: Registry[] = [];
   const all = (): readonly (readonly [string, PeerCounters])[] =>
     [...peers.allCounters()].map(([id, counters]) => [formatId(id), counters]);
-  for (const { name, help, label, read } of COUNTERS) {
+  for (const [name, label, field, help] of COUNTERS) {
     registry.registerMetric(
       new Counter({
         name: `${PREFIX}${name}`,
@@ -120,12 +88,12 @@ export function registerPeerMetrics(registry: Registry, memberId: NodeId, peers:
         registers,
         collect() {
           this.reset();
-          for (const [id, counters] of all()) this.inc({ [label]: id }, read(counters));
+          for (const [id, counters] of all()) this.inc({ [label]: id }, counters[field]);
         },
       }),
     );
   }
-  for (const { name, help, label, read } of GAUGES) {
+  for (const [name, label, field, help] of GAUGES) {
     registry.registerMetric(
       new Gauge({
         name: `${PREFIX}${name}`,
@@ -134,7 +102,7 @@ export function registerPeerMetrics(registry: Registry, memberId: NodeId, peers:
         registers,
         collect() {
           this.reset();
-          for (const [id, counters] of all()) this.set({ [label]: id }, read(counters));
+          for (const [id, counters] of all()) this.set({ [label]: id }, counters[field]);
         },
       }),
     );
@@ -166,47 +134,12 @@ export function registerPeerMetrics(registry: Registry, memberId: NodeId, peers:
       },
     }),
   );
-  for (const distribution of DISTRIBUTIONS) registry.registerMetric(new PeerHistogram(distribution, all));
-}
-
-/**
- * A histogram that was counted elsewhere. prom-client's histogram cannot be given bucket counts, so this is a gauge
- * that describes itself as a histogram.
- */
-class PeerHistogram extends Gauge<"To" | "From" | "le"> {
-  readonly #description: Histogram;
-  readonly #distribution: Row<PlainHistogram>;
-  readonly #all: () => readonly (readonly [string, PeerCounters])[];
-
-  constructor(distribution: Row<PlainHistogram>, all: () => readonly (readonly [string, PeerCounters])[]) {
-    const name = `${PREFIX}${distribution.name}`;
-    const { help } = distribution;
-    super({ name, help, registers: [] });
-    this.#description = new Histogram({ name, help, registers: [] });
-    this.#distribution = distribution;
-    this.#all = all;
-  }
-
-  override async get(): ReturnType<Gauge<"To" | "From" | "le">["get"]> {
-    const { label, read } = this.#distribution;
-    const described = await this.#description.get();
-    const { name } = described;
-    const values = this.#all().flatMap(([id, counters]) => {
-      const { bounds, counts, sum, count } = read(counters);
-      let cumulative = 0;
-      const buckets = bounds.map((bound, at) => ({ bound, count: (cumulative += counts[at] ?? 0) }));
-      const labels = { [label]: id };
-      const rows = [...buckets, { bound: "+Inf" as const, count }];
-      return [
-        ...rows.map((row) => ({
-          metricName: `${name}_bucket`,
-          labels: { le: row.bound, ...labels },
-          value: row.count,
-        })),
-        { metricName: `${name}_sum`, labels, value: sum },
-        { metricName: `${name}_count`, labels, value: count },
-      ];
+  for (const [name, label, field, help] of HISTOGRAMS) {
+    registerPlainHistograms(registry, {
+      name: `${PREFIX}${name}`,
+      help,
+      histograms: () =>
+        all().map(([id, counters]) => ({ labels: { [label]: id }, histogram: counters[field] })),
     });
-    return { ...described, values };
   }
 }

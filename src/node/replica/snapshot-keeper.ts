@@ -48,7 +48,7 @@ export class SnapshotKeeper {
 
   gathered(data: Uint8Array): void {
     const gathering = this.#gathering;
-    assert(gathering !== undefined, () => "a snapshot was gathered that nobody has asked for");
+    assert(gathering !== undefined, () => "a snapshot was gathered without being requested");
     this.#gathering = undefined;
     const snapshot = { ...gathering.head, data };
     if (gathering.isForPeers) this.#context.log.offer(snapshot);
