@@ -21,14 +21,14 @@ describe("whole numbers are Go's, with its prefixes", () => {
     ["1_000", 1000],
     ["0x_ff", 255],
     ["18446744073709551615", Number.MAX_SAFE_INTEGER],
-  ])("%s is %d", (text, value) => {
-    expect(goInteger("", 1, "uint64").parse(text)).toBe(value);
+  ])("%s is %d", (given, value) => {
+    expect(goInteger("", 1, "uint64").parse(given)).toBe(value);
   });
 
   test.each(["", "-1", "+1", "1.5", "abc", "08", "1__0", "1_", "_1", "0x", "1e3", " 1", "½"])(
     "%j is invalid without a sign",
-    (text) => {
-      expect(() => goInteger("", 1, "uint").parse(text)).toThrow(/^parse error$/);
+    (given) => {
+      expect(() => goInteger("", 1, "uint").parse(given)).toThrow(/^parse error$/);
     },
   );
 
@@ -37,15 +37,15 @@ describe("whole numbers are Go's, with its prefixes", () => {
     ["+1", 1],
     ["-0x10", -16],
     ["-9223372036854775808", -Number.MAX_SAFE_INTEGER],
-  ])("%s is %d with a sign", (text, value) => {
-    expect(goInteger("", 1, "int64").parse(text)).toBe(value);
+  ])("%s is %d with a sign", (given, value) => {
+    expect(goInteger("", 1, "int64").parse(given)).toBe(value);
   });
 
   test.each([
     ["uint", "18446744073709551616"],
     ["int", "9223372036854775808"],
-  ] as const)("%s ends before %s", (kind, text) => {
-    expect(() => goInteger("", 1, kind).parse(text)).toThrow(/^value out of range$/);
+  ] as const)("%s ends before %s", (kind, given) => {
+    expect(() => goInteger("", 1, kind).parse(given)).toThrow(/^value out of range$/);
   });
 
   test("the one kind that etcd reads itself has strconv's sentences", () => {
@@ -62,8 +62,8 @@ test("booleans", () => {
   const flag = boolean("");
   expect(["1", "t", "T", "true", "TRUE", "True"].map(flag.parse)).toEqual(Array(6).fill(true));
   expect(["0", "f", "F", "false", "FALSE", "False"].map(flag.parse)).toEqual(Array(6).fill(false));
-  for (const text of ["", "yes", "tRUE", "2"])
-    expect(() => flag.parse(text)).toThrow("expected true or false");
+  for (const given of ["", "yes", "tRUE", "2"])
+    expect(() => flag.parse(given)).toThrow("expected true or false");
 });
 
 describe("durations", () => {
@@ -81,8 +81,8 @@ describe("durations", () => {
     ["100μs", 0.1],
     ["1ns", 1e-6],
     ["2540400h", 2_540_400 * 3_600_000],
-  ])("%s is %d ms", (text, ms) => {
-    expect(parseGoDuration(text)).toBeCloseTo(ms, 9);
+  ])("%s is %d ms", (given, ms) => {
+    expect(parseGoDuration(given)).toBeCloseTo(ms, 9);
   });
 
   test.each([
@@ -94,9 +94,9 @@ describe("durations", () => {
     ["5d", 'time: unknown unit "d" in duration "5d"'],
     [".s", 'time: invalid duration ".s"'],
     ["2600000h", 'time: invalid duration "2600000h"'],
-  ])("%j is invalid", (text, message) => {
-    expect(() => parseGoDuration(text)).toThrow(message);
-    expect(() => goDuration("", "5s").parse(text)).toThrow(message);
+  ])("%j is invalid", (given, message) => {
+    expect(() => parseGoDuration(given)).toThrow(message);
+    expect(() => goDuration("", "5s").parse(given)).toThrow(message);
   });
 
   test.each([
@@ -110,8 +110,8 @@ describe("durations", () => {
     [0.1, "100µs"],
     [1e-6, "1ns"],
     [-5000, "-5s"],
-  ])("%d ms is shown as %s", (ms, text) => {
-    expect(formatGoDuration(ms)).toBe(text);
+  ])("%d ms is shown as %s", (ms, given) => {
+    expect(formatGoDuration(ms)).toBe(given);
   });
 });
 
@@ -131,8 +131,8 @@ test("texts", () => {
 
 test("an empty list of URLs is as if it was not given", () => {
   const flag = goUrls("", "http://localhost:2380");
-  expect(flag.parse("").map(({ text }) => text)).toEqual(["http://localhost:2380"]);
-  expect(flag.parse("http://b:1,http://a:1").map(({ text }) => text)).toEqual(["http://a:1", "http://b:1"]);
+  expect(flag.parse("").map((url) => url.text)).toEqual(["http://localhost:2380"]);
+  expect(flag.parse("http://b:1,http://a:1").map((url) => url.text)).toEqual(["http://a:1", "http://b:1"]);
   expect(goUrls("").parse("")).toEqual([]);
 });
 
