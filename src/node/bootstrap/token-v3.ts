@@ -3,7 +3,6 @@
  * unlimited retries are etcd's. Unlike etcd, it reloads the list after a canceled watch or a deleted member. Source:
  * etcd `server/etcdserver/api/v3discovery/discovery.go@release-3.6`.
  */
-import { join } from "node:path/posix";
 import { RefusedError } from "../../lib/errors.ts";
 import { formatGoDuration } from "../../lib/go-duration.ts";
 import { formatId, memberId } from "../../wire/proto/member-id.ts";
@@ -20,7 +19,14 @@ import {
   type Progress,
   progressOf,
 } from "./token-rules.ts";
-import { type DiscoveryRpc, openDiscoveryRpc, type RegistryPair } from "./token-v3-rpc.ts";
+import {
+  type DiscoveryRpc,
+  folderOf,
+  isMember,
+  openDiscoveryRpc,
+  type RegistryPair,
+  readRegistry,
+} from "./token-v3-rpc.ts";
 
 export interface TokenV3Request {
   /** Exactly as given: it is hashed into every id. */
@@ -92,26 +98,6 @@ interface List {
   /** Sorted by create revision. */
   readonly members: readonly RegistryPair[];
 }
-
-/** Reads a token's size and members. @returns undefined if the size key is missing. */
-export async function readRegistry(
-  rpc: Pick<DiscoveryRpc, "range">,
-  token: string,
-): Promise<(Omit<List, "size"> & { readonly size: string }) | undefined> {
-  const folder = folderOf(token);
-  const [size] = (await rpc.range(`${folder}/_config/size`)).pairs;
-  if (size === undefined) return undefined;
-  const { revision, pairs } = await rpc.range(`${folder}/members`, `${folder}/membert`);
-  const members = pairs
-    .filter((pair) => isMember(folder, pair))
-    .toSorted((a, b) => a.createRevision - b.createRevision);
-  return { size: size.value, revision, members };
-}
-
-const folderOf = (token: string): string => join("/_etcd/registry", token);
-
-const isMember = (folder: string, { key, value }: RegistryPair): boolean =>
-  key.startsWith(`${folder}/members/`) && value.includes("=");
 
 class TokenV3Join {
   readonly #request: TokenV3Request;

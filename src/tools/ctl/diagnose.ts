@@ -41,11 +41,11 @@ export async function diagnose(
       return scheme.startsWith("unix")
         ? `there is no socket ${target}, or nobody listens there`
         : `nothing listens on ${target}: is the member running, and is that its client port (2379)? --endpoints names others`;
-    case "nameless":
+    case "unknownHost":
       return `no such host: ${target} (--endpoints)`;
     case "silent":
       return `${target} does not answer: is the machine up, and does a firewall let you through?`;
-    case "mute":
+    case "unresponsive":
       return `${target} takes connections and says nothing: does the member wait for others, or hang? Its log says more`;
     case "noTls":
       return `${target} speaks no TLS: --endpoints=http://${target}, without ${flags.authority} and ${flags.certificate}`;

@@ -74,7 +74,7 @@ function connectionFailure(connection: ProbeFailure, label: string, input: Endpo
         `${label} cannot be reached: no answer${toleranceText(input)}`,
         "see that the machine is up, and that no firewall stands before the port",
       );
-    case "mute":
+    case "unresponsive":
       return error(
         "endpoint_mute",
         `${label} takes connections and says nothing: it hangs${member === undefined ? ", or waits for the first members of its cluster" : ""}`,
@@ -82,7 +82,7 @@ function connectionFailure(connection: ProbeFailure, label: string, input: Endpo
           ? "its log says which; ask with its own command line, too: `quorate doctor -- etcd --name …`"
           : "look at its machine: a full or broken disk, no processor time, a process that was stopped (`kill -CONT PID`); then start it again",
       );
-    case "nameless":
+    case "unknownHost":
       return error(
         "endpoint_nameless",
         `the name in ${label} has no address`,

@@ -111,7 +111,7 @@ function connectionFailure(connection: ProbeFailure, peer: PeerFacts): Finding {
         `${label} cannot be reached: no answer`,
         `if \`ping ${hostOf(url)}\` works, open the port in the firewall; otherwise check the address and the machine`,
       );
-    case "nameless":
+    case "unknownHost":
       return error(
         "peer_nameless",
         `the name in ${label} has no address`,
@@ -135,7 +135,7 @@ function connectionFailure(connection: ProbeFailure, peer: PeerFacts): Finding {
         `${label} answers only those who show a certificate that its authority has signed`,
         "give this side one (--peer-cert-file, --peer-key-file) of the authority that the others have; `quorate pki peer` makes it",
       );
-    case "mute":
+    case "unresponsive":
       return error(
         "peer_mute",
         `${label} takes connections and says nothing: it waits for other members, or it hangs`,

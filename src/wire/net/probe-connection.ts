@@ -25,8 +25,8 @@ export type ProbeResult =
   /** Connecting timed out, which suggests a firewall or a machine that is off. */
   | { readonly type: "silent" }
   /** The server accepts the connection but sends nothing. It may be waiting for other members, or hung. */
-  | { readonly type: "mute" }
-  | { readonly type: "nameless" }
+  | { readonly type: "unresponsive" }
+  | { readonly type: "unknownHost" }
   /** The URL is https, but the server does not use TLS. */
   | { readonly type: "noTls" }
   /** The URL is http, but the server uses TLS. */
@@ -100,7 +100,7 @@ async function connectTo(
     const settleWith = (answer: string): void => settle({ type: "connected", shown, answer });
     socket.once("error", (failure) => settle(failureOf(failure)));
     // The kernel completes the TCP handshake even if the program hangs.
-    socket.once("connect", () => (silence = { type: "mute" }));
+    socket.once("connect", () => (silence = { type: "unresponsive" }));
     socket.once(readyEvent(target), () => {
       if (socket instanceof TLSSocket) {
         const certificate = socket.getPeerX509Certificate();
@@ -121,7 +121,7 @@ function failureOf(failure: Error): ProbeResult {
   const [first = failure] = failure instanceof AggregateError ? (failure.errors as Error[]) : [failure];
   const code = "code" in first ? first.code : undefined;
   if (code === "ECONNREFUSED" || code === "ENOENT") return { type: "refused" };
-  if (code === "ENOTFOUND" || code === "EAI_AGAIN") return { type: "nameless" };
+  if (code === "ENOTFOUND" || code === "EAI_AGAIN") return { type: "unknownHost" };
   if (code === "ETIMEDOUT" || code === "EHOSTUNREACH" || code === "ENETUNREACH") return { type: "silent" };
   if (code === "ERR_SSL_WRONG_VERSION_NUMBER" || code === "ERR_SSL_PACKET_LENGTH_TOO_LONG")
     return { type: "noTls" };

@@ -34,8 +34,8 @@ const CONNECTED: ProbeResult = { type: "connected", shown: undefined, answer: ""
 test.for<[connection: ProbeResult, ...parts: string[]]>([
   [{ type: "refused" }, "member_down: infra1 (http://10.0.0.1:2379) does not run", "member remove abc`"],
   [{ type: "silent" }, "member_down: infra1", "3 members bear the loss of 1", "firewall"],
-  [{ type: "mute" }, "endpoint_mute: infra1", "says nothing: it hangs"],
-  [{ type: "nameless" }, "endpoint_nameless: the name in infra1", "--advertise-client-urls"],
+  [{ type: "unresponsive" }, "endpoint_mute: infra1", "says nothing: it hangs"],
+  [{ type: "unknownHost" }, "endpoint_nameless: the name in infra1", "--advertise-client-urls"],
   [{ type: "tls" }, "endpoint_scheme: infra1", "ask https://10.0.0.1:2379 with --cacert"],
   [{ type: "failed", reason: "broken pipe" }, "endpoint_failed: infra1", "cannot be asked: broken pipe"],
 ])("%j", ([connection, ...parts]) => {
