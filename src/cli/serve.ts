@@ -1,15 +1,15 @@
 /** `quorate serve`: starts the discovery service's registry, DNS and HTTP, and stops them in order. */
 import { join } from "node:path";
 import type { Discovery } from "../discovery/discovery-port.ts";
-import { DnsServer } from "../discovery/dns/start.ts";
+import { DnsServer } from "../discovery/dns/server.ts";
 import { createAccessLog } from "../discovery/http/access-log.ts";
 import { createApp } from "../discovery/http/app.ts";
-import { createClientAddresses } from "../discovery/http/client-address.ts";
-import { createChangeLimiter, reportCrowds } from "../discovery/http/limits.ts";
-import { createHttpMetrics } from "../discovery/http/metrics.ts";
-import { createOpenPolls } from "../discovery/http/open-polls.ts";
-import { createPublicUrls } from "../discovery/http/public-url.ts";
-import { type HttpServer, startHttp } from "../discovery/http/server.ts";
+import { ClientAddresses } from "../discovery/http/client-address.ts";
+import { clientLimitReporter, createTokenRateLimiter } from "../discovery/http/limits.ts";
+import { HttpMetrics } from "../discovery/http/metrics.ts";
+import { OpenPolls } from "../discovery/http/open-polls.ts";
+import { PublicUrls } from "../discovery/http/public-url.ts";
+import { HttpServer } from "../discovery/http/server.ts";
 import {
   describeServeFlags,
   REGISTRY_FILE,
@@ -19,9 +19,9 @@ import {
 } from "../discovery/serve-flags.ts";
 import { createDiscovery } from "../discovery/service.ts";
 import type { Store } from "../discovery/store.ts";
-import { openBackupDoor } from "../discovery/stores/backup-socket.ts";
+import { openBackupSocket } from "../discovery/stores/backup-socket.ts";
 import { openSqliteStore } from "../discovery/stores/sqlite.ts";
-import { createV3Face } from "../discovery/v3/service.ts";
+import { createV3Service } from "../discovery/v3/service.ts";
 import { joinHostPort } from "../lib/host-port.ts";
 import { createLogger, type Logger } from "../lib/logger.ts";
 import { DISCOVERY_LIMITS, SlowClientBudget } from "../lib/slow-client-budget.ts";
@@ -94,7 +94,7 @@ export async function startServing(options: ServeOptions, logger: Logger): Promi
     const store = await openSqliteStore(registry, logger);
     const discovery = await openDiscovery(options, store, logger);
     opened.push(() => discovery.close());
-    const backups = await openBackupDoor(store, registry, logger.named("discovery/backup"));
+    const backups = await openBackupSocket(store, registry, logger.named("discovery/backup"));
     opened.push(() => backups.close());
     const budget = new SlowClientBudget(DISCOVERY_LIMITS, logger);
     const dns = await openDns(options, discovery, budget, logger);
@@ -163,13 +163,13 @@ async function openHttp(
   logger: Logger,
 ): Promise<HttpServer> {
   const [first] = options.listenHttp;
-  const clients = createClientAddresses(options.trustProxy);
-  const limiter = createChangeLimiter(options.rateLimit);
-  const metrics = createHttpMetrics(discovery, dns === undefined ? undefined : () => dns.stats);
+  const clients = new ClientAddresses(options.trustProxy);
+  const limiter = createTokenRateLimiter(options.rateLimit);
+  const metrics = new HttpMetrics(discovery, dns === undefined ? undefined : () => dns.stats);
   const { allowCustomTokens, clientLimit } = options;
-  const onCrowd = reportCrowds(logger.named("http"), metrics, clientLimit);
-  const polls = createOpenPolls(clientLimit, (client) => onCrowd("polls", client));
-  const v3 = createV3Face({
+  const onClientLimit = clientLimitReporter(logger.named("http"), metrics, clientLimit);
+  const polls = new OpenPolls(clientLimit, (client) => onClientLimit("polls", client));
+  const v3 = createV3Service({
     logger: logger.named("grpc"),
     discovery,
     clients,
@@ -184,7 +184,7 @@ async function openHttp(
       logger: logger.named("http"),
       metrics,
       clients,
-      urls: createPublicUrls(
+      urls: new PublicUrls(
         options.publicUrl,
         clients,
         `${first?.scheme ?? "http"}://${joinHostPort(first?.host ?? "127.0.0.1", first?.port ?? 0)}`,
@@ -193,12 +193,12 @@ async function openHttp(
       polls,
       waitTimeoutMs: options.waitTimeoutMs,
       allowCustomTokens,
-      offer: { maxSize: options.maxSize, allowedDomains: options.dnsAllowedDomains },
+      tokenLimits: { maxSize: options.maxSize, allowedDomains: options.dnsAllowedDomains },
       recordsOf: (cluster) => dns?.recordsOf(cluster) ?? [],
     },
     accessLog: options.logLevel === "debug" ? createAccessLog(logger.named("http"), clients) : undefined,
   });
-  return startHttp({
+  return HttpServer.start({
     budget,
     app,
     listen: options.listenHttp,
@@ -206,7 +206,7 @@ async function openHttp(
     polls,
     clients,
     clientLimit,
-    onCrowd: (client) => onCrowd("connections", client),
+    onClientLimit: (client) => onClientLimit("connections", client),
     v3,
     waitTimeoutMs: options.waitTimeoutMs,
     index: () => discovery.index,

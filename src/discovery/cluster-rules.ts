@@ -6,7 +6,7 @@ import { assert } from "../lib/assert.ts";
 import { RefusedError } from "../lib/errors.ts";
 import {
   type Cluster,
-  hasCome,
+  hasRegistered,
   isSealed,
   type Member,
   type MemberId,
@@ -25,7 +25,7 @@ import {
 import { isHostLabel, isWithin, normalDomain } from "./domain-name.ts";
 import { idIn, memberIdOf } from "./member-id.ts";
 import { type MemberValue, parseMemberValue } from "./member-value.ts";
-import { staysOnMachine } from "./peer-url.ts";
+import { isLocalOnly } from "./peer-url.ts";
 import { refuse } from "./refusal.ts";
 import type { CreateRequest, Declaration, RegisterRequest } from "./requests.ts";
 import type { Tombstone } from "./store.ts";
@@ -305,7 +305,7 @@ function repeatMember(
   if (existing.value !== request.value) refuseTakenId(request.id, existing);
   if (role === "member") refuseOtherProtocol({ ...request, name: parsed.name }, votersOf(cluster));
   const elsewhere = existing.from !== "" && !sameMachine(existing.from, request.from);
-  if (elsewhere && role === "member" && parsed.peerUrls.every(staysOnMachine))
+  if (elsewhere && role === "member" && parsed.peerUrls.every(isLocalOnly))
     refuse(
       "defaulted_url",
       `${JSON.stringify(parsed.name)} (from ${request.from}) and ${describeMember(existing)} both advertise ${existing.peerUrls.join(" and ")}, as every node without --initial-advertise-peer-urls does: etcd takes them for one member; set that flag, and --name, on each`,
@@ -322,7 +322,7 @@ function repeatMember(
   // The response counts as delivered until `markResponseLost` says otherwise.
   const member: Member = {
     ...existing,
-    ...(!hasCome(existing) && request.protocol === "v3"
+    ...(!hasRegistered(existing) && request.protocol === "v3"
       ? { id: request.id, protocol: "v3", discoveryUrl: undefined }
       : {}),
     answered: true,
@@ -347,7 +347,7 @@ function replaceMember(cluster: Cluster, before: Member, after: Member): Cluster
  * @param createdIndex Identifies the registration. A later registration with the same ID is not affected.
  * @returns undefined if nothing changes.
  */
-export function loseAnswer(cluster: Cluster, id: MemberId, createdIndex: number): Cluster | undefined {
+export function markResponseLost(cluster: Cluster, id: MemberId, createdIndex: number): Cluster | undefined {
   const member = cluster.members.find(
     (candidate) => candidate.id === id && candidate.createdIndex === createdIndex && candidate.answered,
   );
@@ -401,14 +401,14 @@ export function isExpired(cluster: Cluster, now: number): boolean {
 }
 
 /** The stored state of a token. Undefined means that the token is unknown. */
-export type Kept = Cluster | Tombstone | undefined;
+export type TokenState = Cluster | Tombstone | undefined;
 
-export function isCluster(stored: Kept): stored is Cluster {
+export function isCluster(stored: TokenState): stored is Cluster {
   return stored !== undefined && "members" in stored;
 }
 
 /** Applies expiry to a stored state: an expired cluster becomes a tombstone, and an expired tombstone disappears. */
-export function stateAt(rules: Rules, stored: Kept, now: number): Kept {
+export function stateAt(rules: Rules, stored: TokenState, now: number): TokenState {
   const state = isCluster(stored) && isExpired(stored, now) ? tombstoneOf(rules, stored, now) : stored;
   return state !== undefined && !isCluster(state) && now >= state.forgetAt ? undefined : state;
 }

@@ -10,6 +10,10 @@ export type Token = string & { readonly __brand: "Token" };
 /** etcd's 64-bit member ID as 1 to 16 lower-case hex digits. */
 export type MemberId = string & { readonly __brand: "MemberId" };
 
+export function isMemberId(text: string): text is MemberId {
+  return /^[0-9a-f]{1,16}$/.test(text);
+}
+
 export type Scheme = "http" | "https";
 
 /**
@@ -43,7 +47,7 @@ export interface Member {
 }
 
 /** Returns false for a declared member that has not contacted the service yet. */
-export function hasCome({ from, answered }: Pick<Member, "from" | "answered">): boolean {
+export function hasRegistered({ from, answered }: Pick<Member, "from" | "answered">): boolean {
   return from !== "" || answered;
 }
 

@@ -2,8 +2,8 @@
  * Detects members that cannot be in the same cluster. The second one is refused when it registers, with an error that
  * names both. etcd would notice only once the cluster is complete, and then every member would exit.
  */
-import { hasCome, type Member, type Protocol } from "./cluster.ts";
-import { canonicalUrl, isLoopbackAddress, knownPeerUrls, type PeerUrl, staysOnMachine } from "./peer-url.ts";
+import { hasRegistered, type Member, type Protocol } from "./cluster.ts";
+import { canonicalUrl, isLocalOnly, isLoopbackAddress, knownPeerUrls, type PeerUrl } from "./peer-url.ts";
 import { refuse } from "./refusal.ts";
 
 /** The member that is trying to register. */
@@ -39,7 +39,7 @@ export function refuseOtherProtocol(
   newMember: Pick<NewMember, "protocol" | "name" | "from">,
   members: readonly Member[],
 ): void {
-  const other = members.find((member) => member.protocol !== newMember.protocol && hasCome(member));
+  const other = members.find((member) => member.protocol !== newMember.protocol && hasRegistered(member));
   if (other === undefined) return;
   const [flag, otherFlag] =
     newMember.protocol === "v3"
@@ -89,8 +89,8 @@ function refuseUrls(newMember: NewMember, member: Member, theirs: readonly PeerU
  * elsewhere or by advertising an external address. A host name proves nothing, since it may resolve to loopback.
  */
 function refuseLoopback(newMember: NewMember, member: Member, theirs: readonly PeerUrl[]): void {
-  const ours = newMember.peerUrls.find(staysOnMachine);
-  const other = theirs.find(staysOnMachine);
+  const ours = newMember.peerUrls.find(isLocalOnly);
+  const other = theirs.find(isLocalOnly);
   if (ours === undefined && other === undefined) return;
   const known = newMember.from !== "" && member.from !== "";
   const apart = known && !sameMachine(newMember.from, member.from);
@@ -114,7 +114,7 @@ function refuseLoopback(newMember: NewMember, member: Member, theirs: readonly P
 }
 
 function isRealAddress(url: PeerUrl): boolean {
-  return url.reach !== "name" && !staysOnMachine(url);
+  return url.reach !== "name" && !isLocalOnly(url);
 }
 
 /** IDs hash the discovery URL, so two spellings create two clusters that reject each other. */

@@ -1,21 +1,16 @@
 /** The interface that HTTP, gRPC and DNS use. service.ts implements it. Every result is already durable. */
-import type { Cluster, Member, MemberId, Role, Token } from "./cluster.ts";
+import type { Cluster, Member, MemberId, Token } from "./cluster.ts";
+import type { RegistrationPlan } from "./cluster-rules.ts";
 import type { RefusedRegistration } from "./refusal-log.ts";
 import type { CreateRequest, RegisterRequest } from "./requests.ts";
 import type { StoreStats, Tombstone } from "./store.ts";
 
-export interface Registration {
-  /** False if the request repeated an existing registration. */
-  readonly created: boolean;
-  readonly member: Member;
-  readonly rank: number;
-  readonly role: Role;
-  readonly cluster: Cluster;
+export interface Registration extends RegistrationPlan {
   readonly index: number;
   readonly warnings: readonly string[];
 }
 
-export type Found =
+export type TokenLookup =
   | { readonly type: "live"; readonly cluster: Cluster; readonly index: number }
   | { readonly type: "gone"; readonly tombstone: Tombstone; readonly index: number }
   | { readonly type: "unknown"; readonly tombstone?: never; readonly index: number };
@@ -53,13 +48,13 @@ export interface Discovery {
   create(request: CreateRequest): Promise<Cluster>;
   /** Creates a custom token. Repeating the call succeeds only with the same size. */
   createCustom(token: Token, size: number): Promise<{ readonly cluster: Cluster; readonly created: boolean }>;
-  find(token: Token): Promise<Found>;
+  find(token: Token): Promise<TokenLookup>;
   /** @throws RefusedError token_unknown, member_exists, value_malformed, name_taken, url_taken … */
   register(request: RegisterRequest): Promise<Registration>;
   /** Returns the latest refused registrations of a cluster, oldest first. */
   refusalsOf(cluster: Cluster): readonly RefusedRegistration[];
   /** Records that the connection broke before the response to a registration was delivered. */
-  answerLost(token: Token, id: MemberId, createdIndex: number): void;
+  responseLost(token: Token, id: MemberId, createdIndex: number): void;
   /** Deletes a member of an incomplete cluster. @throws RefusedError token_unknown, member_unknown, sealed. */
   remove(token: Token, id: MemberId): Promise<{ readonly member: Member; readonly index: number }>;
   /** Deletes a token before it expires. @throws RefusedError token_unknown. */

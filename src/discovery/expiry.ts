@@ -23,7 +23,7 @@ export interface CollectorOptions {
   readonly retire: (cluster: Cluster) => Promise<void>;
 }
 
-export class Collector {
+export class ExpiryCollector {
   readonly #options: CollectorOptions;
   readonly #logger: Logger;
   readonly #timer: NodeJS.Timeout | undefined;

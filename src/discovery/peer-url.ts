@@ -80,7 +80,7 @@ export function authorityOf(url: PeerUrl): string {
 }
 
 /** Returns whether only the member's own machine can reach the URL. */
-export function staysOnMachine(url: PeerUrl): boolean {
+export function isLocalOnly(url: PeerUrl): boolean {
   return url.reach === "loopback" || url.reach === "unspecified";
 }
 

@@ -4,7 +4,7 @@
  */
 import type { Cluster, Member, MemberId } from "./cluster.ts";
 
-export type HistoryAnswer =
+export type PollAnswer =
   | { readonly type: "event"; readonly member: Member }
   /** The client has seen a member that is now deleted. */
   | { readonly type: "stale" }
@@ -14,11 +14,7 @@ export type HistoryAnswer =
  * @param id The member to wait for. Undefined waits for any member.
  * @param waitIndex The first index that the client has not seen.
  */
-export function answerFromHistory(
-  cluster: Cluster,
-  id: MemberId | undefined,
-  waitIndex: number,
-): HistoryAnswer {
+export function answerFromHistory(cluster: Cluster, id: MemberId | undefined, waitIndex: number): PollAnswer {
   const member = cluster.members.find(
     (candidate) => candidate.createdIndex >= waitIndex && (id === undefined || candidate.id === id),
   );

@@ -45,7 +45,7 @@ export const REFUSAL_CODES = [
 export type RefusalCode = (typeof REFUSAL_CODES)[number];
 
 /** A temporary refusal. The client may repeat the request later. */
-export class PutOffError extends RefusedError {
+export class RetryLaterError extends RefusedError {
   readonly retryAfterSeconds: number;
 
   constructor(code: RefusalCode, message: string, retryAfterSeconds: number) {

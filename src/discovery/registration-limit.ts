@@ -3,14 +3,14 @@
  * may use its whole quota at once, as it does when a data centre starts. Pure.
  */
 import { clientKey } from "../lib/per-client-limit.ts";
-import { PutOffError } from "./refusal.ts";
+import { RetryLaterError } from "./refusal.ts";
 
 const HOUR_MS = 3_600_000;
 const MINUTE_MS = 60_000;
 /** The most clients tracked. Beyond this number, the earliest client's count is reset. */
 const CLIENTS_MAX = 100_000;
 
-export class Registrations {
+export class RegistrationLimit {
   readonly #perHour: number;
   readonly #byClient = new Map<string, number>();
   #hourBeganAt = Number.NEGATIVE_INFINITY;
@@ -20,7 +20,7 @@ export class Registrations {
     this.#perHour = perHour;
   }
 
-  /** Counts a new member at `now`, in milliseconds. @throws PutOffError too_many_registrations. */
+  /** Counts a new member at `now`, in milliseconds. @throws RetryLaterError too_many_registrations. */
   add(from: string, now: number): void {
     if (this.#perHour === 0) return;
     // Setting the clock back also starts a new hour.
@@ -32,7 +32,7 @@ export class Registrations {
     const before = this.#byClient.get(client) ?? 0;
     if (before >= this.#perHour) {
       const leftMs = this.#hourBeganAt + HOUR_MS - now;
-      throw new PutOffError(
+      throw new RetryLaterError(
         "too_many_registrations",
         `${before} new members have registered from ${from} within an hour, as many as --registration-limit allows; try again in ${Math.ceil(leftMs / MINUTE_MS)} min`,
         Math.ceil(leftMs / 1000),

@@ -19,35 +19,35 @@ import {
   deletionOf,
   isCluster,
   isExpired,
-  type Kept,
-  loseAnswer,
   type Moment,
+  markResponseLost,
   type RegistrationPlan,
   type Rules,
   refuseGone,
   registerMember,
   removeMember,
   stateAt,
+  type TokenState,
   tombstoneOf,
 } from "./cluster-rules.ts";
 import type {
   ClusterChange,
   Discovery,
-  Found,
   Registration,
+  TokenLookup,
   WaitOutcome,
   WaitRequest,
 } from "./discovery-port.ts";
 import { labelOfToken, tokenOfLabel } from "./domain-name.ts";
-import { Collector } from "./expiry.ts";
+import { ExpiryCollector } from "./expiry.ts";
 import { GroupCommit } from "./group-commit.ts";
 import { answerFromHistory } from "./poll-answer.ts";
 import { refuse } from "./refusal.ts";
 import { RefusalLog, type RefusedRegistration } from "./refusal-log.ts";
-import { Registrations } from "./registration-limit.ts";
+import { RegistrationLimit } from "./registration-limit.ts";
 import type { CreateRequest, RegisterRequest } from "./requests.ts";
 import { type Change, type Store, type StoreStats } from "./store.ts";
-import { type Entry, Tokens } from "./token-cache.ts";
+import { TokenCache, type TokenEntry } from "./token-cache.ts";
 import { tokenHash } from "./token-hash.ts";
 import { TokenWaiters } from "./token-waiters.ts";
 import { warningsOf } from "./warnings.ts";
@@ -108,10 +108,10 @@ class DiscoveryService implements Discovery {
   readonly #logFailedBatch: ReturnType<typeof throttledLog>;
   readonly #commits: GroupCommit;
   readonly #polls: TokenWaiters<LongPoll>;
-  readonly #registrations: Registrations;
-  readonly #collector: Collector;
+  readonly #registrations: RegistrationLimit;
+  readonly #collector: ExpiryCollector;
   readonly #listeners = new Set<(change: ClusterChange) => void>();
-  readonly #tokens: Tokens;
+  readonly #tokens: TokenCache;
   readonly #refusals = new RefusalLog();
   /** The domains of new clusters that are not durable yet. */
   readonly #claimedDomains = new Set<string>();
@@ -140,14 +140,14 @@ class DiscoveryService implements Discovery {
     });
     this.#saveTimer = setInterval(() => void this.saveTime(), SAVE_TIME_INTERVAL_MS).unref();
     this.#logFailedBatch = throttledLog((msg, fields) => this.#logger.error(msg, fields));
-    this.#tokens = new Tokens((token) => options.store.load(token));
-    this.#registrations = new Registrations(options.registrationLimit ?? 0);
+    this.#tokens = new TokenCache((token) => options.store.load(token));
+    this.#registrations = new RegistrationLimit(options.registrationLimit ?? 0);
     this.#polls = new TokenWaiters((poll) => poll.end(this.#quiet()), options.maxWaits);
     this.#commits = new GroupCommit(options.store, lastIndex, {
       committed: (changes) => this.#committed(changes),
       failed: (changes, error) => this.#failed(changes, error),
     });
-    this.#collector = new Collector({
+    this.#collector = new ExpiryCollector({
       store: options.store,
       now: () => this.#now(),
       intervalMs: options.gcIntervalMs ?? 5 * 60_000,
@@ -270,11 +270,11 @@ class DiscoveryService implements Discovery {
     return this.#refusals.of(cluster);
   }
 
-  answerLost(token: Token, id: MemberId, createdIndex: number): void {
+  responseLost(token: Token, id: MemberId, createdIndex: number): void {
     if (this.#closing) return;
     this.#decide(token, (entry) => {
       const before = entry.newest;
-      const after = isCluster(before) ? loseAnswer(before, id, createdIndex) : undefined;
+      const after = isCluster(before) ? markResponseLost(before, id, createdIndex) : undefined;
       if (after !== undefined) this.#stageSave(entry, after, this.#commits.nextIndex - 1);
     }).catch((error: unknown) => {
       this.#logger.warn("could not note that an answer was lost", { token: tokenHash(token), id, error });
@@ -311,7 +311,7 @@ class DiscoveryService implements Discovery {
 
   // ---- reading
 
-  async find(token: Token): Promise<Found> {
+  async find(token: Token): Promise<TokenLookup> {
     const entry = this.#tokens.resident(token) ?? this.#tokens.adopt(await this.#tokens.load(token));
     return this.#found(entry.durable);
   }
@@ -396,7 +396,7 @@ class DiscoveryService implements Discovery {
     return { type: "gone", tombstone: tombstoneOf(this.#rules, cluster, this.#now()), index: this.index };
   }
 
-  #found(durable: Kept): Found {
+  #found(durable: TokenState): TokenLookup {
     const { index } = this;
     const state = stateAt(this.#rules, durable, this.#now());
     if (state === undefined) return { type: "unknown", index };
@@ -431,7 +431,7 @@ class DiscoveryService implements Discovery {
   // ---- staging and committing
 
   /** Runs a synchronous decision on a token's newest state. Returns or throws only once that state is durable. */
-  async #decide<T>(token: Token, decision: (entry: Entry) => T): Promise<T> {
+  async #decide<T>(token: Token, decision: (entry: TokenEntry) => T): Promise<T> {
     const entry = this.#tokens.resident(token) ?? this.#tokens.adopt(await this.#tokens.load(token));
     this.#refuseWhenClosing();
     try {
@@ -441,17 +441,17 @@ class DiscoveryService implements Discovery {
     }
   }
 
-  #stageSave(entry: Entry, after: Cluster, lastIndex: number): void {
+  #stageSave(entry: TokenEntry, after: Cluster, lastIndex: number): void {
     const before = isCluster(entry.newest) ? entry.newest : undefined;
     this.#stage(entry, { token: entry.token, before, after }, lastIndex);
   }
 
-  #stageRetirement(entry: Entry, cluster: Cluster, now: number, lastIndex: number): void {
+  #stageRetirement(entry: TokenEntry, cluster: Cluster, now: number, lastIndex: number): void {
     const tombstone = tombstoneOf(this.#rules, cluster, now);
     this.#stage(entry, { token: entry.token, before: cluster, after: undefined, tombstone }, lastIndex);
   }
 
-  #stage(entry: Entry, change: Change, lastIndex: number): void {
+  #stage(entry: TokenEntry, change: Change, lastIndex: number): void {
     this.#tokens.stage(entry, change.after ?? change.tombstone, this.#commits.stage(change, lastIndex));
   }
 
@@ -487,7 +487,7 @@ class DiscoveryService implements Discovery {
   }
 
   /** @throws RefusedError token_expired, token_retired, token_unknown. */
-  #mustBeLive({ newest }: Entry): Cluster {
+  #mustBeLive({ newest }: TokenEntry): Cluster {
     const state = stateAt(this.#rules, newest, this.#now());
     return isCluster(state) ? state : refuseGone(state);
   }

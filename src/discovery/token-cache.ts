@@ -2,22 +2,22 @@
 import { LRUCache } from "lru-cache";
 import { assert } from "../lib/assert.ts";
 import type { Token } from "./cluster.ts";
-import { isCluster, type Kept } from "./cluster-rules.ts";
+import { isCluster, type TokenState } from "./cluster-rules.ts";
 import type { Store } from "./store.ts";
 
 /** Beyond either limit, the least recently used cluster is evicted. A single cluster can take megabytes. */
 const CACHED_CLUSTERS_MAX = 100_000;
 const CACHED_BYTES_MAX = 128 * 1024 * 1024;
 /** A cached token. `newest` differs from `durable` while a change is staged. */
-export interface Entry {
+export interface TokenEntry {
   readonly token: Token;
-  readonly durable: Kept;
-  readonly newest: Kept;
+  readonly durable: TokenState;
+  readonly newest: TokenState;
 }
 
-interface MutableEntry extends Entry {
-  durable: Kept;
-  newest: Kept;
+interface MutableEntry extends TokenEntry {
+  durable: TokenState;
+  newest: TokenState;
   stored?: Promise<void>;
 }
 
@@ -25,7 +25,7 @@ interface MutableEntry extends Entry {
  * Get an entry with `resident(token) ?? adopt(await load(token))` and use it before the next `await`. A token has only
  * one entry at a time, so each decision builds on the previous one.
  */
-export class Tokens {
+export class TokenCache {
   readonly #read: Store["load"];
   readonly #cache = new LRUCache<Token, MutableEntry>({
     max: CACHED_CLUSTERS_MAX,
@@ -35,13 +35,13 @@ export class Tokens {
   /** Entries with staged changes. */
   readonly #staged = new Map<Token, MutableEntry>();
   /** Pending store reads, shared by concurrent requests for the same token. */
-  readonly #loading = new Map<Token, Promise<Entry>>();
+  readonly #loading = new Map<Token, Promise<TokenEntry>>();
 
   constructor(read: Store["load"]) {
     this.#read = read;
   }
 
-  resident(token: Token): Entry | undefined {
+  resident(token: Token): TokenEntry | undefined {
     return this.#staged.get(token) ?? this.#cache.get(token);
   }
 
@@ -51,11 +51,11 @@ export class Tokens {
   }
 
   /** Reads a token that is not resident. @throws EnvironmentError when the store cannot be read. */
-  load(token: Token): Promise<Entry> {
+  load(token: Token): Promise<TokenEntry> {
     const pending = this.#loading.get(token);
     if (pending !== undefined) return pending;
     const loading = this.#read(token)
-      .then((state): Entry => ({ token, durable: state, newest: state }))
+      .then((state): TokenEntry => ({ token, durable: state, newest: state }))
       .finally(() => this.#loading.delete(token));
     this.#loading.set(token, loading);
     return loading;
@@ -65,7 +65,7 @@ export class Tokens {
    * Caches a loaded entry, unless a concurrent request already did. The entry cannot be stale, because a change needs
    * an entry first and commits in a later turn of the event loop.
    */
-  adopt(loaded: Entry): Entry {
+  adopt(loaded: TokenEntry): TokenEntry {
     const resident = this.resident(loaded.token);
     if (resident !== undefined) return resident;
     // Unknown tokens are not cached, or random requests could evict real clusters.
@@ -74,7 +74,7 @@ export class Tokens {
   }
 
   /** Records a staged change. The next decision builds on `newest`. */
-  stage(entry: Entry, newest: Kept, stored: Promise<void>): void {
+  stage(entry: TokenEntry, newest: TokenState, stored: Promise<void>): void {
     const resident = this.resident(entry.token);
     assert(resident === undefined || resident === entry, () => "one token has two entries in memory");
     const mutable: MutableEntry = entry;
@@ -84,7 +84,7 @@ export class Tokens {
   }
 
   /** Makes a token's oldest staged change visible to reads, once it is durable. */
-  commit(token: Token, durable: Kept): void {
+  commit(token: Token, durable: TokenState): void {
     const entry = this.#staged.get(token);
     // A newly minted token has no entry.
     if (entry === undefined) return;
@@ -103,7 +103,7 @@ export class Tokens {
   }
 }
 
-function estimateBytes(state: Kept): number {
+function estimateBytes(state: TokenState): number {
   if (!isCluster(state)) return 256;
   return state.members.reduce(
     (sum, member) => sum + 400 + 4 * member.value.length,

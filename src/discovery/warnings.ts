@@ -1,7 +1,7 @@
 /** Warnings about cluster configurations that can work but are risky. They appear in the status, page and headers. */
 import { type Cluster, type Member, votersOf } from "./cluster.ts";
 import { isHostLabel, labelOfToken } from "./domain-name.ts";
-import { authorityOf, knownPeerUrls, type PeerUrl, staysOnMachine } from "./peer-url.ts";
+import { authorityOf, isLocalOnly, knownPeerUrls, type PeerUrl } from "./peer-url.ts";
 
 /** etcd's documentation advises at most seven members: every write waits for a majority of them. */
 const SIZE_ADVISED_MAX = 7;
@@ -122,7 +122,7 @@ function schemeWarnings(voters: readonly Voter[]): string[] {
 
 function addressWarnings(voters: readonly Voter[]): string[] {
   const warnings: string[] = [];
-  const local = voters.filter(({ urls }) => urls.some(staysOnMachine));
+  const local = voters.filter(({ urls }) => urls.some(isLocalOnly));
   if (local.length > 0)
     warnings.push(
       `${advertise(local)} loopback or unspecified addresses: this works only while the whole cluster is on one machine`,
@@ -131,7 +131,7 @@ function addressWarnings(voters: readonly Voter[]): string[] {
   if (linkLocal.length > 0)
     warnings.push(`${advertise(linkLocal)} link-local addresses, which only one network segment can reach`);
   const byHost = Map.groupBy(
-    voters.filter(({ urls }) => !urls.some(staysOnMachine)),
+    voters.filter(({ urls }) => !urls.some(isLocalOnly)),
     ({ urls }) => urls[0]?.host ?? "",
   );
   for (const [host, sharing] of byHost)

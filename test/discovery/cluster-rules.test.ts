@@ -7,7 +7,7 @@ import {
   EXTRAS_MAX,
   isCluster,
   isExpired,
-  loseAnswer,
+  markResponseLost,
   REMOVALS_MAX,
   refuseGone,
   registerMember,
@@ -274,7 +274,7 @@ describe("the same id again", () => {
   test("after the seal, once, when the answer is known to be lost", () => {
     const cluster = sealed(3);
     const member = cluster.members[2];
-    const lost = loseAnswer(cluster, idOf(3), member?.createdIndex ?? 0);
+    const lost = markResponseLost(cluster, idOf(3), member?.createdIndex ?? 0);
     expect(lost).toBeDefined();
     const again = register(lost ?? cluster, request(3));
     expect(again).toMatchObject({ created: false, rank: 2, role: "member" });
@@ -284,13 +284,13 @@ describe("the same id again", () => {
 
   test("a lost answer of an earlier registration under the same id is not taken for this one's", () => {
     const cluster = sealed(3);
-    expect(loseAnswer(cluster, idOf(3), 999)).toBeUndefined();
-    expect(loseAnswer(cluster, idOf(9), 3)).toBeUndefined();
+    expect(markResponseLost(cluster, idOf(3), 999)).toBeUndefined();
+    expect(markResponseLost(cluster, idOf(9), 3)).toBeUndefined();
   });
 
   test("a lost answer that is repeated before the seal is no second chance after it", () => {
     const first = registered(newCluster(2), request(1));
-    const lost = loseAnswer(first, idOf(1), 3) ?? first;
+    const lost = markResponseLost(first, idOf(1), 3) ?? first;
     const complete = registered(lost, request(1), request(2));
     expect(refusalOf(() => register(complete, request(1))).code).toBe("member_exists");
   });

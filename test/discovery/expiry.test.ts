@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Token } from "../../src/discovery/cluster.ts";
 import type { ClusterChange, Discovery } from "../../src/discovery/discovery-port.ts";
-import { Collector } from "../../src/discovery/expiry.ts";
+import { ExpiryCollector } from "../../src/discovery/expiry.ts";
 import { createDiscovery } from "../../src/discovery/service.ts";
 import { openSqliteStore } from "../../src/discovery/stores/sqlite.ts";
 import { EnvironmentError } from "../../src/lib/errors.ts";
@@ -75,7 +75,7 @@ describe("the collector", () => {
   test("takes slices, with a turn of the event loop between them, then forgets tombstones in slices", async () => {
     const order: string[] = [];
     let [left, tombstones] = [70, 60];
-    const collector = new Collector({
+    const collector = new ExpiryCollector({
       intervalMs: 0,
       now: () => NOW,
       logger: silentLogger,
@@ -101,7 +101,7 @@ describe("the collector", () => {
   test("tries again next time what the disk refuses now, and says so", async () => {
     const lines: string[] = [];
     let [left, works] = [1, false];
-    const collector = new Collector({
+    const collector = new ExpiryCollector({
       intervalMs: 0,
       now: () => NOW,
       logger: createLogger("info", (line) => lines.push(line)),
@@ -121,7 +121,7 @@ describe("the collector", () => {
 
   test("runs once at a time, and stops after its slice", async () => {
     let runs = 0;
-    const collector = new Collector({
+    const collector = new ExpiryCollector({
       intervalMs: 0,
       now: () => NOW,
       logger: silentLogger,

@@ -1,6 +1,6 @@
 /** A bug fails one request and is logged with its stack. An exception that escapes would fail the test run. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { DnsServer } from "../../src/discovery/dns/start.ts";
+import { DnsServer } from "../../src/discovery/dns/server.ts";
 import { InvariantError } from "../../src/lib/errors.ts";
 import { createLogger } from "../../src/lib/logger.ts";
 import { newWatchCreateRequest } from "../../src/wire/proto/gen/rpc.ts";

@@ -1,11 +1,11 @@
 /** New members of one client in an hour. */
 import { expect, test } from "vitest";
-import { Registrations } from "../../src/discovery/registration-limit.ts";
+import { RegistrationLimit } from "../../src/discovery/registration-limit.ts";
 
 const HOUR_MS = 3_600_000;
 
 test("a client registers as many members an hour as it may, and is told when it may again", () => {
-  const registrations = new Registrations(2);
+  const registrations = new RegistrationLimit(2);
   for (const from of ["10.0.0.1", "10.0.0.1", "10.0.0.2", "10.0.0.2"]) registrations.add(from, 0);
   expect(() => registrations.add("10.0.0.1", 30_000)).toThrow(
     expect.objectContaining({
@@ -19,14 +19,14 @@ test("a client registers as many members an hour as it may, and is told when it 
 });
 
 test("a clock that was set back locks nobody out", () => {
-  const registrations = new Registrations(1);
+  const registrations = new RegistrationLimit(1);
   registrations.add("10.0.0.1", 100 * HOUR_MS);
   registrations.add("10.0.0.1", 5);
   expect(() => registrations.add("10.0.0.1", 6)).toThrow("try again in 60 min");
 });
 
 test("0 is no limit", () => {
-  const registrations = new Registrations(0);
+  const registrations = new RegistrationLimit(0);
   expect(() => {
     for (let n = 0; n < 100; n++) registrations.add("10.0.0.1", 0);
   }).not.toThrow();

@@ -8,7 +8,7 @@ import {
   type MemberId,
   votersOf,
 } from "../../src/discovery/cluster.ts";
-import { loseAnswer, registerMember, removeMember } from "../../src/discovery/cluster-rules.ts";
+import { markResponseLost, registerMember, removeMember } from "../../src/discovery/cluster-rules.ts";
 import { answerFromHistory } from "../../src/discovery/poll-answer.ts";
 import { unreachable } from "../../src/lib/assert.ts";
 import { RefusedError } from "../../src/lib/errors.ts";
@@ -145,7 +145,7 @@ test("the rules agree with the model on any sequence of requests", () => {
             case "lose": {
               const member = cluster.members.find(({ id }) => id === idOf(next.id));
               if (member !== undefined)
-                cluster = loseAnswer(cluster, member.id, member.createdIndex) ?? cluster;
+                cluster = markResponseLost(cluster, member.id, member.createdIndex) ?? cluster;
               return "lost";
             }
             default:

@@ -378,7 +378,7 @@ describe("long polls", () => {
     const waiting = wait(discovery, token);
     await nextTurn();
     await joinAs(discovery, token, 1);
-    discovery.answerLost(token, idOf(1), member.createdIndex);
+    discovery.responseLost(token, idOf(1), member.createdIndex);
     await store.arrived(3);
     expect(await settledNow(waiting)).toBe(false);
     expect(discovery.index).toBe(3);
@@ -525,7 +525,7 @@ describe("lost answers", () => {
     const { token } = await create(discovery, 1);
     const { member } = await joinAs(discovery, token, 1);
     expect((await rejectionOf(joinAs(discovery, token, 1))).code).toBe("member_exists");
-    discovery.answerLost(token, idOf(1), member.createdIndex);
+    discovery.responseLost(token, idOf(1), member.createdIndex);
     await store.arrived(3);
     await discovery.close();
     const again = await setUp({}, path);
@@ -538,7 +538,7 @@ describe("lost answers", () => {
     const { token } = await create(discovery, 1);
     const { member } = await joinAs(discovery, token, 1);
     store.failure = diskFull;
-    discovery.answerLost(token, idOf(1), member.createdIndex);
+    discovery.responseLost(token, idOf(1), member.createdIndex);
     await store.arrived(3);
     await nextTurn();
     store.failure = undefined;

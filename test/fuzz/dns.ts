@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import dnsPacket from "dns-packet";
 import * as fc from "fast-check";
-import type { Reply } from "../../src/discovery/dns/reply.ts";
+import type { DnsReply } from "../../src/discovery/dns/reply.ts";
 import { Responder, type Transport } from "../../src/discovery/dns/responder.ts";
 import { ZoneTransfers } from "../../src/discovery/dns/transfer.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
@@ -114,7 +114,7 @@ function createRegistry(): FakeDiscovery {
   return registry;
 }
 
-function checkReply(message: Buffer, reply: Reply, over: Transport): void {
+function checkReply(message: Buffer, reply: DnsReply, over: Transport): void {
   const isQuery = message.length >= 12 && (message.readUInt16BE(2) & 0x8000) === 0;
   assert.equal(reply !== undefined, isQuery, "queries, and only queries, get a reply");
   if (reply === undefined) return;

@@ -9,10 +9,10 @@ import { join } from "node:path";
 import { isSealed, type Token, votersOf } from "../../src/discovery/cluster.ts";
 import type { Discovery } from "../../src/discovery/discovery-port.ts";
 import { type App, createApp } from "../../src/discovery/http/app.ts";
-import { createClientAddresses } from "../../src/discovery/http/client-address.ts";
-import { createHttpMetrics } from "../../src/discovery/http/metrics.ts";
-import { createOpenPolls } from "../../src/discovery/http/open-polls.ts";
-import { createPublicUrls } from "../../src/discovery/http/public-url.ts";
+import { ClientAddresses } from "../../src/discovery/http/client-address.ts";
+import { HttpMetrics } from "../../src/discovery/http/metrics.ts";
+import { OpenPolls } from "../../src/discovery/http/open-polls.ts";
+import { PublicUrls } from "../../src/discovery/http/public-url.ts";
 import { memberIdOf } from "../../src/discovery/member-id.ts";
 import { createDiscovery } from "../../src/discovery/service.ts";
 import { openSqliteStore } from "../../src/discovery/stores/sqlite.ts";
@@ -84,18 +84,18 @@ export async function fuzzTokens(seed: number): Promise<number> {
 }
 
 function serviceOf(discovery: Discovery, logger: Logger): Service {
-  const clients = createClientAddresses([]);
+  const clients = new ClientAddresses([]);
   const services = {
     discovery,
     logger,
     clients,
-    metrics: createHttpMetrics(discovery),
-    urls: createPublicUrls(undefined, clients, BASE_URL),
+    metrics: new HttpMetrics(discovery),
+    urls: new PublicUrls(undefined, clients, BASE_URL),
     limiter: undefined,
-    polls: createOpenPolls(0, () => {}),
+    polls: new OpenPolls(0, () => {}),
     waitTimeoutMs: 1,
     allowCustomTokens: true,
-    offer: { maxSize: 100, allowedDomains: [] },
+    tokenLimits: { maxSize: 100, allowedDomains: [] },
     recordsOf: () => [],
   };
   return { discovery, app: createApp({ services }), kv: new RegistryKv(services) };

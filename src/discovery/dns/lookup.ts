@@ -4,13 +4,13 @@ import { TYPE } from "./protocol.ts";
 import type { RRset } from "./records.ts";
 
 /** The part of a zone that is relevant to a question. */
-export interface Part {
+export interface ZonePart {
   readonly records: readonly RRset[];
   /** Names that exist even without records, in lower case. */
   readonly names: readonly string[];
 }
 
-export type Outcome =
+export type LookupOutcome =
   | { readonly type: "success"; readonly answer: RRset; readonly additional: readonly RRset[] }
   /** The name or a name below it exists, but there is no record of this type. */
   | { readonly type: "noData" }
@@ -20,7 +20,7 @@ export type Outcome =
  * @param name A lower-case name.
  * @param type A `TYPE` number. ANY returns only one record set (RFC 8482 §4.1).
  */
-export function lookup(part: Part, name: string, type: number): Outcome {
+export function lookup(part: ZonePart, name: string, type: number): LookupOutcome {
   const here = part.records.filter((set) => set.name.toLowerCase() === name);
   const answer = type === TYPE.ANY ? here[0] : here.find((set) => TYPE[set.type] === type);
   if (answer !== undefined) {

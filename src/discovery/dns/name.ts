@@ -17,7 +17,7 @@ export function isBelow(name: string, ancestor: string): boolean {
 }
 
 /** Returns the label directly below `ancestor`: `c` for the name `a.b.c.d` and its ancestor `d`. */
-export function labelAbove(name: string, ancestor: string): string {
+export function childLabel(name: string, ancestor: string): string {
   const left = ancestor === "" ? name : name.slice(0, -ancestor.length - 1);
   return left.slice(left.lastIndexOf(".") + 1);
 }

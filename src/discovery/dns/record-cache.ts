@@ -3,7 +3,7 @@
  * below a token. Such a miss must not copy the cluster between threads and build its records again.
  */
 import { LRUCache } from "lru-cache";
-import type { Part } from "./lookup.ts";
+import type { ZonePart } from "./lookup.ts";
 
 /** The estimated size in each thread. Beyond it, the least recently used cluster is dropped. */
 const BYTES_MAX = 16 * 1024 * 1024;
@@ -12,7 +12,7 @@ const RECORD_BYTES = 400;
 
 interface Entry {
   readonly generation: number;
-  readonly parts: Promise<readonly Part[]>;
+  readonly parts: Promise<readonly ZonePart[]>;
 }
 
 export class RecordCache {
@@ -20,9 +20,13 @@ export class RecordCache {
 
   /**
    * Returns the cached records, or loads them once for all concurrent callers.
-   * @param generation The current generation of the key's scope (answers.ts). Entries of other generations are stale.
+   * @param generation The current generation of the key's scope (answer-cache.ts). Entries of other generations are stale.
    */
-  async get(key: string, generation: number, load: () => Promise<readonly Part[]>): Promise<readonly Part[]> {
+  async get(
+    key: string,
+    generation: number,
+    load: () => Promise<readonly ZonePart[]>,
+  ): Promise<readonly ZonePart[]> {
     const cached = this.#entries.get(key);
     if (cached?.generation === generation) return cached.parts;
     const entry = { generation, parts: load() };

@@ -1,6 +1,6 @@
 /**
  * Gives UDP threads access to the registry: lookups use a message port, and the index is in shared memory. Changes need
- * no message, because the main thread increments the shared cache generations (answers.ts).
+ * no message, because the main thread increments the shared cache generations (answer-cache.ts).
  */
 import type { MessagePort, Worker } from "node:worker_threads";
 import { EnvironmentError, InvariantError } from "../../lib/errors.ts";

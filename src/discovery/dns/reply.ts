@@ -11,10 +11,10 @@ import {
 import { type Query, uint16 } from "./query.ts";
 
 /** Undefined means that the message is not a query and gets no reply. */
-export type Reply = Buffer | undefined;
+export type DnsReply = Buffer | undefined;
 
 /** An encoded answer that is independent of the client: ID 0, a lower-case question and no OPT record. */
-export interface Answer {
+export interface DnsAnswer {
   readonly wire: Buffer;
   /** The offset of the additional section, which is dropped first if the reply is too large. */
   readonly additionalAt: number;
@@ -45,7 +45,7 @@ export function bareReply(query: Query, message: Uint8Array, rcode: number, flag
 
 /** Copies an answer and adapts it to the query. `serial` is the current SOA serial. */
 export function replyWith(
-  answer: Answer,
+  answer: DnsAnswer,
   query: Query,
   message: Uint8Array,
   bytesMax: number,

@@ -1,18 +1,18 @@
-/** Turns DNS queries into replies, without any sockets. It tries the cache (answers.ts) and then the registry. */
+/** Turns DNS queries into replies, without any sockets. It tries the cache (answer-cache.ts) and then the registry. */
 import { getRandomValues } from "node:crypto";
 import type { Cluster } from "../cluster.ts";
 import type { ClusterChange, Discovery } from "../discovery-port.ts";
 import { isWithin, labelOfToken } from "../domain-name.ts";
-import { AnswerCache, createScopes, type Scopes, UNCHANGING } from "./answers.ts";
+import { AnswerCache, createScopes, type Scopes, UNCHANGING } from "./answer-cache.ts";
 import { clusterNames, clusterRecords, type Site } from "./cluster-records.ts";
-import { lookup, type Outcome, type Part } from "./lookup.ts";
+import { type LookupOutcome, lookup, type ZonePart } from "./lookup.ts";
 import { MessageWriter, type Section } from "./message.ts";
-import { labelAbove, parentOf } from "./name.ts";
+import { childLabel, parentOf } from "./name.ts";
 import { FLAG, MESSAGE_BYTES_MAX, OPCODE, OPT_BYTES, RCODE, type Rcode, TYPE } from "./protocol.ts";
 import { type Query, questionLabels, readQuery, refusalOf, UNUSABLE_LABEL } from "./query.ts";
 import { RecordCache } from "./record-cache.ts";
 import type { RRset } from "./records.ts";
-import { type Answer, bareReply, type Reply, replyBytesMax, replyWith } from "./reply.ts";
+import { bareReply, type DnsAnswer, type DnsReply, replyBytesMax, replyWith } from "./reply.ts";
 import { snapshotOf } from "./snapshot.ts";
 import { negativeSoaOf, serialOf, soaOf, type Zone, type ZoneOptions, zoneOf, zonesOf } from "./zone.ts";
 
@@ -74,7 +74,7 @@ export class Responder {
    * Accepts any bytes, which must not change until the reply is ready. The caller owns the reply.
    * @returns a promise only if the registry is needed. It rejects if the registry cannot be read.
    */
-  respond(message: Uint8Array, transport: Transport): Reply | Promise<Reply> {
+  respond(message: Uint8Array, transport: Transport): DnsReply | Promise<DnsReply> {
     const query = readQuery(message);
     if (query === undefined) return undefined;
     const refusal = refusalOf(query);
@@ -136,7 +136,7 @@ export class Responder {
   }
 
   /** Over UDP, IXFR gets the current SOA so that the client retries over TCP (RFC 1995 §2), and AXFR is invalid. */
-  #respondTransfer(query: Query, message: Uint8Array, bytesMax: number, transport: Transport): Reply {
+  #respondTransfer(query: Query, message: Uint8Array, bytesMax: number, transport: Transport): DnsReply {
     // transfer.ts handles permitted TCP transfers before they get here.
     if (transport !== "udp") return bareReply(query, message, RCODE.REFUSED);
     if (query.type === TYPE.AXFR) return bareReply(query, message, RCODE.FORMERR);
@@ -153,11 +153,11 @@ export class Responder {
     bytesMax: number,
     zone: Zone,
     name: string,
-  ): Reply | Promise<Reply> {
-    const label = name === zone.name ? undefined : labelAbove(name, zone.name);
+  ): DnsReply | Promise<DnsReply> {
+    const label = name === zone.name ? undefined : childLabel(name, zone.name);
     const scope = this.#scopeOf(zone, label);
     const generation = this.#answers.generation(scope);
-    const cacheAndReply = (outcome: Outcome): Reply => {
+    const cacheAndReply = (outcome: LookupOutcome): DnsReply => {
       const answer = answerOf(query, message, zone, outcome);
       this.#answers.put(answer, query.questionEnd, scope, generation, outcome.type === "nameError");
       return replyWith(answer, query, message, bytesMax, serialOf(this.#source.index));
@@ -176,9 +176,9 @@ export class Responder {
     label: string | undefined,
     type: number,
     generation: number,
-  ): Promise<Outcome> {
+  ): Promise<LookupOutcome> {
     const domains = zone.holdsDomains ? domainsAround(zone, name) : [];
-    const partsOf = (method: "findByLabel" | "findByDomain", key: string): Promise<readonly Part[]> =>
+    const partsOf = (method: "findByLabel" | "findByDomain", key: string): Promise<readonly ZonePart[]> =>
       this.#records.get(`${zone.name} ${method} ${key}`, generation, async () => {
         const cluster = await this.#source[method](key);
         return cluster === undefined ? [] : this.#partsIn(zone, cluster);
@@ -196,13 +196,13 @@ export class Responder {
   }
 
   /** Returns a cluster's records in a zone: those below its token and those in its own domain. */
-  #partsIn(zone: Zone, cluster: Cluster): readonly Part[] {
+  #partsIn(zone: Zone, cluster: Cluster): readonly ZonePart[] {
     const { clientPort } = this.#options;
-    const partAt = (origin: string, labels: Site["labels"]): Part => ({
+    const partAt = (origin: string, labels: Site["labels"]): ZonePart => ({
       records: clusterRecords(cluster, { origin, labels, taken: zone.taken, clientPort }),
       names: clusterNames(origin),
     });
-    const parts: Part[] = [];
+    const parts: ZonePart[] = [];
     const label = zone.holdsTokens ? labelOfToken(cluster.token) : undefined;
     if (label !== undefined) parts.push(partAt(`${label}.${zone.name}`, "id"));
     const { domain } = cluster;
@@ -234,11 +234,11 @@ export function randomSeed(): number {
 }
 
 /** Returns the records that do not depend on clusters. `replyWith` fills in the SOA serial. */
-function fixedPartOf(zone: Zone): Part {
+function fixedPartOf(zone: Zone): ZonePart {
   return { records: [soaOf(zone, 0), ...zone.records], names: [...zone.taken] };
 }
 
-function join(parts: readonly Part[]): Part {
+function join(parts: readonly ZonePart[]): ZonePart {
   return { records: parts.flatMap((part) => part.records), names: parts.flatMap((part) => part.names) };
 }
 
@@ -251,7 +251,7 @@ function domainsAround(zone: Zone, name: string): readonly string[] {
   return [name, parentOf(name), parentOf(parentOf(name))].filter((domain) => isWithin(domain, zone.name));
 }
 
-function answerOf(query: Query, message: Uint8Array, zone: Zone, outcome: Outcome): Answer {
+function answerOf(query: Query, message: Uint8Array, zone: Zone, outcome: LookupOutcome): DnsAnswer {
   if (outcome.type === "success")
     return encode(query, message, RCODE.NOERROR, {
       answer: [outcome.answer],
@@ -267,7 +267,7 @@ function encode(
   message: Uint8Array,
   rcode: Rcode,
   { answer = [], authority = [], additional = [] }: Partial<Record<Section, readonly RRset[]>>,
-): Answer {
+): DnsAnswer {
   const flags = rcode === RCODE.SERVFAIL ? FLAG.QR : FLAG.QR | FLAG.AA;
   const header = { id: 0, flags, opcode: OPCODE.QUERY, rcode };
   const writer = new MessageWriter(header, MESSAGE_BYTES_MAX - OPT_BYTES);

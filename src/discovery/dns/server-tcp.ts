@@ -10,16 +10,16 @@ import type { Meter, SlowClientBudget } from "../../lib/slow-client-budget.ts";
 import { LARGE_ANSWER_BYTES, Pacer } from "../pacer.ts";
 import { FrameReader, frame } from "./framing.ts";
 import { HEADER_BYTES } from "./protocol.ts";
-import type { Reply } from "./reply.ts";
+import type { DnsReply } from "./reply.ts";
 
 /**
  * Returns a reply, a promise that never rejects, or the messages of a zone transfer. It must not throw. If a transfer
  * fails, the connection is closed so that the client does not accept a partial zone.
  */
-export type AnswerStream = (
+export type TcpHandler = (
   query: Buffer,
   from: string,
-) => Uint8Array | undefined | Promise<Reply> | AsyncIterable<Uint8Array>;
+) => Uint8Array | undefined | Promise<DnsReply> | AsyncIterable<Uint8Array>;
 
 export interface TcpLimits {
   /** Beyond this total, the connection that has been idle longest is closed. */
@@ -49,7 +49,7 @@ const MISSES_PER_TURN = 16;
 interface Shared {
   readonly pacer: Pacer;
   readonly limits: TcpLimits;
-  readonly answer: AnswerStream;
+  readonly answer: TcpHandler;
   readonly onError: (error: unknown) => void;
   /** Ordered by last activity, oldest first. */
   readonly connections: Set<TcpConnection>;
@@ -62,7 +62,7 @@ export class TcpServer {
   readonly #clients: PerClientLimit;
   readonly #idleTimer: NodeJS.Timeout;
 
-  constructor(answer: AnswerStream, onError: (error: unknown) => void, limits: TcpLimits) {
+  constructor(answer: TcpHandler, onError: (error: unknown) => void, limits: TcpLimits) {
     this.#shared = { limits, answer, onError, connections: new Set(), pacer: new Pacer() };
     this.#clients = new PerClientLimit(limits.connectionsPerClientMax);
     this.#idleTimer = setInterval(() => this.#closeIdle(), Math.ceil(limits.idleMs / 10)).unref();
@@ -231,7 +231,7 @@ class TcpConnection {
     this.#socket.write(frame(reply));
   }
 
-  async #sendLater(answer: Promise<Reply> | AsyncIterable<Uint8Array>): Promise<void> {
+  async #sendLater(answer: Promise<DnsReply> | AsyncIterable<Uint8Array>): Promise<void> {
     this.#inFlight++;
     if (answer instanceof Promise) this.#send(await answer);
     else await this.#stream(answer);

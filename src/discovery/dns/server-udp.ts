@@ -3,18 +3,18 @@
  */
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
-import type { Reply } from "./reply.ts";
+import type { DnsReply } from "./reply.ts";
 
 /** Absorbs bursts while the event loop is busy. The kernel may apply a lower limit. */
 const SOCKET_BUFFER_BYTES = 4 * 1024 * 1024;
 
 /** The handler must never throw or reject, and must limit its pending queries. */
-export type AnswerDatagram = (query: Buffer, from: string) => Reply | Promise<Reply>;
+export type UdpHandler = (query: Buffer, from: string) => DnsReply | Promise<DnsReply>;
 
 export class UdpServer {
   /** The caller must bind this socket. */
   readonly socket: Socket;
-  readonly #answer: AnswerDatagram;
+  readonly #answer: UdpHandler;
   readonly #inFlight = new Set<Promise<void>>();
   #isClosed = false;
 
@@ -22,7 +22,7 @@ export class UdpServer {
    * @param address Determines the address family. An IPv6 socket is IPv6-only, so `::` and `0.0.0.0` can share a port.
    * @param reusePort Whether to share the address with the sockets of other threads (SO_REUSEPORT).
    */
-  constructor(address: string, answer: AnswerDatagram, reusePort = false) {
+  constructor(address: string, answer: UdpHandler, reusePort = false) {
     const family = isIPv6(address) ? 6 : 4;
     this.#answer = answer;
     this.socket = createSocket({
@@ -58,7 +58,7 @@ export class UdpServer {
     } else this.#send(reply, from);
   }
 
-  #send(reply: Reply, to: RemoteInfo): void {
+  #send(reply: DnsReply, to: RemoteInfo): void {
     // No callback is needed. To the client, a failed send is a lost datagram, which it retries.
     if (reply !== undefined && !this.#isClosed) this.socket.send(reply, 0, reply.length, to.port, to.address);
   }

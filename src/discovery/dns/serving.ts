@@ -5,9 +5,9 @@ import { bindUdp } from "./bind.ts";
 import { FLAG, RCODE } from "./protocol.ts";
 import { readQuery } from "./query.ts";
 import { type RateTable, ResponseRateLimiter } from "./rate-limit.ts";
-import { bareReply, type Reply } from "./reply.ts";
+import { bareReply, type DnsReply } from "./reply.ts";
 import type { Responder, Transport } from "./responder.ts";
-import { type AnswerDatagram, UdpServer } from "./server-udp.ts";
+import { type UdpHandler, UdpServer } from "./server-udp.ts";
 
 export interface RateSettings {
   /** UDP replies per second for each client network. 0 disables the limit. */
@@ -23,14 +23,14 @@ export function createStats(): Float64Array {
 }
 
 /** Answers a message, with SERVFAIL on any error. Never throws or rejects. */
-export type Respond = (query: Uint8Array, transport: Transport) => Reply | Promise<Reply>;
+export type Respond = (query: Uint8Array, transport: Transport) => DnsReply | Promise<DnsReply>;
 
 /** @param onError Called with the exception behind each SERVFAIL. */
 export function respondAlways(
   responder: Pick<Responder, "respond">,
   onError: (error: unknown) => void,
 ): Respond {
-  const fail = (message: Uint8Array, error: unknown): Reply => {
+  const fail = (message: Uint8Array, error: unknown): DnsReply => {
     onError(error);
     return serverFailure(message);
   };
@@ -45,7 +45,7 @@ export function respondAlways(
 }
 
 /** Returns SERVFAIL for a query, and nothing for any other message. */
-export function serverFailure(message: Uint8Array): Reply {
+export function serverFailure(message: Uint8Array): DnsReply {
   const query = readQuery(message);
   return query === undefined ? undefined : bareReply(query, message, RCODE.SERVFAIL);
 }
@@ -91,7 +91,7 @@ export async function serveUdp(
   return { stats: [stats], close };
 }
 
-function rateLimited(respond: Respond, rate: RateSettings, stats: Float64Array): AnswerDatagram {
+function rateLimited(respond: Respond, rate: RateSettings, stats: Float64Array): UdpHandler {
   const limiter = rate.perSecond === 0 ? undefined : new ResponseRateLimiter(rate.perSecond, rate.table);
   return (query, from) => {
     stats[STAT.queries] = (stats[STAT.queries] ?? 0) + 1;
@@ -103,7 +103,7 @@ function rateLimited(respond: Respond, rate: RateSettings, stats: Float64Array):
 }
 
 /** Builds an empty truncated reply. It makes the client retry over TCP, where addresses cannot be forged. */
-function truncated(message: Uint8Array): Reply {
+function truncated(message: Uint8Array): DnsReply {
   const query = readQuery(message);
   if (query === undefined) return undefined;
   return query.problem === RCODE.NOERROR

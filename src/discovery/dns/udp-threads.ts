@@ -2,7 +2,7 @@
  * Serves UDP on worker threads. A datagram costs Node twice as much as it costs the kernel, so one thread cannot match
  * servers written in C. Threads also keep queries from waiting for HTTP requests and disk writes.
  *
- * No thread serves a stale answer: the main thread invalidates all caches before it acknowledges a change (answers.ts).
+ * No thread serves a stale answer: the main thread invalidates all caches before it acknowledges a change (answer-cache.ts).
  */
 import type { Worker } from "node:worker_threads";
 import { EnvironmentError } from "../../lib/errors.ts";
@@ -36,7 +36,7 @@ export type ThreadMessage =
   | { readonly type: "error"; readonly message: string };
 
 /** A message from the main thread to a UDP thread. */
-export type ThreadOrder = RegistryResult | { readonly type: "close" };
+export type ThreadCommand = RegistryResult | { readonly type: "close" };
 
 export interface UdpThreadsOptions extends Omit<ThreadData, "stats" | "index"> {
   readonly threads: number;
@@ -61,7 +61,7 @@ export async function startUdpThreads(options: UdpThreadsOptions): Promise<UdpSe
   const close = async (): Promise<void> => {
     for (const { worker } of all) {
       // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a thread, not a window
-      worker.postMessage({ type: "close" } satisfies ThreadOrder);
+      worker.postMessage({ type: "close" } satisfies ThreadCommand);
     }
     await Promise.all(all.map(({ ended }) => ended));
     unsubscribe();

@@ -3,20 +3,18 @@ import { Hono } from "hono";
 import { wantedBy } from "../../wire/web/accept.ts";
 import type { AccessLog } from "./access-log.ts";
 import { type MethodTable, methods } from "./allowed-methods.ts";
-import { asset, document } from "./browser/files.ts";
-import { createBrowserPages } from "./browser/pages.ts";
-import type { Connection, HttpContext, HttpHandler, HttpServices } from "./context.ts";
+import { BrowserPages } from "./browser/pages.ts";
+import type { HttpContext, HttpHandler, HttpServices, NodeBindings } from "./context.ts";
 import { plainFailure, tokenFailure } from "./error-response.ts";
-import { answerHeadAsGet } from "./head-requests.ts";
 import { createHealthCheck } from "./health.ts";
 import { pathOf } from "./key-path.ts";
 import type { Endpoint } from "./metrics.ts";
 import { createNew } from "./new.ts";
-import { health, home, metricsPage, robots, version } from "./pages.ts";
+import { asset, document, health, home, metricsPage, robots, version } from "./pages.ts";
 import { createTokenRoutes } from "./token.ts";
 import { plainError } from "./v2-error.ts";
 
-export type App = Hono<{ Bindings: Connection }>;
+export type App = Hono<{ Bindings: NodeBindings }>;
 
 export interface AppOptions {
   readonly services: HttpServices;
@@ -25,10 +23,10 @@ export interface AppOptions {
 
 export function createApp({ services, accessLog }: AppOptions): App {
   const { discovery, metrics } = services;
-  const app: App = new Hono<{ Bindings: Connection }>({ getPath: (request) => pathOf(request.url) });
+  const app: App = new Hono<{ Bindings: NodeBindings }>({ getPath: (request) => pathOf(request.url) });
 
   const finish = answerHeadAsGet(app);
-  const browser = createBrowserPages(services);
+  const browser = new BrowserPages(services);
 
   const observed = (endpoint: Endpoint, handler: HttpHandler): HttpHandler => {
     return async (c) => {
@@ -53,7 +51,7 @@ export function createApp({ services, accessLog }: AppOptions): App {
 
   const create = createNew(services);
   const creating = observed("new", page({ GET: create, PUT: create, POST: create }, { head: false }));
-  app.all("/new", browser.creating(creating));
+  app.all("/new", (c) => browser.create(c, creating));
   app.all("/health", observed("health", page({ GET: health(createHealthCheck(discovery)) })));
   app.all("/metrics", unobserved(page({ GET: metricsPage(metrics) })));
   app.all("/version", unobserved(page({ GET: version })));
@@ -76,4 +74,24 @@ export function createApp({ services, accessLog }: AppOptions): App {
 
 function refuseMethod(c: HttpContext, allow: string): Response {
   return plainError(405, `${c.req.method} is not for this path; allowed: ${allow}`, { Allow: allow });
+}
+
+/**
+ * Gives HEAD exactly the headers of GET, as etcd does. hono's own HEAD response lacks Content-Length and changes the
+ * case of header names, so the GET response bypasses hono and Node omits its body.
+ * @returns a function through which every route must pass its response.
+ */
+function answerHeadAsGet(app: App): (c: HttpContext, response: Response) => Response {
+  const responses = new WeakMap<Request, Response>();
+  const { fetch } = app;
+  app.fetch = (request, env, context) => {
+    const response = fetch(request, env, context);
+    if (request.method !== "HEAD") return response;
+    return Promise.resolve(response).then((fallback) => responses.get(request) ?? fallback);
+  };
+  return (c, response) => {
+    if (c.req.method !== "HEAD") return response;
+    responses.set(c.req.raw, response);
+    return new Response(null);
+  };
 }

@@ -4,78 +4,74 @@ import { networkInterfaces } from "node:os";
 import ipaddr from "ipaddr.js";
 import { Networks } from "../../lib/networks.ts";
 import type { Call } from "../../wire/grpc/service.ts";
-import { type Connection, connectionOf, type HttpContext } from "./context.ts";
+import { bindingsOf, type HttpContext, type NodeBindings } from "./context.ts";
 
 /** The most X-Forwarded-For entries examined, counting from the right. */
 const PROXY_CHAIN_MAX = 32;
 const LOOPBACK = "127.0.0.1";
 
-export interface ClientAddresses {
+export class ClientAddresses {
+  readonly #proxies: Networks | undefined;
+
+  /** @throws UsageError for an invalid network. */
+  constructor(trustedProxies: readonly string[]) {
+    this.#proxies = trustedProxies.length === 0 ? undefined : new Networks(trustedProxies);
+  }
+
   /**
-   * Normalised (`::ffff:10.0.0.1` as `10.0.0.1`); empty when there is no socket. A client on the service's own machine
-   * is `127.0.0.1`, whichever of the machine's addresses it used: several clients there are not several machines.
+   * Returns the normalised address, or an empty string without a socket. Every client on the service's own machine is
+   * `127.0.0.1`, so that the rules do not mistake them for different machines.
    */
-  addressOf(c: HttpContext): string;
-  /** The same for a gRPC call; proxies write the header there, too. */
-  addressOfCall(call: Pick<Call, "remoteAddress" | "metadataAll">): string;
-  /** The other end of a connection; undefined for a trusted proxy, which brings many clients. */
-  neighbourOf(socket: Pick<Socket, "remoteAddress">): string | undefined;
-  /** The request as the outermost trusted proxy saw it; undefined when it did not come through one. */
-  forwarded(
-    c: HttpContext,
-  ): { readonly host: string | undefined; readonly proto: string | undefined } | undefined;
-}
+  addressOf(c: HttpContext): string {
+    const incoming = bindingsOf(c)?.incoming;
+    if (incoming === undefined) return "";
+    const address = normalise(incoming.socket.remoteAddress ?? "");
+    if (!this.#isTrusted(address)) return isOwn(incoming, address) ? LOOPBACK : address;
+    return this.#clientBehind(address, String(incoming.headers["x-forwarded-for"] ?? ""));
+  }
 
-/** @param trusted Networks of the proxies. @throws UsageError */
-export function createClientAddresses(trusted: readonly string[]): ClientAddresses {
-  const proxies = new Networks(trusted);
-  const isTrusted = (address: string): boolean => trusted.length > 0 && proxies.has(address);
-  const socketAddress = (incoming: Connection["incoming"] | undefined): string =>
-    normalise(incoming?.socket.remoteAddress ?? "");
+  /** Like `addressOf`, for a gRPC call. */
+  addressOfCall(call: Pick<Call, "remoteAddress" | "metadataAll">): string {
+    const address = normalise(withoutPort(call.remoteAddress));
+    if (!this.#isTrusted(address)) return isOfThisMachine(address) ? LOOPBACK : address;
+    return this.#clientBehind(address, call.metadataAll("x-forwarded-for").join(","));
+  }
 
-  /** @param proxy A trusted one. */
-  const behind = (proxy: string, forwardedFor: string): string => {
+  /** Returns a socket's remote address, or undefined for a trusted proxy, which carries many clients. */
+  directClientOf({ remoteAddress = "" }: Pick<Socket, "remoteAddress">): string | undefined {
+    const address = normalise(remoteAddress);
+    return this.#isTrusted(address) ? undefined : address;
+  }
+
+  /** Returns the host and scheme that the outermost proxy saw, if the request came through a trusted proxy. */
+  forwarded(c: HttpContext): Record<"host" | "proto", string | undefined> | undefined {
+    const incoming = bindingsOf(c)?.incoming;
+    if (incoming === undefined || this.directClientOf(incoming.socket) !== undefined) return undefined;
+    return {
+      host: firstOf(incoming.headers["x-forwarded-host"]),
+      proto: firstOf(incoming.headers["x-forwarded-proto"])?.toLowerCase(),
+    };
+  }
+
+  #isTrusted(address: string): boolean {
+    return this.#proxies?.has(address) ?? false;
+  }
+
+  #clientBehind(proxy: string, forwardedFor: string): string {
     let address = proxy;
     const chain = forwardedFor.split(",").slice(-PROXY_CHAIN_MAX);
-    // From the right: each entry was written by the proxy after it, so it counts while that one is trusted.
-    for (let at = chain.length - 1; at >= 0 && isTrusted(address); at--) {
+    // Read from the right. An entry is reliable only if the next hop, which wrote it, is trusted.
+    for (let at = chain.length - 1; at >= 0 && this.#isTrusted(address); at--) {
       const next = withoutPort(chain[at]?.trim() ?? "");
       if (!ipaddr.isValid(next)) break;
       address = normalise(next);
     }
     return address;
-  };
-
-  return {
-    addressOf(c) {
-      const incoming = connectionOf(c)?.incoming;
-      const address = socketAddress(incoming);
-      if (incoming === undefined) return address;
-      if (!isTrusted(address)) return isOwn(incoming, address) ? LOOPBACK : address;
-      return behind(address, String(incoming.headers["x-forwarded-for"] ?? ""));
-    },
-    addressOfCall(call) {
-      const address = normalise(withoutPort(call.remoteAddress));
-      if (!isTrusted(address)) return isOfThisMachine(address) ? LOOPBACK : address;
-      return behind(address, call.metadataAll("x-forwarded-for").join(","));
-    },
-    neighbourOf({ remoteAddress = "" }) {
-      const address = normalise(remoteAddress);
-      return isTrusted(address) ? undefined : address;
-    },
-    forwarded(c) {
-      const incoming = connectionOf(c)?.incoming;
-      if (incoming === undefined || !isTrusted(socketAddress(incoming))) return undefined;
-      return {
-        host: firstOf(incoming.headers["x-forwarded-host"]),
-        proto: firstOf(incoming.headers["x-forwarded-proto"])?.toLowerCase(),
-      };
-    },
-  };
+  }
 }
 
 /** A connection to one of the machine's own addresses has that address as its source. */
-function isOwn({ socket }: Connection["incoming"], address: string): boolean {
+function isOwn({ socket }: NodeBindings["incoming"], address: string): boolean {
   return address !== "" && address === normalise(socket.localAddress ?? "");
 }
 

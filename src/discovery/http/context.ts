@@ -5,17 +5,17 @@ import type { Logger } from "../../lib/logger.ts";
 import type { Cluster } from "../cluster.ts";
 import type { Discovery } from "../discovery-port.ts";
 import type { RRset } from "../dns/records.ts";
-import type { Offer } from "./browser/home-page.ts";
+import type { TokenLimits } from "./browser/home-page.ts";
 import type { ClientAddresses } from "./client-address.ts";
-import type { ChangeLimiter } from "./limits.ts";
+import type { TokenRateLimiter } from "./limits.ts";
 import type { HttpMetrics } from "./metrics.ts";
 import type { OpenPolls } from "./open-polls.ts";
 import type { PublicUrls } from "./public-url.ts";
 
 /** Node's request and response objects, for HTTP/1.1 or HTTP/2. */
-export type Connection = HttpBindings | Http2Bindings;
+export type NodeBindings = HttpBindings | Http2Bindings;
 
-export type HttpContext = Context<{ Bindings: Connection }>;
+export type HttpContext = Context<{ Bindings: NodeBindings }>;
 export type HttpHandler = (c: HttpContext) => Response | Promise<Response>;
 
 export interface HttpServices {
@@ -25,19 +25,19 @@ export interface HttpServices {
   readonly clients: ClientAddresses;
   readonly urls: PublicUrls;
   /** Undefined if there is no rate limit. */
-  readonly limiter: ChangeLimiter | undefined;
+  readonly limiter: TokenRateLimiter | undefined;
   readonly polls: OpenPolls;
   /** How long a long poll waits for an event. */
   readonly waitTimeoutMs: number;
   readonly allowCustomTokens: boolean;
-  readonly offer: Offer;
+  readonly tokenLimits: TokenLimits;
   /** Returns a cluster's DNS records, or an empty list if DNS is disabled. */
   readonly recordsOf: (cluster: Cluster) => readonly RRset[];
 }
 
 /** Returns undefined in tests that call the app without a socket. */
-export function connectionOf(c: HttpContext): Connection | undefined {
+export function bindingsOf(c: HttpContext): NodeBindings | undefined {
   // `app.request()` passes no env, despite the type.
-  const env = c.env as Partial<Connection> | undefined;
-  return env?.incoming !== undefined && env.outgoing !== undefined ? (env as Connection) : undefined;
+  const env = c.env as Partial<NodeBindings> | undefined;
+  return env?.incoming !== undefined && env.outgoing !== undefined ? (env as NodeBindings) : undefined;
 }

@@ -5,7 +5,7 @@
 import type { HttpContext, HttpServices } from "./context.ts";
 import type { KeyName } from "./key-path.ts";
 import { quote } from "./parameters.ts";
-import { JSON_TYPE, V2Refusal } from "./v2-error.ts";
+import { V2Refusal, v2Response } from "./v2-error.ts";
 import { eventBody, sizeNode } from "./v2-node.ts";
 
 export function customTokensRefusal(): V2Refusal {
@@ -16,7 +16,7 @@ export function customTokensRefusal(): V2Refusal {
 }
 
 /** Builds the error for an unknown custom token, with the command that creates it. */
-export function unpreparedRefusal({ key }: KeyName, baseUrl: string): V2Refusal {
+export function unknownCustomTokenRefusal({ key }: KeyName, baseUrl: string): V2Refusal {
   const path = key.split("/").map(encodeURIComponent).join("/");
   return new V2Refusal(
     "keyNotFound",
@@ -54,12 +54,5 @@ export async function putSize(
       throw new V2Refusal(exists ? "alreadyExists" : "keyNotFound", `${key.key}/_config/size`);
   }
   const { cluster, created } = await discovery.createCustom(key.token, Number(value));
-  return new Response(eventBody("set", sizeNode(key, cluster)), {
-    status: created ? 201 : 200,
-    headers: {
-      "Content-Type": JSON_TYPE,
-      "X-Etcd-Index": String(discovery.index),
-      "Cache-Control": "no-store",
-    },
-  });
+  return v2Response(created ? 201 : 200, eventBody("set", sizeNode(key, cluster)), discovery.index);
 }

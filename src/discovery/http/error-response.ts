@@ -1,7 +1,7 @@
 /** Turns handler errors into responses: etcd's JSON for token paths, and plain text elsewhere. */
 import { codeOf, RefusedError } from "../../lib/errors.ts";
 import { logFailure } from "../log-failure.ts";
-import { PutOffError } from "../refusal.ts";
+import { RetryLaterError } from "../refusal.ts";
 import { clientMessageOf } from "../store.ts";
 import type { HttpContext, HttpServices } from "./context.ts";
 import { errorNameOf, plainError, statusOf, V2Refusal, v2Error } from "./v2-error.ts";
@@ -14,7 +14,7 @@ export function tokenFailure(services: HttpServices, c: HttpContext, error: unkn
 /** Converts any error on a token path to a V2Refusal, and logs it if the service is at fault. */
 export function refusalOf(services: HttpServices, c: HttpContext, error: unknown): V2Refusal {
   if (error instanceof V2Refusal) return error;
-  if (error instanceof PutOffError) {
+  if (error instanceof RetryLaterError) {
     const headers = { "Retry-After": String(error.retryAfterSeconds) };
     return new V2Refusal(errorNameOf(error.code), error.message, headers);
   }

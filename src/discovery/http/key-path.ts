@@ -1,5 +1,5 @@
 /** Parses request paths: `/TOKEN/…` for minted tokens and `/v2/keys/ANY/PATH/…` for custom tokens. Pure. */
-import type { MemberId, Token } from "../cluster.ts";
+import { isMemberId, type MemberId, type Token } from "../cluster.ts";
 import { isMintedToken } from "../domain-name.ts";
 
 /** The longest custom token, including slashes. */
@@ -8,7 +8,6 @@ export const CUSTOM_TOKEN_LENGTH_MAX = 255;
 /** The prefix of etcd's v2 keys API. Keys in responses are relative to it. */
 const KEYS_ROOT = "/v2/keys/";
 
-const MEMBER_ID = /^[0-9a-f]{1,16}$/;
 const CONTROL = /\p{Cc}/u;
 
 export type NodeName =
@@ -94,7 +93,7 @@ function nodeOf(rest: readonly string[]): NodeName {
   if (first === undefined) return { type: "directory" };
   if (first === "_config" && rest.length === 1) return { type: "config" };
   if (first === "_config" && second === "size" && rest.length === 2) return { type: "size" };
-  if (rest.length === 1 && MEMBER_ID.test(first)) return { type: "member", id: first as MemberId };
+  if (rest.length === 1 && isMemberId(first)) return { type: "member", id: first };
   return { type: "none", name: rest.join("/") };
 }
 

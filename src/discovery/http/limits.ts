@@ -8,7 +8,7 @@ import { RateLimiterMemory, type RateLimiterRes } from "rate-limiter-flexible";
 import type { Logger } from "../../lib/logger.ts";
 import { clientKey } from "../../lib/per-client-limit.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
-import type { Crowd, HttpMetrics } from "./metrics.ts";
+import type { HttpMetrics } from "./metrics.ts";
 
 /** The largest request body. A registration has a few hundred bytes, and 100 declared members a few thousand. */
 export const BODY_BYTES_MAX = 65_536;
@@ -20,13 +20,13 @@ export const READS_IN_FLIGHT_MAX = 10_000;
 export const TOO_MANY_WAIT: string =
   "too many requests from your address wait for an answer already (--client-limit)";
 
-export interface ChangeLimiter {
+export interface TokenRateLimiter {
   /** @returns undefined if the client may create a token, otherwise the whole seconds to wait. */
   take(address: string): Promise<number | undefined>;
 }
 
 /** @param perSecond New tokens per client and second. For 0, no limiter is created. */
-export function createChangeLimiter(perSecond: number): ChangeLimiter | undefined {
+export function createTokenRateLimiter(perSecond: number): TokenRateLimiter | undefined {
   if (perSecond === 0) return undefined;
   // Entries expire after one second, which bounds the size of the table.
   const limiter = new RateLimiterMemory({ points: perSecond, duration: 1 });
@@ -40,17 +40,17 @@ export function createChangeLimiter(perSecond: number): ChangeLimiter | undefine
 }
 
 /** Returns a function that logs and counts each time a client exceeds `--client-limit`. */
-export function reportCrowds(
+export function clientLimitReporter(
   logger: Logger,
-  metrics: Pick<HttpMetrics, "crowded">,
+  metrics: HttpMetrics,
   clientLimit: number,
-): (crowd: Crowd, client: string) => void {
+): (resource: "connections" | "polls", client: string) => void {
   const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
-  return (crowd, client) => {
-    metrics.crowded(crowd);
+  return (resource, client) => {
+    metrics.clientLimitRefusals.inc({ of: resource });
     warn("a client has all that it may have open; more is refused", {
       "remote-addr": client,
-      of: crowd,
+      of: resource,
       "client-limit": clientLimit,
     });
   };

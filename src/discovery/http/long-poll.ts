@@ -3,16 +3,15 @@
  * is alive. A poll that times out ends with an empty body, and the client polls again immediately.
  */
 import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
-import { unreachable } from "../../lib/assert.ts";
-import type { WaitOutcome } from "../discovery-port.ts";
+import type { WaitOutcome, WaitRequest } from "../discovery-port.ts";
 import { logFailure } from "../log-failure.ts";
-import { breakOff } from "./connection-loss.ts";
+import { abortResponse } from "./connection-loss.ts";
 import type { HttpContext, HttpServices } from "./context.ts";
-import { connectionOf } from "./context.ts";
+import { bindingsOf } from "./context.ts";
 import type { KeyName } from "./key-path.ts";
 import { TOO_MANY_WAIT } from "./limits.ts";
 import { quote } from "./parameters.ts";
-import { JSON_TYPE, V2Refusal } from "./v2-error.ts";
+import { V2Refusal, v2Response } from "./v2-error.ts";
 import { eventBody, memberNode } from "./v2-node.ts";
 
 /** Delays the end of a poll if the registry is unreadable, so that the client does not retry in a busy loop. */
@@ -29,9 +28,9 @@ export async function answerPoll(
     throw new V2Refusal("invalidField", "the size of a token never changes: there is nothing to wait for");
   }
   const ended = new AbortController();
-  const connection = connectionOf(c);
+  const connection = bindingsOf(c);
   const cutOff = (): void => {
-    if (connection !== undefined) breakOff(connection);
+    if (connection !== undefined) abortResponse(connection);
   };
   const waited = outcomeOf(services, {
     token: key.token,
@@ -42,14 +41,10 @@ export async function answerPoll(
   });
   // A past event gets an ordinary response. Only a poll that has to wait needs a stream.
   const settled = await Promise.race([waited, nextTurn(undefined)]);
-  const headers = {
-    "Content-Type": JSON_TYPE,
-    "X-Etcd-Index": String(settled?.type === "event" ? settled.index : services.discovery.index),
-    "Cache-Control": "no-store",
-  };
+  const index = settled?.type === "event" ? settled.index : services.discovery.index;
   if (settled !== undefined) {
     if (settled.type === "stale") cutOff();
-    return new Response(bodyOf(key, settled), { headers });
+    return v2Response(200, bodyOf(key, settled), index);
   }
 
   const forget = services.polls.add(services.clients.addressOf(c), () => ended.abort());
@@ -75,28 +70,16 @@ export async function answerPoll(
       ended.abort();
     },
   });
-  return new Response(body, { headers });
+  return v2Response(200, body, index);
 }
 
 /** Returns the event as JSON, or an empty body. If the token was deleted, the client's next request gets the 404. */
 function bodyOf(key: KeyName, outcome: WaitOutcome): string {
-  switch (outcome.type) {
-    case "event":
-      return eventBody("create", memberNode(key, outcome.member));
-    case "quiet":
-    case "gone":
-    case "stale":
-      return "";
-    default:
-      return unreachable(outcome);
-  }
+  return outcome.type === "event" ? eventBody("create", memberNode(key, outcome.member)) : "";
 }
 
 /** Waits for an event. A registry failure is treated as a timeout instead of causing a 5xx. */
-async function outcomeOf(
-  { discovery, logger }: HttpServices,
-  request: Parameters<HttpServices["discovery"]["wait"]>[0],
-): Promise<WaitOutcome> {
+async function outcomeOf({ discovery, logger }: HttpServices, request: WaitRequest): Promise<WaitOutcome> {
   try {
     return await discovery.wait(request);
   } catch (error) {

@@ -1,44 +1,42 @@
-/**
- * All who wait for news now: long polls, watches, pages in browsers. A client may have so many of them, and a service that
- * stops ends them as quiet ones end.
- */
+/** Applies `--client-limit` to long polls, watches and live pages, and ends all of them at shutdown. */
 import { PerClientLimit } from "../../lib/per-client-limit.ts";
 
-export interface OpenPolls {
-  readonly size: number;
-  /**
-   * @param client Its address. @param end Ends the poll with an empty answer.
-   * @returns a function to call when it has ended; undefined: the client has as many as it may have.
-   */
-  add(client: string, end: () => void): (() => void) | undefined;
-  /** Ends all that are open, and every later one at once. */
-  endAll(): void;
-}
+export class OpenPolls {
+  readonly #open = new Set<() => void>();
+  readonly #clients: PerClientLimit;
+  readonly #onLimit: (client: string) => void;
+  #isStopping = false;
 
-/** @param clientMax Of one client; 0: as many as it likes. @param onCrowd Told of each client that wants more. */
-export function createOpenPolls(clientMax: number, onCrowd: (client: string) => void): OpenPolls {
-  const open = new Set<() => void>();
-  const clients = new PerClientLimit(clientMax);
-  let ended = false;
-  return {
-    get size() {
-      return open.size;
-    },
-    add(client, end) {
-      const places = clients.of(client);
-      if (!places.take()) {
-        onCrowd(client);
-        return undefined;
-      }
-      if (ended) queueMicrotask(end);
-      open.add(end);
-      return () => {
-        if (open.delete(end)) places.release();
-      };
-    },
-    endAll() {
-      ended = true;
-      for (const end of open) end();
-    },
-  };
+  /** @param clientMax The limit for each client. 0 disables it. */
+  constructor(clientMax: number, onLimit: (client: string) => void) {
+    this.#clients = new PerClientLimit(clientMax);
+    this.#onLimit = onLimit;
+  }
+
+  get size(): number {
+    return this.#open.size;
+  }
+
+  /**
+   * @param end Ends the poll in a way that makes its client retry.
+   * @returns a function to call when the poll has ended, or undefined if the client has reached its limit.
+   */
+  add(client: string, end: () => void): (() => void) | undefined {
+    const slots = this.#clients.of(client);
+    if (!slots.take()) {
+      this.#onLimit(client);
+      return undefined;
+    }
+    if (this.#isStopping) queueMicrotask(end);
+    this.#open.add(end);
+    return () => {
+      if (this.#open.delete(end)) slots.release();
+    };
+  }
+
+  /** Ends all open polls. Polls that are added later end immediately. */
+  endAll(): void {
+    this.#isStopping = true;
+    for (const end of this.#open) end();
+  }
 }

@@ -1,7 +1,10 @@
 /** The small endpoints: health, metrics, version, robots.txt, static files and the plain-text home page. */
 import { VERSION } from "../../lib/version.ts";
-import type { HttpHandler } from "./context.ts";
+import { findAsset } from "../../wire/web/assets.ts";
+import { findDocument } from "../../wire/web/documents.ts";
+import type { HttpContext, HttpHandler } from "./context.ts";
 import type { HealthCheck } from "./health.ts";
+import { pathOf } from "./key-path.ts";
 import type { HttpMetrics } from "./metrics.ts";
 import { plainError } from "./v2-error.ts";
 
@@ -18,14 +21,14 @@ export function health(check: HealthCheck): HttpHandler {
 }
 
 /** Concurrent requests share one rendering, because it takes a millisecond and one packet can hold 1,500 requests. */
-export function metricsPage(metrics: HttpMetrics): HttpHandler {
+export function metricsPage({ registry }: HttpMetrics): HttpHandler {
   let rendering: Promise<string> | undefined;
   return async () => {
-    rendering ??= metrics.text().finally(() => {
+    rendering ??= registry.metrics().finally(() => {
       rendering = undefined;
     });
     return new Response(await rendering, {
-      headers: { "Content-Type": metrics.contentType, "Cache-Control": "no-store" },
+      headers: { "Content-Type": registry.contentType, "Cache-Control": "no-store" },
     });
   };
 }
@@ -51,3 +54,22 @@ GET /metrics        for Prometheus
 `,
     { headers: PLAIN },
   );
+
+export const asset: HttpHandler = (c) => {
+  const found = findAsset(fileNameOf(c));
+  return found === undefined
+    ? plainError(404, "no such file in this version: load the page again")
+    : new Response(found.body, { headers: found.headers });
+};
+
+export const document: HttpHandler = (c) => {
+  const text = findDocument(fileNameOf(c));
+  return text === undefined
+    ? plainError(404, "no such document; /docs/README.md lists them")
+    : new Response(text, { headers: { "Content-Type": "text/plain; charset=utf-8" } });
+};
+
+function fileNameOf(c: HttpContext): string {
+  const path = pathOf(c.req.raw.url);
+  return path.slice(path.lastIndexOf("/") + 1);
+}

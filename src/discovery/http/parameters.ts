@@ -1,8 +1,9 @@
 /** Reads request parameters from the query string and from a URL-encoded body of limited size. */
 
 import { parseGoBool } from "../../lib/go-bool.ts";
-import { endAfterAnswer } from "./connection-loss.ts";
-import { connectionOf, type HttpContext } from "./context.ts";
+import { truncate } from "../../lib/truncate.ts";
+import { closeAfterResponse } from "./connection-loss.ts";
+import { bindingsOf, type HttpContext } from "./context.ts";
 import { BODY_BYTES_MAX } from "./limits.ts";
 import { V2Refusal } from "./v2-error.ts";
 
@@ -71,7 +72,7 @@ async function bodyText(c: HttpContext): Promise<string> {
 }
 
 function tooLarge(c: HttpContext): V2Refusal {
-  endAfterAnswer(connectionOf(c));
+  closeAfterResponse(bindingsOf(c));
   return new V2Refusal("bodyTooLarge", `the body is longer than ${BODY_BYTES_MAX} bytes`);
 }
 
@@ -79,7 +80,7 @@ const QUOTED_LENGTH_MAX = 80;
 
 /** Quotes and shortens client input for an error message. */
 export function quote(text: string): string {
-  return JSON.stringify(text.length > QUOTED_LENGTH_MAX ? `${text.slice(0, QUOTED_LENGTH_MAX)}…` : text);
+  return JSON.stringify(truncate(text, QUOTED_LENGTH_MAX));
 }
 
 /** Reads a parameter like Go's `strconv.ParseBool`, with false as the default. @throws V2Refusal invalidField. */

@@ -4,7 +4,7 @@
  */
 import type { ClientAddresses } from "./client-address.ts";
 import type { HttpContext } from "./context.ts";
-import { connectionOf } from "./context.ts";
+import { bindingsOf } from "./context.ts";
 
 /** A host name or a bracketed IPv6 address, with an optional port. */
 const HOST = /^(?:[a-z0-9_](?:[a-z0-9._-]{0,253}[a-z0-9_.])?|\[[0-9a-f:.]{2,45}\])(?::\d{1,5})?$/;
@@ -12,63 +12,48 @@ const HOST = /^(?:[a-z0-9_](?:[a-z0-9._-]{0,253}[a-z0-9_.])?|\[[0-9a-f:.]{2,45}\
 /** A longer discovery URL is not recognised. It would be stored with each member and repeated all over the page. */
 const DISCOVERY_URL_LENGTH_MAX = 512;
 
-export interface PublicUrls {
-  /** The value of `--public-url`. */
+export class PublicUrls {
+  /** The canonical value of `--public-url`. Without it, the request's Host or X-Forwarded-Host header is used. */
   readonly publicUrl: string | undefined;
-  /** `http://host:port` for this request, in its one canonical spelling, without a final slash. */
-  baseOf(c: HttpContext): string;
-  /**
-   * Every discovery URL a member may have been started with, when it asks for `path`: to be tried against its id.
-   * @param path Of the token, as it was requested. @param query What a URL with a query of its own adds to requests.
-   */
-  candidates(c: HttpContext, path: string, query: string): readonly string[];
-}
+  readonly #clients: ClientAddresses;
+  readonly #fallback: string;
+  /** A cache of one entry, since nearly all requests have the same Host header. */
+  #last = { origin: "", base: "" };
 
-/**
- * @param publicUrl `--public-url`, canonical; undefined: take the Host header (or a trusted proxy's forwarded one).
- * @param fallback Where there is no usable Host header: the listen address as a URL.
- */
-export function createPublicUrls(
-  publicUrl: string | undefined,
-  clients: ClientAddresses,
-  fallback: string,
-): PublicUrls {
-  // Requests of one client, and mostly of all, carry the same Host: remember the last one's URL.
-  let lastKey = "";
-  let lastBase = fallback;
+  /** @param fallback The base URL for requests without a valid Host header. */
+  constructor(publicUrl: string | undefined, clients: ClientAddresses, fallback: string) {
+    this.publicUrl = publicUrl;
+    this.#clients = clients;
+    this.#fallback = fallback;
+  }
 
-  const fromHost = (scheme: string, host: string): string => {
-    const key = `${scheme}://${host}`;
-    if (key !== lastKey) {
-      lastBase = canonicalBase(key) ?? fallback;
-      lastKey = key;
-    }
-    return lastBase;
-  };
+  /** Returns the canonical base URL for a request, without a trailing slash. */
+  baseOf(c: HttpContext): string {
+    if (this.publicUrl !== undefined) return this.publicUrl;
+    const [scheme, host] = this.#schemeAndHost(c);
+    const origin = `${scheme}://${host}`;
+    if (origin !== this.#last.origin) this.#last = { origin, base: canonicalBase(origin) ?? this.#fallback };
+    return this.#last.base;
+  }
 
-  const schemeAndHost = (c: HttpContext): [scheme: string, host: string] => {
+  /** Lists the discovery URLs that a member may have been started with, given the token's path and query. */
+  candidates(c: HttpContext, path: string, query: string): readonly string[] {
+    const [, host] = this.#schemeAndHost(c);
+    const bases = [`http://${host}`, `https://${host}`];
+    if (this.publicUrl !== undefined) bases.push(this.publicUrl);
+    return bases
+      .flatMap((base) => [`${base}${path}${query}`, `${base}${path}/${query}`])
+      .filter((url) => url.length <= DISCOVERY_URL_LENGTH_MAX);
+  }
+
+  #schemeAndHost(c: HttpContext): [scheme: string, host: string] {
     const url = c.req.raw.url;
     const scheme = url.startsWith("https:") ? "https" : "http";
-    const forwarded = clients.forwarded(c);
+    const forwarded = this.#clients.forwarded(c);
     const proto = forwarded?.proto === "https" || forwarded?.proto === "http" ? forwarded.proto : scheme;
-    const given = connectionOf(c)?.incoming.headers.host;
+    const given = bindingsOf(c)?.incoming.headers.host;
     return [proto, forwarded?.host ?? given ?? url.slice(scheme.length + 3, url.indexOf("/", 8))];
-  };
-
-  return {
-    publicUrl,
-    baseOf(c) {
-      return publicUrl ?? fromHost(...schemeAndHost(c));
-    },
-    candidates(c, path, query) {
-      const [, host] = schemeAndHost(c);
-      const bases = [`http://${host}`, `https://${host}`, ...(publicUrl === undefined ? [] : [publicUrl])];
-      const paths = [path, `${path}/`];
-      return bases
-        .flatMap((base) => paths.map((each) => base + each + query))
-        .filter((url) => url.length <= DISCOVERY_URL_LENGTH_MAX);
-    },
-  };
+  }
 }
 
 /** Returns the origin in lower case, without a default port or a trailing slash or dot. Undefined if it is invalid. */

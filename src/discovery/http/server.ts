@@ -18,11 +18,11 @@ import { Http2Splitter } from "../../wire/net/http2-split.ts";
 import { Listener, type ListenerLimits } from "../../wire/net/listener.ts";
 import { type Refusal, type RefusalReason, statusOf } from "../../wire/net/refusal.ts";
 import type { ServerTls } from "../../wire/pki/tls.ts";
-import type { V3Face } from "../v3/service.ts";
+import type { HttpAddress } from "../serve-flags.ts";
+import type { V3Service } from "../v3/service.ts";
 import type { App } from "./app.ts";
 import type { ClientAddresses } from "./client-address.ts";
-import type { Connection } from "./context.ts";
-import { hostRefusal } from "./host-header.ts";
+import type { NodeBindings } from "./context.ts";
 import type { OpenPolls } from "./open-polls.ts";
 import { JSON_TYPE, type V2ErrorName, v2Error, v2ErrorBody } from "./v2-error.ts";
 
@@ -47,28 +47,20 @@ const CALLS_MAX = 100;
 /** Allows the pings that etcd's discovery client sends every 10 s, and detects clients that have vanished. */
 const GRPC_KEEPALIVE = { minTimeMs: 5_000, intervalMs: 60_000, timeoutMs: 20_000 };
 
-export interface ListenAddress {
-  readonly scheme: "http" | "https";
-  /** A host name or an IP address without brackets. */
-  readonly host: string;
-  /** 0 picks a free port. */
-  readonly port: number;
-}
-
 export interface HttpServerOptions {
   readonly app: Pick<App, "fetch">;
-  readonly listen: readonly ListenAddress[];
+  readonly listen: readonly HttpAddress[];
   /** Needed when an address is https. */
   readonly tls: ServerTls | undefined;
   readonly polls: OpenPolls;
   readonly budget?: SlowClientBudget;
-  readonly clients: Pick<ClientAddresses, "neighbourOf">;
+  readonly clients: Pick<ClientAddresses, "directClientOf">;
   /** The most connections, and the most HTTP/2 requests, that one client may have open. 0 disables the limit. */
   readonly clientLimit: number;
   /** Called for each connection that exceeds `clientLimit`. */
-  readonly onCrowd: (client: string) => void;
+  readonly onClientLimit: (client: string) => void;
   /** The gRPC service, if any. */
-  readonly v3: V3Face | undefined;
+  readonly v3: V3Service | undefined;
   readonly waitTimeoutMs: number;
   readonly timeouts?: RequestTimeouts;
   /** Returns the registry index for error responses that are sent before routing. */
@@ -76,22 +68,144 @@ export interface HttpServerOptions {
   readonly logger: Logger;
 }
 
-export interface HttpServer {
+export class HttpServer {
+  readonly #options: HttpServerOptions;
+  readonly #onRequest: RequestListener;
+  readonly #http2: Http2Server;
+  readonly #grpc: GrpcServer;
+  readonly #split: Http2Splitter;
+  readonly #connections: PerClientLimit;
+  readonly #listeners: Listener[] = [];
+  #grpcClosed: Promise<void> | undefined;
+
+  /** @throws EnvironmentError if any address cannot be bound, after closing the others. */
+  static async start(options: HttpServerOptions): Promise<HttpServer> {
+    const server = new HttpServer(options);
+    try {
+      await server.#listen();
+      return server;
+    } catch (error) {
+      await Promise.all(server.#listeners.map((listener) => listener.close(0)));
+      throw error;
+    }
+  }
+
+  constructor(options: HttpServerOptions) {
+    const { timeouts = TIMEOUTS, waitTimeoutMs, logger } = options;
+    const respond = requestHandler(options);
+    const requests = new PerClientLimit(options.clientLimit);
+    const slotsOf = (socket: Socket): ClientSlots | undefined => {
+      const client = options.clients.directClientOf(socket);
+      return client === undefined ? undefined : requests.of(client);
+    };
+    this.#options = options;
+    this.#onRequest = (incoming, outgoing) => void respond(incoming, outgoing);
+    this.#connections = new PerClientLimit(options.clientLimit);
+    this.#http2 = new Http2Server({
+      onRequest: respond,
+      onFlood: (socket) => this.#grpc.serve(socket),
+      // This matches HTTP/1.1, which has one active request per connection.
+      requestsMax: CONNECTIONS_MAX,
+      slotsOf,
+      headerBytesMax: HEADER_BYTES_MAX,
+      headerCountMax: HEADER_COUNT_MAX,
+      headersMs: timeouts.headersMs,
+      requestMs: timeouts.requestMs,
+      keepAliveMs: KEEP_ALIVE_MS,
+      stalledMs: waitTimeoutMs + STALLED_MS,
+      logger,
+    });
+    this.#grpc = new GrpcServer({
+      methods: options.v3?.methods ?? new Map(),
+      limits: { receiveBytesMax: MESSAGE_BYTES_MAX, concurrentStreamsMax: CALLS_MAX, rejectsGzip: true },
+      keepalive: GRPC_KEEPALIVE,
+      slotsOf,
+      fallback: this.#onRequest,
+      logger,
+    });
+
+    this.#split = new Http2Splitter({
+      grpc: (socket) => this.#grpc.serve(socket),
+      http: (socket) => this.#http2.serve(socket),
+      headersMs: timeouts.headersMs,
+    });
+  }
+
   /** The bound addresses as URLs, such as `http://127.0.0.1:8087`. */
-  readonly addresses: readonly string[];
+  get addresses(): readonly string[] {
+    return this.#listeners.flatMap(({ urls }) => urls);
+  }
+
   /** Stops listening, ends the polls and finishes pending requests. Connections are cut after `deadlineMs`. */
-  close(deadlineMs: number): Promise<void>;
+  async close(deadlineMs: number): Promise<void> {
+    const closed = this.#listeners.map((listener) => listener.close(deadlineMs));
+    this.#options.polls.endAll();
+    this.#split.close();
+    this.#http2.close();
+    this.#grpcClosed ??= this.#grpc.close(deadlineMs);
+    await Promise.all([...closed, this.#grpcClosed]);
+  }
+
+  async #listen(): Promise<void> {
+    const options = this.#options;
+    const { timeouts = TIMEOUTS, waitTimeoutMs, logger } = options;
+    const limits: ListenerLimits = {
+      headerBytesMax: HEADER_BYTES_MAX,
+      headerCountMax: HEADER_COUNT_MAX,
+      connectionsMax: Math.min(CONNECTIONS_MAX, connectionLimit()),
+      ...timeouts,
+      keepAliveMs: KEEP_ALIVE_MS,
+      stalledMs: waitTimeoutMs + STALLED_MS,
+      readMs: 0,
+      writeMs: 0,
+    };
+    warnOfLowConnectionLimit(logger);
+    for (const { scheme, host, port } of options.listen) {
+      const secure = scheme === "https";
+      if (secure && options.tls === undefined) throw new Error("an https address without certificate files");
+      const listener = await Listener.open({
+        address: { host, port },
+        namedBy: `--listen-http ${scheme}://${joinHostPort(host, port)}`,
+        plain: !secure,
+        tls: secure ? options.tls : undefined,
+        limits,
+        budget: options.budget,
+        admits: (socket) => this.#admit(socket),
+        onRequest: this.#onRequest,
+        onHttp2: (socket) => this.#split.serve(socket),
+        hostOptional: true,
+        hasSmallBodies: true,
+        refusal: (reason) => refusalInJson(reason, options.index()),
+        onRejected: (fields) => logger.debug("TLS handshake failed", fields),
+        logger,
+      });
+      this.#listeners.push(listener);
+    }
+  }
+
+  #admit(socket: Socket): boolean {
+    const client = this.#options.clients.directClientOf(socket);
+    if (client === undefined) return true;
+    const slots = this.#connections.of(client);
+    if (!slots.take()) {
+      this.#options.onClientLimit(client);
+      return false;
+    }
+    socket.once("close", () => slots.release());
+    return true;
+  }
 }
 
-/** @throws EnvironmentError if any address cannot be bound, after closing the others. */
-export async function startHttp(options: HttpServerOptions): Promise<HttpServer> {
-  const { timeouts = TIMEOUTS, waitTimeoutMs, logger } = options;
+/** Returns a handler that validates and normalises the Host header before it calls the app. */
+function requestHandler(
+  options: HttpServerOptions,
+): (incoming: NodeBindings["incoming"], outgoing: NodeBindings["outgoing"]) => Promise<void> {
   const listener = getRequestListener(options.app.fetch, {
     // This handles an invalid request target or Host header, before routing.
     errorHandler: () =>
       v2Error("invalidField", "the request's target and its host make no valid URL", options.index()),
   });
-  const respond = (incoming: Connection["incoming"], outgoing: Connection["outgoing"]): Promise<void> => {
+  return (incoming, outgoing) => {
     if (!(outgoing instanceof Http2ServerResponse)) {
       const refusal = hostRefusal(incoming.rawHeaders, incoming.httpVersion);
       if (refusal !== undefined) {
@@ -117,105 +231,19 @@ export async function startHttp(options: HttpServerOptions): Promise<HttpServer>
     if (incoming.url === "*" && incoming.method === "OPTIONS") incoming.url = "/";
     return listener(incoming, outgoing);
   };
-  const onRequest: RequestListener = (incoming, outgoing) => void respond(incoming, outgoing);
+}
 
-  const connections = new PerClientLimit(options.clientLimit);
-  const requests = new PerClientLimit(options.clientLimit);
-  const slotsOf = (socket: Socket): ClientSlots | undefined => {
-    const client = options.clients.neighbourOf(socket);
-    return client === undefined ? undefined : requests.of(client);
-  };
-  const admits = (socket: Socket): boolean => {
-    const client = options.clients.neighbourOf(socket);
-    if (client === undefined) return true;
-    const places = connections.of(client);
-    if (places.take()) {
-      socket.once("close", () => places.release());
-      return true;
-    }
-    options.onCrowd(client);
-    return false;
-  };
-
-  const http2 = new Http2Server({
-    onRequest: respond,
-    onFlood: (socket) => grpc.serve(socket),
-    // This matches HTTP/1.1, which has one active request per connection.
-    requestsMax: CONNECTIONS_MAX,
-    slotsOf,
-    headerBytesMax: HEADER_BYTES_MAX,
-    headerCountMax: HEADER_COUNT_MAX,
-    headersMs: timeouts.headersMs,
-    requestMs: timeouts.requestMs,
-    keepAliveMs: KEEP_ALIVE_MS,
-    stalledMs: waitTimeoutMs + STALLED_MS,
-    logger,
-  });
-  const grpc = new GrpcServer({
-    methods: options.v3?.methods ?? new Map(),
-    limits: { receiveBytesMax: MESSAGE_BYTES_MAX, concurrentStreamsMax: CALLS_MAX, rejectsGzip: true },
-    keepalive: GRPC_KEEPALIVE,
-    slotsOf,
-    fallback: onRequest,
-    logger,
-  });
-  let drained: Promise<void> | undefined;
-  const split = new Http2Splitter({
-    grpc: (socket) => grpc.serve(socket),
-    http: (socket) => http2.serve(socket),
-    headersMs: timeouts.headersMs,
-  });
-  const limits: ListenerLimits = {
-    headerBytesMax: HEADER_BYTES_MAX,
-    headerCountMax: HEADER_COUNT_MAX,
-    connectionsMax: Math.min(CONNECTIONS_MAX, connectionLimit()),
-    ...timeouts,
-    keepAliveMs: KEEP_ALIVE_MS,
-    stalledMs: waitTimeoutMs + STALLED_MS,
-    readMs: 0,
-    writeMs: 0,
-  };
-
-  warnOfLowConnectionLimit(logger);
-  const listeners: Listener[] = [];
-  try {
-    for (const { scheme, host, port } of options.listen) {
-      const secure = scheme === "https";
-      if (secure && options.tls === undefined) throw new Error("an https address without certificate files");
-      const listener = await Listener.open({
-        address: { host, port },
-        namedBy: `--listen-http ${scheme}://${joinHostPort(host, port)}`,
-        plain: !secure,
-        tls: secure ? options.tls : undefined,
-        limits,
-        budget: options.budget,
-        admits,
-        onRequest,
-        onHttp2: (socket) => split.serve(socket),
-        hostOptional: true,
-        hasSmallBodies: true,
-        refusal: (reason) => refusalInJson(reason, options.index()),
-        onRejected: (fields) => logger.debug("TLS handshake failed", fields),
-        logger,
-      });
-      listeners.push(listener);
-    }
-  } catch (error) {
-    await Promise.all(listeners.map((listener) => listener.close(0)));
-    throw error;
+/** Returns an error message unless the request has exactly one Host header, as HTTP/1.1 requires (RFC 9112 §3.2). */
+function hostRefusal(rawHeaders: readonly string[], httpVersion: string): string | undefined {
+  let hosts = 0;
+  for (let at = 0; at < rawHeaders.length; at += 2) {
+    const name = rawHeaders[at];
+    if (name?.length === 4 && name.toLowerCase() === "host") hosts++;
   }
-
-  return {
-    addresses: listeners.flatMap(({ urls }) => urls),
-    async close(deadlineMs) {
-      const closed = Promise.all(listeners.map((listener) => listener.close(deadlineMs)));
-      options.polls.endAll();
-      split.close();
-      http2.close();
-      drained ??= grpc.close(deadlineMs);
-      await Promise.all([closed, drained]);
-    },
-  };
+  // A proxy may have routed the request by a different one of them.
+  if (hosts > 1) return `the request has ${hosts} Host headers; send one`;
+  if (hosts === 0 && httpVersion !== "1.0") return "the request has no Host header; HTTP/1.1 wants one";
+  return undefined;
 }
 
 /** Builds etcd's JSON error for a malformed, oversized or slow request. */

@@ -4,6 +4,7 @@ import { type Cluster, initialCluster, isSealed, roleOf, votersOf } from "../clu
 import type { RefusedRegistration } from "../refusal-log.ts";
 import { warningsOf } from "../warnings.ts";
 import type { HttpContext } from "./context.ts";
+import { v2Response } from "./v2-error.ts";
 import { warningHeader } from "./warning-header.ts";
 
 export const STATUS_TYPE = "application/vnd.quorate+json";
@@ -58,15 +59,8 @@ export function answerStatus(
   index: number,
 ): Response {
   const status = statusOf(cluster, refusals);
-  return new Response(`${JSON.stringify(status, undefined, 2)}\n`, {
-    headers: {
-      "Content-Type": STATUS_TYPE,
-      "X-Etcd-Index": String(index),
-      "Cache-Control": "no-store",
-      Vary: "Accept",
-      ...warningHeader(status.warnings),
-    },
-  });
+  const headers = { "Content-Type": STATUS_TYPE, Vary: "Accept", ...warningHeader(status.warnings) };
+  return v2Response(200, `${JSON.stringify(status, undefined, 2)}\n`, index, headers);
 }
 
 function statusOf(cluster: Cluster, refusals: readonly RefusedRegistration[]): Status {

@@ -9,27 +9,19 @@ import type { Cluster } from "../cluster.ts";
 import { refuseGone } from "../cluster-rules.ts";
 import { isLarge, pacer } from "../pacer.ts";
 import { methods } from "./allowed-methods.ts";
-import type { BrowserPages, Sought } from "./browser/pages.ts";
-import { whenLost } from "./connection-loss.ts";
+import type { BrowserPages, KeyLookup } from "./browser/pages.ts";
+import { onResponseLost } from "./connection-loss.ts";
 import type { HttpContext, HttpHandler, HttpServices } from "./context.ts";
-import { connectionOf } from "./context.ts";
-import { customTokensRefusal, putSize, unpreparedRefusal } from "./custom-keys.ts";
+import { bindingsOf } from "./context.ts";
+import { customTokensRefusal, putSize, unknownCustomTokenRefusal } from "./custom-keys.ts";
 import { refusalOf } from "./error-response.ts";
 import { customNameProblem, type KeyName, keyNamesOf, pathOf } from "./key-path.ts";
 import { READS_IN_FLIGHT_MAX } from "./limits.ts";
 import { answerPoll } from "./long-poll.ts";
 import { booleanParameter, formOf, optionalBoolean, queryOf, queryText, quote } from "./parameters.ts";
 import { answerStatus, wantsStatus } from "./status.ts";
-import { JSON_TYPE, V2Refusal, v2Error } from "./v2-error.ts";
-import {
-  configNode,
-  directoryNode,
-  eventBody,
-  memberNode,
-  sizeNode,
-  type V2Action,
-  type V2Node,
-} from "./v2-node.ts";
+import { V2Refusal, v2Error, v2Response } from "./v2-error.ts";
+import { configNode, directoryNode, eventBody, memberNode, sizeNode, type V2Node } from "./v2-node.ts";
 import { warningHeader } from "./warning-header.ts";
 
 /** Parameters of etcd's v2 API that would change what a registration means, and are not part of discovery. */
@@ -52,9 +44,14 @@ export function createTokenRoutes(services: HttpServices, browser: BrowserPages)
   );
   const [set, drop] = [withCustomTokenAdvice(services, put), withCustomTokenAdvice(services, remove)];
   return methods({ GET: get, PUT: set, DELETE: drop }, (c, allow) =>
-    v2Error("methodNotAllowed", `${c.req.method} is not for this path; allowed: ${allow}`, index(services), {
-      Allow: allow,
-    }),
+    v2Error(
+      "methodNotAllowed",
+      `${c.req.method} is not for this path; allowed: ${allow}`,
+      services.discovery.index,
+      {
+        Allow: allow,
+      },
+    ),
   );
 }
 
@@ -71,12 +68,10 @@ function withCustomTokenAdvice(
       const names = namesOf(services, c);
       const key = c.req.method === "PUT" ? names.at(-1) : names[0];
       if (key?.kind !== "custom") throw error;
-      throw unpreparedRefusal(key, services.urls.baseOf(c));
+      throw unknownCustomTokenRefusal(key, services.urls.baseOf(c));
     }
   };
 }
-
-const index = (services: HttpServices): number => services.discovery.index;
 
 // ---- GET
 
@@ -114,7 +109,8 @@ async function read(services: HttpServices, c: HttpContext): Promise<Response> {
     return answerStatus(cluster, services.discovery.refusalsOf(cluster), located.index);
   // Report the index of the read, not the current one. etcd polls from the next index and must not miss an event.
   const node = nodeOf(key, cluster, booleanParameter(parameters, "sorted"));
-  return answer(200, "get", node, located.index, key.node.type === "directory" ? { Vary: "Accept" } : {});
+  const headers = key.node.type === "directory" ? { Vary: "Accept" } : undefined;
+  return v2Response(200, eventBody("get", node), located.index, headers);
 }
 
 function nodeOf(key: KeyName, cluster: Cluster, sorted: boolean): V2Node {
@@ -133,8 +129,8 @@ function boundedReads(services: HttpServices, handler: (c: HttpContext) => Promi
   return async (c) => {
     if (c.req.raw.url.includes("wait=")) return handler(c);
     if (inFlight >= READS_IN_FLIGHT_MAX) {
-      services.metrics.shed();
-      return v2Error("unavailable", "too many requests at once; try again", index(services), {
+      services.metrics.shedReads.inc();
+      return v2Error("unavailable", "too many requests at once; try again", services.discovery.index, {
         "Retry-After": "1",
       });
     }
@@ -210,15 +206,15 @@ async function register(
   metrics.registered(registration.role, registration.created);
   // The commit blocked the event loop. Wait one turn to notice a client that disconnected meanwhile.
   await nextTurn();
-  const connection = connectionOf(c);
+  const connection = bindingsOf(c);
   if (connection !== undefined) {
-    whenLost(connection, () => {
-      metrics.answerLost();
-      discovery.answerLost(key.token, id, registration.member.createdIndex);
+    onResponseLost(connection, () => {
+      metrics.lostResponses.inc();
+      discovery.responseLost(key.token, id, registration.member.createdIndex);
     });
   }
   const node = memberNode(key, registration.member);
-  return answer(201, "create", node, registration.index, warningHeader(registration.warnings));
+  return v2Response(201, eventBody("create", node), registration.index, warningHeader(registration.warnings));
 }
 
 /** Recovers the query of the member's discovery URL, which etcd repeats next to its own parameters. */
@@ -237,21 +233,21 @@ async function remove(services: HttpServices, c: HttpContext): Promise<Response>
   if (node.type === "directory") {
     const retired = await services.discovery.retire(key.token);
     // etcd omits the children of a deleted directory.
-    const before = directoryNode(key, { ...retired.cluster, members: [] }, false);
-    return answer(200, "delete", deleted(before, retired.index), retired.index, {}, before);
+    return deleted(directoryNode(key, { ...retired.cluster, members: [] }, false), retired.index);
   }
   if (node.type === "member") {
     const removed = await services.discovery.remove(key.token, node.id);
-    const before = memberNode(key, removed.member);
-    return answer(200, "delete", deleted(before, removed.index), removed.index, {}, before);
+    return deleted(memberNode(key, removed.member), removed.index);
   }
+  // This throws "Key not found" unless the key is `_config` or its size.
   nodeOf(key, cluster, false);
   throw new V2Refusal("readOnly", "the size of a token cannot be changed; get a new token instead");
 }
 
-function deleted(before: V2Node, atIndex: number): V2Node {
+function deleted(before: V2Node, atIndex: number): Response {
   const { key, dir, createdIndex } = before;
-  return { key, ...(dir === true ? { dir } : {}), modifiedIndex: atIndex, createdIndex };
+  const node = { key, ...(dir === true ? { dir } : {}), modifiedIndex: atIndex, createdIndex };
+  return v2Response(200, eventBody("delete", node, before), atIndex);
 }
 
 // ---- looking up tokens
@@ -267,8 +263,8 @@ function namesOf(services: HttpServices, c: HttpContext): readonly KeyName[] {
 }
 
 /** Tries each interpretation of the path. Prefers a live token, then a tombstone. */
-async function lookUp(services: HttpServices, c: HttpContext): Promise<Sought> {
-  let missed: Sought = { key: undefined, found: { type: "unknown", index: index(services) } };
+async function lookUp(services: HttpServices, c: HttpContext): Promise<KeyLookup> {
+  let missed: KeyLookup = { key: undefined, found: { type: "unknown", index: services.discovery.index } };
   for (const key of namesOf(services, c)) {
     const found = await services.discovery.find(key.token);
     if (found.type === "live") return { key, found };
@@ -288,30 +284,6 @@ async function locate(services: HttpServices, c: HttpContext): Promise<Located> 
 /** Returns the full key, which etcd reports as the cause of "Key not found". */
 function fullKey(key: KeyName): string {
   const { node } = key;
-  return node.type === "member"
-    ? `${key.key}/${node.id}`
-    : node.type === "none"
-      ? `${key.key}/${node.name.slice(0, 80)}`
-      : key.key;
-}
-
-// ---- responding
-
-function answer(
-  status: 200 | 201,
-  action: V2Action,
-  node: V2Node,
-  atIndex: number,
-  headers: Readonly<Record<string, string>> = {},
-  prevNode?: V2Node,
-): Response {
-  return new Response(eventBody(action, node, prevNode), {
-    status,
-    headers: {
-      "Content-Type": JSON_TYPE,
-      "X-Etcd-Index": String(atIndex),
-      "Cache-Control": "no-store",
-      ...headers,
-    },
-  });
+  if (node.type === "member") return `${key.key}/${node.id}`;
+  return node.type === "none" ? `${key.key}/${node.name.slice(0, 80)}` : key.key;
 }

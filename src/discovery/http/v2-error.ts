@@ -84,8 +84,18 @@ export function v2Error(
   index: number,
   extra: Readonly<Record<string, string>> = {},
 ): Response {
-  return new Response(v2ErrorBody(name, cause, index), {
-    status: statusOf(name),
+  return v2Response(statusOf(name), v2ErrorBody(name, cause, index), index, extra);
+}
+
+/** Builds a response with the headers of etcd's v2 API. */
+export function v2Response(
+  status: number,
+  body: string | ReadableStream<Uint8Array>,
+  index: number,
+  extra?: Readonly<Record<string, string>>,
+): Response {
+  return new Response(body, {
+    status,
     headers: {
       "Content-Type": JSON_TYPE,
       "X-Etcd-Index": String(index),

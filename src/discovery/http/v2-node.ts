@@ -25,14 +25,7 @@ export function memberNode(key: KeyName, member: Member): V2Node {
 export function directoryNode(key: KeyName, cluster: Cluster, sorted: boolean): V2Node {
   const nodes = cluster.members.map((member) => memberNode(key, member));
   if (sorted) nodes.sort((a, b) => (a.key < b.key ? -1 : 1));
-  const index = cluster.createdIndex;
-  return {
-    key: key.key,
-    dir: true,
-    ...(nodes.length > 0 ? { nodes } : {}),
-    modifiedIndex: index,
-    createdIndex: index,
-  };
+  return directory(key.key, nodes, cluster.createdIndex);
 }
 
 export function sizeNode(key: KeyName, cluster: Cluster): V2Node {
@@ -40,21 +33,24 @@ export function sizeNode(key: KeyName, cluster: Cluster): V2Node {
 }
 
 export function configNode(key: KeyName, cluster: Cluster): V2Node {
-  const index = cluster.createdIndex;
-  return {
-    key: `${key.key}/_config`,
-    dir: true,
-    nodes: [sizeNode(key, cluster)],
-    modifiedIndex: index,
-    createdIndex: index,
-  };
+  return directory(`${key.key}/_config`, [sizeNode(key, cluster)], cluster.createdIndex);
 }
 
 /** Encodes an event. Only deletions have a `prevNode`. */
 export function eventBody(action: V2Action, node: V2Node, prevNode?: V2Node): string {
-  return JSON.stringify({ action, node, ...(prevNode === undefined ? {} : { prevNode }) });
+  return JSON.stringify({ action, node, prevNode });
 }
 
 function leaf(key: string, value: string, index: number): V2Node {
   return { key, value, modifiedIndex: index, createdIndex: index };
+}
+
+function directory(key: string, nodes: readonly V2Node[], index: number): V2Node {
+  return {
+    key,
+    dir: true,
+    ...(nodes.length > 0 ? { nodes } : {}),
+    modifiedIndex: index,
+    createdIndex: index,
+  };
 }

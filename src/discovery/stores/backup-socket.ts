@@ -10,13 +10,13 @@ import { createServer, type Server, type Socket } from "node:net";
 import { dirname, join } from "node:path";
 import { messageOf } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
-import type { SqliteRegistry } from "./sqlite.ts";
+import type { SqliteStore } from "./sqlite.ts";
 
 /** A slower backup is aborted, because the WAL grows while checkpoints are suspended. */
 const HELD_MS_MAX = 600_000;
 const OWNER_ONLY = 0o600;
 
-export interface BackupDoor {
+export interface BackupSocket {
   /** Aborts any running backup. */
   close(): Promise<void>;
 }
@@ -27,11 +27,11 @@ export function backupSocketOf(registry: string): string {
 }
 
 /** If the socket cannot be created, this logs a warning and the service runs without online backups. */
-export async function openBackupDoor(
-  store: Pick<SqliteRegistry, "holdFile">,
+export async function openBackupSocket(
+  store: Pick<SqliteStore, "holdFile">,
   registry: string,
   logger: Logger,
-): Promise<BackupDoor> {
+): Promise<BackupSocket> {
   const path = backupSocketOf(registry);
   let current: Socket | undefined;
   const server = createServer((socket) => {

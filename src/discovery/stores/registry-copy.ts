@@ -10,7 +10,7 @@ import { syncDirectory } from "../../lib/sync-directory.ts";
 import { backupSocketOf } from "./backup-socket.ts";
 import { refuseForeign } from "./migrations.ts";
 import { toEnvironmentError } from "./sqlite-errors.ts";
-import { checkSound } from "./sqlite-file.ts";
+import { checkIntegrity } from "./sqlite-file.ts";
 
 /**
  * Added to the index of a backup, because the service keeps assigning indexes afterwards. DNS secondaries would ignore
@@ -120,7 +120,7 @@ function finish(part: string): RegistryCopy {
     try {
       refuseForeign(db, part);
       db.pragma("journal_mode = DELETE");
-      checkSound(db, part, Number.POSITIVE_INFINITY);
+      checkIntegrity(db, part, Number.POSITIVE_INFINITY);
       db.prepare("UPDATE registry SET last_index = last_index + ?").run(INDEX_JUMP);
       return db
         .prepare<[], RegistryCopy>(

@@ -15,6 +15,7 @@ import Database from "better-sqlite3";
 import { EnvironmentError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { makeDirectory } from "../../lib/make-directory.ts";
+import { syncPath } from "../../lib/sync-directory.ts";
 import { migrate, refuseForeign } from "./migrations.ts";
 
 /** How long to wait for a previous process to release the lock. */
@@ -49,7 +50,7 @@ export function openRegistryFile(path: string, logger: Logger): Database.Databas
     refuseForeign(db, path);
     configure(db);
     migrate(db, path);
-    checkSound(db, path);
+    checkIntegrity(db, path);
     restrictToOwner(path, logger);
     return db;
   } catch (error) {
@@ -63,11 +64,8 @@ function prepareFile(path: string): void {
   makeDirectory(folder, FOLDER_MODE);
   const isNew = !existsSync(path);
   closeSync(openSync(path, "a+", FILE_MODE));
-  if (!isNew) return;
   // The name of a new file is durable only after its folder is synced.
-  const handle = openSync(folder, "r");
-  fsyncSync(handle);
-  closeSync(handle);
+  if (isNew) syncPath(folder);
 }
 
 function restrictToOwner(path: string, logger: Logger): void {
@@ -86,13 +84,13 @@ function configure(db: Database.Database): void {
   db.pragma("foreign_keys = ON");
   // Statement journals in a file would need a temporary folder, which a container may not have, and a free descriptor.
   db.pragma("temp_store = MEMORY");
-  keepLog(db, false);
+  suspendCheckpoints(db, false);
   db.pragma(`journal_size_limit = ${WAL_BYTES_KEPT}`);
   db.pragma(`cache_size = -${PAGE_CACHE_KIB}`);
 }
 
 /** While checkpoints are suspended, the WAL grows and the main file does not change. */
-export function keepLog(db: Database.Database, isSuspended: boolean): void {
+export function suspendCheckpoints(db: Database.Database, isSuspended: boolean): void {
   db.pragma(`wal_autocheckpoint = ${isSuspended ? 0 : WAL_PAGES}`);
 }
 
@@ -101,7 +99,7 @@ export function keepLog(db: Database.Database, isSuspended: boolean): void {
  * (measured: 0.27 ms instead of 0.13 ms). Appending zeros is safe: SQLite's recovery stops at them, and we hold the
  * lock.
  */
-export function reserveLog(path: string): void {
+export function preallocateWal(path: string): void {
   const log = openSync(path, "r+");
   const { size } = fstatSync(log);
   try {
@@ -120,7 +118,11 @@ export function reserveLog(path: string): void {
  * @param bytesMax A larger file skips SQLite's `quick_check`.
  * @throws EnvironmentError registry_corrupt.
  */
-export function checkSound(db: Database.Database, path: string, bytesMax: number = CHECKED_BYTES_MAX): void {
+export function checkIntegrity(
+  db: Database.Database,
+  path: string,
+  bytesMax: number = CHECKED_BYTES_MAX,
+): void {
   const damaged = (what: string): never => {
     throw new EnvironmentError(
       "registry_corrupt",

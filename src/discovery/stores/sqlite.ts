@@ -11,7 +11,7 @@ import type { Cluster, Member, Token } from "../cluster.ts";
 import { type Change, RejectedChangeError, type Store, type StoreStats, type Tombstone } from "../store.ts";
 import { FileGuard } from "./file-guard.ts";
 import { toEnvironmentError } from "./sqlite-errors.ts";
-import { keepLog, openRegistryFile, reserveLog } from "./sqlite-file.ts";
+import { openRegistryFile, preallocateWal, suspendCheckpoints } from "./sqlite-file.ts";
 import {
   type ClusterRow,
   reverseLabels,
@@ -28,26 +28,18 @@ const PROBE_BYTES = 64 * 1024;
 /** A page of clusters ends once it has this many members. */
 const PAGE_MEMBERS = 2000;
 
-export interface SqliteRegistry extends Store {
-  /**
-   * Runs a checkpoint, then leaves the main file unchanged until the returned function is called, so that another
-   * process can copy it. New writes stay in the WAL. Calls must not overlap.
-   */
-  holdFile(): () => void;
-}
-
 /**
  * Opens or creates the registry file and migrates it to the newest schema.
  * @throws EnvironmentError registry_in_use, registry_newer, registry_foreign, registry_not_a_database,
  *   registry_corrupt, registry_read_only, registry_unwritable, disk_full, disk_error.
  */
-export function openSqliteStore(path: string, logger: Logger = silentLogger): Promise<SqliteRegistry> {
-  return settle<SqliteRegistry>(path, () => {
+export function openSqliteStore(path: string, logger: Logger = silentLogger): Promise<SqliteStore> {
+  return settle<SqliteStore>(path, () => {
     const db = openRegistryFile(path, logger);
     try {
       const store = new SqliteStore(db, path);
       store.probe();
-      reserveLog(`${path}-wal`);
+      preallocateWal(`${path}-wal`);
       return store;
     } catch (error) {
       db.close();
@@ -65,7 +57,7 @@ function settle<T>(path: string, work: () => T): Promise<T> {
   }
 }
 
-class SqliteStore implements SqliteRegistry {
+export class SqliteStore implements Store {
   readonly #db: Database.Database;
   readonly #path: string;
   readonly #sql: Statements;
@@ -162,16 +154,14 @@ class SqliteStore implements SqliteRegistry {
 
   forget(now: number, limit: number): Promise<number> {
     return settle(this.#path, () => {
-      let forgotten = 0;
+      const rows = this.#sql.expiredTombstones.all(now, limit);
       this.#transact(() => {
-        const rows = this.#sql.expiredTombstones.all(now, limit);
         for (const { token, created_index } of rows) {
           this.#sql.deleteCluster.run(created_index);
           this.#tokens.drop(token, created_index);
         }
-        forgotten = rows.length;
       });
-      return forgotten;
+      return rows.length;
     });
   }
 
@@ -198,6 +188,10 @@ class SqliteStore implements SqliteRegistry {
     }));
   }
 
+  /**
+   * Runs a checkpoint, then leaves the main file unchanged until the returned function is called, so that another
+   * process can copy it. New writes stay in the WAL. Calls must not overlap.
+   */
   holdFile(): () => void {
     const [moved] = this.#files.write(() => this.#db.pragma("wal_checkpoint(FULL)")) as {
       busy: number;
@@ -208,8 +202,8 @@ class SqliteStore implements SqliteRegistry {
       moved?.busy === 0 && moved.log === moved.checkpointed,
       () => `the log was not moved into the file: ${JSON.stringify(moved)}; does another connection read it?`,
     );
-    keepLog(this.#db, true);
-    return () => keepLog(this.#db, false);
+    suspendCheckpoints(this.#db, true);
+    return () => suspendCheckpoints(this.#db, false);
   }
 
   close(): Promise<void> {

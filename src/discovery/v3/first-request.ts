@@ -8,7 +8,7 @@
 /** Beyond this number, the oldest client is forgotten and gets the explanation again. */
 const CLIENTS_MAX = 1000;
 
-export class FirstAsk {
+export class FirstRequests {
   readonly #seen = new Set<string>();
 
   /** @param client The remote address of the connection, which a member reuses for its retry. */

@@ -3,17 +3,19 @@
  * keys exist, and no range may span tokens. Keys are latin1 strings, which sort like their bytes. Pure.
  * Source: etcd `server/etcdserver/api/v3discovery/discovery.go@release-3.6`.
  */
+
 import { bytesOfLatin1, latin1Of } from "../../lib/latin1.ts";
 import { utf8Decode, utf8Encode } from "../../lib/utf8.ts";
+import type { KeyValue } from "../../wire/proto/gen/kv.ts";
+import type { ResponseHeader } from "../../wire/proto/gen/rpc.ts";
 import { type KeyRange, keyRangeOf } from "../../wire/proto/key-range.ts";
-import type { Cluster, MemberId, Token } from "../cluster.ts";
+import { type Cluster, isMemberId, type MemberId, type Token } from "../cluster.ts";
 import { idIn } from "../member-id.ts";
 import { tokenOfV3Name } from "../v3-name.ts";
 
 const ROOT = "/_etcd/registry/";
 const SIZE = "_config/size";
 const MEMBERS = "members/";
-const MEMBER_ID = /^[0-9a-f]{1,16}$/;
 /** The longest token name, including slashes. It equals the v2 limit minus the `_etcd/registry/` prefix. */
 const NAME_LENGTH_MAX = 240;
 /** Longer keys cannot be valid and are rejected without parsing. */
@@ -50,8 +52,9 @@ export function keyNameOf(key: Uint8Array): KeyName | undefined {
   }
   const at = rest.lastIndexOf(`/${MEMBERS}`);
   const id = rest.slice(at + 1 + MEMBERS.length);
-  const token = at === -1 || !MEMBER_ID.test(id) ? undefined : tokenIn(rest.slice(0, at));
-  return token && { type: "member", token, id: id as MemberId };
+  if (at === -1 || !isMemberId(id)) return undefined;
+  const token = tokenIn(rest.slice(0, at));
+  return token && { type: "member", token, id };
 }
 
 /** Returns undefined unless the range lies within one token, because a wider range would reveal other tokens. */
@@ -107,15 +110,7 @@ function allPairs(cluster: Cluster, { token, prefix }: TokenRange): readonly Pai
   return [size, ...members.toSorted((a, b) => (a.key < b.key ? -1 : 1))];
 }
 
-export function keyValueOf(pair: Pair): {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
-  readonly createRevision: number;
-  readonly modRevision: number;
-  readonly version: number;
-  readonly lease: bigint;
-} {
-  const { key, value, revision } = pair;
+export function keyValueOf({ key, value, revision }: Pair): KeyValue {
   return {
     key: bytesOfLatin1(key),
     value: utf8Encode(value),
@@ -124,4 +119,12 @@ export function keyValueOf(pair: Pair): {
     version: 1,
     lease: 0n,
   };
+}
+
+/** The service has no real cluster or member ID, so both are "quorate" in ASCII. */
+const SERVICE_ID = 0x71_75_6f_72_61_74_65n;
+
+/** Returns the header of a response. `revision` is the registry's last index. */
+export function headerAt(revision: number): ResponseHeader {
+  return { clusterId: SERVICE_ID, memberId: SERVICE_ID, revision, raftTerm: 1 };
 }

@@ -1,46 +1,37 @@
 /** Implements Range and Put of etcd's KV service on the registry. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { latin1Of } from "../../lib/latin1.ts";
-import type { Logger } from "../../lib/logger.ts";
 import { utf8Decode } from "../../lib/utf8.ts";
 import type { Call } from "../../wire/grpc/service.ts";
 import type { PutRequest, PutResponse, RangeRequest, RangeResponse } from "../../wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
 import type { Cluster, MemberId, Token } from "../cluster.ts";
 import { refuseGone } from "../cluster-rules.ts";
-import type { Discovery, Found } from "../discovery-port.ts";
+import type { TokenLookup } from "../discovery-port.ts";
 import { isMintedToken } from "../domain-name.ts";
-import type { ClientAddresses } from "../http/client-address.ts";
-import type { ChangeLimiter } from "../http/limits.ts";
-import type { HttpMetrics } from "../http/metrics.ts";
+import type { HttpServices } from "../http/context.ts";
 import { logFailure } from "../log-failure.ts";
 import { isLarge, pacer } from "../pacer.ts";
 import { refuse } from "../refusal.ts";
 import { v3NameOf } from "../v3-name.ts";
-import { FirstAsk } from "./first-request.ts";
-import { headerAt } from "./header.ts";
-import { keyNameOf, keyValueOf, pairsIn, tokenRangeOf } from "./keys.ts";
+import { FirstRequests } from "./first-request.ts";
+import { headerAt, keyNameOf, keyValueOf, pairsIn, tokenRangeOf } from "./keys.ts";
 import { answerRange } from "./range.ts";
 import { NOT_WRITABLE, OUTSIDE, rpcErrorOf } from "./refusals.ts";
 
-export interface RegistryKvServices {
-  readonly discovery: Discovery;
-  readonly logger: Logger;
-  readonly clients: ClientAddresses;
-  /** Undefined if there is no rate limit. */
-  readonly limiter: ChangeLimiter | undefined;
-  readonly metrics: Pick<HttpMetrics, "registered" | "answerLost">;
-  readonly allowCustomTokens: boolean;
-}
+export type V3Services = Pick<
+  HttpServices,
+  "discovery" | "logger" | "clients" | "limiter" | "metrics" | "polls" | "allowCustomTokens"
+>;
 
 /** The integer syntax that Go accepts. */
 const SIZE = /^[+-]?\d+$/;
 
 export class RegistryKv {
-  readonly #services: RegistryKvServices;
-  readonly #missing = new FirstAsk();
+  readonly #services: V3Services;
+  readonly #missing = new FirstRequests();
 
-  constructor(services: RegistryKvServices) {
+  constructor(services: V3Services) {
     this.#services = services;
   }
 
@@ -147,15 +138,15 @@ export class RegistryKv {
     // The commit blocked the event loop. Wait one turn to notice a client that disconnected meanwhile.
     await nextTurn();
     if (call.isCanceled) {
-      metrics.answerLost();
-      discovery.answerLost(token, id, registration.member.createdIndex);
+      metrics.lostResponses.inc();
+      discovery.responseLost(token, id, registration.member.createdIndex);
     }
     return [registration.cluster, registration.created];
   }
 }
 
 /** @throws RefusedError explaining why the token is missing. */
-function refuseMissing(token: Token, found: Exclude<Found, { type: "live" }>): never {
+function refuseMissing(token: Token, found: Exclude<TokenLookup, { type: "live" }>): never {
   if (found.type === "gone") return refuseGone(found.tombstone);
   const name = v3NameOf(token) ?? token;
   const lastPart = name.slice(name.lastIndexOf("/") + 1);

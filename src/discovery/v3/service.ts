@@ -1,20 +1,17 @@
 /** The gRPC methods that etcd 3.6 and later call for `--discovery-token`. They apply the same rules as the v2 API. */
-import { bidiStream, type Method, type Methods, unary } from "../../wire/grpc/service.ts";
+
+import { bidiStream, type Method, type Methods, type ServerStream, unary } from "../../wire/grpc/service.ts";
 import { Health, newHealthCheckResponse, ServingStatus } from "../../wire/proto/gen/health.ts";
+import type { WatchRequest, WatchResponse } from "../../wire/proto/gen/rpc.ts";
 import { Auth, KV, Watch } from "../../wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
 import { TOO_MANY_WAIT } from "../http/limits.ts";
-import type { OpenPolls } from "../http/open-polls.ts";
 import { logFailure } from "../log-failure.ts";
-import { RegistryKv, type RegistryKvServices } from "./kv.ts";
+import { RegistryKv, type V3Services } from "./kv.ts";
 import { ONLY_DISCOVERY } from "./refusals.ts";
-import { trackWatches, WatchStream } from "./watch-stream.ts";
+import { trackWatches, type Watches, WatchStream } from "./watch-stream.ts";
 
-export interface V3Services extends RegistryKvServices {
-  readonly polls: OpenPolls;
-}
-
-export interface V3Face {
+export interface V3Service {
   readonly methods: Methods;
   /** Number of open watches. */
   readonly watching: number;
@@ -25,7 +22,7 @@ const TOO_MANY = new RpcError(Code.unavailable, TOO_MANY_WAIT);
 const REJECT_DELAY_MS = 2000;
 const UNKNOWN_SERVICE = new RpcError(Code.notFound, "unknown service");
 
-export function createV3Face(services: V3Services): V3Face {
+export function createV3Service(services: V3Services): V3Service {
   const kv = new RegistryKv(services);
   const watches = trackWatches(services.discovery);
 
@@ -43,24 +40,9 @@ export function createV3Face(services: V3Services): V3Face {
     [KV.Compact.path, refused(ONLY_DISCOVERY)],
     [
       Watch.Watch.path,
-      bidiStream(Watch.Watch.decodeRequest, Watch.Watch.encodeResponse, (stream) => {
-        const { discovery, clients, polls } = services;
-        const onFailure = (error: unknown): void => logFailure(services.logger, stream.call.path, error);
-        const address = clients.addressOfCall(stream.call);
-        const open = new WatchStream(stream, {
-          discovery,
-          watches,
-          address,
-          onFailure,
-          onClose: () => forget?.(),
-        });
-        // This error makes the client reconnect and resume without missing an event.
-        const end = (): void => open.fail(RPC_ERRORS.stopped);
-        const forget = polls.add(address, end);
-        if (forget !== undefined) open.start();
-        // Delay the error, because the client retries immediately.
-        else setTimeout(() => open.fail(TOO_MANY), REJECT_DELAY_MS).unref();
-      }),
+      bidiStream(Watch.Watch.decodeRequest, Watch.Watch.encodeResponse, (stream) =>
+        serveWatch(stream, services, watches),
+      ),
     ],
     // A member that was configured with a user continues without authentication after this error.
     [Auth.Authenticate.path, refused(RPC_ERRORS.authNotEnabled)],
@@ -78,6 +60,29 @@ export function createV3Face(services: V3Services): V3Face {
       return watches.size;
     },
   };
+}
+
+function serveWatch(
+  stream: ServerStream<WatchRequest, WatchResponse>,
+  services: V3Services,
+  watches: Watches,
+): void {
+  const { discovery, clients, polls } = services;
+  const onFailure = (error: unknown): void => logFailure(services.logger, stream.call.path, error);
+  const address = clients.addressOfCall(stream.call);
+  const watchStream = new WatchStream(stream, {
+    discovery,
+    watches,
+    address,
+    onFailure,
+    onClose: () => forget?.(),
+  });
+  // This error makes the client reconnect and resume without missing an event.
+  const end = (): void => watchStream.fail(RPC_ERRORS.stopped);
+  const forget = polls.add(address, end);
+  if (forget !== undefined) watchStream.start();
+  // Delay the error, because the client retries immediately.
+  else setTimeout(() => watchStream.fail(TOO_MANY), REJECT_DELAY_MS).unref();
 }
 
 function refused(error: RpcError): Method {

@@ -19,8 +19,7 @@ import type { Cluster, Token } from "../cluster.ts";
 import type { Discovery } from "../discovery-port.ts";
 import { LARGE_ANSWER_BYTES, pacer } from "../pacer.ts";
 import { TokenWaiters } from "../token-waiters.ts";
-import { headerAt } from "./header.ts";
-import { keyValueOf, type Pair, pairsIn, type TokenRange, tokenRangeOf } from "./keys.ts";
+import { headerAt, keyValueOf, type Pair, pairsIn, type TokenRange, tokenRangeOf } from "./keys.ts";
 import { OUTSIDE, rpcErrorOf } from "./refusals.ts";
 
 /** The most watches per stream. etcd's discovery client uses one. */

@@ -9,6 +9,8 @@ export type Markup = ReturnType<typeof html>;
 /** `path` is relative to the root. */
 export type Link = readonly [text: string, path: string];
 
+export type PageContent = Pick<Page, "title" | "main">;
+
 export interface Page {
   /** The navigation links. The first leads to the home page. */
   readonly links: readonly Link[];

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { lookup, type Part } from "../../../src/discovery/dns/lookup.ts";
+import { lookup, type ZonePart } from "../../../src/discovery/dns/lookup.ts";
 import { TYPE } from "../../../src/discovery/dns/protocol.ts";
 
-const part: Part = {
+const part: ZonePart = {
   records: [
     { name: "zone", type: "NS", ttl: 1, data: ["ns.zone", "ns.elsewhere"] },
     { name: "ns.zone", type: "A", ttl: 1, data: ["10.0.0.1"] },

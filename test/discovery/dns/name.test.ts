@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { isBelow, isName, labelAbove, parentOf } from "../../../src/discovery/dns/name.ts";
+import { childLabel, isBelow, isName, parentOf } from "../../../src/discovery/dns/name.ts";
 import { isHostLabel } from "../../../src/discovery/domain-name.ts";
 
 describe("names that can be published", () => {
@@ -44,8 +44,8 @@ test("below means below a border of labels", () => {
 });
 
 test("the label right above an ancestor, and the parent", () => {
-  expect(labelAbove("a.b.c.d", "d")).toBe("c");
-  expect(labelAbove("c.d", "d")).toBe("c");
-  expect(labelAbove("a.b", "")).toBe("b");
+  expect(childLabel("a.b.c.d", "d")).toBe("c");
+  expect(childLabel("c.d", "d")).toBe("c");
+  expect(childLabel("a.b", "")).toBe("b");
   expect([parentOf("a.b.c"), parentOf("a"), parentOf("")]).toEqual(["b.c", "", ""]);
 });

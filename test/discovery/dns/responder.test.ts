@@ -1,7 +1,7 @@
 import dnsPacket from "dns-packet";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { AnswerCache } from "../../../src/discovery/dns/answers.ts";
-import type { Reply } from "../../../src/discovery/dns/reply.ts";
+import { AnswerCache } from "../../../src/discovery/dns/answer-cache.ts";
+import type { DnsReply } from "../../../src/discovery/dns/reply.ts";
 import { Responder, type ResponderOptions } from "../../../src/discovery/dns/responder.ts";
 import { longValueOf } from "../make.ts";
 import { FakeDiscovery } from "./fake-discovery.ts";
@@ -43,7 +43,7 @@ const ask = async (
   return reply;
 };
 const answersIn = (reply: Buffer): number => dnsPacket.decode(reply).answers?.length ?? 0;
-const isSync = (reply: Reply | Promise<Reply>): boolean => !(reply instanceof Promise);
+const isSync = (reply: DnsReply | Promise<DnsReply>): boolean => !(reply instanceof Promise);
 
 describe("an answer is never stale", () => {
   test("after a registration returned, at every step of a cluster's life", async () => {

@@ -9,7 +9,7 @@
 import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { expect, test } from "vitest";
-import type { Reply } from "../../../src/discovery/dns/reply.ts";
+import type { DnsReply } from "../../../src/discovery/dns/reply.ts";
 import { Responder, type Transport } from "../../../src/discovery/dns/responder.ts";
 import { UsageError } from "../../../src/lib/errors.ts";
 import { FakeDiscovery } from "./fake-discovery.ts";
@@ -86,7 +86,7 @@ class Session {
   }
 
   /** Asks twice: the second answer comes from the wire cache and must be the same bytes. */
-  async #answer(message: Buffer, plain: readonly string[]): Promise<Reply> {
+  async #answer(message: Buffer, plain: readonly string[]): Promise<DnsReply> {
     const transport: Transport = plain.includes("tcp") ? "tcp" : "udp";
     const reply = await this.#current.respond(message, transport);
     const again = await this.#current.respond(message, transport);

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { type AddressInfo, connect } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { type AnswerStream, TCP_LIMITS, TcpServer } from "../../../src/discovery/dns/server-tcp.ts";
+import { TCP_LIMITS, type TcpHandler, TcpServer } from "../../../src/discovery/dns/server-tcp.ts";
 import { silentLogger } from "../../../src/lib/logger.ts";
 import { SlowClientBudget } from "../../../src/lib/slow-client-budget.ts";
 import { stopClock } from "../../support/stop-clock.ts";
@@ -14,7 +14,7 @@ interface Running {
   readonly open: () => Promise<TcpClient>;
 }
 
-async function serve(answer: AnswerStream, limits: Partial<typeof TCP_LIMITS> = {}): Promise<Running> {
+async function serve(answer: TcpHandler, limits: Partial<typeof TCP_LIMITS> = {}): Promise<Running> {
   const errors: unknown[] = [];
   const tcp = new TcpServer(answer, (error) => errors.push(error), { ...TCP_LIMITS, ...limits });
   tcp.server.listen(0, "127.0.0.1");
@@ -37,7 +37,7 @@ const numbered = (i: number, bytes = 16): Buffer => {
 };
 /** Lets the sockets of this process work. */
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-const echo: AnswerStream = (query) => query;
+const echo: TcpHandler = (query) => query;
 
 test("many pipelined queries are all answered", async () => {
   const client = await (await serve(echo)).open();

@@ -1,9 +1,9 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { bindUdp } from "../../../src/discovery/dns/bind.ts";
-import { type AnswerDatagram, UdpServer } from "../../../src/discovery/dns/server-udp.ts";
+import { type UdpHandler, UdpServer } from "../../../src/discovery/dns/server-udp.ts";
 import { UdpClient } from "./support/ask.ts";
 
-async function serve(host: string, answer: AnswerDatagram): Promise<{ udp: UdpServer; client: UdpClient }> {
+async function serve(host: string, answer: UdpHandler): Promise<{ udp: UdpServer; client: UdpClient }> {
   const udp = new UdpServer(host, answer);
   const port = await bindUdp(udp.socket, host, 0);
   const client = new UdpClient({ host, port });

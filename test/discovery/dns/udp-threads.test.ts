@@ -1,6 +1,6 @@
 /** Several threads answer UDP as one: nobody can tell, least of all by a stale answer. */
 import { expect, onTestFinished, test } from "vitest";
-import { type DnsOptions, DnsServer } from "../../../src/discovery/dns/start.ts";
+import { type DnsOptions, DnsServer } from "../../../src/discovery/dns/server.ts";
 import { EnvironmentError } from "../../../src/lib/errors.ts";
 import type { HostPort } from "../../../src/lib/host-port.ts";
 import { createLogger, silentLogger } from "../../../src/lib/logger.ts";

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { expect, test } from "vitest";
 import type { Token } from "../../../src/discovery/cluster.ts";
-import { createClientAddresses } from "../../../src/discovery/http/client-address.ts";
+import { ClientAddresses } from "../../../src/discovery/http/client-address.ts";
 import type { HttpContext } from "../../../src/discovery/http/context.ts";
 import { connectionFrom } from "./harness.ts";
 import { openServer } from "./socket.ts";
@@ -11,7 +11,7 @@ import { openServer } from "./socket.ts";
 function addressOf(trusted: readonly string[], socket: string, forwardedFor?: string): string {
   const headers = forwardedFor === undefined ? {} : { "x-forwarded-for": forwardedFor };
   const c = { env: connectionFrom(socket, headers) } as unknown as HttpContext;
-  return createClientAddresses(trusted).addressOf(c);
+  return new ClientAddresses(trusted).addressOf(c);
 }
 
 const PROXIES = ["10.9.0.0/16", "2001:db8:9::/48", "192.0.2.7"];
@@ -71,7 +71,7 @@ test("a client on this machine is one machine, by whichever address it came", as
 test("a trusted proxy on this machine speaks for its clients", () => {
   const own = connectionFrom("10.9.0.1", { "x-forwarded-for": "1.2.3.4" }, "10.9.0.1");
   const asked = (trusted: readonly string[]): string =>
-    createClientAddresses(trusted).addressOf({ env: own } as unknown as HttpContext);
+    new ClientAddresses(trusted).addressOf({ env: own } as unknown as HttpContext);
   expect(asked(PROXIES)).toBe("1.2.3.4");
   expect(asked([])).toBe("127.0.0.1");
 });

@@ -7,14 +7,14 @@ import { onTestFinished } from "vitest";
 import type { Discovery } from "../../../src/discovery/discovery-port.ts";
 import { type AccessLog, createAccessLog } from "../../../src/discovery/http/access-log.ts";
 import { type App, createApp } from "../../../src/discovery/http/app.ts";
-import { type ClientAddresses, createClientAddresses } from "../../../src/discovery/http/client-address.ts";
-import { createChangeLimiter } from "../../../src/discovery/http/limits.ts";
-import { createHttpMetrics } from "../../../src/discovery/http/metrics.ts";
-import { createOpenPolls, type OpenPolls } from "../../../src/discovery/http/open-polls.ts";
-import { createPublicUrls } from "../../../src/discovery/http/public-url.ts";
+import { ClientAddresses } from "../../../src/discovery/http/client-address.ts";
+import { createTokenRateLimiter } from "../../../src/discovery/http/limits.ts";
+import { HttpMetrics } from "../../../src/discovery/http/metrics.ts";
+import { OpenPolls } from "../../../src/discovery/http/open-polls.ts";
+import { PublicUrls } from "../../../src/discovery/http/public-url.ts";
 import { createDiscovery } from "../../../src/discovery/service.ts";
 import { openSqliteStore } from "../../../src/discovery/stores/sqlite.ts";
-import { createV3Face, type V3Face } from "../../../src/discovery/v3/service.ts";
+import { createV3Service, type V3Service } from "../../../src/discovery/v3/service.ts";
 import { createLogger } from "../../../src/lib/logger.ts";
 
 export interface HarnessOptions {
@@ -39,7 +39,7 @@ export interface Harness {
   readonly discovery: Discovery;
   readonly polls: OpenPolls;
   readonly clients: ClientAddresses;
-  readonly v3: V3Face;
+  readonly v3: V3Service;
   /** Every log line so far. */
   readonly logged: string[];
   /** The service's clock, in milliseconds since 1970. */
@@ -67,25 +67,25 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
     ...(options.tokenTtlMs === undefined ? {} : { tokenTtlMs: options.tokenTtlMs }),
   });
   const discovery = options.wrap?.(service) ?? service;
-  const clients = createClientAddresses(options.trustProxy ?? []);
-  const polls = createOpenPolls(options.clientLimit ?? 0, () => undefined);
+  const clients = new ClientAddresses(options.trustProxy ?? []);
+  const polls = new OpenPolls(options.clientLimit ?? 0, () => undefined);
   const accessLog: AccessLog = createAccessLog(logger, clients);
-  const limiter = createChangeLimiter(options.rateLimit ?? 0);
-  const metrics = createHttpMetrics(discovery);
+  const limiter = createTokenRateLimiter(options.rateLimit ?? 0);
+  const metrics = new HttpMetrics(discovery);
   const allowCustomTokens = options.allowCustomTokens ?? true;
-  const v3 = createV3Face({ logger, discovery, clients, limiter, metrics, allowCustomTokens, polls });
+  const v3 = createV3Service({ logger, discovery, clients, limiter, metrics, allowCustomTokens, polls });
   const app = createApp({
     services: {
       discovery,
       logger,
       metrics,
       clients,
-      urls: createPublicUrls(options.publicUrl, clients, "http://127.0.0.1:8087"),
+      urls: new PublicUrls(options.publicUrl, clients, "http://127.0.0.1:8087"),
       limiter,
       polls,
       waitTimeoutMs: options.waitTimeoutMs ?? 50_000,
       allowCustomTokens,
-      offer: { maxSize: options.maxSize ?? 100, allowedDomains: options.allowedDomains ?? [] },
+      tokenLimits: { maxSize: options.maxSize ?? 100, allowedDomains: options.allowedDomains ?? [] },
       recordsOf: () => [],
     },
     accessLog,

@@ -2,7 +2,7 @@
 import { request as httpRequest } from "node:http";
 import { type AddressInfo, createServer } from "node:net";
 import { expect, test } from "vitest";
-import { startHttp } from "../../../src/discovery/http/server.ts";
+import { HttpServer } from "../../../src/discovery/http/server.ts";
 import { EnvironmentError } from "../../../src/lib/errors.ts";
 import { silentLogger } from "../../../src/lib/logger.ts";
 import { slowRegistrations } from "./slow-registrations.ts";
@@ -361,7 +361,7 @@ test("when one of several addresses fails, none is left open", async () => {
   const { port } = free;
   await free.server.close(100);
   await expect(
-    startHttp({
+    HttpServer.start({
       app: harness.app,
       listen: [
         { scheme: "http", host: "127.0.0.1", port },
@@ -371,7 +371,7 @@ test("when one of several addresses fails, none is left open", async () => {
       polls: harness.polls,
       clients: harness.clients,
       clientLimit: 0,
-      onCrowd: () => undefined,
+      onClientLimit: () => undefined,
       v3: harness.v3,
       waitTimeoutMs: 1000,
       index: () => 1,

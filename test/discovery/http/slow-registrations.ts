@@ -28,10 +28,10 @@ export function slowRegistrations(): {
             return result;
           };
         }
-        if (name === "answerLost") {
-          return (...told: Parameters<Discovery["answerLost"]>) => {
+        if (name === "responseLost") {
+          return (...told: Parameters<Discovery["responseLost"]>) => {
             lost.push(`${told[1]} ${told[2]}`);
-            target.answerLost(...told);
+            target.responseLost(...told);
           };
         }
         const value: unknown = Reflect.get(target, name);

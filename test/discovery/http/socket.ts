@@ -2,8 +2,8 @@
 import { connect, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { onTestFinished } from "vitest";
-import type { Connection } from "../../../src/discovery/http/context.ts";
-import { type HttpServer, startHttp } from "../../../src/discovery/http/server.ts";
+import type { NodeBindings } from "../../../src/discovery/http/context.ts";
+import { HttpServer } from "../../../src/discovery/http/server.ts";
 import { must } from "../../../src/lib/assert.ts";
 import { createLogger } from "../../../src/lib/logger.ts";
 import type { ServerTls } from "../../../src/wire/pki/tls.ts";
@@ -21,21 +21,21 @@ export interface ServerHarness extends Harness {
 
 export async function openServer(
   options: HarnessOptions = {},
-  listen: Partial<Parameters<typeof startHttp>[0]> & { readonly tls?: ServerTls } = {},
+  listen: Partial<Parameters<typeof HttpServer.start>[0]> & { readonly tls?: ServerTls } = {},
 ): Promise<ServerHarness> {
   const harness = await openHarness(options);
   let latest: Socket | undefined;
   const fetch: typeof harness.app.fetch = (request, env, context) => {
-    latest = (env as Connection).incoming.socket;
+    latest = (env as NodeBindings).incoming.socket;
     return harness.app.fetch(request, env, context);
   };
-  const server = await startHttp({
+  const server = await HttpServer.start({
     app: { fetch },
     listen: [{ scheme: listen.tls === undefined ? "http" : "https", host: "127.0.0.1", port: 0 }],
     polls: harness.polls,
     clients: harness.clients,
     clientLimit: options.clientLimit ?? 0,
-    onCrowd: () => undefined,
+    onClientLimit: () => undefined,
     v3: harness.v3,
     waitTimeoutMs: options.waitTimeoutMs ?? 50_000,
     index: () => harness.discovery.index,

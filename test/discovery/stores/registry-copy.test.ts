@@ -5,9 +5,9 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
-import { backupSocketOf, openBackupDoor } from "../../../src/discovery/stores/backup-socket.ts";
+import { backupSocketOf, openBackupSocket } from "../../../src/discovery/stores/backup-socket.ts";
 import { copyRegistry } from "../../../src/discovery/stores/registry-copy.ts";
-import { openSqliteStore, type SqliteRegistry } from "../../../src/discovery/stores/sqlite.ts";
+import { openSqliteStore, type SqliteStore } from "../../../src/discovery/stores/sqlite.ts";
 import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
 import { newCluster } from "../make.ts";
 import { temporaryFolder } from "./temporary-folder.ts";
@@ -15,7 +15,7 @@ import { temporaryFolder } from "./temporary-folder.ts";
 interface Place {
   readonly registry: string;
   readonly target: string;
-  readonly store: SqliteRegistry;
+  readonly store: SqliteStore;
 }
 
 async function openPlace(): Promise<Place> {
@@ -44,7 +44,7 @@ test("a file that is held stands still, whatever is written, and moves on when i
 
 test("a service that runs is copied through its door, and goes on", async () => {
   const { registry, target, store } = await openPlace();
-  const door = await openBackupDoor(store, registry, silentLogger);
+  const door = await openBackupSocket(store, registry, silentLogger);
   onTestFinished(() => door.close());
   expect(await copyRegistry(registry, target)).toEqual({ clusters: 1, members: 0 });
   await store.checkWritable();
@@ -75,7 +75,7 @@ test("what an earlier copy left, that was killed as it changed its file, is not 
   killed.close();
   writeFileSync(journal, left);
 
-  const door = await openBackupDoor(store, registry, silentLogger);
+  const door = await openBackupSocket(store, registry, silentLogger);
   onTestFinished(() => door.close());
   expect(await copyRegistry(registry, target)).toEqual({ clusters: 1, members: 0 });
   expect(readdirSync(join(registry, "..")).filter((name) => name.includes("part"))).toEqual([]);
@@ -83,7 +83,7 @@ test("what an earlier copy left, that was killed as it changed its file, is not 
 
 test("the registry is not replaced by its copy", async () => {
   const { registry, store } = await openPlace();
-  const door = await openBackupDoor(store, registry, silentLogger);
+  const door = await openBackupSocket(store, registry, silentLogger);
   onTestFinished(() => door.close());
   const { ino } = statSync(registry);
   const copied = copyRegistry(registry, registry);
@@ -138,7 +138,7 @@ test("the door admits one at a time", async () => {
   const { registry, target, store } = await openPlace();
   const release = store.holdFile();
   let held = 0;
-  const door = await openBackupDoor(
+  const door = await openBackupSocket(
     {
       holdFile: () => {
         held++;
@@ -173,7 +173,7 @@ test("a path that is too long for a socket costs the backup, not the service", a
   const { store } = await openPlace();
   const lines: string[] = [];
   const logger = createLogger("info", (line) => lines.push(line));
-  const door = await openBackupDoor(store, `/${"long/".repeat(40)}registry.db`, logger);
+  const door = await openBackupSocket(store, `/${"long/".repeat(40)}registry.db`, logger);
   await door.close();
   expect(lines.join("")).toContain("the registry can only be backed up while the service is stopped");
 });

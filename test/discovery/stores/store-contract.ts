@@ -7,7 +7,7 @@ import type { Cluster, Token } from "../../../src/discovery/cluster.ts";
 import {
   createCluster,
   createCustomCluster,
-  loseAnswer,
+  markResponseLost,
   removeMember,
   tombstoneOf,
 } from "../../../src/discovery/cluster-rules.ts";
@@ -69,7 +69,7 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
 
     test("a cluster comes back as it was, also after a restart", async () => {
       const first = registered(newCluster(3), request(1), request(2, { from: "", discoveryUrls: [] }));
-      const lost = loseAnswer(first, idOf(1), 3) ?? first;
+      const lost = markResponseLost(first, idOf(1), 3) ?? first;
       const { cluster: two } = removeMember(lost, idOf(2), { now: NOW, nextIndex: 5 });
       const cluster = registered(two, request(3), request(4), request(5));
       expect(cluster).toMatchObject({ sealedIndex: 7, removed: [{ removedIndex: 5 }] });
@@ -97,7 +97,7 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       const steps: ((cluster: Cluster) => Cluster)[] = [
         (cluster) => registered(cluster, request(1)),
         (cluster) => registered(cluster, request(2)),
-        (cluster) => loseAnswer(cluster, idOf(1), 3) ?? cluster,
+        (cluster) => markResponseLost(cluster, idOf(1), 3) ?? cluster,
         (cluster) => registered(cluster, request(1)),
         (cluster) => removeMember(cluster, idOf(1), { now: NOW, nextIndex: 5 }).cluster,
         (cluster) => registered(cluster, request(1), request(3)),

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { FirstAsk } from "../../../src/discovery/v3/first-request.ts";
+import { FirstRequests } from "../../../src/discovery/v3/first-request.ts";
 
 test("each client's first of two questions, and no memory without end", () => {
-  const missing = new FirstAsk();
+  const missing = new FirstRequests();
   const asked = ["a", "b", "a", "a", "b"].map((client) => missing.isFirst(client));
   expect(asked).toEqual([true, true, false, true, false]);
   for (let n = 0; n < 1000; n++) missing.isFirst(`other ${n}`);

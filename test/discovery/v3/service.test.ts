@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { MemberId, Token } from "../../../src/discovery/cluster.ts";
+import { ClientAddresses } from "../../../src/discovery/http/client-address.ts";
 import { memberIdOf } from "../../../src/discovery/member-id.ts";
 import { trackWatches, type Watches } from "../../../src/discovery/v3/watch-stream.ts";
 import type { KeyValue } from "../../../src/wire/proto/gen/kv.ts";
@@ -161,7 +162,7 @@ describe("a registration", () => {
   test("is repeated after the seal where its answer was lost", async () => {
     const face = await openFace(1);
     await face.join(1);
-    face.discovery.answerLost(face.token, memberIdOf([urlOf(1)], face.token), 3);
+    face.discovery.responseLost(face.token, memberIdOf([urlOf(1)], face.token), 3);
     await face.join(1);
     expect(await face.client.refusal(face.join(1))).toMatch(/^6 /);
   });
@@ -452,9 +453,7 @@ test("other methods say what this is", async () => {
 
 test("a client's address: its own, or what a trusted proxy says", async () => {
   const { clients } = {
-    clients: (await import("../../../src/discovery/http/client-address.ts")).createClientAddresses([
-      "10.0.0.0/8",
-    ]),
+    clients: new ClientAddresses(["10.0.0.0/8"]),
   };
   const from = (remoteAddress: string, ...forwarded: string[]): string =>
     clients.addressOfCall({ remoteAddress, metadataAll: () => forwarded });

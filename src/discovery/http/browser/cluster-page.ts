@@ -1,13 +1,20 @@
 /** The page of a cluster: registered and missing members, warnings and the next commands to run. */
 import { html } from "hono/html";
+import { plural } from "../../../lib/plural.ts";
 import { truncate } from "../../../lib/truncate.ts";
 import { copyable } from "../../../wire/web/copyable.ts";
-import type { Markup } from "../../../wire/web/page.ts";
-import { type Cluster, hasCome, initialCluster, isSealed, type Member, votersOf } from "../../cluster.ts";
+import type { Markup, PageContent } from "../../../wire/web/page.ts";
+import {
+  type Cluster,
+  hasRegistered,
+  initialCluster,
+  isSealed,
+  type Member,
+  votersOf,
+} from "../../cluster.ts";
 import type { RRset } from "../../dns/records.ts";
 import { warningsOf } from "../../warnings.ts";
 import { summaryOf } from "../status.ts";
-import { spanText } from "./ago.ts";
 import { type CommandContext, quoted, type StartCommand, startCommands } from "./start-commands.ts";
 
 export interface ClusterView extends CommandContext {
@@ -23,7 +30,7 @@ const LIST_LENGTH_MAX = 4096;
 /** Characters of one warning, or of one member's URLs. Longer text is cut. */
 const TEXT_LENGTH_MAX = 600;
 
-export function clusterPage(view: ClusterView): { readonly title: string; readonly main: Markup } {
+export function clusterPage(view: ClusterView): PageContent {
   const { cluster } = view;
   const title = titleOf(cluster);
   const main = html`<h1>${title}</h1>
@@ -66,7 +73,7 @@ function section(id: string, heading: string | undefined, content: Markup | unde
 
 function titleOf(cluster: Cluster): string {
   const { size } = cluster;
-  const isDeclared = isSealed(cluster) && !votersOf(cluster).every(hasCome);
+  const isDeclared = isSealed(cluster) && !votersOf(cluster).every(hasRegistered);
   if (isDeclared) return size === 1 ? "The member is declared" : `All ${size} members are declared`;
   const summary = summaryOf(cluster);
   return summary.charAt(0).toUpperCase() + summary.slice(1);
@@ -84,10 +91,10 @@ function membersOf({ cluster, now }: ClusterView): Markup {
 
 function rowOf(member: Member, now: number): Markup {
   const at = new Date(member.registeredAt).toISOString();
-  const when = hasCome(member)
+  const when = hasRegistered(member)
     ? html`<time datetime="${at}">${spanText(now - member.registeredAt)} ago</time>`
     : "declared";
-  return html`<li class="${hasCome(member) ? "here" : "missing"}"><b>${member.name}</b><span class="url">${urlsOf(member)}</span><span class="when">${when}</span></li>`;
+  return html`<li class="${hasRegistered(member) ? "here" : "missing"}"><b>${member.name}</b><span class="url">${urlsOf(member)}</span><span class="when">${when}</span></li>`;
 }
 
 function more(count: number): Markup | "" {
@@ -113,7 +120,7 @@ function warningsList(warnings: readonly string[]): Markup | undefined {
 function startOf(offers: readonly StartCommand[], cluster: Cluster): Markup | undefined {
   if (offers.length === 0) return undefined;
   const isDeclared = offers.some(({ commands }) => commands.some(({ name }) => name !== undefined));
-  const isOpen = offers.length > 1 && !cluster.members.some(hasCome);
+  const isOpen = offers.length > 1 && !cluster.members.some(hasRegistered);
   return html`<p>${
     isDeclared
       ? "Each on its own machine. Those that start by DNS are not heard of here."
@@ -172,4 +179,19 @@ function namesOf(records: readonly RRset[]): Markup | undefined {
     ({ name, data }) =>
       html`<dt>${name}</dt>${fitting(data, ({ target }) => target).map(({ target, port }) => html`<dd>${target}:${port}</dd>`)}`,
   )}</dl>`;
+}
+
+const UNITS = [
+  ["day", 86_400_000],
+  ["hour", 3_600_000],
+  ["minute", 60_000],
+] as const;
+
+/** Formats a duration, for example as `2 days`, `4 minutes`, `less than a minute`. */
+function spanText(ms: number): string {
+  for (const [unit, length] of UNITS) {
+    const count = Math.floor(ms / length);
+    if (count > 0) return plural(count, unit);
+  }
+  return "less than a minute";
 }

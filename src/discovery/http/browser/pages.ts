@@ -2,16 +2,15 @@
 import { html } from "hono/html";
 import { wantedBy } from "../../../wire/web/accept.ts";
 import { EventStreams, type View } from "../../../wire/web/event-stream.ts";
-import { type Link, type Markup, pageResponse } from "../../../wire/web/page.ts";
-import type { Found } from "../../discovery-port.ts";
+import { type Link, type PageContent, pageResponse } from "../../../wire/web/page.ts";
+import type { TokenLookup } from "../../discovery-port.ts";
 import { logFailure } from "../../log-failure.ts";
 import { pacer } from "../../pacer.ts";
 import type { HttpContext, HttpHandler, HttpServices } from "../context.ts";
 import type { KeyName } from "../key-path.ts";
 import { statusOf, type V2Refusal } from "../v2-error.ts";
 import { clusterPage } from "./cluster-page.ts";
-import { gonePage } from "./gone-page.ts";
-import { homePage } from "./home-page.ts";
+import { gonePage, homePage } from "./home-page.ts";
 
 /** The most live pages, in total and per cluster. Beyond either limit, the oldest page has to reconnect. */
 const STREAMS_MAX = 2000;
@@ -29,35 +28,90 @@ const LINKS: readonly Link[] = [
 ];
 
 /** `key` is undefined if the path cannot refer to a token. */
-export interface Sought {
+export interface KeyLookup {
   readonly key: KeyName | undefined;
-  readonly found: Found;
+  readonly found: TokenLookup;
 }
 
-export interface BrowserPages {
-  readonly home: HttpHandler;
-  /** Wraps `/new`: a browser is taken to the new cluster's page, or back to the form with the reason. */
-  readonly creating: (create: HttpHandler) => HttpHandler;
-  /** A cluster's page, or why there is none. */
-  readonly cluster: (c: HttpContext, lookup: Sought) => Promise<Response>;
-  /** The same page's news. */
-  readonly events: (c: HttpContext, lookup: Sought) => Response;
-  readonly refusal: (c: HttpContext, refusal: V2Refusal) => Promise<Response>;
-}
+export class BrowserPages {
+  readonly #services: HttpServices;
+  readonly #streams: EventStreams;
 
-export function createBrowserPages(services: HttpServices): BrowserPages {
-  const { discovery, clients, urls, offer, recordsOf, polls, metrics, logger } = services;
-  const streams = new EventStreams({
-    streamsMax: STREAMS_MAX,
-    topicStreamsMax: CLUSTER_STREAMS_MAX,
-    refreshMs: REFRESH_MS,
-    onError: (error) => logFailure(logger, "update of an open page", error),
-  });
-  discovery.onChange(({ token }) => streams.changed(token));
+  constructor(services: HttpServices) {
+    this.#services = services;
+    this.#streams = new EventStreams({
+      streamsMax: STREAMS_MAX,
+      topicStreamsMax: CLUSTER_STREAMS_MAX,
+      refreshMs: REFRESH_MS,
+      onError: (error) => logFailure(services.logger, "update of an open page", error),
+    });
+    services.discovery.onChange(({ token }) => this.#streams.changed(token));
+  }
 
-  const contentOf = (base: string, root: string, { key, found }: Sought): Content => {
+  home(c: HttpContext, status = 200, refusal?: string): Promise<Response> {
+    const { tokenLimits, urls } = this.#services;
+    return pageResponse({
+      links: LINKS,
+      ...homePage(tokenLimits, urls.baseOf(c), refusal),
+      root: "",
+      status,
+    });
+  }
+
+  /** Wraps the handler of `/new`. A browser is redirected to the new cluster, or gets the form again with the error. */
+  async create(c: HttpContext, handler: HttpHandler): Promise<Response> {
+    if (wantedBy(c.req.header("accept")) !== "page") return handler(c);
+    const response = await handler(c);
+    const text = await response.text();
+    if (!response.ok) return this.home(c, response.status, text.trim());
+    // The redirect is relative, because the browser may use a different address than the members.
+    const token = text.slice(text.lastIndexOf("/") + 1);
+    return new Response(null, { status: 303, headers: { Location: token, "Cache-Control": "no-store" } });
+  }
+
+  /** Serves a cluster's page, or the reason why its token is missing. */
+  async cluster(c: HttpContext, lookup: KeyLookup): Promise<Response> {
+    const { clients, urls } = this.#services;
+    const root = rootOf(c);
+    const isLive = lookup.found.type === "live";
+    if (isLive) await pacer.turn(clients.addressOf(c));
+    const page = { links: LINKS, ...this.#render(urls.baseOf(c), root, lookup), root };
+    return pageResponse(isLive ? { ...page, live: "open" } : { ...page, status: 404 });
+  }
+
+  /** Streams the live updates of a cluster's page. */
+  events(c: HttpContext, lookup: KeyLookup): Response {
+    const { discovery, clients, urls, polls, metrics } = this.#services;
+    const [base, root, token] = [urls.baseOf(c), rootOf(c), lookup.key?.token];
+    const address = clients.addressOf(c);
+    const render = async (): Promise<View> => {
+      await pacer.turn(address);
+      const found = token === undefined ? lookup.found : await discovery.find(token);
+      const { main } = this.#render(base, root, { key: lookup.key, found });
+      return { content: String(await main), over: found.type !== "live" };
+    };
+    return this.#streams.open(token ?? "", `${base} ${root}`, render, (end) => {
+      const forget = polls.add(address, end);
+      // The client has reached its limit. The browser reconnects shortly after the stream ends.
+      if (forget === undefined) queueMicrotask(end);
+      metrics.openPages.inc();
+      return () => {
+        forget?.();
+        metrics.openPages.dec();
+      };
+    });
+  }
+
+  refusal(c: HttpContext, { reason, message, headers }: V2Refusal): Promise<Response> {
+    const title = "This cannot be shown";
+    const main = html`<h1>${title}</h1><p class="refusal">${message}</p>`;
+    return pageResponse({ links: LINKS, title, main, root: rootOf(c), status: statusOf(reason), headers });
+  }
+
+  #render(base: string, root: string, { key, found }: KeyLookup): PageContent {
+    const { tokenLimits, recordsOf } = this.#services;
     if (key === undefined || found.type !== "live") {
-      return gonePage(found.type === "gone" ? found.tombstone : undefined, root, offer);
+      return gonePage(found.type === "gone" ? found.tombstone : undefined, root, tokenLimits);
     }
     const { cluster } = found;
     const own = `${base}${key.kind === "custom" ? "/v2/keys" : ""}${encodeURI(key.key)}`;
@@ -65,71 +119,7 @@ export function createBrowserPages(services: HttpServices): BrowserPages {
     const discoveryUrl =
       cluster.members.find((member) => member.discoveryUrl !== undefined)?.discoveryUrl ?? own;
     return clusterPage({ cluster, base, discoveryUrl, records: recordsOf(cluster), now: Date.now() });
-  };
-
-  return {
-    home: (c) => pageResponse({ links: LINKS, ...homePage(offer, urls.baseOf(c)), root: "" }),
-    creating: (create) => async (c) => {
-      if (wantedBy(c.req.header("accept")) !== "page") return create(c);
-      const response = await create(c);
-      const text = await response.text();
-      // The redirect is relative, because the browser may use a different address than the members.
-      if (response.ok) {
-        return new Response(null, {
-          status: 303,
-          headers: { Location: text.slice(text.lastIndexOf("/") + 1), "Cache-Control": "no-store" },
-        });
-      }
-      return pageResponse({
-        links: LINKS,
-        ...homePage(offer, urls.baseOf(c), text.trim()),
-        root: "",
-        status: response.status,
-      });
-    },
-    async cluster(c, lookup) {
-      const root = rootOf(c);
-      const isLive = lookup.found.type === "live";
-      if (isLive) await pacer.turn(clients.addressOf(c));
-      return pageResponse({
-        links: LINKS,
-        ...contentOf(urls.baseOf(c), root, lookup),
-        root,
-        ...(isLive ? { live: "open" } : {}),
-        status: isLive ? 200 : 404,
-      });
-    },
-    events(c, lookup) {
-      const [base, root, token] = [urls.baseOf(c), rootOf(c), lookup.key?.token];
-      const address = clients.addressOf(c);
-      const render = async (): Promise<View> => {
-        await pacer.turn(address);
-        const found = token === undefined ? lookup.found : await discovery.find(token);
-        const { main } = contentOf(base, root, { key: lookup.key, found });
-        return { content: String(await main), over: found.type !== "live" };
-      };
-      return streams.open(token ?? "", `${base} ${root}`, render, (end) => {
-        const forget = polls.add(address, end);
-        // The client has reached its limit. The browser reconnects shortly after the stream ends.
-        if (forget === undefined) queueMicrotask(end);
-        metrics.pageOpened();
-        return () => {
-          forget?.();
-          metrics.pageClosed();
-        };
-      });
-    },
-    refusal(c, { reason, message, headers }) {
-      const title = "This cannot be shown";
-      const main = html`<h1>${title}</h1><p class="refusal">${message}</p>`;
-      return pageResponse({ links: LINKS, title, main, root: rootOf(c), status: statusOf(reason), headers });
-    },
-  };
-}
-
-interface Content {
-  readonly title: string;
-  readonly main: Markup;
+  }
 }
 
 /** Returns the relative path to the service's root. Relative links keep working under a proxy's path prefix. */

@@ -3,7 +3,7 @@
  * undeclared machine fills in its own name and address.
  */
 
-import { type Cluster, hasCome, isSealed, type Member, type Scheme, votersOf } from "../../cluster.ts";
+import { type Cluster, hasRegistered, isSealed, type Member, type Scheme, votersOf } from "../../cluster.ts";
 import type { RRset } from "../../dns/records.ts";
 import { v3NameOf } from "../../v3-name.ts";
 
@@ -41,7 +41,7 @@ interface MissingMember {
 
 /** Returns no commands once all members have registered, because further machines would become proxies. */
 export function startCommands(cluster: Cluster, context: CommandContext): readonly StartCommand[] {
-  const declared = votersOf(cluster).filter((member) => !hasCome(member));
+  const declared = votersOf(cluster).filter((member) => !hasRegistered(member));
   if (declared.length === 0 && isSealed(cluster)) return [];
   const missing = declared.length === 0 ? [undeclaredMember(cluster)] : declared.map(declaredMember);
   const offer = (
@@ -77,7 +77,7 @@ export function startCommands(cluster: Cluster, context: CommandContext): readon
               : undefined,
           ),
         ];
-  const first = cluster.members.find(hasCome)?.protocol;
+  const first = cluster.members.find(hasRegistered)?.protocol;
   if (first === "v3")
     return [offer("etcd 3.6 and newer", "etcd", byToken), offer("quorate node", "quorate node", byToken)];
   if (first === "v2" || v3Name === undefined || declared.length > 0) {

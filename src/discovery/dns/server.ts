@@ -11,7 +11,7 @@ import { throttledLog } from "../../lib/throttled-log.ts";
 import type { Cluster } from "../cluster.ts";
 import { isWithin } from "../domain-name.ts";
 import { isLoopbackAddress } from "../peer-url.ts";
-import { createScopes } from "./answers.ts";
+import { createScopes } from "./answer-cache.ts";
 import { addressesOf, bindTcp, probeUdp } from "./bind.ts";
 import { Notifier, type NotifyOptions, notifyMessage } from "./notify.ts";
 import { createRateTable } from "./rate-limit.ts";
@@ -23,7 +23,7 @@ import {
   type ResponderStats,
   randomSeed,
 } from "./responder.ts";
-import { type AnswerStream, TCP_LIMITS, TcpServer } from "./server-tcp.ts";
+import { TCP_LIMITS, type TcpHandler, TcpServer } from "./server-tcp.ts";
 import {
   createStats,
   type Respond,
@@ -200,7 +200,7 @@ export class DnsServer {
     };
   }
 
-  readonly #answerTcp: AnswerStream = (query, from) => {
+  readonly #answerTcp: TcpHandler = (query, from) => {
     this.#tcpQueries++;
     try {
       return this.#transfers.answer(query, from) ?? this.#respond(query, "tcp");

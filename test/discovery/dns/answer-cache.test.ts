@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
-import { AnswerCache, createScopes, UNCHANGING } from "../../../src/discovery/dns/answers.ts";
-import type { Answer } from "../../../src/discovery/dns/reply.ts";
+import { AnswerCache, createScopes, UNCHANGING } from "../../../src/discovery/dns/answer-cache.ts";
+import type { DnsAnswer } from "../../../src/discovery/dns/reply.ts";
 import { query } from "./zone-text.ts";
 
 const asked = (name: string, type = "A"): Buffer => query({ name, type });
 /** An answer whose wire is its question and padding. */
-const answerTo = (message: Buffer, padding = 0): Answer => {
+const answerTo = (message: Buffer, padding = 0): DnsAnswer => {
   const wire = Buffer.concat([
     Buffer.from(message.toString("latin1").toLowerCase(), "latin1"),
     Buffer.alloc(padding),
@@ -13,7 +13,7 @@ const answerTo = (message: Buffer, padding = 0): Answer => {
   return { wire, additionalAt: wire.length, serialAt: 0 };
 };
 
-function keep(cache: AnswerCache, message: Buffer, scope = UNCHANGING, denied = false): Answer {
+function keep(cache: AnswerCache, message: Buffer, scope = UNCHANGING, denied = false): DnsAnswer {
   const answer = answerTo(message);
   cache.put(answer, message.length, scope, cache.generation(scope), denied);
   return answer;

@@ -10,7 +10,7 @@
  */
 
 import { fnvFinish, fnvOfText, fnvStep } from "../../lib/fnv.ts";
-import type { Answer } from "./reply.ts";
+import type { DnsAnswer } from "./reply.ts";
 
 /** The most entries. A 60-byte question and its answer take about 300 bytes. */
 const SLOTS = 65_536;
@@ -29,7 +29,7 @@ const LOWER = Uint8Array.from({ length: 256 }, (_value, byte) =>
 export const UNCHANGING = 0;
 
 interface Entry {
-  readonly answer: Answer;
+  readonly answer: DnsAnswer;
   readonly questionEnd: number;
   readonly scope: number;
   readonly generation: number;
@@ -82,7 +82,7 @@ export class AnswerCache {
   }
 
   /** @param message A valid query whose only question ends at `questionEnd`. */
-  find(message: Uint8Array, questionEnd: number): Answer | undefined {
+  find(message: Uint8Array, questionEnd: number): DnsAnswer | undefined {
     const hash = this.#hash(message, questionEnd);
     const first = this.#setOf(hash);
     for (let slot = first; slot < first + SLOTS_PER_SET; slot++) {
@@ -100,7 +100,7 @@ export class AnswerCache {
     return Atomics.load(this.#generations, scope);
   }
 
-  put(answer: Answer, questionEnd: number, scope: number, generation: number, isNameError: boolean): void {
+  put(answer: DnsAnswer, questionEnd: number, scope: number, generation: number, isNameError: boolean): void {
     const hash = this.#hash(answer.wire, questionEnd);
     const slot = isNameError ? this.#setOf(hash) : this.#slotFor(hash, questionEnd, answer);
     this.#evict(slot);
@@ -132,7 +132,7 @@ export class AnswerCache {
   }
 
   /** Prefers the slot with the same question, then an empty or invalid slot, then the next one in turn. */
-  #slotFor(hash: number, questionEnd: number, answer: Answer): number {
+  #slotFor(hash: number, questionEnd: number, answer: DnsAnswer): number {
     const first = this.#setOf(hash);
     let best = first + 1 + (this.#setCursor++ % (SLOTS_PER_SET - 1));
     for (let slot = first + 1; slot < first + SLOTS_PER_SET; slot++) {

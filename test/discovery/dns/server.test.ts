@@ -5,7 +5,7 @@ import { createServer } from "node:net";
 import dnsPacket from "dns-packet";
 import * as fc from "fast-check";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { type DnsOptions, DnsServer } from "../../../src/discovery/dns/start.ts";
+import { type DnsOptions, DnsServer } from "../../../src/discovery/dns/server.ts";
 import { EnvironmentError } from "../../../src/lib/errors.ts";
 import type { HostPort } from "../../../src/lib/host-port.ts";
 import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
