@@ -1,10 +1,10 @@
-/** Nodes of several kinds, side by side. */
+/** Builds a comparison between kinds of nodes. */
 import { must } from "../src/lib/assert.ts";
 import type { Better, Comparison } from "./report.ts";
 import { type Measured, sampleOf } from "./rounds.ts";
 import type { NodeKind } from "./servers/nodes.ts";
 
-/** @param rounds Of each kind, ours first. @param aim How many times better than each of the others ours should be. */
+/** @param rounds The rounds of each kind, quorate first. @param aim The target ratio over each other kind. */
 export function compare(
   title: string,
   unit: string,
@@ -23,8 +23,4 @@ export function compare(
       ...(at === 0 ? {} : { aim }),
     })),
   };
-}
-
-export function plural(count: number, what: string): string {
-  return `${count} ${what}${count === 1 ? "" : "s"}`;
 }

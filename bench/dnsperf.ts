@@ -1,9 +1,9 @@
-/** DNS load by dnsperf over UDP, one thread. */
+/** Generates DNS load over UDP with one dnsperf thread. */
 import { EnvironmentError } from "../src/lib/errors.ts";
 import { cpuSeconds, type Processes } from "./processes.ts";
 import type { Measured } from "./rounds.ts";
 
-/** Source ports dnsperf asks from, and queries it keeps on the way. */
+/** The number of source ports and of outstanding queries. */
 const CLIENTS = 20;
 const OUTSTANDING = 200;
 
@@ -14,8 +14,8 @@ export interface DnsLoad {
 }
 
 /**
- * Answers a second, and the CPU that `pids` spent on each.
- * @throws EnvironmentError when any answer was not NOERROR, or more than one query in a thousand was lost.
+ * Measures answers per second and the CPU time that `pids` spend per answer.
+ * @throws EnvironmentError if an answer is not NOERROR, or if more than 0.1 % of the queries are lost.
  */
 export async function dnsperf(
   processes: Processes,
@@ -32,7 +32,7 @@ export async function dnsperf(
     "-q": String(OUTSTANDING),
   };
   const before = cpuSeconds(pids);
-  // With EDNS, as etcd 3.4 and every resolver ask.
+  // Use EDNS, as etcd 3.4 and resolvers do.
   const output = await processes.run("load", "dnsperf", ["-e", ...Object.entries(flags).flat()]);
   const used = cpuSeconds(pids) - before;
   const completed = Number(/Queries completed:\s*(\d+)/.exec(output)?.[1]);

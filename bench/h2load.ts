@@ -1,4 +1,4 @@
-/** gRPC load by h2load, one thread: calls of one method with an empty message. */
+/** Generates gRPC load with one h2load thread, which calls one method with an empty message. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EnvironmentError } from "../src/lib/errors.ts";
@@ -6,24 +6,23 @@ import { cpuSeconds, type Processes } from "./processes.ts";
 import type { Measured } from "./rounds.ts";
 
 export interface GrpcLoad {
-  /** Of the method: `http://127.0.0.1:2379/package.Service/Method`. */
+  /** The method's URL, such as `http://127.0.0.1:2379/package.Service/Method`. */
   readonly url: string;
   readonly connections: number;
-  /** Calls under way on each. */
+  /** Concurrent calls per connection. */
   readonly streams: number;
   readonly seconds: number;
-  /** Where the message can be written. */
+  /** A folder for the request body's file. */
   readonly folder: string;
 }
 
-/** Seconds before the figures count. */
 const WARM_UP_SECONDS = 1;
-/** No compression, no bytes. */
+/** The gRPC prefix of an uncompressed message of length 0. */
 const EMPTY_MESSAGE = Buffer.alloc(5);
 
 /**
- * Answers a second, and the CPU that `pid` spent on each.
- * @throws EnvironmentError when an answer was an error: its rate would mean nothing.
+ * Measures responses per second and the CPU time that `pid` spends per response.
+ * @throws EnvironmentError if any call fails.
  */
 export async function h2load(processes: Processes, load: GrpcLoad, pid: number): Promise<Measured> {
   const body = join(load.folder, "empty-message");
@@ -48,6 +47,6 @@ export async function h2load(processes: Processes, load: GrpcLoad, pid: number):
   if (!(rate > 0) || failed !== "0" || errored !== "0" || timedOut !== "0") {
     throw new EnvironmentError("load_failed", `${load.url}: h2load printed\n${output}`);
   }
-  // The CPU of the warm-up is among it, so its answers have to be, too.
+  // The CPU time includes the warm-up, so the number of responses must also include it.
   return { value: rate, cpuMicros: (used / (rate * (load.seconds + WARM_UP_SECONDS))) * 1e6 };
 }

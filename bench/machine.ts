@@ -1,4 +1,4 @@
-/** What the figures were measured on: without it they mean nothing. */
+/** Describes the machine for the report. */
 import { closeSync, fdatasyncSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
 import { arch, availableParallelism, cpus, loadavg, platform, release, totalmem } from "node:os";
 import { join } from "node:path";
@@ -14,9 +14,9 @@ export interface Machine {
   readonly memoryGib: number;
   readonly system: string;
   readonly filesystem: string;
-  /** Milliseconds of one appended 4 KiB write with fdatasync in the data folder: median, 99th percentile. */
+  /** The latency of appending 4 KiB and calling fdatasync in the data folder. */
   readonly syncMs: readonly [median: number, p99: number];
-  /** Over the last minute, before the run: what else the machine was doing. */
+  /** The one-minute load average before the run. */
   readonly loadBefore: number;
   readonly node: string;
   readonly commit: string;
@@ -38,7 +38,7 @@ export function describeMachine(dataFolder: string): Machine {
   };
 }
 
-/** Type of the mounted filesystem a folder is on: the longest mount point that is above it. */
+/** Returns the file system type of the longest mount point that contains the folder. */
 function filesystemOf(folder: string): string {
   let best: readonly string[] = [];
   for (const line of readFileSync("/proc/mounts", "utf8").split("\n")) {

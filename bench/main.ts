@@ -1,6 +1,5 @@
 /**
- * `npm run bench`: quorate and the real peers that are installed, side by side in one run. docs/benchmarks.md says
- * how to read the table.
+ * `npm run bench`: measures quorate and the installed competitors in one run. docs/benchmarks.md explains the report.
  */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -21,7 +20,7 @@ import { measureWake } from "./subjects/wake.ts";
 
 interface Subject {
   readonly measure: (run: Run) => Promise<Report>;
-  /** The load generator without which it cannot be measured. */
+  /** The external load generator that this subject requires. */
   readonly load?: string;
 }
 
@@ -86,7 +85,7 @@ async function main(argv: readonly string[]): Promise<number> {
   process.on("exit", () => rmSync(run.folder, { recursive: true, force: true }));
   for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => process.exit(130));
 
-  // What is published is measured.
+  // Measure the built code, which is what gets published.
   await import("../scripts/build.ts");
   const machine = describeMachine(run.folder);
   const reports: Report[] = [];

@@ -1,4 +1,4 @@
--- An in-order key of a queue (POST on a directory of etcd's v2 keys): the smallest durable creation etcd has.
+-- Creates an in-order v2 key, which is etcd's cheapest way to create something durably.
 wrk.method = "POST"
 wrk.body = "value=3"
 wrk.headers["Content-Type"] = "application/x-www-form-urlencoded"

@@ -1,7 +1,4 @@
-/**
- * The processes of one run: started, asked whether they are ready, measured by the CPU time they use, and ended by
- * their ids when the run ends in whatever way.
- */
+/** Starts the processes of a run, reads their CPU time and stops them however the run ends. */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
@@ -16,24 +13,24 @@ const READY_TIMEOUT_MS = 20_000;
 const READY_POLL_MS = 20;
 /** How long a server may take to end on SIGTERM before it is killed. */
 const STOP_TIMEOUT_MS = 5000;
-/** What is kept of a server's output, to show when it dies. */
+/** The number of trailing output characters to show if a server dies. */
 const OUTPUT_KEPT = 4000;
-/** Clock ticks a second in /proc/PID/stat: fixed to 100 in Linux's user interface. */
+/** The unit of /proc/PID/stat, which Linux fixes at 100 for user space. */
 const TICKS_PER_SECOND = 100;
 
-/** Which cores a program may use: `server` and `load` are one core each when pinned, `any` is all. */
+/** With pinning, `server` and `load` each get one core. `any` may use all cores. */
 export type Cores = "server" | "load" | "any";
 
 export interface Running {
   readonly pid: number;
-  /** Asks with SIGTERM, insists with SIGKILL; resolves when the process is gone. */
+  /** Sends SIGTERM, then SIGKILL after a timeout. Resolves when the process has exited. */
   readonly stop: () => Promise<void>;
 }
 
-/** Where Debian puts servers is not on every PATH. */
+/** Debian installs servers in sbin folders, which PATH may lack. */
 const SEARCH = [...(process.env["PATH"] ?? "").split(delimiter), "/usr/sbin", "/usr/local/sbin", "/sbin"];
 
-/** The full path of an installed program, or undefined. @param name One with a slash is a path itself. */
+/** Returns the path of an installed program. A name that contains a slash is treated as a path. */
 export function findProgram(name: string): string | undefined {
   const files = name.includes("/") ? [name] : SEARCH.map((folder) => join(folder, name));
   return files.find((file) => {
@@ -46,7 +43,7 @@ export function findProgram(name: string): string | undefined {
   });
 }
 
-/** What a program prints, for version lines; empty when it is absent or fails to start. */
+/** Returns a program's output, or an empty string if it cannot be run. */
 export function outputOf(program: string, args: readonly string[]): string {
   const path = findProgram(program);
   if (path === undefined) return "";
@@ -59,10 +56,10 @@ export class Processes {
   readonly #taskset = findProgram("taskset");
   readonly #live = new Map<number, { readonly child: ChildProcess; readonly exited: Promise<unknown> }>();
 
-  /** @param pinned Servers on core 1 and load generators on core 0, where taskset is there. */
+  /** @param pinned Whether to run servers on core 1 and load generators on core 0. This requires taskset. */
   constructor(pinned: boolean) {
     this.#pinned = pinned && this.#taskset !== undefined;
-    // Also on an uncaught error nothing may be left running: a stray server would spoil the next measurement.
+    // This also covers uncaught errors. A stray server would distort the next measurement.
     process.on("exit", () => this.#killAll());
   }
 
@@ -78,8 +75,8 @@ export class Processes {
   }
 
   /**
-   * Starts a server and waits until `ready` answers true.
-   * @throws EnvironmentError with the end of its output, when it exits or stays silent.
+   * Starts a server and polls until `ready` returns true.
+   * @throws EnvironmentError with the server's last output if it exits or times out.
    */
   async start(
     cores: Cores,
@@ -116,10 +113,7 @@ export class Processes {
     return { pid, stop: () => this.#stop(pid) };
   }
 
-  /**
-   * Runs a load generator to its end.
-   * @returns what it printed on both outputs.
-   */
+  /** Runs a load generator to completion and returns its stdout and stderr. */
   async run(cores: Cores, program: string, args: readonly string[]): Promise<string> {
     const [command, argv] = this.#command(cores, program, args);
     const child = spawn(command, argv, { stdio: ["ignore", "pipe", "pipe"] });
@@ -140,14 +134,13 @@ export class Processes {
     const { child, exited } = entry;
     if (child.exitCode === null && child.signalCode === null) {
       child.kill("SIGTERM");
-      const insist = setTimeout(() => child.kill("SIGKILL"), STOP_TIMEOUT_MS);
+      const killTimer = setTimeout(() => child.kill("SIGKILL"), STOP_TIMEOUT_MS);
       await exited;
-      clearTimeout(insist);
+      clearTimeout(killTimer);
     }
     this.#live.delete(pid);
   }
 
-  /** Ends everything that was started and still lives. */
   async stopAll(): Promise<void> {
     await Promise.all([...this.#live.keys()].map((pid) => this.#stop(pid)));
   }

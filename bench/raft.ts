@@ -1,7 +1,6 @@
 /**
- * `npm run raft:bench`: three members of a group in one process, without disk or network. Proposals of 128 bytes in
- * batches of 64 go through the whole core: append, send, acknowledge, commit, apply, on every member. Prints
- * proposals a second and bytes allocated for each, by all three members together.
+ * `npm run raft:bench`: runs three Raft members in one process, without disk or network. Each proposal is appended,
+ * replicated, committed and applied. Prints proposals per second and the bytes that all members allocate per proposal.
  */
 import { cpus, loadavg } from "node:os";
 import { getHeapStatistics, type HeapInfo } from "node:v8";
@@ -16,7 +15,7 @@ import { SILENT } from "../src/node/raft/raft-logger.ts";
 import { RawNode } from "../src/node/raft/raw-node.ts";
 
 const IDS = [1n, 2n, 3n];
-/** Entries that a member keeps for those who lag: as etcd does, older ones go when there are twice as many. */
+/** Entries kept for lagging followers, as in etcd. The log is compacted when it has twice this number. */
 const KEPT_ENTRIES = 5000;
 
 interface Member {
@@ -57,7 +56,7 @@ function newMember(id: bigint): Member {
   return { node, storage, applied: 1 };
 }
 
-/** Does what the members want until they want nothing: what a node's loop does, without waiting for anything. */
+/** Processes pending Raft work synchronously until every member is idle. */
 function settle(members: readonly Member[]): void {
   for (let idle = 0; idle < members.length; ) {
     for (const member of members) {
@@ -105,7 +104,7 @@ function drive(
   }
 }
 
-/** Bytes that were ever allocated on the heap of this process. */
+/** Returns the cumulative heap allocation of this process. */
 function allocatedBytes(): number {
   const statistics: HeapInfo & { readonly total_allocated_bytes?: number } = getHeapStatistics();
   return must(statistics.total_allocated_bytes, () => "this Node does not count the bytes it allocates");

@@ -1,4 +1,4 @@
-/** The figures of a run, and how they are printed. */
+/** The results of a run and their formatting. */
 import type { Sample } from "./rounds.ts";
 
 export type Better = "more" | "less";
@@ -6,11 +6,11 @@ export type Better = "more" | "less";
 export interface Line {
   readonly server: string;
   readonly sample: Sample;
-  /** At least this many times the peer; undefined for a line that is only a yardstick. */
+  /** The target ratio over this server. Undefined if the line is only a baseline. */
   readonly aim?: number;
 }
 
-/** One thing that was measured: ours first, then the peers. */
+/** One measurement. The first line is quorate's. */
 export interface Comparison {
   readonly title: string;
   readonly unit: string;
@@ -20,16 +20,16 @@ export interface Comparison {
 
 export interface Report {
   readonly comparisons: readonly Comparison[];
-  /** What could not be compared, by name, and why. */
+  /** The comparisons that were skipped, each with its reason. */
   readonly missing: readonly string[];
 }
 
-/** How many times better ours is than the peer's: 2 is twice the rate, or half the time. */
+/** Returns quorate's advantage: 2 means twice the rate or half the time. */
 export function ratioOf(ours: number, peer: number, better: Better): number {
   return better === "more" ? ours / peer : peer / ours;
 }
 
-/** Three figures that matter, thousands apart. */
+/** Formats a number with thousands separators, and with decimals below 100. */
 export function formatNumber(value: number): string {
   if (value >= 100) return Math.round(value).toLocaleString("en-US");
   return value.toFixed(value >= 10 ? 1 : 2);
@@ -40,7 +40,7 @@ function verdict(ratio: number, aim: number | undefined): string {
   return `aim ${aim}x: ${ratio >= aim ? "reached" : "not reached"}`;
 }
 
-/** A table with one row for each server, the columns as wide as they must be. */
+/** Formats a table with one row per server. */
 export function formatComparison({ title, unit, better, lines }: Comparison): string {
   const ours = lines[0]?.sample.median ?? Number.NaN;
   const rows = lines.map(({ server, sample, aim }, at) => {

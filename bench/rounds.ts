@@ -1,13 +1,13 @@
-/** Measuring several contenders so that the noise of a shared machine hits them alike. */
+/** Measures contenders in alternating rounds, so that machine noise affects them equally. */
 
-/** What one round of one contender gave. */
+/** One contender's result in one round. */
 export interface Measured {
   readonly value: number;
-  /** CPU the server used for one answer, in microseconds: hardly touched by what else the machine does. */
+  /** The server's CPU time per response, which other load on the machine hardly affects. */
   readonly cpuMicros?: number;
 }
 
-/** The rounds of one contender. */
+/** A summary of one contender's rounds. */
 export interface Sample {
   readonly median: number;
   readonly low: number;
@@ -39,7 +39,7 @@ export function sampleOf(rounds: readonly Measured[]): Sample {
   };
 }
 
-/** Measures each contender once a round, in turn, `rounds` times. The answer is in the contenders' order. */
+/** Measures every contender once per round. The results are in the order of `contenders`. */
 export async function alternate<T, M>(
   contenders: readonly T[],
   rounds: number,

@@ -1,22 +1,22 @@
-/** What every subject needs to know about the run it is part of. */
+/** The settings that all subjects of a run share. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Processes } from "./processes.ts";
 
 export interface Run {
   readonly processes: Processes;
-  /** Where data folders and generated configurations go: all on one filesystem. */
+  /** The parent of all data folders and generated configurations, so that they share a file system. */
   readonly folder: string;
   /** Length of one measurement. */
   readonly seconds: number;
   readonly rounds: number;
   /** Clusters in the DNS zone. */
   readonly clusters: number;
-  /** Of the v3 keyspace that is restarted. */
+  /** The number of keys in the v3 restart measurement. */
   readonly keys: number;
 }
 
-/** A new folder of the run for one server. */
+/** Creates the folder of one server. */
 export function folderFor(run: Run, name: string): string {
   const folder = join(run.folder, name);
   mkdirSync(folder, { recursive: true });

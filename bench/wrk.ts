@@ -1,4 +1,4 @@
-/** HTTP load by wrk, one thread. */
+/** Generates HTTP load with one wrk thread. */
 import { join } from "node:path";
 import { EnvironmentError } from "../src/lib/errors.ts";
 import { cpuSeconds, type Processes } from "./processes.ts";
@@ -8,13 +8,13 @@ export interface HttpLoad {
   readonly url: string;
   readonly connections: number;
   readonly seconds: number;
-  /** A Lua file of this folder that makes the requests; plain GETs of the URL without. */
+  /** A Lua script in this folder that builds the requests. The default is a plain GET. */
   readonly script?: string;
 }
 
 /**
- * Requests a second, and the CPU that `pids` spent on each.
- * @throws EnvironmentError when an answer was an error: its rate would mean nothing.
+ * Measures requests per second and the CPU time that `pids` spend per request.
+ * @throws EnvironmentError if any request fails.
  */
 export async function wrk(processes: Processes, load: HttpLoad, pids: readonly number[]): Promise<Measured> {
   const script = load.script === undefined ? [] : ["-s", join(import.meta.dirname, load.script)];
@@ -29,7 +29,7 @@ export async function wrk(processes: Processes, load: HttpLoad, pids: readonly n
   const used = cpuSeconds(pids) - before;
   const requests = Number(/(\d+) requests in/.exec(output)?.[1]);
   const rate = Number(/Requests\/sec:\s*([\d.]+)/.exec(output)?.[1]);
-  // An answer that takes longer than wrk's two seconds counts as a timeout there; it is slow, and not wrong.
+  // wrk reports a response slower than two seconds as a timeout, which is not a failure here.
   const trouble = /Non-2xx.*|Socket errors: (?!connect 0, read 0, write 0).*/.exec(output)?.[0];
   if (trouble !== undefined || !(rate > 0)) {
     throw new EnvironmentError("load_failed", `${load.url}: ${trouble ?? `wrk printed\n${output}`}`);

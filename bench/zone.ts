@@ -1,7 +1,4 @@
-/**
- * The clusters that are in DNS: registered with quorate, read back from it, and given to the other servers, so that
- * all of them answer the same questions with the same records.
- */
+/** Registers clusters with quorate and copies their records, so that all DNS servers serve the same zone. */
 import { createHash } from "node:crypto";
 import type { Resolver } from "node:dns/promises";
 import { EnvironmentError } from "../src/lib/errors.ts";
@@ -39,12 +36,12 @@ export function memberId(peerUrl: string, discoveryUrl: string): string {
 /** Registers one member as etcd does. @throws EnvironmentError when it is refused. */
 export async function register(discoveryUrl: string, name: string, address: string): Promise<void> {
   const peerUrl = `http://${address}:${PEER_PORT}`;
-  const answer = await fetch(`${discoveryUrl}/${memberId(peerUrl, discoveryUrl)}?prevExist=false`, {
+  const response = await fetch(`${discoveryUrl}/${memberId(peerUrl, discoveryUrl)}?prevExist=false`, {
     method: "PUT",
     body: new URLSearchParams({ value: `${name}=${peerUrl}` }),
   });
-  if (!answer.ok)
-    throw new EnvironmentError("load_failed", `PUT ${name}: ${answer.status} ${await answer.text()}`);
+  if (!response.ok)
+    throw new EnvironmentError("load_failed", `PUT ${name}: ${response.status} ${await response.text()}`);
 }
 
 /** Fills quorate with `count` clusters of three and reads back what it publishes for them. */
@@ -62,7 +59,7 @@ export async function publish(quorate: Quorate, count: number): Promise<Publishe
   return { origin: quorate.zone, services };
 }
 
-/** What a server answers for one service, in a fixed order. */
+/** Resolves a service's targets, sorted by name. */
 async function readBack(resolver: Resolver, service: string): Promise<Target[]> {
   const records = await resolver.resolveSrv(service);
   const targets = await Promise.all(
@@ -71,7 +68,7 @@ async function readBack(resolver: Resolver, service: string): Promise<Target[]> 
   return targets.toSorted((a, b) => a.name.localeCompare(b.name));
 }
 
-/** @throws EnvironmentError when a server's answers for some of the services are not the zone's. */
+/** @throws EnvironmentError if the server's answers for the first ten services differ from the zone. */
 export async function checkAnswers(port: number, zone: PublishedZone, program: string): Promise<void> {
   const resolver = resolverOf(port);
   for (const { name, targets } of zone.services.slice(0, 10)) {
@@ -99,7 +96,7 @@ export function zoneFile({ origin, services }: PublishedZone): string {
   ].join("\n");
 }
 
-/** The lines of dnsperf's query file: for every cluster as many SRV questions as A questions, well mixed. */
+/** Returns the lines of dnsperf's query file: equal numbers of SRV and A queries, shuffled. */
 export function queries({ services }: PublishedZone): string[] {
   const lines = services.flatMap(({ name, targets }) =>
     targets.flatMap((target) => [`${name} SRV`, `${target.name} A`]),

@@ -1,11 +1,11 @@
 /**
- * Adds to package-lock.json what npm leaves out and `npm ci` then fails on. Run it after changing a dependency:
- * `node scripts/with-node.cjs scripts/complete-lock.ts`. A convention test says when that was forgotten.
+ * Adds the entries that npm omits from package-lock.json although `npm ci` needs them. After changing a dependency, run
+ * `node scripts/with-node.cjs scripts/complete-lock.ts`. A convention test checks the result.
  *
- * - Optional packages for other platforms, where the registry in use did not serve them: without their entries
- *   `npm ci` refuses the whole file. They carry no integrity (only the registry could tell).
- * - `gypfile: false` of packages that ship their binaries: a lock does not keep that field, and without it npm 9 and 10
- *   take a `binding.gyp` for an order to compile, which fails where there is no Python or compiler.
+ * - Optional packages for other platforms that the registry did not serve. `npm ci` rejects a lock file without them.
+ *   They get no integrity hash, which only the registry could supply.
+ * - `gypfile: false` for packages with prebuilt binaries. Without it, npm 9 and 10 try to compile any `binding.gyp`,
+ *   which needs Python and a compiler.
  */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -29,7 +29,7 @@ export interface Lock {
 const OPERATING_SYSTEMS = ["android", "darwin", "freebsd", "linux", "openharmony", "win32"];
 const PROCESSORS = ["arm", "arm64", "ia32", "ppc64", "riscv64", "s390x", "x64"];
 
-/** `@oxlint/binding-linux-x64-musl` names its platform; npm skips an entry whose platform is another one. */
+/** Derives the platform from a name such as `@oxlint/binding-linux-x64-musl`, so that npm skips it elsewhere. */
 export function platformOf(name: string): Pick<LockEntry, "os" | "cpu" | "libc"> {
   const words = name.split(/[/-]/);
   const os = words.filter((word) => OPERATING_SYSTEMS.includes(word));
@@ -44,8 +44,8 @@ export function platformOf(name: string): Pick<LockEntry, "os" | "cpu" | "libc">
   return { os, cpu, ...(libc === undefined ? {} : { libc }) };
 }
 
-/** Place in node_modules to entry, for every optional dependency that the lock names but does not hold. */
-export function missingFrom(lock: Lock): [place: string, entry: LockEntry][] {
+/** Returns an entry for each optional dependency that the lock file references but lacks. */
+export function missingFrom(lock: Lock): [path: string, entry: LockEntry][] {
   return Object.values(lock.packages).flatMap((parent) =>
     Object.entries(parent.optionalDependencies ?? {})
       .filter(([name]) => lock.packages[`node_modules/${name}`] === undefined)
@@ -56,13 +56,13 @@ export function missingFrom(lock: Lock): [place: string, entry: LockEntry][] {
   );
 }
 
-/** Places of packages that forbid npm to compile them, where the lock does not say so. */
+/** Returns the paths of packages whose `gypfile: false` is missing from the lock file. */
 export function silentAboutGyp(lock: Lock): string[] {
   return Object.entries(lock.packages)
-    .filter(([place, entry]) => place !== "" && entry.gypfile !== false)
-    .map(([place]) => place)
-    .filter((place) => {
-      const manifest = join(root, place, "package.json");
+    .filter(([path, entry]) => path !== "" && entry.gypfile !== false)
+    .map(([path]) => path)
+    .filter((path) => {
+      const manifest = join(root, path, "package.json");
       if (!existsSync(manifest)) return false;
       return (JSON.parse(readFileSync(manifest, "utf8")) as LockEntry).gypfile === false;
     });
@@ -76,7 +76,7 @@ if (import.meta.main) {
   const lock = readLock();
   const missing = missingFrom(lock);
   const packages = { ...lock.packages, ...Object.fromEntries(missing) };
-  for (const place of silentAboutGyp(lock)) packages[place] = { ...packages[place], gypfile: false };
+  for (const path of silentAboutGyp(lock)) packages[path] = { ...packages[path], gypfile: false };
   lock.packages = Object.fromEntries(Object.entries(packages).toSorted(([a], [b]) => (a < b ? -1 : 1)));
   writeFileSync(join(root, "package-lock.json"), `${JSON.stringify(lock, null, 2)}\n`);
   process.stdout.write(`package-lock.json: ${missing.length} optional packages added\n`);

@@ -1,8 +1,7 @@
 /**
- * `npm run differential -- --api v3 --seed 7 --requests 5000`: generated requests to a real etcd and to a server under
- * test, in lockstep, until an answer differs. Those of v2 go to etcd 3.4 (test/interop/v2-differential), those of v3 to
- * etcd 3.5 (test/interop/v3-differential), where a difference is cut down to the requests it takes. Exit code 1 where an
- * answer differs.
+ * `npm run differential -- --api v3 --seed 7 --requests 5000`: sends the same generated requests to a real etcd and
+ * another server, and exits with 1 if a response differs. The reference is etcd 3.4 for v2
+ * (test/interop/v2-differential) and etcd 3.5 for v3 (test/interop/v3-differential).
  */
 
 import { UsageError } from "../src/lib/errors.ts";
@@ -57,7 +56,7 @@ async function main(argv: readonly string[]): Promise<number> {
   const { api, against, seed, seeds, requests } = values;
   const subject = SUBJECTS[against];
   if (subject === undefined)
-    throw new UsageError(`--against ${against} is none of ${Object.keys(SUBJECTS).join(", ")}`);
+    throw new UsageError(`--against ${against} is not one of ${Object.keys(SUBJECTS).join(", ")}`);
   if (api !== "v2" && api !== "v3") throw new UsageError(`--api ${api} is neither v2 nor v3`);
   const [binaries, known] = subject;
   const reference = api === "v2" ? etcd34 : etcd35;
@@ -76,7 +75,7 @@ async function main(argv: readonly string[]): Promise<number> {
   return 0;
 }
 
-/** @returns What differs; undefined: nothing. */
+/** Returns the first difference, if there is one. */
 async function runV2(
   [reference, subject]: readonly [EtcdBinaries, EtcdBinaries],
   options: RunOptions,
@@ -96,7 +95,7 @@ async function runV2(
   }
 }
 
-/** @returns What differs, and what it takes; undefined: nothing. */
+/** Returns the first difference, if there is one, with a minimised list of requests that reproduces it. */
 async function runV3(
   kinds: readonly [EtcdBinaries, EtcdBinaries],
   options: { readonly seed: number; readonly requests: number },

@@ -1,19 +1,17 @@
 #!/bin/sh
-# Brings etcd 3.5 to .cache/etcd-3.5 for the interop tests, on a Debian whose own etcd is 3.4.
+# Installs etcd 3.5 in .cache/etcd-3.5 for the interop tests, on a Debian release that ships etcd 3.4.
 #
-# The packages come from a later Debian release, through the mirror and keys this machine's apt is set up with
-# (apt is asked for them now; nothing of them is kept in the repository). apt works in a root of its own: the
-# running system's lists, sources and packages stay as they are, and no rights are needed. apt checks the
-# signatures; `dpkg-deb` only unpacks.
+# The packages come from a later Debian release, through the mirror and keys that apt is configured with. apt uses a
+# private state folder, so the system is not modified and root is not required. apt verifies the signatures, and
+# `dpkg-deb` only unpacks.
 #
-# Usage: scripts/fetch-etcd.sh           quick when it is there already; says why and exits 1 when it cannot
-#        ETCD_RELEASE=NAME …             another release to take it from
+# Usage: scripts/fetch-etcd.sh           does nothing if already installed; exits with 1 on failure
+#        ETCD_RELEASE=NAME …             uses another Debian release
 #
 # Result: .cache/etcd-3.5/bin/etcd and etcdctl.
 set -eu
 
-# The release whose etcd is the last 3.5 before Debian's next step. Not "the one after this machine's": on that very
-# release the system's own etcd is 3.5 already, and a later one may have dropped what is tested here.
+# The release is fixed, because a later one may ship an etcd without the features that we test.
 release=${ETCD_RELEASE:-trixie}
 root=$(cd "$(dirname "$0")/.." && pwd)
 target=$root/.cache/etcd-3.5
@@ -38,8 +36,7 @@ trap 'exit 130' INT TERM
 mkdir -p "$work/apt/state/lists/partial" "$work/apt/cache/archives/partial" "$work/apt/none" "$work/debs" "$work/root"
 : >"$work/apt/status"
 
-# Where this machine gets its release from, whichever kind of sources file says so. Security and update suites (a
-# dash in the name) live under other roots.
+# Find the system's mirror. Skip security and update suites, which have a dash in their name and other base URLs.
 mirrors=$(apt-get indextargets --format '$(RELEASE) $(COMPONENT) $(REPO_URI)' 'Created-By: Packages' 2>/dev/null |
   awk '$1 !~ /[-\/]/ && $2 == "main" { print $3 }' | sort -u)
 [ -n "$mirrors" ] || fail "apt has no mirror with a main archive set up"
@@ -49,7 +46,7 @@ options=target=Packages
 [ -r "$keyring" ] && options="$options signed-by=$keyring"
 for mirror in $mirrors; do echo "deb [$options] $mirror $release main"; done >"$work/apt/sources.list"
 
-# The machine's own settings (proxy, credentials) stay in force; what would touch its state is moved or emptied.
+# Keep the system's apt settings (proxy, credentials), but redirect or disable everything that changes its state.
 cat >"$work/apt/apt.conf" <<END
 Dir::State "$work/apt/state";
 Dir::State::status "$work/apt/status";
@@ -79,7 +76,7 @@ mkdir "$work/bin"
 for tool in etcd etcdctl; do ln -s "../root/usr/bin/$tool" "$work/bin/$tool"; done
 
 if ! works "$work"; then
-  # Linked against that release's C library, which may be newer than ours: bring it along and start through its loader.
+  # The binaries may need that release's newer C library, so unpack it and start them through its loader.
   rm -f "$work"/debs/*.deb
   apt download libc6 || fail "etcd of $release does not run here, and its libc6 cannot be downloaded: $(why)"
   for deb in "$work"/debs/*.deb; do dpkg-deb -x "$deb" "$work/libc"; done

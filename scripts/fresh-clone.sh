@@ -1,8 +1,8 @@
 #!/bin/sh
-# Does what a stranger does: clones this repository's last commit, types `npm start`, gets a token, stops it.
-# With only the Node and npm of this machine, in a folder with a blank in its name, twice: as npm comes, and with
-# install scripts switched off and development dependencies left out, as careful machines have it.
-# It needs the npm registry, so it is no part of `npm test`.
+# Tests a new user's first steps: clone the last commit, run `npm start`, get a token and stop the service.
+# It uses the system's Node and npm, in a folder whose name contains a space. It runs once with npm's defaults, and
+# once with install scripts disabled and development dependencies omitted.
+# It needs the npm registry, so it is not part of `npm test`.
 set -eu
 
 root=$(cd "$(dirname "$0")/.." && pwd)

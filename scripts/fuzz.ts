@@ -17,12 +17,12 @@ const FLAGS = {
   },
 } as const;
 
-const say = (text: string): void => void process.stdout.write(`${text}\n`);
+const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
 async function main(argv: readonly string[]): Promise<number> {
   const { values, rest, help } = parseFlags(FLAGS, argv, process.env, PREFIX);
   if (help) {
-    say(`npm run fuzz -- [FLAGS]\n\n${describeFlags(FLAGS, PREFIX)}`);
+    print(`npm run fuzz -- [FLAGS]\n\n${describeFlags(FLAGS, PREFIX)}`);
     return 0;
   }
   refuseArguments(rest);
@@ -33,7 +33,7 @@ async function main(argv: readonly string[]): Promise<number> {
   let replay = "";
   // A finding can also be an exception in a callback, or a promise that never settles. Both end the process.
   process.on("exit", (code) => {
-    if (code !== 0) say(`repeat this finding with: npm run fuzz -- ${replay}`);
+    if (code !== 0) print(`repeat this finding with: npm run fuzz -- ${replay}`);
   });
   let seed = firstSeed;
   do {
@@ -44,7 +44,7 @@ async function main(argv: readonly string[]): Promise<number> {
     seed += 1;
   } while (performance.now() < endAt);
   for (const [name, count] of operations)
-    say(`${name}: no finding in ${count} operations, seeds ${firstSeed} to ${seed - 1}`);
+    print(`${name}: no finding in ${count} operations, seeds ${firstSeed} to ${seed - 1}`);
   return 0;
 }
 

@@ -1,6 +1,6 @@
 /**
- * `npm run raft:scripts -- FOLDER`: runs every script (*.txt) in FOLDER and below, in the environment that knows its
- * commands, and closes with `N passed, N failed`. Without a folder: our own scripts and the reference's.
+ * `npm run raft:scripts -- FOLDER`: runs every *.txt script below FOLDER and prints `N passed, N failed`. By default,
+ * it runs our own scripts and those of the reference implementation.
  */
 import { existsSync } from "node:fs";
 import { relative, resolve } from "node:path";
@@ -15,9 +15,9 @@ import {
   scriptsIn,
 } from "../test/node/raft/script-files.ts";
 
-const say = (text: string): void => void process.stdout.write(`${text}\n`);
+const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
-/** The first line at which the outputs part. */
+/** Describes the first line that differs. */
 function describeDifference({ directive, expected, actual }: Difference): string {
   const wanted = expected.split("\n");
   const printed = actual.split("\n");
@@ -30,7 +30,6 @@ function describeDifference({ directive, expected, actual }: Difference): string
   );
 }
 
-/** What went otherwise than the script says; empty if nothing did. */
 function failuresOf(file: string): string[] {
   try {
     return runFile(file, ENVIRONMENTS).differences.map(describeDifference);
@@ -42,7 +41,7 @@ function failuresOf(file: string): string[] {
 const given = process.argv.slice(2);
 const absent = given.filter((folder) => !existsSync(folder));
 for (const folder of absent) process.stderr.write(`raft-scripts: there is no folder ${folder}\n`);
-if (given.length === 0 && !hasReference) say(REFERENCE_ABSENT);
+if (given.length === 0 && !hasReference) print(REFERENCE_ABSENT);
 const defaults = hasReference ? [OWN_SCRIPTS, REFERENCE_SCRIPTS] : [OWN_SCRIPTS];
 const folders = given.length === 0 ? defaults : given.map((folder) => resolve(folder));
 
@@ -52,9 +51,9 @@ for (const file of folders.flatMap(scriptsIn)) {
   const failures = failuresOf(file);
   if (failures.length === 0) passed++;
   else failed++;
-  say(
+  print(
     [`${failures.length === 0 ? "ok  " : "FAIL"} ${relative(process.cwd(), file)}`, ...failures].join("\n"),
   );
 }
-say(`${passed} passed, ${failed} failed`);
+print(`${passed} passed, ${failed} failed`);
 process.exitCode = failed > 0 || passed === 0 || absent.length > 0 ? 1 : 0;

@@ -1,7 +1,7 @@
-/** Runs a script's `main` to its exit code; a command line that cannot be used is one line and exit code 2. */
+/** Runs a script's `main` and sets the exit code. A usage error prints one line and exits with 2. */
 import { UsageError } from "../src/lib/errors.ts";
 
-/** @param name Of the script, as its user knows it. */
+/** @param name The prefix of error messages. */
 export async function runMain(
   name: string,
   main: (argv: readonly string[]) => number | Promise<number>,

@@ -1,4 +1,4 @@
-/** `npm run screenshots`: takes the pictures of docs/pages.md anew, of real pages in a real browser. */
+/** `npm run screenshots`: regenerates the images of docs/pages.md with a real browser. */
 import { mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,12 +10,12 @@ import { Lab } from "../test/interop/support/lab.ts";
 import { freePort } from "../test/support/ports.ts";
 
 const FOLDER = join(import.meta.dirname, "../docs/images");
-/** They are part of every clone. */
+/** The images are committed, so they must stay small. */
 const BYTES_MAX = 100_000;
 
 const chromiumFound = findProgram("chromium");
 if (chromiumFound.type === "missing") throw new Error(chromiumFound.reason);
-// Without coloured edges of letters a picture has half the size.
+// Disabling subpixel antialiasing halves the size of an image.
 const args = ["--no-sandbox", "--disable-gpu", "--disable-lcd-text"];
 const browser = await chromium.launch({ executablePath: chromiumFound.value, args });
 mkdirSync(FOLDER, { recursive: true });
@@ -36,7 +36,7 @@ async function take(page: Page, name: string): Promise<void> {
     throw new Error(`${name}.png has more than ${BYTES_MAX} bytes: show less of the page`);
 }
 
-async function pictureService(): Promise<void> {
+async function captureService(): Promise<void> {
   const flags = ["--public-url=http://discovery.example.com:8087", "--dns-allow-domain=example.com"];
   const service = await startService(flags);
   await take(await open(service.url, "light", 780), "service-home");
@@ -63,8 +63,8 @@ async function pictureService(): Promise<void> {
   await service.close();
 }
 
-/** One of three, after some minutes of work, as far as that can be had in seconds. */
-async function pictureNode(): Promise<void> {
+/** Captures one member of a three-node cluster, with enough load to fill its charts. */
+async function captureNode(): Promise<void> {
   if (quorateNode.type === "missing") throw new Error(quorateNode.reason);
   const lab = new Lab();
   const ports = [await freePort(), await freePort(), await freePort()];
@@ -98,6 +98,6 @@ async function pictureNode(): Promise<void> {
   await lab.close();
 }
 
-await pictureService();
-await pictureNode();
+await captureService();
+await captureNode();
 await browser.close();

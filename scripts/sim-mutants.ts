@@ -1,7 +1,6 @@
 /**
- * `npm run sim:mutants`: makes each fault of test/sim/mutants.ts in a copy of the sources, and lets the simulator look
- * for it. Exit code 1 if one survives its number of seeds, or no longer fits the sources. Arguments: parts of names, to
- * run only those.
+ * `npm run sim:mutants`: applies each mutant of test/sim/mutants.ts to a copy of the sources and runs the simulator.
+ * Exits with 1 if a mutant survives or no longer applies. Arguments filter the mutants by name.
  */
 import { spawnSync } from "node:child_process";
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -10,10 +9,10 @@ import { join } from "node:path";
 import { MUTANTS, type Mutant, NODE_MUTANTS } from "../test/sim/mutants.ts";
 import { root } from "./tools.ts";
 
-/** What the simulators are made of. */
+/** The files that the simulators need. */
 const COPIED = ["package.json", "src", "test/sim", "test/linearizability", "test/support"];
 
-/** Prints the first seed that fails, with its checker; nothing if none of them does. */
+/** A script that prints the first failing seed and its checker, if any seed fails. */
 const HUNT = `const { runSeed, runNodeSeed } = await import(process.argv[3]);
 for (let seed = 1; seed <= Number(process.argv[2]); seed++) {
   const { failure } = (runSeed ?? runNodeSeed)(seed);
@@ -23,19 +22,19 @@ for (let seed = 1; seed <= Number(process.argv[2]); seed++) {
 }
 `;
 
-/** A fault may keep a run from ever ending: such a run is found too. */
+/** A mutant can make the simulator loop endlessly. */
 const HUNT_TIMEOUT_MS = 600_000;
 
-const say = (text: string): void => void process.stdout.write(`${text}\n`);
+const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
-interface Found {
+interface Detection {
   readonly seed: number;
   readonly checker: string;
   readonly message: string;
 }
 
-/** @returns What is wrong with the mutant or the simulator; undefined if all is as it should be. */
-function hunt(folder: string, mutant: Mutant): Found | string {
+/** Returns the failure that exposed the mutant, or a message that explains why it was not detected. */
+function hunt(folder: string, mutant: Mutant): Detection | string {
   const { file, text, replacement, seedsMax } = mutant;
   const path = join(folder, "src", file);
   const source = readFileSync(path, "utf8");
@@ -52,7 +51,7 @@ function hunt(folder: string, mutant: Mutant): Found | string {
     });
     if (error !== undefined) return `the hunt did not end: ${error.message}`;
     if (stderr !== "") return `the hunt failed: ${stderr}`;
-    return stdout === "" ? `it survived ${seedsMax} seeds` : (JSON.parse(stdout) as Found);
+    return stdout === "" ? `it survived ${seedsMax} seeds` : (JSON.parse(stdout) as Detection);
   } finally {
     writeFileSync(path, source);
   }
@@ -71,7 +70,7 @@ try {
   for (const mutant of chosen) {
     const found = hunt(folder, mutant);
     if (typeof found === "string") failed++;
-    say(
+    print(
       typeof found === "string"
         ? `FAIL ${mutant.name}: ${found}`
         : `ok   ${mutant.name}: seed ${found.seed} of ${mutant.seedsMax}, ${found.checker}: ${found.message.slice(0, 100)}`,
@@ -80,5 +79,5 @@ try {
 } finally {
   rmSync(folder, { recursive: true });
 }
-say(`${chosen.length - failed} found, ${failed} not`);
+print(`${chosen.length - failed} found, ${failed} not`);
 process.exitCode = failed > 0 || chosen.length === 0 ? 1 : 0;

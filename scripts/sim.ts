@@ -1,7 +1,6 @@
 /**
- * `npm run sim -- --seeds 2000`: runs the Raft core, and whole nodes, through that many simulated worlds each
- * (test/sim) and prints what they met there; `--of core` or `--of nodes` runs one kind. `--seed N --trace` replays
- * one world, event by event. Exit code 1 if a seed fails; it is replayed at once, and the end of it printed.
+ * `npm run sim -- --seeds 2000`: simulates the Raft core and whole nodes (test/sim) and reports the states reached.
+ * `--seed N --trace` replays one seed. A failing seed prints its last events and makes the exit code 1.
  */
 import { spawnSync } from "node:child_process";
 import { UsageError } from "../src/lib/errors.ts";
@@ -32,7 +31,7 @@ const FLAGS = {
   Seeds: {
     seeds: integer("How many seeds to run", 2000, 1, 100_000_000),
     from: integer("The first of them", 1, 0, Number.MAX_SAFE_INTEGER),
-    failures: integer("Stop after so many failures", 5, 1, 1_000_000),
+    failures: integer("Stop after this many failures", 5, 1, 1_000_000),
   },
   "One seed": {
     seed: integer("Run this one only; -1 for none", -1, -1, Number.MAX_SAFE_INTEGER),
@@ -41,20 +40,20 @@ const FLAGS = {
   },
 } as const;
 
-const say = (text: string): void => void process.stdout.write(`${text}\n`);
+const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
 function commit(): string {
   const { stdout } = spawnSync("git", ["rev-parse", "--short", "HEAD"], { encoding: "utf8" });
   return stdout === null || stdout === "" ? "unknown" : stdout.trim();
 }
 
-/** All that is needed to see a failure again. */
-function sayFailure(kind: Kind, { seed, steps, failure, lines }: Outcome<string>): void {
+/** Prints a failure and the command that reproduces it. */
+function printFailure(kind: Kind, { seed, steps, failure, lines }: Outcome<string>): void {
   if (failure === undefined) return;
   const { checker, message, stack } = failure;
-  say(lines.join("\n"));
-  say(checker === "invariant" || checker === "crash" ? stack : message);
-  say(
+  print(lines.join("\n"));
+  print(checker === "invariant" || checker === "crash" ? stack : message);
+  print(
     `${checker} failed at step ${steps} · seed=${seed} commit=${commit()} · replay: npm run sim -- --of ${kind} --seed ${seed} --trace`,
   );
 }
@@ -62,7 +61,7 @@ function sayFailure(kind: Kind, { seed, steps, failure, lines }: Outcome<string>
 function main(argv: readonly string[]): number {
   const { values, rest, help } = parseFlags(FLAGS, argv, process.env, "QUORATE_SIM_");
   if (help) {
-    say(`npm run sim -- [FLAGS]\n\n${describeFlags(FLAGS, "QUORATE_SIM_")}`);
+    print(`npm run sim -- [FLAGS]\n\n${describeFlags(FLAGS, "QUORATE_SIM_")}`);
     return 0;
   }
   if (rest.length > 0) throw new UsageError(`unexpected argument ${JSON.stringify(rest[0])}`);
@@ -81,7 +80,7 @@ function main(argv: readonly string[]): number {
   return failed.some(Boolean) ? 1 : 0;
 }
 
-interface Wanted {
+interface SimOptions {
   readonly seed: number;
   readonly seeds: number;
   readonly from: number;
@@ -90,34 +89,34 @@ interface Wanted {
   readonly failures: number;
 }
 
-function replay(kind: Kind, { seed, trace, lines }: Wanted): number {
+function replay(kind: Kind, { seed, trace, lines }: SimOptions): number {
   const keptLines = trace ? Infinity : lines;
   const outcome = kind === "core" ? runSeed(seed, keptLines) : runNodeSeed(seed, keptLines);
-  if (trace && outcome.failure === undefined) say(outcome.lines.join("\n"));
-  sayFailure(kind, outcome);
+  if (trace && outcome.failure === undefined) print(outcome.lines.join("\n"));
+  printFailure(kind, outcome);
   const { steps, hash, restTicks } = outcome;
-  say(`seed ${seed}: ${steps} steps, trace hash ${hash}, at rest after ${restTicks} ticks`);
+  print(`seed ${seed}: ${steps} steps, trace hash ${hash}, at rest after ${restTicks} ticks`);
   return outcome.failure === undefined ? 0 : 1;
 }
 
-/** @returns True if one failed. */
+/** @returns whether any seed failed. */
 function runSeeds<S extends string>(
   kind: Kind,
   states: readonly S[],
   run: (seed: number, keptLines?: number) => Outcome<S>,
-  { seeds, from, lines, failures }: Wanted,
+  { seeds, from, lines, failures }: SimOptions,
 ): boolean {
   const report = new Report(states);
   const start = performance.now();
   for (let next = from; next < from + seeds && report.failed < failures; next++) {
     const outcome = run(next);
     report.add(outcome);
-    // The run is repeated, this time with words: a seed is all it takes.
-    if (outcome.failure !== undefined) sayFailure(kind, run(next, lines));
+    // Runs are deterministic, so repeat this one with tracing enabled.
+    if (outcome.failure !== undefined) printFailure(kind, run(next, lines));
   }
   const seconds = (performance.now() - start) / 1000;
-  say(report.text());
-  say(
+  print(report.text());
+  print(
     `${kind}: ${report.passed} seeds passed, ${report.failed} failed, in ${seconds.toFixed(1)} s from seed ${from} on`,
   );
   return report.failed > 0;

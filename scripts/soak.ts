@@ -1,7 +1,6 @@
 /**
- * `npm run soak -- --api v3 --minutes 10`: clusters of real processes under load and faults, one seed after another, and a
- * check of what their clients heard (test/interop/node-faults, test/interop/v3-faults). Exit code 1 where it cannot have
- * happened.
+ * `npm run soak -- --api v3 --minutes 10`: runs real clusters under load and faults (test/interop/node-faults,
+ * test/interop/v3-faults). Exits with 1 if the clients' history is not linearizable.
  */
 import { join } from "node:path";
 import { UsageError } from "../src/lib/errors.ts";
@@ -42,10 +41,10 @@ function nameOf(binaries: EtcdBinaries): string {
   return known?.[0] ?? binaries.version;
 }
 
-/** Of a run that failed. */
+/** The folder for the logs of a failed run. */
 const LOGS = join(import.meta.dirname, "../.cache/soak", String(process.pid));
 
-const say = (line: string): void => void process.stdout.write(`${line}\n`);
+const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 const FLAGS = {
   "The cluster": {
@@ -69,7 +68,7 @@ const FLAGS = {
 async function main(argv: readonly string[]): Promise<number> {
   const { values, rest, help } = parseFlags(FLAGS, argv, process.env, "QUORATE_SOAK_");
   if (help) {
-    say(`npm run soak -- [FLAGS]\n\n${describeFlags(FLAGS, "QUORATE_SOAK_")}`);
+    print(`npm run soak -- [FLAGS]\n\n${describeFlags(FLAGS, "QUORATE_SOAK_")}`);
     return 0;
   }
   if (rest.length > 0) throw new UsageError(`unexpected argument ${JSON.stringify(rest[0])}`);
@@ -89,13 +88,13 @@ async function main(argv: readonly string[]): Promise<number> {
           ? await runFaults(cluster, { seed, seconds, clients, keys })
           : await runV3(lab, cluster, { seed, seconds, clients, story });
       const met = [...faults].map(([kind, count]) => `${count} ${kind}`).join(", ");
-      say(`seed ${seed}: ${operations} operations, ${unheard} of them unheard, are linearizable (${met})`);
+      print(`seed ${seed}: ${operations} operations, ${unheard} of them unheard, are linearizable (${met})`);
     } catch (error) {
       lab.saveOutputs(LOGS);
-      say(lab.tails());
-      say(error instanceof Error ? (error.stack ?? error.message) : String(error));
-      say(`whole logs: ${LOGS}`);
-      say(
+      print(lab.tails());
+      print(error instanceof Error ? (error.stack ?? error.message) : String(error));
+      print(`whole logs: ${LOGS}`);
+      print(
         `again: npm run soak -- --api ${api} --story ${story} --members ${members.map(nameOf).join(",")} --seed ${seed} --seconds ${seconds}`,
       );
       return 1;

@@ -1,6 +1,6 @@
 /**
- * A vitest reporter beside the default one: names what was skipped and why, and leaves the numbers in
- * `.cache/test-summary.txt` as `N passed, N failed, N skipped`, for CI to close with.
+ * An additional vitest reporter. It lists skipped tests by reason, and writes `N passed, N failed, N skipped` to
+ * `.cache/test-summary.txt` for CI.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -27,7 +27,7 @@ export class TestSummary implements Reporter {
       process.stdout.write(`\nSkipped, because ${reason}:\n${names.map((name) => `  ${name}\n`).join("")}`);
     mkdirSync(dirname(FILE), { recursive: true });
     const { passed, failed, skipped, pending } = count;
-    // A test that never ended (the run was broken off) has not passed.
+    // A test that is still pending after an aborted run counts as failed.
     writeFileSync(FILE, `${passed} passed, ${failed + pending} failed, ${skipped} skipped\n`);
   }
 }

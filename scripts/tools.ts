@@ -1,4 +1,4 @@
-/** Runs the project's development tools under this very Node: their launchers take the first `node` on the PATH. */
+/** Runs development tools under the current Node by putting it first on the PATH. */
 import { spawnSync } from "node:child_process";
 import { delimiter, dirname, join } from "node:path";
 

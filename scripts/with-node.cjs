@@ -1,5 +1,5 @@
-// Runs a TypeScript file of this project under the pinned Node, installing what is missing first.
-// It is what `npm start` and `npm test` call, so it must itself run on any Node from 18 on.
+// Runs a TypeScript file under the pinned Node, after installing any missing dependencies.
+// `npm start` and `npm test` call this script, so it must work on Node 18 and later.
 "use strict";
 const { existsSync, readFileSync } = require("node:fs");
 const path = require("node:path");
@@ -15,14 +15,14 @@ function isInstalled(root) {
   const wanted = JSON.parse(readFileSync(path.join(root, "package-lock.json"), "utf8")).packages;
   const have = JSON.parse(readFileSync(installedLock, "utf8")).packages;
   return Object.entries(wanted).every(
-    ([place, entry]) =>
-      place === "" || (have[place] ? have[place].version === entry.version : entry.optional === true),
+    ([location, entry]) =>
+      location === "" || (have[location] ? have[location].version === entry.version : entry.optional === true),
   );
 }
 
-/** @returns whether npm did it; what it says goes to standard error, where it does not mix with a command's output. */
+/** Runs npm and returns whether it succeeded. Its output goes to stderr, to keep the command's stdout clean. */
 function npm(args) {
-  // npm tells its scripts where it is; outside of npm the one on the PATH serves.
+  // npm passes its own path to scripts. Otherwise, use the npm on the PATH.
   const cli = process.env.npm_execpath;
   const options = { cwd: ROOT, stdio: ["ignore", 2, 2] };
   const done =
@@ -36,14 +36,14 @@ function npm(args) {
 function installMissing() {
   if (!isInstalled(ROOT)) {
     console.error("quorate: installing dependencies (npm ci), once ...");
-    // Development dependencies too, whatever NODE_ENV says: the pinned Node is one. Warnings (this Node is too old
-    // for some packages) do not concern anybody: the packages run under the pinned one.
+    // Include development dependencies regardless of NODE_ENV, because the pinned Node is one of them. Engine warnings
+    // are irrelevant, because the packages run under the pinned Node.
     if (!npm(["ci", "--include=dev", "--no-audit", "--no-fund", "--loglevel=error"])) {
       console.error("quorate: `npm ci` failed for the reason above; put that right and start again");
       process.exit(1);
     }
   }
-  // Where install scripts are switched off (ignore-scripts in .npmrc), the pinned Node has not been put in its place.
+  // With ignore-scripts in .npmrc, the install script of the pinned Node has not run.
   if (!existsSync(PINNED)) npm(["rebuild", "node", "--ignore-scripts=false", "--loglevel=error"]);
 }
 

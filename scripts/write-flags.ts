@@ -16,7 +16,7 @@ const COMMANDS: Readonly<Record<string, () => string>> = {
   discover: () => describeFlags(discover.flags),
 };
 
-/** The document with that section as it should be. @throws Error when a mark is missing. */
+/** Returns the document with its flag section regenerated. @throws Error if a marker is missing. */
 export function withFlags(document: string): string {
   const [from, to] = [document.indexOf(BEGIN), document.indexOf(END)];
   if (from === -1 || to < from) throw new Error(`docs/flags.md needs the marks ${BEGIN} and ${END}`);

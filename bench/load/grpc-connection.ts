@@ -1,7 +1,6 @@
 /**
- * A client of gRPC that costs the load generator's core as little as it can, so that the server is what is measured: one
- * HTTP/2 connection, no TLS, no compression, headers in the dynamic table as grpc-go has them. It trusts its server, and
- * is of no use elsewhere.
+ * A minimal gRPC client that keeps the load generator from becoming the bottleneck. It has no TLS or compression, and
+ * indexes headers like grpc-go. It trusts the server, so use it only for benchmarks.
  */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
@@ -17,7 +16,7 @@ import {
   WINDOW_MAX,
 } from "../../src/wire/grpc/http2.ts";
 
-/** Of what servers send, before they are told that it was read. */
+/** The bytes received before a WINDOW_UPDATE is sent. */
 const REPLENISH_BYTES = 2 ** 29;
 /** The first entry of the dynamic table (RFC 7541 §2.3.3). */
 const FIRST_DYNAMIC = 62;
@@ -26,9 +25,9 @@ const MESSAGE_HEAD_BYTES = 5;
 const OUTPUT_BYTES = 2 ** 16;
 
 export interface Listener {
-  /** @param message A view, good until it returns. */
+  /** @param message A view that is valid only during the call. */
   readonly onMessage?: (message: Uint8Array) => void;
-  /** @param status `grpc-status`; undefined where the stream was reset. */
+  /** @param status `grpc-status`, or undefined if the stream was reset. */
   readonly onEnd: (status: string | undefined, text: string) => void;
 }
 
@@ -36,7 +35,7 @@ export interface LoadStream {
   readonly id: number;
   readonly listener: Listener;
   window: number;
-  /** The beginning of a message that came in several frames. */
+  /** The start of a message that spans several frames. */
   rest: Buffer | undefined;
 }
 
@@ -44,7 +43,7 @@ export class GrpcConnection {
   readonly #socket: Socket;
   readonly #streams = new Map<number, LoadStream>();
   readonly #decoder = new HpackDecoder(2 ** 16);
-  /** Blocks that were seen since the table has changed: the same bytes are the same headers. */
+  /** Decoded header blocks, valid until the dynamic table changes. */
   readonly #blocks = new Map<string, readonly string[]>();
   #generation = 0;
   readonly #headers = new Map<string, number>();
@@ -56,10 +55,10 @@ export class GrpcConnection {
   #input: Buffer | undefined;
   #output = Buffer.allocUnsafe(OUTPUT_BYTES);
   #length = 0;
-  /** What the server's window has no room for: a frame each, in order. */
+  /** Messages that wait for flow-control credit, in order. */
   #held: { readonly stream: LoadStream; readonly message: Uint8Array; readonly isLast: boolean }[] = [];
 
-  private constructor(socket: Socket, authority: string) {
+  constructor(socket: Socket, authority: string) {
     this.#socket = socket;
     this.#authority = authority;
     socket.setNoDelay(true);
@@ -155,7 +154,7 @@ export class GrpcConnection {
   #flush(): void {
     if (this.#length === 0 || this.#socket.destroyed) return;
     this.#socket.write(this.#output.subarray(0, this.#length));
-    // Node may not have sent it yet.
+    // Node may still be using the buffer.
     if (this.#socket.writableLength > 0) this.#output = Buffer.allocUnsafe(OUTPUT_BYTES);
     this.#length = 0;
   }
@@ -250,7 +249,7 @@ export class GrpcConnection {
     let headers = this.#blocks.get(key);
     if (headers === undefined) {
       headers = this.#decoder.decode(block) ?? [];
-      // A block that adds to the table means something else the next time.
+      // A block that changes the table cannot be cached.
       if (this.#decoder.generation === this.#generation) this.#blocks.set(key, headers);
       else this.#blocks.clear();
       this.#generation = this.#decoder.generation;
@@ -284,16 +283,16 @@ function deliver(stream: LoadStream, payload: Buffer): void {
   stream.rest = at === bytes.length ? undefined : Buffer.from(bytes.subarray(at));
 }
 
-/** One call, for what is prepared and not measured. @throws EnvironmentError unless it is answered well. */
+/** Makes one unmeasured call, for setup. @throws EnvironmentError if it fails. */
 export function callOnce(connection: GrpcConnection, path: string, message: Uint8Array): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
-    let answer: Uint8Array = new Uint8Array(0);
+    let response: Uint8Array = new Uint8Array(0);
     connection.call(path, message, {
       onMessage: (bytes) => {
-        answer = bytes.slice();
+        response = bytes.slice();
       },
       onEnd: (status, text) => {
-        if (status === "0") resolve(answer);
+        if (status === "0") resolve(response);
         else reject(new EnvironmentError("load_failed", `${path}: status ${status}: ${text}`));
       },
     });

@@ -1,6 +1,5 @@
 /**
- * The load generator of the v3 subject, a process of its own: `node bench/load/main.ts JSON`. Prints the result as JSON;
- * an answer that is an error ends it with 1.
+ * The v3 load generator: `node bench/load/main.ts JSON`. Prints its result as JSON, or exits with 1 if a call fails.
  */
 import { EnvironmentError } from "../../src/lib/errors.ts";
 import { compact, fill, keepAlive, type Load, type Method, type Result, unary, watch } from "./work.ts";

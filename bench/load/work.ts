@@ -1,4 +1,4 @@
-/** What the load generator can do to a v3 API, and what it finds out. */
+/** The workloads of the v3 load generator. */
 import { setTimeout as delay } from "node:timers/promises";
 import { EnvironmentError } from "../../src/lib/errors.ts";
 import {
@@ -29,7 +29,7 @@ import { callOnce, GrpcConnection, type LoadStream } from "./grpc-connection.ts"
 
 const KV = "/etcdserverpb.KV/";
 const LEASE = "/etcdserverpb.Lease/";
-/** Puts of one transaction while keys are filled in: as many as one frame holds. */
+/** Puts per transaction in `fill`. This number fits in one frame. */
 const FILL_OPS = 50;
 const FILL_AT_A_TIME = 8;
 const LEASE_TTL_SECONDS = 3600;
@@ -38,29 +38,28 @@ export type Method = "put" | "range" | "serializable" | "txn";
 
 export interface Load {
   readonly url: string;
-  /** Under way at a time; each waits for its answer before it asks again. */
+  /** Concurrent clients. Each waits for its response before the next request. */
   readonly clients: number;
   readonly connections: number;
   readonly seconds: number;
-  /** Before the figures count. */
   readonly warmUpSeconds: number;
-  /** Different keys, one after another. */
+  /** The number of distinct keys, which are used in rotation. */
   readonly keys: number;
   readonly valueBytes: number;
 }
 
 export interface Result {
-  /** Within the seconds that count. */
+  /** The rate after the warm-up. */
   readonly perSecond: number;
-  /** All, for the CPU that they took. */
+  /** All responses, including the warm-up, for computing CPU time per response. */
   readonly answers: number;
-  /** Milliseconds. */
+  /** Latencies in milliseconds. */
   readonly p50: number;
   readonly p99: number;
   readonly max: number;
 }
 
-/** Counts what is answered between its warm-up and its end. */
+/** Records responses and, after the warm-up, their latencies. */
 class Meter {
   readonly #from: number;
   readonly #until: number;
@@ -74,7 +73,7 @@ class Meter {
     this.#seconds = seconds;
   }
 
-  /** @returns false at the end. */
+  /** @returns false once the measurement is over. */
   answered(startedAt: number, now: number, count = 1): boolean {
     this.#answers += count;
     if (now >= this.#until) return false;
@@ -97,32 +96,32 @@ class Meter {
   }
 }
 
-/** Calls of one method, as many at a time as there are clients. */
+/** Calls one method repeatedly from every client. */
 export async function unary(method: Method, load: Load): Promise<Result> {
   const connections = await openAll(load);
   const { path, message } = requestOf(method, load);
   const meter = new Meter(load);
   await new Promise<void>((resolve, reject) => {
-    let under = 0;
-    const ask = (connection: GrpcConnection): void => {
+    let inFlight = 0;
+    const send = (connection: GrpcConnection): void => {
       const startedAt = performance.now();
-      under++;
+      inFlight++;
       connection.call(path, message(), {
         onEnd: (status, text) => {
-          under--;
+          inFlight--;
           if (status !== "0") reject(failure(path, status, text));
-          else if (meter.answered(startedAt, performance.now())) ask(connection);
-          else if (under === 0) resolve();
+          else if (meter.answered(startedAt, performance.now())) send(connection);
+          else if (inFlight === 0) resolve();
         },
       });
     };
-    for (let client = 0; client < load.clients; client++) ask(pick(connections, client));
+    for (let client = 0; client < load.clients; client++) send(pick(connections, client));
   });
   for (const connection of connections) connection.close();
   return meter.result;
 }
 
-/** Each client watches the one key; the next put follows when all have seen the one before. Latency is the last one's. */
+/** All clients watch one key. Each put waits until the last client has seen the previous one, which is the latency. */
 export async function watch(load: Load): Promise<Result> {
   const connections = await openAll(load);
   const writer = await GrpcConnection.open(load.url);
@@ -160,7 +159,7 @@ export async function watch(load: Load): Promise<Result> {
   return meter.result;
 }
 
-/** Each client has a lease and a stream, and keeps it alive again when that is answered. */
+/** Each client renews its own lease on its own stream, as soon as the previous renewal returns. */
 export async function keepAlive(load: Load): Promise<Result> {
   const connections = await openAll(load);
   const requests = await Promise.all(
@@ -194,7 +193,7 @@ export async function keepAlive(load: Load): Promise<Result> {
   return meter.result;
 }
 
-/** Puts all keys once, many to a transaction. */
+/** Puts every key once, in batched transactions. */
 export async function fill(load: Load): Promise<Result> {
   const connections = await openAll({ ...load, connections: 1 });
   const connection = pick(connections, 0);
@@ -224,7 +223,7 @@ export async function fill(load: Load): Promise<Result> {
   };
 }
 
-/** Puts while all that was overwritten is compacted away. */
+/** Measures puts during a compaction of the whole history. */
 export async function compact(load: Load): Promise<Result> {
   const connection = await GrpcConnection.open(load.url);
   const puts = unary("put", load);
@@ -256,7 +255,7 @@ function keyOf(at: number): Uint8Array {
   return Buffer.from(`bench/${String(at).padStart(10, "0")}`, "latin1");
 }
 
-/** Never the same twice, and cheap: what compresses well would flatter nobody here, but a disk might notice. */
+/** Returns a value that is unique and cheap to create. */
 function valueOf({ valueBytes }: Pick<Load, "valueBytes">): Uint8Array {
   const value = Buffer.alloc(valueBytes, "quorate");
   value.write(String(performance.now()), 0, "latin1");
@@ -285,7 +284,7 @@ function requestOf(method: Method, load: Load): { path: string; message: () => U
   }
 }
 
-/** If the key has a version below a billion, put it and read it. */
+/** Builds a transaction whose comparison always succeeds, and which then puts and reads the key. */
 function txnOf(key: Uint8Array, value: Uint8Array): Uint8Array {
   const compare = newCompare({
     key,

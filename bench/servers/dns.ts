@@ -9,10 +9,10 @@ import { type PublishedZone, zoneFile } from "../zone.ts";
 
 export interface DnsPeer {
   readonly program: string;
-  /** Its Debian package, for whoever wants the comparison. */
+  /** The Debian package to suggest if the program is missing. */
   readonly package: string;
   readonly version: () => string;
-  /** Writes its configuration. @returns the arguments that keep it in the foreground. */
+  /** Writes the configuration and returns the arguments that run the server in the foreground. */
   readonly configure: (
     folder: string,
     port: number,
@@ -70,7 +70,7 @@ controls { };
 zone "${zone.origin}" { type primary; file "zone"; };
 `,
     );
-    // Root keeps its rights: the folder belongs to whoever runs the benchmark.
+    // Do not drop privileges, because the folder belongs to the current user.
     return ["-f", "-n", String(workers), "-c", path];
   },
 };
@@ -117,7 +117,7 @@ export async function startDnsPeer(
 ): Promise<DnsServer> {
   const port = await freePort();
   const folder = folderFor(run, name);
-  // A server that has one core to itself needs one worker; elsewhere it takes what load and server share.
+  // Use one worker for each core available to the server.
   const workers = run.processes.pinned ? 1 : 2;
   const args = peer.configure(folder, port, zone, workers);
   const probe = zone.services.at(-1)?.name ?? zone.origin;

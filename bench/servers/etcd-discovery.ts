@@ -5,11 +5,11 @@ import { etcdVersion, startEtcd } from "./etcd.ts";
 
 export interface EtcdDiscovery {
   readonly url: string;
-  /** Of the service and of the etcd behind it. */
+  /** The process IDs of the service and its etcd. */
   readonly pids: readonly number[];
 }
 
-/** Why it cannot run here; undefined when it can. */
+/** Returns the reason why etcd-discovery cannot run here, if there is one. */
 export function etcdDiscoveryMissing(): string | undefined {
   if (findProgram("discovery.etcd.io") === undefined) {
     return "etcd-discovery: discovery.etcd.io is not installed (Debian package etcd-discovery)";
@@ -17,7 +17,7 @@ export function etcdDiscoveryMissing(): string | undefined {
   return etcdVersion() === undefined ? "etcd-discovery: needs etcd (Debian package etcd-server)" : undefined;
 }
 
-/** With its package's version, as it prints none itself, and its backend's. */
+/** The version comes from dpkg, because the program does not print one. */
 export function etcdDiscoveryName(): string {
   const version = /^Version: (\S+)/m.exec(outputOf("dpkg-query", ["-s", "etcd-discovery"]))?.[1];
   return `etcd-discovery ${version ?? "?"} over etcd ${etcdVersion() ?? "?"}`;

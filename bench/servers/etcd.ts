@@ -1,4 +1,4 @@
-/** Real etcd nodes: the peer that keeps v2 keys, the backend of etcd-discovery, and the clusters that boot. */
+/** Starts real etcd nodes: as a competitor, as the backend of etcd-discovery and for bootstrap measurements. */
 import { type Cores, freePort, outputOf, type Running } from "../processes.ts";
 import { folderFor, type Run } from "../run.ts";
 
@@ -6,17 +6,17 @@ export interface Etcd extends Running {
   readonly url: string;
 }
 
-/** `3.4.23`, or undefined where etcd is not installed. */
+/** Returns a version such as `3.4.23`, or undefined if etcd is not installed. */
 export function etcdVersion(): string | undefined {
   return /etcd Version: (\S+)/.exec(outputOf("etcd", ["--version"]))?.[1];
 }
 
-/** A cluster of one, pinned as a server, with v2 keys and its ordinary fsync. */
+/** Starts a single-node cluster on the server core, with the v2 API and normal fsync. */
 export function startEtcd(run: Run, name: string): Promise<Etcd> {
   return start(run, "server", name, (peerUrl) => ["--enable-v2", "--initial-cluster", `${name}=${peerUrl}`]);
 }
 
-/** A node that finds its peers by a discovery URL, on any core. Resolves when the node says it is healthy. */
+/** Starts an unpinned node with a discovery URL, and resolves when it is healthy. */
 export function bootEtcd(run: Run, name: string, discoveryUrl: string): Promise<Etcd> {
   return start(run, "any", name, () => ["--discovery", discoveryUrl]);
 }
@@ -43,6 +43,6 @@ async function start(
 }
 
 async function isHealthy(url: string): Promise<boolean> {
-  const answer = await fetch(`${url}/health`);
-  return ((await answer.json()) as { health?: unknown }).health === "true";
+  const response = await fetch(`${url}/health`);
+  return ((await response.json()) as { health?: unknown }).health === "true";
 }

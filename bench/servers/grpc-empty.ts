@@ -1,7 +1,4 @@
-/**
- * A process that answers `/bench.Empty/Call` with nothing, by quorate's transport or by @grpc/grpc-js:
- * `node grpc-empty.ts quorate|grpc-js PORT`.
- */
+/** Serves `/bench.Empty/Call` with an empty response. Usage: `node grpc-empty.ts quorate|grpc-js PORT`. */
 import { createServer } from "node:net";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import { silentLogger } from "../../src/lib/logger.ts";

@@ -1,4 +1,4 @@
-/** Members of clusters: this checkout's `quorate node`, and etcd, with the same flags. */
+/** Starts clusters of `quorate node` or etcd with identical flags. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { EnvironmentError } from "../../src/lib/errors.ts";
@@ -9,7 +9,7 @@ import { etcdVersion } from "./etcd.ts";
 export interface NodeKind {
   readonly name: string;
   readonly program: string;
-  /** What comes before etcd's own flags. */
+  /** The arguments before the shared flags. */
   readonly command: readonly string[];
 }
 
@@ -19,7 +19,7 @@ export const QUORATE_NODE: NodeKind = {
   command: ["node"],
 };
 
-/** Undefined where etcd is not installed. */
+/** Returns undefined if etcd is not installed. */
 export function etcdKind(): NodeKind | undefined {
   const version = etcdVersion();
   return version === undefined
@@ -29,17 +29,17 @@ export function etcdKind(): NodeKind | undefined {
 
 export interface Node extends Running {
   readonly url: string;
-  /** Starts it once more, after it was stopped, with the data that it has. */
+  /** Restarts a stopped node with its existing data. */
   readonly restart: () => Promise<Node>;
 }
 
-interface Place {
+interface MemberConfig {
   readonly name: string;
   readonly url: string;
   readonly peerUrl: string;
 }
 
-/** A cluster of so many, on the servers' core. Resolves when all are healthy. */
+/** Starts a cluster on the server core, and resolves when all nodes are healthy. */
 export async function startCluster(
   run: Run,
   kind: NodeKind,
@@ -47,21 +47,21 @@ export async function startCluster(
   size: number,
   flags: readonly string[] = [],
 ): Promise<readonly Node[]> {
-  const places: Place[] = [];
+  const members: MemberConfig[] = [];
   for (let at = 1; at <= size; at++) {
-    places.push({
+    members.push({
       name: `${name}-${at}`,
       url: `http://127.0.0.1:${await freePort()}`,
       peerUrl: `http://127.0.0.1:${await freePort()}`,
     });
   }
-  const list = places.map((place) => `${place.name}=${place.peerUrl}`).join(",");
+  const list = members.map((member) => `${member.name}=${member.peerUrl}`).join(",");
   return Promise.all(
-    places.map(async (place) => start(run, kind, place, ["--initial-cluster", list, ...flags])),
+    members.map(async (member) => start(run, kind, member, ["--initial-cluster", list, ...flags])),
   );
 }
 
-/** A node that finds its peers by a discovery URL. Resolves when it is healthy. */
+/** Starts a node with a discovery URL, and resolves when it is healthy. */
 export async function startByToken(
   run: Run,
   kind: NodeKind,
@@ -72,24 +72,27 @@ export async function startByToken(
   return start(run, kind, { name, url, peerUrl }, ["--discovery", discoveryUrl]);
 }
 
-/** The one that leads. */
 export async function leaderOf(nodes: readonly Node[]): Promise<Node> {
   for (const node of nodes) {
-    const answer = await fetch(`${node.url}/v2/stats/leader`);
-    await answer.arrayBuffer();
-    if (answer.ok) return node;
+    const response = await fetch(`${node.url}/v2/stats/leader`);
+    await response.arrayBuffer();
+    if (response.ok) return node;
   }
   throw new EnvironmentError("no_leader", `none of ${nodes.map(({ url }) => url).join(", ")} leads`);
 }
 
-/** Memory that is resident, in MiB. */
 export function residentMebibytes(pid: number): number {
   const kibibytes = /^VmRSS:\s*(\d+) kB/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1];
   return Number(kibibytes) / 1024;
 }
 
-async function start(run: Run, kind: NodeKind, place: Place, bootstrap: readonly string[]): Promise<Node> {
-  const { name, url, peerUrl } = place;
+async function start(
+  run: Run,
+  kind: NodeKind,
+  member: MemberConfig,
+  bootstrap: readonly string[],
+): Promise<Node> {
+  const { name, url, peerUrl } = member;
   const flags: Readonly<Record<string, string>> = {
     "--name": name,
     "--data-dir": folderFor(run, name),
@@ -107,6 +110,6 @@ async function start(run: Run, kind: NodeKind, place: Place, bootstrap: readonly
 }
 
 async function isHealthy(url: string): Promise<boolean> {
-  const answer = await fetch(`${url}/health`);
-  return ((await answer.json()) as { health?: unknown }).health === "true";
+  const response = await fetch(`${url}/health`);
+  return ((await response.json()) as { health?: unknown }).health === "true";
 }

@@ -12,7 +12,7 @@ export interface Quorate {
 
 const ZONE = "discovery.internal";
 
-/** @param name Of its data folder: one for each subject, so that no subject inherits another one's registry. */
+/** @param name The name of the data folder. Each subject uses its own, so that it starts with an empty registry. */
 export async function startQuorate(run: Run, name: string): Promise<Quorate> {
   const [httpPort, dnsPort] = [await freePort(), await freePort()];
   const url = `http://127.0.0.1:${httpPort}`;

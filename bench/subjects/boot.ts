@@ -1,4 +1,4 @@
-/** Three real etcd nodes, from the request for a token until all three say they are healthy. */
+/** Measures the time from requesting a token until three real etcd nodes are healthy. */
 import type { Report } from "../report.ts";
 import { alternate, sampleOf } from "../rounds.ts";
 import { progress, type Run } from "../run.ts";
@@ -7,7 +7,7 @@ import { etcdDiscoveryMissing, etcdDiscoveryName, startEtcdDiscovery } from "../
 import { startQuorate } from "../servers/quorate.ts";
 
 const NAMES = ["infra0", "infra1", "infra2"];
-/** Boots for each round of the run: they are short, and etcd's random election timeouts spread them widely. */
+/** Boots are short and vary with etcd's random election timeouts, so each round has several. */
 const BOOTS_PER_ROUND = 5;
 
 interface Contender {

@@ -11,7 +11,7 @@ import { DNS_PEERS, startDnsPeer } from "../servers/dns.ts";
 import { startQuorate } from "../servers/quorate.ts";
 import { checkAnswers, publish, queries } from "../zone.ts";
 
-/** How many times the peer we want to be. */
+/** The target ratio over each server. */
 const AIMS: Readonly<Record<keyof typeof DNS_PEERS, number | undefined>> = {
   dnsmasq: 1,
   bind: undefined,
@@ -28,7 +28,7 @@ interface Contender {
 export async function measureDns(run: Run): Promise<Report> {
   const comparisons: Comparison[] = [];
   const missing = new Set<string>();
-  // dnsmasq looks for SRV records one by one, so its speed depends on how many there are: show both.
+  // dnsmasq scans SRV records linearly, so measure both a small and a large zone.
   for (const clusters of [1, run.clusters]) comparisons.push(await measureZone(run, clusters, missing));
   return { comparisons, missing: [...missing] };
 }

@@ -1,4 +1,4 @@
-/** The gRPC transport alone: empty answers to empty messages, beside @grpc/grpc-js. */
+/** Compares the bare gRPC transport with @grpc/grpc-js, using empty messages. */
 import { connect } from "node:net";
 import { join } from "node:path";
 import { h2load } from "../h2load.ts";
@@ -9,7 +9,7 @@ import { folderFor, progress, type Run } from "../run.ts";
 
 const CONTENDERS = ["quorate", "grpc-js"] as const;
 const PATH = "/bench.Empty/Call";
-/** Connections, and calls under way on each of them. */
+/** `streams` is the number of concurrent calls per connection. */
 const LOADS = [
   { connections: 100, streams: 10 },
   { connections: 10, streams: 100 },
@@ -44,12 +44,12 @@ export async function measureGrpc(run: Run): Promise<Report> {
 async function start(run: Run, name: Contender["name"]): Promise<Contender> {
   const port = await freePort();
   const script = join(import.meta.dirname, "../servers/grpc-empty.ts");
-  const ready = (): Promise<boolean> => answers(port);
+  const ready = (): Promise<boolean> => isListening(port);
   const { pid } = await run.processes.start("server", process.execPath, [script, name, String(port)], ready);
   return { name, url: `http://127.0.0.1:${port}${PATH}`, pid };
 }
 
-function answers(port: number): Promise<boolean> {
+function isListening(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(port, "127.0.0.1");
     socket.once("connect", () => {

@@ -1,4 +1,4 @@
-/** `GET /new`: a token made durable, with 100 connections and with one. */
+/** Measures durable token creation with `GET /new`. */
 import { must } from "../../src/lib/assert.ts";
 import type { Comparison, Report } from "../report.ts";
 import { alternate, sampleOf } from "../rounds.ts";
@@ -8,7 +8,7 @@ import { etcdDiscoveryMissing, etcdDiscoveryName, startEtcdDiscovery } from "../
 import { startQuorate } from "../servers/quorate.ts";
 import { type HttpLoad, wrk } from "../wrk.ts";
 
-/** Connections, and how many times the peer we want to be. */
+/** `aim` is the target ratio over etcd-discovery. */
 const LOADS = [
   { connections: 100, aim: 5 },
   { connections: 1, aim: 1.8 },
@@ -18,21 +18,21 @@ interface Contender {
   readonly name: string;
   readonly pids: readonly number[];
   readonly load: Pick<HttpLoad, "url" | "script">;
-  /** A server of another kind that only shows where this machine stands. */
-  readonly yardstick: boolean;
+  /** True for a server that does different work and only serves as a reference. */
+  readonly isBaseline: boolean;
 }
 
 export async function measureNew(run: Run): Promise<Report> {
   const missing: string[] = [];
   const quorate = await startQuorate(run, "new-quorate");
   const contenders: Contender[] = [
-    { name: "quorate", pids: quorate.pids, load: { url: `${quorate.url}/new?size=3` }, yardstick: false },
+    { name: "quorate", pids: quorate.pids, load: { url: `${quorate.url}/new?size=3` }, isBaseline: false },
   ];
   const reason = etcdDiscoveryMissing();
   if (reason === undefined) {
     const peer = await startEtcdDiscovery(run, "new-etcd-discovery");
     const load = { url: `${peer.url}/new?size=3` };
-    contenders.push({ name: etcdDiscoveryName(), pids: peer.pids, load, yardstick: false });
+    contenders.push({ name: etcdDiscoveryName(), pids: peer.pids, load, isBaseline: false });
   } else {
     missing.push(`/new against ${reason}`);
   }
@@ -46,7 +46,7 @@ export async function measureNew(run: Run): Promise<Report> {
       name: `etcd ${version}, one POST of a v2 key`,
       pids: [etcd.pid],
       load,
-      yardstick: true,
+      isBaseline: true,
     });
   }
 
@@ -64,10 +64,10 @@ export async function measureNew(run: Run): Promise<Report> {
       title,
       unit: "tokens/s",
       better: "more",
-      lines: contenders.map(({ name, yardstick }, at) => ({
+      lines: contenders.map(({ name, isBaseline }, at) => ({
         server: name,
         sample: sampleOf(must(rounds[at], () => `no rounds of ${name}`)),
-        ...(at === 0 || yardstick ? {} : { aim }),
+        ...(at === 0 || isBaseline ? {} : { aim }),
       })),
     });
   }

@@ -1,9 +1,7 @@
-/**
- * Nodes with the v2 API beside etcd: writes and reads, of one node and of three, memory at rest, the time from the
- * start of a process to a healthy node, and from the request for a token to three of them.
- */
+/** Compares nodes with etcd: v2 reads and writes, idle memory, startup time and bootstrap time. */
 import { setTimeout as pause } from "node:timers/promises";
-import { compare, plural } from "../compare.ts";
+import { plural } from "../../src/lib/plural.ts";
+import { compare } from "../compare.ts";
 import type { Comparison, Report } from "../report.ts";
 import { alternate, type Measured } from "../rounds.ts";
 import { progress, type Run } from "../run.ts";
@@ -21,9 +19,9 @@ import { startQuorate } from "../servers/quorate.ts";
 import { wrk } from "../wrk.ts";
 
 const CONNECTIONS = [1, 10, 100] as const;
-/** Starts for each round of the run: they are short, and random election timeouts spread them. */
+/** Starts are short and vary with the random election timeouts, so each round has several. */
 const STARTS_PER_ROUND = 3;
-/** After a start, before memory is looked at. */
+/** The idle time before memory is measured. */
 const REST_MS = 3000;
 
 interface Contender {

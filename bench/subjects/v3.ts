@@ -1,11 +1,9 @@
-/**
- * The v3 API beside etcd 3.5: puts, reads, transactions, watches and leases of one node and of three; what a million
- * keys cost in memory, at a restart, and while they are compacted.
- */
+/** Compares the v3 API with etcd 3.5, on one node and three. Also measures memory and restart time with many keys. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "../../src/lib/assert.ts";
-import { compare, plural } from "../compare.ts";
+import { plural } from "../../src/lib/plural.ts";
+import { compare } from "../compare.ts";
 import type { Work } from "../load/main.ts";
 import type { Load, Result } from "../load/work.ts";
 import { cpuSeconds, outputOf } from "../processes.ts";
@@ -21,7 +19,7 @@ import {
   startCluster,
 } from "../servers/nodes.ts";
 
-/** Where the tests keep their etcd 3.5, which Debian does not have yet. */
+/** scripts/fetch-etcd.sh installs etcd 3.5 here. */
 const ETCD_35 = join(import.meta.dirname, "../../.cache/etcd-3.5/bin/etcd");
 const KEYS = 10_000;
 const VALUE_BYTES = 256;
@@ -34,7 +32,7 @@ interface Step {
   readonly work: Work;
   readonly what: string;
   readonly clients: readonly number[];
-  /** Times etcd's figure. */
+  /** The target ratio over etcd. */
   readonly aim: number;
 }
 
@@ -64,9 +62,9 @@ export async function measureV3(run: Run): Promise<Report> {
       const nodes = await startCluster(run, kind, `v3-${at}-of-${size}`, size, QUOTA);
       contenders.push({ kind, nodes, leader: await leaderOf(nodes) });
     }
-    // Reads find something, and the table of keys is as large at the end as at the beginning.
+    // Filling first gives reads something to find and keeps the number of keys constant.
     for (const { leader } of contenders) await load(run, leader, { work: "fill", keys: KEYS });
-    // A server that has run for a while is measured: what is compiled as it runs needs some ten thousand requests.
+    // The JIT compiler needs tens of thousands of requests to warm up.
     for (const { leader } of contenders) await load(run, leader, { work: "put", clients: WARM_UP_CLIENTS });
     for (const step of STEPS) {
       for (const clients of step.clients)
@@ -118,7 +116,7 @@ async function measureStep(
   ];
 }
 
-/** One after another: side by side, the machine would have to hold both. */
+/** The kinds run one after another, so that only one large keyspace is in memory. */
 async function measureMany(run: Run, kinds: readonly NodeKind[]): Promise<readonly Comparison[]> {
   const filled: Measured[][] = [];
   const memory: Measured[][] = [];

@@ -1,7 +1,4 @@
-/**
- * A registration and the member that waits for it: how long a PUT takes, and how long until a long poll that was
- * waiting has its answer. One at a time, over kept-alive connections.
- */
+/** Measures the latency of a registration and of the long poll that it wakes, serially over keep-alive connections. */
 import { Agent, request } from "node:http";
 import { EnvironmentError } from "../../src/lib/errors.ts";
 import type { Report } from "../report.ts";
@@ -12,10 +9,10 @@ import { etcdDiscoveryMissing, etcdDiscoveryName, startEtcdDiscovery } from "../
 import { startQuorate } from "../servers/quorate.ts";
 import { MEMBERS, memberId } from "../zone.ts";
 
-/** Clusters of three that are registered in one second of a measurement; about what the slowest one does. */
+/** Clusters to register per second of `--seconds`. This is about the rate of the slowest contender. */
 const CLUSTERS_PER_SECOND = 40;
 
-interface Answer {
+interface V2Response {
   readonly status: number;
   readonly index: number;
   readonly text: string;
@@ -23,7 +20,7 @@ interface Answer {
 
 interface Contender {
   readonly name: string;
-  /** Makes a token of three. @returns its discovery URL. */
+  /** Creates a token of size 3 and returns its discovery URL. */
   readonly create: () => Promise<string>;
 }
 
@@ -33,13 +30,13 @@ interface Times {
 }
 
 /** One connection, so that the waiter and the writer never wait for each other in the client. */
-class Connection {
+class KeepAliveClient {
   readonly #agent = new Agent({ keepAlive: true, maxSockets: 1 });
 
-  ask(method: string, url: string, body?: string): Promise<Answer> {
+  send(method: string, url: string, body?: string): Promise<V2Response> {
     return new Promise((resolve, reject) => {
       const headers = body === undefined ? {} : { "content-type": "application/x-www-form-urlencoded" };
-      const asking = request(url, { method, headers, agent: this.#agent }, (response) => {
+      const outgoing = request(url, { method, headers, agent: this.#agent }, (response) => {
         let text = "";
         response.setEncoding("utf8").on("data", (chunk: string) => (text += chunk));
         response.on("end", () => {
@@ -49,8 +46,8 @@ class Connection {
           else resolve({ status, index: Number(response.headers["x-etcd-index"] ?? 0), text });
         });
       });
-      asking.on("error", reject);
-      asking.end(body);
+      outgoing.on("error", reject);
+      outgoing.end(body);
     });
   }
 
@@ -62,25 +59,25 @@ class Connection {
 /** Registers the members of one new cluster while a poll waits for each. */
 async function oneCluster(
   create: () => Promise<string>,
-  writer: Connection,
-  waiter: Connection,
+  writer: KeepAliveClient,
+  waiter: KeepAliveClient,
 ): Promise<Times[]> {
   const discoveryUrl = await create();
-  let { index } = await writer.ask("GET", discoveryUrl);
+  let { index } = await writer.send("GET", discoveryUrl);
   const times: Times[] = [];
   for (let member = 0; member < MEMBERS; member++) {
     const peerUrl = `http://10.0.0.${10 + member}:2380`;
-    const woken = waiter.ask("GET", `${discoveryUrl}?recursive=true&wait=true&waitIndex=${index + 1}`);
-    // Any answer on another connection, sent later, shows that the server has read the poll.
-    await writer.ask("GET", discoveryUrl);
+    const woken = waiter.send("GET", `${discoveryUrl}?recursive=true&wait=true&waitIndex=${index + 1}`);
+    // A response to a later request on another connection shows that the server has read the poll.
+    await writer.send("GET", discoveryUrl);
     const start = performance.now();
-    const stop = async (answer: Promise<Answer>): Promise<[Answer, number]> => [
+    const stop = async (answer: Promise<V2Response>): Promise<[V2Response, number]> => [
       await answer,
       performance.now() - start,
     ];
     const body = new URLSearchParams({ value: `infra${member}=${peerUrl}` }).toString();
     const url = `${discoveryUrl}/${memberId(peerUrl, discoveryUrl)}?prevExist=false`;
-    const [[, put], [event, wake]] = await Promise.all([stop(writer.ask("PUT", url, body)), stop(woken)]);
+    const [[, put], [event, wake]] = await Promise.all([stop(writer.send("PUT", url, body)), stop(woken)]);
     const { node } = JSON.parse(event.text) as { node: { modifiedIndex: number } };
     index = node.modifiedIndex;
     times.push({ put, woken: wake });
@@ -100,11 +97,11 @@ export async function measureWake(run: Run): Promise<Report> {
     missing.push("registration against etcd: etcd is not installed (Debian package etcd-server)");
   } else {
     const etcd = await startEtcd(run, "wake-etcd");
-    const admin = new Connection();
+    const admin = new KeepAliveClient();
     let count = 0;
     const create = async (): Promise<string> => {
       const url = `${etcd.url}/v2/keys/discovery/bench-${count++}`;
-      await admin.ask("PUT", `${url}/_config/size`, `value=${MEMBERS}`);
+      await admin.send("PUT", `${url}/_config/size`, `value=${MEMBERS}`);
       return url;
     };
     contenders.push({ name: `etcd ${version}, v2 keys`, create });
@@ -118,7 +115,7 @@ export async function measureWake(run: Run): Promise<Report> {
   }
 
   const measure = async ({ name, create }: Contender, seconds: number): Promise<Times> => {
-    const [writer, waiter] = [new Connection(), new Connection()];
+    const [writer, waiter] = [new KeepAliveClient(), new KeepAliveClient()];
     const times: Times[] = [];
     for (let cluster = 0; cluster < seconds * CLUSTERS_PER_SECOND; cluster++) {
       times.push(...(await oneCluster(create, writer, waiter)));
