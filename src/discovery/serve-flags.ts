@@ -262,9 +262,7 @@ function check(options: FlagValues<MergedGroups<typeof FLAGS>>, rest: readonly s
     );
   }
   if (https === undefined && (options.certFile !== "" || options.keyFile !== "")) {
-    throw new UsageError(
-      "--cert-file and --key-file are for an https:// address in --listen-http; there is none",
-    );
+    throw new UsageError("--cert-file and --key-file are for an https:// address in --listen-http; add one");
   }
   if (options.clientCertAuth !== (options.trustedCaFile !== "")) {
     throw new UsageError("--client-cert-auth and --trusted-ca-file go together");
@@ -273,7 +271,7 @@ function check(options: FlagValues<MergedGroups<typeof FLAGS>>, rest: readonly s
     throw new UsageError("--client-crl-file needs --client-cert-auth");
   }
   if (options.clientCertAuth && https === undefined) {
-    throw new UsageError("--client-cert-auth is for an https:// address in --listen-http; there is none");
+    throw new UsageError("--client-cert-auth is for an https:// address in --listen-http; add one");
   }
   if (options.listenDns.length > 0 && options.dnsZone.length === 0) {
     throw new UsageError("--dns-zone needs a zone while --listen-dns serves one");

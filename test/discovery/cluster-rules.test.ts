@@ -466,7 +466,7 @@ describe("the end of a token", () => {
     expect(tombstoneOf(rules(), cluster, NOW + 5)).toMatchObject({ reason: "deleted", at: NOW + 5 });
   });
 
-  test("a late member is told what happened, and when", () => {
+  test("a late member learns what happened, and when", () => {
     const expired = refusalOf(() => refuseGone(tombstoneOf(rules(), cluster, end)));
     expect(expired.code).toBe("token_expired");
     expect(expired.message).toContain("2030-01-01T01:00:00.000Z");

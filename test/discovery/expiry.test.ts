@@ -38,7 +38,7 @@ function gone(discovery: Discovery, count: number): Promise<ClusterChange[]> {
   });
 }
 
-test("what has expired is collected, a slice at a time, and watchers are told", async () => {
+test("expired tokens are collected in batches, and listeners are notified", async () => {
   const { discovery, store, clock } = await setUp();
   const made = await Promise.all(
     Array.from({ length: 180 }, () => discovery.create({ size: 3, baseUrl: BASE_URL })),

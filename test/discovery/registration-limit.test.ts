@@ -4,7 +4,7 @@ import { RegistrationLimit } from "../../src/discovery/registration-limit.ts";
 
 const HOUR_MS = 3_600_000;
 
-test("a client registers as many members an hour as it may, and is told when it may again", () => {
+test("a client registers as many members an hour as it may, and learns when to retry", () => {
   const registrations = new RegistrationLimit(2);
   for (const from of ["10.0.0.1", "10.0.0.1", "10.0.0.2", "10.0.0.2"]) registrations.add(from, 0);
   expect(() => registrations.add("10.0.0.1", 30_000)).toThrow(

@@ -80,7 +80,7 @@ const step = fc.oneof(
     weight: 6,
     arbitrary: fc.record({ type: fc.constant("register" as const), id: few, name: few, url: few }),
   },
-  // What etcd does: id, name and URL belong together.
+  // Like etcd, use a matching ID, name and URL.
   { weight: 6, arbitrary: few.map((n) => ({ type: "register" as const, id: n, name: n, url: n })) },
   { weight: 2, arbitrary: fc.record({ type: fc.constant("remove" as const), id: few }) },
   { weight: 1, arbitrary: fc.record({ type: fc.constant("lose" as const), id: few }) },

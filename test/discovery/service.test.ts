@@ -1,4 +1,4 @@
-/** The service over a real store: what is durable when, who is told first, what a failed disk takes back. */
+/** The service with a real store: durability, the order of notifications and disk failures. */
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import Database from "better-sqlite3";
@@ -193,7 +193,7 @@ describe("acknowledged means durable", () => {
     expect(store.loads).toEqual([]);
   });
 
-  test("listeners are told after the commit and before anyone is answered, and see it themselves", async () => {
+  test("listeners run after the commit and before anyone is answered, and see it themselves", async () => {
     const { discovery } = await setUp();
     const { token } = await create(discovery);
     const order: string[] = [];
@@ -246,7 +246,7 @@ describe("a disk that fails", () => {
     expect(await discovery.createCustom("discovery/a" as Token, 5)).toMatchObject({ created: true });
   });
 
-  test("says so once a second in the log, which may be on that disk too", async () => {
+  test("says so once a second in the log, which may be on the same disk", async () => {
     const lines: string[] = [];
     const { discovery, store } = await setUp({ logger: createLogger("info", (line) => lines.push(line)) });
     store.failure = diskFull;
@@ -323,7 +323,7 @@ describe("long polls", () => {
     });
   });
 
-  test("history answers after a restart too", async () => {
+  test("history still answers after a restart", async () => {
     const { discovery, path } = await setUp();
     const { token } = await create(discovery);
     await joinAs(discovery, token, 1);
@@ -440,7 +440,7 @@ describe("long polls", () => {
     });
   });
 
-  test("the client that has gone is forgotten at once, its listener too", async () => {
+  test("the client that has gone is forgotten at once, along with its listener", async () => {
     const { discovery } = await setUp();
     const { token } = await create(discovery);
     const client = new AbortController();

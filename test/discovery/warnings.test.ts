@@ -1,4 +1,4 @@
-/** What is unwise though it can work is said in a sentence, and nothing else is. */
+/** Risky configurations produce a warning, and sound ones do not. */
 import { describe, expect, test } from "vitest";
 import type { Cluster, MemberId, Token } from "../../src/discovery/cluster.ts";
 import { warningsOf } from "../../src/discovery/warnings.ts";

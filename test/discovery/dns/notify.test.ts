@@ -21,17 +21,17 @@ interface Told {
   readonly at: number;
 }
 
-/** A secondary that answers when it is told to. */
+/** A secondary that answers only when the test calls `answer`. */
 class Secondary {
   readonly socket = createSocket("udp4");
-  readonly told: Told[] = [];
+  readonly notified: Told[] = [];
   #taken = 0;
 
   static async start(): Promise<Secondary> {
     const secondary = new Secondary();
     secondary.socket.on("message", (message, from) => {
       const zone = decode(message).questions?.[0]?.name ?? "";
-      secondary.told.push({ message, zone, id: message.readUInt16BE(0), from, at: performance.now() });
+      secondary.notified.push({ message, zone, id: message.readUInt16BE(0), from, at: performance.now() });
     });
     secondary.socket.bind(0, "127.0.0.1");
     await once(secondary.socket, "listening");
@@ -43,10 +43,10 @@ class Secondary {
 
   async next(): Promise<Told> {
     for (;;) {
-      const told = this.told[this.#taken];
-      if (told !== undefined) {
+      const notified = this.notified[this.#taken];
+      if (notified !== undefined) {
         this.#taken++;
-        return told;
+        return notified;
       }
       await once(this.socket, "message");
     }
@@ -61,10 +61,10 @@ class Secondary {
     await once(marker.close(), "close");
   }
 
-  answer(told: Told, rcode = 0): void {
-    const reply = Buffer.from(told.message);
+  answer(notified: Told, rcode = 0): void {
+    const reply = Buffer.from(notified.message);
     reply.writeUInt16BE(0xa400 | rcode, 2);
-    this.socket.send(reply, told.from.port, told.from.address);
+    this.socket.send(reply, notified.from.port, notified.from.address);
   }
 }
 
@@ -130,10 +130,10 @@ test("changes in quick succession share one, which has the last serial", async (
   vi.advanceTimersByTime(100);
   const second = await secondary.next();
   expect(decode(second.message).answers).toMatchObject([{ data: { serial: 50 } }]);
-  expect(secondary.told).toHaveLength(2);
+  expect(secondary.notified).toHaveLength(2);
 });
 
-test("zones are told apart", async () => {
+test("zones are notified separately", async () => {
   const { secondary, notifier } = await bench();
   notifier.changed(["example.com", "discovery.internal"]);
   expect([(await secondary.next()).zone, (await secondary.next()).zone].toSorted()).toEqual([
@@ -145,41 +145,41 @@ test("zones are told apart", async () => {
 test("without an answer it is repeated, later each time, with the same id, until there is one", async () => {
   const { secondary, notifier, log } = await bench({ retryMs: 20, retryMaxMs: 80 });
   notifier.changed(["example.com"]);
-  const told = [
+  const notified = [
     await secondary.next(),
     await secondary.next(),
     await secondary.next(),
     await secondary.next(),
   ];
-  expect(new Set(told.map(({ id }) => id)).size).toBe(1);
+  expect(new Set(notified.map(({ id }) => id)).size).toBe(1);
   expect(log).toMatchObject([
     { level: "warn", msg: "a secondary does not answer NOTIFY", zone: "example.com" },
   ]);
-  for (const each of told) secondary.answer(each);
-  // A change after the answer starts anew: were the repetitions still on, the old id would come between.
+  for (const each of notified) secondary.answer(each);
+  // A change after the answer gets a new ID. If retries were still running, the old ID would arrive first.
   await secondary.flush();
   await new Promise((resolve) => setTimeout(resolve, 200));
-  const before = secondary.told.length;
+  const before = secondary.notified.length;
   notifier.changed(["example.com"]);
   await once(secondary.socket, "message");
-  expect(secondary.told.slice(before).map(({ id }) => id)).not.toContain(told[0]?.id);
+  expect(secondary.notified.slice(before).map(({ id }) => id)).not.toContain(notified[0]?.id);
 });
 
 test("an answer to something else does not end the repetitions", async () => {
   const { secondary, notifier } = await bench({ retryMs: 20, retryMaxMs: 20 });
   notifier.changed(["example.com"]);
-  const told = await secondary.next();
-  const { port, address } = told.from;
-  const wrongId = Buffer.from(told.message);
+  const notified = await secondary.next();
+  const { port, address } = notified.from;
+  const wrongId = Buffer.from(notified.message);
   wrongId.writeUInt16BE(0xa400, 2);
-  wrongId.writeUInt16BE(told.id ^ 1, 0);
-  for (const wrong of [wrongId, told.message, Buffer.of(1, 2, 3), Buffer.alloc(0)])
+  wrongId.writeUInt16BE(notified.id ^ 1, 0);
+  for (const wrong of [wrongId, notified.message, Buffer.of(1, 2, 3), Buffer.alloc(0)])
     secondary.socket.send(wrong, port, address);
-  expect((await secondary.next()).id).toBe(told.id);
-  expect((await secondary.next()).id).toBe(told.id);
+  expect((await secondary.next()).id).toBe(notified.id);
+  expect((await secondary.next()).id).toBe(notified.id);
 });
 
-test("a change while an answer is awaited is told with a new id, and the old answer does not count for it", async () => {
+test("a change while an answer is awaited is sent with a new id, and the old answer does not count for it", async () => {
   stopClock("setTimeout", "clearTimeout");
   const state = await bench({ intervalMs: 10, retryMs: 50, retryMaxMs: 50 });
   const { secondary, notifier } = state;
@@ -211,7 +211,7 @@ test("a refusal is logged once, and not repeated", async () => {
   await secondary.flush();
   vi.advanceTimersByTime(500);
   await secondary.flush();
-  expect(secondary.told).toHaveLength(2);
+  expect(secondary.notified).toHaveLength(2);
   expect(log).toMatchObject([{ msg: "a secondary refuses NOTIFY", rcode: 9 }]);
 });
 
@@ -220,11 +220,11 @@ test("nothing is sent after the end", async () => {
   const { secondary, notifier } = await bench({ retryMs: 100 });
   notifier.changed(["example.com"]);
   await secondary.next();
-  const before = secondary.told.length;
+  const before = secondary.notified.length;
   notifier.close();
   vi.advanceTimersByTime(250);
   await secondary.flush();
-  expect(secondary.told).toHaveLength(before);
+  expect(secondary.notified).toHaveLength(before);
 });
 
 describe("the address a NOTIFY comes from", () => {

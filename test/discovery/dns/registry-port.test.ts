@@ -50,7 +50,7 @@ test("many questions at a time get each their answer", async () => {
   expect(found.map((cluster) => cluster?.token)).toEqual(tokens);
 });
 
-test("a failure is told on both sides", async () => {
+test("a failure is reported on both sides", async () => {
   const { registry, remote, errors } = link();
   registry.broken = new EnvironmentError("EIO", "disk on fire");
   await expect(remote.findByLabel("a")).rejects.toThrow(EnvironmentError);

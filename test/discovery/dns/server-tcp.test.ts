@@ -1,4 +1,4 @@
-/** What TCP clients do, and what they may do: RFC 7766, and abuse. */
+/** DNS over TCP: the behaviour that RFC 7766 requires, and the limits on abusive clients. */
 import { once } from "node:events";
 import { type AddressInfo, connect } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -65,7 +65,7 @@ test("answers may overtake each other", async () => {
   expect(await client.next()).toEqual(numbered(1));
 });
 
-test("after a half-close everything asked is still answered, then we close too", async () => {
+test("after a half-close everything asked is still answered, then the server closes", async () => {
   const slow = Promise.withResolvers<Buffer>();
   const { open } = await serve((query) => (query[3] === 1 ? slow.promise : query));
   const client = await open();
@@ -147,7 +147,7 @@ test("who does not read is not read from any more, and is closed in the end", as
     vi.advanceTimersByTime(10);
     await turn();
   }
-  // What fits the socket buffers of both sides is a small part of 1.2 GB.
+  // The socket buffers of both sides hold only a small part of 1.2 GB.
   expect(answered).toBeLessThan(queries / 10);
 });
 

@@ -12,7 +12,7 @@ async function serve(host: string, answer: UdpHandler): Promise<{ udp: UdpServer
 }
 
 describe.each(["127.0.0.1", "::1"])("on %s", (host) => {
-  test("answers come back to who asked, at once or later, and silence where there is none", async () => {
+  test("immediate and delayed replies reach their client, and an ignored message gets no reply", async () => {
     const { udp, client } = await serve(host, (query, from) => {
       expect(from).toBe(host);
       if (query[0] === 0) return undefined;

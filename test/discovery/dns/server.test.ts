@@ -87,7 +87,7 @@ test("an answer is never older than a change that was announced", async () => {
   registry.create(token, 100);
   const client = udp(at);
   const query = queryFor(`_etcd-server._tcp.${token}.discovery.internal`, "SRV");
-  // As many as fit into 512 bytes.
+  // Four members fit in 512 bytes.
   for (let i = 1; i <= 4; i++) {
     registry.register(token, `m${i}`, `http://10.0.2.${i}:2380`);
     expect(decode(await client.ask(query)).answers).toHaveLength(i);
@@ -133,7 +133,7 @@ test("beyond the rate UDP answers are empty and truncated, and TCP is as ever", 
   expect(addressesIn(await (await tcp(at)).ask(queryFor("infra0.example.com", "A")))).toEqual(["10.0.1.10"]);
 });
 
-test("a limited query with EDNS is told so with EDNS; what is malformed, that it is", async () => {
+test("a limited query with EDNS gets a reply with EDNS, and a malformed one gets its error", async () => {
   stopClock("Date");
   const { at } = await start({ rateLimit: 1 });
   const client = udp(at);
@@ -177,7 +177,7 @@ describe("NOTIFY", () => {
     expect((answer.readUInt16BE(2) >> 11) & 31).toBe(16 + 4);
   });
 
-  test("secondaries are told of all zones at the start, and of changes", async () => {
+  test("secondaries are notified of all zones at the start, and of changes", async () => {
     const secondary = createSocket("udp4");
     secondary.bind(0, "127.0.0.1");
     await once(secondary, "listening");
@@ -275,7 +275,7 @@ test("any datagrams whatever: those after them are answered", { timeout: 120_000
       sent++;
     }
     await client.send(valid);
-    // Only this id is ours; mutations of it may be answered too.
+    // Only this ID is ours, but mutated queries may also get replies.
     for (
       let answer = await client.next();
       answer.readUInt16BE(0) !== 0xbeef || rcodeOf(answer) !== 0 || addressesIn(answer)[0] !== "10.0.1.10";

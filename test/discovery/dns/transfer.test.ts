@@ -225,7 +225,7 @@ describe("IXFR", () => {
   test.each([
     ["the same serial", 4],
     ["a later serial", 5],
-  ])("a client with %s is told that it is current", (_name, serial) => {
+  ])("a client with %s learns that it is current", (_name, serial) => {
     const { registry, transfers } = primary();
     registry.textbook(TOKEN, 2, "example.com");
     const answers = decode(messageOf(transfers.answer(ixfr(serial), SECONDARY))).answers ?? [];
@@ -242,7 +242,7 @@ describe("IXFR", () => {
     expect(recordsOf(await messagesOf(transfers.answer(query, SECONDARY)))).toHaveLength(10);
   });
 
-  test("an SOA that ends before its serial is none", async () => {
+  test("an SOA that ends before its serial is ignored", async () => {
     const { transfers } = primary();
     // Owner and both names are the root, and one byte follows.
     const soa = Buffer.of(0, 0, 6, 0, 1, 0, 0, 0, 0, 0, 3, 0, 0, 9);

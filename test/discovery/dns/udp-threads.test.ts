@@ -56,7 +56,7 @@ test("no thread gives an answer older than a change that was announced", async (
     registry.create(token, 4);
     const query = queryFor(`_etcd-server._tcp.${token}.discovery.internal`, "SRV");
     for (let members = 1; members <= 3; members++) {
-      // What was there before is kept by every thread when the change comes.
+      // Every thread must have cached the old answer before the change.
       await Promise.all(clients.map((client) => client.ask(query)));
       registry.register(token, `m${members}`, `http://10.0.2.${members}:2380`);
       const answers = await Promise.all(clients.map((client) => client.ask(query)));

@@ -14,7 +14,7 @@ export interface QueryShape {
   readonly opcode?: number;
   /** RD, unless 0. */
   readonly flags?: number;
-  /** Of each OPT record: UDP size, version, DO, options in hexadecimal. */
+  /** Each OPT record's UDP size, version, DO bit and options in hexadecimal. */
   readonly opts?: readonly {
     readonly size: number;
     readonly version?: number;

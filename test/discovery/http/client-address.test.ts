@@ -1,4 +1,4 @@
-/** Who is asking: X-Forwarded-For from the right, as far as proxies are trusted. */
+/** Client addresses: X-Forwarded-For is read from the right while the proxies are trusted. */
 import { once } from "node:events";
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { expect, test } from "vitest";
@@ -25,7 +25,7 @@ test.each([
   [PROXIES, "10.9.0.1", "1.2.3.4", "1.2.3.4"],
   [PROXIES, "::ffff:10.9.0.1", "1.2.3.4", "1.2.3.4"],
   [PROXIES, "2001:db8:9::1", "2001:DB8::0001", "2001:db8::1"],
-  // What the client wrote itself stands left of what a proxy saw.
+  // Entries forged by the client come before the address that the proxy saw.
   [PROXIES, "10.9.0.1", "6.6.6.6, 1.2.3.4", "1.2.3.4"],
   [PROXIES, "10.9.0.1", "6.6.6.6, 1.2.3.4, 192.0.2.7, 10.9.3.3", "1.2.3.4"],
   [PROXIES, "10.9.0.1", "10.9.0.5, 10.9.0.6", "10.9.0.5"],

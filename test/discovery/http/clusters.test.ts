@@ -144,7 +144,7 @@ test("what etcd prints when it exits", async () => {
   expect(await exit(member(url, 2))).toBe("discovery: found duplicate id");
 });
 
-test("a member deleted before the seal: the others read anew and go on", async () => {
+test("a member deleted before the seal: the others reread the token and go on", async () => {
   const harness = await openServer();
   const url = await newToken(harness, 3);
   const { pathname } = new URL(url);

@@ -30,7 +30,7 @@ test("a size makes the token; keys in answers are relative to /v2/keys", async (
 });
 
 test.each(["/v2/keys/one", "/v2/keys/_etcd/registry/my%20token", "/v2/keys/a/b/c/d", "//v2//keys//x//y"])(
-  "%s is a token too",
+  "%s is also a token",
   async (base) => {
     const { app, put } = await openHarness();
     expect((await put(`http://h${base}/_config/size`, "1")).status).toBe(201);
@@ -79,7 +79,7 @@ test("the shape of a minted token, and names without end, are not given to calle
   expect((await put(`/v2/keys/${"x".repeat(255)}/_config/size`, "3")).status).toBe(201);
 });
 
-test("one that is not there is told how to prepare it, with its own path", async () => {
+test("the error for a missing token explains how to create it, with its own path", async () => {
   const { app, put } = await openHarness({ publicUrl: "https://disc.example.com" });
   const miss = (path: string): object => ({
     status: 404,

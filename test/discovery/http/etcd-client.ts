@@ -45,7 +45,7 @@ interface Node {
 
 interface Answer {
   readonly node: Partial<Node> & { readonly nodes?: readonly Node[] };
-  /** `X-Etcd-Index`; 0 when there is none. */
+  /** `X-Etcd-Index`, or 0 if it is absent. */
   readonly index: number;
 }
 
@@ -126,7 +126,7 @@ class Client {
     return { type: "member", id: this.id, initialCluster, clusterId: clusterId(nodes) };
   }
 
-  /** What `--discovery-fallback=proxy` does after "full": S and D once more, under no id. */
+  /** Repeats steps S and D without an ID, as `--discovery-fallback=proxy` does when the cluster is full. */
   async joinAsProxy(): Promise<string> {
     try {
       await this.#check("0");
@@ -319,7 +319,7 @@ class V2Error extends Exit {
   }
 }
 
-/** What of an answer is read; unknown fields are ignored. */
+/** The response fields that the client reads. It ignores all others. */
 interface Body {
   readonly node?: Answer["node"];
   readonly errorCode?: number;

@@ -105,7 +105,7 @@ const contentTypes = fc.constantFrom(
   "multipart/form-data; boundary=x",
 );
 
-/** What is wrong with an answer, in words. */
+/** Describes the defect of a response, if it has one. */
 async function problemOf(response: Response, method: string, wait: boolean): Promise<string | undefined> {
   const answer = await response.text();
   const { status } = response;
@@ -223,7 +223,7 @@ test("bytes that nearly are HTTP", async () => {
   expect(harness.logged.filter((line) => line.includes('"level":"error"'))).toEqual([]);
 }, 120_000);
 
-/** What follows a preface: frames that are right, right in the wrong place, or made of anything. */
+/** Generates frames to follow the preface: valid, misplaced or random. */
 function nearlyFrames(path: string): fc.Arbitrary<Buffer> {
   const stream = fc.constantFrom(0, 1, 1, 3, 3, 5, 2);
   const bytes = (max: number): fc.Arbitrary<Uint8Array> => fc.uint8Array({ maxLength: max });

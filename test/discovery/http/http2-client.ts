@@ -11,7 +11,7 @@ export interface Answer {
   readonly status: number;
   readonly headers: Readonly<Record<string, unknown>>;
   readonly text: string;
-  /** Of the RST_STREAM that ended it; 0: it ended as it should. */
+  /** The RST_STREAM error code, or 0 if the stream ended normally. */
   readonly resetCode: number;
 }
 

@@ -25,7 +25,7 @@ async function untilWaiting({ discovery }: ServerHarness, count: number): Promis
 }
 
 const framesFrom = (wire: Wire): readonly Frame[] => framesOf(Buffer.from(wire.text(), "latin1"));
-/** Of every RST_STREAM: its stream and its code. */
+/** Returns the stream and error code of every RST_STREAM. */
 const resetsIn = (wire: Wire): (readonly [stream: number, code: number])[] =>
   framesFrom(wire)
     .filter(({ type }) => type === FRAME.rstStream)
@@ -49,7 +49,7 @@ test("a cluster's life on one connection", async () => {
   });
 });
 
-test("HTTP/1.1 and HTTP/2 are told apart however their bytes come", async () => {
+test("HTTP/1.1 and HTTP/2 are distinguished however their bytes come", async () => {
   const { connect, newToken } = await openServer();
   const inPieces = async (bytes: Buffer): Promise<Wire> => {
     const wire = await connect();
@@ -94,7 +94,7 @@ test.each([
 test.each([
   ["a scheme", { ":scheme": "ftp", ":authority": "q" }],
   ["a path", { ":scheme": "http", ":authority": "q", ":path": "/a\\b" }],
-])("%s that is none is refused in JSON", async (_what, request) => {
+])("%s that is invalid is refused in JSON", async (_what, request) => {
   const wire = await (await openServer()).connect();
   wire.socket.write(openedWith);
   const whole = { ":method": "GET", ":path": "/version", ...request };
@@ -286,12 +286,12 @@ describe("bounds", () => {
       "headers without end",
       Buffer.concat([openedWith, frame(FRAME.headers, 0, 1, fields({ ":method": "GET" }))]),
     ],
-    ["settings and pings for ever", openedWith],
+    ["settings and pings without end", openedWith],
   ])("a client that sends %s is sent away", async (what, bytes) => {
     const { connect } = await openServer({}, { timeouts: { headersMs: 50, requestMs: 60_000, checkMs: 10 } });
     const wire = await connect();
     wire.socket.write(bytes);
-    if (what.includes("for ever")) {
+    if (what.includes("without end")) {
       const busy = setInterval(() => {
         wire.socket.write(frame(FRAME.settings, 0, 0));
         wire.socket.write(frame(FRAME.ping, 0, 0, Buffer.alloc(8)));
@@ -362,7 +362,7 @@ describe("bounds", () => {
     const slotsOf = (socket: Socket): undefined => void begun.push(socket);
     let connections = 0;
     const { port } = await bare({ slotsOf }, (socket) => {
-      // As node:tls says it.
+      // node:tls reports a missing ALPN protocol as false.
       if (connections++ === 0) Object.assign(socket, { alpnProtocol: false });
     });
     const refused = await openWire(port);
@@ -374,7 +374,7 @@ describe("bounds", () => {
     expect(begun).toHaveLength(1);
   });
 
-  test("an idle connection is told so, and closed although its client does not", async () => {
+  test("an idle connection gets a GOAWAY, and is closed although its client does not", async () => {
     const { port, accepted } = await bare({ keepAliveMs: 30 });
     const wire = await openWire(port);
     wire.socket.allowHalfOpen = true;

@@ -98,7 +98,7 @@ test("a client that goes takes its wait along", async () => {
   expect(harness.polls.size).toBe(0);
 });
 
-test("a token deleted under its polls ends them empty; the next request is told", async () => {
+test("a token deleted under its polls ends them empty; the next request gets the error", async () => {
   const harness = await openHarness();
   const { app, newToken } = harness;
   const path = await newToken();

@@ -109,7 +109,7 @@ test("version, robots and the front page", async () => {
   }
 });
 
-test("what cannot be stored is told with a 4xx to a member, with 503 to everyone else", async () => {
+test("a storage failure is reported with a 4xx to a member, with 503 to everyone else", async () => {
   const full = await openHarness({
     wrap: but({ register: diskFull, create: diskFull, createCustom: diskFull }),
   });

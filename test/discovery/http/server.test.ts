@@ -1,4 +1,4 @@
-/** What only a socket can show: early headers, odd requests, broken connections, limits, shutdown. */
+/** Behaviour that needs a real socket: early headers, odd requests, broken connections, limits and shutdown. */
 import { request as httpRequest } from "node:http";
 import { type AddressInfo, createServer } from "node:net";
 import { expect, test } from "vitest";
@@ -381,7 +381,7 @@ test("when one of several addresses fails, none is left open", async () => {
   await expect(free.connect()).rejects.toThrow("ECONNREFUSED");
 });
 
-test("several addresses serve one registry, IPv6 too", async () => {
+test("several addresses serve one registry, including IPv6", async () => {
   const harness = await openServer(
     {},
     {

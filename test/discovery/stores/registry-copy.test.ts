@@ -48,7 +48,7 @@ test("a service that runs is copied through its door, and goes on", async () => 
   onTestFinished(() => door.close());
   expect(await copyRegistry(registry, target)).toEqual({ clusters: 1, members: 0 });
   await store.checkWritable();
-  // In the place of an older one, which nobody has to remove.
+  // The new copy replaces the older one.
   expect(await copyRegistry(registry, target)).toEqual({ clusters: 1, members: 0 });
   expect(statSync(target).mode & 0o777).toBe(0o600);
   // A plain file, that any program for SQLite can read beside others.
@@ -157,7 +157,7 @@ test("the door admits one at a time", async () => {
   expect(held).toBe(1);
 });
 
-test("what cannot be copied is told", async () => {
+test("a failed copy is reported", async () => {
   const { registry, target, store } = await openPlace();
   await store.close();
   await expect(copyRegistry(`${registry}x`, target)).rejects.toThrow(

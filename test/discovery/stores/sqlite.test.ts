@@ -112,7 +112,7 @@ describe("the file", () => {
     expect(pragma("temp_store")).toBe(2);
   });
 
-  test("belongs to one quorate: a second one is told", async () => {
+  test("belongs to one quorate: a second one gets an error", async () => {
     const path = join(temporaryFolder(), "registry.db");
     await opened(path);
     const script = `
@@ -347,7 +347,7 @@ describe("tokens are found while they are entered into the file's index", () => 
     await registry.close();
   });
 
-  test("and over restarts at any moment, which may not put it off for ever", async () => {
+  test("and over restarts at any moment, which may not put it off indefinitely", async () => {
     const registry = await growing(join(temporaryFolder(), "registry.db"));
     const states: (readonly [until: number, entered: number])[] = [];
     for (const count of [40_000, 30_000, 10_000, 10_000, 50_000, 10_000]) {
@@ -401,7 +401,9 @@ describe("a full disk", () => {
     expect(await again.stats()).toMatchObject({ clusters: kept + 1 });
   });
 
-  test("a file system that turns read-only is an error that says so, and passes too", async ({ skip }) => {
+  test("a file system that turns read-only is an error that says so, and the store recovers", async ({
+    skip,
+  }) => {
     const mount = temporaryFolder();
     const mounted = spawnSync("mount", ["-t", "tmpfs", "-o", "size=8m", "tmpfs", mount]).status === 0;
     skip(!mounted, "a read-only file system needs a tmpfs, which only root can mount");

@@ -1,7 +1,4 @@
-/**
- * What every store must keep to, whatever holds the data. A store is opened on a place of its own; opening the same
- * place again is a restart.
- */
+/** The contract of every store. Each test has its own location, and reopening that location simulates a restart. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { Cluster, Token } from "../../../src/discovery/cluster.ts";
 import {

@@ -1,4 +1,4 @@
-/** What clients were told. Whatever happens to the service, later answers must agree with all of it. */
+/** Records every response. Later responses must be consistent with them, whatever happens to the service. */
 import type { Listing, ServiceUnderTest } from "./service-under-test.ts";
 
 interface TokenRecord {

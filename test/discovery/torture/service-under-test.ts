@@ -1,4 +1,4 @@
-/** What the load does to the service, however it is reached. Every call throws `Died` when the service dies first. */
+/** The operations of the load, independent of transport. A call throws `Died` if the service dies first. */
 export interface Listing {
   readonly size: number;
   /** `X-Etcd-Index` of the answer. */

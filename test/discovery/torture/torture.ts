@@ -33,7 +33,7 @@ const REGISTRATIONS_MIN = 3;
 const LOOKED_BACK = 40;
 /** Waiters of complete clusters are waiting for nothing; a slow machine needs a moment to tell them. */
 const WAITERS_END_WITHIN_MS = 30_000;
-/** One in so many rounds kills the service while it is starting. */
+/** One round out of this number kills the service during startup. */
 const KILL_AT_START = 8;
 
 /** @throws Error with the seed and the round, and what was not true. */
@@ -66,7 +66,7 @@ export async function torture({ start, seed, rounds, onRound }: TortureOptions):
       });
       const following = waiters.filter(({ complete }) => !complete).map((waiter) => waiter.follow(service));
       const ended = Promise.all([...load, ...following].map((work) => untilDeath(work)));
-      // Whoever finds something wrong ends the run at once.
+      // The first violation ends the run.
       await Promise.race([underLoad.promise, ended]);
       await Promise.race([delay(random.below(KILL_WITHIN_MS)), ended]);
       await service.kill();

@@ -117,14 +117,14 @@ describe("keys", () => {
         /^7 etcdserver: permission denied: this is a discovery service/,
       );
     }
-    // What `etcdctl endpoint health` takes for healthy.
+    // `etcdctl endpoint health` treats this error as healthy.
     expect(await client.refusal(client.range({ key: utf8("health") }))).toBe(
       "7 etcdserver: permission denied",
     );
     expect(await client.refusal(client.range({}))).toBe("3 etcdserver: key is not provided");
   });
 
-  test("who asks for the size of a token that is not there is told why, then that there is none", async () => {
+  test("the first request for a missing token's size gets an error, and the second an empty result", async () => {
     const { client, token, discovery } = await openFace();
     await discovery.retire(token);
     const names: readonly (readonly [name: string, why: RegExp])[] = [
@@ -211,7 +211,7 @@ describe("one token, two protocols", () => {
   const v2Join = (face: Face, n: number): Promise<Response> =>
     face.put(`${v2Url(face)}/${memberIdOf([urlOf(n)], v2Url(face))}`, `v${n}=${urlOf(n)}`);
 
-  test("members of the two cannot be one cluster: whoever comes second is told", async () => {
+  test("members of the two cannot be one cluster: the second is refused", async () => {
     const v3First = await openFace();
     await v3First.join(1);
     const refused = await v2Join(v3First, 2);
@@ -243,7 +243,7 @@ describe("one token, two protocols", () => {
     ]);
   });
 
-  test("a declared member may come either way, and then the others come so, too", async () => {
+  test("a declared member may come either way, and then the others must use the same protocol", async () => {
     const face = await openFace();
     const query = [1, 2].map((n) => `member=m${n}=${urlOf(n)}`).join("&");
     const token = (await face.newToken(`?size=2&${query}`)).slice(1) as Token;

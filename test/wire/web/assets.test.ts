@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { assetName, findAsset } from "../../../src/wire/web/assets.ts";
 
-test("a file is served for ever, under a name that holds its content", () => {
+test("a file is cacheable indefinitely, under a name with its content hash", () => {
   const name = assetName("page.css");
   expect(name).toMatch(/^page\.[0-9a-f]{8}\.css$/);
   const asset = findAsset(name);

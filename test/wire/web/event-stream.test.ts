@@ -39,7 +39,7 @@ function changeable(content: string): { now: View; looks: number; look: () => Pr
 const event = (content: string, name = "view"): string =>
   `event: ${name}\ndata: ${JSON.stringify(content)}\n\n`;
 
-test("a page is told at once what there is, then what is new, and a view is made once for all pages", async () => {
+test("a page gets the current view and then each change, and a view is made once for all pages", async () => {
   const streams = new EventStreams(options);
   const view = changeable("one\nline");
   const pages = [1, 2, 3].map(() => reading(streams.open("t", "", view.look, unnoticed)));
@@ -81,7 +81,7 @@ test("nothing is looked at when nobody looks", async () => {
   const reader = (body ?? new ReadableStream()).getReader();
   await reader.read();
   await reader.cancel();
-  // What had begun may end.
+  // Let a rendering that has already started finish.
   await sleep(5);
   const { looks } = view;
   streams.changed("t");

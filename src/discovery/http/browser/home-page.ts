@@ -33,7 +33,7 @@ ${newClusterForm("", tokenLimits)}
 ${tokenLimits.allowedDomains.length === 0 ? "" : domainForm(tokenLimits)}
 <section aria-labelledby="shell">
 <h2 id="shell">From a shell</h2>
-<p>This makes a token, too. Start etcd with what it prints: <code>etcd --discovery URL</code>.</p>
+<p>This also makes a token. Start etcd with what it prints: <code>etcd --discovery URL</code>.</p>
 ${copyable(`curl "${base}/new?size=${Math.min(USUAL_SIZE, tokenLimits.maxSize)}"`, "Copy the command that makes a token")}
 <p>The documentation of this version: <a href="docs/discovery.md">ways to start a cluster</a>, <a href="docs/dns.md">its names in the DNS</a>, <a href="docs/troubleshooting.md">what error texts mean</a>, and <a href="docs/README.md">all the rest</a>.</p>
 </section>`,

@@ -22,7 +22,7 @@ export function withLength(message: Uint8Array): Buffer {
 
 export const decode = (message: Buffer): DecodedPacket => dnsPacket.decode(message);
 
-/** What the header's rcode says; dns-packet has no types for what it decodes of it. */
+/** Reads the rcode from the header, because dns-packet's types omit it. */
 export function rcodeOf(message: Buffer): number {
   return message.readUInt16BE(2) & 15;
 }
@@ -91,7 +91,7 @@ export class TcpClient {
   #bytes: Buffer = Buffer.alloc(0);
   #isOver = false;
 
-  private constructor(socket: Socket) {
+  constructor(socket: Socket) {
     this.socket = socket;
     socket.on("data", (chunk: Buffer) => {
       this.#bytes = Buffer.concat([this.#bytes, chunk]);

@@ -1,4 +1,4 @@
-/** What browsers are sent by the discovery service, and that nobody else notices. How it looks and lives: test/browser. */
+/** Browsers get pages, and other clients are unaffected. test/browser covers appearance and live updates. */
 import { expect, test } from "vitest";
 import { memberIdOf } from "../../../../src/discovery/member-id.ts";
 import { longValueOf } from "../../make.ts";
@@ -28,7 +28,7 @@ test("browsers get pages; everybody else gets what they always got", async () =>
   });
   expect(await page.text()).toContain("<h1>Waiting for 2 of 3 members</h1>");
 
-  // What is asked for by name is no page, whoever asks.
+  // A request for a key or the status gets JSON, even from a browser.
   for (const query of ["?status", "/a1", "/_config/size", "/a1?wait=true&waitIndex=1"]) {
     const { headers } = await app.request(path + query, { headers: BROWSER });
     expect(headers.get("content-type")).toMatch(/json$/);
@@ -61,7 +61,7 @@ test("the form makes a token and leads to its page, or says why not", async () =
   const made = await send({ size: "5" });
   expect([made.status, made.headers.get("location")]).toEqual([303, expect.stringMatching(/^[0-9a-f]{32}$/)]);
 
-  // As a browser sends a field of several lines, and one that was left empty.
+  // Browsers send a multi-line field and an empty field like this.
   const member = "infra0=http://10.0.1.10:2380\r\ninfra1=http://10.0.1.11:2380\r\n";
   const declared = await send({ size: "2", domain: "a.example.com", member });
   const page = await app.request(`/${declared.headers.get("location")}`, { headers: BROWSER });
