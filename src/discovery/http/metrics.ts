@@ -58,7 +58,7 @@ export class HttpMetrics {
   /** @param dns Returns the DNS server's statistics, if DNS is enabled. */
   constructor(discovery: Discovery, dns?: () => DnsStats) {
     collectDefaultMetrics(this.registry);
-    for (const of of ["connections", "polls"]) this.clientLimitRefusals.inc({ of }, 0);
+    for (const kind of ["connections", "polls"]) this.clientLimitRefusals.inc({ of: kind }, 0);
     this.#collectGauge("quorate_long_polls_open", "Long polls waiting for an event", () => discovery.waiting);
     this.#collectGauge("quorate_registry_index", "Index of the last durable event", () => discovery.index);
     void new Gauge({
@@ -68,7 +68,7 @@ export class HttpMetrics {
       registers: [this.registry],
       async collect() {
         const stats = await discovery.stats();
-        for (const of of ["clusters", "members", "bytes"] as const) this.set({ of }, stats[of]);
+        for (const kind of ["clusters", "members", "bytes"] as const) this.set({ of: kind }, stats[kind]);
       },
     });
     if (dns !== undefined) this.#collectDns(dns);
