@@ -216,10 +216,10 @@ function databaseOf({ dataDir }: Member): MemoryBackend {
   const backend = new MemoryBackend();
   const reader = BboltReader.open(join(dataDir, "member/snap/db"));
   for (const bucket of BUCKETS)
-    for (const { key, value } of reader.items(bucket)) backend.put(bucket, latin1Of(key), value);
-  for (const { key, value } of reader.items("key")) {
-    const { main, sub, isTombstone } = decodeRevisionKey(key);
-    backend.putRevision(main, sub, isTombstone, value);
+    for (const item of reader.items(bucket)) backend.put(bucket, latin1Of(item.key), item.value);
+  for (const item of reader.items("key")) {
+    const { main, sub, isTombstone } = decodeRevisionKey(item.key);
+    backend.putRevision(main, sub, isTombstone, item.value);
   }
   reader.close();
   return backend;

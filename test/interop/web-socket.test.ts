@@ -40,21 +40,21 @@ async function listen(
 
   const watch = await connect("/v3/watch");
   watch.socket.send(CREATE);
-  await watch.told(1);
+  await watch.received(1);
   await post(url, "/v3/kv/put", { key: "YQ==", value: "MQ==" });
   await post(url, "/v3/kv/put", { key: "YQ==", value: "PHRhZz4=" });
-  heard.push(...(await watch.told(3)));
+  heard.push(...(await watch.received(3)));
   watch.socket.send('{"cancel_request":{"watch_id":0}}');
-  heard.push(...(await watch.told(4)).slice(3));
+  heard.push(...(await watch.received(4)).slice(3));
   watch.socket.close(1000);
   heard.push(`closed with ${await watch.closed}`);
 
   await post(url, "/v3/lease/grant", { ID: 77, TTL: 1000 });
   const lease = await connect("/v3/lease/keepalive?method=GET");
   lease.socket.send('{"ID":77}');
-  await lease.told(1);
+  await lease.received(1);
   lease.socket.send('{"ID":"77"}{"ID":78}');
-  heard.push(...(await lease.told(3)));
+  heard.push(...(await lease.received(3)));
 
   for (const [path, message] of [
     ["/v3/kv/range", '{"key":"YQ=="}'],
@@ -64,7 +64,7 @@ async function listen(
     const once = await connect(path);
     once.socket.send(message);
     const code = await once.closed;
-    heard.push(...(await once.told(1)), `${path} closed with ${code}`);
+    heard.push(...(await once.received(1)), `${path} closed with ${code}`);
   }
 
   for (const [path, body] of [
@@ -76,7 +76,7 @@ async function listen(
     await post(url, `/v3/auth/${path}`, body);
   const nobody = await connect("/v3/watch");
   nobody.socket.send(CREATE);
-  heard.push(...(await nobody.told(1)));
+  heard.push(...(await nobody.received(1)));
   return heard.map(meant);
 }
 
@@ -97,7 +97,7 @@ test("streams and calls by WebSocket, and how they end", async (context) => {
     opened(client);
     expect(client.socket.protocol).toBe("Bearer");
     client.socket.send(CREATE);
-    return (await client.told(1))[0];
+    return (await client.received(1))[0];
   };
   expect(await watchAs(real.clientUrl)).toContain("invalid auth token");
   expect(await watchAs(node.clientUrl)).toMatch(/"created":true\}\}$/);

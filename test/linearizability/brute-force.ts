@@ -1,8 +1,11 @@
-/** Tries all orders. Slow, and obviously right: what `linearize.ts` is compared with, on histories of a few operations. */
+/**
+ * Tries all orders. It is slow but obviously correct, and serves as the reference for `linearize.ts` on short
+ * histories.
+ */
 import type { Operation } from "./history.ts";
 import { ABSENT, type Register, step } from "./register.ts";
 
-/** @param operations Of one key. */
+/** @param operations The operations on one key. */
 export function isPossible(operations: readonly Operation[], register: Register = ABSENT): boolean {
   if (operations.every(({ returned }) => returned === Infinity)) return true;
   return operations.some((operation) => {

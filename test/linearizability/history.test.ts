@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { seededRandom } from "../discovery/torture/random.ts";
 import { isPossible } from "./brute-force.ts";
 import { checkHistory, type Operation } from "./history.ts";
-import { makeHistory, spoil } from "./make-history.ts";
+import { makeHistory, mutate } from "./make-history.ts";
 import { Recorder } from "./recorder.ts";
 import type { Call, Outcome } from "./register.ts";
 
@@ -24,9 +24,9 @@ const done = (index: number): Outcome => ({ type: "done", index });
 const saw = (value: string, index: number): Outcome => ({ type: "read", value, index });
 const refused = (value?: string, index?: number): Outcome => ({ type: "refused", value, index });
 const ABSENT: Outcome = { type: "absent" };
-const UNHEARD: Outcome = { type: "unknown" };
+const INDETERMINATE: Outcome = { type: "unknown" };
 
-/** `[call, outcome, called, returned]`; without a return its end was not heard of. */
+/** An operation without `returned` is indeterminate. */
 type Row = readonly [call: Call, outcome: Outcome, called: number, returned?: number];
 const historyOf = (rows: readonly Row[]): Operation[] =>
   rows.map(([call, outcome, called, returned = Infinity], at) => ({
@@ -61,28 +61,28 @@ const POSSIBLE: Readonly<Record<string, readonly Row[]>> = {
     [READ, saw("a", 4), 3, 4],
   ],
   "a write without an answer is seen much later": [
-    [write("a"), UNHEARD, 0],
+    [write("a"), INDETERMINATE, 0],
     [write("b"), done(4), 1, 2],
     [READ, saw("b", 4), 3, 4],
     [READ, saw("a", 6), 5, 6],
     [swapAt(6, "c"), done(7), 7, 8],
   ],
   "a write without an answer was never made": [
-    [write("a"), UNHEARD, 0],
+    [write("a"), INDETERMINATE, 0],
     [READ, ABSENT, 1, 2],
   ],
   "a write that nobody saw explains a refusal": [
-    [write("a"), UNHEARD, 0],
+    [write("a"), INDETERMINATE, 0],
     [{ type: "create", value: "b" }, refused(), 1, 2],
   ],
   "a swap without an answer, of a write without an answer": [
-    [write("a"), UNHEARD, 0],
-    [swap("a", "b"), UNHEARD, 1],
+    [write("a"), INDETERMINATE, 0],
+    [swap("a", "b"), INDETERMINATE, 1],
     [READ, saw("b", 9), 2, 3],
   ],
   "a refusal tells of a write without an answer": [
     [write("a"), done(4), 0, 1],
-    [write("b"), UNHEARD, 2],
+    [write("b"), INDETERMINATE, 2],
     [swapAt(4, "c"), refused(undefined, 5), 3, 4],
     [READ, saw("b", 5), 5, 6],
   ],
@@ -115,13 +115,13 @@ const IMPOSSIBLE: Readonly<Record<string, readonly Row[]>> = {
     [swapAt(4, "c"), done(6), 3, 8],
   ],
   "a write without an answer is made twice": [
-    [write("a"), UNHEARD, 0],
+    [write("a"), INDETERMINATE, 0],
     [READ, saw("a", 4), 1, 2],
     [write("b"), done(5), 3, 4],
     [READ, saw("a", 6), 5, 6],
   ],
   "a swap without an answer, of what was never there": [
-    [swap("x", "b"), UNHEARD, 0],
+    [swap("x", "b"), INDETERMINATE, 0],
     [READ, saw("b", 5), 1, 2],
   ],
   "the right value with another index": [
@@ -186,27 +186,31 @@ test("one index for changes of two keys is a violation of the whole store", () =
   expect(checkHistory([first, { ...second, key: "/other", outcome: done(5) }]).type).toBe("linearizable");
 });
 
-test("agrees with trying all orders, on possible histories and on spoilt ones", () => {
+test("agrees with trying all orders, on possible histories and on mutated ones", () => {
   let impossible = 0;
   for (let seed = 1; seed <= 4000; seed++) {
     const choices = seededRandom(seed);
-    const options = { clients: 1 + choices.below(4), operations: 2 + choices.below(5), unheardPercent: 20 };
+    const options = {
+      clients: 1 + choices.below(4),
+      operations: 2 + choices.below(5),
+      indeterminatePercent: 20,
+    };
     const good = makeHistory(choices, options);
     expect(checkHistory(good).type, `seed ${seed}`).toBe("linearizable");
-    const spoilt = spoil(choices, good);
-    const twice = new Set(spoilt.flatMap(({ outcome }) => (outcome.type === "done" ? outcome.index : [])));
-    if (twice.size < spoilt.filter(({ outcome }) => outcome.type === "done").length) continue;
-    const expected = isPossible(spoilt) ? "linearizable" : "violation";
-    expect(checkHistory(spoilt).type, `seed ${seed}`).toBe(expected);
+    const mutated = mutate(choices, good);
+    const twice = new Set(mutated.flatMap(({ outcome }) => (outcome.type === "done" ? outcome.index : [])));
+    if (twice.size < mutated.filter(({ outcome }) => outcome.type === "done").length) continue;
+    const expected = isPossible(mutated) ? "linearizable" : "violation";
+    expect(checkHistory(mutated).type, `seed ${seed}`).toBe(expected);
     if (expected === "violation") impossible++;
   }
   expect(impossible).toBeGreaterThan(1000);
 });
 
-test("long histories with many unheard calls are decided, and a stale read in one is found", () => {
+test("long histories with many indeterminate calls are decided, and a stale read in one is found", () => {
   for (let seed = 1; seed <= 3; seed++) {
     const choices = seededRandom(seed);
-    const history = makeHistory(choices, { clients: 10, operations: 1500, unheardPercent: 3 });
+    const history = makeHistory(choices, { clients: 10, operations: 1500, indeterminatePercent: 3 });
     expect(checkHistory(history).type, `seed ${seed}`).toBe("linearizable");
     const reads = history.filter(({ outcome }) => outcome.type === "read");
     const [early, late] = [reads[10], reads.at(-10)];
@@ -223,7 +227,7 @@ test("a recorder keeps the order of calls and returns, and forgets what was neve
   let answer: (outcome: Outcome) => void = () => {};
   const slow = recorder.record("a", "/k", write("x"), () => new Promise((resolve) => (answer = resolve)));
   await recorder.record("b", "/k", READ, () => Promise.resolve(ABSENT));
-  await recorder.record("b", "/k", write("y"), () => Promise.resolve(UNHEARD));
+  await recorder.record("b", "/k", write("y"), () => Promise.resolve(INDETERMINATE));
   await recorder.record("b", "/k", write("z"), () => Promise.resolve(undefined));
   answer(done(4));
   await slow;

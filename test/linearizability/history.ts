@@ -1,4 +1,4 @@
-/** What concurrent clients did to v2 keys and heard, and whether that was possible. Pure. */
+/** Checks a history of concurrent v2 operations for linearizability. Pure. */
 import { linearize, type Model, type Search, type Timed } from "./linearize.ts";
 import {
   ABSENT,
@@ -22,22 +22,22 @@ export type Verdict =
   | { readonly type: "linearizable"; readonly operations: number }
   | { readonly type: "violation" | "undecided"; readonly text: string };
 
-/** Operations tried for one key before the search is given up. A history that is well needs about as many as it has. */
+/** The search limit for one key. A valid history needs about one step for each operation. */
 const STEPS_MAX = 2_000_000;
-/** Of the operations before the one that does not fit, as many as a report shows. */
+/** The number of operations that a report shows before the violation. */
 const SHOWN = 12;
 
 const MODEL: Model<Register, Operation> = {
   initial: ABSENT,
   step: (register, { call, outcome }) => step(register, call, outcome),
-  // Changes have ever higher indexes, and what is seen has that of the last change.
+  // Indexes increase with each change, and a read returns the index of the last change.
   rankOf: ({ outcome }) => ("index" in outcome ? outcome.index : undefined),
   keyOf: ({ file, floor }) => (file === undefined ? `${floor}` : `${floor} ${file.index} ${file.value}`),
 };
 
 /** Every key is absent at first. */
 export function checkHistory(history: readonly Operation[], stepsMax: number = STEPS_MAX): Verdict {
-  const twice = indexGivenTwice(history);
+  const twice = duplicateIndex(history);
   if (twice !== undefined) return { type: "violation", text: twice };
   const keys = Map.groupBy(history, ({ key }) => key);
   for (const [key, operations] of keys) {
@@ -49,12 +49,12 @@ export function checkHistory(history: readonly Operation[], stepsMax: number = S
 }
 
 function searchKey(operations: readonly Operation[], stepsMax: number): Search<Register, Operation> {
-  // What nobody heard of was carried out or not: 2^n cases. Mostly those matter alone whose value somebody saw.
+  // n indeterminate operations give 2^n cases. Usually only those with an observed value matter.
   const likely = linearize(MODEL, withoutUnseen(operations), stepsMax);
   return likely.type === "linearizable" ? likely : linearize(MODEL, relevant(operations), stepsMax);
 }
 
-/** Reads without an answer say nothing. */
+/** Drops unanswered reads, which constrain nothing. */
 function relevant(operations: readonly Operation[]): Operation[] {
   return operations.filter(({ call, outcome }) => outcome.type !== "unknown" || call.type !== "read");
 }
@@ -70,8 +70,8 @@ function withoutUnseen(operations: readonly Operation[]): Operation[] {
   );
 }
 
-/** The index counts the changes of the whole store: two that both have it were made by two stores. */
-function indexGivenTwice(history: readonly Operation[]): string | undefined {
+/** The index counts the changes of the whole store, so a duplicate means that the store has forked. */
+function duplicateIndex(history: readonly Operation[]): string | undefined {
   const givenTo = new Map<number, Operation>();
   for (const operation of history) {
     if (operation.outcome.type !== "done") continue;

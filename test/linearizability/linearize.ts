@@ -1,40 +1,40 @@
 /**
- * Looks for an order in which operations can have taken effect, one after another: each between its call and its
- * return, and with the outcome that it had. Pure. Wing and Gong 1993; the memory of what was tried: Lowe 2017,
- * "Testing for linearizability", as in Porcupine. What is added: ranks, and as few unheard operations as possible.
+ * Searches for a sequential order in which each operation takes effect between its call and its return, with its
+ * recorded outcome. Pure. The algorithm is Wing and Gong's (1993), with the memoization of Lowe (2017, "Testing for
+ * linearizability"), as in Porcupine. We add ranks, and use as few indeterminate operations as possible.
  */
 import { Remaining } from "./remaining.ts";
 
 export interface Timed {
   /** In any unit, as long as all operations share it. */
   readonly called: number;
-  /** Infinity: nobody heard of its end. It may have had its effect at any time since, or not at all. */
+  /** Infinity for an indeterminate operation, which may take effect at any later time or never. */
   readonly returned: number;
 }
 
 export interface Model<S, O extends Timed> {
   readonly initial: S;
-  /** @returns The state after the operation; undefined where it cannot have been like that. */
+  /** @returns the state after the operation, or undefined if its outcome is impossible. */
   step(state: S, operation: O): S | undefined;
-  /** Equal for equal states, and for no others. */
+  /** Returns a key that identifies the state. */
   keyOf(state: S): string;
-  /** Of two operations that ended and have ranks, the lower comes first, or the model allows neither order. */
+  /** If two completed operations have ranks, the model must never allow the higher rank first. */
   rankOf(operation: O): number | undefined;
 }
 
-/** How far the search came where it came farthest. */
+/** The longest valid prefix that the search found. */
 export interface Deepest<S, O> {
-  /** In the order that was found for them. */
+  /** The operations of the prefix, in order. */
   readonly before: readonly O[];
   readonly state: S;
-  /** None of these can be next: by its times, its rank (the lowest one is named at the end), or the model. */
+  /** The candidates that their times, their ranks or the model ruled out. The lowest-ranked operation is included. */
   readonly stuck: readonly O[];
 }
 
 export type Search<S, O> =
   | { readonly type: "linearizable" }
   | { readonly type: "violation"; readonly deepest: Deepest<S, O> }
-  /** After as many steps as were allowed. */
+  /** The search reached its step limit. */
   | { readonly type: "undecided"; readonly deepest: Deepest<S, O> };
 
 interface Frame<S> {
@@ -64,13 +64,10 @@ export function linearize<S, O extends Timed>(
     const named = (indexes: readonly number[]): O[] => indexes.flatMap((at) => sorted[at] ?? []);
     report = { before: named(stack.slice(1).map((frame) => frame.by)), state, stuck: named(withLowest) };
   };
-  /**
-   * True if the operation before is one that nobody heard of, and this one leads to the same state without it: then it
-   * need not have been carried out, or not yet.
-   */
-  const isInVain = (operation: O, state: S): boolean => {
+  /** Whether the previous operation is indeterminate and this one reaches the same state without it. */
+  const isRedundant = (operation: O, state: S): boolean => {
     const [before, frame] = stack.slice(-2);
-    if (before === undefined || frame === undefined || !remaining.isUnheard(frame.by)) return false;
+    if (before === undefined || frame === undefined || !remaining.isIndeterminate(frame.by)) return false;
     const without = model.step(before.state, operation);
     return without !== undefined && model.keyOf(without) === model.keyOf(state);
   };
@@ -90,7 +87,7 @@ export function linearize<S, O extends Timed>(
     if (!remaining.isInRank(candidate)) continue;
     if (++steps > stepsMax) return { type: "undecided", deepest: report };
     const state = model.step(frame.state, operation);
-    if (state === undefined || isInVain(operation, state)) continue;
+    if (state === undefined || isRedundant(operation, state)) continue;
     remaining.take(candidate);
     if (tried.add(remaining, model.keyOf(state))) enter(state, candidate);
     else remaining.putBack(candidate);
@@ -99,18 +96,21 @@ export function linearize<S, O extends Timed>(
   return { type: "violation", deepest: report };
 }
 
-/** Where the search has been. What failed once with some of the unheard operations left fails with fewer of them, too. */
+/** The visited configurations. One that failed also fails with fewer indeterminate operations left. */
 class Tried {
-  /** By the others that were taken and the state: which of the unheard ones were. */
-  readonly #unheard = new Map<string, bigint[]>();
+  /** Bit sets of the indeterminate operations taken, keyed by the completed operations taken and the state. */
+  readonly #indeterminate = new Map<string, bigint[]>();
 
-  /** @returns False if it is known already. */
+  /** @returns false if an earlier configuration covers this one. */
   add<O extends Timed>(remaining: Remaining<O>, state: string): boolean {
     const key = `${remaining.key()} ${state}`;
-    const { takenUnheard } = remaining;
-    const sets = this.#unheard.get(key) ?? [];
-    if (sets.some((set) => (set & takenUnheard) === set)) return false;
-    this.#unheard.set(key, [...sets.filter((set) => (set & takenUnheard) !== takenUnheard), takenUnheard]);
+    const { takenIndeterminate } = remaining;
+    const sets = this.#indeterminate.get(key) ?? [];
+    if (sets.some((set) => (set & takenIndeterminate) === set)) return false;
+    this.#indeterminate.set(key, [
+      ...sets.filter((set) => (set & takenIndeterminate) !== takenIndeterminate),
+      takenIndeterminate,
+    ]);
     return true;
   }
 }

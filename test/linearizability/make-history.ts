@@ -1,4 +1,4 @@
-/** Random histories that a linearizable store can give, and ways to spoil them. */
+/** Generates random linearizable histories, and mutations of them. */
 import { unreachable } from "../../src/lib/assert.ts";
 import type { Operation } from "./history.ts";
 import type { Call, Outcome, Present } from "./register.ts";
@@ -8,27 +8,27 @@ export interface Choices {
   below(limit: number): number;
 }
 
-interface Underway {
+interface InFlight {
   readonly client: string;
   readonly call: Call;
   readonly called: number;
   outcome: Outcome | undefined;
-  readonly isUnheard: boolean;
+  readonly isIndeterminate: boolean;
 }
 
 /** Clients take turns at random; between call and return each takes effect on one real register. */
 export function makeHistory(
   choices: Choices,
-  options: { readonly clients: number; readonly operations: number; readonly unheardPercent: number },
+  options: { readonly clients: number; readonly operations: number; readonly indeterminatePercent: number },
 ): Operation[] {
-  const { clients, operations, unheardPercent } = options;
+  const { clients, operations, indeterminatePercent } = options;
   const history: Operation[] = [];
-  const underway: (Underway | undefined)[] = Array.from({ length: clients }, () => undefined);
+  const inFlight: (InFlight | undefined)[] = Array.from({ length: clients }, () => undefined);
   let file: Present | undefined;
   let index = 3;
   let clock = 0;
   let begun = 0;
-  const carryOut = (call: Call): Outcome => {
+  const execute = (call: Call): Outcome => {
     if (call.type === "read") return file === undefined ? { type: "absent" } : { type: "read", ...file };
     if (call.type === "create" && file !== undefined)
       return { type: "refused", value: undefined, index: undefined };
@@ -43,7 +43,7 @@ export function makeHistory(
           index: prevIndex === undefined ? undefined : file.index,
         };
     }
-    // Other keys are written, too.
+    // Writes to other keys also use up indexes.
     index += 1 + choices.below(3);
     file = call.type === "delete" ? undefined : { value: call.value, index };
     return { type: "done", index };
@@ -68,40 +68,53 @@ export function makeHistory(
         return { type: "read" };
     }
   };
-  while (begun < operations || underway.some((one) => one !== undefined)) {
+  while (begun < operations || inFlight.some((one) => one !== undefined)) {
     const at = choices.below(clients);
-    const one = underway[at];
+    const one = inFlight[at];
     if (one === undefined) {
       if (begun >= operations) continue;
       begun++;
-      const isUnheard = choices.below(100) < unheardPercent;
-      underway[at] = { client: `c${at}`, call: anyCall(), called: clock++, outcome: undefined, isUnheard };
+      const isIndeterminate = choices.below(100) < indeterminatePercent;
+      inFlight[at] = {
+        client: `c${at}`,
+        call: anyCall(),
+        called: clock++,
+        outcome: undefined,
+        isIndeterminate,
+      };
     } else if (one.outcome === undefined) {
-      // A call that nobody hears of again may get lost before it has an effect.
-      one.outcome = one.isUnheard && choices.below(2) === 0 ? { type: "unknown" } : carryOut(one.call);
+      // An indeterminate call may be lost before it takes effect.
+      one.outcome = one.isIndeterminate && choices.below(2) === 0 ? { type: "unknown" } : execute(one.call);
     } else {
-      const { client, call, called, isUnheard } = one;
-      const outcome: Outcome = isUnheard ? { type: "unknown" } : one.outcome;
-      history.push({ client, key: "/k", call, outcome, called, returned: isUnheard ? Infinity : clock++ });
-      underway[at] = undefined;
+      const { client, call, called, isIndeterminate } = one;
+      const outcome: Outcome = isIndeterminate ? { type: "unknown" } : one.outcome;
+      history.push({
+        client,
+        key: "/k",
+        call,
+        outcome,
+        called,
+        returned: isIndeterminate ? Infinity : clock++,
+      });
+      inFlight[at] = undefined;
     }
   }
   return history;
 }
 
-/** Changes what somebody heard. The result may still be possible. */
-export function spoil(choices: Choices, history: readonly Operation[]): Operation[] {
+/** Changes one outcome. The result may still be linearizable. */
+export function mutate(choices: Choices, history: readonly Operation[]): Operation[] {
   const at = choices.below(history.length);
   const other = history[choices.below(history.length)]?.outcome;
   return history.map((operation, index) => {
     if (index !== at) return operation;
-    const outcome = spoilt(choices, operation, other);
+    const outcome = mutateOutcome(choices, operation, other);
     const returned = Math.min(operation.returned, operation.called + 0.5);
     return { ...operation, outcome, ...(operation.returned === Infinity ? { returned } : {}) };
   });
 }
 
-function spoilt(choices: Choices, { call, outcome }: Operation, other: Outcome | undefined): Outcome {
+function mutateOutcome(choices: Choices, { call, outcome }: Operation, other: Outcome | undefined): Outcome {
   switch (outcome.type) {
     case "read":
     case "refused":

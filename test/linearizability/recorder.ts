@@ -1,4 +1,4 @@
-/** How clients write down what they do and hear: the order of calls and returns is that of one process, and exact. */
+/** Records a history. All clients run in one process, so the order of calls and returns is exact. */
 import type { Operation } from "./history.ts";
 import type { Call, Outcome } from "./register.ts";
 
@@ -10,10 +10,7 @@ export class Recorder {
     return this.#history;
   }
 
-  /**
-   * Makes a call and writes down how it went.
-   * @param act Its outcome; undefined where it surely was not even asked for, which leaves no trace.
-   */
+  /** @param act Makes the call. It returns undefined if the request was certainly never sent, which is not recorded. */
   async record(
     client: string,
     key: string,

@@ -1,13 +1,13 @@
 /**
- * One v2 key as a linearizable register: what clients may call, what they may hear, and what that says about the key.
- * Pure. Source: docs of etcd 2.3 `api.md`; the answers' indexes are etcd's `modifiedIndex`.
+ * A model of one v2 key as a linearizable register. Indexes are etcd's `modifiedIndex`. Pure.
+ * Source: `api.md` in the docs of etcd 2.3.
  */
 import { unreachable } from "../../src/lib/assert.ts";
 
 /** A file under the key. */
 export interface Present {
   readonly value: string;
-  /** 0: not known, because the answer to the write did not arrive. */
+  /** 0 if the response to the write never arrived. */
   readonly index: number;
 }
 
@@ -40,22 +40,22 @@ export type Outcome =
   | { readonly type: "absent" }
   /** The change was made, and has this index. */
   | { readonly type: "done"; readonly index: number }
-  /** Compare failed, or the key exists; with what the answer says is there. */
+  /** The comparison failed or the key exists. The fields are the current state, if the response reports it. */
   | {
       readonly type: "refused";
       readonly value: string | undefined;
       readonly index: number | undefined;
     }
-  /** No answer, or one that leaves open whether it was done. */
+  /** The call timed out, or failed in a way that leaves its effect unknown. */
   | { readonly type: "unknown" };
 
-/** @returns The register afterwards; undefined where this outcome is impossible. */
+/** @returns the register after the call, or undefined if this outcome is impossible. */
 export function step(register: Register, call: Call, outcome: Outcome): Register | undefined {
   switch (outcome.type) {
     case "read":
       return call.type === "read" ? seen(register, outcome.value, outcome.index) : undefined;
     case "absent":
-      // A create or a plain write needs nothing to be there.
+      // A create or a plain write cannot fail because the key is absent.
       return register.file === undefined && call.type !== "create" && call.type !== "write"
         ? register
         : undefined;
@@ -70,7 +70,7 @@ export function step(register: Register, call: Call, outcome: Outcome): Register
   }
 }
 
-/** @returns Undefined where the call would have changed nothing. */
+/** @returns undefined if the call would have changed nothing. */
 function changed(register: Register, call: Call, index: number): Register | undefined {
   const { file } = register;
   const floor = Math.max(register.floor, index);
@@ -109,12 +109,12 @@ function refused(
   const { prevValue, prevIndex } = call;
   const differs =
     (prevValue !== undefined && prevValue !== after.file.value) ||
-    // An index that nobody knows may be another one.
+    // An unknown index may differ.
     (prevIndex !== undefined && prevIndex !== after.file.index);
   return differs ? after : undefined;
 }
 
-/** The register is seen with this value and index: an index that was not known is known from now on. */
+/** Applies an observation of the value and index, which resolves an unknown index. */
 function seen(register: Register, value: string, index: number): Register | undefined {
   const { file, floor } = register;
   if (file?.value !== value) return undefined;

@@ -1,26 +1,26 @@
-/** The operations that have no place in the order yet: cheap to take from, and to put back into. Pure. */
+/** The operations that are not linearized yet, with cheap removal and undo. Pure. */
 import type { Timed } from "./linearize.ts";
 
 export class Remaining<O extends Timed> {
   readonly #sorted: readonly O[];
   readonly #rankOf: (operation: O) => number | undefined;
-  /** Those that ended, by the time of their call. */
+  /** Completed operations, sorted by call time. */
   readonly #byCall: Links;
-  /** Those of them that have a rank, by it. */
+  /** Completed operations that have a rank, sorted by rank. */
   readonly #byRank: Links;
-  readonly #unheard: readonly number[];
-  /** A bit for each of those that ended and were taken. */
+  readonly #indeterminate: readonly number[];
+  /** A bit set of the completed operations taken. */
   readonly #taken: Uint16Array;
-  /** A bit for each of the others that was. */
-  takenUnheard = 0n;
+  /** A bit set of the indeterminate operations taken. */
+  takenIndeterminate = 0n;
 
-  /** @param sorted By the time of their call. */
+  /** @param sorted Sorted by call time. */
   constructor(sorted: readonly O[], rankOf: (operation: O) => number | undefined) {
     this.#sorted = sorted;
     this.#rankOf = rankOf;
     const all = [...sorted.keys()];
-    const ended = all.filter((at) => !this.isUnheard(at));
-    this.#unheard = all.filter((at) => this.isUnheard(at));
+    const ended = all.filter((at) => !this.isIndeterminate(at));
+    this.#indeterminate = all.filter((at) => this.isIndeterminate(at));
     this.#byCall = new Links(sorted.length, ended);
     const ranked = ended.filter((at) => this.#rank(at) !== undefined);
     this.#byRank = new Links(
@@ -30,29 +30,29 @@ export class Remaining<O extends Timed> {
     this.#taken = new Uint16Array((sorted.length >> 4) + 1);
   }
 
-  /** True if all that ended have their place; the unheard ones need none. */
+  /** Whether all completed operations are linearized. Indeterminate ones are optional. */
   get isDone(): boolean {
     return this.#byCall.first === this.#byCall.end;
   }
 
-  isUnheard(at: number): boolean {
+  isIndeterminate(at: number): boolean {
     return this.#sorted[at]?.returned === Infinity;
   }
 
-  /** False if one that remains has a lower rank. */
+  /** Returns false if a remaining operation has a lower rank. */
   isInRank(at: number): boolean {
-    const rank = this.isUnheard(at) ? undefined : this.#rank(at);
+    const rank = this.isIndeterminate(at) ? undefined : this.#rank(at);
     return rank === undefined || this.lowest().every((lowest) => rank <= (this.#rank(lowest) ?? rank));
   }
 
-  /** The one with the lowest rank; none if none has a rank. */
+  /** Returns the lowest-ranked operation, or an empty list. */
   lowest(): readonly number[] {
     return this.#byRank.first === this.#byRank.end ? [] : [this.#byRank.first];
   }
 
   /**
-   * Those that may be next by their times: called before any of the remaining ones returned. The unheard ones come
-   * last: mostly they had no effect that anybody saw.
+   * Returns the operations called before any remaining one returned. Indeterminate ones come last, because they usually
+   * had no visible effect.
    */
   candidates(): number[] {
     const found: number[] = [];
@@ -63,29 +63,29 @@ export class Remaining<O extends Timed> {
       limit = Math.min(limit, operation.returned);
       found.push(at);
     }
-    for (const at of this.#unheard) {
+    for (const at of this.#indeterminate) {
       if ((this.#sorted[at]?.called ?? Infinity) > limit) break;
-      if (((this.takenUnheard >> BigInt(at)) & 1n) === 0n) found.push(at);
+      if (((this.takenIndeterminate >> BigInt(at)) & 1n) === 0n) found.push(at);
     }
     return found;
   }
 
   take(at: number): void {
     this.#flip(at);
-    if (this.isUnheard(at)) return;
+    if (this.isIndeterminate(at)) return;
     this.#byCall.take(at);
     if (this.#rank(at) !== undefined) this.#byRank.take(at);
   }
 
-  /** Only in the reverse order of `take`. */
+  /** Must be called in the reverse order of `take`. */
   putBack(at: number): void {
     this.#flip(at);
-    if (this.isUnheard(at)) return;
+    if (this.isIndeterminate(at)) return;
     this.#byCall.putBack(at);
     if (this.#rank(at) !== undefined) this.#byRank.putBack(at);
   }
 
-  /** Equal where the same were taken, but for the unheard ones. */
+  /** Identifies the set of completed operations taken. */
   key(): string {
     return String.fromCharCode(...this.#taken);
   }
@@ -96,14 +96,14 @@ export class Remaining<O extends Timed> {
   }
 
   #flip(at: number): void {
-    if (this.isUnheard(at)) this.takenUnheard ^= 1n << BigInt(at);
+    if (this.isIndeterminate(at)) this.takenIndeterminate ^= 1n << BigInt(at);
     else this.#taken[at >> 4] = (this.#taken[at >> 4] ?? 0) ^ (1 << (at & 15));
   }
 }
 
-/** A list that remembers the places of those taken from it (Knuth, "Dancing Links"). */
+/** A linked list whose removals can be undone (Knuth, "Dancing Links"). */
 class Links {
-  /** Behind the last one. */
+  /** The sentinel after the last element. */
   readonly end: number;
   readonly #next: number[];
   readonly #previous: number[];
@@ -112,8 +112,8 @@ class Links {
     this.end = size;
     this.#next = Array.from({ length: size + 1 }, () => size);
     this.#previous = [...this.#next];
-    for (const [place, at] of [...order, size].entries()) {
-      const before = order[place - 1] ?? size;
+    for (const [position, at] of [...order, size].entries()) {
+      const before = order[position - 1] ?? size;
       this.#next[before] = at;
       this.#previous[at] = before;
     }

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 
-/** Tests that need certificates say so where this is not installed. */
+/** Tests that need certificates are skipped without openssl. */
 export const HAS_OPENSSL: boolean = spawnSync("openssl", ["version"]).status === 0;
 
 export interface Issued {
@@ -17,12 +17,13 @@ export interface TestAuthority {
   readonly folder: string;
   readonly caFile: string;
   /**
-   * A certificate, good for servers and clients.
-   * @param name Its common name. @param days Until it expires; negative: since.
-   * @param names Its alternative names, as openssl writes them; empty: none.
+   * Issues a certificate for both server and client use.
+   * @param name The common name.
+   * @param days The validity period; negative for an expired certificate.
+   * @param names The subject alternative names in openssl's syntax, or empty.
    */
   readonly issue: (name: string, days?: number, names?: string) => Issued;
-  /** A list of revoked certificates, in both forms. */
+  /** Writes a certificate revocation list, as PEM and as DER. */
   readonly revoke: (...certificates: readonly Issued[]) => { readonly pem: string; readonly der: string };
 }
 

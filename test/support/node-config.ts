@@ -1,4 +1,4 @@
-/** A node's configuration as its command line makes it. */
+/** Builds a node's configuration from command-line flags. */
 
 import { silentLogger } from "../../src/lib/logger.ts";
 import type { NodeConfig } from "../../src/node/config/node-config.ts";

@@ -1,6 +1,6 @@
 /**
- * A cluster of one member without log, disk or peers: a real tree behind the port that the API asks. What is proposed
- * is applied at once, and expirations happen when the test says so.
+ * A one-member cluster without log, disk or peers: a real v2 store behind the API's port. Proposals are applied
+ * immediately, and keys expire only when the test calls `expire`.
  */
 import { type NodePort, type RaftStatus } from "../../src/node/api/v2/node-port.ts";
 import type { Member } from "../../src/node/membership/member.ts";
@@ -14,11 +14,11 @@ export interface OneMemberNode extends NodePort {
   leader: bigint;
   alarms: string[];
   clusterVersion: string | undefined;
-  /** What the next proposals fail with; undefined: they are applied. */
+  /** If set, proposals fail with this error. */
   failure: ApiError | undefined;
-  /** Of everything proposed. */
+  /** The method and path of each proposal. */
   readonly proposed: string[];
-  /** What is due by now goes, as if the leader had proposed it. */
+  /** Deletes the expired keys, as a leader's SYNC would. */
   expire(): void;
 }
 
@@ -27,18 +27,17 @@ const CLUSTER_ID = 0xcdf818194e3a8c32n;
 const FOREVER = { expiration: undefined, refresh: false };
 const now = (): bigint => BigInt(Date.now()) * 1_000_000n;
 
-/** @param name Its own. @param peerUrl Of its only member. */
 export function createOneMemberNode(
   name = "default",
   peerUrl = "http://localhost:2380",
   clientUrl = "http://localhost:2379",
 ): OneMemberNode {
   const store: V2Store = new TreeStore();
-  keepBooks(store, name, peerUrl, clientUrl);
+  bootstrapStore(store, name, peerUrl, clientUrl);
   let committed = 4;
   let index = 0;
 
-  /** A membership change goes through the log, and is checked by what the tree says. */
+  /** Imitates a membership change, which takes a log entry and reads the store for validation. */
   const validate = (): void => {
     committed++;
     store.get("/0/members", true, true, 0n);
@@ -130,8 +129,8 @@ export function createOneMemberNode(
   return node;
 }
 
-/** What a new cluster of one has in its tree when the first client comes: three writes. */
-function keepBooks(store: V2Store, name: string, peerUrl: string, clientUrl: string): void {
+/** Makes the three writes of a one-member cluster's bootstrap. */
+function bootstrapStore(store: V2Store, name: string, peerUrl: string, clientUrl: string): void {
   const member = `/0/members/${MEMBER_ID.toString(16)}`;
   store.get("/0/removed_members", false, false, 0n);
   store.create(

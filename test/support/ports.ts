@@ -1,25 +1,25 @@
 /**
- * Ports of 127.0.0.1 that no other test process hands out. The range is cut into blocks; a process owns a block for as
- * long as it listens on the block's first port. So the claim ends with the process, however it ends, and files of tests
- * may run side by side, also of several checkouts on one machine.
+ * Allocates ports on 127.0.0.1 that no other test process uses. A process owns a block of ports while it listens on the
+ * block's first port, so the claim always ends with the process. Tests can therefore run in parallel, even from several
+ * checkouts.
  */
 import { createServer, type Server } from "node:net";
 
 /** Below the ephemeral ports, so that no outgoing connection takes one between its choice and its use. */
 const FIRST_PORT = 24_000;
 const BLOCKS = 60;
-/** More than one test holds at a time: a member that is down finds its port free when it comes back. */
+/** More than one test uses at a time, so that a restarted member finds its port still free. */
 const BLOCK_PORTS = 100;
 
 let claimed: Promise<number> | undefined;
 let given = 0;
 
-/** A TCP port that nobody listens on, and that this process has not handed out lately. */
+/** Returns a free TCP port that this process has not returned recently. */
 export async function freePort(): Promise<number> {
   claimed ??= claimBlock();
   const first = await claimed;
   for (let tried = 1; tried < BLOCK_PORTS; tried++) {
-    // Taken before the await: several may be looking at once.
+    // Advance the counter before the await, because calls may be concurrent.
     const port = first + 1 + (given++ % (BLOCK_PORTS - 1));
     const server = await listen(port);
     if (server === undefined) continue;
@@ -44,7 +44,7 @@ async function claimBlock(): Promise<number> {
   throw new Error(`all ${BLOCKS} blocks of ports from ${FIRST_PORT} on are taken`);
 }
 
-/** @returns A server that listens, or undefined where somebody else does. */
+/** @returns undefined if the port is in use. */
 async function listen(port: number): Promise<Server | undefined> {
   const server = createServer();
   return new Promise((resolve) => {

@@ -1,8 +1,8 @@
-/** What a person sees on a terminal, of what `src/cli/live-lines.ts` wrote to it. */
+/** Reconstructs a terminal's contents from the output of `src/cli/live-lines.ts`. */
 
 const ERASE = "\u001b[J";
 
-/** Each piece begins with how many lines it goes up, and erases from there. */
+/** Each update moves the cursor up by some lines and erases from there. */
 export function screenOf(written: string): readonly string[] {
   const lines: string[] = [];
   for (const piece of written.replaceAll("\r\n", "\n").split("\r").slice(1)) {

@@ -1,4 +1,4 @@
-/** State machines of the v3 API in memory, and copies of what they keep. */
+/** In-memory v3 state machines for tests. */
 
 import type { LessorOptions } from "../../src/node/state/lease/lessor.ts";
 import { V3Machine, type V3Options } from "../../src/node/state/v3-machine.ts";

@@ -1,12 +1,12 @@
-/** A client of WebSockets, and what it is told. */
+/** A WebSocket client that records the messages it receives. */
 import { once } from "node:events";
 import { type ClientOptions, WebSocket } from "ws";
 
 export interface WebSocketClient {
   readonly socket: WebSocket;
-  /** All messages so far, when there are as many. */
-  readonly told: (count: number) => Promise<readonly string[]>;
-  /** The code. */
+  /** Waits for at least `count` messages, and returns all messages so far. */
+  readonly received: (count: number) => Promise<readonly string[]>;
+  /** Resolves with the close code. */
   readonly closed: Promise<number>;
 }
 
@@ -18,13 +18,13 @@ export interface ConnectOptions extends ClientOptions {
 export async function connectWebSocket(url: string, options: ConnectOptions = {}): Promise<WebSocketClient> {
   const { protocols = [], ...rest } = options;
   const socket = new WebSocket(url, [...protocols], rest);
-  const heard: string[] = [];
-  socket.on("message", (message: Buffer) => heard.push(message.toString()));
+  const messages: string[] = [];
+  socket.on("message", (message: Buffer) => messages.push(message.toString()));
   const closed = once(socket, "close").then(([code]) => code as number);
   await once(socket, "open");
-  const told = async (count: number): Promise<readonly string[]> => {
-    while (heard.length < count) await once(socket, "message");
-    return heard;
+  const received = async (count: number): Promise<readonly string[]> => {
+    while (messages.length < count) await once(socket, "message");
+    return messages;
   };
-  return { socket, told, closed };
+  return { socket, received, closed };
 }

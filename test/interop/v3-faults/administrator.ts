@@ -1,4 +1,4 @@
-/** Turns auth on, then gives a right and takes it away again while clients are at work, as `seasons.ts` wants it. */
+/** Turns auth on, then gives a right and takes it away again while clients are at work, as `grants.ts` wants it. */
 import {
   encodeAuthEnableRequest,
   encodeAuthRoleAddRequest,
@@ -11,8 +11,8 @@ import {
   newRangeRequest,
 } from "../../../src/wire/proto/gen/rpc.ts";
 import { type Random, seededRandom } from "../../discovery/torture/random.ts";
+import { administer, type Grant, ROOT, type Step, type StepResult } from "../../linearizability/v3/grants.ts";
 import { bytesOf } from "../../linearizability/v3/requests.ts";
-import { administer, type Heard, ROOT, type Season, type Step } from "../../linearizability/v3/seasons.ts";
 import { pause } from "../node-faults/pause.ts";
 import { type Ask, ask } from "../v3-differential/rpcs.ts";
 import { askAs } from "./calls.ts";
@@ -24,27 +24,27 @@ const AGAIN_MS = 20;
 
 export class Administrator {
   /** Auth is on when there is one. */
-  readonly seasons: Season[] = [];
+  readonly grants: Grant[] = [];
   readonly #members: AnyMember;
   readonly #random: Random;
-  readonly #steps: Generator<Step, never, Heard>;
+  readonly #steps: Generator<Step, never, StepResult>;
 
   constructor(members: AnyMember, history: History, seed: number) {
     this.#members = members;
     this.#random = seededRandom(seed);
-    this.#steps = administer(() => history.tick(), this.seasons);
+    this.#steps = administer(() => history.tick(), this.grants);
   }
 
   async run(signal: AbortSignal): Promise<void> {
     for (let step = this.#steps.next().value; !signal.aborted; ) {
-      if (step.type === "rest") await pause(this.#random.below(REST_MS), signal);
-      const heard: Heard =
-        step.type === "rest" ? { type: "unknown" } : await this.#hear(requestOf(step), signal);
+      if (step.type === "pause") await pause(this.#random.below(REST_MS), signal);
+      const heard: StepResult =
+        step.type === "pause" ? { type: "unknown" } : await this.#hear(requestOf(step), signal);
       step = this.#steps.next(heard).value;
     }
   }
 
-  async #hear(request: Ask, signal: AbortSignal): Promise<Heard> {
+  async #hear(request: Ask, signal: AbortSignal): Promise<StepResult> {
     while (!signal.aborted) {
       const reply = await askAs(this.#members.any(this.#random), ROOT, request);
       if (reply.type === "notDone") {
@@ -59,9 +59,9 @@ export class Administrator {
   }
 }
 
-function requestOf(step: Exclude<Step, { type: "rest" }>): Ask {
+function requestOf(step: Exclude<Step, { type: "pause" }>): Ask {
   switch (step.type) {
-    case "look":
+    case "readRevision":
       return ask("range", encodeRangeRequest, newRangeRequest({ key: bytesOf("nothing") }));
     case "authUserAdd":
       return ask("userAdd", encodeAuthUserAddRequest, step.request);

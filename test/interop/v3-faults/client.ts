@@ -2,8 +2,8 @@
 import { type Random, seededRandom } from "../../discovery/torture/random.ts";
 import { anyCall, isRead } from "../../linearizability/v3/calls.ts";
 import type { Operation } from "../../linearizability/v3/check.ts";
+import { type Denial, GUARDED, GUEST, WRITER } from "../../linearizability/v3/grants.ts";
 import type { Call } from "../../linearizability/v3/keyspace.ts";
-import { CLERK, type Denial, GUARDED, GUEST } from "../../linearizability/v3/seasons.ts";
 import { pause } from "../node-faults/pause.ts";
 import { askAs, heard, requestOf } from "./calls.ts";
 import type { AnyMember } from "./members.ts";
@@ -75,7 +75,7 @@ export class Client {
   /** @returns The revision at which it was done; undefined: nobody knows whether it was, or it was not. */
   async call(
     call: Call,
-    { mayBeSerializable = false, lease = 0n, user = CLERK }: CallOptions = {},
+    { mayBeSerializable = false, lease = 0n, user = WRITER }: CallOptions = {},
   ): Promise<number | undefined> {
     const isSerializable = isRead(call) && mayBeSerializable;
     const called = this.#history.tick();

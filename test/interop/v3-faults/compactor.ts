@@ -1,7 +1,7 @@
 /** Forgets the past while it is watched, but for what the log of all changes is still to be told of. */
 import { encodeCompactionRequest, newCompactionRequest } from "../../../src/wire/proto/gen/rpc.ts";
 import { type Random, seededRandom } from "../../discovery/torture/random.ts";
-import { ROOT } from "../../linearizability/v3/seasons.ts";
+import { ROOT } from "../../linearizability/v3/grants.ts";
 import { pause } from "../node-faults/pause.ts";
 import { ask } from "../v3-differential/rpcs.ts";
 import { askAs } from "./calls.ts";

@@ -10,8 +10,8 @@ import {
 } from "../../../src/wire/proto/gen/rpc.ts";
 import { FOLDERS } from "../../linearizability/v3/calls.ts";
 import { checkOperations, checkWatch, FIRST_REVISION, type Log } from "../../linearizability/v3/check.ts";
+import { checkGrants, GUEST, ROOT } from "../../linearizability/v3/grants.ts";
 import type { Change } from "../../linearizability/v3/keyspace.ts";
-import { checkSeasons, GUEST, ROOT } from "../../linearizability/v3/seasons.ts";
 import type { Cluster } from "../support/cluster.ts";
 import { eventually } from "../support/eventually.ts";
 import { type Ask, ask, shown } from "../v3-differential/rpcs.ts";
@@ -100,7 +100,7 @@ class Load {
     const { signal } = this.#end;
     const administration = this.#administrator.run(signal);
     const isOn = (): Promise<true | undefined> =>
-      Promise.resolve(this.#administrator.seasons.length > 0 || undefined);
+      Promise.resolve(this.#administrator.grants.length > 0 || undefined);
     await Promise.race([eventually("auth is on", isOn), administration]);
     this.#watching = Promise.all([this.#recorder, ...this.#watchers].map(async (watcher) => watcher.run()));
     const load = Promise.all([
@@ -121,7 +121,7 @@ class Load {
       changes.every(({ key, value }) => key.startsWith(LEASED) && value === undefined);
     const wrong =
       checkOperations(this.history.operations, log, isEndOfLease) ??
-      checkSeasons(log, this.#administrator.seasons, this.history.denials) ??
+      checkGrants(log, this.#administrator.grants, this.history.denials) ??
       this.#wrongWatch(log, last) ??
       this.#earlyEnd();
     if (wrong !== undefined) throw new Error(wrong);
@@ -146,7 +146,7 @@ class Load {
         operations: Math.floor(operations.length / OPERATIONS_MIN),
         leases: this.#tenants.flatMap(({ tenancies }) => tenancies).length,
         denials: denials.length,
-        "rights taken away": this.#administrator.seasons.filter(({ until }) => until < Infinity).length,
+        "rights taken away": this.#administrator.grants.filter(({ until }) => until < Infinity).length,
         "watches behind a compaction": this.#watchers.flatMap(({ gaps }) => gaps).length,
       };
       const missing = Object.entries(counts).flatMap(([what, count]) => (count === 0 ? [what] : []));

@@ -2,7 +2,7 @@
  * What a cluster of several kinds lives through: members of each lead in turn, while one of another sleeps until only a
  * snapshot helps it; all start again from their disks; and any may be replaced by one of any kind.
  */
-import { ROOT } from "../../linearizability/v3/seasons.ts";
+import { ROOT } from "../../linearizability/v3/grants.ts";
 import type { EtcdBinaries } from "../support/binaries.ts";
 import type { Cluster, ClusterMember } from "../support/cluster.ts";
 import { etcdctl, etcdctlOnce } from "../support/etcd.ts";

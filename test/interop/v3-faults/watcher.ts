@@ -11,8 +11,8 @@ import {
 import { type Random, seededRandom } from "../../discovery/torture/random.ts";
 import { endOf } from "../../linearizability/v3/calls.ts";
 import type { Watched } from "../../linearizability/v3/check.ts";
+import { WRITER } from "../../linearizability/v3/grants.ts";
 import { bytesOf, textOf } from "../../linearizability/v3/requests.ts";
-import { CLERK } from "../../linearizability/v3/seasons.ts";
 import { pause } from "../node-faults/pause.ts";
 import { eventually } from "../support/eventually.ts";
 import type { AnyMember } from "./members.ts";
@@ -106,7 +106,7 @@ export class Watcher {
 
   async #listen(stayMs: number): Promise<void> {
     const member = this.#members.any(this.#random);
-    const watches = member.watch(CLERK);
+    const watches = member.watch(WRITER);
     const rangeEnd = this.prefix === "" ? "\0" : endOf(this.prefix);
     const create = {
       key: bytesOf(this.prefix || "\0"),
@@ -124,7 +124,7 @@ export class Watcher {
     await Promise.race([watches.ended, pause(stayMs, this.#end.signal)]);
     watches.onSaid = () => {};
     watches.close();
-    if (isStranger) await member.logIn(CLERK, CLERK);
+    if (isStranger) await member.logIn(WRITER, WRITER);
   }
 
   #hear({ header, events, compactRevision }: WatchResponse): void {

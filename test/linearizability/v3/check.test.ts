@@ -1,4 +1,4 @@
-/** The check is checked: what one copy answered is possible, and whatever is changed in it afterwards is found. */
+/** The checker must accept the history of a sequential store, and detect mutations of it. */
 import { expect, test } from "vitest";
 import { type Random, seededRandom } from "../../discovery/torture/random.ts";
 import {
@@ -9,26 +9,26 @@ import {
   type Operation,
   type Watched,
 } from "./check.ts";
-import { type Act, applyTo, type Call, type Change, effectOf, type Stored } from "./keyspace.ts";
-import { checkSeasons, GUARDED } from "./seasons.ts";
+import { checkGrants, GUARDED } from "./grants.ts";
+import { applyTo, type Call, type Change, effectOf, type Stored, type TxnOp } from "./keyspace.ts";
 
 const KEYS = ["a", "b", "b1", "c"];
 
 function makeCall(random: Random, number: number, keys: ReadonlyMap<string, Stored>): Call {
   const pick = (): string => KEYS[random.below(KEYS.length)] ?? "a";
-  const act = (): Act => {
+  const op = (): TxnOp => {
     const key = pick();
     const end = random.chance(0.5) ? undefined : "c";
     if (random.chance(0.5)) return { type: "put", key, value: `v${number}` };
     return { type: random.chance(0.3) ? "delete" : "range", key, end };
   };
-  if (random.chance(0.4)) return { conditions: [], success: [act()], failure: [] };
+  if (random.chance(0.4)) return { conditions: [], success: [op()], failure: [] };
   const key = pick();
   const modRevision = random.chance(0.6) ? (keys.get(key)?.modRevision ?? 0) : random.below(10);
   return {
     conditions: [{ key, modRevision }],
-    success: [{ type: "put", key, value: `v${number}` }, act()],
-    failure: [act()],
+    success: [{ type: "put", key, value: `v${number}` }, op()],
+    failure: [op()],
   };
 }
 
@@ -37,7 +37,7 @@ interface World {
   readonly log: readonly (readonly Change[])[];
 }
 
-/** Some clients at a time, each done at some moment between its call and its return, or, if nobody hears of it, never. */
+/** Generates a valid history. Each call takes effect before its return, or possibly never if it is indeterminate. */
 function makeWorld(seed: number): World {
   const random = seededRandom(seed);
   const keys = new Map<string, Stored>();
@@ -48,9 +48,8 @@ function makeWorld(seed: number): World {
   for (let number = 0; number < 120; number++) {
     const call = makeCall(random, number, keys);
     const called = clock++;
-    // Others return and begin meanwhile.
-    const isUnheard = random.chance(0.1);
-    const isLost = isUnheard && random.chance(0.5);
+    const isIndeterminate = random.chance(0.1);
+    const isLost = isIndeterminate && random.chance(0.5);
     const client = `c${number % 5}`;
     const isRead = call.success.every(({ type }) => type === "range") && call.conditions.length === 0;
     const isSerializable = isRead && random.chance(0.3);
@@ -77,8 +76,8 @@ function makeWorld(seed: number): World {
       applyTo(keys, changes, revision);
       pasts.push(new Map(keys));
     }
-    const returned = isUnheard ? Infinity : clock++ + random.below(4) * 0.1;
-    const outcome = isUnheard
+    const returned = isIndeterminate ? Infinity : clock++ + random.below(4) * 0.1;
+    const outcome = isIndeterminate
       ? ({ type: "unknown" } as const)
       : ({ type: "done", revision, ...answer } as const);
     operations.push({ client, call, isSerializable, outcome, called, returned });
@@ -93,14 +92,14 @@ test("what one copy answers is possible", () => {
   }
 });
 
-test("one revision more or less in one answer is found, unless that was possible, too", () => {
+test("one revision more or less in one answer is found, unless that was also possible", () => {
   let found = 0;
   let tried = 0;
   for (let seed = 0; seed < 200; seed++) {
     const random = seededRandom(seed);
     const { operations, log } = makeWorld(seed);
     const at = random.below(operations.length);
-    const spoilt = operations.map((operation, index) =>
+    const mutated = operations.map((operation, index) =>
       index === at && operation.outcome.type === "done"
         ? {
             ...operation,
@@ -112,9 +111,9 @@ test("one revision more or less in one answer is found, unless that was possible
         : operation,
     );
     tried += 1;
-    if (checkOperations(spoilt, log) !== undefined) found += 1;
+    if (checkOperations(mutated, log) !== undefined) found += 1;
   }
-  // Of reads that nobody could tell apart, and calls that were not heard of, some are possible.
+  // Some mutations stay valid: they hit an indeterminate call, or a read with the same result at both revisions.
   expect(found).toBeGreaterThan(tried * 0.6);
 });
 
@@ -152,15 +151,10 @@ test.for<readonly [title: string, history: readonly Operation[], log: typeof LOG
   [
     ["two writes", [FIRST, SECOND], LOG, undefined],
     ["a stale read", [FIRST, SECOND, operation(GET, saw("1", 2), 4)], LOG, "began when another had ended"],
-    [
-      "a stale read of one who does not mind",
-      [FIRST, SECOND, operation(GET, saw("1", 2), 4, true)],
-      LOG,
-      undefined,
-    ],
+    ["a stale serializable read", [FIRST, SECOND, operation(GET, saw("1", 2), 4, true)], LOG, undefined],
     ["a lost write", [FIRST, SECOND], LOG.slice(0, 1), "is not in the log"],
     ["a write from nowhere", [FIRST], LOG, "was made by nobody"],
-    ["a write that was not heard of", [FIRST, operation(put("2"), { type: "unknown" }, 0)], LOG, undefined],
+    ["an indeterminate write", [FIRST, operation(put("2"), { type: "unknown" }, 0)], LOG, undefined],
     [
       "another value",
       [FIRST, operation(put("x"), { ...PUT_DONE, revision: 3 }, 2)],
@@ -195,7 +189,7 @@ test.for<readonly [title: string, history: readonly Operation[], log: typeof LOG
   expect(verdict ?? "").toContain(found ?? "");
 });
 
-test("a watch is told all, once, in order", () => {
+test("a watch receives every event once, in order", () => {
   const log = [...LOG, [{ key: "other", value: "x" }], [{ key: "k", value: undefined }]];
   const events = [
     { key: "k", value: "1", revision: 2 },
@@ -212,22 +206,22 @@ test("a watch is told all, once, in order", () => {
     [...events, events[2] ?? events[0]],
   ])
     expect(checkWatch({ ...watched, events: wrong.filter((event) => event !== undefined) }, log)).toContain(
-      "w was told",
+      "w received",
     );
 });
 
-test("a guest writes in its seasons only, and is refused outside of them only", () => {
+test("a guest writes only during a grant, and is refused only outside one", () => {
   const wrote = (...revisions: readonly number[]): Log =>
     Array.from({ length: 9 }, (_, at) =>
       revisions.includes(at + FIRST_REVISION) ? [{ key: `${GUARDED}a`, value: "v" }] : [],
     );
-  const seasons = [
+  const grants = [
     { after: 2, until: 5, given: 10, taken: 20 },
     { after: 7, until: Infinity, given: 30, taken: Infinity },
   ];
-  expect(checkSeasons(wrote(3, 5, 8), seasons, [{ called: 9, returned: 12 }])).toBeUndefined();
+  expect(checkGrants(wrote(3, 5, 8), grants, [{ called: 9, returned: 12 }])).toBeUndefined();
   for (const outside of [2, 6, 7])
-    expect(checkSeasons(wrote(outside), seasons, [])).toContain("without a right");
-  expect(checkSeasons([], seasons, [{ called: 11, returned: 19 }])).toContain("was refused");
-  expect(checkSeasons([], seasons, [{ called: 31, returned: 32 }])).toContain("was refused");
+    expect(checkGrants(wrote(outside), grants, [])).toContain("without a right");
+  expect(checkGrants([], grants, [{ called: 11, returned: 19 }])).toContain("was refused");
+  expect(checkGrants([], grants, [{ called: 31, returned: 32 }])).toContain("was refused");
 });

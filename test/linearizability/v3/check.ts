@@ -1,24 +1,23 @@
 /**
- * Can what clients saw of the v3 keyspace have happened with one copy of it? Every answer of v3 says at which revision it
- * holds, so there is nothing to search: the log of all changes gives the order, each call has its place in it, and what is
- * left to check is that it answers what it must there, and that no call comes before one that had ended when it began.
+ * Checks a v3 history for linearizability. Every response carries its revision, so the log of changes gives the order
+ * and no search is needed. Each response must match the model at its revision, and the order must respect real time.
  * Pure.
  */
 import { applyTo, type Call, type Change, type Effect, effectOf, type Stored } from "./keyspace.ts";
 
 export type Outcome =
   | ({ readonly type: "done"; readonly revision: number } & Omit<Effect, "changes">)
-  /** It may have been done at any time since, or never. */
+  /** The call may take effect at any later time, or never. */
   | { readonly type: "unknown" };
 
 export interface Operation {
   readonly client: string;
   readonly call: Call;
-  /** It may be answered from the past. */
+  /** A serializable read may be stale. */
   readonly isSerializable: boolean;
   readonly outcome: Outcome;
   readonly called: number;
-  /** Infinity: nobody heard of its end. */
+  /** Infinity for an indeterminate operation. */
   readonly returned: number;
 }
 
@@ -30,29 +29,28 @@ export const FIRST_REVISION = 2;
 /** One watch, over all its connections. */
 export interface Watched {
   readonly watcher: string;
-  /** The first revision that it was to be told of. */
+  /** The start revision. */
   readonly from: number;
-  /** Of keys that begin so. */
   readonly prefix: string;
   readonly events: readonly (Change & { readonly revision: number })[];
-  /** It was told that it has been told of all up to here. */
+  /** The server has confirmed delivery up to this revision. */
   readonly until: number;
 }
 
 /**
- * @param happensAlone Changes that nobody asks for: the end of a lease.
- * @returns What cannot be, in words; undefined: all is well.
+ * @param happensAlone Recognizes changes that no client requested, such as a lease expiry.
+ * @returns a description of the violation, if any.
  */
 export function checkOperations(
   operations: readonly Operation[],
   log: Log,
   happensAlone: (changes: readonly Change[]) => boolean = () => false,
 ): string | undefined {
-  return outOfTime(operations) ?? unlikeTheLog(operations, log, happensAlone);
+  return checkRealTimeOrder(operations) ?? checkAgainstLog(operations, log, happensAlone);
 }
 
-/** What began later than something ended comes later: a change, really; a read, or not before. */
-function outOfTime(operations: readonly Operation[]): string | undefined {
+/** A call that starts after another has returned needs at least that call's revision. A write needs a higher one. */
+function checkRealTimeOrder(operations: readonly Operation[]): string | undefined {
   const returns = operations
     .filter(({ outcome }) => outcome.type === "done")
     .toSorted((a, b) => a.returned - b.returned);
@@ -73,7 +71,7 @@ function outOfTime(operations: readonly Operation[]): string | undefined {
   return undefined;
 }
 
-function unlikeTheLog(
+function checkAgainstLog(
   operations: readonly Operation[],
   log: Log,
   happensAlone: (changes: readonly Change[]) => boolean,
@@ -86,7 +84,7 @@ function unlikeTheLog(
   for (const [revision, [operation]] of done)
     if (revision > last && operation !== undefined)
       return `is not in the log, which ends at ${last}:\n${describe(operation)}`;
-  let unheard = operations.filter(({ outcome }) => outcome.type === "unknown");
+  let indeterminate = operations.filter(({ outcome }) => outcome.type === "unknown");
   const keys = new Map<string, Stored>();
   for (let revision = FIRST_REVISION - 1; revision <= last; revision++) {
     const here = done.get(revision) ?? [];
@@ -95,7 +93,7 @@ function unlikeTheLog(
     if (writes.length > 1) return `have one revision:\n${writes.map(describe).join("\n")}`;
     const [write] = writes;
     const author =
-      write ?? unheard.find(({ call }) => isEqual(effectOf(keys, call, revision).changes, changes));
+      write ?? indeterminate.find(({ call }) => isEqual(effectOf(keys, call, revision).changes, changes));
     if (changes.length > 0 && author === undefined && !happensAlone(changes))
       return `revision ${revision} was made by nobody: ${JSON.stringify(changes)}`;
     if (author !== undefined && changes.length > 0) {
@@ -104,7 +102,7 @@ function unlikeTheLog(
       if (!isEqual(effect.changes, changes)) return `${wrong}:\n${describe(author)}`;
       if (author.outcome.type === "done" && !isAnswer(author.outcome, effect))
         return `${wrong}:\n${describe(author)}`;
-      if (write === undefined) unheard = unheard.filter((operation) => operation !== author);
+      if (write === undefined) indeterminate = indeterminate.filter((operation) => operation !== author);
     }
     applyTo(keys, changes, revision);
     for (const read of here) {
@@ -117,22 +115,22 @@ function unlikeTheLog(
   return undefined;
 }
 
-/** @returns What a watch should have been told, or not; undefined: all is well. */
+/** @returns a description of the first missing or unexpected event, if any. */
 export function checkWatch({ watcher, from, prefix, events, until }: Watched, log: Log): string | undefined {
   const expected = log.flatMap((changes, at) => {
     const revision = at + FIRST_REVISION;
     if (revision < from || revision > until) return [];
     return changes.filter(({ key }) => key.startsWith(prefix)).map((change) => ({ ...change, revision }));
   });
-  const told = events.filter(({ revision }) => revision <= until);
-  const at = expected.findIndex((event, index) => !isEqual(event, sorted(told[index])));
-  const wrong = at === -1 && told.length > expected.length ? expected.length : at;
+  const received = events.filter(({ revision }) => revision <= until);
+  const at = expected.findIndex((event, index) => !isEqual(event, sorted(received[index])));
+  const wrong = at === -1 && received.length > expected.length ? expected.length : at;
   if (wrong === -1) return undefined;
-  const [was, should] = [told[wrong], expected[wrong]];
-  return `${watcher} was told ${JSON.stringify(was)} where it should have been told ${JSON.stringify(should)} (event ${wrong} since revision ${from})`;
+  const [was, should] = [received[wrong], expected[wrong]];
+  return `${watcher} received ${JSON.stringify(was)} where it should have received ${JSON.stringify(should)} (event ${wrong} since revision ${from})`;
 }
 
-/** With its fields in the order of `checkWatch`. */
+/** Normalizes the field order for `isEqual`. */
 function sorted(event: Watched["events"][number] | undefined): unknown {
   if (event === undefined) return undefined;
   const { key, value, revision } = event;

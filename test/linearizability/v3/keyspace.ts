@@ -1,27 +1,27 @@
-/** A model of the v3 keyspace, as plain as can be: what a call does to it, and what it answers. Pure. */
+/** A minimal model of the v3 keyspace. Pure. */
 
 export interface Stored {
   readonly value: string;
   readonly modRevision: number;
 }
 
-/** What holds before something is done: the key was changed last by this revision; 0: it is not there. */
+/** Compares a key's mod revision, which is 0 for a missing key. */
 export interface Condition {
   readonly key: string;
   readonly modRevision: number;
 }
 
 /** Ends are exclusive. */
-export type Act =
+export type TxnOp =
   | { readonly type: "put"; readonly key: string; readonly value: string }
   | { readonly type: "delete"; readonly key: string; readonly end: string | undefined }
   | { readonly type: "range"; readonly key: string; readonly end: string | undefined };
 
-/** Anything that one asks of keys, as a transaction. */
+/** Any KV request, expressed as a transaction. */
 export interface Call {
   readonly conditions: readonly Condition[];
-  readonly success: readonly Act[];
-  readonly failure: readonly Act[];
+  readonly success: readonly TxnOp[];
+  readonly failure: readonly TxnOp[];
 }
 
 export type Result =
@@ -29,7 +29,7 @@ export type Result =
   | { readonly type: "delete"; readonly count: number }
   | { readonly type: "range"; readonly found: readonly (readonly [key: string, stored: Stored])[] };
 
-/** Of one key; without a value it is deleted. */
+/** A put, or a delete if the value is undefined. */
 export interface Change {
   readonly key: string;
   readonly value: string | undefined;
@@ -38,27 +38,27 @@ export interface Change {
 export interface Effect {
   readonly succeeded: boolean;
   readonly results: readonly Result[];
-  /** In order; nothing: the call read only, or found nothing to delete. */
+  /** Empty if the call only read, or found nothing to delete. */
   readonly changes: readonly Change[];
 }
 
 export type Keyspace = ReadonlyMap<string, Stored>;
 
-/** What a call does to `keys`, and answers, were it done now, as this revision; `keys` stay as they are. */
+/** Computes the effect of applying the call as `revision`, without modifying `keys`. */
 export function effectOf(keys: Keyspace, call: Call, revision: number): Effect {
   const succeeded = call.conditions.every(
     ({ key, modRevision }) => (keys.get(key)?.modRevision ?? 0) === modRevision,
   );
   const draft = new Map(keys);
   const changes: Change[] = [];
-  const results = (succeeded ? call.success : call.failure).map((act): Result => {
-    if (act.type === "put") {
-      draft.set(act.key, { value: act.value, modRevision: revision });
-      changes.push({ key: act.key, value: act.value });
+  const results = (succeeded ? call.success : call.failure).map((op): Result => {
+    if (op.type === "put") {
+      draft.set(op.key, { value: op.value, modRevision: revision });
+      changes.push({ key: op.key, value: op.value });
       return { type: "put" };
     }
-    const found = [...draft].filter(([key]) => isWithin(act, key)).toSorted(([a], [b]) => (a < b ? -1 : 1));
-    if (act.type === "range") return { type: "range", found };
+    const found = [...draft].filter(([key]) => isWithin(op, key)).toSorted(([a], [b]) => (a < b ? -1 : 1));
+    if (op.type === "range") return { type: "range", found };
     for (const [key] of found) {
       draft.delete(key);
       changes.push({ key, value: undefined });
@@ -75,6 +75,6 @@ export function applyTo(keys: Map<string, Stored>, changes: readonly Change[], m
   }
 }
 
-function isWithin({ key, end }: Exclude<Act, { type: "put" }>, one: string): boolean {
+function isWithin({ key, end }: Exclude<TxnOp, { type: "put" }>, one: string): boolean {
   return end === undefined ? one === key : one >= key && one < end;
 }

@@ -1,4 +1,4 @@
-/** Calls of the model as requests of the v3 API, and its answers as outcomes. Pure. */
+/** Converts model calls to v3 requests, and v3 responses to outcomes. Pure. */
 import { must } from "../../../src/lib/assert.ts";
 import { decodeKeyValue } from "../../../src/wire/proto/gen/kv.ts";
 import {
@@ -20,7 +20,7 @@ import {
   type TxnResponse,
 } from "../../../src/wire/proto/gen/rpc.ts";
 import type { Outcome } from "./check.ts";
-import type { Act, Call, Result, Stored } from "./keyspace.ts";
+import type { Call, Result, Stored, TxnOp } from "./keyspace.ts";
 
 export type Message =
   | { readonly kind: "put"; readonly request: PutRequest }
@@ -32,7 +32,7 @@ export type Message =
 export const bytesOf = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text));
 export const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 
-/** @param lease With which keys are put; 0: none. */
+/** @param lease The lease for puts, or 0n. */
 export function messageOf(
   { conditions, success, failure }: Call,
   isSerializable: boolean,
@@ -49,19 +49,19 @@ export function messageOf(
   const compare = conditions.map(({ key, modRevision }) =>
     newCompare({ target: CompareTarget.mod, key: bytesOf(key), modRevision }),
   );
-  const ops = (acts: readonly Act[]): RequestOp[] => acts.map((act) => opOf(act, isSerializable, lease));
+  const ops = (acts: readonly TxnOp[]): RequestOp[] => acts.map((act) => opOf(act, isSerializable, lease));
   return { kind: "txn", request: newTxnRequest({ compare, success: ops(success), failure: ops(failure) }) };
 }
 
-function putOf({ key, value }: Extract<Act, { type: "put" }>, lease: bigint): PutRequest {
+function putOf({ key, value }: Extract<TxnOp, { type: "put" }>, lease: bigint): PutRequest {
   return newPutRequest({ key: bytesOf(key), value: bytesOf(value), lease });
 }
 
-function rangeOf({ key, end }: Exclude<Act, { type: "put" }>): Pick<RangeRequest, "key" | "rangeEnd"> {
+function rangeOf({ key, end }: Exclude<TxnOp, { type: "put" }>): Pick<RangeRequest, "key" | "rangeEnd"> {
   return { key: bytesOf(key), rangeEnd: bytesOf(end ?? "") };
 }
 
-function opOf(act: Act, serializable: boolean, lease: bigint): RequestOp {
+function opOf(act: TxnOp, serializable: boolean, lease: bigint): RequestOp {
   if (act.type === "put") return newRequestOp({ requestPut: putOf(act, lease) });
   const range = rangeOf(act);
   return act.type === "delete"
@@ -69,7 +69,6 @@ function opOf(act: Act, serializable: boolean, lease: bigint): RequestOp {
     : newRequestOp({ requestRange: newRangeRequest({ ...range, serializable }) });
 }
 
-/** @param response Of a message of this kind. */
 export function outcomeOf(kind: Message["kind"], response: object): Outcome {
   const { header } = response as { header: ResponseHeader | undefined };
   const { revision } = must(header, () => "an answer has a header");

@@ -78,9 +78,9 @@ test.each([
   Object.assign(node, { propose: rejects, leaseKeepAlive: rejects, linearize: rejects });
   node.watches.watch = throws;
   expect(await outcomeOf(`${url}/v3/${path}`, { method: "POST", body })).toMatch(/^500 .*internal error/);
-  const { socket, told } = await connectWebSocket(`ws://127.0.0.1:${port}/v3/${path}`);
+  const { socket, received } = await connectWebSocket(`ws://127.0.0.1:${port}/v3/${path}`);
   socket.send(body);
-  expect(await told(1)).toEqual([expect.stringContaining(INTERNAL)]);
+  expect(await received(1)).toEqual([expect.stringContaining(INTERNAL)]);
 });
 
 test("the gateway starts a method with one request once, however many values the body has", async () => {

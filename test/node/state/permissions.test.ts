@@ -141,7 +141,7 @@ test.each<[string, V3Command, Verdict]>([
   expect(proposed(command, root)).toBe("allowed");
 });
 
-/** What etcd leaves unchecked in transactions is checked before it is proposed, and only then. */
+/** The checks that etcd omits in transactions run only before the proposal. */
 test.each<[string, V3Command & { kind: "txn" }, Verdict, Verdict]>([
   ["puts", txn(opPut("a"), opPut("b")), "allowed", "allowed"],
   ["a put elsewhere", txn(opPut("a"), opPut("c")), denied, denied],

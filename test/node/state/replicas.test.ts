@@ -1,6 +1,6 @@
 /**
- * Whatever is in the log, all members end equal: the one that is asked, the one that only follows, and the one that is
- * started anew from its backend every now and then. (Etcd's do not, see docs/differences.md.)
+ * Any log leaves three members with equal state: one that serves, one that follows, and one that restarts from its
+ * backend now and then. This does not hold for etcd; see docs/differences.md.
  */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";

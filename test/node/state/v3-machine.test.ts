@@ -61,7 +61,7 @@ test("an answer has the revision of the store and nothing else in its header", (
   expect(member.must("authUserGet", { name: "u" })).toEqual({ header: header(2), roles: [] });
 });
 
-test("a lease that is revoked takes its keys with it, sorted, in one revision; without keys there is none", () => {
+test("a lease that is revoked takes its keys with it, sorted, in one revision; without keys the revision stays", () => {
   const member = new Member();
   member.must("leaseGrant", grant(1n));
   member.must("leaseGrant", grant(2n));
@@ -123,7 +123,7 @@ test("what only reads is left out where nobody waits", () => {
   expect(member.apply(requestOf("authUserList", {}), {}).type).toBe("answered");
 });
 
-test("what is about the members is handed on; what nobody knows is told", () => {
+test("membership commands are passed on, and unknown ones are reported", () => {
   const member = new Member();
   const request = { ver: "3.5.0" };
   expect(member.apply(requestOf("clusterVersionSet", request), {})).toEqual({

@@ -4,13 +4,13 @@ import { RPC_ERRORS, type RpcError } from "../../../src/wire/proto/rpc-error.ts"
 import type { Log } from "../../linearizability/v3/check.ts";
 import {
   administer,
-  checkSeasons,
+  checkGrants,
   type Denial,
-  type Heard,
+  type Grant,
   ROOT,
-  type Season,
   type Step,
-} from "../../linearizability/v3/seasons.ts";
+  type StepResult,
+} from "../../linearizability/v3/grants.ts";
 import { Violation } from "../checkers/checker.ts";
 import type { NodeEnvironment } from "./environment.ts";
 import type { SimNode } from "./node.ts";
@@ -22,16 +22,16 @@ const RESTS_END = 50;
 export const RETRYABLE: ReadonlySet<RpcError> = new Set([RPC_ERRORS.authOldRevision, RPC_ERRORS.userEmpty]);
 
 export class AuthClients {
-  readonly seasons: Season[] = [];
+  readonly grants: Grant[] = [];
   readonly denials: Denial[] = [];
   readonly #world: NodeEnvironment;
-  readonly #steps: Generator<Step, never, Heard>;
+  readonly #steps: Generator<Step, never, StepResult>;
   #step: Step;
   #isWaiting = false;
 
   constructor(world: NodeEnvironment, clock: () => number) {
     this.#world = world;
-    this.#steps = administer(clock, this.seasons);
+    this.#steps = administer(clock, this.grants);
     this.#step = this.#steps.next().value;
   }
 
@@ -39,31 +39,31 @@ export class AuthClients {
   tick(node: SimNode): void {
     if (this.#isWaiting) return;
     const step = this.#step;
-    if (step.type === "rest") {
+    if (step.type === "pause") {
       if (this.#world.random.chance(RESTS_END)) this.#hear({ type: "unknown" });
       return;
     }
     this.#isWaiting = true;
     const onOutcome = (outcome: Outcome): void => this.#hear(heardOf(outcome, node));
-    if (step.type === "look") node.request((replica) => replica.requests.readIndex(), onOutcome);
+    if (step.type === "readRevision") node.request((replica) => replica.requests.readIndex(), onOutcome);
     else proposeAs(node, ROOT, step.type, step.request, onOutcome);
   }
 
   /** @throws Violation */
   judge(log: Log): void {
-    const wrong = checkSeasons(log, this.seasons, this.denials);
+    const wrong = checkGrants(log, this.grants, this.denials);
     if (wrong !== undefined) throw new Violation("permissions", wrong);
-    this.#world.reached("rights taken away", this.seasons.filter(({ until }) => until < Infinity).length);
+    this.#world.reached("rights taken away", this.grants.filter(({ until }) => until < Infinity).length);
     this.#world.reached("writes without a right", this.denials.length);
   }
 
-  #hear(heard: Heard): void {
+  #hear(heard: StepResult): void {
     this.#isWaiting = false;
     this.#step = this.#steps.next(heard).value;
   }
 }
 
-function heardOf(outcome: Outcome, { replica }: SimNode): Heard {
+function heardOf(outcome: Outcome, { replica }: SimNode): StepResult {
   if (outcome.type === "failed") return { type: "unknown" };
   if (outcome.type !== "refused") return { type: "done", revision: replica.v3.kv.revision };
   return RETRYABLE.has(outcome.error) ? { type: "unknown" } : { type: "refused" };

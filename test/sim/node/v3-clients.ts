@@ -19,9 +19,9 @@ import {
   type Outcome,
   type Watched,
 } from "../../linearizability/v3/check.ts";
+import { GUARDED, GUEST, WRITER } from "../../linearizability/v3/grants.ts";
 import type { Call, Change } from "../../linearizability/v3/keyspace.ts";
 import { messageOf, outcomeOf, textOf } from "../../linearizability/v3/requests.ts";
-import { CLERK, GUARDED, GUEST } from "../../linearizability/v3/seasons.ts";
 import { Violation } from "../checkers/checker.ts";
 import { AuthClients, RETRYABLE } from "./auth-clients.ts";
 import type { NodeEnvironment } from "./environment.ts";
@@ -69,7 +69,7 @@ export class V3Clients {
     this.#world = world;
     this.#nodes = nodes;
     this.#leaseClients = new LeaseClients(world, nodes, (node, key, lease) =>
-      this.#use(node, put(key, key), CLERK, lease),
+      this.#use(node, put(key, key), WRITER, lease),
     );
     this.#authClients = world.scenario.hasAuth ? new AuthClients(world, () => this.#clock++) : undefined;
   }
@@ -80,7 +80,7 @@ export class V3Clients {
       this.#with((node) => this.#use(node, anyCall(random, this.#seen, `v${this.#numbers++}`)));
     this.#with((node) => this.#leaseClients.tick(node));
     this.#with((node) => this.#authClients?.tick(node));
-    if ((this.#authClients?.seasons.length ?? 0) > 0 && random.chance(GUESTS))
+    if ((this.#authClients?.grants.length ?? 0) > 0 && random.chance(GUESTS))
       this.#with((node) => this.#use(node, put(`${GUARDED}a`, `v${this.#numbers++}`), GUEST));
     if (random.chance(COMPACTIONS)) this.#with((node) => this.#compact(node));
     for (const watch of this.#watches)
@@ -164,7 +164,7 @@ export class V3Clients {
     }
   }
 
-  #use(node: SimNode, call: Call, user = CLERK, lease = 0n): void {
+  #use(node: SimNode, call: Call, user = WRITER, lease = 0n): void {
     const { random } = this.#world;
     const called = this.#clock++;
     const isReading = isRead(call);

@@ -198,7 +198,7 @@ test("a role that is deleted is lost to all who hold it", () => {
   }).toThrow(RPC_ERRORS.permissionDenied);
 });
 
-test("permissions are kept by key; only the first of a key is given anew, as in etcd", () => {
+test("permissions are kept by key; only the first of a key is replaced, as in etcd", () => {
   const { auth, backend, grant } = store();
   auth.addRole("r");
   grant("r", read, "k", "p");

@@ -41,7 +41,7 @@ test("tokens of a user who changed are forgotten, and all of them with auth", ()
   expect(tokens.size).toBe(0);
 });
 
-test("there are at most so many, and those that were not used for longest go first", () => {
+test("the number of tokens is bounded, and the least recently used are evicted", () => {
   const tokens = new SimpleTokens(1000);
   tokens.assign("alice", "kept.0", 0);
   tokens.assign("alice", "gone.0", 0);

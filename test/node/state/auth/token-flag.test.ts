@@ -7,7 +7,7 @@ test("simple tokens take no options; an empty flag is for none", () => {
   expect(parseTokenFlag("")).toEqual({ type: "none" });
 });
 
-test("JSON web tokens need their method; what nobody knows is told", () => {
+test("JSON web tokens need their method; unknown options are reported", () => {
   expect(parseTokenFlag("jwt,pub-key=a.pub,priv-key=a,sign-method=RS256,ttl=1h30m,colour=red")).toEqual({
     type: "jwt",
     signMethod: "RS256",

@@ -35,7 +35,7 @@ test("the ranges around a key are those that a list of them has", () => {
   );
 });
 
-test("a visit ends when it is told to", () => {
+test("a visit ends when the callback returns false", () => {
   const tree = new IntervalTree<number>();
   for (const end of ["b", "c", "d", undefined]) tree.set("a", end, 1);
   let visits = 0;

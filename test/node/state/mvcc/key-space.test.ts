@@ -1,4 +1,4 @@
-/** What is of the keyspace as a whole; its answers are held to a model in against-model.test.ts. */
+/** Tests of the keyspace as a whole. against-model.test.ts compares its responses with a model. */
 
 import { describe, expect, test } from "vitest";
 import { KeySpace } from "../../../../src/node/state/mvcc/key-space.ts";

@@ -34,7 +34,7 @@ describe("operations", () => {
       putOp("a", "", { ignoreLease: true, lease: 1n }),
       RPC_ERRORS.leaseProvided,
     ],
-    ["an operation that is none", newRequestOp(), RPC_ERRORS.keyNotFound],
+    ["an empty operation", newRequestOp(), RPC_ERRORS.keyNotFound],
     ["a sort target that there is not", rangeOp("a", "", { sortTarget: 5 }), RPC_ERRORS.invalidSortOption],
     ["a condition without a key, inside", txnOp(txnOf([], [compareOf("", {})])), RPC_ERRORS.emptyKey],
   ])("%s is refused on either branch and inside", (_what, op, error) => {
@@ -109,7 +109,7 @@ describe("what is to be kept and was deleted just before", () => {
     ["other keys", [deleteOp("c", "\0"), keep], false],
     ["only afterwards", [keep, deleteOp("a", "\0")], false],
     ["on the other branch", [txnOp(txnOf([deleteOp("a", "\0")], [], [keep]))], false],
-    ["and is put anew", [deleteOp("a", "\0"), putOp("b")], false],
+    ["and is put again", [deleteOp("a", "\0"), putOp("b")], false],
   ])("%s", (_what, ops, isRefused) => {
     expect(refusal(txnOf(ops))).toBe(isRefused ? RPC_ERRORS.duplicateKey.message : undefined);
   });

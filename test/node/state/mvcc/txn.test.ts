@@ -178,7 +178,7 @@ describe("what is refused changes nothing", () => {
 describe("a range of the outermost level that cannot be read", () => {
   const request = txnOf([putOp("x", "1"), rangeOp("a", "", { revision: 1 }), deleteOp("a")]);
 
-  test("is told where somebody waits, and all the rest is done as everywhere", () => {
+  test("fails on the serving member, which still applies the writes", () => {
     const [serving, other] = [keySpace("a", "b"), keySpace("a", "b")];
     for (const space of [serving, other]) space.compact(2);
     expect(run(serving, request)).toBe(RPC_ERRORS.compacted.message);
@@ -210,6 +210,6 @@ test("a value to keep that the transaction itself has deleted is empty, and nobo
   expect(run(space, request)).toBe("3:then(deleted 1 @3; put @3; found a= @3)");
 });
 
-test("an operation that is none has an answer that is none", () => {
+test("an empty operation has an empty response", () => {
   expect(keySpace().txn(txnOf([newRequestOp()]), true)).toMatchObject({ response: { responses: [{}] } });
 });

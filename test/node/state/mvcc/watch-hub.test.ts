@@ -33,7 +33,7 @@ class Lab {
   }
 }
 
-describe("what is told", () => {
+describe("event delivery", () => {
   test("puts and deletes of the key, from now on, when it is flushed", () => {
     const [lab, watcher] = [new Lab(), new Watcher()];
     lab.put("a", "0");
@@ -133,7 +133,7 @@ describe("what is told", () => {
 });
 
 describe("a receiver that takes nothing", () => {
-  test("is told all of it later, from the history", () => {
+  test("receives everything later, from the history", () => {
     const [lab, watcher] = [new Lab(), new Watcher()];
     const watch = lab.watch(watcher, "a");
     lab.put("a", "1");
@@ -166,7 +166,7 @@ describe("a receiver that takes nothing", () => {
     expect(watch.isSynced).toBe(true);
   });
 
-  test("is told of a compaction when it takes something again", () => {
+  test("learns of a compaction when it is ready again", () => {
     const [lab, watcher] = [new Lab(), new Watcher()];
     const watch = lab.watch(watcher, "a");
     watcher.isReady = false;
@@ -206,7 +206,7 @@ describe("a receiver that takes nothing", () => {
 });
 
 describe("the history", () => {
-  test("is told in slices, and everyone has their turn", () => {
+  test("catches up in slices, taking turns with the others", () => {
     const [lab, slow, near] = [new Lab(), new Watcher(), new Watcher()];
     for (let at = 0; at < 5000; at += 1) lab.put("a", String(at));
     const first = lab.watch(slow, "a", { startRevision: 2 });
@@ -248,7 +248,7 @@ describe("the history", () => {
     expect(watchers.every(({ told }) => told.length === 1)).toBe(true);
   });
 
-  test("a start that is compacted is told so, the compacted revision itself is not", () => {
+  test("a start before the compact revision fails, and a start at it succeeds", () => {
     const [lab, watcher] = [new Lab(), new Watcher()];
     for (const value of ["1", "2", "3"]) lab.put("a", value);
     lab.space.compact(3);
@@ -262,7 +262,7 @@ describe("the history", () => {
 });
 
 describe("a watch that is cancelled", () => {
-  test("while another one is told, is told nothing more", () => {
+  test("during a delivery to another watch, receives nothing more", () => {
     const [lab, watcher] = [new Lab(), new Watcher()];
     const watches = [lab.watch(watcher, "a"), lab.watch(watcher, "a")];
     const old = [
@@ -299,7 +299,7 @@ describe("a watch that is cancelled", () => {
   });
 });
 
-test("a watch that is made while another one is told sees what comes next", () => {
+test("a watch created during a delivery receives the later events", () => {
   const [lab, watcher, late] = [new Lab(), new Watcher(), new Watcher()];
   lab.watch(watcher, "a");
   watcher.onEvents = () => {
@@ -313,7 +313,7 @@ test("a watch that is made while another one is told sees what comes next", () =
   expect(late.told.map(({ lines }) => lines)).toEqual([["put a=2 @3 v2"]]);
 });
 
-test("when a snapshot takes the place of the keyspace, all that it has more is told", () => {
+test("when a snapshot replaces the keyspace, its newer events are delivered", () => {
   const [lab, watcher] = [new Lab(), new Watcher()];
   const watch = lab.watch(watcher, "a", { rangeEnd: "\0" });
   const future = lab.watch(watcher, "a", { startRevision: 9 });

@@ -39,7 +39,7 @@ test.each<[string, Partial<Request>, string]>([
   expect(outcome(storeWithFile(), fields)).toBe(expected);
 });
 
-test("an expiration of 0 is none, and SYNC expires what is due at its time", () => {
+test("an expiration of 0 means permanent, and SYNC expires what is due at its time", () => {
   const store = storeWithFile();
   expect(store.hasTtlKeys).toBe(false);
   outcome(store, { path: "/1/b", expiration: NOW + 5n });

@@ -44,7 +44,7 @@ test("history keeps the whole key, and says what was a refresh", () => {
   );
 });
 
-test("a refusal shows its cause without the root of users' keys; without a cause there is none", () => {
+test("a refusal shows its cause without the root of users' keys, and omits an empty cause", () => {
   expect(renderError(new V2Error("keyNotFound", "/1/a", 7))).toBe(
     '{"errorCode":100,"message":"Key not found","cause":"/a","index":7}',
   );

@@ -1,4 +1,4 @@
-/** What etcd 3.4.23 answered, asked of our store. `test/interop/v2-transcripts.test.ts` asks etcd itself. */
+/** Replays transcripts of etcd 3.4.23 on our store. `test/interop/v2-transcripts.test.ts` replays them on etcd. */
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { expect, test } from "vitest";

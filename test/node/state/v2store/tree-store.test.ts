@@ -100,14 +100,14 @@ const step: fc.Arbitrary<Step> = fc.oneof(
         const onEvent = (event: Event): number => told.push(renderEvent(event));
         store.watch({ path: at, recursive, stream: true, since: 0, onEvent, onEnd: () => undefined });
         model.watches.push({ path: at, recursive, told: [] });
-        TOLD.push(told);
+        RECEIVED.push(told);
         return [undefined, ""];
       },
   ),
 );
 
-/** What the watches of the run were told, in the order in which they began. */
-const TOLD: string[][] = [];
+/** The events of each watch in the run, in order of watch creation. */
+const RECEIVED: string[][] = [];
 
 function textOf(result: Event | V2Error | undefined): string {
   if (result === undefined) return "";
@@ -118,7 +118,7 @@ test("every answer, every event and the index are the model's", () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(step, fc.bigInt(0n, 2n)), { maxLength: 60 }), (steps) => {
       const [store, model] = [new TreeStore(), new Model()];
-      TOLD.length = 0;
+      RECEIVED.length = 0;
       let now = START;
       for (const [run, seconds] of steps) {
         now += seconds * SECOND;
@@ -129,7 +129,7 @@ test("every answer, every event and the index are the model's", () => {
           [...model.entries.values()].some((each) => each.expiration !== undefined),
         );
       }
-      expect(TOLD).toEqual(model.watches.map((watch) => watch.told));
+      expect(RECEIVED).toEqual(model.watches.map((watch) => watch.told));
     }),
     { numRuns: 1000 },
   );

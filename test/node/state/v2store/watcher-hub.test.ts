@@ -1,4 +1,4 @@
-/** Beyond the transcripts: how a watch ends, and what a reader may do while it is told. */
+/** Cases that the transcripts lack: how a watch ends, and what a reader may do inside its callback. */
 import { describe, expect, test } from "vitest";
 import type { Watch, WatchRequest } from "../../../../src/node/state/v2store/store.ts";
 import { TreeStore } from "../../../../src/node/state/v2store/tree-store.ts";
@@ -40,7 +40,7 @@ describe("a watch", () => {
     expect([late.watch.startIndex, store.metrics.watchers]).toEqual([2, 0]);
   });
 
-  test("that streams goes on after what it is told of the past, which etcd's does not", () => {
+  test("that streams continues after events from the history, which etcd's does not", () => {
     const store = new TreeStore();
     for (const key of ["a", "b", "c"]) put(store, key);
     const { lines } = watch(store, { since: 2 });
@@ -55,7 +55,7 @@ describe("a watch", () => {
     expect(lines).toEqual(["set /1/c 3"]);
   });
 
-  test("that is cancelled is told nothing more, not even of the end", () => {
+  test("that is cancelled receives nothing more, not even the end", () => {
     const store = new TreeStore();
     const told = watch(store, {});
     put(store, "a");
@@ -126,7 +126,7 @@ describe("a reader", () => {
     expect(other.lines).toEqual([]);
   });
 
-  test("may write: the others are told in the order of the changes", () => {
+  test("may write: the others are notified in the order of the changes", () => {
     const store = new TreeStore();
     watch(store, { path: "/1/a", stream: false, onEvent: () => put(store, "b") });
     const { lines } = watch(store, {});

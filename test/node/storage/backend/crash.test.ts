@@ -18,7 +18,7 @@ const KILLS = 6;
 const open = (folder: string): Promise<SqliteBackend> =>
   openBackend({ folder, logger: silentLogger }, { isNew: false, snapshotIndex: 0 });
 
-/** Runs until it has said so many lines that begin with `durable`, and is killed. @returns the last it said. */
+/** Kills the program after it has printed `lines` lines that start with `durable`. @returns its last values. */
 async function killedAfter(folder: string, lines: number): Promise<{ opened: number; durable: number }> {
   const child = spawn(process.execPath, [PROGRAM, folder], { stdio: ["ignore", "pipe", "inherit"] });
   const ended = once(child, "exit");
@@ -76,7 +76,7 @@ test("a log of SQLite's in which something is changed takes back all from there 
   expect(objectionToWindow(backend)).toBeUndefined();
 });
 
-test("a file that is damaged is told when it is read, and so is what to do", async () => {
+test("reading a damaged file fails with advice", async () => {
   const folder = snapFolder();
   const first = await open(folder);
   fill(5000, 5000)(first);

@@ -14,7 +14,7 @@ function backendOf(changes: readonly Change[]): MemoryBackend {
   return backend;
 }
 
-/** Of exactly these changes. */
+/** Hashes exactly these changes. */
 function hashOfAll(changes: readonly Change[]): number {
   const parts = changes.flatMap(([main, key, value]) => [
     encodeRevisionKey(main, 0, value === undefined),

@@ -78,7 +78,7 @@ describe("a member's own database", () => {
     );
   });
 
-  test("that is gone is told, where the log alone is not enough", async () => {
+  test("that is gone is reported, where the log alone is not enough", async () => {
     const folder = snapFolder();
     await visit(folder, NONE, fill(9, 12));
     rmSync(join(folder, FIRST));
@@ -94,7 +94,7 @@ describe("a member's own database", () => {
     expect(await visit(folder, { isNew: false, snapshotIndex: 40 }, state)).toEqual([0, 40]);
   });
 
-  test("is refused to a member that begins anew", async () => {
+  test("is refused to a member with a new log", async () => {
     const folder = snapFolder();
     await visit(folder, NONE, fill(9, 12));
     await expect(open(folder, { isNew: true, snapshotIndex: 0 })).rejects.toThrow("there is no log of it");
@@ -142,7 +142,7 @@ describe("the database of an etcd", () => {
     expect(files(folder)).toEqual(["db.imported-by-quorate", FIRST]);
   });
 
-  test("that is empty is put aside, too: it was made beside ours by a tool that looked for one", async () => {
+  test("that is empty is also put aside: it was made beside ours by a tool that looked for one", async () => {
     const folder = snapFolder();
     await visit(folder, NONE, fill(9, 30));
     writeFileSync(join(folder, "db"), "");
@@ -150,7 +150,7 @@ describe("the database of an etcd", () => {
     expect(files(folder)).toEqual(["db.imported-by-quorate", FIRST]);
   });
 
-  test("that is empty is none, where no snapshot says that there was more", async () => {
+  test("that is empty is ignored, where no snapshot says that there was more", async () => {
     const folder = snapFolder();
     writeFileSync(join(folder, "db"), "");
     await expect(open(folder, { isNew: false, snapshotIndex: 12 })).rejects.toThrow("there is no valid meta");
@@ -262,7 +262,7 @@ describe("the database that came with a snapshot", () => {
     expect(files(folder)).toEqual(["000000000000012c.snap.db", FIRST]);
   });
 
-  test("is refused where it is damaged, or too old: whoever has sent it is told", async () => {
+  test("is refused where it is damaged, or too old, with an error for the sender", async () => {
     const folder = snapFolder();
     writeFileSync(received(folder, 300), "no database ".repeat(2000));
     await expect(prepareReceived(options(folder), 300)).rejects.toThrow(RefusedError);

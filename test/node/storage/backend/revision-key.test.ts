@@ -22,7 +22,7 @@ test.each([
   ["too short", "00000000000000025f00000000000000"],
   ["another separator", "00000000000000025e0000000000000001"],
   ["another mark", "00000000000000025f000000000000000175"],
-  ["a number that is none of ours", "ff000000000000025f0000000000000001"],
+  ["an unsafe integer", "ff000000000000025f0000000000000001"],
 ])("%s is no key", (_, text) => {
   expect(() => decodeRevisionKey(Buffer.from(text, "hex"))).toThrow("there is no revision with the key");
 });

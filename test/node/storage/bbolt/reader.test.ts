@@ -70,7 +70,7 @@ describe("the metas", () => {
     expect(() => reading(damaged, () => 0)).toThrow("there is no valid meta");
   });
 
-  test("another page size is found by the second meta, too", () => {
+  test("another page size is also found through the second meta", () => {
     const meta = { pageSize: 8192, root: 2, highWater: 3, txid: 5n };
     const root = Buffer.alloc(8192);
     root[0] = 2;
@@ -79,7 +79,7 @@ describe("the metas", () => {
     expect(reading(big, (reader) => [reader.size, reader.bucketNames()])).toEqual([3 * 8192, []]);
   });
 
-  test("what a client has put is none, wherever it lies", () => {
+  test("a client's value is never taken for a meta page", () => {
     const key = Buffer.from("k");
     // The file has it where the second meta would be, were its pages of 16 KiB.
     const at = 16_384 - (2 * 4096 + 16 + 16 + key.length);
@@ -95,11 +95,11 @@ describe("the metas", () => {
     ["nothing", Buffer.alloc(0)],
     ["zeros", Buffer.alloc(20_000)],
     ["text", Buffer.from("no database ".repeat(1000))],
-  ])("a file of %s is none", (_, bytes) => {
+  ])("a file of %s is rejected", (_, bytes) => {
     expect(() => reading(bytes, () => 0)).toThrow("this is no bbolt file, or not all of it");
   });
 
-  test("a file that ends too early is told", () => {
+  test("a file that ends too early is rejected", () => {
     expect(() => reading(file.subarray(0, 8192), () => 0)).toThrow("the file has 8192 bytes of 12288");
   });
 });

@@ -26,7 +26,7 @@ test("one holder at a time, and the next when it lets go", () => {
   lockDataDir(directory).release();
 });
 
-test("a log elsewhere has one owner, too", () => {
+test("a log elsewhere also has one owner", () => {
   const [first, second] = [dataDir(), dataDir()];
   const logs = join(dataDir(), "not/yet/there");
   const lock = lockDataDir(first, join(logs, "wal"));
@@ -68,7 +68,7 @@ test("the lock goes with its process, also by SIGKILL", async () => {
 
 // flock(1) of util-linux takes the kind of lock that etcd takes.
 test.skipIf(!existsSync("/proc/locks") || !existsSync("/usr/bin/flock"))(
-  "a segment that an etcd has locked is noticed, in a folder of its own, too",
+  "a segment that an etcd has locked is noticed, also in a separate folder",
   () => {
     const directory = dataDir();
     const segment = join(directory, "member/wal/0000000000000000-0000000000000000.wal");
@@ -91,7 +91,7 @@ test.skipIf(!existsSync("/proc/locks") || !existsSync("/usr/bin/flock"))(
   },
 );
 
-test("a folder that is not there is told", () => {
+test("a missing folder is reported", () => {
   const directory = join(all, "nothing");
   expect(() => lockDataDir(directory)).toThrow(expect.objectContaining({ code: "data_dir_lock" }) as Error);
 });

@@ -146,7 +146,7 @@ describe("databases that come with snapshots", () => {
     expect(readdirSync(directory)).toEqual([]);
   });
 
-  test("a folder that is gone is told as what it is", async () => {
+  test("a folder that is gone is reported as missing", async () => {
     const directory = newFolder();
     const folder = await open(directory);
     rmSync(directory, { recursive: true });
@@ -194,7 +194,7 @@ test("what the log does not name takes nobody's place: a start needs one that it
   );
 });
 
-test("only so many databases wait that may never be installed", async () => {
+test("the number of uninstalled databases is bounded", async () => {
   const directory = newFolder();
   const folder = await open(directory);
   await folder.saveDatabase(5, chunks("x"));

@@ -331,7 +331,7 @@ describe("a loss of power", () => {
     }
   });
 
-  test("is told, and what was cut off is kept beside it", async () => {
+  test("is logged, and what was cut off is kept beside it", async () => {
     const [, after] = await beforeAndAfter(1500);
     const torn = after.slice();
     torn.fill(0, 18_944, 20_000);

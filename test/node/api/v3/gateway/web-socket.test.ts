@@ -36,11 +36,11 @@ const WATCH = JSON.stringify({ create_request: { key: "YQ==" } });
 
 test("messages are the request's body, and the answer's lines are messages", async () => {
   const gateway = await serveGateway();
-  const { socket, told } = await connect(gateway, "/v3/watch");
+  const { socket, received } = await connect(gateway, "/v3/watch");
   // A value may go on in the next message, but not in the middle of a word: there is a newline between them.
   socket.send(WATCH.slice(0, 1));
   socket.send(Buffer.from(WATCH.slice(1) + WATCH));
-  expect(await told(2)).toEqual([
+  expect(await received(2)).toEqual([
     expect.stringMatching(/^\{"result":\{"header":\{[^}]*\},"created":true\}\}$/),
     expect.stringMatching(/^\{"result":\{"header":\{[^}]*\},"watch_id":"1","created":true\}\}$/),
   ]);
@@ -50,9 +50,9 @@ test.each([
   ["/v3/kv/range", /^\{"header":\{[^}]*\}\}$/],
   ["/v3/nothing", /^Not Found$/],
 ])("a call with one answer ends with it: %s", async (path, answer) => {
-  const { socket, told, closed } = await connect(await serveGateway(), path);
+  const { socket, received, closed } = await connect(await serveGateway(), path);
   socket.send('{"key":"YQ=="}');
-  expect(await told(1)).toEqual([expect.stringMatching(answer)]);
+  expect(await received(1)).toEqual([expect.stringMatching(answer)]);
   // Like etcd, the server sends no close frame.
   expect(await closed).toBe(1006);
 });

@@ -25,7 +25,7 @@ export const key: fc.Arbitrary<string> = fc.constantFrom(...KEYS);
 export const rangeEnd: fc.Arbitrary<string> = fc.oneof(fc.constantFrom("", "\0", "\0"), key);
 const bytes = (text: fc.Arbitrary<string>): fc.Arbitrary<Uint8Array> => text.map(bytesOfLatin1);
 const value = bytes(fc.constantFrom("", "x", "y", "\xff"));
-/** Of a history of some dozen; 0 most often. */
+/** A revision in a history of a few dozen, most often 0. */
 const revision = fc.oneof(fc.constant(0), fc.constant(0), fc.integer({ min: -1, max: 40 }));
 const rarely = fc.integer({ max: 4, min: 0 }).map((chance) => chance === 0);
 

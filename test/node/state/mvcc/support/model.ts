@@ -62,7 +62,7 @@ export class Model {
     return keys.map((key) => this.newest(key, revision)?.kv).filter((kv) => kv !== undefined);
   }
 
-  /** What a compaction at `revision` leaves of what is not newer: etcd's rule, said in one sentence a line. */
+  /** Returns the changes up to `revision` that survive a compaction there, by etcd's rule. */
   kept(revision: number): ModelChange[] {
     return this.history.filter((change) => {
       if (change.main > revision) return true;
@@ -137,7 +137,7 @@ export class Model {
     this.#end();
   }
 
-  /** @returns the answer, or why there is none although the rest was done. */
+  /** @returns the response, or the error of a failed read after the writes were applied. */
   txn(request: TxnRequest, isServing: boolean): { response: TxnResponse } | { error: unknown } {
     const chosen = new Map<TxnRequest, boolean>();
     this.#choose(request, chosen);

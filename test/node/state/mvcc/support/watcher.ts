@@ -1,4 +1,4 @@
-/** A client's stream that notes what its watches are told, as short lines. */
+/** A client stream that records the events of its watches as short lines. */
 import { latin1Of } from "../../../../../src/lib/latin1.ts";
 import type { Watch, WatchBatch, WatchReceiver } from "../../../../../src/node/state/mvcc/watch-hub.ts";
 import type { Event, KeyValue } from "../../../../../src/wire/proto/gen/kv.ts";

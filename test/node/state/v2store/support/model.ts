@@ -45,7 +45,7 @@ export class Model {
   ]);
   readonly watches: ModelWatch[] = [];
 
-  /** What the store's method of this name answers, as JSON. */
+  /** Runs an operation on the model and returns the response as JSON. */
   answer(run: (model: Model) => string): string {
     try {
       return run(this);

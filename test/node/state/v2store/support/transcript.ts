@@ -3,7 +3,7 @@
  *
  * - `requests`: one `METHOD /key?query [form]` a line; each gives a line with status and body.
  * - `watch NAME`: the same for a `wait=true`, which is left open. No output, or the refusal.
- * - `events NAME COUNT`: so many events of that watch, one a line.
+ * - `events NAME COUNT`: COUNT events of that watch, one a line.
  * - `expire SECONDS /key …`: goes on until these keys are gone, the last of which expires after SECONDS.
  * - `stats`: the store's statistics, without those of reads: etcd looks for its users' rights there.
  */
@@ -30,7 +30,7 @@ export const transcripts: Environment = {
   start,
 };
 
-/** What is not the same from run to run. */
+/** Masks the times, which differ between runs. */
 export function withoutTimes(body: string): string {
   return body.replaceAll(/"expiration":"[^"]*"/g, '"expiration":"T"');
 }

@@ -1,4 +1,4 @@
-/** What every backend does, whatever it keeps things in. */
+/** The contract that every backend must meet. */
 import { describe, expect, onTestFinished, test } from "vitest";
 import {
   type Backend,
@@ -146,7 +146,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
       expect([...backend.revisions(0)].map(({ value }) => value.length)).toEqual(lengths);
     });
 
-    test("of many bytes are read in slices, too", async () => {
+    test("of many bytes are also read in slices", async () => {
       const backend = await opened();
       for (let main = 2; main < 12; main += 1)
         backend.putRevision(main, 0, false, keyValue("big", "x".repeat(1_500_000 + main)));

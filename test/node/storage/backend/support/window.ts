@@ -1,4 +1,4 @@
-/** What `window-program` leaves. */
+/** The data that `window-program` writes. */
 import type { Backend } from "../../../../../src/node/storage/backend/backend.ts";
 
 export const WINDOW = 50;
