@@ -6,7 +6,6 @@ import { type NodePort, type RaftStatus } from "../../src/node/api/v2/node-port.
 import type { Member } from "../../src/node/membership/member.ts";
 import { ApiError } from "../../src/node/replica/api-error.ts";
 import { applyRequest } from "../../src/node/state/v2store/apply.ts";
-import type { V2Store } from "../../src/node/state/v2store/store.ts";
 import { TreeStore } from "../../src/node/state/v2store/tree-store.ts";
 
 export interface OneMemberNode extends NodePort {
@@ -32,7 +31,7 @@ export function createOneMemberNode(
   peerUrl = "http://localhost:2380",
   clientUrl = "http://localhost:2379",
 ): OneMemberNode {
-  const store: V2Store = new TreeStore();
+  const store: TreeStore = new TreeStore();
   bootstrapStore(store, name, peerUrl, clientUrl);
   let committed = 4;
   let index = 0;
@@ -130,7 +129,7 @@ export function createOneMemberNode(
 }
 
 /** Makes the three writes of a one-member cluster's bootstrap. */
-function bootstrapStore(store: V2Store, name: string, peerUrl: string, clientUrl: string): void {
+function bootstrapStore(store: TreeStore, name: string, peerUrl: string, clientUrl: string): void {
   const member = `/0/members/${MEMBER_ID.toString(16)}`;
   store.get("/0/removed_members", false, false, 0n);
   store.create(

@@ -8,7 +8,6 @@ import { runToEnd } from "./run-to-end.ts";
 
 const NO_CHECKPOINTS = { checkpointMs: undefined, isCheckpointKept: false };
 
-/** All that a backend holds, in another one. */
 export function copyOf(backend: Backend): MemoryBackend {
   const copy = new MemoryBackend();
   for (const { main, sub, isTombstone, value } of backend.revisions(0))
@@ -24,7 +23,6 @@ export const V3_OPTIONS: V3Options = {
   quotaBytes: 1_000_000,
 };
 
-/** Over what a backend holds, or over nothing. */
 export function openV3(
   backend: Backend = new MemoryBackend(),
   checkpoints: Pick<LessorOptions, "checkpointMs" | "isCheckpointKept"> = NO_CHECKPOINTS,

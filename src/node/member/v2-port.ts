@@ -6,7 +6,7 @@ import { type NodePort, type RaftStatus } from "../api/v2/node-port.ts";
 import type { Member } from "../membership/member.ts";
 import { ApiError } from "../replica/api-error.ts";
 import type { Event } from "../state/v2store/event.ts";
-import type { V2Store } from "../state/v2store/store.ts";
+import type { TreeStore } from "../state/v2store/tree-store.ts";
 import type { V2Error } from "../state/v2store/v2-error.ts";
 import type { Engine } from "./engine.ts";
 import type { MemberChanges } from "./member-changes.ts";
@@ -14,7 +14,7 @@ import { ReplicaView } from "./replica-view.ts";
 import type { V2Support } from "./v2-support.ts";
 
 export class V2Port extends ReplicaView implements NodePort {
-  readonly store: V2Store;
+  readonly store: TreeStore;
   readonly stats: NodePort["stats"];
   readonly #engine: Engine;
   readonly #changes: MemberChanges;

@@ -18,7 +18,7 @@ export interface WriteListener {
   failed(error: unknown): void;
 }
 
-type Folder = Pick<SnapshotFolder, "save" | "named" | "purge">;
+type Folder = Pick<SnapshotFolder, "save" | "markRecorded" | "purge">;
 
 /** Replaces the database with the one received with the snapshot at `index`. @throws EnvironmentError */
 export type InstallDatabase = (index: number) => Promise<V3Machine>;
@@ -85,7 +85,7 @@ export class WriteQueue {
     this.#wal.release(snapshot.index);
     // This step comes last: after a crash, start-up finds the snapshot and installs the received database.
     const v3 = await this.#installDatabase(snapshot.index);
-    this.#folder.named(snapshot.index);
+    this.#folder.markRecorded(snapshot.index);
     this.#report(write, v3);
     this.#blocked = undefined;
     // If one of these is another snapshot, the writes after it are blocked again.
@@ -100,7 +100,7 @@ export class WriteQueue {
     await this.#folder.save(snapshot);
     const seconds = (performance.now() - start) / 1000;
     await this.#wal.mark(snapshot);
-    this.#folder.named(index);
+    this.#folder.markRecorded(index);
     if (!this.#hasFailed) this.#listener.saved(snapshot, seconds);
   }
 

@@ -3,12 +3,13 @@
  * all members agree. Pure. Source: etcd `server/etcdserver/api/membership/{cluster,store}.go`,
  * `server/etcdserver/{server,apply_v2}.go`.
  */
+
 import { assert } from "../../lib/assert.ts";
 import { RefusedError } from "../../lib/errors.ts";
 import type { Request } from "../../wire/proto/request.ts";
 import type { ConfChangeV1 } from "../raft/conf.ts";
 import type { Event, NodeView } from "../state/v2store/event.ts";
-import type { Nanoseconds, TtlOptions, V2Store } from "../state/v2store/store.ts";
+import type { Nanoseconds, TreeStore, TtlOptions } from "../state/v2store/tree-store.ts";
 import { V2Error } from "../state/v2store/v2-error.ts";
 import type { Attributes, Member } from "./member.ts";
 import {
@@ -58,13 +59,13 @@ interface StoredMembership {
 
 export class Cluster {
   readonly id: bigint;
-  readonly #store: V2Store;
+  readonly #store: TreeStore;
   #members: Map<bigint, Member>;
   #removed = new Set<bigint>();
   #version: string | undefined;
 
   /** @param initial The members known from bootstrap, before the log lists them. */
-  constructor(id: bigint, store: V2Store, initial: readonly Member[] = []) {
+  constructor(id: bigint, store: TreeStore, initial: readonly Member[] = []) {
     this.id = id;
     this.#store = store;
     this.#members = new Map(initial.map((member) => [member.id, member]));

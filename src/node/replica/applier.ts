@@ -18,7 +18,7 @@ import { type Entry, EntryType, NONE, type Snapshot } from "../raft/message.ts";
 import type { MembershipCommand } from "../state/command.ts";
 import { applyRequest } from "../state/v2store/apply.ts";
 import type { Event } from "../state/v2store/event.ts";
-import type { Nanoseconds } from "../state/v2store/store.ts";
+import type { Nanoseconds } from "../state/v2store/tree-store.ts";
 import { V2Error } from "../state/v2store/v2-error.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
 import type { Outcome } from "./effects.ts";

@@ -25,7 +25,7 @@ import {
 import { RawNode } from "../raft/raw-node.ts";
 import type { Ready, SoftState } from "../raft/ready.ts";
 import type { Status } from "../raft/status.ts";
-import type { V2Store } from "../state/v2store/store.ts";
+import type { TreeStore } from "../state/v2store/tree-store.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
 import { Applier } from "./applier.ts";
 import { EffectQueue } from "./effect-queue.ts";
@@ -136,7 +136,7 @@ export class Replica {
   }
 
   /** The applied tree. */
-  get store(): V2Store {
+  get store(): TreeStore {
     return this.#state.store;
   }
 

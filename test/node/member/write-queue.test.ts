@@ -47,7 +47,7 @@ class Bench {
     };
     const folder = {
       save: ({ index }: Snapshot) => this.#step(`save ${index}`),
-      named: (index: number) => void this.log.push(`named ${index}`),
+      markRecorded: (index: number) => void this.log.push(`recorded ${index}`),
       purge: () => Promise.resolve(),
     };
     const installDatabase = async (index: number): Promise<V3Machine> => {
@@ -111,7 +111,7 @@ describe("orders", () => {
       "append 9 sync",
       "release 9",
       "installDatabase 9",
-      "named 9",
+      "recorded 9",
       "written 9 with its database",
       "append 10 sync",
       "written 10",
@@ -120,7 +120,7 @@ describe("orders", () => {
       "append 20 sync",
       "release 20",
       "installDatabase 20",
-      "named 20",
+      "recorded 20",
       "written 20 with its database",
       "append 21 sync",
       "written 21",
@@ -143,7 +143,7 @@ describe("a snapshot made here", () => {
     expect(bench.log.filter((line) => !line.includes("6"))).toEqual([
       "save 5",
       "mark 5",
-      "named 5",
+      "recorded 5",
       "saved 5",
     ]);
   });
@@ -167,7 +167,7 @@ describe("a failure", () => {
     await bench.finish(new Error("disk full"));
     await bench.finish();
     while (bench.steps.length > 0) await bench.finish();
-    expect(bench.log).toEqual(["failed Error: disk full", "append 2 sync", "save 1", "mark 1", "named 1"]);
+    expect(bench.log).toEqual(["failed Error: disk full", "append 2 sync", "save 1", "mark 1", "recorded 1"]);
   });
 
   test("while a received snapshot is stored leaves what waits behind it", async () => {

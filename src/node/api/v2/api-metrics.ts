@@ -2,6 +2,7 @@
  * The metrics of the HTTP API, and node metrics that are read at scrape time. Names are etcd's. Source: etcd
  * `server/etcdserver/api/v2http/metrics.go`, `etcdhttp/health.go`, `v2store/metrics.go`, `etcdserver/metrics.go`.
  */
+
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import {
   Counter,
@@ -12,7 +13,7 @@ import {
   type Registry,
 } from "../../../lib/prom-client.ts";
 import { ETCD_VERSION } from "../../../wire/proto/etcd-version.ts";
-import type { OperationCount, StoreMetrics } from "../../state/v2store/store.ts";
+import type { OperationCount, StoreMetrics } from "../../state/v2store/statistics.ts";
 import { computedCounters, computedGauges } from "../computed-metrics.ts";
 import { isLearner, type NodePort } from "./node-port.ts";
 

@@ -2,11 +2,12 @@
  * Serves `?wait=true`. Headers are sent immediately, and events as they occur. Source: etcd
  * `server/etcdserver/api/v2http/client.go` handleKeyWatch.
  */
+
 import type { Request } from "../../../wire/proto/request.ts";
 import type { Event } from "../../state/v2store/event.ts";
 import { renderEvent } from "../../state/v2store/render.ts";
-import type { Watch } from "../../state/v2store/store.ts";
 import { V2Error } from "../../state/v2store/v2-error.ts";
+import type { Watch } from "../../state/v2store/watcher-hub.ts";
 import type { HeaderList, StreamResponse, StreamSink } from "../http/response.ts";
 import type { NodePort } from "./node-port.ts";
 

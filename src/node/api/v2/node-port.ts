@@ -6,7 +6,7 @@
 import type { Request } from "../../../wire/proto/request.ts";
 import type { Member } from "../../membership/member.ts";
 import type { Event } from "../../state/v2store/event.ts";
-import type { V2Store } from "../../state/v2store/store.ts";
+import type { TreeStore } from "../../state/v2store/tree-store.ts";
 import type { V2Error } from "../../state/v2store/v2-error.ts";
 import type { MemberStatus } from "../member-status.ts";
 
@@ -20,7 +20,7 @@ export interface RaftStatus {
 
 export interface NodePort extends MemberStatus {
   /** The applied tree, for local reads and watches only. */
-  readonly store: V2Store;
+  readonly store: TreeStore;
   /** The names of the active alarms (`NOSPACE`, `CORRUPT`). */
   readonly alarms: readonly string[];
   raftStatus(): RaftStatus;

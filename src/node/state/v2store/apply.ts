@@ -1,7 +1,8 @@
 /** Applies a v2 request from the log to the store. Pure. Source: etcd `server/etcdserver/apply_v2.go`. */
+
 import type { Request } from "../../../wire/proto/request.ts";
 import type { Event } from "./event.ts";
-import type { Nanoseconds, TtlOptions, V2Store } from "./store.ts";
+import type { Nanoseconds, TreeStore, TtlOptions } from "./tree-store.ts";
 import type { V2Error } from "./v2-error.ts";
 
 /**
@@ -10,7 +11,7 @@ import type { V2Error } from "./v2-error.ts";
  * @param now This member's time, used only for the TTLs in responses.
  */
 export function applyRequest(
-  store: V2Store,
+  store: TreeStore,
   request: Request,
   now: Nanoseconds,
 ): Event | V2Error | undefined {
@@ -36,7 +37,7 @@ export function applyRequest(
   }
 }
 
-function put(store: V2Store, request: Request, now: Nanoseconds): Event | V2Error {
+function put(store: TreeStore, request: Request, now: Nanoseconds): Event | V2Error {
   const { path, val, dir, prevValue, prevIndex, prevExist } = request;
   const ttl = ttlOf(request);
   if (prevExist === false) return store.create(path, dir, val, false, ttl, now);

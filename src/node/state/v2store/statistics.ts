@@ -2,7 +2,6 @@
  * The v2 store's counters. `/v2/stats/store` is part of snapshots, whereas the metrics start at zero in each process.
  * Pure. Source: etcd `server/etcdserver/api/v2store/{stats,metrics}.go`.
  */
-import type { OperationCount, StoreMetrics } from "./store.ts";
 
 /** The fields of `/v2/stats/store`, in etcd's order. */
 export const STAT_NAMES = [
@@ -28,6 +27,21 @@ export type Stats = Record<StatName, number>;
 
 export type Write = "set" | "delete" | "update" | "create" | "compareAndSwap" | "compareAndDelete";
 export type Operation = "get" | Write;
+
+export interface OperationCount {
+  readonly succeeded: number;
+  readonly failed: number;
+}
+
+/** Counted since the start of the process, unlike `stats()`, whose numbers are part of the saved store. */
+export interface StoreMetrics {
+  readonly reads: Readonly<Record<"get" | "getRecursive", OperationCount>>;
+  readonly writes: Readonly<Record<Write, OperationCount>>;
+  readonly expires: number;
+  readonly watchRequests: number;
+  /** The number of open watches. */
+  readonly watchers: number;
+}
 
 const SUCCEEDED = {
   get: "getsSuccess",

@@ -11,12 +11,21 @@ import { EventHistory } from "./event-history.ts";
 import { cleanPath, compareAsBytes, nameOf } from "./path.ts";
 import { readStore } from "./snapshot-reader.ts";
 import { SnapshotWriter } from "./snapshot-writer.ts";
-import { renderStats, Statistics, type Write } from "./statistics.ts";
-import type { Nanoseconds, StoreMetrics, TtlOptions, V2Store, Watch, WatchRequest } from "./store.ts";
+import { renderStats, Statistics, type StoreMetrics, type Write } from "./statistics.ts";
 import { Children, isHiddenName, TreeNode } from "./tree-node.ts";
 import { TtlHeap } from "./ttl-heap.ts";
 import { V2Error } from "./v2-error.ts";
-import { WatcherHub } from "./watcher-hub.ts";
+import { type Watch, WatcherHub, type WatchRequest } from "./watcher-hub.ts";
+
+/** Nanoseconds since 1970. */
+export type Nanoseconds = bigint;
+
+export interface TtlOptions {
+  /** Undefined: permanent. */
+  readonly expiration: Nanoseconds | undefined;
+  /** Renews only the TTL. The value stays, and watchers are not notified. */
+  readonly refresh: boolean;
+}
 
 /** `/0` holds the cluster's own keys, and `/1` the users' keys. */
 const ROOTS: readonly string[] = ["/0", "/1"];
@@ -29,7 +38,8 @@ const SECOND: Nanoseconds = 1_000_000_000n;
 /** The width of the names that POST generates from the index. */
 const INDEX_DIGITS = 20;
 
-export class TreeStore implements V2Store {
+/** Paths include their root (`/1/foo`) and are cleaned as in etcd. `now` is only for the TTLs in responses. */
+export class TreeStore {
   #root = new TreeNode("/", "", new Children(), 0, 0, undefined);
   #index = 0;
   #heap = new TtlHeap();
@@ -45,10 +55,12 @@ export class TreeStore implements V2Store {
     }
   }
 
+  /** The index of the last change. */
   get index(): number {
     return this.#index;
   }
 
+  /** The leader proposes SYNC while this is true. */
   get hasTtlKeys(): boolean {
     return this.#heap.size > 0;
   }
@@ -165,6 +177,7 @@ export class TreeStore implements V2Store {
     return this.#publish(this.#remove(found, "compareAndDelete", now));
   }
 
+  /** Deletes the nodes that have expired by `cutoff`, each with an `expire` event. */
   deleteExpired(cutoff: Nanoseconds): void {
     for (let node = this.#heap.top; node !== undefined; node = this.#heap.top) {
       if ((node.expiration ?? cutoff) > cutoff) return;
@@ -173,6 +186,7 @@ export class TreeStore implements V2Store {
     }
   }
 
+  /** May deliver events from the history before it returns. */
   watch(request: WatchRequest): Watch | V2Error {
     const { recursive, stream } = request;
     const path = cleanPath(request.path);
@@ -192,10 +206,15 @@ export class TreeStore implements V2Store {
     return this.#hub.watch(path, since, this.#index, request, past);
   }
 
+  /** Returns a snapshot of the store as etcd's JSON. */
   save(): Uint8Array {
     return concatBytes([...this.saveChunks()]);
   }
 
+  /**
+   * Like `save`, but lazily and in chunks of about 64 KiB, so that a large store does not block. The snapshot shows the
+   * state at the call. A second call first buffers the rest of an unfinished snapshot.
+   */
   saveChunks(): IterableIterator<Uint8Array> {
     this.#snapshotWriter?.finish();
     this.#saves += 1;
@@ -208,6 +227,7 @@ export class TreeStore implements V2Store {
     return this.#snapshotWriter;
   }
 
+  /** Replaces the store with a snapshot and ends all watches. @throws RefusedError v2_snapshot */
   recover(saved: Uint8Array): void {
     const { root, index, history, stats } = readStore(saved);
     // A running snapshot continues with the old tree, which no longer changes.
@@ -221,6 +241,7 @@ export class TreeStore implements V2Store {
     this.#hub.endAll();
   }
 
+  /** Returns the body of `/v2/stats/store`. */
   stats(): string {
     this.#statistics.stats.watchers = this.#hub.count;
     return renderStats(this.#statistics.stats);

@@ -3,7 +3,27 @@
  * Source: etcd `server/etcdserver/api/v2store/{watcher,watcher_hub}.go`.
  */
 import type { Event } from "./event.ts";
-import type { Watch, WatchRequest } from "./store.ts";
+
+/**
+ * Events arrive through `onEvent` in order, until `onEnd`. A watch ends after its first event unless it is a stream,
+ * and when the store recovers from a snapshot. A slow reader must keep its own bounded buffer.
+ */
+export interface Watch {
+  /** The store's index when the watch began. */
+  readonly startIndex: number;
+  cancel(): void;
+}
+
+export interface WatchRequest {
+  readonly path: string;
+  readonly recursive: boolean;
+  readonly stream: boolean;
+  /** The first index to report, or 0 for the next change. */
+  readonly since: number;
+  readonly onEvent: (event: Event) => void;
+  /** `recovered` means that a snapshot has replaced the store (code 400). */
+  readonly onEnd: (reason: "done" | "recovered") => void;
+}
 
 class Watcher implements Watch {
   readonly path: string;

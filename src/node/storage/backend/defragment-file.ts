@@ -7,7 +7,7 @@ import { writeFileDurably } from "../snap/write-file.ts";
 import { generationPath, newestGeneration } from "./generations.ts";
 import { openFile } from "./sqlite-file.ts";
 
-export interface Defragmented {
+export interface DefragmentResult {
   readonly path: string;
   readonly bytesBefore: number;
   readonly bytes: number;
@@ -17,7 +17,7 @@ export interface Defragmented {
 const MODE = 0o600;
 
 /** @param folder `member/snap`, which must not be in use. @throws RefusedError bbolt_damaged; EnvironmentError */
-export async function defragmentFile(folder: string): Promise<Defragmented> {
+export async function defragmentFile(folder: string): Promise<DefragmentResult> {
   const generation = newestGeneration(folder);
   const path = generation > 0 ? generationPath(folder, generation) : join(folder, "db");
   const bytesBefore = statSync(path).size;

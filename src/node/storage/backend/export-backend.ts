@@ -11,7 +11,7 @@ import { generationPath, newestGeneration } from "./generations.ts";
 import { withHash } from "./snapshot-file.ts";
 import { FileContents, openFile } from "./sqlite-file.ts";
 
-export interface Exported {
+export interface ExportResult {
   readonly path: string;
   readonly revision: number;
   readonly consistentIndex: number;
@@ -27,7 +27,7 @@ const MODE = 0o600;
  * @param folder `member/snap`, which must not be in use.
  * @throws RefusedError no_database, newer_database; EnvironmentError.
  */
-export function exportForEtcd(folder: string): Promise<Exported> {
+export function exportForEtcd(folder: string): Promise<ExportResult> {
   return exportDatabase(folder, join(folder, "db"));
 }
 
@@ -35,7 +35,7 @@ export function exportForEtcd(folder: string): Promise<Exported> {
  * Writes a snapshot as `etcdctl snapshot save` does.
  * @throws RefusedError no_database, newer_database, file_exists; EnvironmentError.
  */
-export async function exportSnapshot(folder: string, path: string): Promise<Exported> {
+export async function exportSnapshot(folder: string, path: string): Promise<ExportResult> {
   if (existsSync(path)) {
     throw new RefusedError("file_exists", `${path} is there already: name another file, or move it away`);
   }
@@ -43,7 +43,7 @@ export async function exportSnapshot(folder: string, path: string): Promise<Expo
 }
 
 /** Writes the database without a hash. @throws RefusedError no_database, newer_database; EnvironmentError. */
-export function exportDatabase(folder: string, path: string): Promise<Exported> {
+export function exportDatabase(folder: string, path: string): Promise<ExportResult> {
   return exportTo(folder, path, (chunks) => chunks);
 }
 
@@ -51,7 +51,7 @@ async function exportTo(
   folder: string,
   path: string,
   transform: (chunks: Iterable<Uint8Array>) => Iterable<Uint8Array>,
-): Promise<Exported> {
+): Promise<ExportResult> {
   const generation = newestGeneration(folder);
   if (generation === 0) {
     throw new RefusedError("no_database", `there is no v3 database of a quorate in ${folder}: v3-*.sqlite`);

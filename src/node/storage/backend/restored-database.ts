@@ -13,7 +13,7 @@ import { BUCKETS } from "./backend.ts";
 import { CONSISTENT_INDEX, TERM } from "./consistent-index.ts";
 import { decodeRevisionKey, encodeRevisionKey, uint64Bytes } from "./revision-key.ts";
 
-export interface Restoring {
+export interface RestoreOptions {
   /** The index of the last bootstrap entry in the new log. */
   readonly index: number;
   readonly term: number;
@@ -29,22 +29,22 @@ export interface Restoring {
 }
 
 /** Returns the input for `layOutFile`. @throws RefusedError bbolt_damaged */
-export function restoredBuckets(from: BboltDatabase, restoring: Restoring): BboltBucket[] {
+export function restoredBuckets(from: BboltDatabase, options: RestoreOptions): BboltBucket[] {
   const replaced: Readonly<Record<string, readonly BboltItem[]>> = {
-    members: restoring.members,
+    members: options.members,
     members_removed: [],
-    meta: metaOf(from, restoring),
+    meta: metaOf(from, options),
   };
   const names = new Set([...from.bucketNames(), ...BUCKETS, "key"]);
   return [...names].map((name) => {
     const items = replaced[name]?.toSorted((a, b) => compareBytes(a.key, b.key));
     if (items !== undefined) return { name, items: () => items };
-    if (name === "key") return { name, items: () => bumped(from, restoring.bumpTo) };
+    if (name === "key") return { name, items: () => bumped(from, options.bumpTo) };
     return { name, items: () => from.items(name) };
   });
 }
 
-function metaOf(from: BboltDatabase, { index, term, confState, bumpTo }: Restoring): BboltItem[] {
+function metaOf(from: BboltDatabase, { index, term, confState, bumpTo }: RestoreOptions): BboltItem[] {
   const meta = new Map([...from.items("meta")].map(({ key, value }) => [latin1Of(key), value]));
   meta.set(CONSISTENT_INDEX, uint64Bytes(index));
   meta.set(TERM, uint64Bytes(term));

@@ -96,14 +96,14 @@ export class SnapshotFolder {
       if (snapshot === undefined) continue;
       const { index, term } = snapshot;
       if (!marks.some((mark) => mark.index === index && mark.term === term)) continue;
-      this.named(index);
+      this.markRecorded(index);
       return snapshot;
     }
     return undefined;
   }
 
   /** Call it once the log has recorded snapshot `index` and its database is installed. */
-  named(index: number): void {
+  markRecorded(index: number): void {
     this.#newestRecorded = Math.max(this.#newestRecorded, index);
   }
 

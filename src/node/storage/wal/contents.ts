@@ -3,7 +3,7 @@ import { RefusedError } from "../../../lib/errors.ts";
 import { decodeMetadata, type Metadata } from "../../../wire/proto/metadata.ts";
 import { EMPTY_HARD_STATE, type Entry, type HardState, NO_BYTES } from "../../raft/message.ts";
 import { decodeEntry, decodeHardState } from "../../raft/raftpb.ts";
-import { type LogEnd, listSegments, type PlacedRecord, readRecords, selectSegments } from "./log-reader.ts";
+import { type LocatedRecord, type LogEnd, listSegments, readRecords, selectSegments } from "./log-reader.ts";
 import type { SnapshotMark, WalContents } from "./ports.ts";
 import { decodeMark, RecordType } from "./record.ts";
 import { corrupt, mismatch } from "./wal-error.ts";
@@ -77,7 +77,7 @@ export function readContents(directory: string, start: WalStart): ReadLog {
 }
 
 /** Appends an entry, replacing all entries at its index and after it. */
-function put(entries: Entry[], startIndex: number, entry: Entry, record: PlacedRecord): void {
+function put(entries: Entry[], startIndex: number, entry: Entry, record: LocatedRecord): void {
   const position = entry.index - startIndex - 1;
   if (position > entries.length)
     throw corrupt(
@@ -100,7 +100,7 @@ function put(entries: Entry[], startIndex: number, entry: Entry, record: PlacedR
  * The checksum does not cover a record's type, and an entry without data decodes as a state. Term and commit never
  * decrease, so this check catches most records with a damaged type.
  */
-function nextState(before: HardState, record: PlacedRecord): HardState {
+function nextState(before: HardState, record: LocatedRecord): HardState {
   const now = decoded(record, decodeHardState);
   if (now.term < before.term || now.commit < before.commit)
     throw corrupt(
@@ -111,14 +111,14 @@ function nextState(before: HardState, record: PlacedRecord): HardState {
   return now;
 }
 
-function sameMetadata(before: Metadata | undefined, now: Metadata, record: PlacedRecord): Metadata {
+function sameMetadata(before: Metadata | undefined, now: Metadata, record: LocatedRecord): Metadata {
   if (before !== undefined && (before.nodeId !== now.nodeId || before.clusterId !== now.clusterId))
     throw corrupt(record.path, record.offset, "it belongs to another member than the segment before it");
   return now;
 }
 
 /** Decodes a record's data. The checksum was valid, so a failure means that malformed data was written. */
-export function decoded<T>(record: PlacedRecord, decode: (data: Uint8Array) => T): T {
+export function decoded<T>(record: LocatedRecord, decode: (data: Uint8Array) => T): T {
   try {
     return decode(record.data);
   } catch (error) {

@@ -8,7 +8,7 @@ import { type ConfChange, describeConfig } from "../../raft/conf.ts";
 import { confChangeIn } from "../../raft/conf-entry.ts";
 import { type Entry, EntryType } from "../../raft/message.ts";
 import { decodeEntry, decodeHardState } from "../../raft/raftpb.ts";
-import { decodeMark, type Record, RecordType } from "./record.ts";
+import { decodeMark, RecordType, type WalRecord } from "./record.ts";
 
 export const ENTRY_KINDS = ["conf", "empty", "v2", "v3", "unreadable"] as const;
 export type EntryKind = (typeof ENTRY_KINDS)[number];
@@ -22,7 +22,7 @@ export interface DescribedEntry {
 const hex = (id: bigint): string => id.toString(16);
 
 /** @throws RefusedError if the record is malformed. */
-export function describeRecord({ type, crc, data }: Record): string {
+export function describeRecord({ type, crc, data }: WalRecord): string {
   switch (type) {
     case RecordType.metadata: {
       const { nodeId, clusterId } = decodeMetadata(data);

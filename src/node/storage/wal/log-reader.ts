@@ -6,12 +6,12 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { crc32c } from "@node-rs/crc32";
 import { codeOf, RefusedError } from "../../../lib/errors.ts";
-import { decodeRecord, type Record, RecordType } from "./record.ts";
+import { decodeRecord, RecordType, type WalRecord } from "./record.ts";
 import { formatSegmentName, parseSegmentName, type SegmentName, segmentsFrom } from "./segment-name.ts";
 import { type Frame, SegmentReader } from "./segment-reader.ts";
 import { corrupt, mismatch } from "./wal-error.ts";
 
-export interface PlacedRecord extends Record {
+export interface LocatedRecord extends WalRecord {
   readonly path: string;
   /** The file offset of the record's frame. */
   readonly offset: number;
@@ -66,7 +66,7 @@ export function selectSegments(directory: string, index: number): readonly Segme
 export function* readRecords(
   directory: string,
   segments: readonly SegmentName[],
-): Generator<PlacedRecord, LogEnd, void> {
+): Generator<LocatedRecord, LogEnd, void> {
   let crc = 0;
   for (const [i, segment] of segments.entries()) {
     const isLast = i === segments.length - 1;
@@ -96,14 +96,14 @@ export function* readRecords(
 }
 
 /** Decodes a frame and verifies that its checksum continues `crc`. Returns undefined for a torn frame. */
-function recordIn(reader: SegmentReader, frame: Frame, crc: number): Record | undefined {
+function recordIn(reader: SegmentReader, frame: Frame, crc: number): WalRecord | undefined {
   const problem = (what: string, options?: ErrorOptions): undefined => {
     if (!reader.isTorn(frame)) throw corrupt(reader.path, frame.offset, what, options);
   };
   const { recordBytes, padBytes } = frame.head;
   if (frame.body.length < recordBytes + padBytes)
     return problem("a record goes on beyond the end of the file");
-  let record: Record;
+  let record: WalRecord;
   try {
     record = decodeRecord(frame.body.subarray(0, recordBytes));
   } catch (error) {

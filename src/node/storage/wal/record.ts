@@ -10,7 +10,7 @@ export type RecordType = (typeof RecordType)[keyof typeof RecordType];
 const isRecordType = (type: number): type is RecordType =>
   type >= RecordType.metadata && type <= RecordType.snapshot;
 
-export interface Record {
+export interface WalRecord {
   readonly type: RecordType;
   /** CRC-32C of all data so far, this record's included; in a record of type crc, of all data before it. */
   readonly crc: number;
@@ -19,7 +19,7 @@ export interface Record {
 }
 
 /** @throws RefusedError malformed_message */
-export function decodeRecord(bytes: Uint8Array): Record {
+export function decodeRecord(bytes: Uint8Array): WalRecord {
   const reader = new Reader(bytes, "record");
   let type = 0;
   let crc = 0;

@@ -45,7 +45,7 @@ function lineOf({ responseRange, responsePut, responseDeleteRange, responseTxn }
 const textOf = ({ succeeded, responses }: TxnResponse): string =>
   `${succeeded ? "then" : "else"}(${responses.map(lineOf).join("; ")})`;
 
-/** As a client reads it. */
+/** Returns the response as a client would decode it. */
 function run(space: KeySpace, request: TxnRequest, isServing = true): string {
   const outcome = space.txn(request, isServing);
   if ("error" in outcome) return outcome.error.message;

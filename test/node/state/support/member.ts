@@ -41,7 +41,7 @@ export class Member {
     this.machine = runToEnd(V3Machine.opening(this.backend, this.options));
   }
 
-  /** As the member that is asked does it. */
+  /** Applies a request as the serving member. */
   serve<K extends V3Kind>(kind: K, request: V3Requests[K], caller: Caller = NOBODY): V3Outcome {
     return this.apply(requestOf(kind, request, caller), { isServing: true });
   }

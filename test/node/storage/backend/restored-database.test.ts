@@ -2,14 +2,14 @@ import { expect, test } from "vitest";
 import { bboltStatus } from "../../../../src/node/storage/backend/bbolt-status.ts";
 import {
   latestRevision,
-  type Restoring,
+  type RestoreOptions,
   restoredBuckets,
 } from "../../../../src/node/storage/backend/restored-database.ts";
 import { BboltDatabase, type BboltSource } from "../../../../src/node/storage/bbolt/database.ts";
 import { layOutFile } from "../../../../src/node/storage/bbolt/writer.ts";
 import { bboltOf, fill } from "./support/files.ts";
 
-const RESTORING: Restoring = {
+const RESTORING: RestoreOptions = {
   index: 3,
   term: 1,
   members: [
@@ -30,7 +30,7 @@ async function database(): Promise<BboltDatabase> {
   return new BboltDatabase(bboltBytes("saved", bytes));
 }
 
-function restored(from: BboltDatabase, restoring: Restoring): BboltDatabase {
+function restored(from: BboltDatabase, restoring: RestoreOptions): BboltDatabase {
   return new BboltDatabase(
     bboltBytes("restored", Buffer.concat([...layOutFile(restoredBuckets(from, restoring), 1).chunks()])),
   );

@@ -163,7 +163,7 @@ test("the oldest go beyond what is kept, of each kind", async () => {
     await folder.save(snapshotAt(index));
     await folder.saveDatabase(index, chunks("x"));
   }
-  folder.named(4);
+  folder.markRecorded(4);
   await folder.purge(0);
   expect(readdirSync(directory)).toHaveLength(8);
   await folder.purge(2);
@@ -187,7 +187,7 @@ test("what the log does not name takes nobody's place: a start needs one that it
   await folder.saveDatabase(13, chunks("x"));
   await folder.purge(1);
   expect(await folder.loadNewest(marks)).toEqual(snapshotAt(2));
-  folder.named(5);
+  folder.markRecorded(5);
   await folder.purge(1);
   expect(readdirSync(directory).toSorted()).toEqual(
     [nameOf(1, 5), nameOf(1, 9), "000000000000000c.snap.db", "000000000000000d.snap.db"].toSorted(),
@@ -198,7 +198,7 @@ test("the number of uninstalled databases is bounded", async () => {
   const directory = newFolder();
   const folder = await open(directory);
   await folder.saveDatabase(5, chunks("x"));
-  folder.named(5);
+  folder.markRecorded(5);
   for (let index = 10; index < 40; index += 1) {
     await folder.saveDatabase(index, chunks("x"));
     // Made ready to be installed.

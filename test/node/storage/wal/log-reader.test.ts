@@ -5,18 +5,18 @@ import { EnvironmentError } from "../../../../src/lib/errors.ts";
 import { decodeEntry, decodeHardState } from "../../../../src/node/raft/raftpb.ts";
 import { RecordEncoder } from "../../../../src/node/storage/wal/encoder.ts";
 import { type LogEnd, listSegments, readRecords } from "../../../../src/node/storage/wal/log-reader.ts";
-import { decodeMark, type Record, RecordType } from "../../../../src/node/storage/wal/record.ts";
+import { decodeMark, RecordType, type WalRecord } from "../../../../src/node/storage/wal/record.ts";
 import { golden, oneSegment, temporaryFolder } from "./support/logs.ts";
 
 interface Read {
-  readonly records: readonly Record[];
+  readonly records: readonly WalRecord[];
   /** Undefined: refused. */
   readonly end: LogEnd | undefined;
   readonly refusal: string;
 }
 
 function read(directory: string): Read {
-  const records: Record[] = [];
+  const records: WalRecord[] = [];
   try {
     const reading = readRecords(directory, listSegments(directory));
     for (;;) {

@@ -10,7 +10,7 @@ import { lockSegment } from "../../../../src/node/storage/wal/segment-file.ts";
 const all = mkdtempSync(join(tmpdir(), "quorate-segment-"));
 afterAll(() => rmSync(all, { recursive: true, force: true }));
 
-/** Locks the whole file for writing, as etcd does, until it is told to end. */
+/** A program that holds a write lock on the whole file, as etcd does, until the test ends it. */
 const HOLDER = `
 import fcntl, sys
 file = open(sys.argv[1], "r+b")

@@ -24,7 +24,7 @@ import type { Snapshot } from "../../../../node/raft/message.ts";
 import { TreeStore } from "../../../../node/state/v2store/tree-store.ts";
 import {
   latestRevision,
-  type Restoring,
+  type RestoreOptions,
   restoredBuckets,
 } from "../../../../node/storage/backend/restored-database.ts";
 import { checkSnapshotHash } from "../../../../node/storage/backend/snapshot-file.ts";
@@ -164,7 +164,7 @@ async function writeMember({
       key: Buffer.from(formatId(member.id)),
       value: encodeMemberContext(member),
     }));
-    const restoring: Restoring = { index, term, members, confState: confStateJson(confState), bumpTo };
+    const restoring: RestoreOptions = { index, term, members, confState: confStateJson(confState), bumpTo };
     const { chunks } = layOutFile(restoredBuckets(reader, restoring), 1);
     await writeFileDurably(join(snapshots, "db"), 0o600, chunks());
   } finally {

@@ -156,7 +156,7 @@ export class KeySpacePair {
     assert.deepEqual(this.leases.leaseOf, new Map(leased));
   }
 
-  /** What is stored, byte by byte, when a compaction has removed what it should. */
+  /** Returns the exact stored bytes after the compaction has finished. */
   storedWhenCompacted(): readonly string[] {
     while (this.keySpace.compactSlice());
     assert.deepEqual(this.keySpace.finishedCompactRevision, this.model.compactRevision);

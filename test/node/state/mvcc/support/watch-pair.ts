@@ -84,7 +84,7 @@ export const watchSteps: fc.Arbitrary<WatchStep> = fc.oneof(
 interface Promised {
   readonly watch: Watch;
   readonly options: WatchOptions;
-  /** Of the first event that it may see. */
+  /** The revision of the first event that the watch may see. */
   readonly from: number;
   readonly receiver: Watcher;
   isCancelled: boolean;
@@ -173,7 +173,7 @@ export class WatchPair {
     }
   }
 
-  /** What is told is the beginning of what is to be told, revision by revision; if it is synced, all of it. */
+  /** The delivered revisions must be a prefix of the expected ones, and all of them if the watch is synced. */
   #check(promised: Promised): void {
     const { watch, receiver, from } = promised;
     const revisions = [...new Set(this.model.history.map(({ main }) => main))].filter((main) => main >= from);
@@ -202,7 +202,7 @@ export class WatchPair {
     if (compactedAt !== undefined) assert.ok(watch.next < compactedAt);
   }
 
-  /** What was before is not told where it is compacted. */
+  /** A compacted previous value is omitted. */
   #linesAt(
     { options }: Promised,
     main: number,
