@@ -42,10 +42,10 @@ test("a file that is held stands still, whatever is written, and moves on when i
   expect(digestOf(registry)).not.toBe(before);
 });
 
-test("a service that runs is copied through its door, and goes on", async () => {
+test("a service that runs is copied through its backup socket, and goes on", async () => {
   const { registry, target, store } = await openPlace();
-  const door = await openBackupSocket(store, registry, silentLogger);
-  onTestFinished(() => door.close());
+  const listener = await openBackupSocket(store, registry, silentLogger);
+  onTestFinished(() => listener.close());
   expect(await copyRegistry(registry, target)).toEqual({ clusters: 1, members: 0 });
   await store.checkWritable();
   // The new copy replaces the older one.
@@ -59,7 +59,7 @@ test("a service that runs is copied through its door, and goes on", async () => 
   const restored = await openSqliteStore(target);
   expect(await restored.load(newCluster(3).token)).toEqual(newCluster(3));
   await restored.close();
-  await door.close();
+  await listener.close();
   expect(existsSync(backupSocketOf(registry))).toBe(false);
 });
 
@@ -75,16 +75,16 @@ test("what an earlier copy left, that was killed as it changed its file, is not 
   killed.close();
   writeFileSync(journal, left);
 
-  const door = await openBackupSocket(store, registry, silentLogger);
-  onTestFinished(() => door.close());
+  const listener = await openBackupSocket(store, registry, silentLogger);
+  onTestFinished(() => listener.close());
   expect(await copyRegistry(registry, target)).toEqual({ clusters: 1, members: 0 });
   expect(readdirSync(join(registry, "..")).filter((name) => name.includes("part"))).toEqual([]);
 });
 
 test("the registry is not replaced by its copy", async () => {
   const { registry, store } = await openPlace();
-  const door = await openBackupSocket(store, registry, silentLogger);
-  onTestFinished(() => door.close());
+  const listener = await openBackupSocket(store, registry, silentLogger);
+  onTestFinished(() => listener.close());
   const { ino } = statSync(registry);
   const copied = copyRegistry(registry, registry);
   await expect(copied).rejects.toThrow(`${registry} is the registry itself; name another file for its copy`);
@@ -117,15 +117,15 @@ test.each([
 ])("%s leaves the last copy as it was", async (_what, says, reason) => {
   const { registry, target } = await openPlace();
   writeFileSync(target, "the last one");
-  const door = createServer((socket) => {
+  const listener = createServer((socket) => {
     socket.write(says);
     socket.on("data", () => socket.end());
   });
   await new Promise<void>((resolve) => {
-    door.listen(backupSocketOf(registry), resolve);
+    listener.listen(backupSocketOf(registry), resolve);
   });
   onTestFinished(() => {
-    door.close();
+    listener.close();
   });
   await expect(copyRegistry(registry, target)).rejects.toThrow(
     `registry ${registry}: no backup was made: ${reason}`,
@@ -134,11 +134,11 @@ test.each([
   expect(existsSync(`${target}.part`)).toBe(false);
 });
 
-test("the door admits one at a time", async () => {
+test("the backup socket admits one at a time", async () => {
   const { registry, target, store } = await openPlace();
   const release = store.holdFile();
   let held = 0;
-  const door = await openBackupSocket(
+  const listener = await openBackupSocket(
     {
       holdFile: () => {
         held++;
@@ -148,7 +148,7 @@ test("the door admits one at a time", async () => {
     registry,
     silentLogger,
   );
-  onTestFinished(() => door.close());
+  onTestFinished(() => listener.close());
   const results = await Promise.allSettled([
     copyRegistry(registry, target),
     copyRegistry(registry, `${target}2`),
@@ -173,7 +173,7 @@ test("a path that is too long for a socket costs the backup, not the service", a
   const { store } = await openPlace();
   const lines: string[] = [];
   const logger = createLogger("info", (line) => lines.push(line));
-  const door = await openBackupSocket(store, `/${"long/".repeat(40)}registry.db`, logger);
-  await door.close();
+  const listener = await openBackupSocket(store, `/${"long/".repeat(40)}registry.db`, logger);
+  await listener.close();
   expect(lines.join("")).toContain("the registry can only be backed up while the service is stopped");
 });
