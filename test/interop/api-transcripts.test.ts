@@ -1,4 +1,4 @@
-/** The transcripts that the API is held to, asked of a real etcd 3.4. `UPDATE=1` writes down what it says. */
+/** Checks the API's reference transcripts against a real etcd 3.4. `UPDATE=1` records them again. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

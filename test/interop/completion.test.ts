@@ -1,4 +1,4 @@
-/** `quorate ctl completion powershell`, in a real PowerShell: asked as its line editor asks when somebody types Tab. */
+/** `quorate ctl completion powershell` in a real PowerShell, called as its line editor does on Tab. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { findProgram } from "./support/binaries.ts";
@@ -6,7 +6,7 @@ import { openLab } from "./support/lab.ts";
 
 const BIN = join(import.meta.dirname, "../../bin");
 
-/** `|` is where the cursor stands. */
+/** `|` marks the cursor. */
 const COMPLETED: Readonly<Record<string, string>> = {
   "quorate ctl|": "",
   "quorate serve m|": "",

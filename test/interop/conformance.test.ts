@@ -1,7 +1,7 @@
 /**
- * The same requests to a real etcd 3.4 and to quorate's custom form, answer by answer: status, type, index header and
- * the whole JSON. Where quorate decided otherwise (docs/protocol.md) the request says what it answers instead, and
- * why; a difference that has gone must leave this list.
+ * Sends the same requests to a real etcd 3.4 and to quorate's custom tokens, and compares status, content type, index
+ * header and JSON. A step with a deliberate difference (docs/protocol.md) gives quorate's response and the reason. A
+ * difference that no longer exists must be removed.
  */
 import { isDeepStrictEqual } from "node:util";
 import { expect, test } from "vitest";
@@ -10,7 +10,7 @@ import { startLoner } from "./support/etcd.ts";
 import { type Lab, openLab } from "./support/lab.ts";
 import { Quorate } from "./support/quorate.ts";
 
-/** Indexes are counted from the token's creation, which is 1: only their distances mean something. Tokens are `t`. */
+/** Indexes are relative to the token's creation, which is 1. Tokens are replaced by `t`. */
 interface Answer {
   readonly status: number;
   readonly type: string | null;
@@ -25,20 +25,20 @@ interface Node {
 interface Step {
   readonly title: string;
   readonly method?: string;
-  /** Below the token. `$N` stands for index N, counted as above. */
+  /** The path below the token. `$N` stands for the relative index N. */
   readonly path: string;
   readonly value?: string;
   readonly decided?: { readonly why: string; readonly answer: Partial<Answer> };
 }
 
-// Not in the order of registration, so that sorting shows.
+// The IDs are not in registration order, so that sorting has a visible effect.
 const [FIRST, SECOND, THIRD] = ["b1", "a2", "c3"] as const;
-/** As a member asks for it. */
+/** The query that a member sends. */
 const READ = "?quorum=false&recursive=false&sorted=false";
 const error = (errorCode: number, message: string, index: number): unknown => ({ errorCode, message, index });
 const invalid = (index: number): unknown => error(209, "Invalid field", index);
 
-/** What happens to a token, in order. No step makes an event on one side only. */
+/** The life of a token, in order. No step causes an event on one side only. */
 const LIFE: readonly Step[] = [
   { title: "a token that nobody made", path: READ },
   { title: "its size", path: `/_config/size${READ}` },
@@ -121,7 +121,7 @@ const LIFE: readonly Step[] = [
     },
   },
   {
-    title: "an index that is none",
+    title: "an invalid index",
     path: "?recursive=true&wait=true&waitIndex=zz",
     decided: { why: "one code for what cannot be read", answer: { status: 400, index: 3, body: invalid(3) } },
   },
@@ -175,7 +175,7 @@ const LIFE: readonly Step[] = [
   },
 ];
 
-/** What etcd does and quorate does not: each on a token of its own, just made with a size of 4. */
+/** Requests that etcd accepts and quorate refuses. Each runs on a new token of size 4. */
 const REFUSED: readonly Step[] = [
   {
     title: "the same size again",
@@ -263,7 +263,7 @@ class Side {
     this.#url = `${url}/v2/keys/discovery`;
   }
 
-  /** Turns to a token that is not there yet. */
+  /** Switches to a token that does not exist yet. */
   async begin(token: string): Promise<void> {
     this.#token = token;
     const answer = await fetch(`${this.#url}/${token}`);
@@ -271,7 +271,7 @@ class Side {
     this.#base = Number(answer.headers.get("x-etcd-index"));
   }
 
-  /** @returns the answer when its headers are there. */
+  /** Resolves when the response headers have arrived. */
   async send({ method = "GET", path, value }: Step): Promise<Response> {
     const numbered = path.replace(/\$(\d+)/, (_all, index: string) => String(Number(index) + this.#base));
     const body = value === undefined ? {} : { body: new URLSearchParams({ value }) };
@@ -295,8 +295,8 @@ class Side {
   }
 
   /**
-   * Indexes become distances and tokens `t`. The cause is a sentence of each side's own, and only has to be there.
-   * A list that was not asked for in order has none in etcd.
+   * Makes indexes relative and replaces tokens by `t`. Each side words its `cause` differently, so only its presence
+   * matters. etcd returns a list in arbitrary order unless sorting was requested.
    */
   #relative(json: string, sorted: boolean): unknown {
     return JSON.parse(json, (name, value: unknown) => {
@@ -309,7 +309,7 @@ class Side {
   }
 }
 
-/** Both, each with a registry of its own. */
+/** Starts both backends with separate registries. */
 async function bothSides(lab: Lab, binaries: EtcdBinaries): Promise<readonly [etcd: Side, ours: Side]> {
   const [keeper, service] = await Promise.all([startLoner(lab, binaries, "keeper"), Quorate.start(lab)]);
   return [new Side(keeper.clientUrl), new Side(service.url)];
@@ -320,7 +320,7 @@ interface Transcript {
   readonly expected: unknown[];
 }
 
-/** What quorate answers, beside what it should: etcd's answer with what is decided in its place. */
+/** Pairs quorate's responses with the expected ones: etcd's, with the deliberate differences applied. */
 async function transcript(sides: readonly [Side, Side], steps: readonly Step[]): Promise<Transcript> {
   const [etcd, quorate] = sides;
   const ours: unknown[] = [];

@@ -1,6 +1,6 @@
 /**
- * `ETCDCTL_API=2 quorate ctl` in the place of the etcdctl of etcd 3.4: the same lines, typed with both against one etcd,
- * print the same and end with the same exit code. `$D` is a directory, a role and a user of each one's own.
+ * Compares `ETCDCTL_API=2 quorate ctl` with etcdctl 3.4 against one etcd. The same commands must give the same output
+ * and exit code. `$D` names a directory, role and user that differ between the two.
  */
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -80,7 +80,7 @@ cluster-health
 rm --recursive /$D
 `;
 
-/** Leaves nothing behind: it is typed with the one, then with the other. */
+/** This script cleans up after itself, because both clients run it in turn. */
 const USERS = `
 user add root:secret
 user add root:secret
@@ -149,7 +149,7 @@ test("the same lines print the same, and a backup starts", async (context) => {
   expect(await lab.ok(etcd.etcdctl, ["--endpoints", member.clientUrl, "get", "kept"])).toBe("kept\nnew");
 });
 
-/** @returns what types lines of commands: it resolves with what they print, and with which code they end. */
+/** @returns a function that runs commands and resolves with their output and exit codes. */
 function typist(
   lab: Lab,
   url: string,
@@ -168,10 +168,10 @@ function typist(
     }
     return (
       typed
-        // Hints are ours alone, and so is the end of a line here and there.
+        // Only quorate prints hints, and a few line endings differ.
         .replaceAll(/^hint: .*\n/gm, "")
         .replaceAll(/(?<!\n)\(exit /g, "\n(exit ")
-        // Indexes, times and ids are never the same, exit codes are.
+        // Indexes, times and IDs are masked, but exit codes are not.
         .replaceAll(/(?<!\(exit )\d+/g, "N")
     );
   };

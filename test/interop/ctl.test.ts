@@ -1,7 +1,6 @@
 /**
- * `quorate ctl` in etcdctl's place: the scripts of `v3-etcdctl`, typed with the etcdctl of etcd 3.5 and with ours, each
- * against an etcd of its own. Both must print the same and end with the same exit code. What is ours alone are hints;
- * etcdctl's alone are its log, the page of help behind a wrong flag, and what `stty` says where there is no terminal.
+ * Runs the scripts of `v3-etcdctl` with etcdctl 3.5 and with `quorate ctl`, each against its own etcd. Output and exit
+ * codes must match. The comparison ignores our hints, etcdctl's log, its help after a wrong flag, and `stty` errors.
  */
 import { describe, expect, test } from "vitest";
 import { hostedCtl } from "./ctl/host.ts";

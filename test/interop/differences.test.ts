@@ -1,6 +1,6 @@
 /**
- * `docs/differences.md`, beside `v3-safer.test.ts`: what ends a real etcd, leaves it without a way back, or lets members
- * differ; and what quorate does there.
+ * Tests `docs/differences.md`, together with `v3-safer.test.ts`. These cases crash a real etcd, leave it unrecoverable
+ * or make members diverge. Each test also shows quorate's behaviour.
  */
 import { generateKeyPairSync } from "node:crypto";
 import { writeFileSync } from "node:fs";
@@ -39,7 +39,7 @@ function connect(lab: Lab, { clientPort }: Pick<Member, "clientPort">): RawClien
   return client;
 }
 
-/** What must succeed, asked again while there is no leader. */
+/** Sends a request that must succeed, and retries while there is no leader. */
 async function must(client: RawClient, name: string, message: Message = {}): Promise<Message> {
   return eventually(`${name} succeeds`, async () => {
     const { line, message: answer } = await client.ask(name, message);
@@ -48,10 +48,10 @@ async function must(client: RawClient, name: string, message: Message = {}): Pro
   });
 }
 
-/** Only what comes before the answer's fields. */
+/** Drops the fields from a response line. */
 const short = ({ line }: { readonly line: string }): string => line.replace(/^OK .*/, "OK");
 
-/** With a user `root` whose password is `secret`. */
+/** Enables auth with the user `root` and the password `secret`. */
 async function enableAuth(client: RawClient): Promise<void> {
   await must(client, `${AUTH}/UserAdd`, { name: "root", password: "secret" });
   await must(client, `${AUTH}/RoleAdd`, { name: "root" });
@@ -59,7 +59,7 @@ async function enableAuth(client: RawClient): Promise<void> {
   await must(client, `${AUTH}/AuthEnable`);
 }
 
-/** A member that ends by a request ends again whenever it starts: the request is in its log. */
+/** A member that a request has crashed also crashes at every restart, because the request is in its log. */
 async function endsForGood(lab: Lab, etcd: EtcdBinaries, member: Member): Promise<void> {
   expect((await member.program.ends()).code).not.toBe(0);
   const again = await startAgain(lab, etcd, member, { flags: [] });
@@ -113,7 +113,7 @@ describe("beside an etcd 3.4", () => {
 
   test("asked whether auth is on, an etcd 3.5 ends it for good; quorate answers", async (context) => {
     const [lab, [old, etcd]] = openLab(context, both(etcd34, etcd35));
-    // A folder of its own: members of two clusters may have the same name.
+    // A second lab is needed, because the members of both clusters have the same name.
     const [other, quorate] = openLab(context, quorateNode);
     const [theirs, ours] = await Promise.all([pair(lab, etcd, old), pair(other, quorate, old)]);
     expect(await must(ours.client, `${AUTH}/AuthStatus`)).toMatchObject({ authRevision: "1" });
@@ -124,7 +124,7 @@ describe("beside an etcd 3.4", () => {
 
   test("users of an etcd 3.5 have no password there; those of quorate have theirs", async (context) => {
     const [lab, [old, etcd]] = openLab(context, both(etcd34, etcd35));
-    // A folder of its own: members of two clusters may have the same name.
+    // A second lab is needed, because the members of both clusters have the same name.
     const [other, quorate] = openLab(context, quorateNode);
     const [theirs, ours] = await Promise.all([pair(lab, etcd, old), pair(other, quorate, old)]);
     const logIn = async ({ client, oldClient }: Pair, password: string): Promise<string> => {
@@ -164,13 +164,13 @@ test("while a downgrade is enabled no etcd 3.5 starts; quorate does, and can can
   const restarted = async (kind: EtcdBinaries): Promise<Member> => {
     const member = await startLoner(lab, kind, kind.version.replaceAll(".", "-"));
     const client = connect(lab, member);
-    // An etcd does it and answers that the time was up.
+    // etcd carries the request out but responds with a timeout.
     void client.ask(DOWNGRADE, { action: ENABLE, version: "3.4.0" });
     await eventually("it is enabled", async () => {
       const { line } = await client.ask(DOWNGRADE, { action: VALIDATE, version: "3.4.0" });
       return line === "9 etcdserver: cluster has a downgrade job in progress" ? true : undefined;
     });
-    // What an etcd has in its database it has on disk 100 ms later, or when it ends in peace.
+    // etcd commits its database after 100 ms or on a clean shutdown.
     await member.program.stop();
     return startAgain(lab, kind, member, { flags: [] });
   };

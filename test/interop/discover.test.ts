@@ -21,7 +21,7 @@ import { prepareCustomToken, Quorate } from "./support/quorate.ts";
 
 const QUORATE = join(import.meta.dirname, "../../bin/quorate");
 
-/** How the output reaches etcd: as a person would write it in a shell. */
+/** The ways in which a user would pass the output to etcd in a shell. */
 const FORMS = {
   env: 'exec env $("$@") "$ETCD"',
   eval: 'eval "$("$@" --format export)" && exec "$ETCD"',
@@ -31,7 +31,7 @@ const FORMS = {
 const discoverArgs = (tokenUrl: string, name: string, peerUrl: string): string[] =>
   ["discover", "--token-url", tokenUrl].concat("--name", name, "--peer-url", peerUrl);
 
-/** Starts an etcd through the shell line of `form`; what it listens on comes from variables, as in a unit file. */
+/** Starts etcd with the shell line of `form`. Its listen URLs come from variables, as in a unit file. */
 async function startByDiscover(
   lab: Lab,
   etcd: EtcdBinaries,
@@ -72,7 +72,7 @@ describe.each(ETCDS)("%s", (_name, found) => {
     expect(await late.ends()).toMatchObject({ code: 3 });
     expect(late.output).toContain("discovery: cluster is full: the token is for 3 members");
 
-    // Run again it prints the same, so a unit file may run it at every start; etcd then has its own log.
+    // A second run prints the same, so a unit file may run it at every start. etcd then uses its own log.
     await second.program.stop("SIGTERM");
     const args = discoverArgs(token, "second", second.peerUrl);
     const printed = await lab.run(QUORATE, args);

@@ -25,7 +25,7 @@ import { Quorate } from "./support/quorate.ts";
 const folderOf = (token: string): string => `/_etcd/registry/${token}`;
 const tokenOf = (url: string): string => url.slice(url.lastIndexOf("/") + 1);
 
-/** @returns what the log of the first says when it is started again. */
+/** @returns the first member's log output after a restart. */
 async function threeByToken(
   lab: Lab,
   etcd: EtcdBinaries,
@@ -51,7 +51,7 @@ async function threeByToken(
   const late = await startMember(lab, node, { name: "late", flags });
   expect(await late.program.ends()).toMatchObject({ code: 1 });
   expect(late.program.output).toContain("discovery: cluster is full");
-  // A restarted member has its log on disk and asks nobody.
+  // A restarted member uses its log and skips discovery.
   await first.program.stop("SIGTERM");
   const again = await startMember(lab, node, { ...first, flags });
   await again.program.says(READY);
@@ -60,7 +60,7 @@ async function threeByToken(
 
 const IGNORED = "discovery token is ignored since cluster already initialized";
 
-/** `etcdctl` of 3.5 as a client that goes on: a watch. */
+/** Starts a watch with etcdctl 3.5. */
 function watch(lab: Lab, etcd: EtcdBinaries, endpoint: string, token: string, revision: number): Program {
   const range = [`${folderOf(token)}/members`, `${folderOf(token)}/membert`];
   // The service may be gone for a while before the client has connected.
@@ -69,7 +69,7 @@ function watch(lab: Lab, etcd: EtcdBinaries, endpoint: string, token: string, re
 }
 
 const needed = both(etcd35, quorateNode);
-/** Whoever has the flags, and an etcdctl to ask them. */
+/** The programs that support v3 discovery, each with an etcdctl. */
 const KINDS = [
   ["a quorate node", needed],
   ["etcd 3.6", both(etcd35, etcd36)],
@@ -106,7 +106,7 @@ describe.concurrent("through this service", () => {
     await ctl("put", `${folder}/_config/size`, "2");
     expect(await ctl("get", `${folder}/_config/size`, "--print-value-only")).toBe("2");
     expect(await ctl("put", `${folder}/members/a1`, "m1=http://127.0.0.1:1")).toBe("OK");
-    // The answer may have been lost: to put it again changes nothing.
+    // Repeating the put, as after a lost response, changes nothing.
     expect(await ctl("put", `${folder}/members/a1`, "m1=http://127.0.0.1:1")).toBe("OK");
     const listed = JSON.parse(await ctl("get", "--prefix", `${folder}/members`, "-w", "json")) as {
       readonly header: { readonly revision: number };
@@ -116,7 +116,7 @@ describe.concurrent("through this service", () => {
     const watching = watch(lab, etcd, service.url, token, 4);
     const late = watch(lab, etcd, service.url, token, 3);
     await late.says(/m1=http/);
-    // The client connects again, and asks for what comes after the last that it saw.
+    // The client reconnects and resumes after the last revision that it saw.
     await service.restart("SIGKILL");
     await ctl("put", `${folder}/members/a2`, "m2=http://127.0.0.1:2");
     await watching.says(/PUT\n.*\/members\/a2\nm2=http:\/\/127.0.0.1:2/);
@@ -125,7 +125,7 @@ describe.concurrent("through this service", () => {
     expect(watching.output).not.toMatch(/m1=|compacted|canceled/);
   });
 
-  test("a member of each protocol: the second is told, and stops", async (context) => {
+  test("a member of each protocol: the second gets an error and stops", async (context) => {
     const [lab, [etcd, node]] = openLab(context, needed);
     const service = await Quorate.start(lab);
     const v3First = await service.newToken("size=2");
@@ -180,7 +180,7 @@ describe.concurrent("through another", () => {
     const log = await threeByToken(lab, etcd, node, "T", registry.clientUrl, async () => {
       for (const value of ["1", "2", "3"]) await ctl("put", "other", value);
       await ctl("compact", "6");
-      // What the node waits for from then on is compacted: etcd's own client would never hear of a member again.
+      // The revision that the node watches gets compacted. etcd's own client would miss all further members.
       const again = await startAgain(lab, etcd, registry, { flags: [] });
       await again.program.says(READY);
     });
@@ -196,7 +196,7 @@ describe.concurrent("through another", () => {
     await ctl("user", "add", "root:pw");
     await ctl("user", "grant-role", "root", "root");
     await ctl("auth", "enable");
-    // Nobody is at the first of the two.
+    // Nothing listens at the first endpoint.
     const endpoints = `http://127.0.0.1:${await freePort()},${registry.clientUrl}`;
     const flags = ["--discovery-token", "T", "--discovery-endpoints", endpoints, "--discovery-user", "root"];
     // On a busy machine, checking a password can take longer than the default of two seconds.

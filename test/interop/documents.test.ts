@@ -1,11 +1,11 @@
-/** Documents about the service and its tools: typed from top to bottom, each command must print what stands below it. */
+/** Runs the commands in the documents about the service and its tools. Each must print the output that is shown. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { TYPED } from "./support/typed.ts";
 import { typeDocument } from "./support/typist.ts";
 
-/** Of the README: it wants a terminal, and `up.test.ts` has one. */
+/** This README section needs a terminal, so `up.test.ts` covers it. */
 const FIRST_MINUTE = /^## The first minute\n[^]*?(?=^## )/m;
 
 test.concurrent.for(TYPED.documents)("%s: its commands print what it says", async (file, context) => {

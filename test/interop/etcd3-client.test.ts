@@ -1,6 +1,6 @@
 /**
- * What the npm client `etcd3` makes of the v3 API: keys, ranges, conditions, leases, locks, elections, transactions in
- * memory, watches over a restart, namespaces, users. First with a real etcd 3.5, so that the tests are right.
+ * Tests the v3 API with the npm client `etcd3`: keys, ranges, conditions, leases, locks, elections, software
+ * transactions, watches across a restart, namespaces and users. A run against etcd 3.5 validates the tests themselves.
  */
 import { once } from "node:events";
 import {
@@ -45,7 +45,7 @@ async function settingFor(context: TestContext, found: Found<EtcdBinaries>): Pro
   return { lab, kind, member, connect, client: connect() };
 }
 
-/** What a watcher is told of puts and deletes, in words, until there are as many. */
+/** Collects `count` puts and deletes from a watcher, as text. */
 async function told(watcher: Watcher, count: number): Promise<readonly string[]> {
   const heard: string[] = [];
   return new Promise((resolve) => {
@@ -111,7 +111,7 @@ describe.concurrent.each(KINDS)("%s", (_name, found) => {
     const lost = client.lease(60);
     const gone = once(lost, "lost");
     await client.leaseClient.leaseRevoke({ ID: await lost.grant() });
-    // It asks by itself again in a third of its time; who is told at once asks now.
+    // The client would notice only after a third of the TTL, so renew now.
     await expect(lost.keepaliveOnce()).rejects.toThrow(EtcdLeaseInvalidError);
     const [why] = (await gone) as [unknown];
     expect(why).toBeInstanceOf(EtcdLeaseInvalidError);

@@ -1,9 +1,9 @@
 /**
- * The JSON gateway: the transcripts that ours is held to, asked of a real etcd 3.5 and of a node of ours. `UPDATE=1` writes
- * down what etcd says.
+ * Checks the JSON gateway's transcripts against a real etcd 3.5 and a quorate node. `UPDATE=1` records etcd's
+ * responses.
  *
- * etcd is released with grpc-gateway 1.16. Debian builds it with release 2, which says the same in another form: what comes
- * from such an etcd is put into the form of the first.
+ * etcd is released with grpc-gateway 1.16. Debian builds it with version 2, whose responses are converted to the older
+ * format.
  */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -26,7 +26,7 @@ async function answersOf(lab: Lab, binaries: EtcdBinaries, transcript: string): 
 
 const STRING = String.raw`"(?:[^"\\]|\\.)*"`;
 const BLANK = new RegExp(`(${STRING})|, `, "g");
-/** Of whatever release an etcd 3.5 is, the transcripts have ours. */
+/** The patch release of etcd 3.5 is replaced by ours in the transcripts. */
 const RELEASE = /"version":"3\.5\.\d\d"/g;
 const ERROR = new RegExp(`^(\\{"error":)?\\{"code":(\\d+),"message":(${STRING})\\}\\}?$`);
 

@@ -1,4 +1,4 @@
-/** The gRPC proxy before clusters whose members, and other proxies, come and go. */
+/** The gRPC proxy in front of clusters whose members and other proxies come and go. */
 import { expect, test } from "vitest";
 import { both, etcd35, quorateNode } from "./support/binaries.ts";
 import { Cluster } from "./support/cluster.ts";
@@ -8,7 +8,7 @@ import { startGrpcProxy } from "./support/grpc-proxy.ts";
 import { openLab } from "./support/lab.ts";
 import type { Program } from "./support/program.ts";
 
-test("proxies find each other, ours and etcd's, and clients are told of all of them", async (context) => {
+test("proxies find each other, ours and etcd's, and clients learn of all of them", async (context) => {
   const [lab, [etcd, ours]] = openLab(context, both(etcd35, quorateNode));
   const { clientUrl } = await startLoner(lab, ours, "a");
   const flags = ["--resolver-prefix=proxies", "--resolver-ttl=2"];
@@ -27,7 +27,7 @@ test("proxies find each other, ours and etcd's, and clients are told of all of t
   expect(await lists(one.url, ...all)).toBe(await lists(other.url, ...all));
   await stopped.program.stop();
   await lists(one.url, one.address, other.address);
-  // Nobody says goodbye for it: its lease ends.
+  // A killed proxy cannot deregister, so its lease must expire.
   await other.program.stop("SIGKILL");
   await lists(one.url, one.address);
 });
@@ -60,10 +60,10 @@ test("watches and leases outlive members and proxies, and end where there is no 
   await doomed.program.stop("SIGKILL");
   const mark = renewing.mark();
   await cluster.leader();
-  // Asked again it would be told twice.
+  // A retried put would produce a second event.
   for (const value of ["1", "2", "3"]) await ask("--command-timeout=60s", "put", "k", value);
   for (const watch of watches) await watch.says(/k\n3\n/);
-  // The first may have been on its way already.
+  // The first renewal may already have been in flight.
   await renewing.says(/keepalived[^]*keepalived/, mark);
   expect(await ask("get", "leased", "--print-value-only")).toBe("x");
 

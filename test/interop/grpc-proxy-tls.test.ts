@@ -1,4 +1,4 @@
-/** TLS on both sides of the gRPC proxy, etcd's and ours: who gets through, and who does not. */
+/** TLS on both sides of the gRPC proxy. etcd's proxy and ours must accept and reject the same clients. */
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { HAS_OPENSSL, makeAuthority } from "../support/certificates.ts";
@@ -8,7 +8,7 @@ import { etcdctl, type Member, READY, startMember } from "./support/etcd.ts";
 import { startGrpcProxy } from "./support/grpc-proxy.ts";
 import { type Lab, openLab } from "./support/lab.ts";
 
-/** Speaks TLS only, and with flags for who may come. */
+/** Starts a TLS-only member. `flags` decide which clients it accepts. */
 async function startSecure(lab: Lab, kind: EtcdBinaries, flags: readonly string[]): Promise<Member> {
   const peerPort = await freePort();
   const own = ["--initial-cluster", `a=https://127.0.0.1:${peerPort}`, "--peer-auto-tls"];
@@ -57,7 +57,7 @@ describe.skipIf(!HAS_OPENSSL).each([
     await expectRefusal(lab, client, [`--endpoints=${url}`, ...asking(revoked)]);
     await expectRefusal(lab, client, [`--endpoints=${url}`, `--cacert=${authority.caFile}`]);
 
-    // Its name would be that of all clients who do not say theirs.
+    // The proxy's common name would become the user of all clients without a token.
     const { etcd, command = [] } = kind;
     const listening = `--listen-addr=127.0.0.1:${await freePort()}`;
     const refused = await lab.run(etcd, [...command, "grpc-proxy", "start", listening, ...asking(known)]);

@@ -1,4 +1,4 @@
-/** The gRPC proxy beside etcd's: the same commands of etcdctl through both, in front of a real etcd, print the same. */
+/** The same etcdctl commands print the same through our gRPC proxy and etcd's, in front of a real etcd. */
 import { describe, expect, test } from "vitest";
 import { must } from "../../src/lib/assert.ts";
 import { both, type EtcdBinaries, etcd35, quorateNode } from "./support/binaries.ts";
@@ -36,7 +36,7 @@ test.for([["--debug"], ["--experimental-serializable-ordering"]])(
   },
 );
 
-/** Those where a proxy does more than pass on. */
+/** The scripts in which a proxy does more than forward. */
 const TYPED = ["kv", "streams", "txn"];
 
 const shown = (typed: readonly Typed[]): string =>
@@ -54,7 +54,7 @@ describe.concurrent("etcdctl prints", () => {
     async (name, context) => {
       const [lab, [etcd, ours]] = openLab(context, both(etcd35, quorateNode));
       const front = async (endpoints: readonly string[]): Promise<string> =>
-        // As much as members take: what is too much is for them to say.
+        // This matches the members' limit, so that the members reject oversized requests.
         (await startGrpcProxy(lab, ours, endpoints, ["--max-send-bytes=2097152"])).url;
       const [expected, actual] = await Promise.all([
         typeScript(lab, "real", etcd, etcd.etcdctl, named(name)),

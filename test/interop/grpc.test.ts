@@ -1,6 +1,6 @@
 /**
- * The transport of the v3 API and clients of other makes: grpcio, curl, nghttp, h2load; over TLS, @grpc/grpc-js, too. What
- * grpc-go makes of it, etcdctl shows elsewhere.
+ * Tests the gRPC transport with independent clients: grpcio, curl, nghttp, h2load, and @grpc/grpc-js over TLS. The
+ * etcdctl tests cover grpc-go.
  */
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -31,14 +31,14 @@ const LIMITS: ListenerLimits = {
   writeMs: 0,
 };
 
-/** Debian's own: another Python knows nothing of its packages. */
+/** Only Debian's own Python sees Debian's packages. */
 const PYTHON = "/usr/bin/python3";
 const grpcio: Found<string> =
   spawnSync(PYTHON, ["-c", "import grpc"]).status === 0
     ? { type: "found", value: PYTHON }
     : { type: "missing", reason: "grpcio is not here: apt-get install python3-grpcio" };
 
-/** What a listener for HTTP/1.1 can tell of a request. */
+/** Responds with the request as an HTTP/1.1 listener sees it. */
 function describe(incoming: IncomingMessage, outgoing: ServerResponse): void {
   let bytes = 0;
   incoming.on("data", (piece: Buffer) => (bytes += piece.length));
@@ -84,7 +84,7 @@ test("curl asks for plain pages over HTTP/2, and gets them", async (context) => 
   writeFileSync(file, Buffer.alloc(3_000_000, "x"));
   const put = await ask("-T", file, `http://${address}/health?x=1`);
   expect(JSON.parse(put)).toEqual({ ...seen, method: "PUT", bytes: 3_000_000 });
-  // Of a length that is not told before.
+  // This body has no declared length.
   const post = await lab.ok("sh", [
     "-c",
     `head -c 200000 /dev/zero | ${program} -sS --http2-prior-knowledge -X POST -T - http://${address}/health?x=1`,
@@ -94,7 +94,7 @@ test("curl asks for plain pages over HTTP/2, and gets them", async (context) => 
   expect(head).toMatch(/^HTTP\/2 200 \r\nx-first: 1\r\n/);
 });
 
-test("curl is told what gRPC wants, where nothing else is served", async (context) => {
+test("curl learns what gRPC wants, where nothing else is served", async (context) => {
   const [lab, program] = openLab(context, findProgram("curl"));
   const { address } = await serve();
   const ask = (...args: string[]): Promise<string> =>
@@ -124,7 +124,7 @@ test("nghttp and h2load find nothing wrong", async (context) => {
   expect(load).toContain("20000 succeeded, 0 failed, 0 errored, 0 timeout");
 });
 
-/** Says who it takes its client for. */
+/** A service that returns its client's identity. */
 const WHO: Methods = new Map([
   [
     "/test.Echo/Who",
@@ -190,7 +190,7 @@ test("over TLS, gRPC and plain pages share a listener, and certificates tell who
 const toBuffer = (text: string): Buffer => Buffer.from(text);
 
 function who(lab: Lab, address: string, as: ChannelCredentials): Promise<string> {
-  // Where the target is an address, grpc-js asks node's TLS for a name that it refuses.
+  // For an IP address, grpc-js would send a server name that Node's TLS rejects.
   const client = new Client(address, as, { "grpc.ssl_target_name_override": "server.test" });
   lab.onClose(() => client.close());
   return new Promise((resolve, reject) => {

@@ -1,4 +1,4 @@
-/** Guides of `docs`: typed from top to bottom, each with one node for all of it; and the lists of docs/metrics.md. */
+/** Runs the commands of each guide in `docs` against one node, and checks the lists in docs/metrics.md. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** The L4 gateway beside etcd's: the same clients through both, in front of an etcd, a quorate node and a dead end. */
+/** Compares our L4 gateway with etcd's, in front of an etcd, a quorate node and a dead endpoint. */
 import { describe, expect, test } from "vitest";
 import { freePort } from "../support/ports.ts";
 import { both, type EtcdBinaries, etcd35, quorateNode } from "./support/binaries.ts";
@@ -36,7 +36,7 @@ async function readyGateway(
   return { url: `http://127.0.0.1:${port}`, program };
 }
 
-/** The texts of its log, once each, as they first came; etcd tells of systemd even where there is none. */
+/** Returns the distinct log messages in order. etcd logs about systemd even when it runs without it. */
 function texts({ output }: Program): ReadonlySet<string> {
   return new Set(
     output.split("\n").flatMap((line) => /"msg":"((?!.*init daemon)[^"]*)"/.exec(line)?.[1] ?? []),

@@ -1,6 +1,6 @@
 /**
- * Nodes of quorate find each other, and real etcds, by everything there is: a static list (every cluster of the other
- * tests), a token of ours and of others, DNS names. What is too many becomes a proxy.
+ * quorate nodes and real etcds bootstrap together with tokens (ours and others') and DNS. Surplus nodes become proxies.
+ * The other tests cover static lists.
  */
 import { describe, expect, test } from "vitest";
 import { both, type EtcdBinaries, etcd34, etcd35, type Found, quorateNode } from "./support/binaries.ts";
@@ -34,12 +34,12 @@ async function namesIn(lab: Lab, etcd: EtcdBinaries, members: readonly Member[])
   return lists[0] ?? [];
 }
 
-/** The names in what `etcdctl member list` prints, sorted. */
+/** Returns the sorted names in the output of `etcdctl member list`. */
 function listed(text: string): string[] {
   return [...text.matchAll(/name=(\S+)/g)].flatMap(([, name]) => name ?? []).toSorted();
 }
 
-/** Three members by one token; a fourth and a fifth find no place. @returns The members' names. */
+/** Starts five nodes with a token of size 3. @returns the members' names. */
 async function tokenStory(
   lab: Lab,
   etcd: EtcdBinaries,
@@ -66,7 +66,7 @@ async function tokenStory(
   expect(await late.program.ends()).toMatchObject({ code: 1 });
   expect(late.program.output).toContain("discovery: cluster is full");
 
-  // A restarted member has its log on disk and asks nobody; a restarted proxy knows where the members are.
+  // After a restart, neither a member nor a proxy needs discovery.
   const [restarted] = members;
   if (restarted === undefined) throw new Error("no members");
   for (const [one, kind, line] of [

@@ -1,13 +1,10 @@
-/**
- * Every command of etcdctl 3.4 with the v2 API, against a node of quorate and against etcd 3.4: what it prints, and
- * how it ends, is the same.
- */
+/** Every v2 command of etcdctl 3.4 gives the same output and exit code against a quorate node and etcd 3.4. */
 import { expect, test } from "vitest";
 import { both, type EtcdBinaries, etcd34, quorateNode } from "./support/binaries.ts";
 import { type Member, startLoner } from "./support/etcd.ts";
 import { type Lab, openLab } from "./support/lab.ts";
 
-/** In order. `$PEER` is the member's own URL, `$ID` its id. */
+/** The commands run in this order. `$PEER` is the member's peer URL, and `$ID` its ID. */
 const COMMANDS: readonly string[] = [
   "cluster-health",
   "member list",
@@ -157,7 +154,7 @@ test("etcdctl watches a node, and runs a command at each change", async (context
   const forever = ["watch", "--forever", "--recursive", "/watched"];
   const watcher = lab.start("exec-watch", etcd.etcdctl, ["--endpoints", clientUrl, ...command], { env });
   const printer = lab.start("watch", etcd.etcdctl, ["--endpoints", clientUrl, ...forever], { env });
-  // They say nothing before the first change: it is made until they have seen it.
+  // Watchers print nothing when they start, so repeat the change until they have seen it.
   for (let at = 0; !watcher.output.includes("set=") || !printer.output.includes("[set]"); at++)
     await set(`${at}`);
   await set("last");

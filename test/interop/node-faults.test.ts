@@ -1,7 +1,6 @@
 /**
- * Clusters of real processes that are killed, stopped and cut off from each other under load of the v2 API: what their
- * clients heard can have happened with one copy of the data, and all members have it in the end. `npm run soak` does the
- * same for as long as one likes. The v3 API: `v3-faults.test.ts`.
+ * Kills, pauses and partitions real processes under v2 load. The clients' history must be linearizable, and all members
+ * must end with the same data. `npm run soak` runs this for longer, and `v3-faults.test.ts` covers the v3 API.
  */
 import { expect, test } from "vitest";
 import { runFaults } from "./node-faults/run.ts";
@@ -9,7 +8,7 @@ import { both, etcd34, quorateNode } from "./support/binaries.ts";
 import { Cluster } from "./support/cluster.ts";
 import { openLab } from "./support/lab.ts";
 
-/** Small, so that members make snapshots and send them while all this happens. */
+/** A low count makes members take and send snapshots during the test. */
 const FLAGS = ["--snapshot-count", "300"];
 const RUN = { seed: 1, seconds: 15, operationsMin: 1500, clients: 6, keys: 4 };
 

@@ -1,7 +1,7 @@
 /**
- * The command lines, variables and files that a real etcd refuses are refused by `quorate node` with the same exit code
- * and the same words; what etcd takes, it takes. A setting that etcd takes is shown by the refusal of another one,
- * `--heartbeat-interval=0`, which is checked after nearly everything else: nothing has to start.
+ * `quorate node` accepts the same flags, variables and files as etcd, and rejects others with etcd's exit code and
+ * text. To prove acceptance without starting a member, a case adds the invalid `--heartbeat-interval=0`, which is
+ * checked nearly last.
  */
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
@@ -16,13 +16,13 @@ interface Case {
   readonly env?: Readonly<Record<string, string>>;
   /** `FILE` in the arguments becomes its path. */
   readonly file?: string;
-  /** Where quorate says it in other words, or more of it: the part that both have. */
+  /** The common part of the message, if quorate's wording differs. */
   readonly both?: RegExp;
 }
 
 interface Refusal {
   readonly code: number | null;
-  /** The reason, without a bracket's worth of Go. */
+  /** The reason without Go's bracketed details. */
   readonly reason: string;
 }
 
@@ -173,7 +173,7 @@ const FILES: readonly Case[] = [
   },
 ];
 
-/** The `error` of the last line that has one, the last words, or what is printed above the usage. */
+/** Extracts the last logged `error`, the last line, or the text above the usage. */
 function reasonOf(stderr: string): string {
   const [first = ""] = stderr.split("\n");
   const parsed = stderr.split("\n").filter((line) => line.startsWith("{"));

@@ -1,6 +1,6 @@
 /**
- * What operators do with the members of a cluster of nodes: grow and shrink it, move a member, rebuild a cluster that
- * has lost its majority, back it up with the real etcdctl and start from that.
+ * Membership operations: growing and shrinking a cluster, moving a member, recovering from lost quorum, and restoring a
+ * backup made with the real etcdctl.
  */
 import { cpSync } from "node:fs";
 import { join } from "node:path";
@@ -16,11 +16,11 @@ const REMOVED = /the member has been permanently removed from the cluster/;
 test("one member grows to three, and three shrink to one", async (context) => {
   const [lab, node] = openLab(context, quorateNode);
   const cluster = await Cluster.found(lab, [node], {
-    // Without waiting for connections to have lasted 5 s before each change.
+    // The strict check would require connections to be 5 s old before each change.
     flags: ["--snapshot-count", "50", "--strict-reconfig-check=false"],
   });
   await cluster.fill(cluster.members, 200, "alone");
-  // The log has been cut: who joins gets a snapshot.
+  // The log has been compacted, so the new member gets a snapshot.
   await cluster.add(node);
   await cluster.add(node);
   await cluster.fill(cluster.members, 200, "together");
@@ -29,7 +29,7 @@ test("one member grows to three, and three shrink to one", async (context) => {
 
   const leader = await cluster.leader();
   const others = cluster.members.filter((member) => member !== leader);
-  // The leader goes first, then another: each says so, and ends as if it had been asked to.
+  // Remove the leader and then another member. Each logs its removal and exits cleanly.
   const [second] = others;
   if (second === undefined) throw new Error("a cluster of one");
   for (const leaving of [leader, second]) {
@@ -40,7 +40,7 @@ test("one member grows to three, and three shrink to one", async (context) => {
   await cluster.fill(cluster.members, 50, "alone-again");
   expect(await cluster.agreedTree()).toContain("alone-again-49");
 
-  // A member that was removed finds so when it starts once more.
+  // A removed member notices its removal when it restarts.
   const back = await startMember(lab, node, { ...second, flags: [] });
   expect(await back.program.ends()).toMatchObject({ code: 0 });
 });
@@ -94,7 +94,7 @@ test("a cluster that has lost its majority is rebuilt from one data directory", 
     members: { id: string }[];
   };
   expect(listed.members.map(({ id }) => id)).toEqual([first.id]);
-  // Without the flag from then on.
+  // Later starts do not use the flag.
   await alone.program.stop("SIGKILL");
   const again = await startMember(lab, node, { ...first, flags: [] });
   await again.program.says(READY);

@@ -1,6 +1,6 @@
 /**
- * quorate nodes and real etcd 3.4 in one cluster: each side leads in turn, members of each kind fall behind and catch up,
- * leave and come, and in the end all trees are equal. With etcd 3.5, and the v3 API: `v3-mixed.test.ts`.
+ * quorate nodes and etcd 3.4 in one cluster. Each kind leads, lags, catches up, leaves and joins, and all trees must
+ * end up equal. `v3-mixed.test.ts` covers etcd 3.5 and the v3 API.
  */
 import { expect, test } from "vitest";
 import { both, type EtcdBinaries, etcd34, quorateNode } from "./support/binaries.ts";
@@ -11,7 +11,7 @@ import { catchUpEntries, flagsOf, SNAPSHOT_COUNT } from "./v3-faults/flags.ts";
 
 const LAST_WORDS = "while all-have-restarted";
 
-/** Makes a member of this kind lead. A real leader hands over when told by the v3 API; a node of ours is killed. */
+/** Makes a member of this kind the leader. An etcd leader transfers leadership, and a quorate leader is killed. */
 async function letLead(lab: Lab, cluster: Cluster, kind: EtcdBinaries): Promise<ClusterMember> {
   for (;;) {
     const leader = await cluster.leader();
@@ -39,7 +39,7 @@ async function lag(cluster: Cluster, member: ClusterMember, writes: number): Pro
   await cluster.agreedTree();
 }
 
-/** @returns The tree that all have in the end. */
+/** @returns the final tree of all members. */
 async function aLifeTogether(
   lab: Lab,
   theirs: EtcdBinaries,
@@ -66,14 +66,14 @@ async function aLifeTogether(
   for (const kind of [ours, theirs]) {
     const [leaving] = cluster.ofKind(kind);
     if (leaving === undefined) throw new Error("no member of this kind");
-    // Joining comes first: without a member of etcd 3.4 the cluster's version is raised, and none can come back.
+    // Add before removing. Without a 3.4 member the cluster version rises, and 3.4 could not join again.
     await cluster.add(kind);
     await writeThroughAll(cluster, "one-has-joined");
     expect(await cluster.remove(leaving)).toBe(0);
     await writeThroughAll(cluster, "another-has-left");
     await cluster.agreedTree();
   }
-  // Once more from what is on their disks.
+  // Restart all members from their data directories.
   await Promise.all(cluster.members.map(async (member) => cluster.restart(member)));
   await writeThroughAll(cluster, "all-have-restarted");
   return cluster.agreedTree();

@@ -37,7 +37,7 @@ test("certificates of one authority, with one name; and one with another name", 
     for (const other of members) expect(await ask(other)).toContain(`"value":"${at}"`);
   }
 
-  // Ours hears why etcd's refuse it, and refuses one of etcd's that has the wrong name.
+  // Our node learns why etcd rejects it, and rejects an etcd with the wrong name.
   const evil = peerFlags(await authority.issue("evil", ["IP:127.0.0.1"]), authority);
   const [ours, , theirs] = members;
   const refused = await ours?.again([...serving, ...evil]);

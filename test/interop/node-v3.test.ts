@@ -1,6 +1,6 @@
 /**
- * The v3 API of quorate nodes, asked by etcdctl: one node over a kill, and one in a cluster with an etcd 3.5 and an etcd
- * 3.6, whoever leads. More of both kinds together: `v3-mixed.test.ts`.
+ * Tests the v3 API with etcdctl: a single node across a kill, and a cluster with etcd 3.5 and 3.6 under each leader.
+ * `v3-mixed.test.ts` has more on mixed clusters.
  */
 import { expect, test } from "vitest";
 import { both, type EtcdBinaries, etcd35, etcd36, quorateNode } from "./support/binaries.ts";
@@ -37,12 +37,12 @@ class Client {
   }
 
   async hashOf(member: Addressed): Promise<string> {
-    // A linearizable read: it has applied all that was written.
+    // After a linearizable read, the member has applied all writes.
     await this.ask(member, "get", "nothing");
     return (await this.ask(member, "endpoint", "hashkv")).split(", ").at(-1)?.trim() ?? "";
   }
 
-  /** Those that differ. */
+  /** Returns the distinct hashes. */
   async hashesOf(members: readonly Addressed[]): Promise<ReadonlySet<string>> {
     return new Set(await Promise.all(members.map((member) => this.hashOf(member))));
   }
@@ -78,7 +78,7 @@ test("an etcd 3.6, an etcd 3.5 and a node are one cluster, whoever leads", async
     [older, newer, quorate].map((kind, at) => startMember(lab, kind, { name: `m${at}`, flags })),
   );
   await allReady(members);
-  // By a read through the v2 log, as the health check of an etcd 3.5 is one, the 3.6 would end for good.
+  // A v2 quorum read, such as etcd 3.5's health check, would crash etcd 3.6 permanently.
   const clientUrl = members.at(-1)?.clientUrl ?? "";
   expect(await (await fetch(`${clientUrl}/health`)).text()).toContain('"health":"true"');
   expect(await (await fetch(`${clientUrl}/v2/keys/?quorum=true`)).text()).toContain("runs etcd 3.6");

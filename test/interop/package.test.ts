@@ -1,4 +1,6 @@
-/** What `npm pack` makes: it holds what it should, installs in an empty folder, and serves under each Node that people have. */
+/**
+ * The output of `npm pack` has the right files, installs in an empty folder, and runs on each supported Node version.
+ */
 import { existsSync, globSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -7,16 +9,16 @@ import { type Found, findProgram } from "./support/binaries.ts";
 import { openLab } from "./support/lab.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
-/** The oldest line that is promised, and the one after it. npm has each as a package for every system. */
+/** The oldest supported Node version and the next LTS. npm has packages of both for every system. */
 const RUNTIMES = ["22", "24"] as const;
 const RUNTIME = `node-${process.platform}-${process.arch}`;
 
 const PUBLISHED =
   /^package\/(LICENSE|README\.md|package\.json|bin\/.+|deploy\/.+|dist\/[^/]+\.js|docs\/[^/]+\.md|migrations\/[^/]+\.sql|public\/.+)$/;
-/** How npm says that it reaches no registry. */
+/** npm's errors for an unreachable registry. */
 const OFFLINE = /^npm error code (ECONN\w+|ENOTFOUND|EAI_AGAIN|ENETUNREACH|EHOSTUNREACH|ETIMEDOUT)$/m;
 
-/** Not on a machine without npm, nor in a checkout that was never built. */
+/** Packing needs npm and a built checkout. */
 const packable: Found<string> = existsSync(join(ROOT, "dist/main.js"))
   ? findProgram("npm")
   : { type: "missing", reason: "npm run build was not run" };

@@ -1,4 +1,4 @@
-/** The commands that a cluster's page gives where no browser is needed to see them work: by DNS, and by the v3 protocol. */
+/** Runs the DNS and v3 discovery commands from a cluster's page, without a browser. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { both, etcd35, quorateNode } from "./support/binaries.ts";

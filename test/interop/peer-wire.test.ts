@@ -1,4 +1,4 @@
-/** Our wire and core as the third member of a cluster of real etcds, before there is a node around them. */
+/** Our peer transport and Raft core, without a node around them, as the third member of a cluster of real etcds. */
 import { rmSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { getMembers, getVersion } from "../../src/node/peer/cluster-http.ts";
@@ -44,7 +44,7 @@ async function startOurs(
   return member;
 }
 
-/** etcdctl with v2, asking this member only, for as long as an election may take. */
+/** Runs a v2 etcdctl command against this member only, and allows time for an election. */
 async function ask(
   lab: Lab,
   etcd: EtcdBinaries,
@@ -88,7 +88,7 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
     await ask(lab, etcd, again, "set", "/third", "by our vote");
     expect(ours.received).toContain(MessageType.vote);
 
-    // As it is heard, a leader is not voted out: it hands over.
+    // A live leader cannot be voted out, so it must transfer leadership.
     ours.node.transferLeader(ours.id);
     ours.crank();
     await ours.until("our leadership", () => ours.isLeader);
@@ -126,11 +126,11 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
     await ask(lab, etcd, a, "set", "/k", "after the snapshot");
     await ours.until("the entry after it", () => ours.hasApplied("after the snapshot"));
 
-    // Our log begins after the snapshot: whoever has nothing needs it.
-    // A leader that remembers what b had would tell it to commit that, and etcd panics: so it goes before we lead.
+    // Our log begins after the snapshot, so an empty member needs the snapshot. Stop b before we lead: a leader that
+    // remembered b's progress would send a commit index at which etcd panics.
     await b.program.stop("SIGKILL");
     rmSync(b.dataDir, { recursive: true });
-    // Somebody has to lead to hand over: b may have, and our clock stands still.
+    // A transfer needs a leader. It may have been b, and our clock does not tick.
     ours.node.forgetLeader();
     await ask(lab, etcd, a, "set", "/k", "without b");
     await ours.until("the entry without b", () => ours.hasApplied("without b"));

@@ -1,6 +1,5 @@
 /**
- * What `quorate pki` makes, used by etcd of both versions and by nodes of quorate in one cluster, with certificates asked
- * for on both sides: renewed and revoked while they run.
+ * A mixed cluster with mutual TLS uses certificates from `quorate pki`, which are renewed and revoked while it runs.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -20,7 +19,7 @@ async function pki(lab: Lab, ...args: readonly string[]): Promise<string[]> {
   return printed.split("\n").at(-1)?.split(" ") ?? [];
 }
 
-/** Serial number of the certificate that a member shows to who connects now. */
+/** Returns the serial number of the certificate that a member presents to a new connection. */
 async function servedBy({ port }: TlsMember, dir: string): Promise<string> {
   const read = (file: string): Buffer => readFileSync(join(dir, file));
   const files = { ca: read("ca.pem"), cert: read("root-client.pem"), key: read("root-client.key") };
@@ -66,7 +65,7 @@ test("a cluster of all kinds works with them, and keeps on while they are renewe
   await pki(lab, "renew", "--within", "1000d");
   const after = await Promise.all(members.map(async (member) => servedBy(member, dir)));
   expect(after.filter((serial) => before.includes(serial))).toEqual([]);
-  // A member that comes anew meets the others with renewed certificates on both sides.
+  // A restarted member connects with renewed certificates on both sides.
   const [first] = members;
   const again = await first?.again(flags[0] ?? []);
   await again?.program.says(READY);

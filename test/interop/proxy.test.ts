@@ -12,7 +12,7 @@ import type { Program } from "./support/program.ts";
 const QUORATE = join(import.meta.dirname, "../../bin/quorate");
 const SERVES = /v2 proxy started listening on client requests/;
 
-/** Or etcdctl would ask who the members are, and speak to them itself. */
+/** Without this flag, etcdctl would list the members and bypass the proxy. */
 const DIRECT = "--no-sync";
 
 interface RunningProxy {
@@ -32,7 +32,7 @@ async function startProxy(lab: Lab, name: string, flags: readonly string[]): Pro
 
 interface Cluster {
   readonly members: readonly Member[];
-  /** The flags by which a member, or a proxy, finds it. */
+  /** The flags with which a member or proxy finds the cluster. */
   readonly flags: readonly string[];
 }
 
@@ -75,12 +75,12 @@ describe.each(ETCDS)("%s", (_name, found) => {
     });
     const poll = v2(proxy.url, "/v2/keys/a?wait=true&waitIndex=1");
     expect(JSON.parse((await poll).text)).toMatchObject({ node: { value: "one" } });
-    // Without a revision to begin at, a watch that loses its member before it has begun misses what comes meanwhile.
+    // A watch without a start revision misses events if it loses its member before it is established.
     while (!watch.output.includes("watched")) await ctl("3", "put", "b", "watched");
 
     const [first, ...others] = members;
     await first?.program.stop("SIGKILL");
-    // If it led, the others elect first, which takes longer than etcdctl waits.
+    // If that member was the leader, the election takes longer than etcdctl waits.
     await expect
       .poll(async () => (await v2(proxy.url, "/v2/keys/c?value=1", { method: "PUT" })).status)
       .toBeLessThan(300);
@@ -101,7 +101,7 @@ describe.each(ETCDS)("%s", (_name, found) => {
     await expect.poll(async () => (await v2(proxy.url, "/v2/keys/a?quorum=true")).status).toBe(200);
     expect(await ctl("3", "get", "b", "--print-value-only")).toBe("two");
 
-    // Started again it needs nobody to tell it where its cluster is.
+    // A restarted proxy remembers its cluster.
     await proxy.program.stop("SIGTERM");
     const kept = JSON.parse(readFileSync(join(proxy.dataDir, "proxy", "cluster"), "utf8")) as object;
     expect(kept).toEqual({ PeerURLs: members.map(({ peerUrl }) => peerUrl).toSorted() });

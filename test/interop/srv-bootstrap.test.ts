@@ -38,7 +38,7 @@ const withNamespace = <T>(found: Found<T>): Found<readonly [T, string]> =>
 interface Site {
   readonly place: Place;
   readonly service: Quorate;
-  /** `dig` with these arguments; its answer without the spaces it aligns columns with. */
+  /** Runs `dig` and returns its output without the column padding. */
   dig(...args: readonly string[]): Promise<string[]>;
 }
 
@@ -47,7 +47,7 @@ async function openSite(lab: Lab): Promise<Site> {
   const place = await openNamespace(lab, {
     addresses: NODES.map(({ address }) => address),
     nameserver: "127.0.0.1",
-    // Names that somebody else serves.
+    // These names are not served by quorate.
     hosts: NODES.map(({ name, address }) => `${address} ${name}.${ELSEWHERE}`),
   });
   const flags = ["--dns-allow-domain", DOMAIN];
@@ -71,7 +71,7 @@ async function declare({ service }: Site, scheme: "http" | "https", more = ""): 
 interface StartOptions {
   readonly flags: readonly string[];
   readonly scheme?: "http" | "https";
-  /** Whether nodes advertise names of this domain, or their addresses. */
+  /** If set, nodes advertise names in this domain instead of their addresses. */
   readonly domain?: string;
 }
 
@@ -92,7 +92,7 @@ async function startAll(
   return members;
 }
 
-/** etcdctl that knows nothing but a domain puts and gets. @returns the names of the members that ours lists, sorted. */
+/** Puts and gets with an etcdctl that knows only the domain. @returns the sorted names that `quorate ctl` lists. */
 async function namesFoundBy(
   lab: Lab,
   etcd: EtcdBinaries,
@@ -110,7 +110,7 @@ async function namesFoundBy(
   return namesListed(lab, place, ...found);
 }
 
-/** By `quorate ctl`. */
+/** Lists the members with `quorate ctl`. */
 async function namesListed(lab: Lab, place: Place, ...flags: readonly string[]): Promise<string[]> {
   const text = await lab.ok(QUORATE, ["ctl", ...flags, "member", "list", "-w", "json"], { place });
   const { members } = JSON.parse(text) as { readonly members: readonly { readonly name: string }[] };

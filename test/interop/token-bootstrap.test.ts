@@ -1,4 +1,4 @@
-/** Unmodified etcd finds its cluster by a token: three become members, the fourth a proxy, the fifth is sent away. */
+/** Unmodified etcd bootstraps with a token. Three nodes become members, the fourth a proxy, and the fifth exits. */
 import { describe, expect, test } from "vitest";
 import { both, ETCDS, type EtcdBinaries, etcd34 } from "./support/binaries.ts";
 import {
@@ -16,7 +16,7 @@ import {
 import { type Lab, openLab } from "./support/lab.ts";
 import { prepareCustomToken, Quorate } from "./support/quorate.ts";
 
-/** The whole story of a token of size 3. */
+/** Runs the whole scenario with a token of size 3. */
 async function aClusterForms(lab: Lab, etcd: EtcdBinaries, discovery: string): Promise<void> {
   const flags = ["-discovery", discovery];
   const first = await startMember(lab, etcd, { name: "first", flags });
@@ -43,7 +43,7 @@ async function aClusterForms(lab: Lab, etcd: EtcdBinaries, discovery: string): P
   expect(await fifth.program.ends()).toMatchObject({ code: 1 });
   expect(fifth.program.output).toContain("discovery: cluster is full");
 
-  // A restarted member has its log on disk and asks nobody.
+  // A restarted member uses its log and skips discovery.
   await third.program.stop("SIGTERM");
   const again = await startMember(lab, etcd, { ...third, flags });
   await again.program.says(READY);
@@ -103,7 +103,7 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
 });
 
 describe.concurrent.each(ETCDS)("the harness itself, %s", (_name, found) => {
-  // The same story with the backend that the protocol comes from: when this fails, the tests are wrong.
+  // The same scenario with the protocol's original backend. If this fails, the tests are wrong.
   test("an etcd 3.4 keeps the token", async (context) => {
     const [lab, [etcd, backend]] = openLab(context, both(found, etcd34));
     const keeper = await startLoner(lab, backend, "keeper");

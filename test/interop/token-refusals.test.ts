@@ -1,4 +1,4 @@
-/** What a person sees when a bootstrap goes wrong, and that the other nodes still find together. */
+/** The errors that a user sees when a bootstrap goes wrong. The other nodes must still form their cluster. */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
@@ -47,18 +47,18 @@ async function twoJoin(lab: Lab, etcd: EtcdBinaries, { flags, first }: Started):
   return members;
 }
 
-/** @returns what a node that must exit printed. */
+/** Waits for a node to exit and returns its output. */
 async function lastWords({ program }: Member): Promise<string> {
   expect(await program.ends()).toMatchObject({ code: 1 });
   return program.output;
 }
 
-/** How a member says that it waits, in 3.4 and 3.5. */
+/** The log line of a waiting member in etcd 3.4 and 3.5. */
 const ONE_MORE = /waiting for 1 more|"needed-peers":1\b/;
 const TWO_MORE = /waiting for 2 more|"needed-peers":2\b/;
 
 describe.concurrent.each(ETCDS)("%s", (_name, found) => {
-  test("two nodes under one name: the second is told who has it, and the token is not spoilt", async (context) => {
+  test("two nodes under one name: the second learns who has it, and the token is not spoilt", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const started = await oneWaits(lab, etcd);
     const twin = await startMember(lab, etcd, { name: "first", flags: started.flags });
@@ -78,13 +78,13 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
     await twoJoin(lab, etcd, started);
   });
 
-  test("two machines with etcd's default peer URL: the second is told", async (context) => {
+  test("two machines with etcd's default peer URL: the second gets an error", async (context) => {
     const [lab, [etcd]] = openLab(context, both(found, namespaces));
     const [here, there] = ["10.0.1.10", "10.0.1.11"];
     const place = await openNamespace(lab, { addresses: [here, there], nameserver: "127.0.0.1" });
     const service = await Quorate.start(lab, { place, host: here });
     const discovery = await service.newToken("size=3");
-    // What a node sends that was given neither: the same id from everywhere.
+    // A node with default settings has the same ID on every machine.
     const unset = ["-discovery", discovery, "--initial-advertise-peer-urls", "http://localhost:2380"];
     const first = await startMember(lab, etcd, { name: "default", place, flags: unset });
     await first.program.says(WAITING);
@@ -98,7 +98,7 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
     expect((await service.status(discovery)).members).toHaveLength(1);
   });
 
-  test("a node that spells the discovery URL differently is told", async (context) => {
+  test("a node that spells the discovery URL differently gets an error", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const started = await oneWaits(lab, etcd);
     const flags = ["-discovery", `${started.discovery}/`];
@@ -148,7 +148,7 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
     await lost.program.stop("SIGKILL");
     const id = (await service.status(discovery)).members[1]?.id;
     await service.curl("--fail-with-body", "-X", "DELETE", `${discovery}/${id}`);
-    // The one that waits had counted it, and counts anew.
+    // The waiting member had counted the removed one, and now counts again.
     await first.program.says(TWO_MORE, mark);
     const members = await twoJoin(lab, etcd, started);
     expect(await memberNames(lab, etcd, members[2] ?? first)).toEqual(["first", "second", "third"]);

@@ -1,4 +1,4 @@
-/** What lies between a node and the service: HTTP proxies, and wires that break. */
+/** HTTP proxies and broken connections between a node and the service. */
 import { describe, expect, test } from "vitest";
 import { freePort } from "../support/ports.ts";
 import { ETCDS } from "./support/binaries.ts";
@@ -17,7 +17,7 @@ import { startForwardProxy } from "./support/forward-proxy.ts";
 import { type Lab, openLab } from "./support/lab.ts";
 import { Quorate } from "./support/quorate.ts";
 
-/** A service with a token of size 2, and the flags of nodes that reach it over a wire that can break. */
+/** Starts a service with a token of size 2, and returns flags that reach it through a breakable connection. */
 async function behindAWire(
   lab: Lab,
 ): Promise<{ service: Quorate; token: string; wire: CuttingProxy; flags: string[] }> {
@@ -39,7 +39,7 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
     );
     await allReady(members);
     await dataGoesInAndOut(lab, etcd, members);
-    // The registrations came through it, and not past it.
+    // The registrations did not bypass the proxy.
     expect(proxy.program.output.match(/request PUT http:\/\//g)).toHaveLength(3);
   });
 
@@ -66,13 +66,13 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
     const flags = ["-discovery", discovery];
     const first = await startMember(lab, etcd, { name: "first", flags });
     await first.program.says(WAITING);
-    // Its poll began before these two, one after the other, so it has ended too.
+    // The member's poll began before these two consecutive ones, so it has also ended.
     for (let polls = 0; polls < 2; polls++)
       expect(await service.curl(`${discovery}?wait=true&recursive=true`)).toBe("");
     const second = await startMember(lab, etcd, { name: "second", flags });
     await allReady([first, second]);
     await dataGoesInAndOut(lab, etcd, [first, second]);
-    // It was the service's end of a poll, not a failure after which etcd backs off.
+    // The poll ended normally, not with a failure that makes etcd back off.
     expect(first.program.output).not.toMatch(/error #0|retry connecting|retrying in/);
   });
 
@@ -92,13 +92,13 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
     await dataGoesInAndOut(lab, etcd, [again, second]);
   });
 
-  test("the wire breaks under the registration that completes the cluster: so too", async (context) => {
+  test("the wire breaks under the registration that completes the cluster: the node starts again and joins", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const { service, wire, flags } = await behindAWire(lab);
     const first = await startMember(lab, etcd, { name: "first", flags });
     await first.program.says(WAITING);
 
-    // Held still, the service finds the request and the end of the connection together when it goes on.
+    // The paused service sees the request and the closed connection together when it resumes.
     const broken = wire.breakAfter("PUT", () => service.program.kill("SIGSTOP"));
     const second = await startMember(lab, etcd, { name: "second", flags });
     await broken;

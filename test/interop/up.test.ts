@@ -1,6 +1,6 @@
 /**
- * `quorate up` as a person has it: in a terminal, with a second one beside it. Ports are etcd's usual ones, in a network
- * namespace. The README's first minute is held to what it shows.
+ * Runs `quorate up` in a terminal and controls it from a second one, on etcd's usual ports in a network namespace. It
+ * also checks the README's first minute.
  */
 import { readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -18,12 +18,12 @@ const ROOT = join(import.meta.dirname, "../..");
 const QUORATE = join(ROOT, "bin/quorate");
 const README = readFileSync(join(ROOT, "README.md"), "utf8");
 const FIRST_MINUTE = README.slice(README.indexOf("## The first minute"), README.indexOf("## With the etcd"));
-/** Members that lose no leader because a machine is busy. */
+/** Long timeouts keep a busy machine from causing elections. */
 const STEADY = ["--", "--election-timeout=3000", "--heartbeat-interval=300"];
 
 const inNamespace = <T>(needed: Found<T>): Found<T> => (namespaces.type === "missing" ? namespaces : needed);
 
-/** In the lab's folder, which entering a namespace leaves. */
+/** Starts in the lab's folder, since entering a namespace resets the working directory. */
 function start(lab: Lab, place: Place, args: readonly string[], command = 'exec "$@"'): Program {
   const script = `cd '${lab.dir}' && ${command}`;
   return lab.start("quorate up", "sh", ["-c", script, "sh", QUORATE, "up", ...args], { place });
@@ -45,7 +45,7 @@ function processesOf(lab: Lab): readonly string[] {
     });
 }
 
-/** Without what differs from one run to the next: who leads, numbers, how long it took. */
+/** Masks the leader, numbers and durations, which differ between runs. */
 function normal(text: string): string {
   return text
     .replaceAll(QUORATE, "bin/quorate")
@@ -60,10 +60,10 @@ function normal(text: string): string {
 test("the first minute is as the README shows it, and Ctrl-C leaves no process", async (context) => {
   const [lab] = openLab(context, inNamespace(findProgram("script")));
   const place = await openNamespace(lab, { nameserver: "127.0.0.1" });
-  // A keyboard: what is written to the pipe is typed, and it never ends.
+  // This pipe acts as the keyboard and never reaches its end.
   const keys = join(lab.dir, "keys");
   await lab.ok("mkfifo", [keys]);
-  // A shell that stayed as its parent would end of Ctrl-C itself, and before it.
+  // Without `exec`, the parent shell would die of Ctrl-C first.
   const terminal = `exec 3<>keys; exec script -qec "exec $* ${STEADY.join(" ")}" /dev/null <&3`;
   const up = start(lab, place, [], terminal);
   await up.says(/Ctrl-C stops all/);
@@ -77,7 +77,7 @@ test("the first minute is as the README shows it, and Ctrl-C leaves no process",
   expect(typed.length).toBeGreaterThan(3);
   const before = up.mark();
   for (const { command, expected } of typed) {
-    // While there is no leader, a person tries again.
+    // Retry while there is no leader, as a user would.
     const printed = await eventually(`${command} prints ${expected}`, async () => {
       const text = await shell.run(command);
       return normal(text) === normal(expected) ? text : undefined;
@@ -101,7 +101,7 @@ test("the first minute is as the README shows it, and Ctrl-C leaves no process",
   expect(up.output).toContain("goes on with this cluster");
   expect(processesOf(lab)).toEqual([]);
 
-  // The same cluster again, without a terminal, and killed in a way that leaves it no time.
+  // Run the same cluster without a terminal, and kill it with no chance to clean up.
   const again = start(lab, place, STEADY);
   await again.says(/up after/);
   expect(await shell.run("bin/quorate ctl get greeting")).toBe("greeting\nhello");

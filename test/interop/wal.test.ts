@@ -1,4 +1,4 @@
-/** The files of a member: what etcd writes is read, what we write etcd starts on, and goes on with. */
+/** We read the data files that etcd writes, and etcd runs on the files that we write. */
 import { createHash } from "node:crypto";
 import { globSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -46,7 +46,7 @@ async function get(member: Member, key: string): Promise<string | undefined> {
   return ((await answer.json()) as { node?: { value?: string } }).node?.value;
 }
 
-/** All that a data directory holds, written anew in another one, in our way: many segments, our files. */
+/** Rewrites a data directory into another one with our code, using many segments. */
 async function rewritten(lab: Lab, from: string): Promise<string> {
   const to = join(lab.dir, "ours");
   mkdirSync(join(to, "member"), { recursive: true, mode: 0o700 });
@@ -168,7 +168,7 @@ describe.each(ETCDS)("%s", (_name, found) => {
     );
     expect(globSync("member/wal/*.wal", { cwd: dataDir })).toHaveLength(1);
     await again.program.stop();
-    // What its tools write, we read.
+    // We can read the output of etcd's tools.
     expect(validMarks(join(dataDir, "member/wal")).length).toBeGreaterThan(1);
   });
 });

@@ -1,4 +1,4 @@
-/** What a browser hears of the JSON gateway by WebSocket, from a real etcd and from quorate: the same client asks both. */
+/** Compares the JSON gateway over WebSocket between a real etcd and quorate. */
 import { expect, test } from "vitest";
 import { type ConnectOptions, connectWebSocket, type WebSocketClient } from "../support/web-socket.ts";
 import { both, etcd35, quorateNode } from "./support/binaries.ts";
@@ -18,7 +18,9 @@ async function post(
   return (await answer.json()) as { token: string };
 }
 
-/** What is said, and not how: ids are each cluster's own, and Debian's etcd has another form of errors (gateway.test.ts). */
+/**
+ * Normalises a response. IDs differ between clusters, and Debian's etcd formats errors differently (gateway.test.ts).
+ */
 function meant(line: string): unknown {
   if (!line.startsWith("{")) return line;
   const { error: _form, ...message } = JSON.parse(line, (name, value: unknown) =>
@@ -88,7 +90,7 @@ test("streams and calls by WebSocket, and how they end", async (context) => {
   expect(expected).toHaveLength(15);
   expect(await listen(node.clientUrl, opened)).toEqual(expected);
 
-  // By the protocol that etcd answers to, and in which it finds no token.
+  // etcd accepts this subprotocol but does not find the token in it.
   const watchAs = async (url: string): Promise<string | undefined> => {
     const { token } = await post(url, "/v3/auth/authenticate", { name: "root", password: "r" });
     const client = await connectWebSocket(`${url.replace("http", "ws")}/v3/watch`, {

@@ -1,7 +1,7 @@
 /**
- * Runs `quorate ctl` for tests that type hundreds of lines: all of them in one process, so that none has to wait for a Node
- * to start. A line comes as the id of a process that stands for it (`host.ts`): arguments and variables are those of that
- * process, and input and outputs are its files 4, 5 and 6. It ends with the exit code that it is told. Prints the port where it listens.
+ * Runs many `quorate ctl` commands in one process, to save Node's start-up time. It prints the port that it listens on.
+ * Each request is the PID of a stand-in process (`host.ts`), which supplies arguments, variables, and standard streams
+ * as descriptors 4, 5 and 6. The stand-in exits with the code in the reply.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { closeSync, createReadStream, openSync, readFileSync, writeSync } from "node:fs";
@@ -11,7 +11,7 @@ import { type Readable, Writable } from "node:stream";
 import { inspect } from "node:util";
 import { runCli } from "../../../src/cli/run.ts";
 
-/** What a command believes to be its own process. */
+/** The parts of `process` that each command sees as its own. */
 interface Line {
   readonly env: Readonly<Record<string, string>>;
   readonly stdin: Readable;
@@ -36,17 +36,17 @@ server.listen(0, "127.0.0.1", () => console.log(`port ${(server.address() as Add
 
 /** @returns the exit code. */
 async function runFor(caller: string): Promise<number> {
-  // Behind the shell and its script.
+  // Skip the shell and its script.
   const argv = wordsIn(`${caller}/cmdline`).slice(2);
   const env = Object.fromEntries(wordsIn(`${caller}/environ`).map((word) => word.split(/=(.*)/s, 2)));
   const [stdout, stderr] = [outputTo(`${caller}/fd/5`), outputTo(`${caller}/fd/6`)];
-  // Who reads may have gone; of standard output the command wants to know.
+  // The reader may have exited. The command handles errors on standard output itself.
   stderr.on("error", () => undefined);
   let input: Readable | undefined;
   const code = await new Promise<number>((exit) => {
     const line: Line = {
       env,
-      // Opened by those who read it: others may have been given one that cannot be.
+      // It is opened on first use, because other commands may have an input that cannot be opened.
       get stdin() {
         return (input ??= createReadStream("", { fd: openSync(`${caller}/fd/4`, "r") }));
       },

@@ -4,10 +4,10 @@ import { join } from "node:path";
 import type { Lab } from "../support/lab.ts";
 
 const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
-/** Commands that are interrupted, start programs or write beside where they are: they have a process of their own. */
+/** These commands need a real process, because they get signals, start programs or use relative paths. */
 const REAL = ["watch", "exec-watch", "lock", "elect", "keep-alive", "make-mirror", "snapshot", "backup"];
 
-/** @returns its path. It is a shell that stands for the command while `host-program.ts` runs it. */
+/** @returns the path of a shell script that stands in for the command while `host-program.ts` runs it. */
 export async function hostedCtl(lab: Lab): Promise<string> {
   const host = lab.start("ctl", process.execPath, [join(import.meta.dirname, "host-program.ts")]);
   const [, port = ""] = await host.says(/^port (\d+)$/m);

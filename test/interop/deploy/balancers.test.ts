@@ -1,4 +1,4 @@
-/** HAProxy in front of three members, and nginx with TLS in front of the service: as their files in deploy/ say. */
+/** Tests the files in deploy/ for HAProxy in front of three members, and for nginx with TLS in front of the service. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -17,7 +17,7 @@ test("HAProxy gives each member its turn, and leaves out the one that is gone", 
   const [lab, [haproxy, node]] = openLab(context, inNamespace(both(findProgram("haproxy"), quorateNode)));
   const front = "10.0.1.5:2379";
   const place = await openNamespace(lab, { addresses: [...MEMBERS, "10.0.1.5"], nameserver: "127.0.0.1" });
-  // The members are on the same machine here, with the port on addresses of their own.
+  // The members share this machine, and use the same port on their own addresses.
   const changed = { "bind :2379": `bind ${front}`, "inter 2s": "inter 200ms" };
   const config = deployed(lab, "haproxy/haproxy.cfg", changed);
   expect(await lab.ok(haproxy, ["-c", "-f", config])).toBe("Configuration file is valid");
@@ -28,7 +28,7 @@ test("HAProxy gives each member its turn, and leaves out the one that is gone", 
 
   const ask = (...args: readonly string[]): Promise<string> =>
     lab.ok(node.etcdctl, [`--endpoints=${front}`, ...args], { place, env: { ETCDCTL_API: "3" } });
-  /** Who answers three that come one after the other. */
+  /** Returns the members that serve three consecutive requests. */
   const whoAnswers = async (): Promise<ReadonlySet<number>> => {
     const ids = new Set<number>();
     for (let i = 0; i < 3; i++) {
@@ -44,7 +44,7 @@ test("HAProxy gives each member its turn, and leaves out the one that is gone", 
 
   await members[0]?.program.stop("SIGKILL");
   await eventually("the other two have a leader", () => ask("put", "greeting", "hello again"));
-  // While they elected one, they were no members to send anybody to.
+  // During the election, the remaining members failed the health check.
   await eventually("the other two answer in turn", async () => (await whoAnswers()).size === 2 || undefined);
 });
 
@@ -78,7 +78,7 @@ http { access_log off; ${temporary} include ${site}; }\n`,
     lab.ok("curl", ["-sS", "--cacert", authority.ca, ...args, `https://${name}${path}`], { place });
   const token = await eventually("nginx listens", () => curl("/new?size=2", "--fail"));
   expect(token).toMatch(new RegExp(`^https://${name}/[0-9a-f]{32}$`));
-  // In every spelling that the service takes for the same page.
+  // The service treats all these spellings as the same page.
   for (const path of ["/metrics", "/metrics/", "//metrics?x", "/%6Detrics"])
     expect([path, await curl(path, "-o", "/dev/null", "-w", "%{http_code}")]).toEqual([path, "403"]);
 
@@ -89,7 +89,7 @@ http { access_log off; ${temporary} include ${site}; }\n`,
       clientPort: 12379 + i * 10,
       peerPort: 12380 + i * 10,
       flags: ["--discovery", token],
-      // What etcd trusts for discovery.
+      // etcd uses the system's trust store for discovery.
       env: { SSL_CERT_FILE: authority.ca },
     });
   const first = await start(0);

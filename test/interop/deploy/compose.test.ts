@@ -1,4 +1,4 @@
-/** deploy/container: the files are what Docker expects, and what they say forms a cluster. */
+/** The files in deploy/container are valid for Docker, and their commands form a cluster. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { validate } from "dockerfile-utils";
@@ -23,7 +23,7 @@ const compose = parse(readFileSync(join(DEPLOY, "container/compose.yaml"), "utf8
   readonly services: Readonly<Record<string, Service>>;
 };
 
-/** A list in the Dockerfile, as `CMD ["serve"]` has it. */
+/** Extracts a list such as `CMD ["serve"]` from the Dockerfile. */
 function listOf(pattern: RegExp): readonly string[] {
   return JSON.parse(pattern.exec(dockerfile)?.[1] ?? "[]") as string[];
 }
@@ -34,7 +34,7 @@ test("the Dockerfile has no mistakes", () => {
 
 test("Docker Compose understands compose.yaml", async (context) => {
   const [lab, tool] = openLab(context, findProgram("docker-compose"));
-  // Debian 12 has the last one that does not know a project's name.
+  // Debian 12's docker-compose does not support a project name.
   const file = deployed(lab, "container/compose.yaml", { "name: quorate\n": "" });
   expect(await lab.ok(tool, ["--file", file, "config", "--quiet"])).toBe("");
 });

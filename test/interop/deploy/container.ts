@@ -1,4 +1,4 @@
-/** A container without an engine for containers: its command as a process, with its variables, where its address is. */
+/** Imitates a container by running its command as a process, with its variables and address. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Lab, Place } from "../support/lab.ts";
@@ -7,15 +7,15 @@ import { DEPLOY } from "./files.ts";
 
 export interface Container {
   readonly name: string;
-  /** In the place of the image's entry point. */
+  /** Replaces the image's entry point. */
   readonly entrypoint?: readonly string[] | undefined;
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string>>;
-  /** All share one network here, so each listens on its own address in it. */
+  /** All containers share one network here, so each listens on its own address. */
   readonly address: string;
 }
 
-/** What the image has on its PATH. */
+/** The programs on the image's PATH. */
 const IN_IMAGE: Readonly<Record<string, string>> = {
   quorate: join(DEPLOY, "../bin/quorate"),
   node: join(DEPLOY, "../node_modules/node/bin/node"),

@@ -1,6 +1,6 @@
 /**
- * etcd boots by DNS through the name servers that people have, each told of quorate as its file in deploy/dns says: BIND
- * and Knot as the zone above, with a delegation; BIND, unbound, dnsmasq and systemd-resolved as the resolver of the machine.
+ * etcd bootstraps through common name servers, configured with the files in deploy/dns. BIND and Knot serve the
+ * delegating parent zone. BIND, unbound, dnsmasq and systemd-resolved act as the machine's resolver.
  */
 import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -20,13 +20,13 @@ const [DELEGATED, FORWARDED] = ["d.example.com", "discovery.internal"];
 
 interface Kind {
   readonly program: string;
-  /** Folders that have it, where it is no command. */
+  /** The folders to search if the program is not on the PATH. */
   readonly places?: readonly string[];
-  /** Zones of quorate that it finds. */
+  /** The quorate zones that it resolves. */
   readonly zones: readonly string[];
   /**
-   * Writes its configuration: the file of deploy/, and around it what a machine has already.
-   * @returns the command that checks it, where there is one, and the one that runs the program.
+   * Writes a machine's base configuration plus the file from deploy/.
+   * @returns the command that checks the configuration, if any, and the command that runs the server.
    */
   readonly prepare: (
     lab: Lab,
@@ -49,7 +49,7 @@ const bind: Kind = {
     const config = write(
       lab,
       "named.conf",
-      // It cannot ask the root for keys here.
+      // The root servers are unreachable here, so it cannot fetch DNSSEC keys.
       `options { directory "${lab.dir}"; pid-file none; session-keyfile none; dnssec-validation no;
   listen-on { ${SERVER}; }; listen-on-v6 { none; }; allow-recursion { any; }; };
 controls { };
@@ -96,7 +96,7 @@ const dnsmasq: Kind = {
   },
 };
 
-/** Where it finds its settings, the user that it becomes, and a folder for what it knows: all of a machine's own. */
+/** Provides the settings, user and state folder that systemd-resolved expects on a machine. */
 const RESOLVED = `set -e
 mount --bind "$FILES" /etc/systemd
 mount --bind "$FILES/passwd" /etc/passwd

@@ -1,4 +1,4 @@
-/** The files of deploy/, for programs that are to use them, and the cluster that they are about. */
+/** Prepares the files in deploy/ for tests, and starts the cluster that they describe. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import type { EtcdBinaries } from "../support/binaries.ts";
@@ -7,10 +7,7 @@ import type { Lab, Place } from "../support/lab.ts";
 
 export const DEPLOY: string = join(import.meta.dirname, "../../../deploy");
 
-/**
- * A copy for one test, where it has other paths and addresses than the machine the file is for.
- * @throws Error for something to be replaced that is not in the file.
- */
+/** Copies a file with this test's paths and addresses. @throws Error if a text to replace is not in the file. */
 export function deployed(lab: Lab, file: string, replaced: Readonly<Record<string, string>> = {}): string {
   let text = readFileSync(join(DEPLOY, file), "utf8");
   for (const [from, to] of Object.entries(replaced)) {

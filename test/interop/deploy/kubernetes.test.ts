@@ -1,4 +1,4 @@
-/** deploy/kubernetes: Kubernetes makes the pods that the manifests mean, and those of the cluster find each other. */
+/** Kubernetes creates the intended pods from deploy/kubernetes, and the member pods form a cluster. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -49,7 +49,7 @@ function manifestsOf(file: string): readonly Manifest[] {
   return parseAllDocuments(text).map((document) => document.toJS() as Manifest);
 }
 
-/** What the tests read of a pod. */
+/** The fields of a pod that the tests read. */
 interface Pod {
   readonly metadata: { readonly name: string };
   readonly spec: {
@@ -70,7 +70,7 @@ test("Kubernetes takes the manifests strictly, and its controllers make the pods
   const kubectl = await startKubernetes(lab, programs, place, [store.clientUrl]);
 
   const applied = await kubectl("apply", "--validate=strict", "-f", join(DEPLOY, "kubernetes"));
-  // Besides these there would be warnings.
+  // Any other line would be a warning.
   expect(applied.split("\n").map((line) => line.replace(/^\S+ created$/, "created"))).toEqual(
     Array.from({ length: 8 }, () => "created"),
   );
@@ -105,7 +105,7 @@ test("Kubernetes takes the manifests strictly, and its controllers make the pods
   expect(records).toBe("etcd-server-ssl etcd-client-ssl");
 });
 
-/** What Kubernetes gives a container: its variables, and `$(NAME)` in them and in its arguments filled in. */
+/** Computes a container's variables, and expands `$(NAME)` in them and in its arguments, as Kubernetes does. */
 function resolved(
   container: PodContainer,
   fields: Readonly<Record<string, string>>,
@@ -130,7 +130,7 @@ test("the pods wait for each other's names, and form a cluster by them", async (
   if (waiting === undefined || member === undefined) throw new Error("a container is missing");
 
   const place = await openNamespace(lab, { addresses: MEMBERS, nameserver: "127.0.0.1" });
-  // In the place of the cluster's DNS: it has the very names that a headless service gets.
+  // The service stands in for the cluster's DNS, with the same names that a headless service gets.
   const flags = ["--dns-allow-domain", "cluster.local"];
   const dns = await Quorate.start(lab, { place, port: 8087, dns: "127.0.0.1:53", flags });
   const pods = MEMBERS.map((address, i) => {
@@ -165,7 +165,7 @@ test("the pods wait for each other's names, and form a cluster by them", async (
     );
   }
 
-  // One that comes back on its volume waits for nobody.
+  // A member that restarts on its volume does not wait for the others.
   await running[0]?.stop("SIGKILL");
   await dns.program.stop("SIGKILL");
   const [first] = pods;

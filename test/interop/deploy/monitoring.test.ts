@@ -1,4 +1,4 @@
-/** Prometheus scrapes a cluster and the service as deploy/prometheus says, and has something for each panel of the dashboard. */
+/** Prometheus scrapes a cluster and the service with deploy/prometheus, and has data for every dashboard panel. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -24,7 +24,7 @@ interface Answer {
   readonly data: { readonly result: readonly unknown[] };
 }
 
-/** The expressions as Grafana asks them: its variables are filled in. */
+/** Returns the panels' expressions with Grafana's variables filled in. */
 function expressionsOf({ panels, templating }: Dashboard): readonly string[] {
   const variables = templating.list.map(({ name, current }) => [`$${name}`, current?.value ?? ""] as const);
   return panels
@@ -39,7 +39,7 @@ function expressionsOf({ panels, templating }: Dashboard): readonly string[] {
 
 const API = "http://127.0.0.1:9090/api/v1";
 
-/** What it is about has not happened here. */
+/** These expressions have no data, because no call fails in this test. */
 const QUIET = /grpc_code!="OK"/;
 
 test("every panel of the dashboard shows something, and every alert can be judged", async (context) => {
@@ -50,7 +50,7 @@ test("every panel of the dashboard shows something, and every alert can be judge
 
   const host = "192.0.2.53";
   const place = await openNamespace(lab, { addresses: [...MEMBERS, host], nameserver: host });
-  // It takes 5 s until it looks at its targets for the first time: long enough for them to be there.
+  // Prometheus waits 5 s before its first scrape, which gives the targets time to start.
   const listen = "--web.listen-address=127.0.0.1:9090";
   const storage = `--storage.tsdb.path=${join(lab.dir, "prometheus")}`;
   lab.start("prometheus", prometheus, [`--config.file=${config}`, listen, storage], { place });
@@ -63,7 +63,7 @@ test("every panel of the dashboard shows something, and every alert can be judge
   expect(silent.length).toBeGreaterThan(20);
   const write = ["--endpoints", `${MEMBERS[0]}:2379`, "put", "greeting", "hello"];
   await eventually("every panel has an answer", async () => {
-    // Rates need two looks, and something that happens between them.
+    // Rates need two scrapes with activity between them.
     await lab.ok(node.etcdctl, write, { place, env: { ETCDCTL_API: "3" } });
     const ask = ["--next", "-w", "\n", `${API}/query`, "--data-urlencode"];
     const questions = silent.flatMap((expr) => [...ask, `query=${expr}`]);
@@ -82,7 +82,7 @@ test("every panel of the dashboard shows something, and every alert can be judge
   });
   expect(rules).toContain('"health":"ok"');
   expect(rules).not.toContain('"health":"err"');
-  // A rule about something that nobody counts is judged well, too.
+  // A rule on a metric that does not exist would also evaluate without an error.
   const counted = await curl(`${API}/label/__name__/values`);
   const asked = [...rules.matchAll(/\b(?:etcd|os|endpoint)_\w+/g)].map(([name]) => name);
   expect(asked.length).toBeGreaterThan(5);

@@ -1,4 +1,4 @@
-/** The units of deploy/systemd, and what they rely on: systemd's own tools read them, and hear of a service that runs. */
+/** Checks the units in deploy/systemd with systemd's own tools, and the readiness notification that they rely on. */
 import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -8,12 +8,12 @@ import { startLoner } from "../support/etcd.ts";
 import { openLab } from "../support/lab.ts";
 import { DEPLOY } from "./files.ts";
 
-/** Of 10.0, by systemd-analyze: 9.6 is a unit that says nothing. */
+/** The limit on systemd-analyze's exposure score, which goes up to 10. A unit without hardening scores 9.6. */
 const EXPOSURE_MAX = 2;
 const COMMANDS = ["quorate", "quorate-backup"];
 const QUORATE = join(DEPLOY, "../bin/quorate");
 
-/** Stands where systemd does, and prints what it is told. */
+/** Stands in for systemd and prints the notifications that it receives. */
 const LISTENER = `import socket, sys
 s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
 s.bind(sys.argv[1])
@@ -28,7 +28,7 @@ test("systemd understands the units, and finds them little exposed", async (cont
   expect(units).toHaveLength(5);
   for (const unit of units) {
     const file = join(root, unit);
-    // It looks whether the commands are there, and whether they can be run.
+    // systemd checks that the commands exist and are executable.
     const text = COMMANDS.reduce(
       (all, name) => all.replaceAll(`/usr/local/bin/${name} `, `${process.execPath} `),
       readFileSync(file, "utf8"),

@@ -1,4 +1,4 @@
-/** What dig, kdig and curl make of our answers: the text-book example, and every corner they can reach. */
+/** Tests our DNS responses with real clients, on the standard example and on edge cases. */
 import { afterAll, beforeEach, describe, expect, type TestContext, test } from "vitest";
 import { freePort } from "../../support/ports.ts";
 import { both, type Found, findProgram } from "../support/binaries.ts";
@@ -241,7 +241,7 @@ test("curl, by ALPN, by prior knowledge, and told to upgrade", async (context) =
   expect(await version("--cacert", ca, https)).toBe("200 2");
   expect(await version("--cacert", ca, "--http1.1", https)).toBe("200 1.1");
   expect(await version("--http2-prior-knowledge", http)).toBe("200 2");
-  // The upgrade from HTTP/1.1 is obsolete (RFC 9113 §3.1): the answer just comes.
+  // The upgrade from HTTP/1.1 is obsolete (RFC 9113 §3.1), so the server ignores it.
   expect(await version("--http2", http)).toBe("200 1.1");
   expect(await version(http)).toBe("200 1.1");
 });

@@ -1,4 +1,4 @@
-/** Real secondaries take our zones, and follow a registration because NOTIFY tells them to. */
+/** Real secondaries transfer our zones, and pick up a registration after a NOTIFY. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
@@ -19,7 +19,7 @@ interface Secondary {
 interface Kind {
   readonly program: string;
   start(lab: Lab, binary: string, port: number, primary: string): Program;
-  /** What it logs when NOTIFY has reached it, and when it serves the zone with this serial. */
+  /** The log lines for receiving a NOTIFY and for serving the zone with a given serial. */
   notified(zone: string): RegExp;
   serves(zone: string, serial: number): RegExp;
 }
@@ -122,7 +122,7 @@ async function serialOf(lab: Lab, digBinary: string, service: Quorate, zone: str
   return Number(soa.split(" ")[2]);
 }
 
-/** A member comes, as etcd does it. */
+/** Registers a member as etcd does. */
 async function register(service: Quorate, discovery: string, i: number): Promise<void> {
   const value = `value=infra${i}=http://10.0.1.${10 + i}:2380`;
   await service.curl(
@@ -175,7 +175,7 @@ describe.each([knot, bind])("$program", (kind) => {
     await catchUp(TOKENS, beforeSecond);
     const answers = await ask(lab, digBinary, at, "SRV", srv);
     expect(answers).toHaveLength(2);
-    // Whatever is asked, the secondary says what the primary says.
+    // The secondary answers every query as the primary does.
     const names = [
       srv,
       `_etcd-client._tcp.${token}.${TOKENS}`,

@@ -1,6 +1,6 @@
 /**
- * Clusters that do not form, by tokens and by DNS, each broken for real on machines of its own: a network namespace with
- * three addresses, real members, and `quorate serve`.
+ * Token and DNS bootstraps that really fail, in a network namespace with three addresses, real members and `quorate
+ * serve`.
  */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ import { prepareCustomToken, Quorate } from "../support/quorate.ts";
 import { containing, findingsOf } from "./examine.ts";
 
 const ADDRESSES = ["10.0.1.10", "10.0.1.11", "10.0.1.12"];
-/** A busy machine is no fault of the cluster. */
+/** Long timeouts keep a busy test machine from causing findings. */
 const PATIENT = ["--election-timeout=20000", "--heartbeat-interval=2000"];
 
 const needed = namespaces.type === "missing" ? namespaces : etcd35;
@@ -144,7 +144,7 @@ test("a token that another etcd keeps, which refuses nobody", async (context) =>
   });
 });
 
-/** dnsmasq as the machine's resolver, which remembers and asks quorate for what it does not know. */
+/** Starts dnsmasq as the machine's caching resolver, which forwards to quorate. */
 async function startResolver(lab: Lab, place: Place, dnsmasq: string): Promise<void> {
   const program = lab.start(
     "dnsmasq",
@@ -191,7 +191,7 @@ test("DNS", async (context) => {
   expect(await examine(["none.example.com"])).toEqual({
     srv_missing: containing("_etcd-server._tcp.none.example.com"),
   });
-  // Nobody answers for it: the less one waits, the better.
+  // No server answers for this domain, so a short timeout saves time.
   expect(await examine(["--timeout=4s", "broken.example"])).toEqual({
     dns_failing: containing("DNS cannot say who is in broken.example"),
   });
@@ -243,7 +243,7 @@ test("DNS", async (context) => {
     srv_scheme: containing("the records are for http"),
   });
 
-  // Declared anew while the resolver remembers.
+  // Declare the cluster again while the resolver still caches the old records.
   await service.curl("-X", "DELETE", first);
   await declare("example.com", ...hosts.slice(0, 2), "http://10.0.1.12:2480");
   expect(await examine(["example.com"])).toEqual({

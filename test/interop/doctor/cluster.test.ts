@@ -1,4 +1,4 @@
-/** Clusters that run and are unwell, each made so for real, and members that cannot join one. */
+/** Running clusters with real faults, and members that cannot join a cluster. */
 import { once } from "node:events";
 import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
@@ -13,13 +13,13 @@ import { type Lab, openLab } from "../support/lab.ts";
 import { ANY_CLIENT_PORT, containing, findingsOf, QUORATE, wrongClock } from "./examine.ts";
 
 const QUOTA_BYTES = 8_000_000;
-/** Amid the records of a log that has only begun. */
+/** An offset within the records of a new log. */
 const DAMAGED_AT = 200;
-/** Too long for ten ways there and back within a second. */
+/** With this delay, ten round trips take more than a second. */
 const ONE_WAY_MS = 80;
 const DAY_MS = 24 * 3_600_000;
 
-/** A member's command line, as far as it matters to who asks about it. */
+/** The parts of a member's command line that doctor needs. */
 const nodeOf = (name: string, dataDir: string, peerUrl: string, ...flags: readonly string[]): string[] => [
   "--",
   "etcd",
@@ -36,14 +36,14 @@ const nodeOf = (name: string, dataDir: string, peerUrl: string, ...flags: readon
   ...flags,
 ];
 
-/** From all others, both ways. */
+/** Cuts a member off from all others, in both directions. */
 function cutOff(cluster: Cluster, member: ClusterMember): void {
   for (const other of cluster.members.filter((each) => each !== member)) {
     cluster.links.cut(member.name, other.name);
   }
 }
 
-/** As a bad disk does. */
+/** Corrupts a log as a failing disk would. */
 function damageLog(dataDir: string): void {
   const folder = join(dataDir, "member/wal");
   const [segment = ""] = readdirSync(folder).filter((name) => name.endsWith(".wal"));
@@ -53,7 +53,7 @@ function damageLog(dataDir: string): void {
   writeFileSync(file, bytes);
 }
 
-/** Another way to a member, a long one. No etcd as old as that runs here: it is only said to be. @returns its URL. */
+/** Starts a slow proxy to a member that also fakes an old etcd version. @returns the proxy's URL. */
 async function oldAndFar(peerUrl: string): Promise<string> {
   const port = await freePort();
   const server = createServer((near) => {
@@ -74,7 +74,7 @@ async function oldAndFar(peerUrl: string): Promise<string> {
   return `http://127.0.0.1:${port}`;
 }
 
-/** Writes until the members take no more. */
+/** Writes until the quota is exhausted. */
 async function fill({ clientUrl }: ClusterMember): Promise<void> {
   const value = Buffer.alloc(900_000).toString("base64");
   await eventually("the keyspace is full", async () => {
@@ -109,7 +109,7 @@ test("a cluster of all kinds, a member that was removed, and one that never came
   ).toEqual({ member_removed: containing(gone.id) });
 
   const added = `http://127.0.0.1:${await freePort()}`;
-  // Refused until all have been connected for a while.
+  // etcd refuses this until all members have been connected for a while.
   const printed = await eventually("a member is added", () =>
     control("member", "add", "late", `--peer-urls=${added}`),
   );
@@ -135,7 +135,7 @@ test("a cluster that loses its leader, a member, its space and its majority", as
   }
   const leader = await cluster.leader();
   const follower = cluster.members.find((member) => member !== leader) ?? leader;
-  // Its wires are opened anew, by members that are known by now: only those can be cut.
+  // The restart reopens its connections. Only connections opened after the member IDs are known can be cut.
   await cluster.restart(follower);
   cutOff(cluster, follower);
   await eventually("it has noticed", async () => {
@@ -228,7 +228,7 @@ test("a member and the others do not fit", async (context) => {
   });
 });
 
-/** Certificates of an authority of their own. */
+/** Creates certificates from a separate CA. */
 async function makePair(
   lab: Lab,
   dir: string,

@@ -1,4 +1,4 @@
-/** Data directories that a member cannot live on; one disk is slow, because strace holds up its syncs. */
+/** Unusable data directories. strace delays fsync to imitate a slow disk. */
 import { spawnSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";

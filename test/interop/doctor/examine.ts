@@ -1,4 +1,4 @@
-/** `quorate doctor` as a person runs it, and what it finds. */
+/** Runs `quorate doctor` as a process and parses its findings. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
@@ -29,16 +29,13 @@ export interface ExamineOptions {
 /** A part of a finding's sentence, for `toEqual`. */
 export const containing = (text: string): string => expect.stringContaining(text) as string;
 
-/**
- * @returns all that is wrong or unwise, by code, each with its sentence; nothing where all is well.
- * @throws Error where the exit code says something else.
- */
+/** @returns the text of each finding by code. @throws Error if the exit code contradicts the findings. */
 export async function findingsOf(
   lab: Lab,
   args: readonly string[],
   { place, env = {} }: ExamineOptions = {},
 ): Promise<Readonly<Record<string, string>>> {
-  // A busy machine is no fault of the cluster.
+  // A long timeout keeps a busy test machine from causing findings.
   const argv = ["doctor", "--json", "--timeout=60s", ...args];
   const { code, output } = await lab.run(QUORATE, argv, { place, env });
   const start = output.indexOf("{");
@@ -52,7 +49,7 @@ export async function findingsOf(
   return Object.fromEntries(findings.map((finding) => [finding.code, finding.what]));
 }
 
-/** The environment of a program of Node whose clock is wrong. */
+/** Returns an environment that shifts a Node program's clock. */
 export function wrongClock(lab: Lab, shiftMs: number): Readonly<Record<string, string>> {
   const file = join(lab.dir, `clock${shiftMs}.mjs`);
   writeFileSync(

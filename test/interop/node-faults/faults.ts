@@ -1,9 +1,9 @@
-/** What goes wrong with the members of a cluster, one thing after another, from one seed. */
+/** Injects a seeded sequence of faults into a cluster. */
 import type { Random } from "../../discovery/torture/random.ts";
 import type { Cluster, ClusterMember } from "../support/cluster.ts";
 import { pause } from "./pause.ts";
 
-/** How long a fault lasts, and the peace after it, in milliseconds. */
+/** The duration of a fault and of the pause after it, in milliseconds. */
 const FAULT_MS = [200, 2500] as const;
 const PEACE_MS = [100, 1500] as const;
 
@@ -31,7 +31,7 @@ export class Faults {
     this.#random = random;
   }
 
-  /** Until told to stop; all is well again then. */
+  /** Runs until the signal aborts, and leaves no fault in effect. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const kind = FAULT_KINDS[this.#random.below(FAULT_KINDS.length)] ?? "kill";

@@ -1,15 +1,15 @@
-/** Clients of a cluster under faults: each asks one member after another, and writes down what it hears. */
+/** Clients of a cluster under faults. Each sends requests to changing members and records the outcomes. */
 import { Agent, request } from "node:http";
 import { type Random, seededRandom } from "../../discovery/torture/random.ts";
 import type { Recorder } from "../../linearizability/recorder.ts";
 import type { Call, Outcome } from "../../linearizability/register.ts";
 import { pause } from "./pause.ts";
 
-/** An answer takes 7 s at the longest. Who waits for all that were lost with a leader does little else: few do. */
+/** A response takes at most 7 s. Few requests wait that long, or clients would be idle after each lost leader. */
 const PATIENT_MS = 9000;
 const HURRIED_MS = 1500;
 const PATIENCE = 0.2;
-/** Between two calls of a client, at most: more calls would find nothing more, and the check takes longer. */
+/** The longest pause between a client's calls. More calls would only slow down the check. */
 const THINK_MS = 12;
 
 interface Heard {
@@ -29,11 +29,11 @@ export class Client {
   readonly #recorder: Recorder;
   readonly #random: Random;
   readonly #agent: Agent = new Agent({ keepAlive: true, maxSockets: 1 });
-  /** What was last seen of each key. */
+  /** The last observed state of each key. */
   readonly #seen = new Map<string, { readonly value: string; readonly index: number }>();
   #numbers = 0;
 
-  /** @param urls Of the members. */
+  /** @param urls The members' client URLs. */
   constructor(name: string, urls: readonly string[], recorder: Recorder, seed: number) {
     this.#name = name;
     this.#urls = urls;
@@ -41,7 +41,7 @@ export class Client {
     this.#random = seededRandom(seed);
   }
 
-  /** Asks until told to stop. @param keyNow The key to ask for, at each moment. */
+  /** Sends requests until the signal aborts. @param keyNow Picks the key for each request. */
   async run(keyNow: (random: Random) => string, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await this.call(keyNow(this.#random), this.#any());
@@ -49,7 +49,7 @@ export class Client {
     }
   }
 
-  /** @param call Made for the key: a swap of what was last seen there. */
+  /** @param call Builds the call for the key, such as a swap of its last observed value. */
   async call(
     key: string,
     callFor: (seen: { value: string; index: number }) => Call,
@@ -80,12 +80,12 @@ export class Client {
     return () => ({ type: "delete" });
   }
 
-  /** @returns Undefined where it was never sent. */
+  /** @returns undefined if the request was never sent. */
   async #ask(url: string, key: string, call: Call): Promise<Outcome | undefined> {
     const [method, query] = asRequest(call);
     try {
       const { status, text } = await this.#send(method, `${url}/v2/keys${key}?${query.toString()}`);
-      // A proposal that timed out, or was dropped: it may still be carried out.
+      // A proposal that timed out or was dropped may still be applied.
       if (status >= 500) return { type: "unknown" };
       return outcomeOf(call, JSON.parse(text) as Body);
     } catch (error) {
@@ -127,7 +127,7 @@ function asRequest(call: Call): readonly [method: string, query: URLSearchParams
   return [call.type === "read" ? "GET" : call.type === "delete" ? "DELETE" : "PUT", query];
 }
 
-/** @throws Error at an answer that nobody should get. */
+/** @throws Error for an unexpected response. */
 function outcomeOf(call: Call, body: Body): Outcome {
   const { errorCode, cause = "", node } = body;
   if (node !== undefined) {

@@ -1,4 +1,4 @@
-/** Faults take time, and clients think: what is tested here is what happens meanwhile. */
+/** Real delays, for the duration of faults and the pauses between requests. */
 import { setTimeout as timer } from "node:timers/promises";
 
 /** @param signal Ends it early, without an error. */

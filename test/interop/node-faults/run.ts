@@ -1,4 +1,4 @@
-/** Load and faults at once; then peace, and judgement. */
+/** Runs load and faults together, lets the cluster recover, and checks the history. */
 import { seededRandom } from "../../discovery/torture/random.ts";
 import { checkHistory } from "../../linearizability/history.ts";
 import { Recorder } from "../../linearizability/recorder.ts";
@@ -10,27 +10,27 @@ import { Client } from "./load.ts";
 export interface FaultRun {
   readonly seed: number;
   readonly seconds: number;
-  /** Goes on beyond that until as many operations are on record: a busy machine does little in a second. */
+  /** The run continues until this many operations are recorded, because a busy machine is slow. */
   readonly operationsMin?: number;
   readonly clients: number;
-  /** Different keys at a time. */
+  /** The number of keys in use at a time. */
   readonly keys: number;
 }
 
 export interface FaultReport {
   readonly faults: ReadonlyMap<FaultKind, number>;
   readonly operations: number;
-  /** Operations whose end nobody heard of. */
+  /** The number of operations with an unknown outcome. */
   readonly unheard: number;
 }
 
-/** Keys are used for so long: what is checked at once stays short. */
+/** Keys are replaced after this time, which keeps each checked history short. */
 const KEY_SECONDS = 10;
 
-/** Between two looks whether it is time to end. */
+/** The interval for checking whether the run is complete. */
 const LOOK_MS = 100;
 
-/** @throws Error at a history that is not linearizable, or where trees differ in the end. */
+/** @throws Error if the history is not linearizable, or the members' final trees differ. */
 export async function runFaults(
   cluster: Cluster,
   { seed, seconds, operationsMin = 0, clients, keys }: FaultRun,
@@ -58,7 +58,7 @@ export async function runFaults(
       ),
     ]);
     await cluster.leader();
-    // Everything that was ever written is read again, from every member: what was acknowledged must be there.
+    // Read every key from every member, because all acknowledged writes must be there.
     const [reader] = crowd;
     for (const key of new Set(recorder.history.map((operation) => operation.key)))
       for (const url of urls)

@@ -1,4 +1,6 @@
-/** `docs/operating.md`, section by section, each in a place of its own. Files of tests run side by side, so each types a part. */
+/**
+ * Runs each section of `docs/operating.md` in isolation. The sections are split over test files, which run in parallel.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -9,7 +11,7 @@ const [, shortcuts = "", ...sections] = page
   .split(/^## /m)
   .filter((section, index) => index === 0 || section.includes("```console"));
 
-/** Declares a test for each section of a part. @param part Counted from 0: every `parts`-th section, from this one on. */
+/** Declares a test for every `parts`-th section, starting at the zero-based `part`. */
 export function typePage(part: number, parts: number): void {
   const named = sections
     .filter((_, at) => at % parts === part)
