@@ -40,14 +40,14 @@ async function start(): Promise<Urls> {
   return urls;
 }
 
-/** The node's address; without what a node of its own needs here, the test is skipped. */
+/** Returns the node's URLs, or skips the test if no node can run here. */
 function node(context: TestContext): Promise<Urls> {
   if (quorateNode.type === "missing") return context.skip(quorateNode.reason);
   started ??= start();
   return started;
 }
 
-/** By the JSON gateway. */
+/** Calls the JSON gateway. */
 async function ask(url: string, method: string, request: Readonly<Record<string, unknown>>): Promise<void> {
   const response = await fetch(`${url}/v3/${method}`, { method: "POST", body: JSON.stringify(request) });
   if (!response.ok) throw new Error(`${method}: ${await response.text()}`);

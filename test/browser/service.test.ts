@@ -17,11 +17,11 @@ afterAll(async () => {
   await service.close();
 });
 
-/** Waits for it: the page changes by itself. */
+/** Waits for a headline, since the page updates itself. */
 const headline = (page: Page, text: string): Promise<void> =>
   page.locator("h1", { hasText: text }).waitFor({ timeout: 120_000 });
 
-/** Runs a command of the page as it is, but for what two members on one machine cannot share. */
+/** Runs a command from the page, changing only the settings that two members on one machine cannot share. */
 async function paste(lab: Lab, page: Page, program: string, name: string): Promise<void> {
   await page.locator("details", { hasText: program }).locator("summary").first().waitFor();
   const text = await page.locator(`details:has(summary:text-is("${program}")) code`).textContent();
@@ -79,7 +79,7 @@ test("all of it is done with the keyboard alone, and an update takes nothing out
   };
   while (!(await page.evaluate<boolean>("document.activeElement.name === 'size'")))
     await page.keyboard.press("Tab");
-  // From the usual 3 to 1.
+  // Change the size from the default 3 to 1.
   await page.keyboard.press("ArrowLeft");
   await page.keyboard.press("Enter");
   await headline(page, "Waiting for 1 of 1 member");

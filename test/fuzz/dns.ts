@@ -46,7 +46,7 @@ const valid = fc
   })
   .map(query);
 const byte = fc.integer({ min: 0, max: 255 });
-/** Bytes set, cut off and put in, at random places of something well-formed. */
+/** A well-formed message with bytes changed, removed and inserted at random offsets. */
 const mutated = fc
   .tuple(
     valid,

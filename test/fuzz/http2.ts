@@ -25,7 +25,7 @@ import { accept, Pipe } from "../wire/grpc/support/pipe.ts";
 
 const CONNECTIONS = 300;
 
-/** Frames as clients send them, and as they should not. */
+/** Generators for valid and invalid frames. */
 const streamId = fc.constantFrom(0, 1, 2, 3, 5, 7, 9, 2 ** 31 - 1);
 const anyFrame = fc
   .tuple(
@@ -54,7 +54,7 @@ const goodFrame = fc.oneof(
 const frames = fc.array(fc.oneof({ weight: 4, arbitrary: goodFrame }, { weight: 1, arbitrary: anyFrame }), {
   maxLength: 40,
 });
-/** Where to change a byte, and to what; and where to cut. */
+/** The offsets and values of changed bytes, and the offsets at which the input is split. */
 const mutations = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 3 });
 const cuts = fc.array(fc.nat(), { maxLength: 5 });
 

@@ -1,6 +1,6 @@
 /**
- * The real browser, as it is on this machine; none is downloaded. One serves all tests of a file. What has to be true of
- * every page is looked at on each visit: it asks nobody but its own server, violates no policy, and loads little.
+ * Drives the installed browser, one instance per test file. Every visit checks that the page contacts only its own
+ * server, violates no policy and stays small.
  */
 import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
 import { expect, onTestFinished, type TestContext } from "vitest";
@@ -8,19 +8,19 @@ import { type Found, findProgram } from "../../interop/support/binaries.ts";
 
 export const chromiumFound: Found<string> = findProgram("chromium");
 
-/** Everything that one page loads, uncompressed. */
+/** The limit on everything that one page loads, uncompressed. */
 const PAGE_BYTES_MAX = 60_000;
 
-/** What the page and its files have, also those that the browser had kept; without events, which go on. */
+/** Sums the sizes of the page and its files, including cached ones but not event streams. */
 const LOADED_BYTES = `[...performance.getEntriesByType("navigation"), ...performance.getEntriesByType("resource")]
   .filter(({ initiatorType }) => initiatorType !== "eventsource" && initiatorType !== "other")
   .reduce((sum, { decodedBodySize }) => sum + decodedBodySize, 0)`;
 
 let launched: Promise<Browser> | undefined;
 
-/** @param executablePath As `chromiumFound` has it. */
+/** @param executablePath The path from `chromiumFound`. */
 export function launch(executablePath: string): Promise<Browser> {
-  // In a container its sandbox has no namespaces to work with; the pages are our own.
+  // The sandbox cannot create namespaces in a container, and the pages are our own.
   launched ??= chromium.launch({ executablePath, args: ["--no-sandbox", "--disable-gpu"] });
   return launched;
 }
@@ -41,7 +41,7 @@ export async function visit(
   const page = await profile.newPage();
   const complaints: string[] = [];
   page.on("console", (message) => {
-    // A page may be a 404, and a service may be gone for a while: what failed to load is counted below.
+    // A 404 or a stopped service can be intended. Failed loads are counted below.
     if (!message.text().startsWith("Failed to load resource")) complaints.push(message.text());
   });
   page.on("pageerror", (error) => complaints.push(error.message));

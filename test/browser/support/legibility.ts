@@ -1,10 +1,10 @@
 /**
- * Whether a page can be read: by day and by night with a contrast of 4.5 to 1 at least (WCAG 2.2 §1.4.3, level AA), and without
- * moving a line to and fro on a small screen (§1.4.10).
+ * Checks that a page has a contrast of at least 4.5 to 1 in light and dark mode (WCAG 2.2 §1.4.3, level AA), and needs
+ * no horizontal scrolling on a small screen (§1.4.10).
  */
 import type { Page } from "playwright-core";
 
-/** Runs in the page. Backgrounds are plain colours: the nearest one that is there counts. */
+/** Runs in the page. Backgrounds are plain colours, so the nearest ancestor that has one decides. */
 const FAINT = `(() => {
   const parts = (colour) => colour.match(/[\\d.]+/g).map(Number);
   const luminance = (colour) => {

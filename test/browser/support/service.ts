@@ -1,4 +1,4 @@
-/** The discovery service in this process, as `quorate serve` starts it, and members that come by real requests. */
+/** Runs the discovery service in this process as `quorate serve` does, and registers members with real requests. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,9 +11,9 @@ export interface Service {
   readonly url: string;
   /** @returns the discovery URL. */
   newToken(query: string): Promise<string>;
-  /** As etcd registers. @param at Makes the member's id and address. */
+  /** Registers as etcd does. @param at Determines the member's ID and address. */
   register(discoveryUrl: string, name: string, at: number): Promise<void>;
-  /** Another process on the same registry, as far as anybody can tell. */
+  /** Imitates a process restart on the same registry. */
   restart(): Promise<Service>;
   close(): Promise<void>;
 }

@@ -7,7 +7,7 @@ export interface EtcdBinaries {
   /** `3.4.23` */
   readonly version: string;
   readonly etcd: string;
-  /** What comes before etcd's own flags. */
+  /** The arguments that precede etcd's flags. */
   readonly command?: readonly string[];
   readonly etcdctl: string;
 }
@@ -18,7 +18,7 @@ export type Found<T> =
   | { readonly type: "missing"; readonly reason: string };
 
 const CACHE = join(import.meta.dirname, "../../../.cache");
-/** Debian keeps servers in sbin, which is not on everybody's PATH. */
+/** Debian installs servers in sbin, which may not be on the PATH. */
 const PLACES = [
   ...(process.env["PATH"] ?? "").split(delimiter),
   "/usr/local/sbin",
@@ -35,7 +35,7 @@ export function findProgram(name: string, places: readonly string[] = PLACES): F
       accessSync(file, constants.X_OK);
       return { type: "found", value: file };
     } catch {
-      // Not in this folder.
+      // Try the next folder.
     }
   }
   return { type: "missing", reason: `${name} is not installed` };
@@ -61,23 +61,23 @@ export const etcd35: Found<EtcdBinaries> = findEtcd(
   [join(CACHE, "etcd-3.5/bin"), ...PLACES],
   "run scripts/fetch-etcd.sh",
 );
-/** Whether an etcd 3.5 is of that patch release or a later one: newer ones mend what differs. */
+/** Whether an etcd 3.5 has at least this patch release. Newer releases fix some differences. */
 export function hasPatch({ version }: EtcdBinaries, patch: number): boolean {
   return Number(version.split(".")[2]) >= patch;
 }
-/** Comes with it; where etcd needs a C library of its own to run here, this one does not run. */
+/** etcdutl ships with etcd. It does not run on machines where etcd needs its own C library. */
 export const etcdutl: Found<string> = findProgram("etcdutl", [
   join(CACHE, "etcd-3.5/root/usr/bin"),
   ...PLACES,
 ]);
-/** No Debian has it yet, so CI does without; it is for whoever has a release of it. */
+/** Debian has no etcd 3.6 yet, so CI skips these tests. They run if a release is installed. */
 export const etcd36: Found<EtcdBinaries> = findEtcd(
   "3.6",
   [join(CACHE, "etcd-3.6/bin"), ...PLACES],
   "put etcd and etcdctl of a 3.6 release into .cache/etcd-3.6/bin",
 );
 
-/** This checkout's own node, which takes etcd's place and flags; asked by the etcdctl of etcd 3.4. */
+/** This checkout's node as a stand-in for etcd, paired with etcdctl 3.4. */
 export const quorateNode: Found<EtcdBinaries> =
   etcd34.type === "missing"
     ? etcd34
@@ -91,13 +91,13 @@ export const quorateNode: Found<EtcdBinaries> =
         },
       };
 
-/** Every etcd that the service is proven with. */
+/** Every etcd version that the service is tested with. */
 export const ETCDS: readonly (readonly [name: string, found: Found<EtcdBinaries>])[] = [
   ["etcd 3.4", etcd34],
   ["etcd 3.5", etcd35],
 ];
 
-/** Both, or why not. */
+/** Combines two requirements. */
 export function both<A, B>(a: Found<A>, b: Found<B>): Found<readonly [A, B]> {
   if (a.type === "missing") return a;
   if (b.type === "missing") return b;

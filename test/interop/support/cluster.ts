@@ -1,7 +1,4 @@
-/**
- * A cluster whose members may be of several kinds: etcd of two versions, and quorate nodes. All are told and asked the
- * same way, over the v2 API.
- */
+/** A cluster of etcd members of any version and quorate nodes, all controlled through the v2 API. */
 import { rmSync } from "node:fs";
 import { type IncomingMessage, request } from "node:http";
 import { join } from "node:path";
@@ -15,34 +12,34 @@ import { PeerLinks } from "./peer-links.ts";
 import type { Program } from "./program.ts";
 import type { SmallDisk } from "./small-disk.ts";
 
-/** An answer takes 7 s at the longest. */
+/** A response takes at most 7 s. */
 const ANSWER_TIMEOUT_MS = 10_000;
-/** Flags of members that lose no leader because a machine is busy. */
+/** Long timeouts keep a busy machine from causing elections. */
 export const STEADY: readonly string[] = ["--election-timeout=3000", "--heartbeat-interval=300"];
 
 export interface ClusterOptions {
-  /** For every member, on every start; `STEADY` by default. */
+  /** The flags for every start of every member. The default is `STEADY`. */
   readonly flags?: readonly string[] | ((kind: EtcdBinaries) => readonly string[]);
-  /** How founders find each other; by default each is told all of them. */
+  /** The bootstrap flags. The default is a static list. */
   readonly bootstrap?: readonly string[];
-  /** Of the first founder. */
+  /** The disk of the first founding member. */
   readonly disk?: SmallDisk;
 }
 
 export interface ClusterMember {
   readonly name: string;
   readonly kind: EtcdBinaries;
-  /** Of its last start. */
+  /** The most recently started process. */
   program: Program;
   readonly clientUrl: string;
-  /** As it is advertised. */
+  /** The advertised peer URL. */
   readonly peerUrl: string;
   readonly clientPort: number;
   readonly peerPort: number;
   readonly listenPeerPort: number;
   readonly dataDir: string;
   readonly place?: Place;
-  /** In hex; empty until it is known. */
+  /** The member ID in hexadecimal. Empty until it is known. */
   id: string;
 }
 
@@ -86,7 +83,6 @@ export class Cluster {
     return this.#members;
   }
 
-  /** Those whose process runs. */
   get running(): readonly ClusterMember[] {
     return this.#members.filter(({ program }) => program.running);
   }
@@ -118,11 +114,7 @@ export class Cluster {
     await member.program.says(READY);
   }
 
-  /**
-   * Takes a member out, and waits for it to notice.
-   * @param dismiss Undefined: by the v2 API of another one.
-   * @returns Its exit code.
-   */
+  /** Removes a member and returns its exit code. @param dismiss The default uses another member's v2 API. */
   async remove(
     member: ClusterMember,
     dismiss = (): Promise<unknown> => this.#dismiss(member),
@@ -133,10 +125,7 @@ export class Cluster {
     return code;
   }
 
-  /**
-   * Announces a new member and starts it, with nothing on its disk.
-   * @param announce Undefined: as a voter, by the v2 API.
-   */
+  /** Adds a member and starts it without data. @param announce The default adds a voter through the v2 API. */
   async add(
     kind: EtcdBinaries,
     announce = (peerUrl: string): Promise<unknown> => this.#announce(peerUrl),
@@ -156,7 +145,7 @@ export class Cluster {
     return member;
   }
 
-  /** Forgets what a member that does not run has on disk. */
+  /** Deletes the data of a stopped member. */
   wipe({ dataDir }: ClusterMember): void {
     rmSync(dataDir, { recursive: true });
   }
@@ -180,8 +169,8 @@ export class Cluster {
   }
 
   /**
-   * The tree and the member list that all running members have, once each has caught up with what was done so far.
-   * @throws Error where they go on to differ: members write, too, in the middle of a comparison.
+   * Returns the tree and member list on which all running members agree once they have caught up.
+   * @throws Error if they keep differing. A single mismatch can come from a member's own writes.
    */
   async agreedTree(): Promise<string> {
     return eventually("all members have the same tree", () => this.#sameTree());
@@ -208,7 +197,7 @@ export class Cluster {
         throw new Error(`${member.name} is at index ${index}, ${first.member.name} at ${first.index}`);
       if (members !== first.members)
         throw new Error(`${member.name} lists ${members}, ${first.member.name} ${first.members}`);
-      // Times to live are counted by each member's clock.
+      // Each member computes TTLs with its own clock.
       const differs = withoutTtl(text) !== withoutTtl(first.text);
       if (differs) throw new Error(`${member.name} has ${text}\n${first.member.name} has ${first.text}`);
     }
@@ -243,7 +232,7 @@ export class Cluster {
 
   async #dismiss(member: ClusterMember): Promise<void> {
     const by = this.running.find((other) => other !== member);
-    // Gone: by an attempt before, whose answer was lost.
+    // Gone means that an earlier attempt succeeded and its response was lost.
     await this.#change(() => ask(`${by?.clientUrl}/v2/members/${member.id}`, { method: "DELETE" }), 204, 410);
   }
 
@@ -251,13 +240,13 @@ export class Cluster {
     const [by] = this.running;
     const body = JSON.stringify({ peerURLs: [peerUrl] });
     const headers = { "Content-Type": "application/json" };
-    // A conflict: with an attempt before, whose answer was lost.
+    // A conflict means that an earlier attempt succeeded and its response was lost.
     await this.#change(() => ask(`${by?.clientUrl}/v2/members`, { method: "POST", headers, body }), 201, 409);
   }
 
   async #learnIds(): Promise<void> {
     const [first] = this.running;
-    // Whoever is asked may be the last to hear of a new member.
+    // The queried member may be the last to learn of a new one.
     await eventually("all members are listed", async () => {
       const { members } = (await (await ask(`${first?.clientUrl}/v2/members`)).json()) as {
         members: Listed[];
@@ -272,7 +261,7 @@ export class Cluster {
     });
   }
 
-  /** @throws Error unless it is answered with one of these, in the end: without a leader there is a 500 or a 503. */
+  /** Retries through the 500 and 503 of an election. @throws Error if no expected status arrives. */
   async #change(
     send: () => Promise<Pick<Response, "status" | "text">>,
     ...wanted: readonly number[]

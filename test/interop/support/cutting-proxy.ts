@@ -1,10 +1,10 @@
-/** A wire that breaks at the worst moment: passes TCP bytes on, and loses the answer to one request when told to. */
+/** A TCP proxy that can break the connection at a chosen request. */
 import { connect, createServer, type Server, type Socket } from "node:net";
 import type { Lab } from "./lab.ts";
 
 export interface CuttingProxy {
   readonly url: string;
-  /** The next request of `method` is answered, and the connection breaks instead of the answer arriving. */
+  /** Forwards the next request of `method`, and breaks the connection instead of delivering the response. */
   dropAnswer(method: string): Promise<void>;
   /**
    * The next request of `method` is passed on and the connection breaks at once.
@@ -13,14 +13,14 @@ export interface CuttingProxy {
   breakAfter(method: string, before: () => void): Promise<void>;
 }
 
-/** What is to happen to the next request of a method; `done` is called when it has. */
+/** The fault planned for the next request of a method. `done` is called after it. */
 interface Order {
   readonly method: string;
   readonly before: (() => void) | undefined;
   readonly done: () => void;
 }
 
-/** @param target Where to pass bytes on to, on 127.0.0.1. */
+/** @param target The destination port on 127.0.0.1. */
 export async function startCuttingProxy(lab: Lab, target: number, port: number): Promise<CuttingProxy> {
   let order: Order | undefined;
   const sockets = new Set<Socket>();

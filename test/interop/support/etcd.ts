@@ -1,4 +1,4 @@
-/** etcd as its users start it, and etcdctl as they ask it. */
+/** Runs etcd and etcdctl as their users do. */
 import { join } from "node:path";
 import { freePort } from "../../support/ports.ts";
 import type { EtcdBinaries } from "./binaries.ts";
@@ -8,9 +8,9 @@ import { PATIENCE_MS, type Program } from "./program.ts";
 
 export const READY: RegExp = /ready to serve client requests/;
 export const PROXY_READY: RegExp = /v2 proxy started listening on client requests/;
-/** A member has registered and knows itself in the list: 3.4 and 3.5 word it differently. */
+/** The log line of a member that has registered, in etcd 3.4 and 3.5. */
 export const REGISTERED: RegExp = /found self (\S+ in the cluster|from discovery server)/;
-/** Exits because its id is taken: the words of 3.4 and of 3.5. */
+/** The log line of a member whose ID is taken, in etcd 3.4 and 3.5. */
 export const DUPLICATE: RegExp = /has previously registered with discovery|discovery: found duplicate id/;
 /** A member waits for others. */
 export const WAITING: RegExp =
@@ -18,16 +18,16 @@ export const WAITING: RegExp =
 
 export interface MemberOptions {
   readonly name: string;
-  /** More flags: how it finds the others. */
+  /** Additional flags, including those for bootstrap. */
   readonly flags: readonly string[];
   /** Keep these to start the same member again. */
   readonly clientPort?: number;
   readonly peerPort?: number;
-  /** Where it listens for peers, if that is not the port it advertises: something stands between. */
+  /** The peer port to listen on, if a proxy holds the advertised one. */
   readonly listenPeerPort?: number;
   /** The address it listens on. */
   readonly host?: string;
-  /** The name or address in the URLs it advertises; `host` without. */
+  /** The host in the advertised URLs. The default is `host`. */
   readonly advertised?: string;
   readonly scheme?: "http" | "https";
   readonly dataDir?: string;
@@ -45,7 +45,7 @@ export interface Member {
   readonly dataDir: string;
 }
 
-/** Starts one etcd. It serves the v2 API too, unless it is a 3.6, which has none. */
+/** Starts one etcd, with the v2 API enabled unless it is a 3.6. */
 export async function startMember(lab: Lab, etcd: EtcdBinaries, options: MemberOptions): Promise<Member> {
   const { name, host = "127.0.0.1", scheme = "http", place, env = {}, flags } = options;
   const clientPort = options.clientPort ?? (await freePort());
@@ -68,7 +68,7 @@ export async function startMember(lab: Lab, etcd: EtcdBinaries, options: MemberO
   return { name, program, clientUrl, peerUrl, clientPort, peerPort, dataDir };
 }
 
-/** Waits for the cluster's version: agreeing on it is a write of its own, which may come after the first of ours. */
+/** Waits for the cluster version. Setting it is a write, which could otherwise come after the test's first one. */
 export async function agreedVersion(clientUrl: string): Promise<string> {
   return eventually("a version is agreed on", async () => {
     const { etcdcluster } = (await (await fetch(`${clientUrl}/version`)).json()) as { etcdcluster: string };
@@ -76,7 +76,7 @@ export async function agreedVersion(clientUrl: string): Promise<string> {
   });
 }
 
-/** Starts a cluster of one, to be asked or to be the registry of others. */
+/** Starts a single-member cluster. */
 export async function startLoner(lab: Lab, etcd: EtcdBinaries, name: string): Promise<Member> {
   const peerPort = await freePort();
   const flags = ["--initial-cluster", `${name}=http://127.0.0.1:${peerPort}`];
@@ -86,7 +86,7 @@ export async function startLoner(lab: Lab, etcd: EtcdBinaries, name: string): Pr
   return member;
 }
 
-/** Starts the same member again, on its data folder unless told otherwise. */
+/** Restarts a member, by default on the same data directory. */
 export async function startAgain(
   lab: Lab,
   etcd: EtcdBinaries,
@@ -103,14 +103,11 @@ export async function allReady(members: readonly Member[]): Promise<void> {
   await Promise.all(members.map(async (member) => member.program.says(READY)));
 }
 
-/** What one hears while a leader is elected, which a busy machine or the end of a member makes necessary at any time. */
+/** The errors during an election, which a busy machine or a stopped member can cause at any time. */
 const ELECTING =
   /etcdserver: (request timed out|leader changed|no leader)|Raft Internal Error|context deadline exceeded|exceeded header timeout/;
 
-/**
- * etcdctl against these members, over the v3 API or the v2 one; asked again while they elect a leader.
- * @returns what it printed.
- */
+/** Runs etcdctl against these members with the v3 or v2 API, and retries during elections. @returns its output. */
 export async function etcdctl(
   lab: Lab,
   etcd: EtcdBinaries,
@@ -128,7 +125,7 @@ export async function etcdctl(
   }
 }
 
-/** @returns what it printed. @throws Error with that, unless it succeeds. */
+/** @returns etcdctl's output. @throws Error with that output if it fails. */
 export async function etcdctlOnce(
   lab: Lab,
   etcd: EtcdBinaries,

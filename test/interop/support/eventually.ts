@@ -1,4 +1,4 @@
-/** Waiting for what only asking can tell. */
+/** Polling for conditions that have no event. */
 import { setTimeout as pause } from "node:timers/promises";
 import { PATIENCE_MS } from "./program.ts";
 
@@ -7,9 +7,8 @@ const PAUSE_STEP_MS = 25;
 const PAUSE_MAX_MS = 200;
 
 /**
- * Asks until there is an answer.
- * @param ask Undefined: not yet.
- * @throws Error after PATIENCE_MS, with what the last attempt threw as its cause.
+ * Calls `ask` until it returns a value other than undefined.
+ * @throws Error after PATIENCE_MS, with the last attempt's exception as its cause.
  */
 export async function eventually<T>(what: string, ask: () => Promise<T | undefined>): Promise<T> {
   const deadline = Date.now() + PATIENCE_MS;

@@ -1,9 +1,9 @@
 /**
- * A forwarding HTTP proxy as a program, so that it can run in a namespace: `PORT [FROM]`. Listens on 127.0.0.1 and
+ * A forwarding HTTP proxy as a program, so that it can run in a namespace: `PORT [FROM]`. It listens on 127.0.0.1 and
  * prints each request.
  *
- * Not tinyproxy: that one closes connections which it let the client believe to be kept alive, and a PUT sent on one
- * is lost ("EOF"): an etcd behind it registers or exits by chance.
+ * tinyproxy is unsuitable because it closes connections that clients consider kept alive. A PUT on such a connection
+ * fails with EOF, so etcd would exit at random.
  */
 import { createServer, request } from "node:http";
 

@@ -1,4 +1,4 @@
-/** Writes a log into a folder on a small disk until the disk is full; prints what became of it as JSON. */
+/** Writes a log to a small disk until it is full, and prints the outcome as JSON. */
 import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { EnvironmentError } from "../../../src/lib/errors.ts";

@@ -11,7 +11,7 @@ export interface GrpcProxy {
   readonly program: Program;
 }
 
-/** Starts one before these members, and waits until it serves. */
+/** Starts a proxy in front of these members, and waits until it serves. */
 export async function startGrpcProxy(
   lab: Lab,
   { etcd, version, command = [] }: EtcdBinaries,

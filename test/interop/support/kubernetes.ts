@@ -1,4 +1,4 @@
-/** Kubernetes without machines: its API server on a cluster of ours, and the controllers that make pods. */
+/** Kubernetes without nodes: the API server on a quorate cluster, and the controllers that create pods. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { both, type Found, findProgram } from "./binaries.ts";
@@ -25,9 +25,8 @@ function find(): Found<Kubernetes> {
 export const kubernetes: Found<Kubernetes> = find();
 
 /**
- * @param place A network of its own: the ports are Kubernetes'.
- * @param store URLs of the members that keep its objects.
- * @returns `kubectl` as an administrator, which must succeed.
+ * @param place A separate network, since Kubernetes uses its default ports. @param store The members' client URLs.
+ * @returns a function that runs `kubectl` as an administrator and requires success.
  */
 export async function startKubernetes(
   lab: Lab,
@@ -58,7 +57,7 @@ export async function startKubernetes(
     `--service-account-key-file=${file("accounts.key")}`,
     `--service-account-signing-key-file=${file("accounts.key")}`,
     "--service-account-issuer=https://kubernetes.default.svc",
-    // Else no pod is made before its account is.
+    // Otherwise pods would wait for their service account.
     "--disable-admission-plugins=ServiceAccount",
   ];
   const flags = [

@@ -1,4 +1,4 @@
-/** What one test has started: folders, ports and programs that end with it, whatever becomes of the test. */
+/** Owns a test's folders, ports and programs, and releases them however the test ends. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -6,7 +6,7 @@ import type { TestContext } from "vitest";
 import type { Found } from "./binaries.ts";
 import { type Exit, Program } from "./program.ts";
 
-/** Of a program's output, but for what is put around it: names may be whole command lines. */
+/** The limit on a program's name within the name of its output file. A name can be a whole command line. */
 const FILE_NAME_LENGTH = 80;
 
 /** Something that starts commands elsewhere: see namespace.ts. */
@@ -57,12 +57,12 @@ export class Lab {
     this.#closers.push(close);
   }
 
-  /** What the programs said last. */
+  /** Returns the last output of each program. */
   tails(): string {
     return this.#programs.map((program) => program.tail()).join("\n");
   }
 
-  /** All that the programs said, a file for each, for whoever looks for the cause. */
+  /** Saves each program's full output to a file, for debugging. */
   saveOutputs(dir: string): void {
     mkdirSync(dir, { recursive: true });
     for (const [at, { name, output }] of this.#programs.entries())
@@ -73,7 +73,7 @@ export class Lab {
   }
 
   async close(): Promise<void> {
-    // The test is over: nobody needs their farewells.
+    // The test is over, so a clean shutdown is unnecessary.
     await Promise.all(this.#programs.map(async (program) => program.stop("SIGKILL")));
     for (const close of this.#closers.toReversed()) await close();
     rmSync(this.dir, { recursive: true, force: true });
@@ -81,8 +81,8 @@ export class Lab {
 }
 
 /**
- * The lab of a test, closed when it ends, and what the test needs. Where that is absent the test is skipped with the
- * reason. A failure prints what the lab's programs said last.
+ * Opens a lab that closes with the test. If `needed` is absent, the test is skipped with the reason. A failing test
+ * prints the last output of the lab's programs.
  */
 export function openLab<T>(context: TestContext, needed: Found<T>): readonly [lab: Lab, needed: T] {
   if (needed.type === "missing") return context.skip(needed.reason);

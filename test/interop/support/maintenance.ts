@@ -1,4 +1,4 @@
-/** What etcdctl has no command for. */
+/** Maintenance calls for which etcdctl has no command. */
 import { Client, credentials } from "@grpc/grpc-js";
 
 /** Maintenance.Hash: the hash of a member's whole database. */

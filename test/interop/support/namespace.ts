@@ -8,7 +8,7 @@ import { join } from "node:path";
 import type { Found } from "./binaries.ts";
 import type { Lab, Place } from "./lab.ts";
 
-/** Anybody may make namespaces inside a user namespace, where the system allows those; root needs none. */
+/** Users other than root need a user namespace to create the other namespaces. */
 const AS_ROOT: readonly string[] = process.getuid?.() === 0 ? [] : ["--user", "--map-root-user"];
 export const UNSHARE: readonly string[] = [...AS_ROOT, "--net", "--mount", "--propagation", "private"];
 
@@ -28,19 +28,19 @@ function probe(): Found<undefined> {
   return { type: "missing", reason: `network and mount namespaces cannot be made here (${why})` };
 }
 
-/** Whether this machine lets us make them. */
+/** Whether this machine allows creating namespaces. */
 export const namespaces: Found<undefined> = probe();
 
 export interface NamespaceOptions {
-  /** Besides 127.0.0.0/8. */
+  /** Addresses in addition to 127.0.0.0/8. */
   readonly addresses?: readonly string[];
-  /** The address that `/etc/resolv.conf` points at: port 53 of it. */
+  /** The name server in `/etc/resolv.conf`, on port 53. */
   readonly nameserver: string;
   /** Lines of `/etc/hosts` besides localhost. */
   readonly hosts?: readonly string[];
 }
 
-/** Opens one that lives as long as the lab. */
+/** Opens a namespace that lives as long as the lab. */
 export async function openNamespace(lab: Lab, options: NamespaceOptions): Promise<Place> {
   writeFileSync(join(lab.dir, "resolv.conf"), `nameserver ${options.nameserver}\n`);
   writeFileSync(join(lab.dir, "hosts"), ["127.0.0.1 localhost", ...(options.hosts ?? []), ""].join("\n"));
@@ -48,7 +48,7 @@ export async function openNamespace(lab: Lab, options: NamespaceOptions): Promis
     env: { FILES: lab.dir, ADDRESSES: (options.addresses ?? []).join(" ") },
   });
   await holder.says(/the namespace is ready/);
-  // Entering a mount namespace leaves a chroot, where tests may well run; --root goes back to it.
+  // Entering a mount namespace escapes any chroot that the tests run in. `--root` returns to it.
   const enter = ["--target", String(holder.pid), "--net", "--mount", "--root"];
   if (AS_ROOT.length > 0) enter.push("--user", "--preserve-credentials");
   return { wrap: (command, args) => ["nsenter", [...enter, "--", command, ...args]] };

@@ -1,7 +1,6 @@
 /**
- * Wires between the members of a cluster that can be cut one by one. Each member advertises a port here, and what comes
- * in is passed on to where it listens. Who is calling is read from the first request of a connection: members say so in
- * `X-Server-From`.
+ * Links between members that can be cut individually. Each member advertises a port here, which forwards to its
+ * listener. The caller is identified by `X-Server-From` in a connection's first request.
  */
 import { connect, createServer, type Socket } from "node:net";
 import { freePort } from "../../support/ports.ts";
@@ -12,12 +11,12 @@ const HEAD_BYTES_MAX = 8192;
 
 interface Wire {
   readonly to: string;
-  /** Undefined: it has not said. */
+  /** Undefined if the caller has not identified itself. */
   from: string | undefined;
   readonly sockets: readonly [Socket, Socket];
 }
 
-/** How a cut wire behaves: it breaks, or it is silent. */
+/** A cut link either closes its connections or stops forwarding. */
 export type CutKind = "broken" | "silent";
 
 export class PeerLinks {
@@ -25,7 +24,7 @@ export class PeerLinks {
   readonly #wires = new Set<Wire>();
   /** Names of members by their ids in hex. */
   readonly #names = new Map<string, string>();
-  /** `a b`: what a says to b, and b's answers. */
+  /** The key `a b` covers a's requests to b and their responses. */
   readonly #cuts = new Map<string, CutKind>();
 
   constructor(lab: Lab) {
@@ -46,19 +45,19 @@ export class PeerLinks {
     return port;
   }
 
-  /** Until it is told who has an id, nothing that this one says can be cut. */
+  /** Registers a member's ID. Its connections cannot be cut before that. */
   know(name: string, id: string): void {
     this.#names.set(id, name);
   }
 
-  /** Neither hears of the other any more. */
+  /** Cuts the link in both directions. */
   cut(a: string, b: string, kind: CutKind = "broken"): void {
     this.#cuts.set(`${a} ${b}`, kind);
     this.#cuts.set(`${b} ${a}`, kind);
     for (const wire of this.#wires) this.#enforce(wire);
   }
 
-  /** All wires work again; connections that were silent go on. */
+  /** Restores all links. Silenced connections resume. */
   mend(): void {
     this.#cuts.clear();
     for (const { sockets } of this.#wires) for (const socket of sockets) socket.resume();

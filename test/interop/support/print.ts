@@ -1,16 +1,16 @@
 /**
- * Compares what a page says is printed with what was. `…` in the page stands for anything, and a day for any day. Ids differ
- * from run to run: the first one that the page names stands for the one that was printed in its place, from then on everywhere.
+ * Compares the output shown in a document with the real output. `…` matches anything, and a date matches any date. Each
+ * ID in the document is bound to the real ID at its first occurrence.
  */
 
-/** Of members and clusters, leading zeros left out, and tokens. etcdctl fills short ones up with blanks. */
+/** Matches tokens, and member and cluster IDs without leading zeros. etcdctl pads short IDs with spaces. */
 const ID = String.raw`\b(?:[0-9a-f]{12,16}|[0-9a-f]{32})\b`;
 const IDS = new RegExp(ID, "g");
 const DAY = String.raw`\b20\d\d-\d\d-\d\d\b`;
 const PIECES = new RegExp(`…|(${ID})|(${DAY})|[^]`, "g");
 
 export class Print {
-  /** From the page's ids to those of this run. */
+  /** Maps the document's IDs to those of this run. */
   readonly #ids = new Map<string, string>();
 
   /** A command of the page, with the ids of this run. */
@@ -18,7 +18,7 @@ export class Print {
     return text.replaceAll(IDS, (id) => this.#ids.get(id) ?? id);
   }
 
-  /** @returns Whether this is what the page says. If so, its ids are known from now on. */
+  /** @returns whether the output matches the document. A match binds its IDs. */
   matches(printed: string, page: string): boolean {
     const unknown: string[] = [];
     const pattern = page

@@ -1,4 +1,4 @@
-/** One running process: its output as it comes, a wait for what it says, and its end. */
+/** A running process, with ways to wait for its output and its exit. */
 import { type ChildProcess, spawn } from "node:child_process";
 
 export interface Exit {
@@ -6,18 +6,18 @@ export interface Exit {
   readonly signal: NodeJS.Signals | null;
 }
 
-/** How long a program may take to say or do what is expected of it. Generous: CI has two slow cores. */
+/** The time limit for expected output or an exit. It is generous because CI has two slow cores. */
 export const PATIENCE_MS = 120_000;
-/** After SIGTERM, before SIGKILL. */
+/** The time between SIGTERM and SIGKILL. */
 const STOP_GRACE_MS = 10_000;
-/** As much of a program's output as a failure message carries. */
+/** The number of output lines in a failure message. */
 const TAIL_LINES = 30;
 const TAIL_COLUMNS = 400;
 
 export class Program {
   readonly name: string;
   readonly exited: Promise<Exit>;
-  /** Standard output and error, as they came. */
+  /** Standard output and error, interleaved. */
   output = "";
   readonly #child: ChildProcess;
   readonly #waiting = new Set<() => void>();
@@ -43,7 +43,7 @@ export class Program {
         this.output += `${error.message}\n`;
         end({ code: null, signal: null });
       });
-      // "close" and not "exit": the output is complete then.
+      // Unlike "exit", "close" fires after the output is complete.
       this.#child.on("close", (code, signal) => end({ code, signal }));
     });
   }
@@ -56,16 +56,15 @@ export class Program {
     return this.#exit === undefined;
   }
 
-  /** The last lines, for the person who reads a failure. */
+  /** Returns the last lines, for a failure message. */
   tail(): string {
     const lines = this.output.trimEnd().split("\n").slice(-TAIL_LINES);
     return [`--- ${this.name}`, ...lines.map((line) => line.slice(0, TAIL_COLUMNS))].join("\n");
   }
 
   /**
-   * Waits until the output holds `pattern`.
-   * @param from Only what comes after this offset counts (see `mark`).
-   * @throws Error when the program ends, or PATIENCE_MS pass, without it.
+   * Waits until the output matches `pattern`. @param from The offset at which to start (see `mark`).
+   * @throws Error if the program exits or PATIENCE_MS passes first.
    */
   async says(pattern: RegExp, from = 0): Promise<RegExpExecArray> {
     const deadline = AbortSignal.timeout(PATIENCE_MS);
@@ -79,7 +78,7 @@ export class Program {
     }
   }
 
-  /** The place in the output from which a later `says` may look. */
+  /** Returns the current output offset, for a later `says`. */
   mark(): number {
     return this.output.length;
   }
@@ -98,7 +97,7 @@ export class Program {
     this.#child.kill(signal);
   }
 
-  /** Ends it by `signal`, and by SIGKILL if it does not go. */
+  /** Sends `signal`, and SIGKILL if the process does not exit in time. */
   async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<Exit> {
     this.kill(signal);
     const timer = setTimeout(() => this.kill("SIGKILL"), STOP_GRACE_MS);

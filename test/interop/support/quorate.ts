@@ -20,14 +20,14 @@ export interface QuorateOptions {
   readonly tls?: Certificate & { readonly ca: string };
 }
 
-/** What the tests read of a token's status. */
+/** The fields of a token's status that the tests read. */
 export interface Status {
   readonly size: number;
   readonly missing: number;
   readonly members: readonly { readonly id: string; readonly name: string; readonly role: string }[];
 }
 
-/** One service: stopped and started again it keeps its address and its registry. */
+/** A service that keeps its address and registry across restarts. */
 export class Quorate {
   readonly url: string;
   readonly dns: string;
@@ -73,7 +73,7 @@ export class Quorate {
     return prepareCustomToken(this.#lab, this.url, name, size);
   }
 
-  /** curl from where the service runs, silent but for errors. @param args The last one is a path, or a whole URL. */
+  /** Runs a silent curl in the service's network. @param args The last argument is a path or a full URL. */
   async curl(...args: readonly string[]): Promise<string> {
     const target = new URL(args.at(-1) ?? "", this.url).href;
     const { place, tls } = this.#options;
@@ -81,7 +81,6 @@ export class Quorate {
     return this.#lab.ok("curl", ["-sS", ...trust, ...args.slice(0, -1), target], { place });
   }
 
-  /** The state of a token in words and numbers. */
   async status(discoveryUrl: string): Promise<Status> {
     return JSON.parse(await this.curl("-H", "Accept: application/vnd.quorate+json", discoveryUrl)) as Status;
   }

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import type { Lab, Place } from "./lab.ts";
 
 const DONE = "the-command-has-ended";
-/** Run first where something opens the outputs by name: Node's end of them is a socket, which cannot be opened. */
+/** Run this first if a command opens its outputs by path. Node provides sockets, which cannot be opened that way. */
 export const PIPES = "exec > >(exec cat) 2>&1";
 
 export class Shell {
@@ -12,12 +12,12 @@ export class Shell {
   #output = "";
   #heard: () => void = () => {};
 
-  /** @param environment Besides this process's own. */
+  /** @param environment Added to this process's variables. */
   constructor(lab: Lab, place: Place, environment: Readonly<Record<string, string>>) {
     const [command, args] = place.wrap("bash", ["--norc", "--noprofile"]);
-    // Detached: a group of its own, which can be ended with all that was started in it, also in the middle of a command.
+    // A separate process group can be killed with all its children, even in the middle of a command.
     this.#child = spawn(command, args, { env: { ...process.env, ...environment }, detached: true });
-    // Entering a namespace leaves the folder one comes from.
+    // Entering a namespace resets the working directory.
     this.#child.stdin?.write(`cd '${lab.dir}'\n`);
     const hear = (chunk: Buffer): void => {
       this.#output += chunk.toString();

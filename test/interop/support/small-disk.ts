@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { Found } from "./binaries.ts";
 import type { Lab, Place } from "./lab.ts";
 
-/** Anybody may mount inside a user namespace, where the system allows those; root needs none. */
+/** Users other than root need a user namespace to mount. */
 const AS_ROOT: readonly string[] = process.getuid?.() === 0 ? [] : ["--user", "--map-root-user"];
 const UNSHARE: readonly string[] = [...AS_ROOT, "--mount", "--propagation", "private"];
 
@@ -23,21 +23,21 @@ function probe(): Found<undefined> {
   return { type: "missing", reason: `file systems cannot be mounted here (${why})` };
 }
 
-/** Whether this machine lets us make them. */
+/** Whether this machine allows mounting such disks. */
 export const smallDisks: Found<undefined> = probe();
 
 export interface SmallDisk {
-  /** Where its programs run. */
+  /** The namespace in which the disk is visible. */
   readonly place: Place;
-  /** Where it is mounted. */
+  /** The mount point. */
   readonly dir: string;
-  /** Leaves no room. */
+  /** Uses up all free space. */
   fill(): Promise<void>;
-  /** There is room again. */
+  /** Frees the space that `fill` took. */
   empty(): Promise<void>;
 }
 
-/** @param size As mount takes it: `90m`. */
+/** @param size In mount's syntax, such as `90m`. */
 export async function openSmallDisk(lab: Lab, size: string): Promise<SmallDisk> {
   const dir = join(lab.dir, "small-disk");
   mkdirSync(dir);
@@ -52,7 +52,7 @@ export async function openSmallDisk(lab: Lab, size: string): Promise<SmallDisk> 
   return {
     place,
     dir,
-    // It ends when there is no room left, with an error.
+    // dd exits with an error when the disk is full.
     fill: async () => void (await lab.run("dd", ["if=/dev/zero", `of=${filler}`, "bs=4096"], { place })),
     empty: async () => void (await lab.ok("rm", [filler], { place })),
   };

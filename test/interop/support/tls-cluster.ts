@@ -12,7 +12,7 @@ export interface TlsMember {
   readonly again: (flags: readonly string[]) => Promise<TlsMember>;
 }
 
-/** Each on an address that serves http and https. @param flags Of each member, about TLS. */
+/** Starts members that serve http and https on one address. @param flags Each member's TLS flags. */
 export async function startTlsCluster(
   lab: Lab,
   commands: readonly (readonly string[])[],

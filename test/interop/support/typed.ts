@@ -1,8 +1,8 @@
-/** What a document gives to type: commands with what they print, and files. */
+/** Extracts commands, their expected output, and files from a document. */
 
 /**
- * Documents that are typed from top to bottom, by the two tests that have these names. `docs/operating.md` is typed by its
- * sections (`test/interop/operating`), the README's first minute in a terminal (`test/interop/up.test.ts`).
+ * The documents that the two tests with these names run from top to bottom. `test/interop/operating` runs
+ * `docs/operating.md` by section, and `test/interop/up.test.ts` runs the README's first minute.
  */
 export const TYPED = {
   documents: ["README.md", "docs/discovery.md", "docs/dns.md", "docs/pki.md", "docs/doctor.md"],
@@ -14,7 +14,7 @@ export interface Typed {
   readonly expected: string;
 }
 
-/** `$ ` begins a command, `> ` goes on with it, all else is what it prints. */
+/** `$ ` begins a command and `> ` continues it. All other lines are its output. */
 function commandsOf(block: string): Typed[] {
   return block.split(/^\$ /m).flatMap((part) => {
     if (part === "") return [];
@@ -25,7 +25,10 @@ function commandsOf(block: string): Typed[] {
   });
 }
 
-/** In order: the commands of `console` blocks, and blocks that begin with a comment that is a file's name, which make that file. */
+/**
+ * Returns the commands of `console` blocks in order. A block that begins with a file name in a comment creates that
+ * file.
+ */
 export function typedIn(markdown: string): Typed[] {
   const blocks = markdown.matchAll(/^```(console|(?:js|sh)\n(?:\/\/|#) (\S+\.(?:mjs|sh)))\n([\s\S]*?)^```/gm);
   return [...blocks].flatMap(([, , file, block = ""]) =>

@@ -1,6 +1,6 @@
 /**
- * Types a document into a shell: every command must print what stands below it. The shell is in an empty folder and a network
- * namespace, with `quorate`, `etcd`, `etcdctl` and `node` on its path, and what `npm start` needs.
+ * Runs a document's commands in a shell and checks their output. The shell starts in an empty folder and a network
+ * namespace. Its PATH has `quorate`, `etcd`, `etcdctl`, `node` and the tools that `npm start` needs.
  */
 import { readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
@@ -18,7 +18,7 @@ const ROOT = join(import.meta.dirname, "../../..");
 
 const needed = namespaces.type === "missing" ? namespaces : both(etcd34, findProgram("dig"));
 
-/** What the nodes said last, where a command fails. */
+/** Returns the nodes' last output, for a failure message. */
 function lastWords(lab: Lab): string {
   const logs = readdirSync(lab.dir).filter((name) => name.endsWith(".log"));
   return logs
@@ -32,12 +32,12 @@ function lastWords(lab: Lab): string {
 export interface Surprise {
   readonly typed: string;
   readonly expected: string;
-  /** What it printed at first, and what after trying again for long. */
+  /** The output of the first attempt and of the last retry. */
   readonly first: string;
   readonly last: string;
 }
 
-/** @returns the first command that prints something else than the document says, if there is one. */
+/** @returns the first command whose output differs from the document, if any. */
 export async function typeDocument(context: TestContext, markdown: string): Promise<Surprise | undefined> {
   const [lab, [etcd]] = openLab(context, needed);
   if (/^\$ kube-apiserver /m.test(markdown)) {
@@ -57,7 +57,7 @@ export async function typeDocument(context: TestContext, markdown: string): Prom
   const print = new Print();
   for (const { command, expected } of typedIn(markdown)) {
     const typed = print.command(command);
-    // A person waits for a node to come up, or for its members to be connected for 5 s, and tries again.
+    // Retry as a user would, while a node starts or its peers have been connected for less than 5 s.
     const deadline = Date.now() + PATIENCE_MS;
     const first = await shell.run(typed);
     let last = first;
