@@ -1,6 +1,6 @@
 /**
- * Generated v2 requests to etcd 3.4 and to another server, in lockstep, answers compared to the byte. First the
- * comparison itself is put to the test: two etcd 3.4 must be equal, and what etcd 3.5 does otherwise must be found.
+ * Sends generated v2 requests to etcd 3.4 and another server in lockstep, and compares the responses byte by byte. The
+ * comparison is tested first: two etcd 3.4 must match, and the differences of etcd 3.5 must be found.
  */
 import { expect, test } from "vitest";
 import { both, type EtcdBinaries, etcd34, etcd35, quorateNode } from "./support/binaries.ts";
@@ -32,7 +32,7 @@ test("two etcd 3.4 answer alike", async (context) => {
 test("what etcd 3.5 does otherwise is found", async (context) => {
   const [lab, etcds] = openLab(context, both(etcd34, etcd35));
   const failure = await compare(lab, etcds, 3000, ETCD_35).catch((error: unknown) => error);
-  // Its regression: a directory can be updated no more.
+  // etcd 3.5 has a regression that prevents updating a directory.
   expect(failure).toBeInstanceOf(DifferenceError);
   expect(failure).toMatchObject({ difference: { field: "status", actual: "500 Internal Server Error" } });
 });
@@ -41,6 +41,6 @@ test("a node of quorate answers as etcd 3.4 does", async (context) => {
   const [lab, servers] = openLab(context, both(etcd34, quorateNode));
   const { compared, met } = await compare(lab, servers, 3000, QUORATE);
   expect(compared).toBeGreaterThan(4000);
-  // A difference that is gone must leave the list.
+  // A difference that no longer exists must be removed from the list.
   expect(QUORATE.map(({ why }) => why).filter((why) => !met.has(why))).toEqual([]);
 });

@@ -1,4 +1,4 @@
-/** A store saved by us, put in the place of etcd's own snapshot: etcd starts from it, and goes on. */
+/** etcd starts and runs on a v2 snapshot that we saved. */
 import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

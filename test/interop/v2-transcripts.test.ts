@@ -1,6 +1,6 @@
 /**
- * The transcripts that our v2 store is held to (`test/node/state/v2store/transcripts`) are what a real etcd 3.4 answers. With UPDATE=1
- * they are written anew from its answers.
+ * Checks the transcripts in `test/node/state/v2store/transcripts` against a real etcd 3.4. `UPDATE=1` records them
+ * again.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";

@@ -1,6 +1,6 @@
 /**
- * What users may do with ranges that end before they begin. etcd's answer depends on the shape of a tree, and goes into the
- * log with what is asked: a member that answers otherwise has other data from then on.
+ * Permissions for ranges that end before they begin. etcd's decision depends on the shape of a tree and is made when
+ * the entry is applied, so a member that decides differently diverges.
  */
 import { expect, test } from "vitest";
 import { type Random, seededRandom } from "../discovery/torture/random.ts";
@@ -19,7 +19,7 @@ const WRITE = 1;
 
 const b64 = (text: string): string => Buffer.from(text, "latin1").toString("base64");
 
-/** What everybody may put. */
+/** A key that every user may put. */
 const OWN: Message = { key: b64("own") };
 
 async function must(client: RawClient, name: string, message: Message): Promise<Message> {
@@ -28,7 +28,7 @@ async function must(client: RawClient, name: string, message: Message): Promise<
   return answer;
 }
 
-/** Of some keys, and between some. */
+/** Generates a permission on a key or a range. */
 function permission(random: Random): Message {
   const [from, to] = [random.below(KEYS.length), random.below(KEYS.length)];
   const [key = "", end = ""] = [KEYS[Math.min(from, to)], KEYS[Math.max(from, to)]];
@@ -36,7 +36,7 @@ function permission(random: Random): Message {
   return { permType: random.below(3), key: b64(key), rangeEnd: b64(key === end ? "" : rangeEnd) };
 }
 
-/** @returns tokens of users with ever more permissions; auth is on. */
+/** Adds users with increasing permissions and enables auth. @returns their tokens. */
 async function addUsers(client: RawClient, random: Random): Promise<readonly string[]> {
   const names = Array.from({ length: USERS }, (_, at) => `user${at}`);
   for (const [at, name] of ["root", ...names].entries()) {
@@ -71,7 +71,7 @@ test("all members allow the same", async (context) => {
       const ends = KEYS.filter((end) => end <= key);
       const asked = ends.map(async (end) => {
         const range = { key: b64(key), rangeEnd: b64(end) };
-        // Deletes nothing, but whoever may not puts nothing either: on any member.
+        // The delete removes nothing, but if it is denied, no member may apply the put.
         await ask(theirs, `${KV}/Txn`, { success: [{ requestDeleteRange: range }, { requestPut: OWN }] });
         return Promise.all([theirs, ours].map(async (client) => ask(client, `${KV}/Range`, range)));
       });

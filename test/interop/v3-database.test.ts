@@ -1,4 +1,4 @@
-/** The v3 database goes from an etcd to us and back, in every form in which it goes. */
+/** The v3 database moves from etcd to quorate and back, in every format. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -17,7 +17,7 @@ import { openSmallDisk, smallDisks } from "./support/small-disk.ts";
 
 const QUORATE = join(import.meta.dirname, "../../bin/quorate");
 
-/** What one member answers to `hashkv`. */
+/** One member's response to `hashkv`. */
 interface HashKv {
   readonly hash: number;
   readonly compact_revision: number;
@@ -38,7 +38,7 @@ class History {
     return etcdctl(this.#lab, this.#etcd, [this.member.clientUrl], "3", ...args);
   }
 
-  /** Keys that come, change, go and come again, one transaction of several changes, a lease. @returns the revision. */
+  /** Creates, updates, deletes and recreates keys, with a transaction and a lease. @returns the revision. */
   async write(): Promise<number> {
     for (const value of ["1", "2", "3"]) {
       await this.ask("put", "a", value);
@@ -84,7 +84,7 @@ async function imported(lab: Lab, path: string): Promise<SqliteBackend> {
   return backend;
 }
 
-/** Hashes of a snapshot as its etcd has them, and as we do: of each revision, and of all. */
+/** Returns etcd's and our hashes of a snapshot, per revision and overall. */
 async function hashesOf(
   history: History,
   lab: Lab,
@@ -150,7 +150,7 @@ test.for(ETCDS)("%s goes on from what we made of its data directory", async ([, 
   expect(await again.hashKv(revision)).toEqual(before);
   await again.ask("put", "theirs", "v");
   await again.member.program.stop();
-  // Where it stopped, quorate goes on.
+  // quorate continues where etcd stopped.
   const theirs = await openBackend({ folder, logger: silentLogger }, { isNew: false, snapshotIndex: 0 });
   expect([...theirs.revisions(0)].at(-1)?.main).toBe(revision + 1);
   await theirs.close();

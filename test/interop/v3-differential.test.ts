@@ -1,6 +1,6 @@
 /**
- * Generated v3 requests to etcd 3.5 and to another server, in lockstep: answers, revisions, refusals, watches and the hash
- * of the whole history. First the comparison itself is put to the test.
+ * Sends generated v3 requests to etcd 3.5 and another server in lockstep. It compares responses, revisions, errors,
+ * watches and the hash of the history. The comparison itself is tested first.
  */
 import { expect, test } from "vitest";
 import { encodePutRequest, newPutRequest } from "../../src/wire/proto/gen/rpc.ts";

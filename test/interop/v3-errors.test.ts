@@ -1,4 +1,4 @@
-/** Whatever one member can refuse, it refuses with the code and the text of etcd 3.5; and answers around that are equal. */
+/** Every error of a single member has the code and text of etcd 3.5, and the surrounding responses also match. */
 import { expect, test } from "vitest";
 import { type EtcdBinaries, etcd35, hasPatch, quorateNode } from "./support/binaries.ts";
 import { startLoner } from "./support/etcd.ts";
@@ -44,6 +44,6 @@ test("etcd 3.5 and quorate refuse alike", async (context) => {
   ]);
   expect(ours).toEqual(theirs);
   const refusals = new Set(ours.flatMap((asked) => asked.match(/^ {2}\d+ .*/gm) ?? []));
-  // Not all of them by one fault of the test's.
+  // This guards against one mistake in the test causing all the errors.
   expect(refusals.size).toBeGreaterThan(50);
 });

@@ -1,8 +1,7 @@
 /**
- * Clusters under v3 load (keys, transactions, leases, watches, compactions, users whose rights come and go) that are
- * killed, stopped and cut off from each other, and whose disk is full: what clients were told can have happened with one
- * copy of the data, and members are equal in the end. `npm run soak -- --api v3` does the same for as long as one likes.
- * Whose members are replaced: `v3-mixed.test.ts`.
+ * Kills, pauses and partitions members and fills their disks under v3 load: keys, transactions, leases, watches,
+ * compactions and permission changes. The history must be linearizable, and all members must end up equal. `npm run
+ * soak -- --api v3` runs this for longer, and `v3-mixed.test.ts` covers replacing members.
  */
 import { expect, test } from "vitest";
 import { seededRandom } from "../discovery/torture/random.ts";
@@ -51,7 +50,7 @@ test.concurrent("a node of its own that is killed again and again", async (conte
 
 test.concurrent("a node whose disk is full stops and says why; the others go on, and it catches up when there is room", async (context) => {
   const [lab, [node]] = openLab(context, both(quorateNode, smallDisks));
-  // The first segment of the log takes 64 MB from the start: what does not fit is a snapshot, or the database.
+  // The first log segment preallocates 64 MB, so it is a snapshot or the database that runs out of space.
   const disk = await openSmallDisk(lab, "90m");
   const cluster = await Cluster.found(lab, [node, node, node], { flags: flagsOf, disk });
   await runV3Faults(cluster, { seed: 4, clients: 3 }, async () => {

@@ -1,4 +1,4 @@
-/** JSON web tokens: those of a real etcd are good here, and ours there, if both have the same keys. */
+/** etcd and quorate accept each other's JSON web tokens if they have the same keys. */
 import { generateKeyPairSync, randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -77,7 +77,7 @@ describe.each(ETCDS)("%s", (_, found) => {
     expect(await post(member, "auth/user/list", {}, `${ours.slice(0, -6)}AAAAAA`)).toMatchObject({
       code: 16,
     });
-    // One that was signed before the last change is good to etcd for what root does, and for nothing else: as here.
+    // Like quorate, etcd accepts a token from before the last auth change only for root's operations.
     expect(await post(member, "kv/range", { key: "YQ==" }, await tokens.sign("root", 2))).toMatchObject({
       message: "etcdserver: revision of auth store is old",
     });

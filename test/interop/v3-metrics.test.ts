@@ -1,12 +1,12 @@
-/** What etcd 3.5 and a node tell of themselves at `/metrics` after the same few requests: names, types, labels, buckets. */
+/** Compares the names, types, labels and buckets at `/metrics` of etcd 3.5 and a node after the same requests. */
 import { expect, test } from "vitest";
 import { both, type EtcdBinaries, etcd35, quorateNode } from "./support/binaries.ts";
 import { etcdctl, startLoner } from "./support/etcd.ts";
 import { type Lab, openLab } from "./support/lab.ts";
 
-/** Only there: why. */
+/** Metrics that only etcd has, with reasons. */
 const NOT_OURS: readonly (readonly [names: RegExp, why: string])[] = [
-  [/^go_|^etcd_server_go_version$/, "Go's runtime; that of Node.js is told of as nodejs_*"],
+  [/^go_|^etcd_server_go_version$/, "Go's runtime; that of Node.js is reported as nodejs_*"],
   [/^promhttp_/, "Go's handler of /metrics"],
   [
     /^process_(network_|virtual_memory_max_bytes)/,
@@ -16,15 +16,17 @@ const NOT_OURS: readonly (readonly [names: RegExp, why: string])[] = [
   [/^etcd_grpc_proxy_/, "of etcd's gRPC proxy, which etcd counts nothing for in a member"],
 ];
 
-/** Only here: why. */
+/** Metrics that only quorate has, with reasons. */
 const NOT_THEIRS: readonly (readonly [names: RegExp, why: string])[] = [
   [/^nodejs_|^process_cpu_(user|system)_|^process_heap_bytes/, "the runtime"],
   [/^etcd_debugging_store_(reads|writes)_failed_total$/, "etcd defines them and never registers them"],
   [/^etcd_network_(peer|snapshot)_/, "etcd counts nothing for a peer before the first; a node begins with 0"],
 ];
 
-/** `name{labels} type`, with the buckets of a histogram; series alone, without values, once each. Labels have their order:
- * scripts look for whole lines. */
+/**
+ * Returns each series once as `name{labels} type`, with a histogram's buckets. Label order is kept, because scripts
+ * match whole lines.
+ */
 function shapes(text: string): Map<string, string> {
   const found = new Map<string, { type: string; labels: Set<string>; bounds: Set<string> }>();
   for (const line of text.split("\n")) {
@@ -42,7 +44,7 @@ function shapes(text: string): Map<string, string> {
   }
   return new Map(
     [...found]
-      // A vector of which nothing was counted is not there at all in etcd.
+      // etcd omits a vector that has no samples.
       .filter(
         ([name, { type, labels, bounds }]) =>
           isTold(text, name) || (type === "histogram" && bounds.size + labels.size > 0),
@@ -56,7 +58,7 @@ function shapes(text: string): Map<string, string> {
 
 const isTold = (text: string, name: string): boolean => new RegExp(`^${name}(_count)?[ {]`, "m").test(text);
 
-/** After one request of each sort. */
+/** Reads the metrics after one request of each kind. */
 async function measured(lab: Lab, binaries: EtcdBinaries): Promise<ReadonlyMap<string, string>> {
   const { clientUrl } = await startLoner(lab, binaries, "m");
   const ctl = async (...args: string[]): Promise<string> => etcdctl(lab, binaries, [clientUrl], "3", ...args);
@@ -78,7 +80,7 @@ test("a node tells what an etcd tells, by the same names, labels and buckets", a
   expect(Object.fromEntries([...ours].filter(([name]) => !isListed(NOT_THEIRS, name)))).toEqual(
     Object.fromEntries(common),
   );
-  // A difference that is none any more is to be taken off the lists.
+  // A difference that no longer exists must be removed from the lists.
   for (const [names] of NOT_OURS) expect([...theirs.keys()].some((name) => names.test(name))).toBe(true);
   for (const [names] of NOT_THEIRS) expect([...ours.keys()].some((name) => names.test(name))).toBe(true);
 });

@@ -1,7 +1,7 @@
 /**
- * quorate nodes and real etcd 3.5 in one cluster, under v3 load and beside v2 writes: members are replaced until all are of
- * the other kind, and back again. On the way each side leads in turn, and members of each get the other's snapshots; in the
- * end all have the same keys, leases, users and trees. With etcd 3.4, which keeps 5000 entries, it takes too long for here:
+ * quorate nodes and etcd 3.5 in one cluster, under v3 load and v2 writes. Members are replaced until all are of the
+ * other kind, and back again. Each kind leads and receives the other's snapshots, and all must end with the same keys,
+ * leases, users and trees. etcd 3.4 retains 5000 entries and takes too long here:
  * `npm run soak -- --api v3 --story life --members 3.4,quorate,quorate`.
  */
 import { expect, test } from "vitest";
@@ -12,7 +12,7 @@ import { flagsOf } from "./v3-faults/flags.ts";
 import { runV3Faults } from "./v3-faults/run.ts";
 import { replace, shareLife } from "./v3-faults/shared-life.ts";
 
-/** It is a long life, and machines may be slow. */
+/** The scenario is long, and machines may be slow. */
 const TIMEOUT_MS = 600_000;
 
 test("a cluster of etcd becomes one of quorate, member by member, and an etcd's again", {

@@ -15,7 +15,7 @@ const namesFrom = (first: string): Buffer[] =>
 const field = (number: number, bytes: Uint8Array): Buffer =>
   Buffer.concat([Uint8Array.of(number * 8 + 2, bytes.length), bytes]);
 
-/** What comes behind the header, in hex; the code of a refusal. */
+/** Returns the response after its header in hexadecimal, or the error code. */
 async function ask(client: Client, method: string, ...fields: readonly Buffer[]): Promise<string> {
   const same = (bytes: Buffer): Buffer => bytes;
   return new Promise((resolve) => {
@@ -33,7 +33,7 @@ async function addAll(client: Client, first: string): Promise<void> {
     expect(await ask(client, "RoleAdd", field(1, name))).toBe("");
     expect(await ask(client, "UserGrantRole", field(1, name), field(2, name))).toBe("");
   }
-  // Another name, and not the same.
+  // A different invalid byte makes a different name.
   expect(await ask(client, "UserGet", field(1, Buffer.from("75fe", "hex")))).toBe("refused: 9");
 }
 
@@ -86,7 +86,7 @@ test("a password is right by all of its bytes, on any member", async (context) =
   expect(await ask(ours, "AuthEnable")).toBe("");
   for (const client of clients) {
     for (const user of users) {
-      // The first time it is remembered.
+      // The first login is cached.
       expect(await ask(client, "Authenticate", field(1, user), field(2, right))).not.toContain("refused");
       expect(await ask(client, "Authenticate", field(1, user), field(2, wrong))).toBe("refused: 3");
     }

@@ -1,6 +1,6 @@
 /**
- * The log of a real etcd, applied by our state machines, leaves what etcd has in its database: to the byte, in every
- * bucket that they keep. (Passwords apart that an etcd 3.4 hashes when it applies them: each member has its own salt.)
+ * Replaying a real etcd's log with our state machines gives etcd's database, byte for byte in every bucket that they
+ * keep. The exception is passwords, which etcd 3.4 hashes on apply with a different salt on each member.
  */
 
 import { join } from "node:path";
@@ -48,8 +48,8 @@ const put = fc.record({ key, value, lease, prev_kv: flag });
 const keeping = fc.record({ key, ignore_value: fc.constant(true), ignore_lease: flag, prev_kv: flag });
 const deletion = fc.record({ key, range_end: rangeEnd, prev_kv: flag });
 /**
- * In a transaction not without an end: etcd does not see that it deletes what is put there, too, and where that put is to
- * keep the value that was there, every member stops for good.
+ * Deletes in a transaction are bounded. etcd misses that an unbounded one overlaps a put, and if that put keeps the old
+ * value, every member crashes permanently.
  */
 const innerDeletion = fc.record({
   key,
@@ -68,8 +68,8 @@ const compare = fc.oneof(
 );
 
 /**
- * No ranges on the outermost level: a transaction that fails by one is not done by the etcd that is asked, but by all
- * that replay its log, and that etcd itself when it starts again.
+ * The top level has no ranges. If a range fails a transaction, the etcd that received it skips the transaction, but
+ * every replay of the log applies it.
  */
 function txnOf(op: fc.Arbitrary<object>): fc.Arbitrary<object> {
   const ops = fc.array(op, { maxLength: 3 });
@@ -92,7 +92,7 @@ const txn = txnOf(
     txnOf(inner).map((request_txn) => ({ request_txn })),
   ),
 );
-/** Only ranges that hold something: 3.4 takes others, too, which 3.5 and we refuse. */
+/** Only non-empty ranges are used. etcd 3.4 accepts others, but 3.5 and quorate reject them. */
 const permission = fc
   .record({ permType: fc.constantFrom("READ", "WRITE", "READWRITE"), key, range_end: rangeEnd })
   .filter(({ key: from, range_end: to }) => isKeyRange(latin1(from), latin1(to)));
@@ -125,7 +125,7 @@ const authRequest: fc.Arbitrary<Asked> = fc.oneof(
   ask("auth/role/revoke", fc.record({ role, key, range_end: rangeEnd }), 2),
 );
 
-/** What etcd answers through its gateway. */
+/** Calls etcd's JSON gateway. */
 async function post(
   member: Member,
   { path, body }: Asked,
@@ -139,7 +139,7 @@ async function post(
   return (await answer.json()) as Readonly<Record<string, unknown>>;
 }
 
-/** The same, which must succeed. */
+/** Like `post`, but requires success. */
 async function must(
   member: Member,
   path: string,
@@ -155,14 +155,14 @@ async function tokenOf(member: Member, user: string, password: string): Promise<
   return String((await must(member, "auth/authenticate", { name: user, password }))["token"]);
 }
 
-/** Without history up to now. The newest revision is a put: of a deletion 3.4 and 3.5 keep different things. */
+/** Compacts the whole history. The newest revision is a put, because 3.4 and 3.5 compact a deletion differently. */
 async function compact(member: Member, token?: string): Promise<void> {
   const { header } = await must(member, "kv/put", { key: base64("compacted"), value: base64("x") }, token);
   const { revision } = header as { readonly revision: string };
   await must(member, "kv/compaction", { revision, physical: true }, token);
 }
 
-/** @param looksInside From 3.5.28 on an etcd that applies a transaction refuses more of it than we do: then only root asks. */
+/** @param looksInside From 3.5.28 on, etcd rejects more transactions on apply than we do, so only root sends them. */
 async function makeHistory(member: Member, seed: number, looksInside: boolean): Promise<void> {
   const requests = fc.sample(fc.oneof(keyRequest, keyRequest, authRequest), { seed, numRuns: REQUESTS });
   const half = requests.slice(0, REQUESTS / 2);
@@ -171,7 +171,7 @@ async function makeHistory(member: Member, seed: number, looksInside: boolean): 
   await must(member, "auth/user/add", { name: "root", password: "secret" });
   await must(member, "auth/user/grant", { user: "root", role: "root" });
   await must(member, "auth/enable", {});
-  // Who changes users changes the revision, and everybody has to log in anew for etcd to look at their permissions.
+  // Changing users raises the auth revision, so all users must log in again before etcd checks their permissions.
   let root = await tokenOf(member, "root", "secret");
   await must(member, "auth/user/add", { name: "eve", password: "pass" }, root);
   await must(member, "auth/role/add", { name: "eve's" }, root);
@@ -203,7 +203,9 @@ async function makeHistory(member: Member, seed: number, looksInside: boolean): 
   await must(member, "maintenance/alarm", { action: "ACTIVATE", ...alarm, memberID: "9" });
 }
 
-/** What a database has of what our state machines keep. 3.4 has a hash for an empty password, too, where 3.5 has none. */
+/**
+ * Returns the contents that our state machines keep. etcd 3.4 stores a hash for an empty password, but 3.5 does not.
+ */
 function comparable(backend: MemoryBackend, areHashesOwn: boolean): readonly string[] {
   if (areHashesOwn) {
     for (const [user, stored] of backend.entries("authUsers"))
@@ -225,7 +227,7 @@ function databaseOf({ dataDir }: Member): MemoryBackend {
   return backend;
 }
 
-/** What our machine makes of the log of a member. */
+/** Applies a member's log with our state machines. */
 function replay({ dataDir }: Member): MemoryBackend {
   const backend = new MemoryBackend();
   const machine = runToEnd(V3Machine.opening(backend, OPTIONS));

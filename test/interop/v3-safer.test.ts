@@ -1,4 +1,4 @@
-/** Where a real etcd goes wrong and quorate must not: what both do, side by side. */
+/** Bugs of a real etcd that quorate must not share, with the behaviour of both. */
 import { expect, test } from "vitest";
 import { type EtcdBinaries, etcd35, hasPatch, quorateNode } from "./support/binaries.ts";
 import { Cluster } from "./support/cluster.ts";
@@ -29,7 +29,7 @@ async function loner(lab: Lab, server: EtcdBinaries, name: string): Promise<Lone
   return { client: connect(lab, clientPort), program };
 }
 
-/** Alice may read and write `a` alone; auth is on. @returns her token. */
+/** Enables auth and lets Alice read and write only `a`. @returns her token. */
 async function enableAuth(client: RawClient): Promise<string> {
   for (const [method, message] of [
     ["UserAdd", { name: "root", password: "r" }],
@@ -82,16 +82,16 @@ test("what single requests do to a real etcd", async (context) => {
   };
   const tokens = await Promise.all(both.map(enableAuth));
   const denied = "7 etcdserver: permission denied";
-  /** Of one that has not mended it yet. */
+  /** Picks the expected result, depending on whether this etcd has the fix. */
   const before = (patch: number, slip: string, mended: string): string =>
     hasPatch(etcd, patch) ? mended : slip;
 
-  // In a transaction inside of one nobody is asked whether they may.
+  // etcd does not check permissions in a nested transaction.
   expect(await lines(TXN, { success: [put("z")] }, tokens)).toEqual([denied, denied]);
   const nested = { success: [{ requestTxn: { success: [put("z")] } }] };
   expect(await lines(TXN, nested, tokens)).toEqual([before(28, "OK", denied), denied]);
 
-  // Whoever may watch one key may watch all behind it.
+  // In etcd, permission to watch one key extends to all keys after it.
   const behind = { createRequest: { key: b64("a"), rangeEnd: b64("\0") } };
   const watched = both.map(async (client, at) =>
     client.talk("etcdserverpb.Watch/Watch", [[behind, 1]], { token: tokens[at] ?? "" }),
@@ -100,14 +100,14 @@ test("what single requests do to a real etcd", async (context) => {
   expect(seen?.[0]?.includes("permission denied")).toBe(hasPatch(etcd, 33));
   expect(refused?.[0]).toContain("permission denied");
 
-  // Anybody may raise an alarm, and while there is one, anybody may do anything.
+  // In etcd, any client may raise an alarm, which disables permission checks.
   const alarm = { action: 1, memberID: "7", alarm: 1 };
   const nobody = "3 etcdserver: user name is empty";
   const stranger = before(28, "OK", nobody);
   expect(await lines("etcdserverpb.Maintenance/Alarm", alarm)).toEqual([stranger, nobody]);
   expect(await lines(`${AUTH}/AuthDisable`, {})).toEqual([stranger, nobody]);
 
-  // What to sort by that there is not.
+  // An unknown sort target.
   const range = "etcdserverpb.KV/Range";
   const [, sorted] = await lines(range, { key: b64("a"), sortTarget: 5 }, tokens);
   expect(sorted).toBe("3 etcdserver: invalid sort option");

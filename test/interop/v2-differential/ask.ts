@@ -1,25 +1,25 @@
-/** One request of the differential test. `$ID`, `$PEER` and `$CLIENT` in it stand for what differs between servers. */
+/** One request of the differential test. `$ID`, `$PEER` and `$CLIENT` are placeholders for each server's own values. */
 
 export interface Ask {
   readonly method: string;
-  /** As it goes into the request line; one character a byte. */
+  /** The request target, with one character per byte. */
   readonly target: string;
   readonly headers: readonly (readonly [name: string, value: string])[];
-  /** One character a byte. Undefined: none, and no Content-Length. */
+  /** One character per byte. If undefined, no Content-Length is sent either. */
   readonly body: string | undefined;
-  /** Its answer is read while others go on, and compared once something has surely happened under the key. */
+  /** Marks a watch. Its response is read in the background, and compared after a change under the key. */
   readonly watched?: Watched;
 }
 
 export interface Watched {
-  /** As in the target. Not the root: nothing that happens is surely seen there. */
+  /** The key as it appears in the target. It is never the root, where no change is sure to be seen. */
   readonly key: string;
   readonly isStream: boolean;
-  /** It may begin with an event that has been. */
+  /** The watch may begin with a past event. */
   readonly isFromHistory: boolean;
 }
 
-/** What a server calls itself. */
+/** A server's IDs and URLs. */
 export interface Identity {
   readonly id: string;
   readonly clusterId: string;
@@ -27,7 +27,7 @@ export interface Identity {
   readonly clientUrl: string;
 }
 
-/** The names in a text that differ between servers, by what stands for them; the longer ones first. */
+/** Pairs each placeholder with a server's value, longer values first. */
 function namesOf({ id, clusterId, peerUrl, clientUrl }: Identity): readonly (readonly [string, string])[] {
   return [
     ["$PEER", peerUrl],
@@ -37,12 +37,12 @@ function namesOf({ id, clusterId, peerUrl, clientUrl }: Identity): readonly (rea
   ];
 }
 
-/** For one server. */
+/** Replaces placeholders with a server's values. */
 export function filledIn(text: string, identity: Identity): string {
   return namesOf(identity).reduce((filled, [sign, name]) => filled.replaceAll(sign, name), text);
 }
 
-/** The reverse, for what a server says of itself. */
+/** Replaces a server's values with placeholders. */
 export function masked(text: string, identity: Identity): string {
   return namesOf(identity).reduce((left, [sign, name]) => left.replaceAll(name, sign), text);
 }
@@ -63,7 +63,7 @@ export function bytesOf(ask: Ask, identity: Identity): Buffer {
 
 const SHOWN_BYTES = 300;
 
-/** On one line, for the person who wants to see it again. */
+/** Formats a request on one line, so that it can be reproduced. */
 export function describeAsk({ method, target, headers, body }: Ask): string {
   const shown = (text: string): string =>
     text.length > SHOWN_BYTES ? `${text.slice(0, SHOWN_BYTES)}… (${text.length} bytes)` : text;

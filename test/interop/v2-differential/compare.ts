@@ -1,10 +1,9 @@
-/** Holds the answers of two servers to one request against each other. */
+/** Compares the responses of two servers to one request. */
 
 import { maskJsonSyntaxErrors } from "../../node/api/support/json-errors.ts";
 import { type Ask, type Identity, masked } from "./ask.ts";
 import { type Answer, headerOf } from "./raw-http.ts";
 
-/** One thing that is not equal. */
 export interface Difference {
   /** `status`, `header NAME`, `body`, `expiration` … */
   readonly field: string;
@@ -18,12 +17,12 @@ const TIME_TOLERANCE_SECONDS = 3;
 const EXPIRATION = /"expiration":"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d{0,8}[1-9])?Z)"/g;
 const TTL = /"ttl":(\d+)/g;
 
-/** How far the raft indexes of the two are apart, until entries are made that no request made. */
+/** Tracks the offset between the servers' Raft indexes, which is constant while only requests create entries. */
 export class RaftIndexes {
   #apart: number | undefined;
   isComparable = true;
 
-  /** @returns A number that is equal for both where they went on by the same number of entries. */
+  /** @returns two numbers that are equal if both servers advanced by the same number of entries. */
   relative(expected: number, actual: number): readonly [number, number] {
     this.#apart ??= actual - expected;
     return this.isComparable ? [expected, actual - this.#apart] : [0, 0];
@@ -70,9 +69,8 @@ export function compareAnswers(
 }
 
 /**
- * True for a header whose value is a server's own: it must be there, no more.
- * @param isSameLength False where the bodies hold times, whose last digits may be zeros, which are not written; that of a
- * HEAD may always.
+ * Whether a header's value is server-specific, so that only its presence is compared.
+ * @param isSameLength False if the bodies may contain times, whose trailing zeros are omitted. That includes any HEAD.
  */
 function isOwn(name: string, isSameLength: boolean): boolean {
   return name === "date" || name === "x-raft-index" || (name === "content-length" && !isSameLength);
@@ -80,9 +78,9 @@ function isOwn(name: string, isSameLength: boolean): boolean {
 
 /** Headers that say where a body ends. */
 const FRAMING: ReadonlySet<string> = new Set(["content-length", "transfer-encoding"]);
-/** Go counts the bytes of an answer that fits into so many, and sends a longer one in chunks. */
+/** Go sends a Content-Length for a response up to this size, and chunks for a longer one. */
 const BUFFER_BYTES = 2048;
-/** As far as times in a body may change its length. */
+/** Times in a body can change its length by up to this much. */
 const LENGTH_TOLERANCE_BYTES = 100;
 
 const isNearBuffer = ({ length }: Buffer): boolean =>
@@ -104,7 +102,7 @@ interface Plain {
   readonly times: readonly number[];
 }
 
-/** What two servers must have in common of a body. */
+/** Reduces a body to the parts that must match. */
 function plainBody(ask: Ask, answer: Answer, identity: Identity): Plain {
   const text = masked(maskJsonSyntaxErrors(answer.body.toString("utf8")), identity);
   const path = ask.target.replace(/\?.*$/s, "");
@@ -121,7 +119,7 @@ function plainBody(ask: Ask, answer: Answer, identity: Identity): Plain {
       times.push(Number(ttl));
       return '"ttl":0';
     });
-  // Two orders of nodes have their times in two orders, too: only their number is compared then.
+  // If the nodes are unordered then so are their times, and only the number of times is compared.
   const isOrdered =
     /[?&]sorted=(?:1|t|T|true|TRUE|True)(?:&|$)/.test(ask.target) || !text.includes('"nodes"');
   return isOrdered ? { text: timeless, times } : { text: inOrder(timeless), times: times.map(() => 0) };
@@ -132,7 +130,7 @@ interface Listing {
   nodes?: Listing[];
 }
 
-/** The same JSON, with the nodes of each directory by key: unless asked to sort, etcd lists them in any order. */
+/** Sorts each directory's nodes by key. etcd lists them in arbitrary order unless sorting was requested. */
 function inOrder(text: string): string {
   try {
     // Escapes stay as they were written.
@@ -153,7 +151,7 @@ function sort(node: Listing): void {
   for (const child of node.nodes ?? []) sort(child);
 }
 
-/** Of the metrics that are about the v2 API, their names and types. */
+/** Returns the names and types of the v2 API's metrics. */
 function metricFamilies(text: string): string {
   return text
     .split("\n")

@@ -1,11 +1,11 @@
-/** Makes v2 requests of every kind, valid ones and not, from one seed and from what the reference has answered. */
+/** Generates valid and invalid v2 requests from a seed and the reference server's responses. */
 import { type Random, seededRandom } from "../../discovery/torture/random.ts";
 import type { Ask } from "./ask.ts";
 import type { Answer } from "./raw-http.ts";
 
 const FORM = "application/x-www-form-urlencoded";
 
-/** Few names, so that requests meet: files, directories, hidden ones, and some that need escapes. */
+/** A small set makes requests collide. It includes hidden names and names that need escapes. */
 const NAMES = ["a", "b", "c", "d", "_h", "sp%20ace", "%E2%82%AC", "x.y", "p%2Fq"];
 const VALUES = [
   "1",
@@ -26,7 +26,7 @@ const FALSE = ["false", "0", "f", "F", "FALSE", "False"];
 const NO_BOOLEAN = ["", "yes", "tRUE", "2", "-1", "%20true"];
 const NO_NUMBER = ["x", "-1", "1.5", "0x10", "18446744073709551616", "+1", "%201", "1e3", "1_000"];
 const NUMBERS = ["0", "1", "007", "9007199254740993", "18446744073709551615"];
-/** Not due while a test runs. */
+/** These TTLs do not expire during a test. */
 const LONG_TTLS = ["1000", "86400", "1000000", "4000000000"];
 const BAD_TTLS = ["-1", "x", "1.5", "%20", "18446744073709551616", "0x1"];
 
@@ -127,9 +127,9 @@ type Parameters = (readonly [name: string, value: string])[];
 export class Generator {
   readonly #random: Random;
   readonly #kinds: readonly (readonly [weight: number, make: () => Ask])[];
-  /** Of the store, after the last answer. */
+  /** The store's index after the last response. */
   #index = 3;
-  /** Indexes that changes had lately. */
+  /** The indexes of recent changes. */
   readonly #indexes: number[] = [];
   readonly #withTtl: boolean;
 
@@ -161,7 +161,7 @@ export class Generator {
     return this.#get();
   }
 
-  /** What the reference answered: later requests name its indexes. */
+  /** Records a response of the reference server, so that later requests can use its indexes. */
   heard({ body }: Answer): void {
     for (const [, index] of body.toString("latin1").matchAll(/"modifiedIndex":(\d+)/g)) {
       this.#index = Math.max(this.#index, Number(index));
@@ -198,7 +198,7 @@ export class Generator {
     return String(this.#indexes.length > 0 && this.#chance(80) ? this.#pick(this.#indexes) : this.#index);
   }
 
-  /** Some of these; seldom one that does not belong to the method. */
+  /** Picks some of these parameters, and occasionally one that does not belong to the method. */
   #some(chances: readonly (readonly [percent: number, name: string, value: () => string])[]): Parameters {
     const chosen: Parameters = [];
     for (const [percent, name, value] of chances) if (this.#chance(percent)) chosen.push([name, value()]);
@@ -274,7 +274,7 @@ export class Generator {
     );
   }
 
-  /** In the query, in the body, or here and there. */
+  /** Puts the parameters in the query, the body, or both. */
   #write(method: string, key: string, parameters: Parameters, value: Parameters): Ask {
     const query: Parameters = [];
     const form: Parameters = [];
@@ -297,7 +297,7 @@ export class Generator {
       [2, "wait", () => this.#boolean(true)],
       [2, "quorum", () => this.#boolean(true)],
     ]);
-    // Deletions that take everything are rare, or nothing is ever met.
+    // Deleting everything is rare, or requests would seldom find a key.
     const key = this.#chance(2) ? "/" : `${this.#key()}/${this.#pick(NAMES)}`;
     return this.#keyAsk("DELETE", key, query, this.#chance(8) ? [["recursive", "true"]] : undefined);
   }
@@ -311,7 +311,7 @@ export class Generator {
     const query = this.#some([
       [100, "wait", () => this.#pick(TRUE)],
       [isFromHistory ? 100 : 0, "waitIndex", () => String(since)],
-      // A stream that finds something in history gets nothing more of etcd.
+      // etcd sends no further events on a stream that starts from history.
       [isFromHistory ? 0 : 50, "waitIndex", () => (isStream ? "0" : String(this.#index + 1))],
       [60, "recursive", () => this.#boolean(true)],
       [isStream ? 100 : 0, "stream", () => this.#pick(TRUE)],
@@ -349,7 +349,7 @@ export class Generator {
       "/$ID/x",
       "/ffffffffffffffffff",
     ]);
-    // It would be the end of a cluster of one.
+    // Removing the only member would end the cluster.
     const isFatal = method === "DELETE" && id.startsWith("/$ID");
     const hasBody = method === "POST" || method === "PUT";
     const type = this.#chance(80)
@@ -376,7 +376,7 @@ export class Generator {
       "/v2/auth/enable",
     ]);
     const method = this.#chance(75) ? "GET" : this.#pick(METHODS);
-    // Turning the guard on is a test of its own.
+    // Enabling auth has its own test.
     const isGuard = target === "/v2/auth/enable" && (method === "PUT" || method === "DELETE");
     return { method: isGuard ? "GET" : method, target, headers: [], body: undefined };
   }

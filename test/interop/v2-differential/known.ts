@@ -1,4 +1,4 @@
-/** Differences to etcd 3.4 that are meant, each with its reason; one that is met no longer has to leave its list. */
+/** Deliberate differences from etcd 3.4, with reasons. A difference that no longer occurs must be removed. */
 import type { Ask } from "./ask.ts";
 import type { Known } from "./lockstep.ts";
 
@@ -56,5 +56,5 @@ const FAILED_TOTALS: Known = {
     actual.replaceAll(/^.*(?:reads|writes)_failed_total.*\n/gm, "") === expected,
 };
 
-/** A node answers as etcd 3.4 does, but is an etcd 3.5 to whoever asks what it is and how it fares. */
+/** A node responds like etcd 3.4, but reports its version and health like etcd 3.5. */
 export const QUORATE: readonly Known[] = [HEALTH, VERSION, PARSER, HUGE_INDEX, FAILED_TOTALS];

@@ -8,23 +8,22 @@ export interface Server {
   readonly port: number;
 }
 
-/** A difference that is meant, with its reason. */
+/** A deliberate difference and its reason. */
 export interface Known {
   readonly why: string;
-  /** @param difference Undefined: one side gave no answer that can be read. */
   matches(ask: Ask, difference: Difference): boolean;
 }
 
-/** An answer takes 7 s at the longest: more is none. */
+/** A response takes at most 7 s, so a later one counts as missing. */
 const ANSWER_TIMEOUT_MS = 20_000;
-/** Requests before the one that differs, as many as are shown. */
+/** The number of preceding requests shown with a difference. */
 const SHOWN = 25;
 /** The value of the change that ends a watch. */
 const LAST_EVENT = "the-watch-ends";
-/** Watches that are open at once; then something is made to happen under each. */
+/** When this many watches are open, a change is made under each to end them. */
 export const WATCHES_MAX = 20;
 
-/** What went wrong, in words: the difference, and what to send to see it again. */
+/** Describes a difference and the requests that reproduce it. */
 export class DifferenceError extends Error {
   readonly difference: Difference;
 
@@ -58,7 +57,7 @@ export class Lockstep {
   readonly #raftIndexes = new RaftIndexes();
   readonly #history: Ask[] = [];
   #watches: OpenWatch[] = [];
-  /** Reasons of the known differences that were met. */
+  /** The reasons of the known differences that occurred. */
   readonly met: Set<string> = new Set();
   /** Answers that were compared. */
   compared = 0;
@@ -69,7 +68,7 @@ export class Lockstep {
     this.#connections = [connectTo(servers[0]), connectTo(servers[1])];
   }
 
-  /** From now on entries are made that no request made. */
+  /** Stops comparing Raft indexes, because the servers now create entries on their own. */
   forgetRaftIndexes(): void {
     this.#raftIndexes.isComparable = false;
   }
@@ -84,7 +83,7 @@ export class Lockstep {
       const isHead = ask.method === "HEAD";
       const isUsed = this.#connections[at].isUsed;
       const answer = await inTime(this.#connections[at].ask(request, isHead)).catch((error: unknown) => {
-        // A server may close a connection that is at rest; the request on its way then is sent once more.
+        // A server may close an idle connection, so a request that was in flight is sent again.
         if (!isUsed || !(error instanceof UnansweredError)) throw error;
         this.#renew(at);
         return inTime(this.#connections[at].ask(request, isHead));
@@ -99,7 +98,7 @@ export class Lockstep {
     return answer;
   }
 
-  /** Begins a watch: its head is compared at once, its events when `endWatches` has made some. */
+  /** Starts a watch. Its headers are compared now, and its events in `endWatches`. */
   async watch(ask: Ask, watched: Watched): Promise<void> {
     const connections = [connectTo(this.#servers[0]), connectTo(this.#servers[1])] as const;
     const heads = await both(this.#servers, (server, at) =>
@@ -107,7 +106,7 @@ export class Lockstep {
     );
     const [left, right] = [this.#orBroken(heads[0], 0), this.#orBroken(heads[1], 1)];
     const bare = (head: Head): Answer => ({ ...head, body: Buffer.alloc(0) });
-    // The body is compared when it is complete, and with it the head of an answer that is none of a watch.
+    // The body is compared when it is complete, as are the headers of an error response.
     if (left.status === 200 && right.status === 200) this.#compare(ask, [bare(left), bare(right)]);
     this.#history.push(ask);
     const answerFrom = async (at: 0 | 1): Promise<Answer> => {
@@ -118,7 +117,7 @@ export class Lockstep {
       return { ...head, body };
     };
     const answers = [answerFrom(0), answerFrom(1)] as const;
-    // They are waited for in `endWatches`; until then nobody looks.
+    // `endWatches` awaits these promises later.
     for (const answer of answers) answer.catch(() => {});
     this.#watches.push({ ask, key: watched.key, answers });
   }
@@ -127,14 +126,14 @@ export class Lockstep {
     return this.#watches.length;
   }
 
-  /** Makes something happen under every open watch, and compares what they saw. */
+  /** Makes a change under every open watch, and compares their events. */
   async endWatches(): Promise<void> {
     const watches = this.#watches;
     this.#watches = [];
     const change = (method: string, target: string): Promise<Answer> =>
       this.ask({ method, target, headers: [], body: undefined });
     for (const { key } of watches) {
-      // No file may stand where a directory is needed.
+      // A file must not be in the way of a needed directory.
       const [, first = ""] = decodeURIComponent(key).split("/");
       await change("DELETE", `/v2/keys/${encodeURIComponent(first)}?recursive=true`);
       await change("PUT", `/v2/keys${key}?value=${LAST_EVENT}`);
@@ -173,7 +172,7 @@ export class Lockstep {
   }
 }
 
-/** What cannot be read as an answer is compared, too: as one without a status. */
+/** Represents an unreadable response as one without a status, so that it can be compared. */
 function broken(reason: unknown): Answer {
   return { status: 0, reason: String(reason), headers: [], body: Buffer.alloc(0) };
 }
@@ -182,10 +181,10 @@ function answerOf(result: PromiseSettledResult<Answer>): Answer {
   return result.status === "fulfilled" ? result.value : broken(result.reason);
 }
 
-/** How many bytes of what a watch has sent are wanted; undefined: more. One of a single event ends by itself. */
+/** Decides how many bytes of a watch's body to keep, or undefined to read on. A single-event watch ends by itself. */
 function wantedOf({ key, isStream, isFromHistory }: Watched): (body: Buffer) => number | undefined {
   if (!isStream) return () => undefined;
-  // etcd sends what it finds in history, and then nothing ever again.
+  // etcd sends the event from history and nothing after it.
   const last = isFromHistory
     ? ""
     : `"key":${JSON.stringify(decodeURIComponent(key))},"value":"${LAST_EVENT}"`;

@@ -1,13 +1,12 @@
 /**
- * An HTTP/1.1 client that sends the bytes it is given and hides nothing of the answer: header names as they were
- * written, framing, and whether the connection stays open.
+ * An HTTP/1.1 client that sends raw bytes and exposes header spelling, framing, and whether the connection stays open.
  */
 import { connect, type Socket } from "node:net";
 
 export interface Head {
   readonly status: number;
   readonly reason: string;
-  /** In the order and the writing of the answer. */
+  /** The headers in their original order and spelling. */
   readonly headers: readonly (readonly [name: string, value: string])[];
 }
 
@@ -15,7 +14,7 @@ export interface Answer extends Head {
   readonly body: Buffer;
 }
 
-/** Bytes of a socket, waited for. */
+/** An asynchronous reader of a socket's bytes. */
 class Incoming {
   #held: Buffer = Buffer.alloc(0);
   #ended = false;
@@ -33,13 +32,13 @@ class Incoming {
     socket.on("end", end).on("close", end).on("error", end);
   }
 
-  /** Waits for the next byte. @returns False where none will come. */
+  /** Waits for the next byte. @returns false if the connection has ended. */
   async begins(): Promise<boolean> {
     while (this.#held.length === 0 && !this.#ended) await this.#more();
     return this.#held.length > 0;
   }
 
-  /** Without its end of line. @throws Error where the connection ends first. */
+  /** Reads a line without its terminator. @throws Error if the connection ends first. */
   async line(): Promise<string> {
     for (;;) {
       const end = this.#held.indexOf("\n");
@@ -82,7 +81,7 @@ export class UnansweredError extends Error {
   override readonly name = "UnansweredError";
 }
 
-/** One connection; a request is sent when the answer to the one before has been read. */
+/** A connection without pipelining. */
 export class Connection {
   readonly #socket: Socket;
   readonly #incoming: Incoming;
@@ -95,23 +94,21 @@ export class Connection {
     this.#incoming = new Incoming(this.#socket);
   }
 
-  /** @throws Error where the connection ends before there is an answer. */
+  /** @throws Error if the connection ends before a response. */
   async head(request: Buffer): Promise<Head> {
     this.isUsed = true;
     this.#socket.write(request);
     if (!(await this.#incoming.begins())) throw new UnansweredError("the connection ended without an answer");
     for (;;) {
       const head = await this.#head();
-      // 1xx: the answer proper is yet to come.
+      // A 1xx response precedes the final one.
       if (head.status >= 200) return head;
     }
   }
 
   /**
-   * Of the answer that `head` began.
-   * @param isHead The request was a HEAD, whose answer has no body.
-   * @param wanted How many bytes of what has come are wanted, without waiting for more; undefined: all. Asked after each
-   * chunk.
+   * Reads the body that follows `head`. @param isHead The request was a HEAD, so there is no body.
+   * @param wanted Called after each chunk. It returns the number of bytes to keep, or undefined to read on.
    */
   async body(
     { status, headers }: Head,

@@ -1,4 +1,4 @@
-/** A whole run of one seed: generated requests without times to live, with them, and then the sequences. */
+/** Runs one seed: generated requests without TTLs, then with TTLs, and then the fixed sequences. */
 import type { Ask } from "./ask.ts";
 import { Generator } from "./generator.ts";
 import { type Known, Lockstep, type Server, WATCHES_MAX } from "./lockstep.ts";
@@ -6,20 +6,20 @@ import { SEQUENCES } from "./sequences.ts";
 
 export interface RunOptions {
   readonly seed: number;
-  /** To generate. */
+  /** The number of requests to generate. */
   readonly requests: number;
   readonly known: readonly Known[];
 }
 
 export interface RunResult {
   readonly compared: number;
-  /** The known differences that were met, by their reasons. */
+  /** The reasons of the known differences that occurred. */
   readonly met: ReadonlySet<string>;
 }
 
 /**
- * @param servers Both new: a cluster of one, its name `m`, nothing written yet. The first one is right.
- * @throws DifferenceError at the first difference that is not a known one.
+ * @param servers Two new, empty single-member clusters named `m`. The first is the reference.
+ * @throws DifferenceError at the first unknown difference.
  */
 export async function runDifferential(
   servers: readonly [Server, Server],

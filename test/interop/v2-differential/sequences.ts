@@ -1,4 +1,4 @@
-/** Requests whose order matters more than their number: expiry, the end of history, large bodies, users and rights. */
+/** Fixed request sequences for expiry, the history limit, large bodies, users and permissions. */
 import type { Ask } from "./ask.ts";
 import type { Lockstep } from "./lockstep.ts";
 
@@ -18,7 +18,7 @@ async function all(
   for (const line of lines) await lockstep.ask(ask(line, headers));
 }
 
-/** The next request counts on the end of each of these: a watch on the node waits for it. */
+/** A watch waits for each expiry, because the next request depends on it. */
 async function expiry(lockstep: Lockstep): Promise<void> {
   await all(lockstep, ["DELETE /v2/keys/ttl?recursive=true", "PUT /v2/keys/ttl/other value=stays"]);
   const short: readonly (readonly [put: string, path: string])[] = [
@@ -36,7 +36,7 @@ async function expiry(lockstep: Lockstep): Promise<void> {
     await lockstep.ask(ask(`GET /v2/keys${path}?wait=true&recursive=true&waitIndex=${since}`));
     await all(lockstep, [`GET /v2/keys${path}`, "GET /v2/keys/ttl?recursive=true&sorted=true"]);
   }
-  // A time to live that is renewed, taken away, and given again: nothing expires meanwhile.
+  // A TTL is refreshed, removed and set again without expiring.
   await all(lockstep, [
     "PUT /v2/keys/ttl/renewed value=1&ttl=1000",
     "PUT /v2/keys/ttl/renewed refresh=true&ttl=2000",
@@ -79,7 +79,7 @@ async function directories(lockstep: Lockstep): Promise<void> {
   ]);
 }
 
-/** Each of the differences that are meant is met at least once (`known.ts`). */
+/** Triggers each deliberate difference in `known.ts` at least once. */
 async function edges(lockstep: Lockstep): Promise<void> {
   await all(lockstep, [
     "GET /v3",
@@ -108,7 +108,7 @@ async function history(lockstep: Lockstep): Promise<void> {
   ]);
 }
 
-/** What may be large, and what is too large. */
+/** Requests below and above the size limits. */
 async function large(lockstep: Lockstep): Promise<void> {
   const value = "v".repeat(1_400_000);
   await lockstep.ask(ask(`PUT /v2/keys/large value=${value}`));
@@ -126,7 +126,7 @@ const as = (user: string): Ask["headers"] => [
   ["Authorization", `Basic ${Buffer.from(user).toString("base64")}`],
 ];
 
-/** The guard is on for these requests, and off again at the end. */
+/** Enables auth for these requests, and disables it at the end. */
 async function guarded(lockstep: Lockstep): Promise<void> {
   const json = (method: string, target: string, body: unknown, headers: Ask["headers"] = []): Ask => ({
     method,

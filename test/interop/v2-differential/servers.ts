@@ -4,7 +4,7 @@ import { startLoner } from "../support/etcd.ts";
 import type { Lab } from "../support/lab.ts";
 import type { Server } from "./lockstep.ts";
 
-/** Starts one and learns what it calls itself. */
+/** Starts a server and reads its identity. */
 export async function startServer(lab: Lab, binaries: EtcdBinaries): Promise<Server> {
   const { clientUrl, peerUrl, clientPort } = await startLoner(lab, binaries, "m");
   const answer = await fetch(`${clientUrl}/v2/members`);

@@ -1,4 +1,4 @@
-/** Takes out of answers what two clusters cannot have in common: who they are, terms, and the seconds that leases have left. */
+/** Removes the values that differ between any two clusters: IDs, terms and remaining lease times. */
 import type { WatchResponse } from "../../../src/wire/proto/gen/rpc.ts";
 import { shown } from "./rpcs.ts";
 import type { Answer } from "./server.ts";
@@ -9,13 +9,13 @@ export function comparable(answer: Answer, rpc: string): string {
   return shown(common(answer.message, rpc));
 }
 
-/** Undefined: there is none, or it was refused. */
+/** @returns undefined for an error or a response without a revision. */
 export function revisionOf(answer: Answer): number | undefined {
   if (answer.type === "refused") return undefined;
   return (answer.message as { header?: { revision: number } }).header?.revision;
 }
 
-/** What one watch has said, in the order in which it said it, however it was cut into messages. */
+/** Formats a watch's events in order, regardless of how they were batched. */
 export function told(said: readonly WatchResponse[]): string {
   const lines = said.flatMap((response) => {
     const { created, canceled, compactRevision, cancelReason, watchId, events } = response;
@@ -31,7 +31,7 @@ function common(message: object, rpc: string): unknown {
   const kept: Record<string, unknown> = { revision: header?.revision, ...rest };
   switch (rpc) {
     case "leaseTimeToLive": {
-      // Its keys have no order.
+      // A lease's keys are unordered.
       const { ttl, keys } = kept as { ttl: number; keys: readonly Uint8Array[] };
       return {
         ...kept,

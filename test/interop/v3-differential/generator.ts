@@ -1,4 +1,4 @@
-/** Makes v3 requests of every kind, valid ones and not, from one seed and from what the reference has answered. */
+/** Generates valid and invalid v3 requests from a seed and the reference server's responses. */
 
 import { newPermission, newUserAddOptions } from "../../../src/wire/proto/gen/auth.ts";
 import * as rpc from "../../../src/wire/proto/gen/rpc.ts";
@@ -8,7 +8,7 @@ import { type Ask, ask } from "./rpcs.ts";
 
 const bytes = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, "latin1"));
 
-/** Few keys, so that requests meet; some at the edges of the order. */
+/** A small set makes requests collide. It includes both ends of the key order. */
 const KEYS = ["a", "a0", "a1", "b", "b/1", "b/2", "b/3", "c", "\x00", "\xff", "\xff\xff", "a\x00", "k\x80"];
 const ENDS = [...KEYS, "\x00", "b0", "z", "b/4"];
 const VALUES = ["", "1", "2", "x", "\x00\xff", "a longer value, of some words"];
@@ -16,14 +16,14 @@ const LEASES = [1n, 2n, 3n, 4n, 77n, 0x7fff_ffff_ffff_ffffn];
 const USERS = ["ann", "bob", "cyd"];
 const ROLES = ["reader", "writer", "boss"];
 const PASSWORDS = ["p", "q"];
-/** Not due while a test runs. */
+/** These TTLs do not expire during a test. */
 const TTLS = [1000, 5000, 100_000];
 
 export type Step =
   | { readonly type: "ask"; readonly ask: Ask }
   | { readonly type: "logIn"; readonly user: string; readonly password: string }
   | { readonly type: "watch"; readonly create: WatchCreateRequest; readonly user: string | undefined }
-  /** Before what might come between a watch and its past. */
+  /** Precedes any step that could keep a watch from reading its history. */
   | { readonly type: "endWatches" };
 
 export class Generator {
@@ -31,15 +31,15 @@ export class Generator {
   #revision = 1;
   #compacted = 0;
   #authSteps: Step[] = [];
-  /** Auth is on, and asks have callers. */
+  /** Auth is enabled, so requests carry a user. */
   #isGuarded = false;
   /**
-   * Whether the transaction that is being made may put what keeps a value or a lease. Together with a delete that has no
-   * end, that would end a real etcd.
+   * Whether the current transaction may have a put that keeps the old value or lease. Combined with an unbounded
+   * delete, that crashes a real etcd.
    */
   #mayKeep = true;
   #inTxn = false;
-  /** Until the phase of users begins, or ends. */
+  /** The steps left until auth is enabled or disabled. */
   #untilTurn: number;
 
   constructor(seed: number) {
@@ -47,7 +47,7 @@ export class Generator {
     this.#untilTurn = 150 + this.#random.below(150);
   }
 
-  /** Of the reference. */
+  /** Records the reference server's revision. */
   heard(revision: number): void {
     this.#revision = Math.max(this.#revision, revision);
   }
@@ -86,14 +86,14 @@ export class Generator {
     return one;
   }
 
-  /** With auth on: mostly root, so that something happens; sometimes nobody. */
+  /** With auth enabled, this picks root most often so that requests succeed, and sometimes no user. */
   #user(): string | undefined {
     if (!this.#isGuarded) return undefined;
     if (this.#random.chance(0.5)) return "root";
     return this.#random.chance(0.05) ? undefined : this.#pick(USERS);
   }
 
-  /** For what needed no permission up to etcd 3.5.27. */
+  /** The user for calls that needed no permission up to etcd 3.5.27. */
   #root(): string | undefined {
     return this.#isGuarded ? "root" : undefined;
   }
@@ -102,12 +102,12 @@ export class Generator {
     return bytes(this.#random.chance(0.02) ? "" : this.#pick(KEYS));
   }
 
-  /** Of a range. */
+  /** Picks a range end. */
   #end(): Uint8Array {
     return bytes(this.#random.chance(0.4) ? "" : this.#pick(ENDS));
   }
 
-  /** Of now, mostly; of the past; compacted; of the future. */
+  /** Picks the current revision most often, otherwise a past, compacted or future one. */
   #aRevision(): number {
     if (this.#random.chance(0.6)) return 0;
     if (this.#random.chance(0.05)) return this.#revision + 1 + this.#random.below(3);
@@ -116,7 +116,7 @@ export class Generator {
     return since + this.#random.below(this.#revision - since + 1);
   }
 
-  /** That of a compaction is kept. */
+  /** Picks a revision to hash. The hash at a compaction's revision is retained. */
   #hashed(): number {
     return this.#random.chance(0.3) ? this.#compacted : this.#aRevision();
   }
@@ -133,7 +133,7 @@ export class Generator {
       rangeEnd: this.#end(),
       limit: this.#random.chance(0.7) ? 0 : this.#random.below(5) - 1,
       revision: this.#aRevision(),
-      // One that nobody knows means none; a target that nobody knows would end a real etcd.
+      // An unknown sort order means unsorted, but an unknown sort target would crash a real etcd.
       sortOrder: this.#random.chance(0.6) ? 0 : this.#random.below(4),
       sortTarget: this.#random.chance(0.6) ? 0 : this.#random.below(5),
       serializable: chance(),
@@ -146,7 +146,7 @@ export class Generator {
     });
   }
 
-  /** In transactions a real etcd does not ask whether one may read what was there before, or write what has the lease. */
+  /** In transactions, a real etcd does not check permissions for the previous value or for the lease's keys. */
   #putRequest(): rpc.PutRequest {
     const isUnchecked = this.#inTxn && this.#isGuarded;
     const ignoreValue = this.#mayKeep && this.#random.chance(0.05);
@@ -198,7 +198,7 @@ export class Generator {
     if (kind < 8) return rpc.newRequestOp({ requestPut: this.#putRequest() });
     if (kind < 13) return rpc.newRequestOp({ requestRange: this.#range() });
     if (kind < 16) return rpc.newRequestOp({ requestDeleteRange: this.#delete() });
-    // Permissions of what is nested are not checked by a real etcd.
+    // A real etcd does not check permissions in nested transactions.
     if (kind < 19 && depth > 0 && !this.#isGuarded)
       return rpc.newRequestOp({ requestTxn: this.#txn(depth - 1) });
     return this.#random.chance(0.1)
@@ -266,7 +266,7 @@ export class Generator {
     return { type: "endWatches" };
   }
 
-  /** Not while auth is on: an alarm takes it off in a real etcd. */
+  /** Alarms are not used with auth, because an alarm disables auth in a real etcd. */
   #alarm(): Step {
     const one = (action: number): Step =>
       this.#asked(
@@ -279,7 +279,7 @@ export class Generator {
       );
     if (this.#isGuarded || this.#random.chance(0.3)) return one(rpc.AlarmAction.get);
     this.#untilTurn = Math.max(this.#untilTurn, 20);
-    // What is full takes no more, until somebody says that it is not.
+    // A full cluster rejects writes until the alarm is disarmed.
     this.#authSteps.push(one(rpc.AlarmAction.get));
     for (let left = this.#random.below(8); left > 0; left--) this.#authSteps.push(this.#put());
     this.#authSteps.push(one(rpc.AlarmAction.deactivate), one(rpc.AlarmAction.deactivate));

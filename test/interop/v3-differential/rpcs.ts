@@ -41,9 +41,9 @@ export type RpcName =
 export interface Ask {
   readonly rpc: RpcName;
   readonly message: Uint8Array;
-  /** In words, for the report. */
+  /** A description for the report. */
   readonly text: string;
-  /** Who asks; undefined: nobody in particular. */
+  /** The calling user, if any. */
   readonly user: string | undefined;
 }
 
@@ -84,7 +84,7 @@ export const RPCS: Readonly<Record<RpcName, Rpc>> = {
   roleRevokePermission: to("Auth", "RoleRevokePermission", rpc.decodeAuthRoleRevokePermissionResponse),
 };
 
-/** @param user Whose token goes with it. */
+/** @param user The user whose token is sent. */
 export function ask<Q extends object>(
   name: RpcName,
   encode: (message: Q) => Uint8Array,
@@ -95,7 +95,7 @@ export function ask<Q extends object>(
   return { rpc: name, message: encode(message), text: `${name}${by} ${shown(message)}`, user };
 }
 
-/** As JSON, bytes as text, without what is empty: the defaults of protobuf. */
+/** Formats a message as JSON, with bytes as text and without protobuf's default values. */
 export function shown(value: unknown): string {
   return JSON.stringify(value, (_name, field: unknown) => {
     if (typeof field === "bigint") return field === 0n ? undefined : `${field}n`;

@@ -1,6 +1,6 @@
 /**
- * Sends the same requests to two servers, one after another, and stops at the first answer that differs. What went before
- * is cut down to what it takes to see the difference again.
+ * Sends the same requests to two servers and stops at the first difference. It then shrinks the preceding requests to
+ * those that reproduce it.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { unreachable } from "../../../src/lib/assert.ts";
@@ -10,14 +10,14 @@ import { Generator, type Step } from "./generator.ts";
 import { ask, shown } from "./rpcs.ts";
 import type { Answer, Server, Watches } from "./server.ts";
 
-/** Watches are told within so long what both have seen; etcd looks after those that are behind every 100 ms. */
+/** The time for watches to deliver their events. etcd serves lagging watches every 100 ms. */
 const WATCH_PATIENCE_MS = 10_000;
-/** A compaction of so few keys takes some ms. */
+/** Compacting these few keys takes only milliseconds. */
 const HASH_TRIES = 200;
 const HASH_PAUSE_MS = 50;
 /** Watches that are open at once. */
 const WATCHES_MAX = 12;
-/** Each with two new servers. */
+/** Each attempt starts two new servers. */
 const SHRINKS_MAX = 40;
 
 export interface Pair {
@@ -25,7 +25,7 @@ export interface Pair {
   close(): Promise<void>;
 }
 
-/** What differs, where, and what it takes. */
+/** Describes a difference and the steps that reproduce it. */
 export class DifferenceError extends Error {
   readonly steps: readonly Step[];
 
@@ -37,10 +37,9 @@ export class DifferenceError extends Error {
 }
 
 /**
- * @param servers Both new: a cluster of one each, nothing written. The first one is right.
- * @param tampered For the test of the comparison: changes what the second one is asked.
- * @returns How many answers were compared.
- * @throws DifferenceError at the first difference.
+ * @param servers Two new, empty single-member clusters. The first is the reference.
+ * @param tampered Alters the second server's requests, to test the comparison.
+ * @returns the number of compared responses. @throws DifferenceError at the first difference.
  */
 export async function runGenerated(
   servers: Pair["servers"],
@@ -61,7 +60,7 @@ export async function runGenerated(
   return lockstep.compared;
 }
 
-/** Tries with ever fewer steps, each time with new servers. @returns The smallest failure that was found. */
+/** Retries with fewer and fewer steps on new servers. @returns the smallest failure found. */
 export async function shrink(found: DifferenceError, open: () => Promise<Pair>): Promise<DifferenceError> {
   let smallest = found;
   let tries = 0;
@@ -115,7 +114,7 @@ class Lockstep {
     this.#tampered = tampered;
   }
 
-  /** @returns The revision that the first server is at, if it said so. */
+  /** @returns the first server's revision, if its response has one. */
   async take(step: Step): Promise<number | undefined> {
     this.#steps.push(step);
     switch (step.type) {
@@ -154,7 +153,7 @@ class Lockstep {
     return Promise.all([send(left, step), send(right, tampered)]);
   }
 
-  /** A compaction goes on after its answer, and leaves a hash when it is done. */
+  /** A compaction continues after its response, and stores a hash when it finishes. */
   async #settled(step: Asked): Promise<readonly [Answer, Answer]> {
     for (let tries = 1; ; tries++) {
       const [left, right] = await this.#both(step);
@@ -164,7 +163,7 @@ class Lockstep {
     }
   }
 
-  /** Watches, and the whole history. */
+  /** Compares the watches and the whole history. */
   async finish(): Promise<void> {
     await this.#endWatches();
     await this.take({ type: "logIn", user: "root", password: "p" });
@@ -193,7 +192,7 @@ class Lockstep {
   }
 }
 
-/** Until both have said the same, and that it is all; or for as long as patience lasts. */
+/** Waits until both sides are equal and complete, or the time runs out. */
 async function eventuallyEqual(
   [left, right]: readonly [Watches, Watches],
   isWhole: (said: Watches["said"]) => boolean,

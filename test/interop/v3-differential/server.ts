@@ -1,4 +1,4 @@
-/** One of two servers that are compared: asked by gRPC as any client asks, with the tokens of its users. */
+/** A gRPC client for one of the compared servers, which keeps its users' tokens. */
 import { Client, type ClientDuplexStream, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import {
   decodeLeaseKeepAliveResponse,
@@ -14,9 +14,9 @@ import {
 } from "../../../src/wire/proto/gen/rpc.ts";
 import { type Ask, RPCS } from "./rpcs.ts";
 
-/** An answer takes 7 s at the longest: more is none. */
+/** A response takes at most 7 s, so a later one counts as missing. */
 const ANSWER_TIMEOUT_MS = 20_000;
-/** Members come back soon. */
+/** Short backoffs, because members restart quickly. */
 const RECONNECT_MS = { "grpc.initial_reconnect_backoff_ms": 50, "grpc.max_reconnect_backoff_ms": 200 };
 
 export type Answer =
@@ -24,7 +24,7 @@ export type Answer =
   | { readonly type: "refused"; readonly code: number; readonly text: string };
 
 const asIs = (bytes: Uint8Array): Buffer => Buffer.from(bytes);
-/** Not as a Buffer: that has its own idea of how it is written as JSON. */
+/** A Buffer would be serialised by its own `toJSON`. */
 const plain = (bytes: Buffer): Uint8Array => new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
 
 export class Server {
@@ -61,7 +61,7 @@ export class Server {
     });
   }
 
-  /** Gets a token for what `user` asks from now on; one who is refused keeps the old one. */
+  /** Gets a token for the user's later requests. After a failed login the old token stays. */
   async logIn(user: string, password: string): Promise<Answer> {
     const message = encodeAuthenticateRequest(newAuthenticateRequest({ name: user, password }));
     const answer = await this.ask({ rpc: "authenticate", message, text: "", user: undefined });
@@ -85,7 +85,7 @@ export class Server {
     );
   }
 
-  /** Renews a lease once. @returns the seconds it has from now on; 0: it is gone; undefined: nobody knows. */
+  /** Renews a lease once. @returns its TTL in seconds, 0 if it has expired, or undefined if the outcome is unknown. */
   async keepAlive(id: bigint, user: string): Promise<number | undefined> {
     const path = "/etcdserverpb.Lease/LeaseKeepAlive";
     const encode = (request: LeaseKeepAliveRequest): Buffer =>
@@ -117,7 +117,7 @@ export class Server {
   }
 }
 
-/** What watches of one stream have said so far. */
+/** Collects the responses of one watch stream. */
 export class Watches {
   readonly said: WatchResponse[] = [];
   /** Called with each answer. */
@@ -131,7 +131,7 @@ export class Watches {
       this.said.push(response);
       this.onSaid(response);
     });
-    // Ended by us, or told of by what is missing.
+    // Either we cancelled the stream, or the failure shows up as missing events.
     stream.on("error", () => {});
     this.ended = new Promise((resolve) => {
       stream.on("close", resolve);

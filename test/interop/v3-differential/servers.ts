@@ -17,7 +17,7 @@ export async function openPair(lab: Lab, kinds: readonly [EtcdBinaries, EtcdBina
     kinds.map(async (kind) => {
       const peerPort = await freePort();
       const flags = ["--initial-cluster", `m=http://127.0.0.1:${peerPort}`, ...FLAGS];
-      // Ports come again.
+      // Ports are reused, so they cannot name the directory.
       const dataDir = mkdtempSync(join(lab.dir, "m-"));
       const member = await startMember(lab, kind, { name: "m", peerPort, dataDir, flags });
       await member.program.says(READY);

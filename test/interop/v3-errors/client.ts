@@ -1,4 +1,4 @@
-/** A client of the v3 API that sends whatever it is told to, and says what came back in one line that can be compared. */
+/** A v3 client that sends arbitrary messages and formats each response as one comparable line. */
 import { join } from "node:path";
 import { type CallOptions, Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import protobuf from "protobufjs";
@@ -59,7 +59,7 @@ export class RawClient {
     });
   }
 
-  /** A path that nobody serves. */
+  /** Calls a path that no service has. */
   async askUnknown(path: string): Promise<Answer> {
     return new Promise((resolve) => {
       const same = (bytes: Buffer): Buffer => bytes;
@@ -69,7 +69,7 @@ export class RawClient {
     });
   }
 
-  /** All that a server stream says until it ends. */
+  /** Collects all messages of a server stream. */
   async listen(
     name: string,
     message: Message,
@@ -92,10 +92,7 @@ export class RawClient {
     });
   }
 
-  /**
-   * Sends one message after the other.
-   * @param steps Each with how many answers there are to it: they are awaited.
-   */
+  /** Sends messages in turn. @param steps Each message with the number of responses to wait for. */
   async talk(
     name: string,
     steps: readonly (readonly [message: Message, answers: number])[],
@@ -173,7 +170,7 @@ function metadataOf(values: Readonly<Record<string, string>>): Metadata {
 
 const within = (ms: number): CallOptions => ({ deadline: Date.now() + ms });
 
-/** What is a server's own: ids, addresses, sizes, times. */
+/** Server-specific fields: IDs, addresses, sizes and times. */
 const MASKED = new Set([
   "clusterId",
   "memberId",
@@ -201,7 +198,7 @@ export function masked(value: unknown): unknown {
   );
 }
 
-/** Of a lease of 100 s some have passed; and members are of one release or another, of a version that is not masked. */
+/** Normalises the remaining time of a 100 s lease, and the patch release in a version. */
 function common(key: string, value: unknown): unknown {
   if (key === "version" && typeof value === "string") return value.replace(/^3\.5\.\d\d$/, "3.5.…");
   return key === "TTL" && Number(value) > 10 && Number(value) <= 100 ? "up to 100" : value;

@@ -1,8 +1,10 @@
-/** Whether members have the same data. */
+/** Checks whether members have the same data. */
 import { eventually } from "../support/eventually.ts";
 import type { RawClient } from "./client.ts";
 
-/** HashKV of each member, once they have all applied the same. @param token Of root, where auth is on. */
+/**
+ * Returns each member's HashKV once all have applied the same entries. @param token Root's token, if auth is enabled.
+ */
 export async function hashes(clients: readonly RawClient[], token?: string): Promise<readonly unknown[]> {
   const metadata = token === undefined ? {} : { token };
   return eventually("all have applied all there is", async () => {

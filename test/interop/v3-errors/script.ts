@@ -1,6 +1,6 @@
 /**
- * Requests of every kind that one member can refuse, and some around them: the same to two servers, one after the other.
- * Each line is what was asked and what came back.
+ * A script that provokes every error of a single member, run against two servers in turn. Each line of the transcript
+ * has a request and its response.
  */
 import { type Message, masked, type RawClient } from "./client.ts";
 
@@ -39,7 +39,7 @@ const perm = (from: string, end = "", permType = 2): Message => ({
   rangeEnd: b64(end),
 });
 
-/** One server under test, and what it has said. */
+/** One server under test and its transcript. */
 export class Session {
   readonly lines: string[] = [];
   readonly #client: RawClient;
@@ -63,7 +63,7 @@ export class Session {
 
   async listen(name: string, message: Message, user = ""): Promise<void> {
     const lines = await this.#client.listen(name, message, this.#metadata(user));
-    // Of a long answer its end: sizes are a server's own.
+    // Only the end of a long response is recorded, because sizes are server-specific.
     this.#note(`${user}> ${name}`, lines.at(-1) === "end" ? ["end"] : lines);
   }
 
@@ -210,7 +210,7 @@ export async function watches(s: Session): Promise<void> {
     [{ progressRequest: {} }, 0],
     [create({ ...key("w") }), 1],
   ]);
-  // One that was compacted keeps its name, and keeps progress from being told, until it is cancelled.
+  // A compacted watch keeps its ID and blocks progress notifications until it is cancelled.
   await s.talk(WATCH, [
     [create({ ...key("w"), startRevision: 1 }), 2],
     [{ progressRequest: {} }, 0],
@@ -384,7 +384,7 @@ export async function users(s: Session): Promise<void> {
   await s.ask(`${AUTH}/AuthEnable`);
 }
 
-/** While auth is on: what an etcd lets anybody do up to 3.5.27, or 3.5.29. */
+/** Calls that etcd allowed without permission up to 3.5.27 or 3.5.29, even with auth enabled. */
 export async function strangers(s: Session): Promise<void> {
   await s.logIn("alice", "a");
   for (const user of ["", "bad", "alice"]) {
@@ -403,7 +403,7 @@ export async function strangers(s: Session): Promise<void> {
   }
 }
 
-/** While auth is on. */
+/** Calls made with auth enabled. */
 export async function callers(s: Session): Promise<void> {
   await s.ask(`${AUTH}/Authenticate`, { name: "root", password: "wrong" });
   await s.ask(`${AUTH}/Authenticate`, { name: "nobody", password: "a" });

@@ -23,7 +23,7 @@ export async function referenceTranscript(
   return typed;
 }
 
-/** Declares a test for each script. @param known What may differ. */
+/** Declares a test for each script. @param known The allowed differences. */
 export function compareScripts(found: Found<EtcdBinaries>, known: readonly Known[]): void {
   test.concurrent.for(scripts)("$name", async (script, context) => {
     const [lab, [real, ours]] = openLab(context, both(found, quorateNode));
@@ -37,8 +37,8 @@ export function compareScripts(found: Found<EtcdBinaries>, known: readonly Known
 }
 
 /**
- * What both have printed, to be compared as a whole. What is known to differ says why, in the place of that.
- * @throws Error where `known` has a command that the script has not.
+ * Returns both transcripts for comparison. The output of a known difference is replaced by its reason.
+ * @throws Error if `known` names a command that is not in the script.
  */
 export function transcripts(
   { name }: Script,

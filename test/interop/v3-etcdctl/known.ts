@@ -1,8 +1,8 @@
-/** What quorate prints otherwise than etcd 3.4 by intention: it is an etcd 3.5 to whoever asks, also to the etcdctl of 3.4. */
+/** Deliberate differences from etcd 3.4's output. quorate behaves as etcd 3.5, even towards etcdctl 3.4. */
 
 export interface Known {
   readonly script: string;
-  /** How the command begins in the script. */
+  /** The beginning of the command in the script. */
   readonly command: string;
   readonly why: string;
 }
@@ -35,7 +35,7 @@ export const ETCD_34: readonly Known[] = [
   },
 ];
 
-/** What `quorate ctl` prints otherwise than etcdctl 3.5 by intention. */
+/** Deliberate differences between `quorate ctl` and etcdctl 3.5. */
 export const CTL: readonly Known[] = [
   { script: "txn", command: "for c in", why: "etcdctl breaks down at a comparison of leases" },
   { script: "txn", command: 'printf \'value("a") ~', why: "etcdctl breaks down at an unknown operator" },
@@ -47,11 +47,11 @@ export const CTL: readonly Known[] = [
   {
     script: "snapshot",
     command: "etcdctl snapshot restore one.db",
-    why: "what was restored is told; etcdctl has it in its log",
+    why: "it prints what was restored; etcdctl has it in its log",
   },
   {
     script: "snapshot",
     command: "printf 'x' >> one.db",
-    why: "it is told why there is no hash",
+    why: "it explains why there is no hash",
   },
 ];

@@ -1,6 +1,6 @@
 /**
- * Takes out of a transcript what cannot be the same twice: ids, times, ports, sizes of files. Ids are numbered in the order
- * in which they are met, whatever the form: hex, decimal, or inside a hex dump of protobuf.
+ * Masks the IDs, times, ports and file sizes in a transcript. IDs are numbered by first occurrence, whether they appear
+ * in hexadecimal, in decimal or in a protobuf hex dump.
  */
 
 /** A number in the three forms that etcdctl prints. */
@@ -11,7 +11,7 @@ interface Known {
 
 const ID = /(?<![0-9a-zA-Z])(?:[0-9a-f]{13,16}|[1-9][0-9]{16,19})(?![0-9a-zA-Z])/g;
 
-/** What stands for what, in this order. */
+/** The replacements, applied in this order. */
 const MASKS: readonly (readonly [pattern: RegExp, text: string])[] = [
   [/"ts":"[^"]*"/g, '"ts":"…"'],
   [/"took":(?:"[^"]*"|[\d.]+)/g, '"took":"…"'],
@@ -36,7 +36,7 @@ export class Masks {
   readonly #texts: readonly (readonly [text: string, name: string])[];
   readonly #ids: Known[];
 
-  /** @param texts Taken first; ids have names from the start. */
+  /** @param texts Replaced before anything else. @param ids IDs that have fixed names. */
   constructor(texts: ReadonlyMap<string, string>, ids: ReadonlyMap<string, bigint>) {
     this.#texts = [...texts].toSorted(([a], [b]) => b.length - a.length);
     this.#ids = [...ids].map(([name, id]) => ({ name, id }));
@@ -53,7 +53,7 @@ export class Masks {
     text = text.replaceAll(ID, (word) => this.#nameOf(word));
     for (const { name, id } of this.#ids) text = text.replaceAll(varintHex(id), `<${name}>`);
     for (const [pattern, instead] of MASKS) text = text.replaceAll(pattern, instead);
-    // A call that the client gives up as it ends: whether it says so is a race inside of it.
+    // A race in the client decides whether it logs a call that it cancels on exit.
     return text.replaceAll(/(?:^|\n)\{[^\n]*desc = context canceled"\}(?=\n|$)/g, "").trimEnd();
   }
 
@@ -61,7 +61,7 @@ export class Masks {
     const readings = [BigInt(`0x${word}`), ...(/^\d+$/.test(word) ? [BigInt(word)] : [])];
     const known = this.#ids.find(({ id }) => readings.includes(id));
     if (known !== undefined) return known.name;
-    // 17 digits and more are a decimal number: in hex an id has 16 at the most.
+    // A hexadecimal ID has at most 16 digits, so a longer one is decimal.
     const id = word.length > 16 ? BigInt(word) : BigInt(`0x${word}`);
     const name = `ID${this.#ids.length + 1}`;
     this.#ids.push({ name, id });

@@ -1,16 +1,16 @@
 /**
- * Types a script of etcdctl commands into a shell and writes down what they print. A script is commands with empty lines
- * between them; `# members: 3` in its first lines asks for a cluster. It finds members as `$E1 $E2 …` (client URLs, by the
- * order of their ids), `$ID1 …`, `$LEADER`, `$FOLLOWER` and `$FOLLOWER_ID`, and has these words:
+ * Runs a script of etcdctl commands in a shell and records their output. Empty lines separate the commands, and `#
+ * members: 3` at the top requests a cluster. A script can use `$E1 $E2 …` (client URLs in ID order), `$ID1 …`,
+ * `$LEADER`, `$FOLLOWER`, `$FOLLOWER_ID` and these functions:
  *
- * - `etcdctl …`: against all members, standard error included, a failure with its exit code; it reads pipes only, not
- *   the script that is being typed
- * - `later NAME etcdctl …`: in the background, what it prints goes to the file NAME
- * - `until_has NAME TEXT [COUNT]`: waits until that file has a line with the text, or so many
- * - `until_watched COUNT`: waits until the first member has so many watches
- * - `until_prints TEXT …`: waits until etcdctl prints that, all lines in one
- * - `ended NAME`: interrupts it and prints the file
- * - `hex`: a hex dump of what comes in; `by_rank`: its lines, sorted by members and not by their ports
+ * - `etcdctl …` runs against all members, and records standard error and a failure's exit code. It reads only pipes,
+ *   never the script itself.
+ * - `later NAME etcdctl …` runs in the background, with its output in the file NAME.
+ * - `until_has NAME TEXT [COUNT]` waits until that file has one or COUNT lines with the text.
+ * - `until_watched COUNT` waits until the first member has COUNT watches.
+ * - `until_prints TEXT …` waits until etcdctl prints the text, with its lines joined.
+ * - `ended NAME` interrupts the background command and prints its file.
+ * - `hex` dumps its input, and `by_rank` sorts lines by member instead of by port.
  */
 import { mkdirSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { basename, join } from "node:path";
@@ -57,8 +57,8 @@ export const scripts: readonly Script[] = readdirSync(SCRIPTS).map((file) => {
 });
 
 /**
- * @param name Of a folder of its own, where the shell is. @param etcdctl The one to type with.
- * @param front Starts what stands before the members, given their client URLs: all is asked of the URL that it returns.
+ * @param name The name of the shell's working folder. @param etcdctl The client to run.
+ * @param front Starts a proxy for the members' client URLs. All commands then use the URL that it returns.
  */
 export async function typeScript(
   lab: Lab,

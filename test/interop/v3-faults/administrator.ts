@@ -23,7 +23,7 @@ const REST_MS = 800;
 const AGAIN_MS = 20;
 
 export class Administrator {
-  /** Auth is on when there is one. */
+  /** Auth is enabled once this has an entry. */
   readonly grants: Grant[] = [];
   readonly #members: AnyMember;
   readonly #random: Random;

@@ -1,4 +1,4 @@
-/** Calls of the model as they are sent, and what is made of refusals. */
+/** Translates the model's calls to requests, and classifies errors. */
 import {
   encodeDeleteRangeRequest,
   encodePutRequest,
@@ -11,21 +11,21 @@ import { type Message, messageOf, outcomeOf } from "../../linearizability/v3/req
 import { type Ask, ask } from "../v3-differential/rpcs.ts";
 import type { Answer, Server } from "../v3-differential/server.ts";
 
-/** What is refused with one of these was not done, and never will be; with others one does not know. */
+/** These errors prove that the request will never be applied. Other errors leave the outcome unknown. */
 const NEVER_SENT = /No connection established|ECONNREFUSED/;
 const REFUSALS: ReadonlySet<number> = new Set([3, 5, 7, 9, 11, 12, 13, 15, 16]);
-/** The member does not know who asks, or what they may do was changed just now. */
+/** The member does not recognise the user, or permissions have just changed. */
 const WHO_ARE_YOU = /user name is empty|invalid auth token|revision of auth store is old/;
 
 export type Reply =
   | Extract<Answer, { type: "answered" }>
-  /** For good: it has done nothing. */
+  /** A definite rejection without any effect. */
   | Extract<Answer, { type: "refused" }>
-  /** It was not done, and would be another time. */
+  /** The request had no effect, but a retry may succeed. */
   | { readonly type: "notDone" }
   | { readonly type: "unknown" };
 
-/** Asks as a user, whose password is the name; who has to log in does so for the next time. */
+/** Sends a request as a user whose password is the name. If a login is needed, it serves the next request. */
 export async function askAs(server: Server, user: string, request: Ask): Promise<Reply> {
   const answer = await server.ask({ ...request, user });
   if (answer.type === "answered") return answer;
@@ -37,7 +37,7 @@ export async function askAs(server: Server, user: string, request: Ask): Promise
   return { type: NEVER_SENT.test(answer.text) ? "notDone" : "unknown" };
 }
 
-/** @param lease With which keys are put; 0: none. */
+/** @param lease The lease for puts, or 0 for no lease. */
 export function requestOf(
   call: Call,
   isSerializable: boolean,
@@ -57,7 +57,7 @@ export function requestOf(
   }
 }
 
-/** @returns Undefined where nothing was done. @throws Error at an answer that nobody should get. */
+/** @returns undefined if the request had no effect. @throws Error for an unexpected response. */
 export function heard({ rpc, text }: ReturnType<typeof requestOf>, reply: Reply): Outcome | undefined {
   if (reply.type === "answered") return outcomeOf(rpc, reply.message);
   if (reply.type === "refused") throw new Error(`${text} was refused with ${reply.code}: ${reply.text}`);

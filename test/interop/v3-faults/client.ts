@@ -1,4 +1,4 @@
-/** Clients of a cluster under faults: each asks one member after another, and writes down what it hears. */
+/** Clients of a cluster under faults. Each sends requests to changing members and records the outcomes. */
 import { type Random, seededRandom } from "../../discovery/torture/random.ts";
 import { anyCall, isRead } from "../../linearizability/v3/calls.ts";
 import type { Operation } from "../../linearizability/v3/check.ts";
@@ -8,16 +8,16 @@ import { pause } from "../node-faults/pause.ts";
 import { askAs, heard, requestOf } from "./calls.ts";
 import type { AnyMember } from "./members.ts";
 
-/** Between two calls of a client, at most. */
+/** The longest pause between a client's calls. */
 const THINK_MS = 12;
 const GUEST_THINKS_MS = 100;
 const NOT_FOUND = 5;
 const PERMISSION_DENIED = 7;
 
-/** The order of calls and returns is that of one process, and exact. */
+/** All clients run in one process, so the order of calls and returns is exact. */
 export class History {
   readonly operations: Operation[] = [];
-  /** Of the guest. */
+  /** The guest's denied requests. */
   readonly denials: Denial[] = [];
   #clock = 0;
 
@@ -27,9 +27,9 @@ export class History {
 }
 
 interface CallOptions {
-  /** Answered by the member that is asked, from what it has. */
+  /** The member may serve a read from its local state. */
   readonly mayBeSerializable?: boolean;
-  /** With which keys are put. */
+  /** The lease for puts. */
   readonly lease?: bigint;
   readonly user?: string;
 }
@@ -39,7 +39,7 @@ export class Client {
   readonly #members: AnyMember;
   readonly #history: History;
   readonly #random: Random;
-  /** What was last seen of each key. */
+  /** The last observed state of each key. */
   readonly #seen = new Map<string, number>();
   #numbers = 0;
 
@@ -59,7 +59,7 @@ export class Client {
     }
   }
 
-  /** As the guest, who writes whether it is allowed or not. */
+  /** Writes as the guest, whether or not that is currently permitted. */
   async visit(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const put = { type: "put", key: `${GUARDED}a`, value: this.#nextValue() } as const;
@@ -72,7 +72,7 @@ export class Client {
     return `${this.#name}-${this.#numbers++}`;
   }
 
-  /** @returns The revision at which it was done; undefined: nobody knows whether it was, or it was not. */
+  /** @returns the call's revision, or undefined if it had no effect or an unknown outcome. */
   async call(
     call: Call,
     { mayBeSerializable = false, lease = 0n, user = WRITER }: CallOptions = {},

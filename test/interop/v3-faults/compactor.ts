@@ -1,4 +1,4 @@
-/** Forgets the past while it is watched, but for what the log of all changes is still to be told of. */
+/** Compacts the history under active watches, but keeps the revisions that the recorder has not received yet. */
 import { encodeCompactionRequest, newCompactionRequest } from "../../../src/wire/proto/gen/rpc.ts";
 import { type Random, seededRandom } from "../../discovery/torture/random.ts";
 import { ROOT } from "../../linearizability/v3/grants.ts";
@@ -8,11 +8,11 @@ import { askAs } from "./calls.ts";
 import type { AnyMember } from "./members.ts";
 import type { Watcher } from "./watcher.ts";
 
-/** Between two compactions, at most. */
+/** The longest pause between compactions. */
 const PAUSE_MS = 800;
 
 export class Compactor {
-  /** Nothing later was ever compacted. */
+  /** An upper bound on the compacted revision. */
   last = 0;
   readonly #members: AnyMember;
   readonly #recorder: Watcher;
@@ -20,9 +20,9 @@ export class Compactor {
   readonly #hasEtcd: boolean;
 
   /**
-   * @param recorder That must not miss anything.
-   * @param hasEtcd Whether some members are etcd's: 3.4 forgets what was deleted at the very revision of a compaction, and
-   * refuses no watch from there on.
+   * @param recorder The watcher that must not miss any event.
+   * @param hasEtcd Whether some members are etcd. Version 3.4 loses deletions at the exact revision of a compaction,
+   *   yet accepts a watch from there.
    */
   constructor(members: AnyMember, recorder: Watcher, seed: number, hasEtcd: boolean) {
     this.#members = members;
@@ -40,7 +40,7 @@ export class Compactor {
       if (this.#hasEtcd && this.#recorder.sawDeletion(revision)) continue;
       this.last = revision;
       const request = ask("compact", encodeCompactionRequest, newCompactionRequest({ revision }));
-      // A member that is behind does not know the revision yet; the next compaction takes it along.
+      // A lagging member may not have the revision yet. The next compaction covers it.
       await askAs(this.#members.any(this.#random), ROOT, request);
     }
   }

@@ -1,4 +1,4 @@
-/** Connections to the members of a cluster, however many there are and whoever they are by now. */
+/** Connections to the current members of a changing cluster. */
 import type { Random } from "../../discovery/torture/random.ts";
 import type { Cluster } from "../support/cluster.ts";
 import { Server } from "../v3-differential/server.ts";

@@ -1,6 +1,6 @@
 /**
- * Load of the v3 API while something is done to a cluster: keys, leases, watches, compactions, users whose rights come and
- * go; then peace, and judgement.
+ * Runs v3 load (keys, leases, watches, compactions, permission changes) while a cluster is disturbed. It then lets the
+ * cluster recover and checks the history.
  */
 import {
   encodeAuthRoleListRequest,
@@ -30,18 +30,18 @@ export interface FaultRun {
 
 export interface FaultReport {
   readonly operations: number;
-  /** Operations whose end nobody heard of. */
+  /** The number of operations with an unknown outcome. */
   readonly unheard: number;
 }
 
 const WATCHED = ["", ...FOLDERS, LEASED];
-/** Less would say little. */
+/** Fewer operations would prove little. */
 export const OPERATIONS_MIN = 100;
 
 /**
- * @param disturb Begins when auth is on, and ends when it has done all that it wants to; the load goes on until then, and
- * until there was some of everything.
- * @throws Error where something was seen that cannot be, or members differ in the end.
+ * @param disturb Starts once auth is enabled. The load continues until it has finished and every kind of operation has
+ *   occurred.
+ * @throws Error if the history is impossible, or the members end up different.
  */
 export async function runV3Faults(
   cluster: Cluster,
@@ -68,7 +68,7 @@ class Load {
   readonly #guest: Client;
   readonly #tenants: readonly Tenant[];
   readonly #administrator: Administrator;
-  /** Is told of everything. */
+  /** The watcher that receives every event. */
   readonly #recorder: Watcher;
   readonly #watchers: readonly Watcher[];
   readonly #compactor: Compactor;
@@ -138,7 +138,7 @@ class Load {
     this.#members.close();
   }
 
-  /** What is to be judged has to have happened, however slow the machine is. */
+  /** Waits until every kind of operation has occurred, however slow the machine is. */
   async #someOfAll(): Promise<void> {
     await eventually("there was some of everything", () => {
       const { operations, denials } = this.history;
@@ -179,7 +179,7 @@ class Load {
     for (const { name, gaps } of this.#watchers) {
       const wrong = gaps.find(({ next, revision }) => next >= revision || revision > this.#compactor.last);
       if (wrong !== undefined)
-        return `${name} was told of a compaction that is none to it: ${JSON.stringify(wrong)}, the last was ${this.#compactor.last}`;
+        return `${name} got an invalid compaction notice: ${JSON.stringify(wrong)}, the last was ${this.#compactor.last}`;
     }
     return this.#watchers
       .flatMap((watcher) => watcher.watched(last))
@@ -198,14 +198,14 @@ class Load {
     for (const { key, promised, term } of this.#tenants.flatMap(({ tenancies }) => tenancies)) {
       const end = ends.get(key);
       if (end === undefined || end.at >= promised) continue;
-      // An etcd that was replaced while it was frozen, or its disk was, may still renew leases, and have them ended.
+      // An etcd leader that was deposed while it or its disk was frozen may still renew and revoke leases.
       if (this.#hasEtcd && end.term > term) continue;
       return `${key} ended ${Math.round(promised - end.at)} ms before its lease`;
     }
     return undefined;
   }
 
-  /** Waits until all members give one answer. */
+  /** Waits until all members give the same response. */
   async #same(what: string, request: Ask): Promise<void> {
     await eventually(`all members have the same ${what}`, async () => {
       const answers = await this.#answers(request);
@@ -214,7 +214,7 @@ class Load {
     });
   }
 
-  /** Of all members, without their own names. */
+  /** Returns every member's response without its identity. */
   #answers(request: Ask): Promise<readonly string[]> {
     return Promise.all(
       this.#members.all.map(async (server) => {

@@ -1,6 +1,6 @@
 /**
- * What a cluster of several kinds lives through: members of each lead in turn, while one of another sleeps until only a
- * snapshot helps it; all start again from their disks; and any may be replaced by one of any kind.
+ * The scenario for a mixed cluster. Each kind leads in turn, while a member of another kind lags until it needs a
+ * snapshot. All members restart from disk, and any may be replaced by one of any kind.
  */
 import { ROOT } from "../../linearizability/v3/grants.ts";
 import type { EtcdBinaries } from "../support/binaries.ts";
@@ -10,14 +10,14 @@ import { eventually } from "../support/eventually.ts";
 import type { Lab } from "../support/lab.ts";
 import { catchUpEntries, SNAPSHOT_COUNT } from "./flags.ts";
 
-/** In the words of all kinds. */
+/** Matches the log line of every kind of member. */
 const APPLIED_SNAPSHOT = /applied snapshot|finished applying incoming snapshot/;
 
 export async function shareLife(lab: Lab, cluster: Cluster, kinds: readonly EtcdBinaries[]): Promise<void> {
   for (const leading of kinds)
     for (const lagging of kinds.filter((kind) => kind !== leading)) {
       let isSent = false;
-      // On a busy machine another one may lead by then, who keeps more.
+      // On a busy machine, a member that retains more entries may have become the leader.
       while (!isSent) {
         const leader = await letLead(lab, cluster, leading);
         isSent = await oversleep(cluster, oneOf(cluster, lagging, leader), leading);
@@ -27,8 +27,8 @@ export async function shareLife(lab: Lab, cluster: Cluster, kinds: readonly Etcd
 }
 
 /**
- * Another member comes as a learner, so that it gets what there is first, is promoted, and then this one leaves. By the v3
- * API: where that asks for users, the v2 API changes no members.
+ * Adds a learner, promotes it once it has caught up, and removes the old member. This uses the v3 API, because the v2
+ * API cannot change members while v3 auth is enabled.
  */
 export async function replace(
   lab: Lab,
@@ -37,7 +37,7 @@ export async function replace(
   by: EtcdBinaries,
 ): Promise<void> {
   const change = async (...args: readonly string[]): Promise<string> => {
-    // The leader itself: with auth on, an etcd that leads refuses what another member passes on to it for a user.
+    // Use the leader directly. With auth enabled, an etcd leader rejects a user's request that another member forwards.
     const { clientUrl } = await cluster.leader();
     return etcdctlOnce(lab, by, [clientUrl], "3", `--user=${ROOT}:${ROOT}`, "member", ...args);
   };
@@ -55,7 +55,7 @@ export async function replace(
   if (code !== 0) throw new Error(`${leaving.name} was removed, and ended with ${code}`);
 }
 
-/** @param isDone What is said if an attempt before was carried out, and its answer lost. */
+/** @param isDone The error which shows that an earlier attempt succeeded and its response was lost. */
 async function doneOnce(what: string, isDone: RegExp, act: () => Promise<unknown>): Promise<void> {
   await eventually(what, async () => {
     try {
@@ -67,7 +67,9 @@ async function doneOnce(what: string, isDone: RegExp, act: () => Promise<unknown
   });
 }
 
-/** It sleeps while the others write more than a leader of this kind keeps. @returns Whether it got a snapshot. */
+/**
+ * Keeps a member down while the others write more than this kind of leader retains. @returns whether it got a snapshot.
+ */
 async function oversleep(cluster: Cluster, member: ClusterMember, leading: EtcdBinaries): Promise<boolean> {
   await member.program.stop("SIGKILL");
   await cluster.fill(cluster.running, catchUpEntries(leading) + 2 * SNAPSHOT_COUNT, member.name);

@@ -1,4 +1,6 @@
-/** Takes leases, keeps them alive for a while, and lets them go: their keys must outlive what was promised, and then end. */
+/**
+ * Grants leases, renews them for a while, and abandons them. Their keys must last for the promised TTL and then expire.
+ */
 import {
   encodeLeaseGrantRequest,
   type LeaseGrantResponse,
@@ -18,9 +20,9 @@ const RENEW_MS = 500;
 
 export interface Tenancy {
   readonly key: string;
-  /** The latest of Raft that was known before it was asked for. */
+  /** The latest Raft term known before the request. */
   readonly term: number;
-  /** Until then the lease was promised; by `performance.now()`. */
+  /** The `performance.now()` time until which the lease was promised. */
   promised: number;
 }
 

@@ -1,6 +1,6 @@
 /**
- * A watch as client libraries keep it: when its stream breaks it goes on at another member, from where it was. If that is
- * compacted by then, it goes on behind what was, and has missed what was before.
+ * A watch that resumes on another member when its stream breaks, as client libraries do. If its revision has been
+ * compacted, it continues after the compaction and records a gap.
  */
 import { EventType } from "../../../src/wire/proto/gen/kv.ts";
 import {
@@ -17,31 +17,31 @@ import { pause } from "../node-faults/pause.ts";
 import { eventually } from "../support/eventually.ts";
 import type { AnyMember } from "./members.ts";
 
-/** At most, before it goes to another member without a need. */
+/** The longest time before the watcher switches members voluntarily. */
 const STAY_MS = 4000;
 const PAUSE_MS = 20;
-/** Of one who may miss something, now and then. */
+/** The occasional pause of a watcher that is allowed to miss events. */
 const SLEEP_MS = 2500;
 
 type Seen = Watched["events"][number] & {
-  /** By `performance.now()`. */
+  /** A `performance.now()` value. */
   readonly seenAt: number;
-  /** Of Raft, at the member that told of it: not before the one in which it happened. */
+  /** The reporting member's Raft term, which is at least the term of the event. */
   readonly term: number;
 };
 
-/** What it was told without a gap. */
+/** A run of events without a gap. */
 interface Stretch {
   readonly from: number;
   readonly events: Seen[];
-  /** Undefined: it goes on. */
+  /** Undefined while the run continues. */
   until: number | undefined;
 }
 
 export class Watcher {
   readonly name: string;
   readonly prefix: string;
-  /** What it was told of compactions: that it needed `next`, and that all before `revision` is gone. */
+  /** Compaction notices: the watcher needed `next`, but everything before `revision` was gone. */
   readonly gaps: { readonly next: number; readonly revision: number }[] = [];
   readonly #members: AnyMember;
   readonly #random: Random;
@@ -51,7 +51,7 @@ export class Watcher {
   readonly #stretches: Stretch[] = [this.#stretch];
   #next = 1;
 
-  /** @param sleeps Now and then for a while, as if its machine did. */
+  /** @param sleeps Whether the watcher pauses occasionally, like a suspended machine. */
   constructor(name: string, members: AnyMember, prefix: string, seed: number, sleeps: boolean) {
     this.name = name;
     this.#members = members;
@@ -60,7 +60,7 @@ export class Watcher {
     this.#sleeps = sleeps;
   }
 
-  /** The last revision that it was told of. */
+  /** The last revision received. */
   get told(): number {
     return this.#next - 1;
   }
@@ -73,7 +73,7 @@ export class Watcher {
     return this.events.some(({ revision, value }) => revision === at && value === undefined);
   }
 
-  /** Until it is closed. */
+  /** Runs until the watcher is closed. */
   async run(): Promise<void> {
     while (!this.#end.signal.aborted) {
       await this.#listen(this.#random.below(STAY_MS));
@@ -82,9 +82,9 @@ export class Watcher {
     }
   }
 
-  /** Waits until it has been told of this revision, which has to have something for it. */
+  /** Waits for this revision, which must contain an event for the watcher. */
   async reaches(revision: number): Promise<void> {
-    await eventually(`${this.name} is told of revision ${revision}`, () =>
+    await eventually(`${this.name} receives revision ${revision}`, () =>
       Promise.resolve(this.told >= revision || undefined),
     );
   }
@@ -93,7 +93,7 @@ export class Watcher {
     this.#end.abort();
   }
 
-  /** @param last The newest revision, which it was told of. */
+  /** @param last The newest revision, which the watcher has received. */
   watched(last: number): readonly Watched[] {
     return this.#stretches.map(({ from, events, until = last }) => ({
       watcher: this.name,
