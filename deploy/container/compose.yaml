@@ -1,4 +1,4 @@
-# The discovery service and three members that find each other by it. From the top of a clone:
+# The discovery service and three members that bootstrap through it. From the root of a clone:
 #   docker compose -f deploy/container/compose.yaml up --build
 # Then: docker compose -f deploy/container/compose.yaml exec infra0 quorate ctl endpoint status --cluster -w table
 name: quorate
@@ -31,7 +31,7 @@ services:
     ports: ["127.0.0.1:8087:8087", "127.0.0.1:8053:8053/udp"]
     restart: unless-stopped
 
-  # Says under which name how many members will come, which they ask at their first start. Said again it changes nothing.
+  # Creates the token that the members use at their first start. Running it again changes nothing.
   token:
     image: quorate
     entrypoint: [node, -e]

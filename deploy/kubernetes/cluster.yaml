@@ -6,15 +6,15 @@ metadata:
   labels: { app: etcd }
 spec:
   clusterIP: None
-  # They have to find each other before they are ready.
+  # Members must find each other before they are ready.
   publishNotReadyAddresses: true
   selector: { app: etcd }
   ports:
-    # The names make the records: _etcd-server._tcp.etcd.NAMESPACE.svc.cluster.local
+    # The port names determine the SRV records: _etcd-server._tcp.etcd.NAMESPACE.svc.cluster.local
     - { name: etcd-server, port: 2380 }
     - { name: etcd-client, port: 2379 }
 ---
-# For clients: one address, and behind it who is ready.
+# One address for clients, which leads to the ready members.
 apiVersion: v1
 kind: Service
 metadata:
@@ -25,7 +25,7 @@ spec:
   ports:
     - { name: client, port: 2379 }
 ---
-# Machines are emptied one at a time: two members are a majority, one is none.
+# Drain one machine at a time, because a quorum needs two members.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -43,7 +43,7 @@ metadata:
 spec:
   replicas: 3
   serviceName: etcd
-  # None is ready before a majority runs.
+  # No member is ready before a majority runs.
   podManagementPolicy: Parallel
   selector:
     matchLabels: { app: etcd }
@@ -52,15 +52,15 @@ spec:
       labels: { app: etcd }
     spec:
       automountServiceAccountToken: false
-      # The variables of a service called etcd would be taken for settings.
+      # The variables for a service named etcd would be mistaken for settings.
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
-        # The image's user and group: of those Kubernetes takes the user alone, and root's group.
+        # The image's user and group. By default Kubernetes would use the image's user with root's group.
         runAsUser: 10001
         runAsGroup: 10001
         fsGroup: 10001
-        # Else a volume is gone through at every start, and its files opened to the group.
+        # Otherwise every start would walk the volume and open its files to the group.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
       topologySpreadConstraints:
@@ -70,7 +70,7 @@ spec:
           labelSelector:
             matchLabels: { app: etcd }
       initContainers:
-        # A member asks once who the others are, at its first start. So all must have their records by then.
+        # A member looks up its peers only at its first start, so all records must exist by then.
         - name: all-are-here
           image: &image registry.example.com/quorate:0.1.0
           command: [node, -e]
@@ -123,7 +123,7 @@ spec:
           ports:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }
-          # It may have a log to read, and a leader to wait for.
+          # A member may need time to replay its log and wait for a leader.
           startupProbe:
             httpGet: { path: /livez, port: client }
             periodSeconds: 2

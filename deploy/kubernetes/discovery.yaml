@@ -1,4 +1,4 @@
-# The discovery service with its registry on a volume. One pod: the registry is one file.
+# The discovery service with its registry on a volume. It has one pod, because the registry is a single file.
 apiVersion: v1
 kind: Service
 metadata:
@@ -26,15 +26,15 @@ spec:
       labels: { app: quorate-discovery }
     spec:
       automountServiceAccountToken: false
-      # Its variables would be taken for settings.
+      # The service's variables would be mistaken for settings.
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
-        # The image's user and group: of those Kubernetes takes the user alone, and root's group.
+        # The image's user and group. By default Kubernetes would use the image's user with root's group.
         runAsUser: 10001
         runAsGroup: 10001
         fsGroup: 10001
-        # Else a volume is gone through at every start, and its files opened to the group.
+        # Otherwise every start would walk the volume and open its files to the group.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
       containers:
@@ -45,7 +45,7 @@ spec:
             - --listen-http=http://0.0.0.0:8087
             - --listen-dns=0.0.0.0:8053
             - --data=/var/lib/quorate/discovery
-            # How members are to call it, in every place the same.
+            # All members must use this same URL.
             - --public-url=http://quorate-discovery:8087
           ports:
             - { name: http, containerPort: 8087 }
@@ -59,7 +59,7 @@ spec:
           livenessProbe:
             httpGet: { path: /version, port: http }
             timeoutSeconds: 10
-          # 503 while it cannot store: members then ask again, and a new start would not help.
+          # The service returns 503 while it cannot write. Members then retry, and a restart would not help.
           readinessProbe:
             httpGet: { path: /health, port: http }
             timeoutSeconds: 5
@@ -78,7 +78,7 @@ spec:
         resources:
           requests: { storage: 1Gi }
 ---
-# Members of any namespace may register and ask. Nothing has to be reached from here.
+# Members in any namespace may connect. The service needs no outgoing connections.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

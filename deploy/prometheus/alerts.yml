@@ -1,4 +1,4 @@
-# When to wake somebody, and when to look in the morning. docs/metrics.md says what to do about each.
+# Alerts that need immediate action, and warnings that can wait. docs/metrics.md says what to do about each.
 groups:
   - name: etcd
     rules:
@@ -17,7 +17,7 @@ groups:
           summary: "{{ $labels.instance }} is down: start or replace it before the next one goes"
 
       - alert: EtcdNoneMayFail
-        # As many are down as the cluster can do without, or more.
+        # At least as many members are down as the cluster can tolerate.
         expr: sum by (job) (up{job="etcd"} == bool 0) >= ceil(count by (job) (up{job="etcd"}) / 2) - 1 > 0
         for: 3m
         labels: { severity: page }

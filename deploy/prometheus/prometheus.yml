@@ -1,4 +1,4 @@
-# What Prometheus has to know of a cluster and of the discovery service.
+# Scrape configuration for a cluster and the discovery service.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -10,8 +10,8 @@ scrape_configs:
   - job_name: etcd
     static_configs:
       - targets: ["10.0.1.10:2379", "10.0.1.11:2379", "10.0.1.12:2379"]
-    # Members that want certificates: scheme: https, tls_config: {ca_file: …, cert_file: …, key_file: …}
-  # Or, by the names that quorate serves, whoever is in the cluster of a token:
+    # If members require certificates: scheme: https, tls_config: {ca_file: …, cert_file: …, key_file: …}
+  # Alternatively, find a token's members through quorate's DNS:
   # - job_name: etcd
   #   dns_sd_configs:
   #     - names: ["_etcd-client._tcp.TOKEN.discovery.internal"]

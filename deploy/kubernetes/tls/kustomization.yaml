@@ -1,5 +1,5 @@
 # The cluster of ../cluster.yaml with TLS, among its members and towards clients. The certificates are in the secret
-# etcd-certificates: docs/deploying.md makes them.
+# etcd-certificates, and docs/deploying.md shows how to create them.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
@@ -12,7 +12,7 @@ patches:
         name: etcd
       spec:
         ports:
-          # Who finds a member by these asks for https.
+          # These port names make members and clients use https.
           - { name: etcd-server-ssl, port: 2380 }
           - { name: etcd-client-ssl, port: 2379 }
   - patch: |-

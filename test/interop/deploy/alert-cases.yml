@@ -1,4 +1,4 @@
-# For `promtool test rules`: each alert with numbers that call for it, beside some that do not.
+# Cases for `promtool test rules`: values that trigger each alert, and values that do not.
 rule_files:
   - RULES
 evaluation_interval: 1m

@@ -1,4 +1,4 @@
-"""Calls the echo service by grpcio, in all the ways there are; prints what comes back, a line each."""
+"""Calls the echo service with grpcio in every call style, and prints one line per result."""
 import sys
 
 import grpc

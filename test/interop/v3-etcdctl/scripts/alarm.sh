@@ -1,5 +1,5 @@
 # flags: --quota-backend-bytes=16777216
-# A database that is full, and is made to serve again.
+# Filling the database and recovering from the alarm.
 
 head -c 1000000 /dev/zero | tr '\0' x >value; i=0; while last=$(cat value | etcdctl put fill) && [ $i -lt 40 ]; do i=$((i+1)); done; echo "$last" | grep -v '^{'; [ $i -gt 5 ] && echo filled
 

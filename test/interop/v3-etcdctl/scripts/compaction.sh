@@ -1,4 +1,4 @@
-# History and its end.
+# History and compaction.
 
 for i in $(seq 10); do etcdctl put h $i >/dev/null; done; etcdctl get h -w json
 

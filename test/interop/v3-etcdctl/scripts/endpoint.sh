@@ -1,5 +1,5 @@
 # members: 3
-# The state of endpoints, one by one and of the whole cluster; who leads.
+# The status of single endpoints and of the whole cluster, and leadership.
 
 etcdctl endpoint health | by_rank; for w in json fields table; do ETCDCTL_ENDPOINTS=$E1 etcdctl endpoint health -w $w; done
 

@@ -1,4 +1,4 @@
-# Leases: granted, kept, looked at, revoked; keys with them.
+# Granting, renewing, inspecting and revoking leases, with attached keys.
 
 LEASE=$(etcdctl lease grant 100 | tee /dev/stderr | sed 's/lease \([0-9a-f]*\).*/\1/')
 

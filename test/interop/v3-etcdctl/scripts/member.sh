@@ -1,5 +1,5 @@
 # members: 3
-# Members come, change and go. Others are refused until all have been connected for 5 s.
+# Adding, updating and removing members. Adding is refused until all have been connected for 5 s.
 
 export ETCDCTL_ENDPOINTS=$E1; for w in simple json fields table; do etcdctl member list -w $w; done; etcdctl member list --hex
 

@@ -1,4 +1,4 @@
-# What else one asks: versions, unknown commands, no server, mirrors, the small load test.
+# Versions, unknown commands, a missing server, mirrors and the small load test.
 
 etcdctl nonsense; etcdctl get foo -w nonsense
 

@@ -1,4 +1,4 @@
-# Snapshots: saved, looked at, restored.
+# Saving, inspecting and restoring snapshots.
 
 for i in $(seq 20); do etcdctl put k$i v$i >/dev/null; done; etcdctl del k3; etcdctl compaction 5; etcdctl lease grant 1000 | wc -l; etcdctl user add root:x
 

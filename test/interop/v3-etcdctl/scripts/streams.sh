@@ -1,5 +1,5 @@
 # flags: --bcrypt-cost=4
-# What stays open for a while: watches, leases that are kept, locks, elections. For nobody in particular, then for users.
+# Long-lived calls (watches, lease renewals, locks, elections), first without auth and then with it.
 
 later w etcdctl watch a --prefix --rev 1 --prev-kv; etcdctl put a1 1; etcdctl put a1 2; etcdctl del a1; etcdctl put a2 end; until_has w end; ended w
 

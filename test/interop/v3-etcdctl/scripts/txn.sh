@@ -1,4 +1,4 @@
-# Transactions from standard input: every comparison, every operation, both ways out.
+# Transactions from standard input: every comparison, every operation and both branches.
 
 printf 'value("a") = "1"\n\nput a 1\n\nput a 0\n\n' | etcdctl txn
 printf 'value("a") = "0"\n\nput a 1\n\nput a 2\n\n' | etcdctl txn
