@@ -84,7 +84,7 @@ export function createCluster(rules: Rules, token: Token, request: CreateRequest
   return { ...cluster, members, sealedIndex };
 }
 
-export function discoveryUrlOf(baseUrl: string, token: Token): string {
+function discoveryUrlOf(baseUrl: string, token: Token): string {
   return `${baseUrl.replace(/\/+$/, "")}/${token}`;
 }
 

@@ -4,7 +4,7 @@
  */
 import { RefusedError } from "../lib/errors.ts";
 
-export const REFUSAL_CODES = [
+const REFUSAL_CODES = [
   // creating a token
   "size_out_of_range",
   "bad_declaration",

@@ -46,7 +46,7 @@ import { refuse } from "./refusal.ts";
 import { RefusalLog, type RefusedRegistration } from "./refusal-log.ts";
 import { RegistrationLimit } from "./registration-limit.ts";
 import type { CreateRequest, RegisterRequest } from "./requests.ts";
-import { type Change, type Store, type StoreStats } from "./store.ts";
+import type { Change, Store, StoreStats } from "./store.ts";
 import { TokenCache, type TokenEntry } from "./token-cache.ts";
 import { tokenHash } from "./token-hash.ts";
 import { TokenWaiters } from "./token-waiters.ts";

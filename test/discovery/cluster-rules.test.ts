@@ -1,7 +1,12 @@
 /** One test for each sentence of docs/protocol.md that is a rule. */
 import { describe, expect, test } from "vitest";
-import type { Cluster } from "../../src/discovery/cluster.ts";
-import { initialCluster, isSealed, type MemberId, type Token } from "../../src/discovery/cluster.ts";
+import {
+  type Cluster,
+  initialCluster,
+  isSealed,
+  type MemberId,
+  type Token,
+} from "../../src/discovery/cluster.ts";
 import {
   createCustomCluster,
   EXTRAS_MAX,

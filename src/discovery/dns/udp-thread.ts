@@ -8,7 +8,7 @@ import { codeOf, EnvironmentError, messageOf } from "../../lib/errors.ts";
 import { RemoteRegistry } from "./registry-port.ts";
 import { Responder } from "./responder.ts";
 import { respondAlways, STAT, serveUdp, type UdpService } from "./serving.ts";
-import { type ThreadCommand, type ThreadData, type ThreadMessage } from "./udp-threads.ts";
+import type { ThreadCommand, ThreadData, ThreadMessage } from "./udp-threads.ts";
 
 /** How often the cache statistics are published. */
 const STATS_INTERVAL_MS = 250;

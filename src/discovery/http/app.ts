@@ -4,13 +4,14 @@ import { wantedBy } from "../../wire/web/accept.ts";
 import type { AccessLog } from "./access-log.ts";
 import { type MethodTable, methods } from "./allowed-methods.ts";
 import { BrowserPages } from "./browser/pages.ts";
-import type { HttpContext, HttpHandler, HttpServices, NodeBindings } from "./context.ts";
+import type { HttpContext, HttpHandler, NodeBindings } from "./context.ts";
 import { plainFailure, tokenFailure } from "./error-response.ts";
 import { createHealthCheck } from "./health.ts";
 import { pathOf } from "./key-path.ts";
 import type { Endpoint } from "./metrics.ts";
 import { createNew } from "./new.ts";
 import { asset, document, health, home, metricsPage, robots, version } from "./pages.ts";
+import type { HttpServices } from "./services.ts";
 import { createTokenRoutes } from "./token.ts";
 import { plainError } from "./v2-error.ts";
 

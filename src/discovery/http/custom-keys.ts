@@ -2,9 +2,10 @@
  * Creates custom tokens with `PUT /v2/keys/ANY/PATH/_config/size` and `value=N`, as etcd's guides do with a real etcd.
  * token.ts handles all other requests below `/v2/keys`.
  */
-import type { HttpContext, HttpServices } from "./context.ts";
+import type { HttpContext } from "./context.ts";
 import type { KeyName } from "./key-path.ts";
 import { quote } from "./parameters.ts";
+import type { HttpServices } from "./services.ts";
 import { V2Refusal, v2Response } from "./v2-error.ts";
 import { eventBody, sizeNode } from "./v2-node.ts";
 

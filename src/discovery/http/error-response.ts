@@ -3,7 +3,8 @@ import { codeOf, RefusedError } from "../../lib/errors.ts";
 import { logFailure } from "../log-failure.ts";
 import { RetryLaterError } from "../refusal.ts";
 import { clientMessageOf } from "../store.ts";
-import type { HttpContext, HttpServices } from "./context.ts";
+import type { HttpContext } from "./context.ts";
+import type { HttpServices } from "./services.ts";
 import { errorNameOf, plainError, statusOf, V2Refusal, v2Error } from "./v2-error.ts";
 
 export function tokenFailure(services: HttpServices, c: HttpContext, error: unknown): Response {

@@ -3,7 +3,7 @@ import { isMemberId, type MemberId, type Token } from "../cluster.ts";
 import { isMintedToken } from "../domain-name.ts";
 
 /** The longest custom token, including slashes. */
-export const CUSTOM_TOKEN_LENGTH_MAX = 255;
+const CUSTOM_TOKEN_LENGTH_MAX = 255;
 
 /** The prefix of etcd's v2 keys API. Keys in responses are relative to it. */
 const KEYS_ROOT = "/v2/keys/";
@@ -27,7 +27,7 @@ export interface KeyName {
 }
 
 /** Removes repeated and trailing slashes: `//TOKEN//` becomes `/TOKEN`. */
-export function collapseSlashes(path: string): string {
+function collapseSlashes(path: string): string {
   let clean = path.includes("//") ? path.replaceAll(/\/{2,}/g, "/") : path;
   if (clean.length > 1 && clean.endsWith("/")) clean = clean.slice(0, -1);
   return clean;

@@ -6,11 +6,11 @@ import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promi
 import type { WaitOutcome, WaitRequest } from "../discovery-port.ts";
 import { logFailure } from "../log-failure.ts";
 import { abortResponse } from "./connection-loss.ts";
-import type { HttpContext, HttpServices } from "./context.ts";
-import { bindingsOf } from "./context.ts";
+import { bindingsOf, type HttpContext } from "./context.ts";
 import type { KeyName } from "./key-path.ts";
 import { TOO_MANY_WAIT } from "./limits.ts";
 import { quote } from "./parameters.ts";
+import type { HttpServices } from "./services.ts";
 import { V2Refusal, v2Response } from "./v2-error.ts";
 import { eventBody, memberNode } from "./v2-node.ts";
 

@@ -6,8 +6,9 @@
 import { RefusedError } from "../../lib/errors.ts";
 import type { CreateRequest, Declaration } from "../requests.ts";
 import { warningsOf } from "../warnings.ts";
-import type { HttpContext, HttpHandler, HttpServices } from "./context.ts";
+import type { HttpContext, HttpHandler } from "./context.ts";
 import { formOf, queryText, quote } from "./parameters.ts";
+import type { HttpServices } from "./services.ts";
 import { plainError } from "./v2-error.ts";
 import { warningHeader } from "./warning-header.ts";
 

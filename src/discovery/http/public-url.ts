@@ -3,8 +3,7 @@
  * different spellings reject each other.
  */
 import type { ClientAddresses } from "./client-address.ts";
-import type { HttpContext } from "./context.ts";
-import { bindingsOf } from "./context.ts";
+import { bindingsOf, type HttpContext } from "./context.ts";
 
 /** A host name or a bracketed IPv6 address, with an optional port. */
 const HOST = /^(?:[a-z0-9_](?:[a-z0-9._-]{0,253}[a-z0-9_.])?|\[[0-9a-f:.]{2,45}\])(?::\d{1,5})?$/;
@@ -57,7 +56,7 @@ export class PublicUrls {
 }
 
 /** Returns the origin in lower case, without a default port or a trailing slash or dot. Undefined if it is invalid. */
-export function canonicalBase(text: string): string | undefined {
+function canonicalBase(text: string): string | undefined {
   const match = /^(https?):\/\/([^/]+)\/*$/i.exec(text);
   const scheme = match?.[1]?.toLowerCase();
   const host = match?.[2]?.toLowerCase();

@@ -7,7 +7,7 @@ import type { HttpContext } from "./context.ts";
 import { v2Response } from "./v2-error.ts";
 import { warningHeader } from "./warning-header.ts";
 
-export const STATUS_TYPE = "application/vnd.quorate+json";
+const STATUS_TYPE = "application/vnd.quorate+json";
 
 export interface StatusMember {
   readonly id: string;

@@ -9,7 +9,7 @@ import type { Cluster, MemberId, Token } from "../cluster.ts";
 import { refuseGone } from "../cluster-rules.ts";
 import type { TokenLookup } from "../discovery-port.ts";
 import { isMintedToken } from "../domain-name.ts";
-import type { HttpServices } from "../http/context.ts";
+import type { HttpServices } from "../http/services.ts";
 import { logFailure } from "../log-failure.ts";
 import { isLarge, pacer } from "../pacer.ts";
 import { refuse } from "../refusal.ts";

@@ -2,8 +2,7 @@
 
 import { bidiStream, type Method, type Methods, type ServerStream, unary } from "../../wire/grpc/service.ts";
 import { Health, newHealthCheckResponse, ServingStatus } from "../../wire/proto/gen/health.ts";
-import type { WatchRequest, WatchResponse } from "../../wire/proto/gen/rpc.ts";
-import { Auth, KV, Watch } from "../../wire/proto/gen/rpc.ts";
+import { Auth, KV, Watch, type WatchRequest, type WatchResponse } from "../../wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
 import { TOO_MANY_WAIT } from "../http/limits.ts";
 import { logFailure } from "../log-failure.ts";

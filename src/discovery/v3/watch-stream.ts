@@ -13,8 +13,7 @@ import {
   type WatchRequest,
   type WatchResponse,
 } from "../../wire/proto/gen/rpc.ts";
-import type { RpcError } from "../../wire/proto/rpc-error.ts";
-import { RPC_ERRORS } from "../../wire/proto/rpc-error.ts";
+import { RPC_ERRORS, type RpcError } from "../../wire/proto/rpc-error.ts";
 import type { Cluster, Token } from "../cluster.ts";
 import type { Discovery } from "../discovery-port.ts";
 import { LARGE_ANSWER_BYTES, pacer } from "../pacer.ts";

@@ -6,8 +6,7 @@ import { HttpServer } from "../../../src/discovery/http/server.ts";
 import { EnvironmentError } from "../../../src/lib/errors.ts";
 import { silentLogger } from "../../../src/lib/logger.ts";
 import { slowRegistrations } from "./slow-registrations.ts";
-import type { ServerHarness } from "./socket.ts";
-import { openServer, registration } from "./socket.ts";
+import { openServer, registration, type ServerHarness } from "./socket.ts";
 
 const M1 = "m1=http://10.0.0.1:2380";
 const M2 = "m2=http://10.0.0.2:2380";

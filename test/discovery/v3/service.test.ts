@@ -451,10 +451,8 @@ test("other methods say what this is", async () => {
   ]);
 });
 
-test("a client's address: its own, or what a trusted proxy says", async () => {
-  const { clients } = {
-    clients: new ClientAddresses(["10.0.0.0/8"]),
-  };
+test("a client's address: its own, or what a trusted proxy says", () => {
+  const clients = new ClientAddresses(["10.0.0.0/8"]);
   const from = (remoteAddress: string, ...forwarded: string[]): string =>
     clients.addressOfCall({ remoteAddress, metadataAll: () => forwarded });
   expect(from("127.0.0.1:5")).toBe("127.0.0.1");

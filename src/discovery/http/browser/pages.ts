@@ -6,8 +6,9 @@ import { type Link, type PageContent, pageResponse } from "../../../wire/web/pag
 import type { TokenLookup } from "../../discovery-port.ts";
 import { logFailure } from "../../log-failure.ts";
 import { pacer } from "../../pacer.ts";
-import type { HttpContext, HttpHandler, HttpServices } from "../context.ts";
+import type { HttpContext, HttpHandler } from "../context.ts";
 import type { KeyName } from "../key-path.ts";
+import type { HttpServices } from "../services.ts";
 import { statusOf, type V2Refusal } from "../v2-error.ts";
 import { clusterPage } from "./cluster-page.ts";
 import { gonePage, homePage } from "./home-page.ts";

@@ -1,0 +1,29 @@
+/** The dependencies and settings that all routes share. */
+
+import type { Logger } from "../../lib/logger.ts";
+import type { Cluster } from "../cluster.ts";
+import type { Discovery } from "../discovery-port.ts";
+import type { RRset } from "../dns/records.ts";
+import type { TokenLimits } from "./browser/home-page.ts";
+import type { ClientAddresses } from "./client-address.ts";
+import type { TokenRateLimiter } from "./limits.ts";
+import type { HttpMetrics } from "./metrics.ts";
+import type { OpenPolls } from "./open-polls.ts";
+import type { PublicUrls } from "./public-url.ts";
+
+export interface HttpServices {
+  readonly discovery: Discovery;
+  readonly logger: Logger;
+  readonly metrics: HttpMetrics;
+  readonly clients: ClientAddresses;
+  readonly urls: PublicUrls;
+  /** Undefined if there is no rate limit. */
+  readonly limiter: TokenRateLimiter | undefined;
+  readonly polls: OpenPolls;
+  /** How long a long poll waits for an event. */
+  readonly waitTimeoutMs: number;
+  readonly allowCustomTokens: boolean;
+  readonly tokenLimits: TokenLimits;
+  /** Returns a cluster's DNS records, or an empty list if DNS is disabled. */
+  readonly recordsOf: (cluster: Cluster) => readonly RRset[];
+}
