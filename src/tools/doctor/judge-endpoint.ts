@@ -79,7 +79,7 @@ function connectionFailure(connection: ProbeFailure, label: string, input: Endpo
         "endpoint_mute",
         `${label} takes connections and says nothing: it hangs${member === undefined ? ", or waits for the first members of its cluster" : ""}`,
         member === undefined
-          ? "its log says which; ask with its own command line, too: `quorate doctor -- etcd --name …`"
+          ? "its log says which; also ask with its own command line: `quorate doctor -- etcd --name …`"
           : "look at its machine: a full or broken disk, no processor time, a process that was stopped (`kill -CONT PID`); then start it again",
       );
     case "unknownHost":

@@ -1,4 +1,4 @@
-/** Turns auth on, then gives a right and takes it away again while clients are at work, as `grants.ts` wants it. */
+/** Enables auth, and then grants and revokes a permission under load, as `grants.ts` expects. */
 import {
   encodeAuthEnableRequest,
   encodeAuthRoleAddRequest,
