@@ -8,7 +8,7 @@ const INTEROP = "test/{interop,browser}/**/*.test.ts";
 const ATTACKS = "test/attacks/*.test.ts";
 /** Code that measures or changes its whole process, which other test files must therefore not share. */
 const PROCESS_WIDE =
-  /memoryUsage|getHeap|expose-gc|cpuUsage|EventLoopDelay|process\.on|setServers|name-servers/;
+  /memoryUsage|getHeap|expose-gc|cpuUsage|EventLoopDelay|process\.on|setServers|name-servers|WATCHDOG_USEC/;
 
 function filesMatching(code: RegExp): string[] {
   return globSync("test/**/*.test.ts", { cwd: import.meta.dirname, exclude: [INTEROP] }).filter((file) =>
