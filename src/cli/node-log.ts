@@ -1,7 +1,9 @@
 /** A node's log, which has several outputs and a level that can change at run time. */
 import { openSync, writeSync } from "node:fs";
+import { dirname } from "node:path";
 import { EnvironmentError, messageOf } from "../lib/errors.ts";
 import { createLogger, LOG_THRESHOLDS, type Logger, type LogThreshold } from "../lib/logger.ts";
+import { makeDirectory } from "../lib/make-directory.ts";
 import type { NodeConfig } from "../node/config/node-config.ts";
 
 export class NodeLog {
@@ -9,9 +11,13 @@ export class NodeLog {
   #level: LogThreshold;
 
   /** @throws EnvironmentError log_file if a file cannot be opened. */
-  constructor({ logLevel, logOutputs }: Pick<NodeConfig, "logLevel" | "logOutputs">) {
+  constructor({
+    logLevel,
+    logOutputs,
+    enableLogRotation = false,
+  }: Pick<NodeConfig, "logLevel" | "logOutputs" | "enableLogRotation">) {
     this.#level = logLevel;
-    const outputs = logOutputs.map(openOutput);
+    const outputs = logOutputs.map((name) => openOutput(name, enableLogRotation));
     this.logger = createLogger(
       () => this.#level,
       (line) => {
@@ -29,13 +35,14 @@ export class NodeLog {
 }
 
 /** A file stays open until the process exits. Writes are synchronous, so an exit loses no line. */
-function openOutput(name: string): (line: string) => void {
+function openOutput(name: string, enableLogRotation: boolean): (line: string) => void {
   if (name === "stdout") return (line) => process.stdout.write(line);
   if (name === "stderr" || name === "systemd/journal") return (line) => process.stderr.write(line);
   let file: number;
   try {
+    if (enableLogRotation) makeDirectory(dirname(name), 0o755);
     // In append mode, writing continues at the start of the file after logrotate's copytruncate.
-    file = openSync(name, "a", 0o644);
+    file = openSync(name, "a", enableLogRotation ? 0o600 : 0o644);
   } catch (cause) {
     const message = `cannot write the log to ${name}: ${messageOf(cause)}; see --log-outputs`;
     throw new EnvironmentError("log_file", message, { cause });

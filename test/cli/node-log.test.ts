@@ -1,9 +1,10 @@
-import { mkdtempSync, readFileSync, truncateSync } from "node:fs";
+import { mkdtempSync, readFileSync, statSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
 import { NodeLog } from "../../src/cli/node-log.ts";
 import { EnvironmentError } from "../../src/lib/errors.ts";
+import { nodeConfig } from "../support/node-config.ts";
 
 afterEach(() => vi.restoreAllMocks());
 
@@ -71,4 +72,10 @@ test("a disk that is full does not stop the process: the line goes to standard e
   log.logger.info("kept");
   expect(stderr.join("")).toContain("ENOSPC");
   expect(stderr.join("")).toContain('"msg":"kept"');
+});
+
+test("--enable-log-rotation creates the directory and a private file, as in etcd", () => {
+  const file = join(mkdtempSync(join(tmpdir(), "log-")), "new", "node.log");
+  new NodeLog(nodeConfig("--enable-log-rotation", `--log-outputs=${file}`)).logger.info("x");
+  expect(statSync(file).mode & 0o777).toBe(0o600);
 });

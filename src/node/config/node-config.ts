@@ -88,4 +88,6 @@ export interface NodeConfig {
   readonly logLevel: "debug" | "info" | "warn" | "error" | "panic" | "fatal";
   /** `stderr`, `stdout`, `systemd/journal` or paths. */
   readonly logOutputs: readonly string[];
+  /** Rotates nothing, but creates the log's directory and makes a new log file private, as in etcd. */
+  readonly enableLogRotation?: boolean;
 }

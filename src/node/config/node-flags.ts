@@ -421,6 +421,7 @@ export interface NodeSettings {
   readonly metrics: string;
   readonly logger: string;
   readonly logOutputs: readonly string[];
+  readonly enableLogRotation: boolean;
   readonly logLevel: string;
   readonly experimentalEnableDistributedTracing: boolean;
   readonly experimentalDistributedTracingSamplingRate: number;

@@ -227,6 +227,7 @@ function complete(
 
     logLevel: logLevel(settings),
     logOutputs: logOutputs(settings),
+    enableLogRotation: settings.enableLogRotation,
   };
 }
 

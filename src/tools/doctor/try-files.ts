@@ -96,8 +96,13 @@ export async function tryFiles(given: NodeConfig, site: Site): Promise<OpenedFil
   return { tls, certificates, findings };
 }
 
-function* tryOtherFiles({ logOutputs, v3 }: NodeConfig, { localPath }: Site): Generator<Finding> {
-  for (const output of logOutputs.filter((name) => name !== "systemd/journal")) {
+function* tryOtherFiles(
+  { logOutputs, enableLogRotation, v3 }: NodeConfig,
+  { localPath }: Site,
+): Generator<Finding> {
+  for (const output of logOutputs.filter(
+    (name) => enableLogRotation !== true && name !== "systemd/journal",
+  )) {
     const path = output.includes("/") ? localPath(output) : undefined;
     if (path !== undefined && !existsSync(dirname(path)))
       yield error(

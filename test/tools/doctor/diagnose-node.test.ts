@@ -50,6 +50,7 @@ test.each<[title: string, flags: string[], codes: string[]]>([
   ],
   ["a key without a certificate", ["--peer-key-file=/nowhere/key"], ["certificate_unusable", "node_warning"]],
   ["a log in a missing directory", ["--log-outputs=/nowhere/etcd.log"], ["log_file"]],
+  ["a log directory that the node creates", ["--log-outputs=/nowhere/etcd.log", "--enable-log-rotation"], []],
   [
     "flags of etcd 3.6",
     ["--feature-gates", "A=true", "--watch-progress-notify-interval=5s"],
