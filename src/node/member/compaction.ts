@@ -33,7 +33,7 @@ export class Compaction {
 
   constructor(options: CompactionOptions) {
     this.#options = options;
-    this.#log = options.logger.named("mvcc/kvstore_compaction.runBatch");
+    this.#log = options.logger.named("mvcc/kvstore_compaction.go");
   }
 
   /** Starts removing revisions. Call at start-up and after each compaction request. */
