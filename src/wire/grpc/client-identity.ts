@@ -2,6 +2,7 @@
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { joinHostPort } from "../../lib/host-port.ts";
+import { commonNameOf } from "../pki/common-name.ts";
 
 export class ClientIdentity {
   readonly #socket: Socket;
@@ -19,9 +20,9 @@ export class ClientIdentity {
     return this.#address;
   }
 
-  /** The certificate's common name, or the first one if it has several. */
+  /** The certificate's common name, or the last one if it has several. */
   get commonName(): string | undefined {
-    if (this.#commonName === undefined) this.#commonName = commonNameOf(this.#socket) ?? null;
+    if (this.#commonName === undefined) this.#commonName = verifiedNameOf(this.#socket) ?? null;
     return this.#commonName ?? undefined;
   }
 }
@@ -31,9 +32,7 @@ function addressOf({ remoteAddress: host, remotePort: port }: Socket): string {
   return joinHostPort(host, port ?? 0);
 }
 
-function commonNameOf(socket: Socket | TLSSocket): string | undefined {
+function verifiedNameOf(socket: Socket | TLSSocket): string | undefined {
   if (!("getPeerX509Certificate" in socket) || !socket.authorized) return undefined;
-  const subject = socket.getPeerCertificate().subject as { readonly CN?: string | string[] } | undefined;
-  const name = subject?.CN;
-  return typeof name === "string" ? name : name?.[0];
+  return commonNameOf(socket.getPeerCertificate());
 }

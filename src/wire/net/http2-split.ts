@@ -4,7 +4,7 @@
  * A client may wait for the server's SETTINGS before it sends a request. It then gets an empty SETTINGS frame, which
  * the chosen server later updates (RFC 9113 §3.4, §6.5). The HTTP server must not see the acknowledgement of that
  * frame. The gRPC server ignores it and can also serve plain requests, so it gets the clients that have not
- * acknowledged yet (kdig).
+ * acknowledged yet.
  */
 import type { Socket } from "node:net";
 import { accountOf } from "../../lib/slow-client-budget.ts";

@@ -4,6 +4,7 @@
  */
 import type { X509Certificate } from "node:crypto";
 import { UsageError } from "../../lib/errors.ts";
+import { commonNameOf } from "./common-name.ts";
 import { matchesHost } from "./host-name.ts";
 
 export interface AllowedNames {
@@ -28,16 +29,10 @@ export function nameCheck({
   return (certificate) => {
     const allowed =
       commonNames.length > 0
-        ? commonNames.includes(commonNameOf(certificate))
+        ? commonNames.includes(commonNameOf(certificate.toLegacyObject()) ?? "")
         : hostnames.some((host) => matchesHost(certificate, host));
     if (!allowed) throw new Error("client certificate authentication failed");
   };
-}
-
-/** Returns the last common name, as Go does, or an empty string. */
-export function commonNameOf(certificate: X509Certificate): string {
-  const { CN } = certificate.toLegacyObject().subject as { readonly CN?: string | readonly string[] };
-  return (typeof CN === "string" ? CN : CN?.at(-1)) ?? "";
 }
 
 const quoted = (names: readonly string[]): string =>

@@ -4,6 +4,7 @@ import type { Http2ServerRequest } from "node:http2";
 import type { Socket } from "node:net";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 import { BodyBuffer } from "../../../lib/body-buffer.ts";
+import { commonNameOf } from "../../../wire/pki/common-name.ts";
 import type { ApiResponse } from "./response.ts";
 
 export type Incoming = IncomingMessage | Http2ServerRequest;
@@ -117,9 +118,7 @@ export class IncomingRequest implements ApiRequest {
     const names: string[] = [];
     let certificate: DetailedPeerCertificate | undefined = socket.getPeerCertificate(true);
     while (certificate?.subject !== undefined && names.length < CHAIN_LENGTH_MAX) {
-      const name: string | string[] = certificate.subject.CN ?? "";
-      // Like Go, use the last of several common names.
-      names.push(typeof name === "string" ? name : (name.at(-1) ?? ""));
+      names.push(commonNameOf(certificate) ?? "");
       const issuer: DetailedPeerCertificate | undefined = certificate.issuerCertificate;
       certificate = issuer === certificate ? undefined : issuer;
     }

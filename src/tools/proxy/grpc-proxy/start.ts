@@ -12,9 +12,9 @@ import { GrpcServer } from "../../../wire/grpc/server.ts";
 import { connectionLimit, warnOfLowConnectionLimit } from "../../../wire/net/connection-limit.ts";
 import { GrpcClient } from "../../../wire/net/grpc-client.ts";
 import { Listener, type ListenerOptions } from "../../../wire/net/listener.ts";
-import { commonNameOf } from "../../../wire/pki/allowed-names.ts";
 import { opensslCiphers } from "../../../wire/pki/cipher-suites.ts";
 import { openClientTls } from "../../../wire/pki/client-tls.ts";
+import { commonNameOf } from "../../../wire/pki/common-name.ts";
 import { certificateIn, type KeyPairFiles } from "../../../wire/pki/key-pair.ts";
 import { DEFAULT_PROTOCOL } from "../../../wire/pki/secure-context.ts";
 import { selfSigned } from "../../../wire/pki/self-signed.ts";
@@ -67,9 +67,10 @@ export async function startGrpcProxy(options: GrpcProxyOptions, logger: Logger):
     const serverTls = await openListenTls(options, logger);
     const tls = openClusterTls(options, logger);
     const isSecure = hasClusterTls(options);
-    const upstream = createClient(options, await endpointsOf(options, logger), isSecure, tls);
+    const upstreamTls = options.clusterTls.certFile === "" ? tls : withFixedCertificate(tls);
+    const upstream = createClient(options, await endpointsOf(options, logger), isSecure, upstreamTls);
     closers.push(() => upstream.close());
-    const selfClient = createSelfClient(options, serverTls, tls, logger);
+    const selfClient = createSelfClient(options, serverTls, upstreamTls, logger);
     closers.push(() => selfClient?.close());
     const registry = new Registry();
     const counts = createProxyCounts(registry);
@@ -205,13 +206,17 @@ function openClusterTls({ clusterTls }: GrpcProxyOptions, logger: Logger): Clien
     logger,
   );
   if (files === undefined) return tls;
-  const name = commonNameOf(certificateIn(certFile, readFileSync(certFile)));
+  const name = commonNameOf(certificateIn(certFile, readFileSync(certFile)).toLegacyObject());
   if (name) {
     throw new UsageError(
       `cert has non empty Common Name (${name}): ${certFile}; members would take every client without a token for that user`,
     );
   }
-  // A renewed certificate would bypass this check, so the proxy keeps the current one until it restarts.
+  return tls;
+}
+
+/** A renewed certificate would bypass the check of its common name, so gRPC calls keep the current one. */
+function withFixedCertificate(tls: ClientTls): ClientTls {
   const checked = tls.options();
   return { options: () => checked };
 }
