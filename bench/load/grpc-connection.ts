@@ -7,8 +7,8 @@ import { connect, type Socket } from "node:net";
 import { EnvironmentError } from "../../src/lib/errors.ts";
 import { HpackDecoder } from "../../src/wire/grpc/hpack-decoder.ts";
 import {
-  Flag,
   FRAME_HEAD_BYTES,
+  FrameFlag,
   FrameType,
   INITIAL_WINDOW,
   PREFACE,
@@ -84,7 +84,7 @@ export class GrpcConnection {
     const stream = { id: this.#nextId, listener, window: this.#streamWindow, rest: undefined };
     this.#nextId += 2;
     this.#streams.set(stream.id, stream);
-    this.#frame(FrameType.headers, Flag.endHeaders, stream.id, this.#headBlock(path));
+    this.#frame(FrameType.headers, FrameFlag.endHeaders, stream.id, this.#headBlock(path));
     return stream;
   }
 
@@ -97,7 +97,7 @@ export class GrpcConnection {
     this.#window -= bytes;
     stream.window -= bytes;
     const at = this.#reserve(FRAME_HEAD_BYTES + bytes);
-    this.#head(at, bytes, FrameType.data, isLast ? Flag.endStream : 0, stream.id);
+    this.#head(at, bytes, FrameType.data, isLast ? FrameFlag.endStream : 0, stream.id);
     this.#output[at + FRAME_HEAD_BYTES] = 0;
     this.#output.writeUInt32BE(message.length, at + FRAME_HEAD_BYTES + 1);
     this.#output.set(message, at + FRAME_HEAD_BYTES + MESSAGE_HEAD_BYTES);
@@ -216,15 +216,15 @@ export class GrpcConnection {
         stream?.listener.onEnd(undefined, `stream reset (${payload.readUInt32BE(0)})`);
         break;
       case FrameType.settings:
-        if ((flags & Flag.ack) !== 0) break;
+        if ((flags & FrameFlag.ack) !== 0) break;
         for (let at = 0; at < payload.length; at += 6) {
           if (payload.readUInt16BE(at) === Setting.initialWindowSize)
             this.#streamWindow = payload.readUInt32BE(at + 2);
         }
-        this.#frame(FrameType.settings, Flag.ack, 0, Buffer.alloc(0));
+        this.#frame(FrameType.settings, FrameFlag.ack, 0, Buffer.alloc(0));
         break;
       case FrameType.ping:
-        if ((flags & Flag.ack) === 0) this.#frame(FrameType.ping, Flag.ack, 0, payload);
+        if ((flags & FrameFlag.ack) === 0) this.#frame(FrameType.ping, FrameFlag.ack, 0, payload);
         break;
       case FrameType.windowUpdate:
         if (id === 0) this.#window += payload.readUInt32BE(0);
@@ -254,7 +254,7 @@ export class GrpcConnection {
       else this.#blocks.clear();
       this.#generation = this.#decoder.generation;
     }
-    if ((flags & Flag.endStream) === 0 || stream === undefined) return;
+    if ((flags & FrameFlag.endStream) === 0 || stream === undefined) return;
     this.#streams.delete(stream.id);
     const valueOf = (name: string): string | undefined => headers[headers.indexOf(name) + 1];
     stream.listener.onEnd(

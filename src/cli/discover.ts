@@ -10,7 +10,7 @@ import { choice, duration, formatDuration, list, text } from "../lib/flags/flags
 import { ProgressLine } from "../lib/progress-line.ts";
 import type { InitialCluster } from "../node/bootstrap/initial-cluster.ts";
 import type { JoinRequest } from "../node/bootstrap/token-join.ts";
-import type { Progress } from "../node/bootstrap/token-rules.ts";
+import type { JoinProgress } from "../node/bootstrap/token-rules.ts";
 import { joinByToken, parseTokenUrl } from "../node/bootstrap/token-v2.ts";
 import { clientTls, TLS_FLAGS } from "./client-flags.ts";
 import { type Command, defineCommand, printNote } from "./command.ts";
@@ -147,7 +147,7 @@ function noteEarlierRegistration(line: ProgressLine, name: string): void {
   );
 }
 
-function describeProgress({ size, names }: Progress): string {
+function describeProgress({ size, names }: JoinProgress): string {
   const missing = size - names.length;
   const listed = names.length === 0 ? "" : ` (${names.join(", ")})`;
   return `${names.length} of ${size} members registered${listed}${missing > 0 ? `, waiting for ${missing} more` : ""}`;

@@ -33,17 +33,17 @@ import { systemResolver } from "../wire/net/resolver.ts";
 import type { TlsSide } from "../wire/pki/tls.ts";
 import { ETCD_VERSION } from "../wire/proto/etcd-version.ts";
 import { formatId } from "../wire/proto/member-id.ts";
+import { acceptingDomain } from "./accepting-domain.ts";
 import { HeldConnections } from "./held-connections.ts";
 import { HeldRequests } from "./held-requests.ts";
 import type { NodeLog } from "./node-log.ts";
-import { acceptingDomain } from "./srv-identity.ts";
 
 /** The time that client requests in flight get to finish at shutdown. */
 const CLIENTS_DEADLINE_MS = 5000;
 /** This deadline is short because peers retry. */
 const PEERS_DEADLINE_MS = 500;
 
-export interface Member {
+export interface StartedMember {
   /** Resolves when the node has stopped, for any reason. */
   readonly stopped: Promise<StopReason>;
   /** Transfers leadership, finishes the requests in flight, and closes everything. */
@@ -62,7 +62,7 @@ export async function startMember(
   config: NodeConfig,
   log: NodeLog,
   signal: AbortSignal,
-): Promise<Member | ClusterFull> {
+): Promise<StartedMember | ClusterFull> {
   const lifecycle = new MemberLifecycle(config, log);
   try {
     return await lifecycle.run(signal);
@@ -93,7 +93,7 @@ class MemberLifecycle {
     this.#logger = log.logger.named("embed/etcd.go");
   }
 
-  async run(signal: AbortSignal): Promise<Member | ClusterFull> {
+  async run(signal: AbortSignal): Promise<StartedMember | ClusterFull> {
     const config = this.#config;
     const peerTls = await this.#openTls("peer");
     const clientTls = await this.#openTls("client");

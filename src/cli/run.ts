@@ -8,7 +8,7 @@ import { suggestion } from "../lib/suggestion.ts";
 import { type Command, needsHelp, printHelp, printNote } from "./command.ts";
 
 /** Commands are loaded on demand, so `quorate new` does not wait for the service's modules. */
-export type Commands = Readonly<Record<string, CommandEntry>>;
+export type CommandLoaders = Readonly<Record<string, CommandEntry>>;
 
 interface CommandEntry {
   /** One line for the list of commands. */
@@ -16,7 +16,7 @@ interface CommandEntry {
   readonly load: () => Promise<Command>;
 }
 
-export const COMMANDS: Commands = {
+export const COMMANDS: CommandLoaders = {
   up: {
     summary: "run a whole cluster on this machine, to try things with",
     load: async () => (await import("./up.ts")).up,
@@ -63,7 +63,7 @@ export const COMMANDS: Commands = {
   },
 };
 
-function help(commands: Commands): string {
+function help(commands: CommandLoaders): string {
   const list = Object.entries(commands).map(([name, { summary }]) => `  ${name.padEnd(10)} ${summary}`);
   return `quorate: discovery and bootstrap for etcd clusters
 
@@ -77,7 +77,7 @@ ${list.join("\n")}
 }
 
 /** The other commands are loaded only when there is a variable that this one does not know. */
-async function warningsFor({ flags }: Command, commands: Commands): Promise<readonly string[]> {
+async function warningsFor({ flags }: Command, commands: CommandLoaders): Promise<readonly string[]> {
   if (unknownVariables(process.env, []).length === 0) return [];
   if (unknownVariables(process.env, [flags]).length === 0) return [];
   const all = await Promise.all(Object.values(commands).map(async ({ load }) => (await load()).flags));
@@ -85,7 +85,7 @@ async function warningsFor({ flags }: Command, commands: Commands): Promise<read
 }
 
 /** @returns the exit code: 0 done, 1 failed, 2 bad usage; a command may add its own. */
-export async function runCli(argv: readonly string[], commands: Commands = COMMANDS): Promise<number> {
+export async function runCli(argv: readonly string[], commands: CommandLoaders = COMMANDS): Promise<number> {
   const [name, ...rest] = argv;
   try {
     if (needsHelp(name)) return printHelp(help(commands), name);

@@ -36,7 +36,7 @@ import { SystemdNotifier } from "./systemd-notify.ts";
 const SHUTDOWN_DEADLINE_MS = 10_000;
 
 /** A running service. */
-export interface Serving {
+export interface RunningService {
   /** The bound addresses, as URLs. */
   readonly httpAddresses: readonly string[];
   /** The bound addresses, as `HOST:PORT`. */
@@ -76,7 +76,7 @@ export const serve: Command = {
  * Starts everything, or nothing.
  * @throws EnvironmentError for a folder, file, port or certificate that cannot be used.
  */
-export async function startServing(options: ServeOptions, logger: Logger): Promise<Serving> {
+export async function startServing(options: ServeOptions, logger: Logger): Promise<RunningService> {
   // These are closed in reverse order.
   const opened: (() => Promise<void>)[] = [];
   const closeAll = async (): Promise<void> => {

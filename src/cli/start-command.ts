@@ -13,7 +13,7 @@ export interface Started {
   close(): Promise<void>;
 }
 
-export interface StartOptions {
+export interface StartCommandOptions {
   readonly name: string;
   /** A description without a final period. */
   readonly summary: string;
@@ -22,7 +22,7 @@ export interface StartOptions {
   readonly start: (argv: readonly string[], warnings: readonly string[]) => Promise<Started | "help">;
 }
 
-export function startCommand({ name, summary, flags, start }: StartOptions): Command {
+export function startCommand({ name, summary, flags, start }: StartCommandOptions): Command {
   const help = `quorate ${name}: ${summary}
 
 Usage: quorate ${name} start [FLAGS]

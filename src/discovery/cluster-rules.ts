@@ -10,7 +10,7 @@ import {
   isSealed,
   type Member,
   type MemberId,
-  type Role,
+  type MemberRole,
   roleOf,
   type Token,
   votersOf,
@@ -209,7 +209,7 @@ export interface RegistrationPlan {
   readonly cluster: Cluster;
   readonly member: Member;
   readonly rank: number;
-  readonly role: Role;
+  readonly role: MemberRole;
 }
 
 /**

@@ -78,9 +78,9 @@ export interface Cluster {
   readonly sealedIndex: number | undefined;
 }
 
-export type Role = "member" | "proxy";
+export type MemberRole = "member" | "proxy";
 
-export function roleOf(cluster: Pick<Cluster, "size">, rank: number): Role {
+export function roleOf(cluster: Pick<Cluster, "size">, rank: number): MemberRole {
   return rank < cluster.size ? "member" : "proxy";
 }
 

@@ -3,7 +3,7 @@ import { createSocket } from "node:dgram";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { encode } from "dns-packet";
-import { Flag, FrameType, Setting } from "../../src/wire/grpc/http2.ts";
+import { FrameFlag, FrameType, Setting } from "../../src/wire/grpc/http2.ts";
 import * as rpc from "../../src/wire/proto/gen/rpc.ts";
 import { block, frame, HELLO, httpHeaders, rstStream, settings } from "../wire/grpc/support/frames.ts";
 import { ATTACKER, FORM, grpcCalls, HOST, hold, pour, repeat, send, sendOk } from "./traffic.ts";
@@ -143,7 +143,7 @@ async function putLargeValue(port: number): Promise<void> {
 function resetRapidly(port: number, connections: number): void {
   const request = frame(
     FrameType.headers,
-    Flag.endHeaders | Flag.endStream,
+    FrameFlag.endHeaders | FrameFlag.endStream,
     1,
     block(httpHeaders("GET", "/health")),
   );

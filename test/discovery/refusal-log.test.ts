@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Status } from "../../src/discovery/http/status.ts";
+import type { TokenStatus } from "../../src/discovery/http/status.ts";
 import { RefusalLog } from "../../src/discovery/refusal-log.ts";
 import { connectionFrom, refusal } from "./http/harness.ts";
 import { openServer } from "./http/socket.ts";
@@ -13,7 +13,7 @@ test("the status lists refused registrations of both protocols", async () => {
   const { cause } = await refusal(put(`${path}/a2`, "a=http://10.0.0.2:2380", connectionFrom("10.0.0.2")));
   await expect(new FaceClient(url).put(`/_etcd/registry${path}/members/a3`, "oops")).rejects.toThrow("oops");
   const time = new Date(clock.now).toISOString();
-  expect(((await (await app.request(`${path}?status`)).json()) as Status).refusals).toEqual([
+  expect(((await (await app.request(`${path}?status`)).json()) as TokenStatus).refusals).toEqual([
     { time, name: "a", address: "10.0.0.2", reason: cause },
     { time, name: "", address: "127.0.0.1", reason: expect.stringContaining('has no "="') },
   ]);

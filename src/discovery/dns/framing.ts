@@ -18,7 +18,7 @@ export function frame(message: Uint8Array): Buffer {
  * Splits a byte stream into messages. It allocates for the bytes received, never for the announced length. Returned
  * messages stay valid, because the buffer is never overwritten.
  */
-export class FrameReader {
+export class DnsFrameReader {
   #bytes: Buffer = Buffer.alloc(0);
   #start = 0;
   #end = 0;

@@ -1,6 +1,6 @@
 /** Resource record types. Names follow name.ts and keep the case in which they are published. */
 
-export type RecordType = "SOA" | "NS" | "A" | "AAAA" | "SRV" | "TXT";
+export type DnsRecordType = "SOA" | "NS" | "A" | "AAAA" | "SRV" | "TXT";
 
 /** RFC 1035 §3.3.13. Times are seconds. */
 export interface Soa {
@@ -22,7 +22,7 @@ export interface Srv {
   readonly target: string;
 }
 
-interface Set<Type extends RecordType, Data> {
+interface Set<Type extends DnsRecordType, Data> {
   readonly name: string;
   readonly type: Type;
   /** The TTL in seconds, shared by the whole set (RFC 2181 §5.2). */

@@ -8,7 +8,7 @@ import { plainAddress } from "../../lib/networks.ts";
 import { PerClientLimit } from "../../lib/per-client-limit.ts";
 import type { Meter, SlowClientBudget } from "../../lib/slow-client-budget.ts";
 import { LARGE_ANSWER_BYTES, Pacer } from "../pacer.ts";
-import { FrameReader, frame } from "./framing.ts";
+import { DnsFrameReader, frame } from "./framing.ts";
 import { HEADER_BYTES } from "./protocol.ts";
 import type { DnsReply } from "./reply.ts";
 
@@ -117,7 +117,7 @@ class TcpConnection {
   readonly #client: string;
   readonly #shared: Shared;
   readonly #meter: Meter | undefined;
-  #reader = new FrameReader();
+  #reader = new DnsFrameReader();
   #inFlight = 0;
   #queries = 0;
   #cacheMisses = 0;
@@ -184,7 +184,7 @@ class TcpConnection {
       if (query.length < HEADER_BYTES) {
         // No DNS client sends this, so the framing of the remaining bytes cannot be trusted.
         this.#isClosing = true;
-        this.#reader = new FrameReader();
+        this.#reader = new DnsFrameReader();
         break;
       }
       this.#answer(query);

@@ -1,14 +1,14 @@
 /** Dispatches a path's requests by method, answers OPTIONS and rejects unsupported methods. */
 import type { HttpContext, HttpHandler } from "./context.ts";
 
-export type MethodTable = Readonly<Record<string, HttpHandler>>;
+export type HandlersByMethod = Readonly<Record<string, HttpHandler>>;
 
 /**
  * @param table The GET handler also serves HEAD. Set `head: false` if it has side effects.
  * @param refuse Builds the response to an unsupported method from the value of the `Allow` header.
  */
 export function methods(
-  table: MethodTable,
+  table: HandlersByMethod,
   refuse: (c: HttpContext, allow: string) => Response,
   options: { readonly head?: boolean } = {},
 ): HttpHandler {

@@ -2,13 +2,13 @@
 import { Hono } from "hono";
 import { wantedBy } from "../../wire/web/accept.ts";
 import type { AccessLog } from "./access-log.ts";
-import { type MethodTable, methods } from "./allowed-methods.ts";
+import { type HandlersByMethod, methods } from "./allowed-methods.ts";
 import { BrowserPages } from "./browser/pages.ts";
 import type { HttpContext, HttpHandler, NodeBindings } from "./context.ts";
 import { plainFailure, tokenFailure } from "./error-response.ts";
 import { createHealthCheck } from "./health.ts";
 import { pathOf } from "./key-path.ts";
-import type { Endpoint } from "./metrics.ts";
+import type { EndpointLabel } from "./metrics.ts";
 import { createNew } from "./new.ts";
 import { asset, document, health, home, metricsPage, robots, version } from "./pages.ts";
 import type { HttpServices } from "./services.ts";
@@ -29,7 +29,7 @@ export function createApp({ services, accessLog }: AppOptions): App {
   const finish = answerHeadAsGet(app);
   const browser = new BrowserPages(services);
 
-  const observed = (endpoint: Endpoint, handler: HttpHandler): HttpHandler => {
+  const observed = (endpoint: EndpointLabel, handler: HttpHandler): HttpHandler => {
     return async (c) => {
       const startedAt = performance.now();
       let response: Response;
@@ -47,7 +47,7 @@ export function createApp({ services, accessLog }: AppOptions): App {
   const unobserved = (handler: HttpHandler): HttpHandler => {
     return async (c) => finish(c, await handler(c));
   };
-  const page = (table: MethodTable, options?: { head: boolean }): HttpHandler =>
+  const page = (table: HandlersByMethod, options?: { head: boolean }): HttpHandler =>
     methods(table, refuseMethod, options);
 
   const create = createNew(services);

@@ -4,11 +4,11 @@
  */
 
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "../../lib/prom-client.ts";
-import type { Role } from "../cluster.ts";
+import type { MemberRole } from "../cluster.ts";
 import type { Discovery } from "../discovery-port.ts";
 import type { DnsStats } from "../dns/server.ts";
 
-export type Endpoint = "new" | "token" | "health";
+export type EndpointLabel = "new" | "token" | "health";
 
 /** Other methods share one label, so that clients cannot create unlimited time series. */
 const METHODS: ReadonlySet<string> = new Set(["GET", "HEAD", "PUT", "POST", "DELETE", "OPTIONS"]);
@@ -75,7 +75,7 @@ export class HttpMetrics {
   }
 
   /** Counts a response. `startedAt` is from `performance.now()`, or undefined for a long poll, which is not timed. */
-  answered(endpoint: Endpoint, method: string, status: number, startedAt: number | undefined): void {
+  answered(endpoint: EndpointLabel, method: string, status: number, startedAt: number | undefined): void {
     const { requests, duration } = this.#endpoints[endpoint];
     const label = METHODS.has(method) ? method : "unknown";
     const key = `${endpoint} ${label} ${status}`;
@@ -88,11 +88,11 @@ export class HttpMetrics {
     if (startedAt !== undefined) duration.observe((performance.now() - startedAt) / 1000);
   }
 
-  registered(role: Role, created: boolean): void {
+  registered(role: MemberRole, created: boolean): void {
     this.#registrations.inc({ role, repeated: String(!created) });
   }
 
-  #endpoint(name: Endpoint): { requests: Counter; duration: { observe(seconds: number): void } } {
+  #endpoint(name: EndpointLabel): { requests: Counter; duration: { observe(seconds: number): void } } {
     const help = `Number of requests for /${name}`;
     const requests = this.#counter(`endpoint_${name}_requests_total`, help, ["code", "method"]);
     return { requests, duration: this.#latency.labels(name) };

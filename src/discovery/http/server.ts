@@ -16,7 +16,7 @@ import { connectionLimit, warnOfLowConnectionLimit } from "../../wire/net/connec
 import { Http2Server } from "../../wire/net/http2.ts";
 import { Http2Splitter } from "../../wire/net/http2-split.ts";
 import { Listener, type ListenerLimits } from "../../wire/net/listener.ts";
-import { type Refusal, type RefusalReason, statusOf } from "../../wire/net/refusal.ts";
+import { type HttpRefusal, type RefusalReason, statusOf } from "../../wire/net/refusal.ts";
 import type { ServerTls } from "../../wire/pki/tls.ts";
 import type { HttpAddress } from "../serve-flags.ts";
 import type { V3Service } from "../v3/service.ts";
@@ -24,7 +24,7 @@ import type { App } from "./app.ts";
 import type { ClientAddresses } from "./client-address.ts";
 import type { NodeBindings } from "./context.ts";
 import type { OpenPolls } from "./open-polls.ts";
-import { JSON_TYPE, type V2ErrorName, v2Error, v2ErrorBody } from "./v2-error.ts";
+import { JSON_TYPE, type V2RefusalName, v2Error, v2ErrorBody } from "./v2-error.ts";
 
 /** The size limit of the request line and headers together. */
 const HEADER_BYTES_MAX = 16 * 1024;
@@ -247,7 +247,7 @@ function hostRefusal(rawHeaders: readonly string[], httpVersion: string): string
 }
 
 /** Builds etcd's JSON error for a malformed, oversized or slow request. */
-function refusalInJson(reason: RefusalReason, index: number): Refusal {
+function refusalInJson(reason: RefusalReason, index: number): HttpRefusal {
   const [name, cause, headers = ""] = REFUSALS[reason];
   return {
     status: statusOf(reason),
@@ -259,7 +259,7 @@ function refusalInJson(reason: RefusalReason, index: number): Refusal {
 
 const MALFORMED = ["invalidField", "the request is not valid HTTP"] as const;
 const REFUSALS: Readonly<
-  Record<RefusalReason, readonly [name: V2ErrorName, cause: string, headers?: string]>
+  Record<RefusalReason, readonly [name: V2RefusalName, cause: string, headers?: string]>
 > = {
   malformed: MALFORMED,
   cutShort: MALFORMED,

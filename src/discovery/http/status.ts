@@ -26,7 +26,7 @@ export interface StatusRefusal extends Omit<RefusedRegistration, "time"> {
   readonly time: string;
 }
 
-export interface Status {
+export interface TokenStatus {
   /** `waiting` until `size` members have registered, then `complete`. */
   readonly state: "waiting" | "complete";
   /** The state as a human-readable phrase. */
@@ -63,7 +63,7 @@ export function answerStatus(
   return v2Response(200, `${JSON.stringify(status, undefined, 2)}\n`, index, headers);
 }
 
-function statusOf(cluster: Cluster, refusals: readonly RefusedRegistration[]): Status {
+function statusOf(cluster: Cluster, refusals: readonly RefusedRegistration[]): TokenStatus {
   const voters = votersOf(cluster);
   const missing = cluster.size - voters.length;
   const complete = initialCluster(cluster);

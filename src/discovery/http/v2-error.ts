@@ -5,7 +5,7 @@
  */
 import { isRefusalCode, type RefusalCode } from "../refusal.ts";
 
-export type V2ErrorName =
+export type V2RefusalName =
   | "keyNotFound"
   | "alreadyExists"
   | "conflict"
@@ -18,7 +18,7 @@ export type V2ErrorName =
   | "notStored"
   | "unavailable";
 
-const V2_ERRORS: Readonly<Record<V2ErrorName, { status: number; errorCode: number; message: string }>> = {
+const V2_ERRORS: Readonly<Record<V2RefusalName, { status: number; errorCode: number; message: string }>> = {
   keyNotFound: { status: 404, errorCode: 100, message: "Key not found" },
   alreadyExists: { status: 412, errorCode: 105, message: "Key already exists" },
   conflict: { status: 409, errorCode: 105, message: "Key already exists" },
@@ -35,7 +35,7 @@ const V2_ERRORS: Readonly<Record<V2ErrorName, { status: number; errorCode: numbe
   unavailable: { status: 503, errorCode: 300, message: "Raft Internal Error" },
 };
 
-const BY_CODE: Readonly<Record<RefusalCode, V2ErrorName>> = {
+const BY_CODE: Readonly<Record<RefusalCode, V2RefusalName>> = {
   size_out_of_range: "invalidField",
   bad_declaration: "invalidField",
   bad_domain: "invalidField",
@@ -62,24 +62,24 @@ const BY_CODE: Readonly<Record<RefusalCode, V2ErrorName>> = {
 };
 
 /** Codes that the rules do not define come from parameter parsing. */
-export function errorNameOf(code: string): V2ErrorName {
+export function errorNameOf(code: string): V2RefusalName {
   return isRefusalCode(code) ? BY_CODE[code] : "invalidField";
 }
 
-export function statusOf(name: V2ErrorName): number {
+export function statusOf(name: V2RefusalName): number {
   return V2_ERRORS[name].status;
 }
 
 export const JSON_TYPE = "application/json";
 
-export function v2ErrorBody(name: V2ErrorName, cause: string, index: number): string {
+export function v2ErrorBody(name: V2RefusalName, cause: string, index: number): string {
   const { errorCode, message } = V2_ERRORS[name];
   return JSON.stringify({ errorCode, message, cause, index });
 }
 
 /** @param extra More headers, such as Allow or Retry-After. */
 export function v2Error(
-  name: V2ErrorName,
+  name: V2RefusalName,
   cause: string,
   index: number,
   extra: Readonly<Record<string, string>> = {},
@@ -124,10 +124,10 @@ export function plainError(
 
 /** An error thrown by token routes. error-response.ts turns it into a response. */
 export class V2Refusal extends Error {
-  readonly reason: V2ErrorName;
+  readonly reason: V2RefusalName;
   readonly headers: Readonly<Record<string, string>>;
 
-  constructor(reason: V2ErrorName, cause: string, headers: Readonly<Record<string, string>> = {}) {
+  constructor(reason: V2RefusalName, cause: string, headers: Readonly<Record<string, string>> = {}) {
     super(cause);
     this.name = "V2Refusal";
     this.reason = reason;

@@ -36,12 +36,12 @@ export interface TokenRange extends KeyRange {
   readonly prefix: string;
 }
 
-export type KeyName =
+export type V3KeyName =
   | { readonly type: "size"; readonly token: Token }
   | { readonly type: "member"; readonly token: Token; readonly id: MemberId };
 
 /** Parses the key of a Put. Returns undefined if the key is not writable. */
-export function keyNameOf(key: Uint8Array): KeyName | undefined {
+export function keyNameOf(key: Uint8Array): V3KeyName | undefined {
   if (key.length > KEY_BYTES_MAX) return undefined;
   const text = latin1Of(key);
   if (!text.startsWith(ROOT)) return undefined;

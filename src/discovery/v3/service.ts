@@ -8,7 +8,7 @@ import { TOO_MANY_WAIT } from "../http/limits.ts";
 import { logFailure } from "../log-failure.ts";
 import { RegistryKv, type V3Services } from "./kv.ts";
 import { ONLY_DISCOVERY } from "./refusals.ts";
-import { trackWatches, type Watches, WatchStream } from "./watch-stream.ts";
+import { TokenWatchStream, trackWatches, type Watches } from "./watch-stream.ts";
 
 export interface V3Service {
   readonly methods: Methods;
@@ -69,7 +69,7 @@ function serveWatch(
   const { discovery, clients, polls } = services;
   const onFailure = (error: unknown): void => logFailure(services.logger, stream.call.path, error);
   const address = clients.addressOfCall(stream.call);
-  const watchStream = new WatchStream(stream, {
+  const watchStream = new TokenWatchStream(stream, {
     discovery,
     watches,
     address,

@@ -45,7 +45,7 @@ export function trackWatches(discovery: Pick<Discovery, "onChange">, max?: numbe
   return watches;
 }
 
-export interface WatchStreamOptions {
+export interface TokenWatchStreamOptions {
   readonly discovery: Discovery;
   readonly watches: Watches;
   /** The client's address. */
@@ -55,9 +55,9 @@ export interface WatchStreamOptions {
   readonly onClose: () => void;
 }
 
-export class WatchStream {
+export class TokenWatchStream {
   readonly #stream: ServerStream<WatchRequest, WatchResponse>;
-  readonly #options: WatchStreamOptions;
+  readonly #options: TokenWatchStreamOptions;
   readonly #watches = new Map<number, OpenWatch>();
   #nextId = 0;
   /** False while backpressure or the pacer holds back events. */
@@ -67,7 +67,7 @@ export class WatchStream {
   #isClosed = false;
   #progress: NodeJS.Timeout | undefined;
 
-  constructor(stream: ServerStream<WatchRequest, WatchResponse>, options: WatchStreamOptions) {
+  constructor(stream: ServerStream<WatchRequest, WatchResponse>, options: TokenWatchStreamOptions) {
     this.#stream = stream;
     this.#options = options;
   }
@@ -216,7 +216,7 @@ class OpenWatch {
   readonly id: number;
   readonly token: Token;
   readonly wantsProgress: boolean;
-  readonly #stream: WatchStream;
+  readonly #stream: TokenWatchStream;
   readonly #range: TokenRange;
   readonly #request: WatchCreateRequest;
   /** The first revision that has not been sent. */
@@ -225,7 +225,7 @@ class OpenWatch {
   #deleted: Cluster | undefined;
 
   constructor(
-    stream: WatchStream,
+    stream: TokenWatchStream,
     id: number,
     range: TokenRange,
     request: WatchCreateRequest,

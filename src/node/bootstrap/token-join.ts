@@ -13,8 +13,8 @@ import {
   ClusterFullError,
   checkNoConflict,
   duplicateId,
+  type JoinProgress,
   memberRemoved,
-  type Progress,
   progressOf,
 } from "./token-rules.ts";
 
@@ -83,7 +83,7 @@ export class TokenJoin {
   }
 
   /** Undefined until the service has listed the members. */
-  get progress(): Progress | undefined {
+  get progress(): JoinProgress | undefined {
     if (this.#size === undefined || !this.#listed) return undefined;
     return progressOf(this.#size, this.#nodes);
   }

@@ -4,7 +4,7 @@ import type { LogFields, Logger } from "../../lib/logger.ts";
 import { formatId, memberId } from "../../wire/proto/member-id.ts";
 import type { InitialCluster } from "./initial-cluster.ts";
 import type { RegistrationMark } from "./registration-mark.ts";
-import type { Progress, Registrant } from "./token-rules.ts";
+import type { JoinProgress, Registrant } from "./token-rules.ts";
 
 export interface TokenProtocol {
   /** The text that is hashed into member IDs. */
@@ -19,7 +19,7 @@ export interface TokenProtocol {
   join(
     member: Registrant,
     context: JoinContext,
-    progress: (progress: Progress) => void,
+    progress: (progress: JoinProgress) => void,
   ): Promise<InitialCluster>;
 }
 

@@ -29,13 +29,13 @@ export class ClusterFullError extends RefusedError {
   }
 }
 
-export interface Progress {
+export interface JoinProgress {
   readonly size: number;
   /** Names of the members registered so far, in order. */
   readonly names: readonly string[];
 }
 
-export function progressOf(size: number, members: readonly Registration[]): Progress {
+export function progressOf(size: number, members: readonly Registration[]): JoinProgress {
   return {
     size,
     names: members.slice(0, size).map(({ value }) => value.slice(0, Math.max(0, value.indexOf("=")))),

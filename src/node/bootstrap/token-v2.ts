@@ -7,11 +7,11 @@ import type { InitialCluster } from "./initial-cluster.ts";
 import { type JoinRequest, TokenJoin, type TokenRequest } from "./token-join.ts";
 import { pause, type TokenProtocol } from "./token-protocol.ts";
 import { parseTokenResponse, type TokenResponse } from "./token-response.ts";
-import { type Progress } from "./token-rules.ts";
+import { type JoinProgress } from "./token-rules.ts";
 
 export interface JoinWatcher {
   /** Called for the first member list, and whenever the members or the size change. */
-  readonly progress: (progress: Progress) => void;
+  readonly progress: (progress: JoinProgress) => void;
   /** A request failed and will be retried after `ms`. */
   readonly retry: (reason: string, ms: number) => void;
   /** Called before each attempt to register. */

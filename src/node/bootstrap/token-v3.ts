@@ -15,8 +15,8 @@ import {
   ClusterFullError,
   checkNoConflict,
   duplicateId,
+  type JoinProgress,
   memberRemoved,
-  type Progress,
   progressOf,
 } from "./token-rules.ts";
 import {
@@ -41,7 +41,7 @@ export interface TokenV3Tools {
   /** Rejects with the abort reason of `signal`. */
   readonly sleep: (ms: number) => Promise<void>;
   readonly signal: AbortSignal;
-  readonly progress: (progress: Progress) => void;
+  readonly progress: (progress: JoinProgress) => void;
   readonly retry: (during: "cluster status check" | "register member", reason: string, ms: number) => void;
 }
 

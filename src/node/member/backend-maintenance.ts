@@ -9,7 +9,7 @@ import type { Replica } from "../replica/replica.ts";
 import { WatchHub } from "../state/mvcc/watch-hub.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
 import { CommitSchedule } from "./commit-schedule.ts";
-import { Compaction, type CompactionMetrics } from "./compaction.ts";
+import { type CompactionMetrics, CompactionRunner } from "./compaction.ts";
 import { DatabaseReads } from "./database-reads.ts";
 import { KeyspaceHashes } from "./keyspace-hashes.ts";
 import { PeerDatabases } from "./peer-databases.ts";
@@ -35,7 +35,7 @@ export class BackendMaintenance implements DatabasePort {
   readonly #options: BackendMaintenanceOptions;
   readonly #reads: DatabaseReads;
   readonly #commits: CommitSchedule;
-  readonly #compaction: Compaction;
+  readonly #compaction: CompactionRunner;
   readonly #pump: WatchPump;
   readonly #log: Logger;
 
@@ -49,7 +49,7 @@ export class BackendMaintenance implements DatabasePort {
     this.peerDatabases = new PeerDatabases(logger);
     this.#commits = new CommitSchedule({ intervalMs: config.batchIntervalMs, limit: config.batchLimit });
     this.#pump = new WatchPump(this.watches, failed);
-    this.#compaction = new Compaction({
+    this.#compaction = new CompactionRunner({
       slice: () => {
         const isMore = replica.v3.kv.compactSlice(config.compactionBatchLimit);
         this.#commits.changed(replica.v3.backend);

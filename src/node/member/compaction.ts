@@ -24,7 +24,7 @@ export interface CompactionOptions {
   readonly failed: (error: unknown) => void;
 }
 
-export class Compaction {
+export class CompactionRunner {
   readonly #options: CompactionOptions;
   readonly #log: Logger;
   #timer: NodeJS.Timeout | undefined = undefined;

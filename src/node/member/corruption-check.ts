@@ -4,7 +4,7 @@
  */
 import { EnvironmentError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
-import { reasonOf } from "../../wire/net/failure-text.ts";
+import { failureText } from "../../wire/net/failure-text.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";
 import type { KeyspaceHash } from "../peer/ports.ts";
@@ -215,7 +215,7 @@ export class CorruptionCheck {
           "local-member-id": formatId(this.#options.memberId),
           "requested-revision": revision,
           "remote-peer-endpoint": url,
-          error: reasonOf(error),
+          error: failureText(error),
         });
       }
     }

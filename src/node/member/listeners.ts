@@ -13,7 +13,7 @@ import { throttledLog } from "../../lib/throttled-log.ts";
 import { connectionLimit, warnOfLowConnectionLimit } from "../../wire/net/connection-limit.ts";
 import type { ListenAddress } from "../../wire/net/listen.ts";
 import { Listener, type ListenerLimits, type ListenerOptions } from "../../wire/net/listener.ts";
-import type { Refusal, RefusalReason } from "../../wire/net/refusal.ts";
+import type { HttpRefusal, RefusalReason } from "../../wire/net/refusal.ts";
 import type { TlsSide } from "../../wire/pki/tls.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 
@@ -47,7 +47,7 @@ export interface Serving {
   readonly endsEmptyBodies?: boolean;
   readonly budget?: SlowClientBudget;
   readonly preferHttp1?: boolean;
-  readonly refusal?: (reason: RefusalReason) => Refusal;
+  readonly refusal?: (reason: RefusalReason) => HttpRefusal;
 }
 
 type ListenersConfig = Pick<

@@ -4,7 +4,7 @@
  */
 import { EnvironmentError } from "../../lib/errors.ts";
 import { parseJsonObject } from "../../lib/json-object.ts";
-import { reasonOf } from "../../wire/net/failure-text.ts";
+import { failureText } from "../../wire/net/failure-text.ts";
 import { type HttpResponse, type MemberRequestOptions, requestMember } from "../../wire/net/http-client.ts";
 import type { Member } from "../membership/member.ts";
 import { parseMembers } from "../membership/member-json.ts";
@@ -81,7 +81,7 @@ export async function promoteMember(
   try {
     response = await requestMember(peerUrl, { method: "POST", path, headers }, options);
   } catch (error) {
-    return { type: "failed", message: reasonOf(error) };
+    return { type: "failed", message: failureText(error) };
   }
   const { status, body } = response;
   if (status === 404) return { type: "idNotFound" };

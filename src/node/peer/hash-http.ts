@@ -6,7 +6,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { EnvironmentError } from "../../lib/errors.ts";
 import { isJsonObject, parseJsonObject } from "../../lib/json-object.ts";
 import { utf8Decode, utf8Encode } from "../../lib/utf8.ts";
-import { reasonOf } from "../../wire/net/failure-text.ts";
+import { failureText } from "../../wire/net/failure-text.ts";
 import { type MemberRequestOptions, requestMember } from "../../wire/net/http-client.ts";
 import { allowMethod, headerOf, JSON_TYPE, sendBody, sendError } from "./http-responses.ts";
 import type { KeyspaceHash } from "./ports.ts";
@@ -81,7 +81,7 @@ export async function handleHashKv(
     if (result.type === "hash") sendBody(response, JSON_TYPE, render(result), headers);
     else sendError(response, 400, REFUSALS[result.type], { headers });
   } catch (error) {
-    const text = error instanceof BodyError ? "error reading body" : reasonOf(error);
+    const text = error instanceof BodyError ? "error reading body" : failureText(error);
     sendError(response, error instanceof BodyError ? 400 : 500, text, { headers, close: true });
   }
 }

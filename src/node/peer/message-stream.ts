@@ -34,7 +34,7 @@ export class MessageEncoder implements StreamEncoder {
 }
 
 /** Splits incoming bytes into frames. It buffers at most one frame and the rest of its last chunk. */
-export class FrameReader {
+export class MessageFrameReader {
   readonly queue: ByteQueue = new ByteQueue();
   readonly #bytesMax: number;
   /** The length of the current frame, once it has been read. */
@@ -61,10 +61,10 @@ export class FrameReader {
 }
 
 export class MessageDecoder implements StreamDecoder {
-  readonly #frames: FrameReader;
+  readonly #frames: MessageFrameReader;
 
   constructor(bytesMax: number) {
-    this.#frames = new FrameReader(bytesMax);
+    this.#frames = new MessageFrameReader(bytesMax);
   }
 
   push(chunk: Uint8Array): void {

@@ -14,7 +14,7 @@ import type { TransportContext } from "./transport-context.ts";
 import { UrlPicker } from "./url-picker.ts";
 
 /** A sender that is not in our configuration yet. It gets our replies through a pipeline. */
-export class Remote {
+export class RemotePeer {
   readonly #pipeline: Pipeline;
   readonly #status: PeerStatus;
 

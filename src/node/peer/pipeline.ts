@@ -6,7 +6,7 @@
 import type { ClientRequest } from "node:http";
 import { codeOf } from "../../lib/errors.ts";
 import type { DialTarget } from "../../wire/net/dial-target.ts";
-import { reasonOf } from "../../wire/net/failure-text.ts";
+import { failureText } from "../../wire/net/failure-text.ts";
 import { responseOf } from "../../wire/net/http-request.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import { type Message, MessageType } from "../raft/message.ts";
@@ -86,7 +86,7 @@ export class Pipeline {
       if (m.type === MessageType.app) this.#followerStats?.succeeded(performance.now() - startedAt);
       this.#context.stats.counters(this.#peerId).sentBytes += body.length;
     } catch (error) {
-      const reason = reasonOf(error);
+      const reason = failureText(error);
       if (this.#isStopped) return;
       this.#picker.unreachable(url);
       this.#status.deactivate("write", "pipeline", reason);

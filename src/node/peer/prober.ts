@@ -3,7 +3,7 @@
  * `github.com/xiang90/probing`).
  */
 import type { DialTarget } from "../../wire/net/dial-target.ts";
-import { reasonOf } from "../../wire/net/failure-text.ts";
+import { failureText } from "../../wire/net/failure-text.ts";
 import { requestMember } from "../../wire/net/http-client.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { TransportContext } from "./transport-context.ts";
@@ -48,7 +48,7 @@ export class Prober {
       const remoteMs = await this.#fetchTime();
       this.#record(performance.now() - startedAt, remoteMs);
     } catch (error) {
-      const reason = reasonOf(error);
+      const reason = failureText(error);
       if (this.#abort.signal.aborted) return;
       this.#warn("unhealthy", "prober detected unhealthy status", { error: reason });
     } finally {

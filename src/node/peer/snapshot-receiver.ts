@@ -5,11 +5,11 @@
 
 import type { IncomingMessage } from "node:http";
 import { RefusedError } from "../../lib/errors.ts";
-import { reasonOf } from "../../wire/net/failure-text.ts";
+import { failureText } from "../../wire/net/failure-text.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import { type Message, MessageType, type Snapshot } from "../raft/message.ts";
 import { messageSize } from "../raft/raftpb.ts";
-import { FrameReader } from "./message-stream.ts";
+import { MessageFrameReader } from "./message-stream.ts";
 import { BodyError, ByteBudget, chunksOf } from "./request-body.ts";
 import { decodeBounded } from "./stream-codec.ts";
 import type { TransportContext } from "./transport-context.ts";
@@ -59,7 +59,7 @@ export class SnapshotReceiver {
     const body = chunksOf(request, this.#context.readTimeoutMs);
     let held = 0;
     try {
-      const frames = new FrameReader(MESSAGE_BYTES_MAX);
+      const frames = new MessageFrameReader(MESSAGE_BYTES_MAX);
       let bytes = frames.next();
       while (bytes === undefined) {
         const chunk = await body.next();
@@ -117,7 +117,7 @@ export class SnapshotReceiver {
     try {
       await sink.saveDatabase(snapshot.index, database());
     } catch (error) {
-      const reason = reasonOf(error);
+      const reason = failureText(error);
       counters.snapshotReceiveFailures += 1;
       logger.warn("failed to save incoming database snapshot", { ...about, error: reason });
       return { status: 500, text: `failed to save KV snapshot (${reason})` };

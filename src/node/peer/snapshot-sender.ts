@@ -8,7 +8,7 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { must } from "../../lib/assert.ts";
 import type { DialTarget } from "../../wire/net/dial-target.ts";
-import { reasonOf } from "../../wire/net/failure-text.ts";
+import { failureText } from "../../wire/net/failure-text.ts";
 import { responseOf } from "../../wire/net/http-request.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import { Writer } from "../../wire/proto/wire.ts";
@@ -74,7 +74,7 @@ export class SnapshotSender {
       counters.snapshotSendSeconds.add((performance.now() - startedAt) / 1_000);
       logger.info("sent database snapshot", { ...about, bytes });
     } catch (error) {
-      failure = reasonOf(error);
+      failure = failureText(error);
       counters.sentFailures += 1;
       counters.snapshotSendFailures += 1;
       logger.warn("failed to send database snapshot", { ...about, error: failure });

@@ -6,7 +6,7 @@
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { RefusedError } from "../../lib/errors.ts";
 import type { DialTarget } from "../../wire/net/dial-target.ts";
-import { reasonOf } from "../../wire/net/failure-text.ts";
+import { failureText } from "../../wire/net/failure-text.ts";
 import { plainBytes, responseOf } from "../../wire/net/http-request.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Message } from "../raft/message.ts";
@@ -95,7 +95,7 @@ export class StreamReader {
       await this.#read(response);
     } catch (error) {
       if (this.#isStopped) return;
-      const reason = reasonOf(error);
+      const reason = failureText(error);
       if (action === "dial") this.#picker.unreachable(url);
       else this.#logLost(reason);
       this.#status.deactivate(action, STREAM_NAMES[this.#type], reason);

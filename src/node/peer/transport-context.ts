@@ -20,7 +20,7 @@ const ERROR_TEXT_BYTES_MAX = 4_096;
 const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 
 /** The reason why a peer's message was not delivered. */
-export type Refusal = "removed" | "misdirected" | "forged" | "misplaced snapshot";
+export type PeerRefusal = "removed" | "misdirected" | "forged" | "misplaced snapshot";
 
 export class TransportContext {
   readonly id: bigint;
@@ -96,7 +96,7 @@ export class TransportContext {
   }
 
   /** Passes an incoming message to the sink, unless a correct member could not have sent it. */
-  deliver(m: Message): Refusal | undefined {
+  deliver(m: Message): PeerRefusal | undefined {
     const refusal = m.type === MessageType.snap ? "misplaced snapshot" : this.refusal(m);
     if (refusal !== undefined) {
       this.stats.counters(m.from).receivedFailures += 1;
@@ -108,7 +108,7 @@ export class TransportContext {
     return undefined;
   }
 
-  refusal(m: Message): Refusal | undefined {
+  refusal(m: Message): PeerRefusal | undefined {
     if (m.from === NONE || m.from === this.id || isLocalThread(m.from)) return "forged";
     if (this.sink.isRemoved(m.from)) return "removed";
     return m.to === this.id ? undefined : "misdirected";

@@ -7,7 +7,7 @@ import type { Message } from "../raft/message.ts";
 import { MessageType } from "../raft/message.ts";
 import { messageSize } from "../raft/raftpb.ts";
 import { messagesToSend } from "./channel-choice.ts";
-import { Peer, Remote } from "./peer.ts";
+import { Peer, RemotePeer } from "./peer.ts";
 import type { PeerTransport, PeerTransportOptions } from "./ports.ts";
 import { type PeerDirectory, RaftHandler } from "./raft-handler.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
@@ -24,7 +24,7 @@ export class HttpTransport implements PeerTransport, PeerDirectory {
   readonly #handler: RaftHandler;
   readonly #snapshots: SnapshotSender;
   readonly #peers = new Map<bigint, Peer>();
-  readonly #remotes = new Map<bigint, Remote>();
+  readonly #remotes = new Map<bigint, RemotePeer>();
   /** Removed peers that are still shutting down. */
   readonly #stopping = new Set<Promise<void>>();
   readonly #beats: NodeJS.Timeout;
@@ -78,7 +78,7 @@ export class HttpTransport implements PeerTransport, PeerDirectory {
       remote.stop();
       this.#remotes.delete(oldest);
     }
-    this.#remotes.set(id, new Remote(this.#context, id, urls));
+    this.#remotes.set(id, new RemotePeer(this.#context, id, urls));
     this.#log("added new remote peer", id, peerUrls);
   }
 

@@ -10,8 +10,8 @@ const PUT_OVERHEAD = 256;
 const LEASE_COST = 64;
 
 /** Returns the cost in bytes, or 0 if the request does not grow the database. */
-export function costOf<K extends V3Kind>(kind: K, request: V3Requests[K]): number;
-export function costOf(kind: V3Kind, request: V3Requests[V3Kind]): number {
+export function quotaCostOf<K extends V3Kind>(kind: K, request: V3Requests[K]): number;
+export function quotaCostOf(kind: V3Kind, request: V3Requests[V3Kind]): number {
   switch (kind) {
     case "put":
       return putCost(request as PutRequest);

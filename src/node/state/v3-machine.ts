@@ -23,18 +23,18 @@ import { RPC_ERRORS, RpcError } from "../../wire/proto/rpc-error.ts";
 import type { V3Kind, V3Response } from "../../wire/proto/v3-requests.ts";
 import type { Backend } from "../storage/backend/backend.ts";
 import { Alarms } from "./alarms.ts";
-import { type AuthOptions, AuthStore } from "./auth/auth-store.ts";
+import { AuthStore, type AuthStoreOptions } from "./auth/auth-store.ts";
 import { type Caller, NOBODY } from "./auth/caller.ts";
 import { commandIn, type MembershipCommand, type StoreCommand, type V3Command } from "./command.ts";
 import type { Milliseconds } from "./lease/lease.ts";
 import { Lessor, type LessorOptions } from "./lease/lessor.ts";
 import { KeySpace } from "./mvcc/key-space.ts";
 import { checkApplied, checkReads } from "./permissions.ts";
-import { costOf } from "./quota.ts";
+import { quotaCostOf } from "./quota.ts";
 
 export interface V3Options {
   readonly leases: LessorOptions;
-  readonly auth: AuthOptions;
+  readonly auth: AuthStoreOptions;
   /** The limit on the backend's size, or Infinity. */
   readonly quotaBytes: number;
 }
@@ -104,7 +104,7 @@ export class V3Machine {
 
   /** Checked both before a request is proposed and when it is applied. */
   isWithinQuota({ kind, request }: V3Command): boolean {
-    const cost = costOf(kind, request);
+    const cost = quotaCostOf(kind, request);
     return cost === 0 || this.backend.size + cost < this.#quotaBytes;
   }
 
@@ -145,7 +145,7 @@ export class V3Machine {
   /** Considers every member's alarms, so that all members decide alike. @throws RpcError corrupt, noSpace */
   #checkAlarms({ kind, request }: StoreCommand): void {
     if (this.alarms.isActive(AlarmType.corrupt) && REFUSED_WHEN_CORRUPT.has(kind)) throw RPC_ERRORS.corrupt;
-    if (this.alarms.isActive(AlarmType.nospace) && costOf(kind, request) > 0) throw RPC_ERRORS.noSpace;
+    if (this.alarms.isActive(AlarmType.nospace) && quotaCostOf(kind, request) > 0) throw RPC_ERRORS.noSpace;
   }
 
   /** Read permissions affect only the response, because the other members do not check them. */

@@ -8,8 +8,10 @@ import { ExitCode } from "./exit.ts";
 /** The command runners by the value of `ETCDCTL_API`. */
 const APIS: Readonly<Record<string, (argv: readonly string[], environment: Environment) => Promise<number>>> =
   {
-    "2": async (argv, environment) => dispatch((await import("./v2/command-table.ts")).V2, argv, environment),
-    "3": async (argv, environment) => dispatch((await import("./v3/command-table.ts")).V3, argv, environment),
+    "2": async (argv, environment) =>
+      dispatch((await import("./v2/command-table.ts")).V2_COMMAND_TABLE, argv, environment),
+    "3": async (argv, environment) =>
+      dispatch((await import("./v3/command-table.ts")).V3_COMMAND_TABLE, argv, environment),
   };
 
 /** These commands ignore `ETCDCTL_API`: a member's files serve both APIs, and no v2 command has these names. */

@@ -7,7 +7,7 @@ import type { ClientTls } from "../../wire/pki/tls.ts";
 
 const PROBE_TIMEOUT_MS = 1000;
 
-export interface DiagnoseOptions {
+export interface DiagnoseEndpointOptions {
   readonly tls: ClientTls;
   /** The flags to name in hints: `--cacert=FILE`, `--cert=FILE --key=FILE`. */
   readonly flags: { readonly authority: string; readonly certificate: string };
@@ -17,7 +17,7 @@ export interface DiagnoseOptions {
 /** @param otherwise The hint for reachable endpoints. @returns the distinct hints, one per line. */
 export async function diagnoseAll(
   urls: readonly string[],
-  options: DiagnoseOptions,
+  options: DiagnoseEndpointOptions,
   otherwise: string,
 ): Promise<string> {
   const found = await Promise.all(urls.map(async (url) => diagnose(url, options)));
@@ -27,7 +27,7 @@ export async function diagnoseAll(
 /** @param url `http://HOST:PORT`, `https://HOST:PORT`, `unix://PATH` … @returns undefined if it is reachable. */
 export async function diagnose(
   url: string,
-  { tls, flags, environment }: DiagnoseOptions,
+  { tls, flags, environment }: DiagnoseEndpointOptions,
 ): Promise<string | undefined> {
   const [, scheme = "", target = ""] = /^(\w+):\/\/(.*?)\/?$/.exec(url) ?? [];
   const isSecure = scheme === "https";

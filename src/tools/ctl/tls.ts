@@ -4,7 +4,7 @@ import type { ClientTls } from "../../wire/pki/tls.ts";
 import { refuse } from "./exit.ts";
 
 /** The paths name PEM files and are empty if unset. */
-export interface TlsFlags {
+export interface ClientTlsFlags {
   readonly cert: string;
   readonly key: string;
   /** The CA of the members. The default is the system's trust store. */
@@ -21,7 +21,7 @@ export async function openTls({
   cacert,
   insecureSkipTlsVerify,
   serverName,
-}: TlsFlags): Promise<ClientTls> {
+}: ClientTlsFlags): Promise<ClientTls> {
   if ((cert === "") !== (key === ""))
     refuse(
       `KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`,

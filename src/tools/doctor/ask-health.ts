@@ -10,7 +10,7 @@ import type { ClientTls } from "../../wire/pki/tls.ts";
 import * as rpc from "../../wire/proto/gen/rpc.ts";
 import { RpcError } from "../../wire/proto/rpc-error.ts";
 import { hostOf } from "./hosts.ts";
-import type { ClockReading } from "./judge-clocks.ts";
+import type { ClockSample } from "./judge-clocks.ts";
 
 export interface EndpointFacts {
   readonly url: string;
@@ -23,7 +23,7 @@ export interface EndpointFacts {
   /** The values from `/metrics` by name. Empty if the endpoint does not serve them. */
   readonly metrics: ReadonlyMap<string, number>;
   /** Undefined if the endpoint sent no `Date` header. */
-  readonly clock: Omit<ClockReading, "label"> | undefined;
+  readonly clock: Omit<ClockSample, "label"> | undefined;
 }
 
 export interface HealthFacts {

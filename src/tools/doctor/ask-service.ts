@@ -4,7 +4,7 @@ import { type HttpClient, UnreachableError } from "../../wire/net/http-client.ts
 import { ZonedUrl } from "../../wire/net/zoned-url.ts";
 import { formatId, memberId } from "../../wire/proto/member-id.ts";
 import { listAt, textAt, textsAt } from "./files/yaml-values.ts";
-import type { Refusal, ServiceFacts } from "./judge-service.ts";
+import type { ReportedRefusal, ServiceFacts } from "./judge-service.ts";
 
 /** A longer text, such as a proxy's error page, is cut. */
 const REASON_LENGTH_MAX = 300;
@@ -41,7 +41,7 @@ export async function askService(
 }
 
 /** Leaves out a refusal if the same name has registered since. */
-function openRefusals(status: unknown): readonly Refusal[] {
+function openRefusals(status: unknown): readonly ReportedRefusal[] {
   const members = listAt(status, "members");
   return listAt(status, "refusals")
     .map((each) => ({

@@ -3,7 +3,7 @@ import type { Resolver } from "node:dns/promises";
 import { Packet, type Resource } from "dns2";
 import ipaddr from "ipaddr.js";
 import { queryServer } from "./dns-query.ts";
-import type { NameServer, Zone } from "./judge-zone.ts";
+import type { NameServer, ObservedZone } from "./judge-zone.ts";
 
 export interface ZoneQuery {
   /** The names of the SRV records, by the scheme of their members. */
@@ -31,7 +31,7 @@ const canonical = (name: string): string => name.toLowerCase().replace(/\.$/, ""
 const isWithin = (name: string, zone: string): boolean => `.${canonical(name)}`.endsWith(`.${zone}`);
 
 /** @returns undefined if the resolver knows no name servers for the domain or any domain above it. */
-export async function askZone(domain: string, question: ZoneQuery): Promise<Zone | undefined> {
+export async function askZone(domain: string, question: ZoneQuery): Promise<ObservedZone | undefined> {
   const [closest, above] = await enclosingZones(domain, question.resolver);
   if (closest === undefined) return undefined;
   const referral =

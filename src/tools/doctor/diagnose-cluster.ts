@@ -12,7 +12,7 @@ import type { DiskFacts } from "./ask-disk.ts";
 import { askDns } from "./ask-dns.ts";
 import { askHealth } from "./ask-health.ts";
 import { askPeer, type PeerAddress, type PeerFacts } from "./ask-peers.ts";
-import { error, type Finding, moveAway, type Section, unchecked } from "./finding.ts";
+import { error, type Finding, moveAway, type ReportSection, unchecked } from "./finding.ts";
 import { type AdvertisedMember, hostOf } from "./hosts.ts";
 import { judgeDns, recordsOf } from "./judge-dns.ts";
 import { judgeHealth } from "./judge-health.ts";
@@ -37,7 +37,7 @@ const CLIENT_URL_CODES: Readonly<Record<string, string>> = {
 };
 
 export interface Founders {
-  readonly section: Section | undefined;
+  readonly section: ReportSection | undefined;
   readonly peers: readonly PeerAddress[];
   /** True while some founding members have not registered. */
   readonly isIncomplete: boolean;
@@ -48,7 +48,7 @@ export function diagnoseToken(
   facts: TokenFacts,
   self: ExaminedMember | undefined,
   use: TokenUse,
-): Founders & { readonly section: Section } {
+): Founders & { readonly section: ReportSection } {
   const section = judgeToken(what, facts, self, use);
   if (facts.type !== "found") return { section, peers: [], isIncomplete: true };
   const members = facts.values.slice(0, Number(facts.size));
@@ -64,7 +64,7 @@ export async function diagnoseDns(
   self: ExaminedMember | undefined,
   environment: Environment,
   { timeoutMs }: DiagnoseOptions,
-): Promise<Founders & { readonly section: Section }> {
+): Promise<Founders & { readonly section: ReportSection }> {
   const facts = await askDns(question, (self?.urls ?? []).map(hostOf), timeoutMs, environment);
   const peers = (["https", "http"] as const).flatMap((scheme) =>
     recordsOf(facts.answers[scheme])
@@ -92,7 +92,7 @@ export async function diagnosePeers(
   { peers: known, isIncomplete }: Founders,
   context: Context,
   { timeoutMs }: DiagnoseOptions,
-): Promise<readonly Section[]> {
+): Promise<readonly ReportSection[]> {
   if (known.length === 0) return [];
   const { tls, clientTls = tls, config, disk, isNew = false, isStopped = false } = context;
   const own = await ownUrlsAmong(known, config);
@@ -196,7 +196,7 @@ function judgeIdentity(
 }
 
 /** Reports why there is no peer to ask, unless the member is simply alone. */
-function withoutPeers({ config, disk, isNew = false }: Context): readonly Section[] {
+function withoutPeers({ config, disk, isNew = false }: Context): readonly ReportSection[] {
   const finding =
     isNew && config?.initialClusterState === "existing"
       ? error(

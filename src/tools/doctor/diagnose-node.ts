@@ -11,14 +11,14 @@ import {
   type Founders,
   peerAddressesOf,
 } from "./diagnose-cluster.ts";
-import { type Launch, SAMPLE_ADDRESS, type Site } from "./files/launch.ts";
-import { type Section, unchecked, warning } from "./finding.ts";
+import { type Launch, type LaunchSite, SAMPLE_ADDRESS } from "./files/launch.ts";
+import { type ReportSection, unchecked, warning } from "./finding.ts";
 import { isLoopback } from "./hosts.ts";
 import { judgeDisk } from "./judge-disk.ts";
 import { judgeFlags } from "./judge-flags.ts";
 import { judgeAgreement, judgeNetwork, judgeOldData, judgeProxy } from "./judge-founders.ts";
 import type { ExaminedMember } from "./judge-token.ts";
-import type { NodeSettings } from "./read-node.ts";
+import type { InspectedSettings } from "./read-node.ts";
 import { tryAccount } from "./try-account.ts";
 import { tryAdvertised } from "./try-advertised.ts";
 import { listedMembers, tryFirstStart } from "./try-bootstrap.ts";
@@ -31,10 +31,10 @@ const RUN_THERE =
 
 /** @param earlier The members that the same report has already examined. */
 export async function diagnoseNode(
-  { launch, config: given, findings }: NodeSettings,
+  { launch, config: given, findings }: InspectedSettings,
   earlier: readonly NodeConfig[],
   options: DiagnoseOptions,
-): Promise<readonly Section[]> {
+): Promise<readonly ReportSection[]> {
   const { site, origin } = launch;
   if (given === undefined) return [{ name: "flags", seen: origin, findings }];
   const config = withLocalPaths(given, site);
@@ -92,7 +92,7 @@ function diagnoseDisk(
   disk: DiskFacts | undefined,
   found: Founders,
   isStopped: boolean,
-): Section {
+): ReportSection {
   if (disk === undefined)
     return invisibleDisk(
       "not examined",
@@ -113,16 +113,16 @@ function diagnoseDisk(
   };
 }
 
-function invisibleDisk(seen: string, what: string, fix: string): Section {
+function invisibleDisk(seen: string, what: string, fix: string): ReportSection {
   return { name: "disk", seen, findings: [unchecked("data_dir_not_visible", what, fix)] };
 }
 
 async function diagnoseListeners(
   config: NodeConfig,
-  site: Site,
+  site: LaunchSite,
   state: MemberState,
   { timeoutMs }: DiagnoseOptions,
-): Promise<{ readonly section: Section; readonly isStopped: boolean }> {
+): Promise<{ readonly section: ReportSection; readonly isStopped: boolean }> {
   const advertised = state.isProxy ? [] : await tryAdvertised(config, site, timeoutMs);
   if (site.network !== "local") {
     const location = site.network === "container" ? "in a container's network" : "on another machine";

@@ -10,7 +10,7 @@ import {
   type Founders,
 } from "./diagnose-cluster.ts";
 import { diagnoseNode } from "./diagnose-node.ts";
-import { likeliestFirst, type Section } from "./finding.ts";
+import { likeliestFirst, type ReportSection } from "./finding.ts";
 import { judgeDisk, judgeNamedDirectory } from "./judge-disk.ts";
 import { judgeHealth } from "./judge-health.ts";
 import { openTlsFiles } from "./open-tls-files.ts";
@@ -22,10 +22,13 @@ import { tryDatabase } from "./try-database.ts";
 const ELECTION_MS = 1000;
 
 /** @throws EnvironmentError for doctor's own TLS files. */
-export async function diagnose(subject: Subject, options: DiagnoseOptions): Promise<readonly Section[]> {
+export async function diagnose(
+  subject: Subject,
+  options: DiagnoseOptions,
+): Promise<readonly ReportSection[]> {
   const tls = openTlsFiles(options.tls);
-  const sections: Section[] = [];
-  const follow = async (found: Founders & { readonly section: Section }): Promise<void> => {
+  const sections: ReportSection[] = [];
+  const follow = async (found: Founders & { readonly section: ReportSection }): Promise<void> => {
     sections.push(found.section, ...(await diagnosePeers(found, { tls }, options)));
   };
   for (const [at, node] of subject.nodes.entries()) {

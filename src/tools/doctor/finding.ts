@@ -12,7 +12,7 @@ export interface Finding {
   readonly fix: string;
 }
 
-export interface Section {
+export interface ReportSection {
   readonly name: "flags" | "listen" | "token" | "dns" | "peers" | "health" | "disk";
   /** A summary of the observed state, which the user can compare with the intended one. */
   readonly seen: string;

@@ -1,7 +1,7 @@
 /** Reports clock skew. Pure. */
 import { error, type Finding } from "./finding.ts";
 
-export interface ClockReading {
+export interface ClockSample {
   /** `infra1 (http://10.0.1.11:2380)` */
   readonly label: string;
   /** The member's clock minus this machine's. */
@@ -15,7 +15,7 @@ const SKEW_MAX_MS = 1000;
 const FIX =
   "let all machines set their clocks by NTP (`timedatectl set-ntp true`, or chrony): leases and certificates go by them";
 
-export function judgeClocks(readings: readonly ClockReading[]): readonly Finding[] {
+export function judgeClocks(readings: readonly ClockSample[]): readonly Finding[] {
   const wrong = readings.filter(({ aheadMs, uncertainMs }) => Math.abs(aheadMs) > SKEW_MAX_MS + uncertainMs);
   const [first] = wrong;
   if (first === undefined) return [];
@@ -33,7 +33,7 @@ export function judgeClocks(readings: readonly ClockReading[]): readonly Finding
   );
 }
 
-function distance({ aheadMs, uncertainMs }: ClockReading, sign: 1 | -1): string {
+function distance({ aheadMs, uncertainMs }: ClockSample, sign: 1 | -1): string {
   const seconds = (Math.abs(aheadMs) / 1000).toFixed(uncertainMs < 100 ? 1 : 0);
   return `${seconds} s ${aheadMs * sign > 0 ? "ahead of" : "behind"}`;
 }

@@ -1,7 +1,7 @@
 /** Checks whether a data directory is usable and its disk is fast enough. */
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { DiskFacts } from "./ask-disk.ts";
-import { error, type Finding, type Section, warning } from "./finding.ts";
+import { error, type Finding, type ReportSection, warning } from "./finding.ts";
 
 /** The quantile of fsync times that is judged. Slower ones are attributed to other load on the machine. */
 const SYNC_QUANTILE = 0.9;
@@ -10,7 +10,7 @@ const SYNCS_PER_ELECTION = 10;
 const STEP_MS = 100;
 
 /** @param electionMs `--election-timeout` */
-export function judgeDisk(facts: DiskFacts, electionMs: number): Section {
+export function judgeDisk(facts: DiskFacts, electionMs: number): ReportSection {
   const { dataDir, kind, syncMs } = facts;
   const typicalMs = syncMs[Math.floor((syncMs.length - 1) * SYNC_QUANTILE)];
   const findings = [...judgeDirectory(facts)];

@@ -2,9 +2,9 @@
 
 import { parseUrl } from "../../lib/flags/go-url.ts";
 import { plural } from "../../lib/plural.ts";
-import { error, type Finding, judgeSize, type Section } from "./finding.ts";
+import { error, type Finding, judgeSize, type ReportSection } from "./finding.ts";
 import type { AdvertisedMember } from "./hosts.ts";
-import { describeZone, judgeZone, type Zone } from "./judge-zone.ts";
+import { describeZone, judgeZone, type ObservedZone } from "./judge-zone.ts";
 
 export interface SrvRecord {
   readonly target: string;
@@ -26,7 +26,7 @@ export interface DnsFacts {
   /** The answers of this machine's resolver, which a member would use. */
   readonly answers: SrvAnswers;
   /** Undefined if no name servers are known. */
-  readonly zone: Zone | undefined;
+  readonly zone: ObservedZone | undefined;
   /** The addresses of the SRV targets and the member's own hosts. A host that does not resolve has an empty list. */
   readonly addresses: ReadonlyMap<string, readonly string[]>;
 }
@@ -50,7 +50,7 @@ const urlsOf = (answers: SrvAnswers): readonly string[] =>
   ).toSorted();
 
 /** @param self The examined member, if any. */
-export function judgeDns(facts: DnsFacts, self: AdvertisedMember | undefined): Section {
+export function judgeDns(facts: DnsFacts, self: AdvertisedMember | undefined): ReportSection {
   const { answers, domain, addresses, zone } = facts;
   const scheme = SCHEMES.find((each) => recordsOf(answers[each]).length > 0);
   const urls = urlsOf(answers);

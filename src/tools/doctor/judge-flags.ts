@@ -5,7 +5,7 @@ import type { NodeConfig } from "../../node/config/node-config.ts";
 import { certificateFaults } from "../../wire/pki/certificate-faults.ts";
 import { isSignedBy, oneLine } from "../../wire/pki/key-pair.ts";
 import type { OwnCertificate } from "./ask-certificates.ts";
-import { error, type Finding, judgeSize, type Section, warning } from "./finding.ts";
+import { error, type Finding, judgeSize, type ReportSection, warning } from "./finding.ts";
 import { hostOf, judgeReach } from "./hosts.ts";
 import { listedMembers } from "./try-bootstrap.ts";
 
@@ -18,7 +18,7 @@ export interface FlagsInput {
   readonly now: Date;
 }
 
-export function judgeFlags({ config, hasLog, isProxy, certificates, now }: FlagsInput): Section {
+export function judgeFlags({ config, hasLog, isProxy, certificates, now }: FlagsInput): ReportSection {
   const members = hasLog ? [] : listedMembers(config.initialCluster);
   const isJoining = config.initialClusterState === "existing";
   const firstStart = `${isJoining ? "joins" : "forms"} a cluster ${bootstrapText(config, members.length)}`;

@@ -3,7 +3,7 @@ import { parseUrl } from "../../lib/flags/go-url.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
 import { proxyFor } from "../../wire/net/proxy-for.ts";
 import type { DiskFacts } from "./ask-disk.ts";
-import type { Launch, Site } from "./files/launch.ts";
+import type { Launch, LaunchSite } from "./files/launch.ts";
 import { error, type Finding, moveAway, unchecked } from "./finding.ts";
 import { hostOf, reachOf } from "./hosts.ts";
 import { listedClusterId, listedMembers, usesDiscovery } from "./try-bootstrap.ts";
@@ -28,7 +28,7 @@ export function* judgeOldData(
   }
 }
 
-export function* judgeNetwork(config: NodeConfig, { network, hosts }: Site): Generator<Finding> {
+export function* judgeNetwork(config: NodeConfig, { network, hosts }: LaunchSite): Generator<Finding> {
   const listed = listedMembers(config.initialCluster);
   if (network === "local" || (listed.length < 2 && !usesDiscovery(config))) return;
   const urls = [...config.advertisePeerUrls, ...listed.flatMap((each) => each.urls)];

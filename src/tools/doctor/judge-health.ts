@@ -4,7 +4,7 @@ import { plural } from "../../lib/plural.ts";
 import type { Member, StatusResponse } from "../../wire/proto/gen/rpc.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { EndpointFacts, HealthFacts } from "./ask-health.ts";
-import { answering, error, type Finding, judgeSize, type Section, unchecked } from "./finding.ts";
+import { answering, error, type Finding, judgeSize, type ReportSection, unchecked } from "./finding.ts";
 import { judgeClocks } from "./judge-clocks.ts";
 import { FORCE_NEW_CLUSTER, judgeEndpoint } from "./judge-endpoint.ts";
 import { judgeVersions } from "./judge-peers.ts";
@@ -26,7 +26,7 @@ const HOUR_S = 3600;
 type NameOf = (endpoint: EndpointFacts) => string;
 type Answered = EndpointFacts & { readonly status: StatusResponse };
 
-export function judgeHealth(input: HealthInput): Section {
+export function judgeHealth(input: HealthInput): ReportSection {
   const { endpoints, members, now, isAutoTls, newcomerUrls = [] } = input;
   const answered = endpoints.filter((endpoint): endpoint is Answered => endpoint.status !== undefined);
   const voters = members.filter(({ isLearner }) => !isLearner);

@@ -5,7 +5,7 @@ import { parseVersion } from "../../node/membership/version.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Metadata } from "../../wire/proto/metadata.ts";
 import type { PeerAnswer, PeerFacts, ProbeFailure } from "./ask-peers.ts";
-import { answering, error, type Finding, type Section } from "./finding.ts";
+import { answering, error, type Finding, type ReportSection } from "./finding.ts";
 import { hostOf } from "./hosts.ts";
 import { judgeCertificate } from "./judge-certificate.ts";
 import { judgeClocks } from "./judge-clocks.ts";
@@ -30,7 +30,7 @@ const ROUND_TRIPS_PER_ELECTION = 10;
 
 type Answered = PeerFacts & { readonly answer: PeerAnswer };
 
-export function judgePeers(input: PeersInput): Section {
+export function judgePeers(input: PeersInput): ReportSection {
   const { peers, isIncomplete } = input;
   const answered = peers.filter((peer): peer is Answered => peer.answer !== undefined);
   const waiting = isIncomplete ? peers.filter(isWaiting) : [];

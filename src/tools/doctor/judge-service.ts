@@ -1,7 +1,7 @@
 /** Reports a discovery service that cannot store registrations, or that has refused some. Pure. */
 import { error, type Finding, unchecked, warning } from "./finding.ts";
 
-export interface Refusal {
+export interface ReportedRefusal {
   /** RFC 3339, in UTC. */
   readonly time: string;
   readonly name: string;
@@ -13,7 +13,7 @@ export interface ServiceFacts {
   readonly healthUrl: string;
   readonly state: "ok" | "failing" | "unknown";
   readonly reason: string;
-  readonly refusals: readonly Refusal[];
+  readonly refusals: readonly ReportedRefusal[];
   /** The names of the members that registered with another spelling of the token. */
   readonly otherSpelling: readonly string[];
 }

@@ -3,7 +3,7 @@
 import { RefusedError } from "../../lib/errors.ts";
 import { plural } from "../../lib/plural.ts";
 import { readMemberValue } from "../../node/bootstrap/initial-cluster.ts";
-import { error, type Finding, judgeSize, moveAway, type Section } from "./finding.ts";
+import { error, type Finding, judgeSize, moveAway, type ReportSection } from "./finding.ts";
 import { type AdvertisedMember, judgeReach } from "./hosts.ts";
 import { judgeService, type ServiceFacts } from "./judge-service.ts";
 
@@ -66,12 +66,12 @@ export function judgeToken(
   facts: TokenFacts,
   self: ExaminedMember | undefined,
   use: TokenUse = {},
-): Section {
+): ReportSection {
   if (facts.type === "found") return judgeFound(facts, self, use);
   return section(url, readFailure(facts));
 }
 
-const section = (seen: string, ...findings: Finding[]): Section => ({ name: "token", seen, findings });
+const section = (seen: string, ...findings: Finding[]): ReportSection => ({ name: "token", seen, findings });
 
 function readFailure(facts: Exclude<TokenFacts, { type: "found" }>): Finding {
   switch (facts.type) {
@@ -111,7 +111,7 @@ function judgeFound(
   { size: written, values, service }: Extract<TokenFacts, { readonly type: "found" }>,
   self: ExaminedMember | undefined,
   use: TokenUse,
-): Section {
+): ReportSection {
   const size = /^\d{1,9}$/.test(written) ? Number(written) : 0;
   if (size === 0) {
     return section(

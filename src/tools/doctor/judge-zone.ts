@@ -22,7 +22,7 @@ export interface NameServer extends DnsView {
     | undefined;
 }
 
-export interface Zone {
+export interface ObservedZone {
   readonly name: string;
   /** The zone that delegates this one. Undefined if no delegation was found, as for a forwarded zone. */
   readonly parent: string | undefined;
@@ -40,12 +40,12 @@ export interface ResolverView extends DnsView {
 const nameOf = ({ name, address }: NameServer): string => (address === "" ? name : `${name} (${address})`);
 const listOf = (texts: readonly string[] = []): string => texts.join(", ") || "none";
 
-export function describeZone({ name, parent, servers }: Zone): string {
+export function describeZone({ name, parent, servers }: ObservedZone): string {
   const good = servers.filter(({ problem }) => problem === undefined);
   return `zone ${name}, ${parent === undefined ? "no delegation found" : `delegated by ${parent}`}, authoritative servers: ${listOf(good.map(nameOf))}`;
 }
 
-export function* judgeZone(zone: Zone | undefined, resolver: ResolverView): Generator<Finding> {
+export function* judgeZone(zone: ObservedZone | undefined, resolver: ResolverView): Generator<Finding> {
   const { domain, srvName, urls } = resolver;
   const dig = (server?: NameServer): string =>
     `\`dig +norecurse @${server?.address || "SERVER"} ${srvName} SRV\``;

@@ -14,7 +14,7 @@ import { error, type Finding, unchecked, warning } from "./finding.ts";
 import { expectedFailure, nodeWarning, warningsTo } from "./node-messages.ts";
 import { usesDiscovery } from "./try-bootstrap.ts";
 
-export interface NodeSettings {
+export interface InspectedSettings {
   readonly launch: Launch;
   /** Undefined if the parser rejects the settings. */
   readonly config: NodeConfig | undefined;
@@ -28,7 +28,7 @@ const ADDED_FLAGS = /^(?:feature-gates|log-format|max-learners|warning-unary-req
 export const WRAPPER_VARIABLES: RegExp =
   /^ETCD_(?:VER|OPTS|ARGS|USER|HOME|ENDPOINTS?|SSL_DIR|IMAGE\w*|ROOT_PASSWORD|ON_K8S|CLUSTER_DOMAIN|START_FROM_SNAPSHOT|DISASTER_RECOVERY)$/;
 
-export function readNode(launch: Launch): NodeSettings {
+export function readNode(launch: Launch): InspectedSettings {
   const { site, environment } = launch;
   const findings = [...launch.findings, ...judgeNearMisses(launch)];
   const logger = warningsTo((message, fields) => findings.push(...judgeWarning(launch, message, fields)));

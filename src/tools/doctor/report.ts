@@ -1,17 +1,17 @@
 /** Writes the report for people, and decides whether all is well. */
 
 import { plural } from "../../lib/plural.ts";
-import type { Finding, Section } from "./finding.ts";
+import type { Finding, ReportSection } from "./finding.ts";
 
 const LABELS = { error: "WRONG", warning: "UNWISE", unchecked: "NOT CHECKED" } as const;
 
-export const countOf = (sections: readonly Section[], severity: Finding["severity"]): number =>
+export const countOf = (sections: readonly ReportSection[], severity: Finding["severity"]): number =>
   sections.flatMap(({ findings }) => findings).filter((finding) => finding.severity === severity).length;
 
-export const isHealthy = (sections: readonly Section[]): boolean =>
+export const isHealthy = (sections: readonly ReportSection[]): boolean =>
   countOf(sections, "error") + countOf(sections, "unchecked") === 0;
 
-export function describeReport(sections: readonly Section[]): string {
+export function describeReport(sections: readonly ReportSection[]): string {
   const lines = sections.flatMap(({ name, seen, findings }) => [
     `${name}: ${seen === "" ? "see below" : seen}`,
     ...findings.flatMap(({ severity, what, fix }) => [
@@ -23,7 +23,7 @@ export function describeReport(sections: readonly Section[]): string {
   return [...lines, verdict(sections)].map((line) => `${line.replaceAll(/\p{Cc}/gu, " ")}\n`).join("");
 }
 
-function verdict(sections: readonly Section[]): string {
+function verdict(sections: readonly ReportSection[]): string {
   if (isHealthy(sections))
     return countOf(sections, "warning") === 0 ? "all is well" : "all is well, with some advice";
   const wrong = countOf(sections, "error");

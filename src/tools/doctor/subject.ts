@@ -10,7 +10,7 @@ import { HERE, invocationOf, type Launch } from "./files/launch.ts";
 import { readLaunches } from "./files/read-launches.ts";
 import { error } from "./finding.ts";
 import { expectedFailure } from "./node-messages.ts";
-import { type NodeSettings, readNode, WRAPPER_VARIABLES } from "./read-node.ts";
+import { type InspectedSettings, readNode, WRAPPER_VARIABLES } from "./read-node.ts";
 
 export interface Subject {
   readonly tokenUrls: readonly string[];
@@ -18,7 +18,7 @@ export interface Subject {
   /** Client URLs. */
   readonly endpoints: readonly string[];
   readonly dataDirs: readonly string[];
-  readonly nodes: readonly NodeSettings[];
+  readonly nodes: readonly InspectedSettings[];
 }
 
 const DEFAULT_ENDPOINT = "http://127.0.0.1:2379";
@@ -38,7 +38,7 @@ export function readSubject(
     domains: [] as string[],
     endpoints: [] as string[],
     dataDirs: [] as string[],
-    nodes: [] as NodeSettings[],
+    nodes: [] as InspectedSettings[],
   };
   for (const arg of args) {
     if (existsSync(arg) || /^[^:]*\.service$/.test(arg)) {
@@ -92,7 +92,7 @@ function launchOfCommand(command: readonly string[], environment: Environment): 
   };
 }
 
-function readFile(path: string, environment: Environment): readonly NodeSettings[] {
+function readFile(path: string, environment: Environment): readonly InspectedSettings[] {
   try {
     return readLaunches(path, environment).map(readNode);
   } catch (failure) {

@@ -4,13 +4,13 @@ import { existsSync } from "node:fs";
 import type { NodeConfig } from "../../node/config/node-config.ts";
 import { dataPaths } from "../../node/member/data-paths.ts";
 import { nearestExisting } from "./ask-disk.ts";
-import { type Account, isInside } from "./files/launch.ts";
+import { isInside, type SystemAccount } from "./files/launch.ts";
 import { error, type Finding, unchecked } from "./finding.ts";
 import { TLS_FILES } from "./try-files.ts";
 
 export function* tryAccount(
   config: NodeConfig,
-  { user, groups, managed, writable }: Account,
+  { user, groups, managed, writable }: SystemAccount,
 ): Generator<Finding> {
   const isManaged = (path: string): boolean => managed.some((folder) => isInside(path, folder));
   const folders = [config.dataDir, config.walDir].filter((path) => path !== "" && !isManaged(path));

@@ -5,7 +5,7 @@ import { type ListenUrl, parseUrl } from "../../lib/flags/go-url.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
 import { probeConnection } from "../../wire/net/probe-connection.ts";
 import { addressesOf } from "./ask-dns.ts";
-import type { Site } from "./files/launch.ts";
+import type { LaunchSite } from "./files/launch.ts";
 import { error, type Finding, unchecked, warning } from "./finding.ts";
 import { isLoopback, isWildcard } from "./hosts.ts";
 import { NO_FILES, openTlsFiles } from "./open-tls-files.ts";
@@ -20,7 +20,7 @@ interface Side {
 
 export async function tryAdvertised(
   config: NodeConfig,
-  site: Site,
+  site: LaunchSite,
   timeoutMs: number,
 ): Promise<readonly Finding[]> {
   const check = async (side: Side): Promise<readonly Finding[]> => {
@@ -51,7 +51,7 @@ export async function tryAdvertised(
 async function tryUrl(
   url: ListenUrl,
   { flag, listenFlag, listeners }: Side,
-  { network, hosts, published = [] }: Site,
+  { network, hosts, published = [] }: LaunchSite,
   timeoutMs: number,
 ): Promise<Finding | undefined> {
   const named = `${flag} ${url.text}`;

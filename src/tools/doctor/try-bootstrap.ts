@@ -10,7 +10,7 @@ import type { RemoteCluster } from "../../node/peer/cluster-http.ts";
 import type { AddressResolver } from "../../wire/net/resolver.ts";
 import { systemResolver } from "../../wire/net/resolver.ts";
 import { clusterId, formatId, memberId } from "../../wire/proto/member-id.ts";
-import { SAMPLE_ADDRESS, type Site } from "./files/launch.ts";
+import { type LaunchSite, SAMPLE_ADDRESS } from "./files/launch.ts";
 import { error, type Finding } from "./finding.ts";
 import { type AdvertisedMember, hostOf } from "./hosts.ts";
 import { expectedFailure } from "./node-messages.ts";
@@ -48,7 +48,11 @@ export function listedClusterId({ initialCluster, initialClusterToken }: NodeCon
 export const usesDiscovery = ({ discovery, discoverySrv, discoveryV3 }: NodeConfig): boolean =>
   discovery !== "" || discoverySrv !== "" || discoveryV3 !== undefined;
 
-export function tryFirstStart(config: NodeConfig, site: Site, isProxy: boolean): Promise<readonly Finding[]> {
+export function tryFirstStart(
+  config: NodeConfig,
+  site: LaunchSite,
+  isProxy: boolean,
+): Promise<readonly Finding[]> {
   return attempt(async () => {
     if (!isProxy) checkJoinsWithoutToken(config);
     if (usesDiscovery(config)) return;
@@ -114,7 +118,7 @@ export async function tryJoin(config: NodeConfig, running: RemoteCluster): Promi
 }
 
 /** Names of another network cannot be resolved here. Such a name is assumed to match, so that only scheme and port can differ. */
-function resolverFor({ network, hosts }: Site, urls: readonly string[]): AddressResolver {
+function resolverFor({ network, hosts }: LaunchSite, urls: readonly string[]): AddressResolver {
   if (network === "local") return systemResolver;
   const isKnown = urls
     .map(hostOf)

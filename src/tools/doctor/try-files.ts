@@ -7,7 +7,7 @@ import { isEmpty, openTlsSide } from "../../node/member/node-tls.ts";
 import { openAuthTokens } from "../../node/state/auth/auth-tokens.ts";
 import type { ClientTls } from "../../wire/pki/tls.ts";
 import { askCertificate, type OwnCertificate } from "./ask-certificates.ts";
-import type { Site } from "./files/launch.ts";
+import type { LaunchSite } from "./files/launch.ts";
 import { error, type Finding, unchecked } from "./finding.ts";
 import { expectedFailure, nodeWarning, warningsTo } from "./node-messages.ts";
 import { NO_FILES, openTlsFiles } from "./open-tls-files.ts";
@@ -29,7 +29,7 @@ export interface OpenedFiles {
 }
 
 /** Replaces the member's paths with those on this machine. A path that is not visible here stays unchanged. */
-export function withLocalPaths(config: NodeConfig, { localPath }: Site): NodeConfig {
+export function withLocalPaths(config: NodeConfig, { localPath }: LaunchSite): NodeConfig {
   const translate = <K extends string, T extends Readonly<Record<K, string>>>(
     object: T,
     keys: readonly K[],
@@ -46,7 +46,7 @@ export function withLocalPaths(config: NodeConfig, { localPath }: Site): NodeCon
 }
 
 /** @param given The settings with the member's own paths. */
-export async function tryFiles(given: NodeConfig, site: Site): Promise<OpenedFiles> {
+export async function tryFiles(given: NodeConfig, site: LaunchSite): Promise<OpenedFiles> {
   const config = withLocalPaths(given, site);
   const findings = [...tryOtherFiles(given, site)];
   const certificates: OwnCertificate[] = [];
@@ -98,7 +98,7 @@ export async function tryFiles(given: NodeConfig, site: Site): Promise<OpenedFil
 
 function* tryOtherFiles(
   { logOutputs, enableLogRotation, v3 }: NodeConfig,
-  { localPath }: Site,
+  { localPath }: LaunchSite,
 ): Generator<Finding> {
   for (const output of logOutputs.filter(
     (name) => enableLogRotation !== true && name !== "systemd/journal",

@@ -3,8 +3,8 @@ import { UsageError } from "../../lib/errors.ts";
 import { boolean, type FlagGroups, list, text } from "../../lib/flags/flags.ts";
 import { goDuration } from "../../lib/flags/go-values.ts";
 import { parseFlags, refuseArguments } from "../../lib/flags/parse.ts";
+import { type HostPort } from "../../lib/host-port.ts";
 import { decodeZone } from "../../lib/ipv6-zone.ts";
-import { type HostPort } from "../../wire/net/listen.ts";
 
 export interface GatewayOptions {
   readonly listen: HostPort;

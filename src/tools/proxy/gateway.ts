@@ -5,20 +5,20 @@
 import { createServer, type Socket } from "node:net";
 import { EnvironmentError, messageOf, RefusedError } from "../../lib/errors.ts";
 import { formatGoDuration } from "../../lib/go-duration.ts";
+import type { HostPort } from "../../lib/host-port.ts";
 import { joinHostPort } from "../../lib/host-port.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
 import { connectionLimit, warnOfLowConnectionLimit } from "../../wire/net/connection-limit.ts";
 import { dial } from "../../wire/net/dial.ts";
-import type { HostPort } from "../../wire/net/listen.ts";
 import { boundTo, listen } from "../../wire/net/listen.ts";
 import { systemResolver } from "../../wire/net/resolver.ts";
 import { join } from "./join.ts";
-import { type Remote, Remotes, type Target } from "./remotes.ts";
+import { type Remote, Remotes, type RemoteTarget } from "./remotes.ts";
 
 export interface GatewayConfig {
   readonly listen: HostPort;
-  readonly targets: readonly Target[];
+  readonly targets: readonly RemoteTarget[];
   /** How often unreachable members are retried. */
   readonly retryDelayMs: number;
 }

@@ -4,7 +4,7 @@
  * `server/proxy/tcpproxy/userspace.go`.
  */
 
-export interface Target {
+export interface RemoteTarget {
   readonly host: string;
   readonly port: number;
   /** Lower is better. */
@@ -13,7 +13,7 @@ export interface Target {
   readonly weight: number;
 }
 
-export interface Remote extends Target {
+export interface Remote extends RemoteTarget {
   /** False while the member is unreachable. */
   isActive: boolean;
 }
@@ -27,7 +27,7 @@ export class Remotes {
   #turn = 0;
 
   /** @param random Returns a number in [0, 1). */
-  constructor(targets: readonly Target[], random: () => number) {
+  constructor(targets: readonly RemoteTarget[], random: () => number) {
     this.all = targets.map((target) => ({ ...target, isActive: true }));
     this.#random = random;
   }

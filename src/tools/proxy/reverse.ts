@@ -11,7 +11,7 @@ import { throttledLog } from "../../lib/throttled-log.ts";
 import { parseTarget } from "../../node/api/http/go-path.ts";
 import { type ApiResponse, messageError } from "../../node/api/http/response.ts";
 import { sendResponse } from "../../node/api/http/send.ts";
-import { authorityOf } from "../../wire/net/dial-target.ts";
+import { hostHeaderOf } from "../../wire/net/dial-target.ts";
 import { BODY_BYTES_MAX, type Body, readRequestBody } from "./body.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
 import type { ProxyMetrics } from "./metrics.ts";
@@ -71,7 +71,7 @@ export function createForward(options: ReverseOptions): Forward {
     const { signal, remote } = watchDisconnect(outgoing);
     const response = await sendToAny(
       available,
-      ({ url }) => outboundOf(incoming, authorityOf(url), body.bytes, signal),
+      ({ url }) => outboundOf(incoming, hostHeaderOf(url), body.bytes, signal),
       signal,
     );
     if (response !== undefined) {

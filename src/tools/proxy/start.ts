@@ -9,7 +9,7 @@ import { HostAndOriginPolicy } from "../../node/api/http/host-and-origin.ts";
 import type { NodeConfig } from "../../node/config/node-config.ts";
 import { openClientListeners } from "../../node/member/listeners.ts";
 import { isEmpty, openTlsSide } from "../../node/member/node-tls.ts";
-import { plainRefusal, type Refusal, type RefusalReason } from "../../wire/net/refusal.ts";
+import { type HttpRefusal, plainRefusal, type RefusalReason } from "../../wire/net/refusal.ts";
 import type { ClientTls } from "../../wire/pki/tls.ts";
 import { ClusterFile } from "./cluster-file.ts";
 import { Endpoints } from "./endpoints.ts";
@@ -109,7 +109,7 @@ export async function startProxy(
 }
 
 /** etcd's proxy reports a truncated body as its own failure. */
-function refusalOf(reason: RefusalReason): Refusal {
+function refusalOf(reason: RefusalReason): HttpRefusal {
   if (reason !== "cutShort") return plainRefusal(reason);
   return {
     status: "500 Internal Server Error",

@@ -10,15 +10,15 @@ import { CallContext } from "./call-context.ts";
 import { CallFlow } from "./call-flow.ts";
 import { COMPRESSED_BYTES_MIN, compress, decompressed } from "./compression.ts";
 import type { Http2Connection } from "./connection.ts";
-import type { Deadlines, Expiring } from "./deadlines.ts";
+import type { CallDeadlines, Expiring } from "./deadlines.ts";
 import { ErrorCode, INITIAL_WINDOW } from "./http2.ts";
 import { MessageQueue } from "./message-queue.ts";
 import { MessageReader, type MessageSink, PREFIX_BYTES } from "./message-reader.ts";
 import type { MethodMetrics } from "./metrics.ts";
+import { percentEncode } from "./percent-encode.ts";
 import type { LongMessage } from "./receive-budget.ts";
 import type { GrpcHead, RequestHead } from "./request-head.ts";
 import type { Call, Method, ServerStream } from "./service.ts";
-import { percentEncode } from "./status-message.ts";
 import { statusOfError } from "./status-of-error.ts";
 
 /**
@@ -41,7 +41,7 @@ export interface CallHost {
   readonly receiveBytesMax: number;
   /** The accepted values of `grpc-encoding`. */
   readonly encodings: readonly string[];
-  readonly deadlines: Deadlines;
+  readonly deadlines: CallDeadlines;
   readonly logger: Logger;
 }
 

@@ -16,7 +16,7 @@ import { ReceiveBudget } from "./receive-budget.ts";
 import type { RequestHead } from "./request-head.ts";
 import { Sender } from "./sender.ts";
 import type { Stream, StreamHost } from "./stream.ts";
-import { type OpenStreams, StreamTable } from "./stream-table.ts";
+import { type StreamCount, StreamTable } from "./stream-table.ts";
 
 /** A client must send its SETTINGS within this time after connecting. */
 const SETTINGS_MS = 10_000;
@@ -45,7 +45,7 @@ export interface ConnectionHost {
   readonly headerListBytesMax: number;
   readonly keepalive: KeepaliveTimes;
   /** The connections update this count. */
-  readonly open: OpenStreams;
+  readonly open: StreamCount;
   /** Returns the client's limit on open streams, if it has one. */
   readonly slotsOf: ((socket: Socket) => ClientSlots | undefined) | undefined;
   /** Creates the stream for a request. @param head undefined if the headers were too large. */

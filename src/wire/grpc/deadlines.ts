@@ -11,7 +11,7 @@ export interface Expiring {
 /** The resolution of deadlines. */
 const TICK_MS = 10;
 
-export class Deadlines {
+export class CallDeadlines {
   readonly #byTick = new Map<number, Set<Expiring>>();
   #timer: NodeJS.Timeout | undefined;
   /** The last tick that has been processed. */

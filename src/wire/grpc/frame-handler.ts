@@ -7,7 +7,14 @@ import type { FloodGuard } from "./flood-guard.ts";
 import type { FrameSink } from "./frame-reader.ts";
 import { HeadCache } from "./head-cache.ts";
 import { HeaderBlock } from "./header-block.ts";
-import { ConnectionError, ErrorCode, Flag, FRAME_HEAD_BYTES, FrameType, INITIAL_WINDOW } from "./http2.ts";
+import {
+  ConnectionError,
+  ErrorCode,
+  FRAME_HEAD_BYTES,
+  FrameFlag,
+  FrameType,
+  INITIAL_WINDOW,
+} from "./http2.ts";
 import type { Keepalive } from "./keepalive.ts";
 import type { RequestHead } from "./request-head.ts";
 import type { Sender } from "./sender.ts";
@@ -148,7 +155,7 @@ export class FrameHandler implements FrameSink {
 
   /** SETTINGS must come first, and no frame may interrupt a header block (RFC 9113 §3.4, §6.10). */
   #expectFrame(type: number, flags: number): void {
-    if (!this.hasSettings && (type !== FrameType.settings || (flags & Flag.ack) !== 0)) {
+    if (!this.hasSettings && (type !== FrameType.settings || (flags & FrameFlag.ack) !== 0)) {
       throw protocolError("the first frame is no SETTINGS");
     }
     if (this.#block.isOpen && type !== FrameType.continuation) {
@@ -216,7 +223,7 @@ export class FrameHandler implements FrameSink {
 
   #settings(flags: number, streamId: number, payload: Uint8Array): void {
     if (streamId !== 0) throw protocolError("SETTINGS on a stream");
-    if ((flags & Flag.ack) !== 0) {
+    if ((flags & FrameFlag.ack) !== 0) {
       expectBytes(payload, 0, "an acknowledgement of SETTINGS");
       this.#idleFrame();
       return;
@@ -236,7 +243,7 @@ export class FrameHandler implements FrameSink {
     if (streamId !== 0) throw protocolError("PING on a stream");
     expectBytes(payload, 8, "PING");
     const { sender, guard, keepalive, streams, now } = this.#context;
-    if ((flags & Flag.ack) !== 0) {
+    if ((flags & FrameFlag.ack) !== 0) {
       if (!this.#context.pingAnswered(payload)) this.#idleFrame();
       return;
     }

@@ -5,9 +5,9 @@
 import {
   ConnectionError,
   ErrorCode,
-  Flag,
   FRAME_BYTES_MAX,
   FRAME_HEAD_BYTES,
+  FrameFlag,
   FrameType,
   PREFACE,
 } from "./http2.ts";
@@ -149,7 +149,7 @@ export class FrameReader {
       return;
     }
     this.#sink.dataBegins(streamId, length);
-    if ((flags & Flag.padded) === 0) this.#expect("data", length);
+    if ((flags & FrameFlag.padded) === 0) this.#expect("data", length);
     else if (length > 0) this.#expect("padLength", length);
     else throw new ConnectionError(ErrorCode.frameSizeError, "a padded DATA frame is empty");
   }
@@ -178,7 +178,7 @@ export class FrameReader {
 
   #endData(): void {
     this.#state = "head";
-    this.#sink.dataEnds((this.#flags & Flag.endStream) !== 0);
+    this.#sink.dataEnds((this.#flags & FrameFlag.endStream) !== 0);
   }
 }
 

@@ -1,7 +1,7 @@
 /**
  * Assembles a header block from a HEADERS frame and its CONTINUATION frames. Pure. Source: RFC 9113 §4.3, §6.2, §6.10.
  */
-import { ConnectionError, ErrorCode, Flag } from "./http2.ts";
+import { ConnectionError, ErrorCode, FrameFlag } from "./http2.ts";
 
 /** A block with more compressed bytes or more frames than these closes the connection. */
 const BLOCK_BYTES_MAX = 131_072;
@@ -27,16 +27,16 @@ export class HeaderBlock {
       throw new ConnectionError(ErrorCode.protocolError, `HEADERS on stream ${streamId}`);
     let from = 0;
     let to = payload.length;
-    if ((flags & Flag.padded) !== 0) {
+    if ((flags & FrameFlag.padded) !== 0) {
       to -= payload[0] ?? 0;
       from++;
     }
-    if ((flags & Flag.priority) !== 0) from += PRIORITY_BYTES;
+    if ((flags & FrameFlag.priority) !== 0) from += PRIORITY_BYTES;
     if (from > to) throw new ConnectionError(ErrorCode.protocolError, "HEADERS are all padding, and more");
     this.streamId = streamId;
-    this.endsStream = (flags & Flag.endStream) !== 0;
+    this.endsStream = (flags & FrameFlag.endStream) !== 0;
     const fragment = from === 0 && to === payload.length ? payload : payload.subarray(from, to);
-    if ((flags & Flag.endHeaders) !== 0) return fragment;
+    if ((flags & FrameFlag.endHeaders) !== 0) return fragment;
     // A view would pin the whole socket buffer, so the fragment is copied.
     this.#fragments = [new Uint8Array(fragment)];
     this.#bytes = fragment.length;
@@ -53,7 +53,7 @@ export class HeaderBlock {
     if (this.#bytes > BLOCK_BYTES_MAX || this.#fragments.length > FRAMES_MAX) {
       throw new ConnectionError(ErrorCode.enhanceYourCalm, "a header block is too long");
     }
-    if ((flags & Flag.endHeaders) === 0) return undefined;
+    if ((flags & FrameFlag.endHeaders) === 0) return undefined;
     const block = new Uint8Array(this.#bytes);
     let at = 0;
     for (const fragment of this.#fragments) {

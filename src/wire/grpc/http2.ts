@@ -13,7 +13,7 @@ export const FrameType = {
   continuation: 9,
 } as const;
 
-export const Flag = {
+export const FrameFlag = {
   endStream: 0x1,
   ack: 0x1,
   endHeaders: 0x4,

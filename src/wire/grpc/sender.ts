@@ -4,7 +4,7 @@
  */
 import type { Writable } from "node:stream";
 import { HpackEncoder } from "./hpack-encoder.ts";
-import { ErrorCode, Flag, FRAME_BYTES_MAX, FrameType, INITIAL_WINDOW, WINDOW_MAX } from "./http2.ts";
+import { ErrorCode, FRAME_BYTES_MAX, FrameFlag, FrameType, INITIAL_WINDOW, WINDOW_MAX } from "./http2.ts";
 import { PREFIX_BYTES } from "./message-reader.ts";
 import { WriteBuffer } from "./write-buffer.ts";
 
@@ -189,12 +189,12 @@ export class Sender {
   }
 
   acknowledgeSettings(): void {
-    this.output.frame(FrameType.settings, Flag.ack, 0, 0);
+    this.output.frame(FrameType.settings, FrameFlag.ack, 0, 0);
   }
 
   /** @param data Eight bytes. */
   ping(data: Uint8Array, isAck: boolean): void {
-    this.output.frame(FrameType.ping, isAck ? Flag.ack : 0, 0, data.length);
+    this.output.frame(FrameType.ping, isAck ? FrameFlag.ack : 0, 0, data.length);
     this.output.bytes(data);
   }
 
@@ -286,8 +286,8 @@ export class Sender {
   }
 
   #writeEnd(streamId: number, end: readonly string[] | "empty"): void {
-    if (end === "empty") this.output.frame(FrameType.data, Flag.endStream, streamId, 0);
-    else this.#writeHeaders(streamId, end, Flag.endStream);
+    if (end === "empty") this.output.frame(FrameType.data, FrameFlag.endStream, streamId, 0);
+    else this.#writeHeaders(streamId, end, FrameFlag.endStream);
   }
 
   #writeHeaders(streamId: number, headers: readonly string[], flags: number): void {
@@ -297,7 +297,7 @@ export class Sender {
       : this.encoder.encode(headers);
     const { length } = block;
     if (length <= this.#frameBytesMax) {
-      this.output.frame(FrameType.headers, flags | Flag.endHeaders, streamId, length);
+      this.output.frame(FrameType.headers, flags | FrameFlag.endHeaders, streamId, length);
       this.output.bytes(length < 4096 ? block : block.slice());
       return;
     }
@@ -305,7 +305,7 @@ export class Sender {
     for (let at = 0; at < length; at += this.#frameBytesMax) {
       const piece = block.slice(at, at + this.#frameBytesMax);
       const isLast = at + piece.length === length;
-      const flagsHere = (type === FrameType.headers ? flags : 0) | (isLast ? Flag.endHeaders : 0);
+      const flagsHere = (type === FrameType.headers ? flags : 0) | (isLast ? FrameFlag.endHeaders : 0);
       this.output.frame(type, flagsHere, streamId, piece.length);
       this.output.bytes(piece);
       type = FrameType.continuation;

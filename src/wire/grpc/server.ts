@@ -10,7 +10,7 @@ import { Bridge } from "./bridge.ts";
 import { BridgedRequest } from "./bridged-request.ts";
 import { type CallHost, GrpcCall, type ServedMethod } from "./call.ts";
 import { type ConnectionHost, Http2Connection } from "./connection.ts";
-import { Deadlines } from "./deadlines.ts";
+import { CallDeadlines } from "./deadlines.ts";
 import { ConnectionError } from "./http2.ts";
 import type { KeepaliveTimes } from "./keepalive.ts";
 import type { MethodMetrics } from "./metrics.ts";
@@ -160,7 +160,7 @@ function callHost({ methods, metrics, limits, logger }: GrpcServerOptions): Call
     services,
     receiveBytesMax: limits.receiveBytesMax,
     encodings: limits.rejectsGzip === true ? ["identity"] : ["identity", "gzip"],
-    deadlines: new Deadlines(),
+    deadlines: new CallDeadlines(),
     logger,
   };
 }

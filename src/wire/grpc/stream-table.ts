@@ -10,7 +10,7 @@ const FAIR_STREAMS = 16;
 const GREEDY_SHARE = 0.5;
 
 /** Open streams of all connections. */
-export interface OpenStreams {
+export interface StreamCount {
   streams: number;
   readonly streamsMax: number;
 }
@@ -20,7 +20,7 @@ export class StreamTable {
   lastId = 0;
   /** The last stream ID announced in GOAWAY. Higher streams are ignored. */
   lastServedId: number = STREAM_ID_MAX;
-  readonly #all: OpenStreams;
+  readonly #all: StreamCount;
   readonly #slots: ClientSlots | undefined;
   readonly #streamsMax: number;
   readonly #streams = new Map<number, Stream>();
@@ -29,7 +29,7 @@ export class StreamTable {
   #abandoned = 0;
 
   /** @param slots The client's limit on open streams across its connections, if it has one. */
-  constructor(streamsMax: number, all: OpenStreams, slots: ClientSlots | undefined) {
+  constructor(streamsMax: number, all: StreamCount, slots: ClientSlots | undefined) {
     this.#streamsMax = streamsMax;
     this.#all = all;
     this.#slots = slots;

@@ -50,6 +50,6 @@ export function urlTarget(url: URL): DialTarget {
 }
 
 /** The value of the Host header. */
-export function authorityOf({ host, port, socketPath }: DialTarget): string {
+export function hostHeaderOf({ host, port, socketPath }: DialTarget): string {
   return socketPath ?? joinHostPort(withoutZone(host), port);
 }

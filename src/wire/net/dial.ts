@@ -5,7 +5,7 @@ import { connect as connectPlain, isIP, type Socket } from "node:net";
 import { type ConnectionOptions, checkServerIdentity, connect as connectTls } from "node:tls";
 import { withoutZone } from "../../lib/ipv6-zone.ts";
 import { http } from "../../lib/node-http.ts";
-import { authorityOf, type DialTarget, urlTarget } from "./dial-target.ts";
+import { type DialTarget, hostHeaderOf, urlTarget } from "./dial-target.ts";
 
 /** Called for each new connection, so that renewed certificates take effect. */
 export type ConnectTls = () => ConnectionOptions;
@@ -95,7 +95,7 @@ async function openTunnel(
   proxy: URL,
   { dialTimeoutMs, signal }: ProxyDialOptions,
 ): Promise<Socket> {
-  const path = authorityOf(target);
+  const path = hostHeaderOf(target);
   const request = http.request({
     method: "CONNECT",
     path,

@@ -9,8 +9,8 @@ import type { ConnectionOptions } from "node:tls";
 import { must } from "../../lib/assert.ts";
 import { timerMs } from "../../lib/timer-ms.ts";
 import { dial } from "./dial.ts";
-import { authorityOf, type DialTarget } from "./dial-target.ts";
-import { reasonOf } from "./failure-text.ts";
+import { type DialTarget, hostHeaderOf } from "./dial-target.ts";
+import { failureText } from "./failure-text.ts";
 import { grpcTarget } from "./grpc-target.ts";
 import { proxyFor } from "./proxy-for.ts";
 
@@ -93,7 +93,7 @@ export class GrpcChannel {
     const stream = session.request({
       ":method": "POST",
       ":scheme": target.secure ? "https" : "http",
-      ":authority": target.socketPath === undefined ? authorityOf(target) : "localhost",
+      ":authority": target.socketPath === undefined ? hostHeaderOf(target) : "localhost",
       ":path": path,
       te: "trailers",
       "content-type": "application/grpc",
@@ -119,7 +119,7 @@ export class GrpcChannel {
       if (this.#attempt !== attempt) return;
       // A host with several addresses fails with one error for each.
       const cause: unknown = error instanceof AggregateError ? error.errors[0] : error;
-      this.#backOff(attempt.signal.aborted ? `no connection to ${this.endpoint}` : reasonOf(cause));
+      this.#backOff(attempt.signal.aborted ? `no connection to ${this.endpoint}` : failureText(cause));
     } finally {
       clearTimeout(timer);
     }

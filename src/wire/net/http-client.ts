@@ -8,7 +8,7 @@ import { EnvironmentError, messageOf } from "../../lib/errors.ts";
 import { readBody } from "../../lib/read-body.ts";
 import { basicAuth, type DialOptions, dial } from "./dial.ts";
 import { type DialTarget, dialTarget, urlTarget } from "./dial-target.ts";
-import { reasonOf } from "./failure-text.ts";
+import { failureText } from "./failure-text.ts";
 import { type ConnectionPool, finishRequest, plainBytes, startRequest } from "./http-request.ts";
 import { ZonedUrl } from "./zoned-url.ts";
 
@@ -119,7 +119,7 @@ export async function requestMember(
     );
   } catch (error) {
     outgoing.destroy();
-    throw unreachable(reasonOf(timeout ?? error), error);
+    throw unreachable(failureText(timeout ?? error), error);
   } finally {
     clearTimeout(timer);
     signal?.removeEventListener("abort", cancel);

@@ -9,7 +9,7 @@ import type {
 import type { Socket } from "node:net";
 import { http } from "../../lib/node-http.ts";
 import { type DialOptions, openSocket, readyEvent, TCP_KEEP_ALIVE_MS } from "./dial.ts";
-import { authorityOf, type DialTarget } from "./dial-target.ts";
+import { type DialTarget, hostHeaderOf } from "./dial-target.ts";
 
 export interface RequestOptions extends DialOptions {
   readonly target: DialTarget;
@@ -69,7 +69,7 @@ export function startRequest(request: RequestOptions): ClientRequest {
     request,
     method,
     path,
-    headers: Array.isArray(headers) ? headers : { Host: authorityOf(target), ...headers },
+    headers: Array.isArray(headers) ? headers : { Host: hostHeaderOf(target), ...headers },
     signal,
     maxHeaderSize: request.headerBytesMax,
   };

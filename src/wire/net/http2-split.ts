@@ -13,9 +13,9 @@ import { HeaderBlock } from "../grpc/header-block.ts";
 import {
   ConnectionError,
   ErrorCode,
-  Flag,
   FRAME_BYTES_MAX,
   FRAME_HEAD_BYTES,
+  FrameFlag,
   FrameType,
   PREFACE,
 } from "../grpc/http2.ts";
@@ -159,7 +159,7 @@ class FirstRequest {
       const [type, flags] = [seen[this.#at + 3] ?? 0, seen[this.#at + 4] ?? 0];
       const streamId = seen.readUInt32BE(this.#at + 5) & 0x7fff_ffff;
       const payload = seen.subarray(this.#at + FRAME_HEAD_BYTES, end);
-      if (type === FrameType.settings && (flags & Flag.ack) !== 0 && isSettingsSent)
+      if (type === FrameType.settings && (flags & FrameFlag.ack) !== 0 && isSettingsSent)
         this.#acknowledgedAt ??= this.#at;
       this.#at = end;
       if (this.#kind === undefined) this.#frame(type, flags, streamId, payload);

@@ -5,13 +5,7 @@ import { once } from "node:events";
 import { lstatSync, unlinkSync } from "node:fs";
 import { type AddressInfo, connect, isIP, type Server } from "node:net";
 import { EnvironmentError } from "../../lib/errors.ts";
-import { joinHostPort } from "../../lib/host-port.ts";
-
-export interface HostPort {
-  /** A name or an address; IPv6 without brackets. */
-  readonly host: string;
-  readonly port: number;
-}
+import { type HostPort, joinHostPort } from "../../lib/host-port.ts";
 
 /** A TCP port (0 picks a free one) or a Unix socket. */
 export type ListenAddress = HostPort | { readonly path: string };

@@ -13,12 +13,12 @@ import type { SlowClientBudget } from "../../lib/slow-client-budget.ts";
 import { throttledLog } from "../../lib/throttled-log.ts";
 import type { ServerTls } from "../pki/tls.ts";
 import { holdToDeadlines } from "./deadlines.ts";
+import { whenProtocolIsKnown } from "./detect-protocol.ts";
 import { failRequest } from "./fail-request.ts";
-import { whenProtocolIsKnown } from "./first-bytes.ts";
 import { limitFragments, SMALL_BODIES, STREAMED_BODIES } from "./limit-fragments.ts";
 import { boundTo, type ListenOptions, listen } from "./listen.ts";
 import { admit, inTurn } from "./pipeline.ts";
-import { plainRefusal, type Refusal, type RefusalReason, reasonOf, refuse } from "./refusal.ts";
+import { type HttpRefusal, plainRefusal, type RefusalReason, reasonOf, refuse } from "./refusal.ts";
 import { rawOf, TlsAcceptor } from "./tls-handshake.ts";
 import { CHOOSES_UPGRADES, serveUpgrades } from "./upgrade.ts";
 
@@ -74,7 +74,7 @@ export interface ListenerOptions extends ListenOptions {
   /** No request body is large or endless, so the stricter limit on fragments applies. */
   readonly hasSmallBodies?: boolean;
   /** The response to a request that never reaches the handler. The default is Go's. */
-  readonly refusal?: (reason: RefusalReason) => Refusal;
+  readonly refusal?: (reason: RefusalReason) => HttpRefusal;
   /** Called with etcd's log fields for each client that fails the TLS handshake. */
   readonly onRejected: (fields: LogFields) => void;
   readonly logger: Logger;
@@ -92,7 +92,7 @@ export class Listener {
   readonly #server: Server;
   readonly #parseHttp1: (socket: Socket) => void;
   readonly #tls: TlsAcceptor | undefined;
-  readonly #refusal: (reason: RefusalReason) => Refusal;
+  readonly #refusal: (reason: RefusalReason) => HttpRefusal;
   readonly #sockets = new Set<Socket>();
   /** The sockets whose protocol is not known yet. */
   readonly #undetected = new Set<Socket>();
@@ -303,7 +303,7 @@ function lacksHost({ headers, httpVersion }: IncomingMessage): boolean {
 }
 
 /** Responds in pipeline order, and then closes the connection. */
-function writeRefusal(outgoing: ServerResponse, { status, contentType, body }: Refusal): void {
+function writeRefusal(outgoing: ServerResponse, { status, contentType, body }: HttpRefusal): void {
   outgoing.shouldKeepAlive = false;
   outgoing.writeHead(Number.parseInt(status, 10), {
     "Content-Type": contentType,

@@ -6,7 +6,7 @@ import { TLSSocket } from "node:tls";
 import type { ClientTls } from "../pki/tls.ts";
 import { tlsErrorText } from "../pki/tls-error.ts";
 import { openSocket, readyEvent } from "./dial.ts";
-import { authorityOf, type DialTarget, dialTarget } from "./dial-target.ts";
+import { type DialTarget, dialTarget, hostHeaderOf } from "./dial-target.ts";
 
 export interface PresentedCertificate {
   readonly certificate: X509Certificate;
@@ -86,7 +86,7 @@ async function connectTo(
   const { socketPath, secure } = target;
   const greeting = secure
     ? HTTP2
-    : `GET /members HTTP/1.1\r\nHost: ${socketPath === undefined ? authorityOf(target) : "localhost"}\r\nConnection: close\r\n\r\n`;
+    : `GET /members HTTP/1.1\r\nHost: ${socketPath === undefined ? hostHeaderOf(target) : "localhost"}\r\nConnection: close\r\n\r\n`;
   return new Promise((resolve) => {
     const socket = openSocket(target, { tls: () => ({ ...tls.options(), rejectUnauthorized: false }) });
     let shown: PresentedCertificate | undefined;

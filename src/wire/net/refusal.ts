@@ -15,7 +15,7 @@ export type RefusalReason =
   /** The CONNECT method is not supported. */
   | "connect";
 
-export interface Refusal {
+export interface HttpRefusal {
   /** The code and reason phrase: `400 Bad Request`. */
   readonly status: string;
   readonly contentType: string;
@@ -36,7 +36,7 @@ const STATUS: Readonly<Record<RefusalReason, string>> = {
 
 export const statusOf = (reason: RefusalReason): string => STATUS[reason];
 
-export function plainRefusal(reason: RefusalReason): Refusal {
+export function plainRefusal(reason: RefusalReason): HttpRefusal {
   const status = statusOf(reason);
   const body = reason === "noHost" ? `${status}: missing required Host header` : status;
   return { status, contentType: "text/plain; charset=utf-8", body };
@@ -55,7 +55,7 @@ const REASONS: Readonly<Record<string, RefusalReason>> = {
 };
 
 /** Responds and closes the connection. */
-export function refuse(socket: Socket, { status, contentType, body, headers = "" }: Refusal): void {
+export function refuse(socket: Socket, { status, contentType, body, headers = "" }: HttpRefusal): void {
   // Node has already removed its error handler from some of these sockets.
   socket.on("error", () => socket.destroy());
   socket.end(

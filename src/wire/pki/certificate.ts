@@ -39,8 +39,8 @@ import {
   keyIdOf,
   parseCertificate,
   pemOf,
-  plainBytes,
   signAsn,
+  toArrayBuffer,
 } from "./signing.ts";
 
 export interface ValidityPeriod {
@@ -69,7 +69,7 @@ export function issueCertificate(
   const { usages, key } = request;
   const isAuthority = usages === "authority";
   const spki = createPublicKey(key).export({ type: "spki", format: "der" });
-  const subjectPublicKeyInfo = AsnConvert.parse(plainBytes(spki), SubjectPublicKeyInfo);
+  const subjectPublicKeyInfo = AsnConvert.parse(toArrayBuffer(spki), SubjectPublicKeyInfo);
   const usage = isAuthority
     ? KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign | KeyUsageFlags.digitalSignature
     : KeyUsageFlags.digitalSignature;
@@ -119,7 +119,7 @@ function signed(
   const signatureAlgorithm = algorithmIdentifier(key);
   const tbsCertificate = new TBSCertificate({
     version: Version.v3,
-    serialNumber: plainBytes(serial),
+    serialNumber: toArrayBuffer(serial),
     signature: signatureAlgorithm,
     issuer: identity.name,
     validity: new Validity({ notBefore, notAfter }),

@@ -20,8 +20,8 @@ import {
   type Issuer,
   identityOf,
   pemOf,
-  plainBytes,
   signAsn,
+  toArrayBuffer,
 } from "./signing.ts";
 
 /** The limit on ASN.1 values, about five per certificate. It is generous because the operator supplies the file. */
@@ -68,7 +68,7 @@ export function revocationList(
   const added = [...new Set(certificates.flatMap(({ serialNumber }) => serialsUpTo(serialNumber)))]
     .filter((serial) => !listed.has(serialOf(serial)))
     .map((serial) => {
-      const userCertificate = plainBytes(Buffer.from(serial, "hex"));
+      const userCertificate = toArrayBuffer(Buffer.from(serial, "hex"));
       return new RevokedCertificate({ userCertificate, revocationDate: new Time(now) });
     });
   const revoked = [...known, ...added];
@@ -97,7 +97,7 @@ function revokedIn({ path, content }: CrlFile): readonly RevokedCertificate[] {
   const der = base64 === undefined ? content : Buffer.from(base64, "base64");
   const berOptions = { maxNodes: NODES_MAX, maxContentLength: LIST_BYTES_MAX };
   try {
-    const { tbsCertList } = AsnConvert.parse(plainBytes(der), CertificateList, { berOptions });
+    const { tbsCertList } = AsnConvert.parse(toArrayBuffer(der), CertificateList, { berOptions });
     return tbsCertList.revokedCertificates ?? [];
   } catch (error) {
     const problem = `it holds no list of revoked certificates that can be read (PEM or DER): ${messageOf(error)}`;

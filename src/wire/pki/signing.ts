@@ -38,7 +38,7 @@ export function identityOf(issuer: X509Certificate): IssuerIdentity {
 
 /** Method 1 of RFC 5280 §4.2.1.2. */
 export const keyIdOf = ({ subjectPublicKey }: SubjectPublicKeyInfo): ArrayBuffer =>
-  plainBytes(createHash("sha1").update(new Uint8Array(subjectPublicKey)).digest());
+  toArrayBuffer(createHash("sha1").update(new Uint8Array(subjectPublicKey)).digest());
 
 /** Identifies the signing key, because a CA may have had several keys under one name. */
 export function authorityKeyExtension({ keyId }: IssuerIdentity): Extension {
@@ -83,7 +83,7 @@ export function algorithmIdentifier(key: KeyObject): AlgorithmIdentifier {
 }
 
 export function signAsn(value: unknown, key: KeyObject): ArrayBuffer {
-  return plainBytes(sign(algorithmOf(key).hash, new Uint8Array(AsnConvert.serialize(value)), key));
+  return toArrayBuffer(sign(algorithmOf(key).hash, new Uint8Array(AsnConvert.serialize(value)), key));
 }
 
 export function pemOf(label: string, value: unknown): string {
@@ -92,7 +92,7 @@ export function pemOf(label: string, value: unknown): string {
 }
 
 export const parseCertificate = ({ raw }: X509Certificate): Certificate =>
-  AsnConvert.parse(plainBytes(raw), Certificate);
+  AsnConvert.parse(toArrayBuffer(raw), Certificate);
 
 /** Copies bytes into their own ArrayBuffer, as the ASN.1 library requires. */
-export const plainBytes = (bytes: Uint8Array): ArrayBuffer => new Uint8Array(bytes).buffer;
+export const toArrayBuffer = (bytes: Uint8Array): ArrayBuffer => new Uint8Array(bytes).buffer;

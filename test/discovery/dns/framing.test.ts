@@ -1,10 +1,10 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { FrameReader, frame } from "../../../src/discovery/dns/framing.ts";
+import { DnsFrameReader, frame } from "../../../src/discovery/dns/framing.ts";
 import { InvariantError } from "../../../src/lib/errors.ts";
 
 /** Everything there is to be read now. */
-function drain(reader: FrameReader): Buffer[] {
+function drain(reader: DnsFrameReader): Buffer[] {
   const messages: Buffer[] = [];
   for (let message = reader.next(); message !== undefined; message = reader.next()) messages.push(message);
   return messages;
@@ -18,7 +18,7 @@ test("messages come out as they went in, however the stream is cut", () => {
       fc.array(fc.integer({ min: 1, max: 700 })),
       (messages, cuts) => {
         const stream = Buffer.concat(messages.map(frame));
-        const reader = new FrameReader();
+        const reader = new DnsFrameReader();
         const read: Buffer[] = [];
         let at = 0;
         for (const cut of [...cuts, stream.length]) {
@@ -35,7 +35,7 @@ test("messages come out as they went in, however the stream is cut", () => {
 });
 
 test("a message handed out is not touched by what comes after it", () => {
-  const reader = new FrameReader();
+  const reader = new DnsFrameReader();
   const stream = Buffer.concat([
     frame(Buffer.alloc(100, 1)),
     frame(Buffer.alloc(100, 2)),
@@ -50,7 +50,7 @@ test("a message handed out is not touched by what comes after it", () => {
 });
 
 test("the longest message, byte by byte, takes time and memory in proportion", () => {
-  const reader = new FrameReader();
+  const reader = new DnsFrameReader();
   for (const byte of frame(Buffer.alloc(65_535, 7))) reader.push(Buffer.of(byte));
   expect(reader.next()?.length).toBe(65_535);
 });

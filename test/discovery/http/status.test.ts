@@ -1,6 +1,6 @@
 /** The state of a token in words and numbers. */
 import { expect, test } from "vitest";
-import type { Status } from "../../../src/discovery/http/status.ts";
+import type { TokenStatus } from "../../../src/discovery/http/status.ts";
 import { connectionFrom, openHarness } from "./harness.ts";
 
 const ACCEPT = { headers: { Accept: "application/vnd.quorate+json" } };
@@ -8,7 +8,8 @@ const ACCEPT = { headers: { Accept: "application/vnd.quorate+json" } };
 test("from empty to complete, with an extra", async () => {
   const { app, clock, newToken, put } = await openHarness({ tokenTtlMs: 3_600_000 });
   const path = await newToken("?size=2");
-  const status = async (): Promise<Status> => (await (await app.request(path, ACCEPT)).json()) as Status;
+  const status = async (): Promise<TokenStatus> =>
+    (await (await app.request(path, ACCEPT)).json()) as TokenStatus;
 
   expect(await status()).toEqual({
     state: "waiting",
@@ -83,7 +84,7 @@ test("it is asked for by ?status or by Accept, and etcd is never given it", asyn
 test("declared members wait for nobody until they have come", async () => {
   const { app, newToken } = await openHarness({ allowedDomains: ["example.com"] });
   const path = await newToken("?size=3&member=a%3Dhttp://10.0.0.1:2380&domain=e.example.com");
-  const status = (await (await app.request(`${path}?status`)).json()) as Status;
+  const status = (await (await app.request(`${path}?status`)).json()) as TokenStatus;
   expect(status).toMatchObject({ registered: 1, missing: 2, waiting: [], domain: "e.example.com" });
   expect(status.members[0]).not.toHaveProperty("from");
   expect(status).not.toHaveProperty("expires_at");

@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { Section } from "../../../src/tools/doctor/finding.ts";
+import type { ReportSection } from "../../../src/tools/doctor/finding.ts";
 import { both, findProgram } from "../support/binaries.ts";
 import { eventually } from "../support/eventually.ts";
 import { openLab } from "../support/lab.ts";
@@ -98,7 +98,7 @@ stub-zone:
 
   const domains = [...DELEGATED, `${"a".repeat(32)}.orphan`].map((name) => `${name}.example.com`);
   const { output } = await lab.run(QUORATE, ["doctor", "--json", "--timeout=60s", ...domains], { place });
-  const sections = (JSON.parse(output) as { sections: Section[] }).sections.filter(
+  const sections = (JSON.parse(output) as { sections: ReportSection[] }).sections.filter(
     ({ name }) => name === "dns",
   );
   expect(

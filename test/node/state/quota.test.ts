@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { costOf } from "../../../src/node/state/quota.ts";
+import { quotaCostOf } from "../../../src/node/state/quota.ts";
 import {
   newDeleteRangeRequest,
   newLeaseGrantRequest,
@@ -12,13 +12,13 @@ const put = newPutRequest({ key: new Uint8Array(3), value: new Uint8Array(10) })
 const op = newRequestOp({ requestPut: put });
 
 test("a put costs its key, its value and 256, a lease 64", () => {
-  expect(costOf("put", put)).toBe(269);
-  expect(costOf("leaseGrant", newLeaseGrantRequest())).toBe(64);
-  expect(costOf("deleteRange", newDeleteRangeRequest())).toBe(0);
+  expect(quotaCostOf("put", put)).toBe(269);
+  expect(quotaCostOf("leaseGrant", newLeaseGrantRequest())).toBe(64);
+  expect(quotaCostOf("deleteRange", newDeleteRangeRequest())).toBe(0);
 });
 
 test("a transaction costs its dearer branch, without the transactions inside", () => {
   const nested = newRequestOp({ requestTxn: newTxnRequest({ success: [op] }) });
-  expect(costOf("txn", newTxnRequest({ success: [op], failure: [op, nested, op] }))).toBe(538);
-  expect(costOf("txn", newTxnRequest({ success: [nested] }))).toBe(0);
+  expect(quotaCostOf("txn", newTxnRequest({ success: [op], failure: [op, nested, op] }))).toBe(538);
+  expect(quotaCostOf("txn", newTxnRequest({ success: [nested] }))).toBe(0);
 });

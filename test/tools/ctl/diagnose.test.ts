@@ -5,17 +5,23 @@ import { type AddressInfo, createServer, type Server, type Socket } from "node:n
 import { createServer as createTlsServer, type TlsOptions } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { diagnose } from "../../../src/tools/ctl/diagnose.ts";
-import { openTls, type TlsFlags } from "../../../src/tools/ctl/tls.ts";
+import { type ClientTlsFlags, openTls } from "../../../src/tools/ctl/tls.ts";
 import { HAS_OPENSSL, makeAuthority } from "../../support/certificates.ts";
 
-const NO_FILES: TlsFlags = { cert: "", key: "", cacert: "", insecureSkipTlsVerify: false, serverName: "" };
+const NO_FILES: ClientTlsFlags = {
+  cert: "",
+  key: "",
+  cacert: "",
+  insecureSkipTlsVerify: false,
+  serverName: "",
+};
 const FLAGS = { authority: "--cacert=FILE", certificate: "--cert=FILE --key=FILE" };
 
 /** @returns the hint, with HERE instead of the server's address. */
 async function told(
   scheme: string,
   server: Server,
-  files: Partial<TlsFlags> = {},
+  files: Partial<ClientTlsFlags> = {},
 ): Promise<string | undefined> {
   server.on("connection", (socket: Socket) => socket.on("error", () => undefined)).listen(0, "127.0.0.1");
   await once(server, "listening");

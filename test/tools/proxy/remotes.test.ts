@@ -1,7 +1,12 @@
 import { expect, test } from "vitest";
-import { Remotes, type Target } from "../../../src/tools/proxy/remotes.ts";
+import { Remotes, type RemoteTarget } from "../../../src/tools/proxy/remotes.ts";
 
-const target = (host: string, priority = 0, weight = 0): Target => ({ host, port: 1, priority, weight });
+const target = (host: string, priority = 0, weight = 0): RemoteTarget => ({
+  host,
+  port: 1,
+  priority,
+  weight,
+});
 const picks = (remotes: Remotes, times: number): string =>
   Array.from({ length: times }, () => remotes.pick()?.host ?? "-").join("");
 

@@ -3,7 +3,7 @@ import { gzipSync } from "node:zlib";
 import { beforeEach, expect, test, vi } from "vitest";
 import { silentLogger } from "../../../src/lib/logger.ts";
 import { SlowClientBudget } from "../../../src/lib/slow-client-budget.ts";
-import { Flag, FrameType, Setting } from "../../../src/wire/grpc/http2.ts";
+import { FrameFlag, FrameType, Setting } from "../../../src/wire/grpc/http2.ts";
 import { stopClock } from "../../support/stop-clock.ts";
 import {
   block,
@@ -60,7 +60,9 @@ test("a client that does not read what it has us say is read no further, until i
   pipe.stall();
   const list = block(["x", "y"]);
   const refused = (from: number): Buffer[] =>
-    Array.from({ length: 1000 }, (_, at) => frame(FrameType.headers, Flag.endHeaders, from + at * 2, list));
+    Array.from({ length: 1000 }, (_, at) =>
+      frame(FrameType.headers, FrameFlag.endHeaders, from + at * 2, list),
+    );
   let from = 1;
   for (let times = 0; times < 9 && !pipe.isPaused; times++, from += 2000) {
     pipe.receive(...refused(from));
@@ -84,7 +86,7 @@ test("a client that reads is read on, though word of what has left always comes 
     pipe.stall();
     pipe.receive(
       ...Array.from({ length: 1000 }, (_, at) =>
-        frame(FrameType.headers, Flag.endHeaders, from + at * 2, list),
+        frame(FrameType.headers, FrameFlag.endHeaders, from + at * 2, list),
       ),
     );
     await pipe.settled();
@@ -125,7 +127,7 @@ test("a silent one is pinged, and closed when it does not answer", async () => {
   pipe.connection.tick(start + 2000);
   await pipe.settled();
   const ping = pipe.seen.find(({ type }) => type === "ping");
-  pipe.receive(frame(FrameType.ping, Flag.ack, 0, ping?.payload));
+  pipe.receive(frame(FrameType.ping, FrameFlag.ack, 0, ping?.payload));
   await pipe.settled();
   pipe.connection.tick(start + 2600);
   await pipe.settled();
@@ -146,7 +148,7 @@ test("a drain: no new calls from when the client has heard of it, and the end wi
   const [first] = pipe.seen.filter(({ type }) => type === "goAway");
   expect(first?.payload.readUInt32BE()).toBe(2 ** 31 - 1);
   // The client sent this call before it read the GOAWAY.
-  pipe.receive(call(3, "Echo"), frame(FrameType.ping, Flag.ack, 0, ping?.payload));
+  pipe.receive(call(3, "Echo"), frame(FrameType.ping, FrameFlag.ack, 0, ping?.payload));
   await pipe.settled();
   expect(pipe.seen.some(({ streamId, isLast }) => streamId === 3 && isLast)).toBe(true);
   const [, last] = pipe.seen.filter(({ type }) => type === "goAway");
@@ -169,7 +171,7 @@ test("what comes of streams that a drain has cut off is read past", async () => 
   pipe.connection.drain();
   await pipe.settled();
   const ping = pipe.seen.find(({ type }) => type === "ping");
-  pipe.receive(frame(FrameType.ping, Flag.ack, 0, ping?.payload));
+  pipe.receive(frame(FrameType.ping, FrameFlag.ack, 0, ping?.payload));
   pipe.receive(
     headers(3, grpcHeaders("Chat")),
     data(3, message(Buffer.alloc(5)), false),

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { Deadlines } from "../../../src/wire/grpc/deadlines.ts";
+import { CallDeadlines } from "../../../src/wire/grpc/deadlines.ts";
 
 beforeEach(() => {
   vi.useFakeTimers();
@@ -9,7 +9,7 @@ afterEach(() => {
 });
 
 test("calls end when their time has come, not before and hardly after", () => {
-  const deadlines = new Deadlines();
+  const deadlines = new CallDeadlines();
   const ended: string[] = [];
   const add = (name: string, ms: number): { readonly deadline: number; expired(): void } => {
     const call = { deadline: performance.now() + ms, expired: () => void ended.push(name) };
@@ -36,7 +36,7 @@ test("calls end when their time has come, not before and hardly after", () => {
 });
 
 test("a call that comes when its time is over ends all the same", () => {
-  const deadlines = new Deadlines();
+  const deadlines = new CallDeadlines();
   const ended: string[] = [];
   const add = (name: string, deadline: number): void =>
     deadlines.add({ deadline, expired: () => void ended.push(name) });

@@ -1,6 +1,6 @@
 /** The frame rules of RFC 9113. Each violation ends the stream or the connection with the specified code. */
 import { expect, test } from "vitest";
-import { Flag, FrameType, PREFACE, Setting } from "../../../src/wire/grpc/http2.ts";
+import { FrameFlag, FrameType, PREFACE, Setting } from "../../../src/wire/grpc/http2.ts";
 import {
   block,
   call,
@@ -25,7 +25,7 @@ test.each([
   ["SETTINGS of an odd length (§6.5)", frame(FrameType.settings, 0, 0, "00"), "frameSizeError"],
   [
     "an answer to SETTINGS with a payload (§6.5)",
-    frame(FrameType.settings, Flag.ack, 0, "000100000000"),
+    frame(FrameType.settings, FrameFlag.ack, 0, "000100000000"),
     "frameSizeError",
   ],
   ["SETTINGS_ENABLE_PUSH of 2 (§6.5.2)", settings([Setting.enablePush, 2]), "protocolError"],
@@ -37,7 +37,7 @@ test.each([
   ["GOAWAY on a stream (§6.8)", frame(FrameType.goAway, 0, 1, "0000000000000000"), "protocolError"],
   ["PRIORITY on stream 0 (§6.3)", frame(FrameType.priority, 0, 0, "0000000000"), "protocolError"],
   ["PRIORITY of four bytes (§6.3)", frame(FrameType.priority, 0, 1, "00000000"), "frameSizeError"],
-  ["PUSH_PROMISE (§8.4)", frame(FrameType.pushPromise, Flag.endHeaders, 1, "00000002"), "protocolError"],
+  ["PUSH_PROMISE (§8.4)", frame(FrameType.pushPromise, FrameFlag.endHeaders, 1, "00000002"), "protocolError"],
   ["RST_STREAM on stream 0 (§6.4)", rstStream(0), "protocolError"],
   ["RST_STREAM of an idle stream (§6.4)", rstStream(1), "protocolError"],
   ["RST_STREAM of three bytes (§6.4)", frame(FrameType.rstStream, 0, 1, "000000"), "frameSizeError"],
@@ -49,7 +49,7 @@ test.each([
   ["DATA of an idle stream (§5.1)", data(1, Buffer.alloc(1)), "protocolError"],
   [
     "DATA that is all padding (§6.1)",
-    Buffer.concat([open(1), frame(0, Flag.padded, 1, "05 00")]),
+    Buffer.concat([open(1), frame(0, FrameFlag.padded, 1, "05 00")]),
     "protocolError",
   ],
   [
@@ -61,7 +61,7 @@ test.each([
   ["HEADERS on an even stream (§5.1.1)", headers(2, grpcHeaders("Echo")), "protocolError"],
   [
     "HEADERS that are all padding (§6.2)",
-    frame(FrameType.headers, Flag.endHeaders | Flag.padded, 1, "02 82"),
+    frame(FrameType.headers, FrameFlag.endHeaders | FrameFlag.padded, 1, "02 82"),
     "protocolError",
   ],
   ["HEADERS of a lower stream (§5.1.1)", Buffer.concat([open(5), open(3)]), "streamClosed"],
@@ -82,10 +82,14 @@ test.each([
   ],
   [
     "CONTINUATION of nothing (§6.10)",
-    frame(FrameType.continuation, Flag.endHeaders, 1, "82"),
+    frame(FrameType.continuation, FrameFlag.endHeaders, 1, "82"),
     "protocolError",
   ],
-  ["an invalid header block (§4.3)", frame(FrameType.headers, Flag.endHeaders, 1, "c0"), "compressionError"],
+  [
+    "an invalid header block (§4.3)",
+    frame(FrameType.headers, FrameFlag.endHeaders, 1, "c0"),
+    "compressionError",
+  ],
 ])("%s ends the connection", async (_what, bytes, code) => {
   const { port } = await serve();
   const client = await RawClient.connect(port);
@@ -101,7 +105,7 @@ test.each([
   ["another protocol", Buffer.from("GET / HTTP/1.1\r\n\r\n")],
   ["something else than SETTINGS", Buffer.concat([Buffer.from(PREFACE), windowUpdate(0, 1)])],
   ["DATA", Buffer.concat([Buffer.from(PREFACE), data(1, Buffer.alloc(1))])],
-  ["an answer to SETTINGS", Buffer.concat([Buffer.from(PREFACE), frame(FrameType.settings, Flag.ack)])],
+  ["an answer to SETTINGS", Buffer.concat([Buffer.from(PREFACE), frame(FrameType.settings, FrameFlag.ack)])],
 ])("a connection that begins with %s is ended (§3.4)", async (_what, hello) => {
   const { port } = await serve();
   expect((await (await RawClient.connect(port, hello)).goAway())[0]).toBe("protocolError");
@@ -178,8 +182,8 @@ test("padding and priority are read past (§6.1, §6.2)", async () => {
   ]);
   const body = Buffer.concat([Buffer.from([4]), message(Buffer.from("hello")), Buffer.alloc(4)]);
   client.send(
-    frame(FrameType.headers, Flag.endHeaders | Flag.padded | Flag.priority, 1, padded),
-    frame(FrameType.data, Flag.padded | Flag.endStream, 1, body),
+    frame(FrameType.headers, FrameFlag.endHeaders | FrameFlag.padded | FrameFlag.priority, 1, padded),
+    frame(FrameType.data, FrameFlag.padded | FrameFlag.endStream, 1, body),
   );
   expect(await client.trailers(1)).toMatchObject({ "grpc-status": "0" });
   expect(client.of("data", 1)[0]?.payload.subarray(5).toString()).toBe("hello");
@@ -191,7 +195,7 @@ test("a header block may come in pieces, and trailers end a body (§6.10, §8.1)
   client.send(
     frame(FrameType.headers, 0, 1, list.subarray(0, 3)),
     frame(FrameType.continuation, 0, 1, list.subarray(3, 10)),
-    frame(FrameType.continuation, Flag.endHeaders, 1, list.subarray(10)),
+    frame(FrameType.continuation, FrameFlag.endHeaders, 1, list.subarray(10)),
     data(1, message(Buffer.alloc(3)), false),
     headers(1, ["x-checksum", "1"], true),
   );

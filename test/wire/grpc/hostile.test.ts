@@ -6,7 +6,7 @@ import { runInNewContext } from "node:vm";
 import { gzipSync } from "node:zlib";
 import { expect, test, vi } from "vitest";
 import { http } from "../../../src/lib/node-http.ts";
-import { ErrorCode, Flag, FrameType, Setting } from "../../../src/wire/grpc/http2.ts";
+import { ErrorCode, FrameFlag, FrameType, Setting } from "../../../src/wire/grpc/http2.ts";
 import { bidiStream, type Call, type Methods, serverStream, unary } from "../../../src/wire/grpc/service.ts";
 import { stopClock } from "../../support/stop-clock.ts";
 import { ECHO, echoMethods } from "./support/echo.ts";
@@ -115,7 +115,7 @@ test("without a limit there is one all the same", async () => {
   // These requests send no body and never end.
   const list = block(grpcHeaders("Stuck"));
   const streams = Array.from({ length: 65_600 }, (_, at) =>
-    frame(FrameType.headers, Flag.endHeaders, odd(at), list),
+    frame(FrameType.headers, FrameFlag.endHeaders, odd(at), list),
   );
   client.send(...streams);
   expect(await client.reset(odd(65_536))).toBe("refusedStream");
@@ -147,21 +147,24 @@ test("an HPACK bomb and a long list of headers are refused, and the connection g
     value,
   ]);
   const bomb = Buffer.concat([start, Buffer.alloc(12_000, 0xbe)]);
-  client.send(frame(FrameType.headers, Flag.endHeaders | Flag.endStream, 1, bomb));
+  client.send(frame(FrameType.headers, FrameFlag.endHeaders | FrameFlag.endStream, 1, bomb));
   expect(await client.trailers(1)).toEqual({ ":status": "431" });
   // The bomb's entries are still in the table.
   const next = Buffer.concat([block(grpcHeaders("Echo")), Buffer.from("be", "hex")]);
-  client.send(frame(FrameType.headers, Flag.endHeaders, 3, next), data(3, message(EMPTY)));
+  client.send(frame(FrameType.headers, FrameFlag.endHeaders, 3, next), data(3, message(EMPTY)));
   expect(await client.trailers(3)).toMatchObject({ "grpc-status": "0" });
 });
 
 test.each([
   ["SETTINGS", () => settings([Setting.initialWindowSize, 1])],
-  ["SETTINGS acknowledgements", () => frame(FrameType.settings, Flag.ack)],
+  ["SETTINGS acknowledgements", () => frame(FrameType.settings, FrameFlag.ack)],
   ["PRIORITY", () => frame(FrameType.priority, 0, 1, "0000000000")],
   ["frames of no kind", () => frame(200)],
   ["GOAWAY", () => frame(FrameType.goAway, 0, 0, "0000000000000000")],
-  ["answers to pings that were never sent", () => frame(FrameType.ping, Flag.ack, 0, "0102030405060708")],
+  [
+    "answers to pings that were never sent",
+    () => frame(FrameType.ping, FrameFlag.ack, 0, "0102030405060708"),
+  ],
   ["resets of what is over", () => rstStream(1)],
   ["empty DATA", () => data(3, EMPTY, false)],
 ])("a flood of %s is stopped", async (_what, flood) => {
@@ -181,7 +184,7 @@ test("empty frames that each end a call are no flood", async () => {
   const list = block(grpcHeaders("Echo"));
   const ask = (id: number): Buffer =>
     Buffer.concat([
-      frame(FrameType.headers, Flag.endHeaders, id, list),
+      frame(FrameType.headers, FrameFlag.endHeaders, id, list),
       data(id, message(EMPTY), false),
       data(id, EMPTY),
     ]);
@@ -306,7 +309,7 @@ test("bodies that are never complete: what all of them hold has a bound", async 
   // Four frames nearly fill a stream's window.
   for (let at = 0; at < 1200 && refused === undefined; at++) {
     const body = Array.from({ length: 4 }, () => data(odd(at), part, false));
-    client.send(frame(FrameType.headers, Flag.endHeaders, odd(at), list), ...body);
+    client.send(frame(FrameType.headers, FrameFlag.endHeaders, odd(at), list), ...body);
     if (client.socket.writableNeedDrain) await once(client.socket, "drain");
     refused = client.of("rstStream")[0]?.streamId;
   }
@@ -377,7 +380,7 @@ test("concurrent requests that are not gRPC are limited", async () => {
     "test",
   ]);
   const ask = (at: number): Buffer =>
-    frame(FrameType.headers, Flag.endHeaders | Flag.endStream, odd(at), list);
+    frame(FrameType.headers, FrameFlag.endHeaders | FrameFlag.endStream, odd(at), list);
   client.send(...Array.from({ length: 1000 }, (_, at) => ask(at)));
   await client.settled();
   expect(client.of("headers")).toEqual([]);

@@ -15,7 +15,7 @@ import {
 import type { RRset } from "../../dns/records.ts";
 import { warningsOf } from "../../warnings.ts";
 import { summaryOf } from "../status.ts";
-import { type CommandContext, quoted, type StartCommand, startCommands } from "./start-commands.ts";
+import { type CommandContext, type StartCommand, shellQuoted, startCommands } from "./start-commands.ts";
 
 export interface ClusterView extends CommandContext {
   readonly cluster: Cluster;
@@ -139,7 +139,7 @@ function resultOf(cluster: Cluster): Markup | undefined {
   if (members === undefined) return undefined;
   if (members.length > LIST_LENGTH_MAX)
     return html`<p>The line is too long for this page. See <code>initial_cluster</code> in <a href="?status">the status</a>.</p>`;
-  const text = quoted(members);
+  const text = shellQuoted(members);
   // The spans make the line wrap between URLs.
   const line = text.split(",").map((url, at) => html`${at === 0 ? "" : ","}<span>${url}</span>`);
   return html`<p>For <code>--initial-cluster</code>.</p>${copyable(html`${line}`, "Copy all members")}`;
@@ -164,10 +164,10 @@ function troubleOf({ cluster, discoveryUrl }: ClusterView): Markup {
   const [address] = discoveryUrl.split("?", 1);
   const removal = html`<details id="removal"><summary>It has registered before, and lost its data since</summary><p>Delete it here, and start it again.</p>${removable.map(
     ({ id, name }) =>
-      copyable(`curl -X DELETE ${quoted(`${address}/${id}`)}`, `Copy the command that deletes ${name}`),
+      copyable(`curl -X DELETE ${shellQuoted(`${address}/${id}`)}`, `Copy the command that deletes ${name}`),
   )}</details>`;
   return html`<p>This finds the reason, on the machine where it should run.</p>${copyable(
-    `quorate doctor ${quoted(discoveryUrl)}`,
+    `quorate doctor ${shellQuoted(discoveryUrl)}`,
     "Copy the command that finds the reason",
   )}${removable.length === 0 ? "" : removal}`;
 }

@@ -59,9 +59,9 @@ export function startCommands(cluster: Cluster, context: CommandContext): readon
     })),
   });
 
-  const byUrl = `--discovery ${quoted(context.discoveryUrl)}`;
+  const byUrl = `--discovery ${shellQuoted(context.discoveryUrl)}`;
   const v3Name = v3NameOf(cluster.token);
-  const byToken = `--discovery-token ${quoted(v3Name ?? "")} --discovery-endpoints ${context.base}`;
+  const byToken = `--discovery-token ${shellQuoted(v3Name ?? "")} --discovery-endpoints ${context.base}`;
   const { domain } = cluster;
   const byDns =
     domain === undefined || !isSealed(cluster)
@@ -125,9 +125,9 @@ function commandOf(
   { name, scheme, host, listen, port }: MissingMember,
 ): string {
   const local = listen === "0.0.0.0" ? "" : ",http://127.0.0.1:2379";
-  const url = (at: string): string => (name === undefined ? at : quoted(at));
+  const url = (at: string): string => (name === undefined ? at : shellQuoted(at));
   const lines = [
-    `${binary} --name ${name === undefined ? "$(hostname)" : quoted(name)}`,
+    `${binary} --name ${name === undefined ? "$(hostname)" : shellQuoted(name)}`,
     discovery,
     `--initial-advertise-peer-urls ${url(`${scheme}://${host}:${port}`)}`,
     `--listen-peer-urls ${url(`${scheme}://${listen}:${port}`)}`,
@@ -145,6 +145,6 @@ function commandOf(
 }
 
 /** Quotes text for a shell. Member names, token names and discovery URLs are all untrusted input. */
-export function quoted(text: string): string {
+export function shellQuoted(text: string): string {
   return /^[\w.,:=/%-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

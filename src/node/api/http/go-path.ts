@@ -5,7 +5,7 @@
 import { cleanPath } from "../../state/v2store/path.ts";
 import { unescapePercent } from "./go-query.ts";
 
-export interface Target {
+export interface RequestTarget {
   /** The decoded path. */
   readonly path: string;
   /** The raw query, without `?`. */
@@ -17,7 +17,7 @@ export interface Target {
 const ABSOLUTE = /^[a-z][a-z0-9+.-]*:\/\/([^/?]*)/i;
 
 /** @returns undefined if the target has an invalid escape, or is neither a path nor a URL. */
-export function parseTarget(target: string): Target | undefined {
+export function parseTarget(target: string): RequestTarget | undefined {
   const host = target.startsWith("/") ? undefined : ABSOLUTE.exec(target);
   const text = host === undefined || host === null ? target : target.slice(host[0].length);
   const end = text.indexOf("?");

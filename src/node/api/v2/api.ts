@@ -12,7 +12,7 @@ import { failRequest } from "../../../wire/net/fail-request.ts";
 import { ETCD_VERSION } from "../../../wire/proto/etcd-version.ts";
 import { ApiError } from "../../replica/api-error.ts";
 import { DEFAULT_COST } from "../../state/auth/bcrypt.ts";
-import { muxPath, parseTarget, type Target } from "../http/go-path.ts";
+import { muxPath, parseTarget, type RequestTarget } from "../http/go-path.ts";
 import { HostAndOriginPolicy } from "../http/host-and-origin.ts";
 import {
   type ApiRequest,
@@ -50,7 +50,7 @@ import type { LazyUi } from "../ui/lazy-ui.ts";
 import { UI_PREFIX } from "../ui/ui-prefix.ts";
 import type { Gateway } from "../v3/gateway/gateway.ts";
 import { createApiMetrics } from "./api-metrics.ts";
-import { AuthStore } from "./auth/auth-store.ts";
+import { V2AuthStore } from "./auth/auth-store.ts";
 import { Authorizer } from "./auth/authorizer.ts";
 import { AuthRoutes } from "./auth/routes.ts";
 import { createHealth, createHealthChecks, rangeProbe, v2Probe } from "./health.ts";
@@ -110,7 +110,7 @@ export class V2Api {
     const { node, enableV2, registry } = options;
     const logger = options.logger.named("v2http/client");
     const metrics = createApiMetrics(registry, node);
-    const store = new AuthStore(node, this.#passwords, logger);
+    const store = new V2AuthStore(node, this.#passwords, logger);
     const authorizer = new Authorizer(store, this.#passwords, options.clientCertAuth, logger);
     this.#gateway = options.gateway;
     this.#ui = options.ui;
@@ -191,7 +191,12 @@ export class V2Api {
     await this.#passwords.close();
   }
 
-  #routeClient(incoming: Incoming, outgoing: Outgoing, { path, query }: Target, extra: HeaderList): void {
+  #routeClient(
+    incoming: Incoming,
+    outgoing: Outgoing,
+    { path, query }: RequestTarget,
+    extra: HeaderList,
+  ): void {
     if (this.#gateway !== undefined && `${path}/`.startsWith(GATEWAY_PREFIX)) {
       if (path.startsWith(GATEWAY_PREFIX)) this.#gateway.handle(incoming, outgoing, path, extra);
       else sendResponse(outgoing, redirect(incoming.method ?? "", GATEWAY_PREFIX, query), extra);
@@ -273,7 +278,7 @@ function routerOf(routes: Routes): RegExpRouter<Handler> {
 }
 
 /** Source: etcd `server/etcdserver/api/v2http/client.go`. */
-function v2Routes(node: NodePort, store: AuthStore, authorizer: Authorizer, logger: Logger): Routes {
+function v2Routes(node: NodePort, store: V2AuthStore, authorizer: Authorizer, logger: Logger): Routes {
   const members = new MembersHandler(node, authorizer, logger);
   const auth = new AuthRoutes({ store, authorizer, clusterId: node.clusterId, logger });
   return [
@@ -289,7 +294,7 @@ function v2Routes(node: NodePort, store: AuthStore, authorizer: Authorizer, logg
 }
 
 /** @returns Whether a redirect to the cleaned path was sent. */
-function redirectIfUnclean(outgoing: Outgoing, { path, query }: Target, extra: HeaderList): boolean {
+function redirectIfUnclean(outgoing: Outgoing, { path, query }: RequestTarget, extra: HeaderList): boolean {
   const clean = muxPath(path);
   if (clean !== path) sendResponse(outgoing, redirect(outgoing.req.method ?? "", clean, query), extra);
   return clean !== path;
@@ -345,7 +350,7 @@ function createV2Disabled(logger: Logger): Handler {
 const GATEWAY_PREFIX = "/v3/";
 
 /** `OPTIONS *`, RFC 9110 §9.3.7. */
-const WHOLE_SERVER: Target = { path: "*", query: "", host: undefined };
+const WHOLE_SERVER: RequestTarget = { path: "*", query: "", host: undefined };
 
 function isKeyPath(path: string): boolean {
   return (

@@ -18,13 +18,13 @@ const PROBE_MS = 1000;
 /** Resolves to the reason why the node is unhealthy, or to undefined. */
 type Probe = (serializable: boolean) => Promise<string | undefined>;
 
-export interface HealthOptions {
+export interface HttpHealthOptions {
   readonly node: NodePort;
   readonly metrics: ApiMetrics;
   readonly logger: Logger;
 }
 
-export function createHealth(probe: Probe, { node, metrics, logger }: HealthOptions): Handler {
+export function createHealth(probe: Probe, { node, metrics, logger }: HttpHealthOptions): Handler {
   const check = async (query: string): Promise<string | undefined> => {
     const excluded = parameterValues(query, "exclude");
     const alarm = node.alarms.find((name) => !excluded.includes(name));
@@ -87,7 +87,11 @@ const CHECKS = {
 type CheckName = (typeof CHECKS)[keyof typeof CHECKS][number];
 
 /** @returns the handlers by their paths. */
-export function createHealthChecks({ node, metrics, logger }: HealthOptions): ReadonlyMap<string, Handler> {
+export function createHealthChecks({
+  node,
+  metrics,
+  logger,
+}: HttpHealthOptions): ReadonlyMap<string, Handler> {
   const checks: Readonly<Record<CheckName, Check>> = {
     data_corruption: () =>
       Promise.resolve(node.alarms.includes("CORRUPT") ? "alarm activated: CORRUPT" : undefined),

@@ -7,7 +7,7 @@ import type { Request } from "../../../wire/proto/request.ts";
 import type { Event } from "../../state/v2store/event.ts";
 import { renderEvent } from "../../state/v2store/render.ts";
 import { V2Error } from "../../state/v2store/v2-error.ts";
-import type { Watch } from "../../state/v2store/watcher-hub.ts";
+import type { V2Watch } from "../../state/v2store/watcher-hub.ts";
 import type { HeaderList, StreamResponse, StreamSink } from "../http/response.ts";
 import type { NodePort } from "./node-port.ts";
 
@@ -42,7 +42,7 @@ export function watchKey(
 
 /** Queues events until the headers are sent, and while the client reads slowly. */
 class EventQueue {
-  watch: Watch | undefined;
+  watch: V2Watch | undefined;
   readonly #isStream: boolean;
   readonly #waiting: string[] = [];
   #sink: StreamSink | undefined;

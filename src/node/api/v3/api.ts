@@ -12,7 +12,7 @@ import { Passwords } from "../passwords.ts";
 import { Auth } from "./auth.ts";
 import { Authenticator } from "./authenticator.ts";
 import { CallChecks } from "./call-checks.ts";
-import { Cluster } from "./cluster.ts";
+import { ClusterApi } from "./cluster.ts";
 import { Election } from "./election.ts";
 import { createGrpcMetrics, type GrpcMetrics } from "./grpc-metrics.ts";
 import { Health } from "./health.ts";
@@ -117,7 +117,7 @@ export function createV3Api(options: V3ApiOptions): V3Api {
     leases,
     auth: new Auth({ node, proposer, rootOnly, passwords, tokens, logger }),
     proposer,
-    cluster: new Cluster(node, ports.cluster, rootOnly, headers),
+    cluster: new ClusterApi(node, ports.cluster, rootOnly, headers),
     maintenance,
     locks: new Lock(queue),
     elections: new Election(queue, headers, streams, logger),

@@ -24,7 +24,7 @@ import type { ResponseHeaders } from "./response-headers.ts";
 import type { RootOnly } from "./root-only.ts";
 
 /** Response headers are complete, except that they have no revision. */
-export class Cluster {
+export class ClusterApi {
   readonly #node: V3NodePort;
   readonly #port: ClusterPort;
   readonly #rootOnly: RootOnly;

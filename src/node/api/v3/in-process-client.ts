@@ -18,7 +18,7 @@ export interface InProcessClientOptions {
 /** The limit on concurrent calls of all in-process clients. Further calls wait. */
 const CALLS_MAX = 100;
 
-export interface Credentials {
+export interface CallCredentials {
   /** The token from `Authenticate`, if the user has signed in. */
   readonly token: string | undefined;
   /** The name in the client's certificate. With `--client-cert-auth` it identifies a user without a token. */
@@ -30,9 +30,9 @@ const limiter = new CallLimiter(CALLS_MAX);
 
 export class InProcessClient {
   readonly #options: InProcessClientOptions;
-  readonly #credentials: Credentials;
+  readonly #credentials: CallCredentials;
 
-  constructor(options: InProcessClientOptions, credentials: Credentials) {
+  constructor(options: InProcessClientOptions, credentials: CallCredentials) {
     this.#options = options;
     this.#credentials = credentials;
   }

@@ -5,7 +5,7 @@ import * as lock from "../../../wire/proto/gen/lock.ts";
 import * as rpc from "../../../wire/proto/gen/rpc.ts";
 import type { V3Kind, V3Requests, V3Responses } from "../../../wire/proto/v3-requests.ts";
 import type { Auth } from "./auth.ts";
-import type { Cluster } from "./cluster.ts";
+import type { ClusterApi } from "./cluster.ts";
 import type { Election } from "./election.ts";
 import type { Health } from "./health.ts";
 import type { Kv } from "./kv.ts";
@@ -17,13 +17,13 @@ import type { Proposer } from "./proposer.ts";
 import type { ResponseHeaders } from "./response-headers.ts";
 import type { WatchService } from "./watch.ts";
 
-export interface Services {
+export interface V3Services {
   readonly kv: Kv;
   readonly watch: WatchService;
   readonly leases: Leases;
   readonly auth: Auth;
   readonly proposer: Proposer;
-  readonly cluster: Cluster;
+  readonly cluster: ClusterApi;
   readonly maintenance: Maintenance;
   readonly locks: Lock;
   readonly elections: Election;
@@ -39,7 +39,7 @@ type AuthKind = Extract<V3Kind, `auth${string}`>;
 
 const alreadyEncoded = (bytes: Uint8Array): Uint8Array => bytes;
 
-export function addServices(table: MethodTable, services: Services): void {
+export function addServices(table: MethodTable, services: V3Services): void {
   const { kv, watch, leases, auth, proposer, cluster, maintenance, locks, elections, health, headers } =
     services;
 

@@ -40,7 +40,7 @@ const REVISION_KEY = "authRevision";
 const ON = new Uint8Array([1]);
 const OFF = new Uint8Array([0]);
 
-export interface AuthOptions {
+export interface AuthStoreOptions {
   /** Outlives this store when a snapshot replaces it. Undefined if simple tokens are not in use. */
   readonly tokens: SimpleTokens | undefined;
   /** Hashes a plain password proposed by etcd 3.4. It blocks, and each member uses its own salt. */
@@ -54,7 +54,7 @@ interface Permitted {
 }
 
 export class AuthStore {
-  readonly #options: AuthOptions;
+  readonly #options: AuthStoreOptions;
   readonly #backend: Backend;
   readonly #users = new Map<string, User>();
   readonly #roles = new Map<string, Role>();
@@ -63,7 +63,7 @@ export class AuthStore {
   #isEnabled = false;
   #revision = 0;
 
-  constructor(backend: Backend, options: AuthOptions) {
+  constructor(backend: Backend, options: AuthStoreOptions) {
     this.#options = options;
     this.#backend = backend;
     const revision = backend.get("auth", REVISION_KEY);

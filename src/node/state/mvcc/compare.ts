@@ -11,7 +11,7 @@ import type { KeyHistory } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
 
 /** Every key in the range must meet the condition. An empty range is treated like a missing key. */
-export function holds(store: KeyStore, compare: Compare): boolean {
+export function compareHolds(store: KeyStore, compare: Compare): boolean {
   const found = store.live(keyRangeOf(compare.key, compare.rangeEnd));
   // Every comparison with a missing value is false, even `!=`.
   if (found.length === 0) return compare.target !== CompareTarget.value && holdsFor(compare, KEY_VALUE);

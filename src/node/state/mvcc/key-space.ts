@@ -22,7 +22,7 @@ import type { KeyRange } from "../../../wire/proto/key-range.ts";
 import { RPC_ERRORS } from "../../../wire/proto/rpc-error.ts";
 import type { Backend } from "../../storage/backend/backend.ts";
 import { Compaction, readFinished, readScheduled, SLICE_DELETES } from "./compaction.ts";
-import { type Change, type KeyLeases, KeyStore, type OpCounts } from "./key-store.ts";
+import { type KeyChange, type KeyLeases, KeyStore, type OpCounts } from "./key-store.ts";
 import { indexedFields } from "./key-value.ts";
 import { readRange, readRangeInSlices } from "./range.ts";
 import { applyTxn, checkTxnNow, readTxn, type TxnOutcome } from "./txn.ts";
@@ -164,12 +164,12 @@ export class KeySpace {
   }
 
   /** Sets the only listener, which is called synchronously for each change of a key. */
-  set onChange(onChange: ((change: Change) => void) | undefined) {
+  set onChange(onChange: ((change: KeyChange) => void) | undefined) {
     this.#store.onChange = onChange;
   }
 
   /** Lazily yields all changes from an uncompacted revision on, including those made during the iteration. */
-  *changesSince(revision: number): Generator<Change, void, void> {
+  *changesSince(revision: number): Generator<KeyChange, void, void> {
     for (const { main, isTombstone, value } of this.#store.backend.revisions(revision)) {
       const { key, createRevision, modRevision } = decodeKeyValue(value);
       yield {

@@ -18,7 +18,7 @@ export const NEVER_COMPACTED = -1;
 const FIRST_REVISION = 1;
 
 /** One change of one key, as input for watches. */
-export interface Change {
+export interface KeyChange {
   readonly key: string;
   readonly main: number;
   readonly isTombstone: boolean;
@@ -59,7 +59,7 @@ export class KeyStore {
   /** The cost of reads since a transaction reset it: bytes of stored values, and a fixed amount for each visited key. */
   readBytes = 0;
   /** Called for each change, before the entry ends. */
-  onChange: ((change: Change) => void) | undefined;
+  onChange: ((change: KeyChange) => void) | undefined;
   /** The number of changes in the entry being applied. */
   #changes = 0;
 

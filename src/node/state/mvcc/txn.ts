@@ -13,7 +13,7 @@ import {
   type TxnResponse,
 } from "../../../wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
-import { holds } from "./compare.ts";
+import { compareHolds } from "./compare.ts";
 import type { KeyStore } from "./key-store.ts";
 import { checkRange, readRange } from "./range.ts";
 import { checkIgnored, checkLease, deleteRange, put } from "./write.ts";
@@ -88,7 +88,7 @@ function applyPath(store: KeyStore, path: Path, isAnswered: boolean): readonly R
 }
 
 function pathOf(store: KeyStore, request: TxnRequest): Path {
-  const succeeded = request.compare.every((compare) => holds(store, compare));
+  const succeeded = request.compare.every((compare) => compareHolds(store, compare));
   const ops = succeeded ? request.success : request.failure;
   const nested: Path[] = [];
   for (const { requestTxn } of ops) if (requestTxn !== undefined) nested.push(pathOf(store, requestTxn));

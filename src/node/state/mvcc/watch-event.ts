@@ -2,7 +2,7 @@
 import { must } from "../../../lib/assert.ts";
 import { EventType, newKeyValue, writeEvent } from "../../../wire/proto/gen/kv.ts";
 import { emptyWriter } from "../../../wire/proto/wire.ts";
-import type { Change } from "./key-store.ts";
+import type { KeyChange } from "./key-store.ts";
 import { keyOf } from "./key-value.ts";
 
 /** The field number of WatchResponse.events. */
@@ -20,7 +20,7 @@ export interface WatchEvent {
 
 /** @param previous The encoded previous KeyValue, if it exists and the watch wants it. */
 export function watchEvent(
-  { main, isTombstone, stored }: Change,
+  { main, isTombstone, stored }: KeyChange,
   previous: Uint8Array | undefined,
 ): WatchEvent {
   const writer = emptyWriter();

@@ -2,7 +2,7 @@
 
 import { type KeyRange, keyRange } from "../../../wire/proto/key-range.ts";
 import { IntervalTree } from "./interval-tree.ts";
-import type { Change } from "./key-store.ts";
+import type { KeyChange } from "./key-store.ts";
 
 export interface WatchOptions {
   /** A non-empty latin1 string. A watch of all keys starts at "\0". */
@@ -30,7 +30,7 @@ export const kindOf = ({ key, rangeEnd, noPut, noDelete, prevKv }: WatchOptions)
   prevKv,
 });
 
-export const passesFilters = (kind: GroupKind, { isTombstone }: Change): boolean =>
+export const passesFilters = (kind: GroupKind, { isTombstone }: KeyChange): boolean =>
   isTombstone ? !kind.noDelete : !kind.noPut;
 
 /** Groups, indexed by their key range. */

@@ -7,7 +7,7 @@
  */
 import { assert } from "../../../lib/assert.ts";
 import type { KeySpace } from "./key-space.ts";
-import type { Change } from "./key-store.ts";
+import type { KeyChange } from "./key-store.ts";
 import {
   BATCH_BYTES,
   BATCH_REVISIONS,
@@ -184,7 +184,7 @@ export class WatchHub {
     }
   }
 
-  #changed(change: Change): void {
+  #changed(change: KeyChange): void {
     if (this.#groupedCount === 0) return;
     let plain: WatchEvent | undefined;
     let withPrevious: WatchEvent | undefined;
@@ -203,7 +203,7 @@ export class WatchHub {
     });
   }
 
-  #previousOf({ isCreate, main, key }: Change): Uint8Array | undefined {
+  #previousOf({ isCreate, main, key }: KeyChange): Uint8Array | undefined {
     return isCreate ? undefined : this.#keySpace.storedBefore(main, key);
   }
 

@@ -15,7 +15,7 @@ import { renderStats, Statistics, type StoreMetrics, type Write } from "./statis
 import { Children, isHiddenName, TreeNode } from "./tree-node.ts";
 import { TtlHeap } from "./ttl-heap.ts";
 import { V2Error } from "./v2-error.ts";
-import { type Watch, WatcherHub, type WatchRequest } from "./watcher-hub.ts";
+import { type V2Watch, WatcherHub, type WatchRequest } from "./watcher-hub.ts";
 
 /** Nanoseconds since 1970. */
 export type Nanoseconds = bigint;
@@ -187,7 +187,7 @@ export class TreeStore {
   }
 
   /** May deliver events from the history before it returns. */
-  watch(request: WatchRequest): Watch | V2Error {
+  watch(request: WatchRequest): V2Watch | V2Error {
     const { recursive, stream } = request;
     const path = cleanPath(request.path);
     const since = request.since === 0 ? this.#index + 1 : request.since;

@@ -8,7 +8,7 @@ import type { Event } from "./event.ts";
  * Events arrive through `onEvent` in order, until `onEnd`. A watch ends after its first event unless it is a stream,
  * and when the store recovers from a snapshot. A slow reader must keep its own bounded buffer.
  */
-export interface Watch {
+export interface V2Watch {
   /** The store's index when the watch began. */
   readonly startIndex: number;
   cancel(): void;
@@ -25,7 +25,7 @@ export interface WatchRequest {
   readonly onEnd: (reason: "done" | "recovered") => void;
 }
 
-class Watcher implements Watch {
+class Watcher implements V2Watch {
   readonly path: string;
   readonly startIndex: number;
   readonly since: number;
@@ -84,7 +84,7 @@ export class WatcherHub {
     storeIndex: number,
     request: WatchRequest,
     past: readonly Event[],
-  ): Watch {
+  ): V2Watch {
     const watcher = new Watcher(this, path, storeIndex, since, request);
     for (const event of past) watcher.enqueue(event);
     if (request.stream || past.length === 0) this.#add(watcher);

@@ -6,7 +6,7 @@ import { syncPath } from "../../../lib/sync-directory.ts";
 import { BboltReader } from "../bbolt/reader.ts";
 import { BUCKETS, type RevisionId } from "./backend.ts";
 import { compareRevisions, decodeRevisionKey } from "./revision-key.ts";
-import { type Failure, toFailure } from "./sqlite-failure.ts";
+import { type SqliteFailure, toFailure } from "./sqlite-failure.ts";
 import { configureLoader, createFile, openFile } from "./sqlite-file.ts";
 import { FileWriter } from "./sqlite-writer.ts";
 
@@ -19,7 +19,7 @@ export interface ImportData {
 
 export type ImportResult =
   | { readonly type: "done" }
-  | { readonly type: "refused" | "failed"; readonly failure: Failure };
+  | { readonly type: "refused" | "failed"; readonly failure: SqliteFailure };
 
 /** Bounds each transaction, because SQLite holds its changes in memory. */
 const TRANSACTION_BYTES = 8 * 1024 * 1024;

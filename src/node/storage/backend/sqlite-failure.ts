@@ -38,17 +38,17 @@ export function damaged(path: string, reason: string): EnvironmentError {
 }
 
 /** An error as plain data. An Error object would lose its class and code between threads. */
-export interface Failure {
+export interface SqliteFailure {
   readonly code: string;
   readonly message: string;
 }
 
 /** @throws `error` itself if it is our own bug, which ends the thread. */
-export function toFailure(path: string, error: unknown, scope?: Scope): Failure {
+export function toFailure(path: string, error: unknown, scope?: Scope): SqliteFailure {
   const failure = sqliteFailure(path, error, scope);
   if (!(failure instanceof EnvironmentError)) throw error;
   return { code: failure.code, message: failure.message };
 }
 
-export const fromFailure = ({ code, message }: Failure): EnvironmentError =>
+export const fromFailure = ({ code, message }: SqliteFailure): EnvironmentError =>
   new EnvironmentError(code, message);

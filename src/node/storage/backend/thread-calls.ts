@@ -1,10 +1,10 @@
 /** Matches the replies of a worker thread to the calls that wait for them. */
 import type { EnvironmentError } from "../../../lib/errors.ts";
-import { type Failure, fromFailure } from "./sqlite-failure.ts";
+import { fromFailure, type SqliteFailure } from "./sqlite-failure.ts";
 
 export type ThreadReply<T> =
   | { readonly call: number; readonly value: T }
-  | { readonly call: number; readonly failure: Failure };
+  | { readonly call: number; readonly failure: SqliteFailure };
 
 export class ThreadCalls<T> {
   readonly #pending = new Map<number, PromiseWithResolvers<T>>();

@@ -9,7 +9,7 @@ import { EnvironmentError } from "../../../lib/errors.ts";
 import { bboltFileOf } from "./bbolt-contents.ts";
 import { generationPath } from "./generations.ts";
 import { hashKvOf, hashOf } from "./hashes.ts";
-import { type Failure, toFailure } from "./sqlite-failure.ts";
+import { type SqliteFailure, toFailure } from "./sqlite-failure.ts";
 import { FileContents, openFile } from "./sqlite-file.ts";
 import type { ThreadReply } from "./thread-calls.ts";
 import { BARRIER, BARRIER_GENERATION, BARRIER_STATE } from "./writer-protocol.ts";
@@ -127,7 +127,7 @@ const CLOSED = new EnvironmentError(
 /** Restarted after each response. */
 let idle: NodeJS.Timeout = setTimeout(expire, IDLE_MS);
 let view: FileView | undefined;
-let failure: Failure | undefined;
+let failure: SqliteFailure | undefined;
 try {
   view = open();
 } catch (error) {

@@ -1,6 +1,6 @@
 /** The messages and shared memory between a backend and its writer thread. */
 
-import type { Failure } from "./sqlite-failure.ts";
+import type { SqliteFailure } from "./sqlite-failure.ts";
 import type { ThreadReply } from "./thread-calls.ts";
 
 export interface WriterData {
@@ -27,7 +27,7 @@ export type WriterMessage =
   | { readonly type: "committed"; readonly seconds: number }
   | ({ readonly type: "done" } & ThreadReply<void>)
   /** The writer has stopped writing. */
-  | { readonly type: "failed"; readonly failure: Failure }
+  | { readonly type: "failed"; readonly failure: SqliteFailure }
   | { readonly type: "closed" };
 
 /** Indexes into `SharedState.words`. */

@@ -11,7 +11,7 @@ import { must } from "../../../lib/assert.ts";
 import { syncPath } from "../../../lib/sync-directory.ts";
 import { readBatch } from "./batch.ts";
 import { generationPath, promote, removeGeneration } from "./generations.ts";
-import { type Failure, toFailure } from "./sqlite-failure.ts";
+import { type SqliteFailure, toFailure } from "./sqlite-failure.ts";
 import { configureWriter, createEmpty, openFile, PAGE_BYTES } from "./sqlite-file.ts";
 import { FileWriter } from "./sqlite-writer.ts";
 import {
@@ -145,7 +145,7 @@ class Writer {
 }
 
 let writer: Writer | undefined;
-let failure: Failure | undefined;
+let failure: SqliteFailure | undefined;
 
 function fail(error: unknown): void {
   failure = toFailure(writer?.path ?? generationPath(folder, firstGeneration), error);
@@ -191,7 +191,7 @@ function execute(command: WriterCommand, to: Writer): void {
 }
 
 /** Releases the caller of a command after the writer has failed. */
-function refuse(command: WriterCommand, reason: Failure): void {
+function refuse(command: WriterCommand, reason: SqliteFailure): void {
   if (command.type === "sync" || command.type === "defragment")
     send({ type: "done", call: command.call, failure: reason });
   if (command.type === "view") {

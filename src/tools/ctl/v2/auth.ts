@@ -2,19 +2,19 @@
 import type { RequestLimits, V2Client, V2Request } from "./client.ts";
 import { parseBody, RequestError } from "./failures.ts";
 
-export interface Permissions {
+export interface PermissionsJson {
   readonly kv: { readonly read: readonly string[] | null; readonly write: readonly string[] | null };
 }
 
-export interface Role {
+export interface RoleJson {
   readonly role: string;
-  readonly permissions: Permissions;
+  readonly permissions: PermissionsJson;
 }
 
-export interface User {
+export interface UserJson {
   readonly user: string;
   /** Members respond with either whole roles or only their names. */
-  readonly roles?: readonly (string | Role)[] | null;
+  readonly roles?: readonly (string | RoleJson)[] | null;
 }
 
 const SUCCESS_STATUSES: readonly number[] = [200, 201];

@@ -23,14 +23,14 @@ export interface V2ClientOptions {
 export interface V2Request {
   readonly method: "GET" | "PUT" | "POST" | "DELETE";
   readonly path: string;
-  readonly query?: Query;
+  readonly query?: QueryParameters;
   readonly body?:
-    | { readonly type: "form"; readonly fields: Query }
+    | { readonly type: "form"; readonly fields: QueryParameters }
     | { readonly type: "json"; readonly value: object };
 }
 
 /** Undefined values are omitted. */
-export type Query = Readonly<Record<string, string | Uint8Array | number | boolean | undefined>>;
+export type QueryParameters = Readonly<Record<string, string | Uint8Array | number | boolean | undefined>>;
 
 export interface RequestLimits {
   readonly signal: AbortSignal;
@@ -168,7 +168,7 @@ const escapeCharacter = (character: string): string =>
   `%${character.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`;
 
 /** Sorts the fields by name, as Go does, and preserves bytes that are not UTF-8. */
-function encodeForm(fields: Query): string {
+function encodeForm(fields: QueryParameters): string {
   return Object.entries(fields)
     .filter(([, value]) => value !== undefined)
     .toSorted(([a], [b]) => (a < b ? -1 : 1))

@@ -26,7 +26,7 @@ const FLAGS = {
 };
 
 /** Source: etcd `etcdctl/ctlv2/ctl.go@v3.4.23`; github.com/urfave/cli for unknown commands. */
-export const V2: CommandTable<V2Session> = {
+export const V2_COMMAND_TABLE: CommandTable<V2Session> = {
   flags: FLAGS,
   variables: [],
   commands: COMMANDS,

@@ -4,7 +4,7 @@
  */
 import { Failure, type FailureStyle } from "../exit.ts";
 
-export const ExitCode = {
+export const V2ExitCode = {
   badArguments: 1,
   badConnection: 2,
   serverError: 4,
@@ -65,15 +65,15 @@ const formatError = (why: string, error?: unknown): string =>
   `Error:  ${why}${error instanceof ClusterError ? `\n${error.detail}` : ""}`;
 
 /** Key commands fail this way. Other commands exit with 1 and print the bare message. */
-export const SERVER_ERROR: FailureStyle = { exitCode: ExitCode.serverError, message: formatError };
-export const BAD_CONNECTION: FailureStyle = { exitCode: ExitCode.badConnection, message: formatError };
+export const SERVER_ERROR: FailureStyle = { exitCode: V2ExitCode.serverError, message: formatError };
+export const BAD_CONNECTION: FailureStyle = { exitCode: V2ExitCode.badConnection, message: formatError };
 
 /** @throws Failure */
 export function refuse(why: string): never {
-  throw new Failure(ExitCode.badArguments, formatError(why));
+  throw new Failure(V2ExitCode.badArguments, formatError(why));
 }
 
 /** @throws Failure without the `Error:` prefix. */
 export function refusePlainly(why: string): never {
-  throw new Failure(ExitCode.badArguments, why);
+  throw new Failure(V2ExitCode.badArguments, why);
 }

@@ -2,7 +2,7 @@
 import type { RequestLimits, V2Client, V2Request } from "./client.ts";
 import { parseBody, RequestError } from "./failures.ts";
 
-export interface Member {
+export interface V2Member {
   /** The id in hexadecimal. */
   readonly id: string;
   /** Empty until the member has started. */
@@ -15,14 +15,14 @@ const PATH = "/v2/members";
 const HTTP = { ok: 200, created: 201, noContent: 204, notFound: 404, conflict: 409, gone: 410 } as const;
 
 /** @throws RequestError */
-export async function listMembers(client: V2Client, limits: RequestLimits): Promise<readonly Member[]> {
+export async function listMembers(client: V2Client, limits: RequestLimits): Promise<readonly V2Member[]> {
   const body = await send(client, limits, { method: "GET", path: PATH }, HTTP.ok);
-  return (body as { readonly members?: readonly Member[] }).members ?? [];
+  return (body as { readonly members?: readonly V2Member[] }).members ?? [];
 }
 
 /** @throws RequestError */
-export async function leaderOf(client: V2Client, limits: RequestLimits): Promise<Member> {
-  return (await send(client, limits, { method: "GET", path: `${PATH}/leader` }, HTTP.ok)) as Member;
+export async function leaderOf(client: V2Client, limits: RequestLimits): Promise<V2Member> {
+  return (await send(client, limits, { method: "GET", path: `${PATH}/leader` }, HTTP.ok)) as V2Member;
 }
 
 /** @throws RequestError */
@@ -30,9 +30,9 @@ export async function addMember(
   client: V2Client,
   limits: RequestLimits,
   peerUrls: readonly string[],
-): Promise<Member> {
+): Promise<V2Member> {
   const body = { type: "json", value: { peerURLs: peerUrls } } as const;
-  return (await send(client, limits, { method: "POST", path: PATH, body }, HTTP.created)) as Member;
+  return (await send(client, limits, { method: "POST", path: PATH, body }, HTTP.created)) as V2Member;
 }
 
 /** @throws RequestError */

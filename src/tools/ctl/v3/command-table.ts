@@ -33,7 +33,7 @@ const FLAGS = {
   debug: boolean("taken as etcdctl takes it; without effect"),
 };
 
-export const V3: CommandTable<V3Session> = {
+export const V3_COMMAND_TABLE: CommandTable<V3Session> = {
   flags: FLAGS,
   variables: ["ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"],
   commands: COMMANDS,

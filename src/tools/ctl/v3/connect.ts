@@ -5,11 +5,11 @@ import { grpcTarget } from "../../../wire/net/grpc-target.ts";
 import { type Credentials, readCredentials } from "../credentials.ts";
 import { CallFailure, ExitCode, Failure, refuse } from "../exit.ts";
 import { promptPasswordOnce } from "../input.ts";
-import { openTls, type TlsFlags } from "../tls.ts";
+import { type ClientTlsFlags, openTls } from "../tls.ts";
 import type { GlobalValues } from "./global-values.ts";
 
 /** A cluster's endpoints and credentials, from the global flags or the `--dest-…` flags of `make-mirror`. */
-export interface ClusterFlags extends TlsFlags {
+export interface ClusterFlags extends ClientTlsFlags {
   readonly endpoints: readonly string[];
   readonly insecureTransport: boolean;
   /** `NAME` or `NAME:PASSWORD`. Empty means anonymous. */

@@ -11,7 +11,7 @@ export function leaseId(text: string, prefix = "bad lease ID arg"): bigint {
 }
 
 /** @throws Failure */
-export function memberId(
+export function parseMemberId(
   text: string,
   message = (why: string) => `bad member ID arg (${why}), expecting ID in Hex`,
 ): bigint {

@@ -4,7 +4,7 @@ import { rawOfText } from "../../../lib/raw-text.ts";
 import { prefixEnd } from "../../../wire/proto/prefix-end.ts";
 import { refuse } from "../exit.ts";
 
-export interface KeyRange {
+export interface RequestedKeyRange {
   readonly key: Uint8Array;
   /** Empty for one key, a zero byte for all that follow. */
   readonly rangeEnd: Uint8Array;
@@ -14,10 +14,10 @@ const ZERO = Uint8Array.of(0);
 const NONE = new Uint8Array();
 
 /** @throws Failure */
-export function keyRange(
+export function parseKeyRange(
   args: readonly string[],
   { prefix, fromKey }: { readonly prefix: boolean; readonly fromKey: boolean },
-): KeyRange {
+): RequestedKeyRange {
   const [first = "", end] = args;
   if (prefix && fromKey) refuse("`--prefix` and `--from-key` cannot be set at the same time, choose one");
   if (end !== undefined && (prefix || fromKey))

@@ -18,7 +18,7 @@ export interface CommandResults {
   readonly memberUpdate: Result<m.MemberUpdateResponse, { readonly id: bigint }>;
   readonly memberPromote: Result<m.MemberPromoteResponse, { readonly id: bigint }>;
   readonly memberList: Result<m.MemberListResponse>;
-  readonly endpointHealth: readonly Health[];
+  readonly endpointHealth: readonly EndpointHealth[];
   readonly endpointStatus: readonly EndpointResult<m.StatusResponse>[];
   readonly endpointHashKv: readonly EndpointResult<m.HashKVResponse>[];
   readonly moveLeader: Result<m.MoveLeaderResponse, { readonly from: bigint; readonly to: bigint }>;
@@ -58,7 +58,7 @@ export interface EndpointResult<R> {
   readonly response: R;
 }
 
-export interface Health {
+export interface EndpointHealth {
   readonly endpoint: string;
   readonly isHealthy: boolean;
   /** The response time, or empty if the client could not be opened. */

@@ -19,12 +19,12 @@ export interface Invocation {
 export interface Launch extends Invocation {
   /** The file, and the part of it, that describes the member. Empty for a command line. */
   readonly origin: string;
-  readonly site: Site;
+  readonly site: LaunchSite;
   /** Mistakes in the file itself. */
   readonly findings: readonly Finding[];
 }
 
-export interface Site {
+export interface LaunchSite {
   /** The network that the member uses. Ports and peers can only be tried on this machine's. */
   readonly network: "local" | "container" | "remote";
   /** Translates a path of the member. Returns undefined if the file is not visible on this machine. */
@@ -37,11 +37,11 @@ export interface Site {
   readonly isTemplate?: boolean;
   /** The ports of a container that are published on its host. */
   readonly published?: readonly number[];
-  readonly account?: Account;
+  readonly account?: SystemAccount;
 }
 
 /** The restrictions that systemd puts on a member. */
-export interface Account {
+export interface SystemAccount {
   /** Empty for root. */
   readonly user: string;
   readonly groups: readonly string[];
@@ -57,7 +57,7 @@ export interface Mount {
   readonly target: string;
 }
 
-export const HERE: Site = { network: "local", localPath: (path) => path };
+export const HERE: LaunchSite = { network: "local", localPath: (path) => path };
 
 /** Replaces an address that is assigned at boot. RFC 5737 reserves it for examples. */
 export const SAMPLE_ADDRESS = "192.0.2.1";

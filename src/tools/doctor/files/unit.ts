@@ -6,7 +6,7 @@ import type { Environment } from "../../../lib/flags/parse.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
 import { readEnvironmentFile } from "./environment-file.ts";
 import { type FileTree, localFiles } from "./file-tree.ts";
-import { type Account, invocationOf, type Launch, notUnderstood, withoutHelpers } from "./launch.ts";
+import { invocationOf, type Launch, notUnderstood, type SystemAccount, withoutHelpers } from "./launch.ts";
 import { expandSpecifiers, type Unit } from "./unit-file.ts";
 import { systemdWords } from "./words.ts";
 
@@ -159,7 +159,7 @@ function commandOf(unit: Unit, line: string, environment: Environment): readonly
   );
 }
 
-function accountOf(unit: Unit): Account {
+function accountOf(unit: Unit): SystemAccount {
   const last = (key: string): string => valuesOf(unit, key).at(-1) ?? "";
   const isDynamic = /^(?:yes|true|on|1)$/.test(last("DynamicUser"));
   const roots = { StateDirectory: "/var/lib", RuntimeDirectory: "/run", LogsDirectory: "/var/log" };

@@ -11,11 +11,11 @@ import {
 } from "../../../lib/flags/flags.ts";
 import { goDuration } from "../../../lib/flags/go-values.ts";
 import { parseFlags, refuseArguments } from "../../../lib/flags/parse.ts";
-import { type HostPort } from "../../../wire/net/listen.ts";
+import { type HostPort } from "../../../lib/host-port.ts";
 import { parseHostPort, type SrvOptions } from "../gateway-flags.ts";
 
 /** The paths of a certificate, its key and a CA. Each is empty if unset. */
-export interface TlsFiles {
+export interface ProxyTlsFiles {
   readonly certFile: string;
   readonly keyFile: string;
   readonly trustedCaFile: string;
@@ -39,9 +39,9 @@ export interface GrpcProxyOptions {
   readonly sendBytesMax: number;
   readonly receiveBytesMax: number;
   /** TLS for connections to the cluster. */
-  readonly clusterTls: TlsFiles & { readonly skipVerification: boolean };
+  readonly clusterTls: ProxyTlsFiles & { readonly skipVerification: boolean };
   /** TLS for connections from clients. */
-  readonly listenTls: TlsFiles & { readonly autoTls: boolean; readonly crlFile: string };
+  readonly listenTls: ProxyTlsFiles & { readonly autoTls: boolean; readonly crlFile: string };
   readonly cipherSuites: readonly string[];
   readonly dataDir: string;
   readonly selfSignedCertValidityYears: number;

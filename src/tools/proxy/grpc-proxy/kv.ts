@@ -10,7 +10,7 @@ import type { GrpcClient } from "../../../wire/net/grpc-client.ts";
 import * as rpc from "../../../wire/proto/gen/rpc.ts";
 import { Code, RpcError } from "../../../wire/proto/rpc-error.ts";
 import { forwardedOptions, type RawMethod, rawMethod } from "./forward.ts";
-import type { ProxyCounts } from "./metrics.ts";
+import type { GrpcProxyMetrics } from "./metrics.ts";
 import { RangeCache } from "./range-cache.ts";
 
 const RANGE = rawMethod(rpc.KV.Range);
@@ -32,12 +32,12 @@ const NO_GREATER_REVISION = new RpcError(
 /** The handlers return encoded responses and throw RpcError. */
 export class KvProxy {
   readonly #upstream: GrpcClient;
-  readonly #counts: ProxyCounts;
+  readonly #counts: GrpcProxyMetrics;
   readonly #cache = new RangeCache();
   /** The newest revision in any response, or undefined while ordering is off. */
   #revision: number | undefined;
 
-  constructor(upstream: GrpcClient, counts: ProxyCounts) {
+  constructor(upstream: GrpcClient, counts: GrpcProxyMetrics) {
     this.#upstream = upstream;
     this.#counts = counts;
   }

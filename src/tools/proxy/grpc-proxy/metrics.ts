@@ -1,7 +1,7 @@
 /** The metrics of a gRPC proxy, with etcd's names. Source: etcd `server/proxy/grpcproxy/metrics.go`. */
 import { Counter, Gauge, type Registry } from "../../../lib/prom-client.ts";
 
-export interface ProxyCounts {
+export interface GrpcProxyMetrics {
   cacheHits: number;
   cacheMisses: number;
   /** The current number of cached responses. */
@@ -12,8 +12,8 @@ export interface ProxyCounts {
   eventsCoalescing: number;
 }
 
-export function createProxyCounts(registry: Registry): ProxyCounts {
-  const counts: ProxyCounts = {
+export function createGrpcProxyMetrics(registry: Registry): GrpcProxyMetrics {
+  const counts: GrpcProxyMetrics = {
     cacheHits: 0,
     cacheMisses: 0,
     cacheKeys: 0,

@@ -29,7 +29,7 @@ const RENEW_RETRY_MS = 500;
 const RENEWALS_PER_TTL = 3;
 
 /** Registers the proxy, and registers it again whenever the lease is lost. */
-export class Registration {
+export class ProxyRegistration {
   readonly #upstream: GrpcClient;
   readonly #options: GrpcProxyOptions;
   readonly #logger: Logger;

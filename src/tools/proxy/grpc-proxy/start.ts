@@ -25,9 +25,9 @@ import type { GrpcProxyOptions } from "./flags.ts";
 import { KvProxy } from "./kv.ts";
 import { listProxies, syncEndpoints } from "./members.ts";
 import { createMethods } from "./methods.ts";
-import { createProxyCounts } from "./metrics.ts";
+import { createGrpcProxyMetrics } from "./metrics.ts";
 import { createPages } from "./pages.ts";
-import { Registration } from "./registration.ts";
+import { ProxyRegistration } from "./registration.ts";
 import { WatchProxy } from "./watch.ts";
 
 export interface GrpcProxy {
@@ -73,7 +73,7 @@ export async function startGrpcProxy(options: GrpcProxyOptions, logger: Logger):
     const selfClient = createSelfClient(options, serverTls, upstreamTls, logger);
     closers.push(() => selfClient?.close());
     const registry = new Registry();
-    const counts = createProxyCounts(registry);
+    const counts = createGrpcProxyMetrics(registry);
     const metrics = createGrpcMetrics(registry, false, logger.named("grpcproxy"));
     const kv = new KvProxy(upstream, counts);
     if (options.isOrdered) await kv.enableOrdering(logger);
@@ -107,7 +107,7 @@ export async function startGrpcProxy(options: GrpcProxyOptions, logger: Logger):
       closers.push(() => clearInterval(timer));
     }
     if (options.resolverPrefix !== "") {
-      const registration = new Registration(upstream, options, logger.named("grpcproxy/register.go"));
+      const registration = new ProxyRegistration(upstream, options, logger.named("grpcproxy/register.go"));
       closers.push(() => registration.stop());
     }
     logger.info("started gRPC proxy", { address: options.listenText });

@@ -23,7 +23,7 @@ import {
   type WatchResponse,
 } from "../../../wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../../wire/proto/rpc-error.ts";
-import type { ProxyCounts } from "./metrics.ts";
+import type { GrpcProxyMetrics } from "./metrics.ts";
 
 export interface LaneClient {
   send(response: WatchResponse): void;
@@ -59,7 +59,7 @@ interface Broadcast {
 export interface LaneOptions {
   readonly upstream: Pick<GrpcClient, "stream">;
   readonly metadata: CallOptions["metadata"];
-  readonly counts: ProxyCounts;
+  readonly counts: GrpcProxyMetrics;
   readonly logger: Logger;
   /** Called when the lane has no clients left. */
   readonly onEmpty: () => void;

@@ -3,13 +3,13 @@
 import { describe, expect, test } from "vitest";
 import { TreeStore } from "../../../../src/node/state/v2store/tree-store.ts";
 import { V2Error } from "../../../../src/node/state/v2store/v2-error.ts";
-import type { Watch, WatchRequest } from "../../../../src/node/state/v2store/watcher-hub.ts";
+import type { V2Watch, WatchRequest } from "../../../../src/node/state/v2store/watcher-hub.ts";
 
 const FOR_EVER = { expiration: undefined, refresh: false };
 
 interface Told {
   readonly lines: string[];
-  readonly watch: Watch;
+  readonly watch: V2Watch;
 }
 
 function watch(store: TreeStore, request: Partial<WatchRequest>): Told {
@@ -119,7 +119,7 @@ describe("a reader", () => {
 
   test("may cancel another one that is about to be told", () => {
     const store = new TreeStore();
-    const others: Watch[] = [];
+    const others: V2Watch[] = [];
     watch(store, { onEvent: () => others.forEach((other) => other.cancel()) });
     const other = watch(store, {});
     others.push(other.watch);

@@ -1,6 +1,6 @@
 /** Builders for raw HTTP/2 frames. */
 import { HpackEncoder } from "../../../../src/wire/grpc/hpack-encoder.ts";
-import { ErrorCode, Flag, FrameType, PREFACE } from "../../../../src/wire/grpc/http2.ts";
+import { ErrorCode, FrameFlag, FrameType, PREFACE } from "../../../../src/wire/grpc/http2.ts";
 import { ECHO } from "./echo.ts";
 
 /** @param payload In hexadecimal, spaces allowed, or bytes. */
@@ -30,7 +30,7 @@ export const windowUpdate = (streamId: number, bytes: number): Buffer =>
 export const rstStream = (streamId: number, code: number = ErrorCode.cancel): Buffer =>
   frame(FrameType.rstStream, 0, streamId, uint32(code));
 export const data = (streamId: number, payload: Uint8Array, isLast = true): Buffer =>
-  frame(FrameType.data, isLast ? Flag.endStream : 0, streamId, payload);
+  frame(FrameType.data, isLast ? FrameFlag.endStream : 0, streamId, payload);
 
 /** @param values Pairs of identifier and value. */
 export function settings(...values: readonly (readonly [number, number])[]): Buffer {
@@ -56,7 +56,7 @@ export const grpcHeaders = (method: string, ...more: readonly string[]): string[
 
 /** @param isLast No body follows. */
 export const headers = (streamId: number, list: readonly string[], isLast = false): Buffer =>
-  frame(FrameType.headers, Flag.endHeaders | (isLast ? Flag.endStream : 0), streamId, block(list));
+  frame(FrameType.headers, FrameFlag.endHeaders | (isLast ? FrameFlag.endStream : 0), streamId, block(list));
 
 /** Adds gRPC's message prefix. */
 export function message(payload: Uint8Array, flag = 0): Buffer {

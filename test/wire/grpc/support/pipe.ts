@@ -4,7 +4,7 @@ import { createLogger } from "../../../../src/lib/logger.ts";
 import type { SlowClientBudget } from "../../../../src/lib/slow-client-budget.ts";
 import { type CallHost, GrpcCall } from "../../../../src/wire/grpc/call.ts";
 import { type ConnectionHost, Http2Connection } from "../../../../src/wire/grpc/connection.ts";
-import { Deadlines } from "../../../../src/wire/grpc/deadlines.ts";
+import { CallDeadlines } from "../../../../src/wire/grpc/deadlines.ts";
 import { RefusedRequest } from "../../../../src/wire/grpc/refused-request.ts";
 import { echoMethods } from "./echo.ts";
 import { FrameLog, type Seen } from "./raw-client.ts";
@@ -105,7 +105,7 @@ const calls: CallHost = {
   services: new Set(["test.Echo"]),
   receiveBytesMax: 100_000,
   encodings: ["identity", "gzip"],
-  deadlines: new Deadlines(),
+  deadlines: new CallDeadlines(),
   logger: createLogger("error", (line) => {
     throw new Error(line);
   }),

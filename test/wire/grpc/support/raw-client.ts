@@ -4,7 +4,7 @@ import { connect, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
 import { FrameReader, type FrameSink } from "../../../../src/wire/grpc/frame-reader.ts";
 import { HpackDecoder } from "../../../../src/wire/grpc/hpack-decoder.ts";
-import { ErrorCode, Flag, FrameType, PREFACE } from "../../../../src/wire/grpc/http2.ts";
+import { ErrorCode, FrameFlag, FrameType, PREFACE } from "../../../../src/wire/grpc/http2.ts";
 import { HELLO, settings } from "./frames.ts";
 
 export interface Seen {
@@ -39,7 +39,7 @@ export class FrameLog {
       },
       dataEnds: (isLast) => this.#note(FrameType.data, isLast, this.#dataStream, Buffer.concat(this.#data)),
       frame: (type, flags, streamId, payload) =>
-        this.#note(type, (flags & Flag.endStream) !== 0, streamId, Buffer.from(payload)),
+        this.#note(type, (flags & FrameFlag.endStream) !== 0, streamId, Buffer.from(payload)),
     };
     this.#reader = new FrameReader(sink, 2 ** 24 - 1);
     // A server has no preface.
@@ -98,7 +98,7 @@ export class RawClient {
   send(...frames: readonly Uint8Array[]): void {
     const bytes = Buffer.concat(frames);
     for (let at = 0; at + 9 <= bytes.length; at += 9 + bytes.readUIntBE(at, 3)) {
-      if (bytes[at + 3] === FrameType.settings && ((bytes[at + 4] ?? 0) & Flag.ack) === 0)
+      if (bytes[at + 3] === FrameType.settings && ((bytes[at + 4] ?? 0) & FrameFlag.ack) === 0)
         this.#settingsSent++;
     }
     this.socket.write(bytes);

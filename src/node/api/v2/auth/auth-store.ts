@@ -25,8 +25,8 @@ import {
   mergeUser,
   ROOT,
   ROOT_ROLE,
-  type Role,
-  type User,
+  type V2Role,
+  type V2User,
   withRootRole,
 } from "./permissions.ts";
 
@@ -46,7 +46,7 @@ export class StoreRefusal extends Error {
  * Synchronous methods read this member's applied state. Asynchronous methods go through the log, and may throw
  * AuthRefusal, StoreRefusal or ApiError.
  */
-export class AuthStore {
+export class V2AuthStore {
   readonly #node: NodePort;
   readonly #passwords: Passwords;
   readonly #logger: Logger;
@@ -68,12 +68,12 @@ export class AuthStore {
   }
 
   /** @returns undefined if the record is missing or unreadable. */
-  user(name: string): User | undefined {
+  user(name: string): V2User | undefined {
     const json = this.#recordOf("users", name);
     return json === undefined ? undefined : userOf(json);
   }
 
-  role(name: string): Role | undefined {
+  role(name: string): V2Role | undefined {
     if (name === ROOT) return ROOT_ROLE;
     const json = this.#recordOf("roles", name);
     return json === undefined ? undefined : roleOf(json);
@@ -87,7 +87,7 @@ export class AuthStore {
     return [ROOT, ...namesIn(this.#read("/roles/"))].toSorted(compareAsBytes);
   }
 
-  async createUser(requested: User): Promise<User> {
+  async createUser(requested: V2User): Promise<V2User> {
     const user = withRootRole(requested);
     if (user.password === "")
       throw new AuthRefusal(400, `Cannot create user ${user.user} with an empty password`);
@@ -99,7 +99,7 @@ export class AuthStore {
     return hashed;
   }
 
-  async createOrUpdateUser(user: User): Promise<{ readonly user: User; readonly created: boolean }> {
+  async createOrUpdateUser(user: V2User): Promise<{ readonly user: V2User; readonly created: boolean }> {
     const exists = await this.#currentUser(user.user).then(
       () => true,
       () => false,
@@ -108,7 +108,7 @@ export class AuthStore {
     return { user: await this.createUser(user), created: true };
   }
 
-  async updateUser(change: User): Promise<User> {
+  async updateUser(change: V2User): Promise<V2User> {
     const old = await this.#currentUser(change.user);
     const hash = change.password === "" ? "" : await this.#passwords.hash(change.password);
     const updated = mergeUser(old, change, hash);
@@ -129,7 +129,7 @@ export class AuthStore {
     this.#logger.info("deleted a user", { "user-name": name });
   }
 
-  async createRole(role: Role): Promise<void> {
+  async createRole(role: V2Role): Promise<void> {
     refuseRoot(role.role);
     await this.#write(`/roles/${role.role}`, encodeRole(role), false).catch((error: unknown) => {
       throw isRefused(error, "nodeExist") ? new AuthRefusal(409, `Role ${role.role} already exists.`) : error;
@@ -137,7 +137,7 @@ export class AuthStore {
     this.#logger.info("created a new role", { "role-name": role.role });
   }
 
-  async updateRole(change: Role): Promise<Role> {
+  async updateRole(change: V2Role): Promise<V2Role> {
     refuseRoot(change.role);
     const old = await this.#currentRole(change.role);
     const updated = mergeRole(old, change);
@@ -230,13 +230,13 @@ export class AuthStore {
     await this.#propose({ method: "DELETE", path: `${ROOT_PATH}${path}`, prevExist: true });
   }
 
-  async #currentUser(name: string): Promise<User> {
+  async #currentUser(name: string): Promise<V2User> {
     const json = await this.#readThroughLog(`/users/${name}`);
     if (json === undefined) throw new AuthRefusal(404, `User ${name} does not exist.`);
     return userOf(json) ?? unreadable(`user ${name}`);
   }
 
-  async #currentRole(name: string): Promise<Role> {
+  async #currentRole(name: string): Promise<V2Role> {
     const json = await this.#readThroughLog(`/roles/${name}`);
     if (json === undefined) throw new AuthRefusal(404, `Role ${name} does not exist.`);
     return roleOf(json) ?? unreadable(`role ${name}`);
@@ -255,12 +255,12 @@ function namesIn(event: Event | V2Error): string[] {
   return event instanceof V2Error ? [] : (event.node.nodes ?? []).map(({ key }) => nameOf(key));
 }
 
-function userOf(json: string): User | undefined {
+function userOf(json: string): V2User | undefined {
   const user = decodeUser(firstJsonValue(json));
   return user === undefined ? undefined : withRootRole(user);
 }
 
-function roleOf(json: string): Role | undefined {
+function roleOf(json: string): V2Role | undefined {
   return decodeRole(firstJsonValue(json));
 }
 

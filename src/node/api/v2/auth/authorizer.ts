@@ -7,17 +7,17 @@ import { textOfRaw } from "../../../../lib/raw-text.ts";
 import { throttledLog } from "../../../../lib/throttled-log.ts";
 import type { ApiRequest } from "../../http/request.ts";
 import type { Passwords } from "../../passwords.ts";
-import type { AuthStore } from "./auth-store.ts";
-import { GUEST, ROOT, roleAllows, type User } from "./permissions.ts";
+import type { V2AuthStore } from "./auth-store.ts";
+import { GUEST, ROOT, roleAllows, type V2User } from "./permissions.ts";
 
 /** Decides synchronously unless a password must be hashed. Promises may reject with ApiError tooManyRequests or stopped. */
 export class Authorizer {
-  readonly #store: AuthStore;
+  readonly #store: V2AuthStore;
   readonly #passwords: Passwords;
   readonly #clientCertAuth: boolean;
   readonly #warn: ReturnType<typeof throttledLog>;
 
-  constructor(store: AuthStore, passwords: Passwords, clientCertAuth: boolean, logger: Logger) {
+  constructor(store: V2AuthStore, passwords: Passwords, clientCertAuth: boolean, logger: Logger) {
     this.#store = store;
     this.#passwords = passwords;
     this.#clientCertAuth = clientCertAuth;
@@ -37,7 +37,7 @@ export class Authorizer {
       if (!isAllowed) this.#warn("invalid access for a guest role on key", { "role-name": GUEST, key });
       return isAllowed;
     }
-    const decide = (user: User | undefined): boolean => {
+    const decide = (user: V2User | undefined): boolean => {
       if (user === undefined) return false;
       const isAllowed = (user.roles ?? []).some((name) => {
         const role = this.#store.role(name);
@@ -53,7 +53,7 @@ export class Authorizer {
   isRoot(request: ApiRequest): boolean | Promise<boolean> {
     if (!this.#store.enabled) return true;
     const header = request.header("authorization");
-    const decide = (found: User | undefined): boolean => {
+    const decide = (found: V2User | undefined): boolean => {
       if (found === undefined) return false;
       const isAllowed = found.roles?.includes(ROOT) === true;
       if (!isAllowed) {
@@ -70,7 +70,7 @@ export class Authorizer {
     return user instanceof Promise ? user.then(decide) : decide(user);
   }
 
-  #fromPassword(header: string): User | undefined | Promise<User | undefined> {
+  #fromPassword(header: string): V2User | undefined | Promise<V2User | undefined> {
     const credentials = basicAuthOf(header);
     if (credentials === undefined) {
       this.#warn("malformed basic auth encoding");
@@ -78,7 +78,7 @@ export class Authorizer {
     }
     const user = this.#store.user(credentials.name);
     if (user === undefined) return undefined;
-    const settle = (matches: boolean): User | undefined => {
+    const settle = (matches: boolean): V2User | undefined => {
       if (!matches) this.#warn("incorrect password", { "user-name": credentials.name });
       return matches ? user : undefined;
     };
@@ -86,7 +86,7 @@ export class Authorizer {
     return typeof matches === "boolean" ? settle(matches) : matches.then(settle);
   }
 
-  #fromCertificate(request: ApiRequest): User | undefined {
+  #fromCertificate(request: ApiRequest): V2User | undefined {
     for (const name of request.certificateNames()) {
       const user = name === "" ? undefined : this.#store.user(name);
       if (user !== undefined) return user;

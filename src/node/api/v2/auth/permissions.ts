@@ -15,14 +15,14 @@ export interface KeyPatterns {
   readonly write: Names;
 }
 
-export interface Role {
+export interface V2Role {
   readonly role: string;
   readonly permissions: KeyPatterns;
   readonly grant: KeyPatterns | undefined;
   readonly revoke: KeyPatterns | undefined;
 }
 
-export interface User {
+export interface V2User {
   readonly user: string;
   /** The password in a request, or its hash in a stored record. Empty if it was omitted. */
   readonly password: string;
@@ -45,11 +45,11 @@ export const ROOT = "root";
 export const GUEST = "guest";
 
 const EVERYTHING: KeyPatterns = { read: ["/*"], write: ["/*"] };
-export const ROOT_ROLE: Role = { role: ROOT, permissions: EVERYTHING, grant: undefined, revoke: undefined };
-export const GUEST_ROLE: Role = { ...ROOT_ROLE, role: GUEST };
+export const ROOT_ROLE: V2Role = { role: ROOT, permissions: EVERYTHING, grant: undefined, revoke: undefined };
+export const GUEST_ROLE: V2Role = { ...ROOT_ROLE, role: GUEST };
 
 /** The user `root` always has the role `root`. */
-export function withRootRole(user: User): User {
+export function withRootRole(user: V2User): V2User {
   if (user.user !== ROOT || user.roles?.includes(ROOT) === true) return user;
   return { ...user, roles: [...(user.roles ?? []), ROOT] };
 }
@@ -57,7 +57,7 @@ export function withRootRole(user: User): User {
 // ---- access
 
 /** @param isRecursive Whether the pattern must also cover all keys below `key`. */
-export function roleAllows(role: Role, key: string, isWrite: boolean, isRecursive: boolean): boolean {
+export function roleAllows(role: V2Role, key: string, isWrite: boolean, isRecursive: boolean): boolean {
   if (role.role === ROOT) return true;
   const patterns = (isWrite ? role.permissions.write : role.permissions.read) ?? [];
   return patterns.some((pattern) =>
@@ -70,7 +70,7 @@ export function roleAllows(role: Role, key: string, isWrite: boolean, isRecursiv
 // ---- changes
 
 /** @param passwordHash The new hash, or "" to keep the password. @throws AuthRefusal */
-export function mergeUser(old: User, change: User, passwordHash: string): User {
+export function mergeUser(old: V2User, change: V2User, passwordHash: string): V2User {
   const roles = new Set(old.roles ?? []);
   for (const role of change.grant ?? []) {
     if (roles.has(role))
@@ -91,7 +91,7 @@ export function mergeUser(old: User, change: User, passwordHash: string): User {
 }
 
 /** @throws AuthRefusal */
-export function mergeRole(old: Role, change: Role): Role {
+export function mergeRole(old: V2Role, change: V2Role): V2Role {
   const granted = change.grant === undefined ? old.permissions : grant(old.permissions, change.grant);
   const permissions = change.revoke === undefined ? granted : revoke(granted, change.revoke);
   return { role: old.role, permissions, grant: undefined, revoke: undefined };
@@ -126,7 +126,7 @@ export function isEmpty(patterns: KeyPatterns | undefined): boolean {
 
 // ---- JSON
 
-export function encodeUser({ user, password, roles, grant: granted, revoke: revoked }: User): string {
+export function encodeUser({ user, password, roles, grant: granted, revoke: revoked }: V2User): string {
   let text = `{"user":${goString(user)}`;
   if (password !== "") text += `,"password":${goString(password)}`;
   text += `,"roles":${encodeNames(roles)}`;
@@ -135,7 +135,7 @@ export function encodeUser({ user, password, roles, grant: granted, revoke: revo
   return `${text}}`;
 }
 
-export function encodeRole({ role, permissions, grant: granted, revoke: revoked }: Role): string {
+export function encodeRole({ role, permissions, grant: granted, revoke: revoked }: V2Role): string {
   let text = `{"role":${goString(role)},"permissions":${encodePatterns(permissions)}`;
   if (granted !== undefined) text += `,"grant":${encodePatterns(granted)}`;
   if (revoked !== undefined) text += `,"revoke":${encodePatterns(revoked)}`;
@@ -146,12 +146,12 @@ function encodePatterns({ read, write }: KeyPatterns): string {
   return `{"kv":{"read":${encodeNames(read)},"write":${encodeNames(write)}}}`;
 }
 
-export function encodeNames(names: Names): string {
+function encodeNames(names: Names): string {
   return names === null ? "null" : `[${names.map(goString).join(",")}]`;
 }
 
 /** @returns undefined if Go could not decode the value as a user. */
-export function decodeUser(json: Json | undefined): User | undefined {
+export function decodeUser(json: Json | undefined): V2User | undefined {
   if (json !== null && !isObject(json)) return undefined;
   const user = textOf(fieldOf(json, "user"));
   const password = textOf(fieldOf(json, "password"));
@@ -164,7 +164,7 @@ export function decodeUser(json: Json | undefined): User | undefined {
 }
 
 /** @returns undefined if Go could not decode the value as a role. */
-export function decodeRole(json: Json | undefined): Role | undefined {
+export function decodeRole(json: Json | undefined): V2Role | undefined {
   if (json !== null && !isObject(json)) return undefined;
   const role = textOf(fieldOf(json, "role"));
   const permissions = patternsOf(fieldOf(json, "permissions") ?? {});

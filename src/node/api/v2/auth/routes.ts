@@ -18,7 +18,7 @@ import {
   v2ErrorResponse,
 } from "../../http/response.ts";
 import { firstJsonValue } from "../json-value.ts";
-import { type AuthStore, StoreRefusal } from "./auth-store.ts";
+import { StoreRefusal, type V2AuthStore } from "./auth-store.ts";
 import type { Authorizer } from "./authorizer.ts";
 import {
   AuthRefusal,
@@ -27,11 +27,11 @@ import {
   encodeRole,
   encodeUser,
   isEmpty,
-  type User,
+  type V2User,
 } from "./permissions.ts";
 
 export interface AuthRoutesOptions {
-  readonly store: AuthStore;
+  readonly store: V2AuthStore;
   readonly authorizer: Authorizer;
   readonly clusterId: bigint;
   readonly logger: Logger;
@@ -40,7 +40,7 @@ export interface AuthRoutesOptions {
 const NAMED_ALLOW = "GET,PUT,DELETE";
 
 export class AuthRoutes {
-  readonly #store: AuthStore;
+  readonly #store: V2AuthStore;
   readonly #authorizer: Authorizer;
   readonly #clusterHeaders: HeaderList;
   readonly #logger: Logger;
@@ -139,7 +139,7 @@ export class AuthRoutes {
   }
 
   /** @param missing How to treat a role that does not exist. */
-  #withRoles({ user, roles }: User, missing: "skip" | "refuse"): string {
+  #withRoles({ user, roles }: V2User, missing: "skip" | "refuse"): string {
     const found: string[] = [];
     for (const name of roles ?? []) {
       const role = this.#store.role(name);
@@ -162,7 +162,7 @@ export class AuthRoutes {
     const requested = decodeUser(await this.#bodyOf(request));
     if (requested === undefined) return this.#refuse("Invalid JSON in request body.");
     if (requested.user !== name) return this.#refuse("User JSON name does not match the name in the URL");
-    const withoutPassword = (user: User): string => encodeUser({ ...user, password: "" });
+    const withoutPassword = (user: V2User): string => encodeUser({ ...user, password: "" });
     const hasRoles = (requested.roles?.length ?? 0) > 0;
     if ((requested.grant?.length ?? 0) > 0 || (requested.revoke?.length ?? 0) > 0) {
       if (hasRoles) return this.#refuse("User JSON contains both roles and grant/revoke");

@@ -5,14 +5,14 @@ import type { MethodMetrics } from "../../../../wire/grpc/metrics.ts";
 import type { Call } from "../../../../wire/grpc/service.ts";
 import { Code, RPC_ERRORS, RpcError } from "../../../../wire/proto/rpc-error.ts";
 import type { CallLimiter } from "./call-limiter.ts";
-import type { Metadata } from "./gateway-metadata.ts";
+import type { GatewayMetadata } from "./gateway-metadata.ts";
 
 const CANCELED = new RpcError(Code.canceled, "context canceled");
 
 export interface GatewayCallOptions {
   /** The method's path, for example `/etcdserverpb.KV/Range`. */
   readonly path: string;
-  readonly metadata: Metadata;
+  readonly metadata: GatewayMetadata;
   /** The client's address and port. */
   readonly remoteAddress: string;
   /** See `Call`. The JSON gateway omits it, because etcd's gateway calls with its own certificate. */
@@ -29,7 +29,7 @@ export class GatewayCall implements Call {
   readonly remoteAddress: string;
   readonly commonName: string | undefined;
   readonly metrics: MethodMetrics;
-  readonly #metadata: Metadata;
+  readonly #metadata: GatewayMetadata;
   readonly #limiter: CallLimiter;
   readonly #sendError: (error: RpcError) => void;
   readonly #startedAt: number = performance.now();

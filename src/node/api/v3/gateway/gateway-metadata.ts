@@ -34,10 +34,10 @@ const STANDARD_HEADERS: ReadonlySet<string> = new Set([
   "warning",
 ]);
 
-export type Metadata = ReadonlyMap<string, readonly string[]>;
+export type GatewayMetadata = ReadonlyMap<string, readonly string[]>;
 
 /** @param address The client's address, without the port. */
-export function metadataOf(headers: IncomingHttpHeaders, address: string): Metadata {
+export function metadataOf(headers: IncomingHttpHeaders, address: string): GatewayMetadata {
   const metadata = new Map<string, readonly string[]>();
   const add = (name: string, values: readonly string[]): void => {
     metadata.set(name, [...(metadata.get(name) ?? []), ...values]);

@@ -39,7 +39,7 @@ const JSON_SIZE_FACTOR = 4;
  */
 const REJECTED_BYTES_PER_MS = 16 * 1024;
 
-export interface GatewayOptions {
+export interface JsonGatewayOptions {
   readonly methods: Methods;
   readonly metrics: (path: string, type: MethodType) => MethodMetrics;
   /** The gRPC server's size limit for one message. */
@@ -68,13 +68,13 @@ interface Route {
 }
 
 export class Gateway {
-  readonly #options: GatewayOptions;
+  readonly #options: JsonGatewayOptions;
   readonly #jsonBytesMax: number;
   readonly #webSockets: WebSockets;
   readonly #limiter: CallLimiter;
   readonly #routes = new Map<string, Route>();
 
-  constructor(options: GatewayOptions) {
+  constructor(options: JsonGatewayOptions) {
     this.#options = options;
     this.#jsonBytesMax = options.receiveBytesMax * JSON_SIZE_FACTOR;
     this.#webSockets = new WebSockets(this.#jsonBytesMax);

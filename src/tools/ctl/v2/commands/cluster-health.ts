@@ -6,8 +6,8 @@ import { Failure, failingWith } from "../../exit.ts";
 import { onInterrupt } from "../../interruption.ts";
 import { write } from "../../output.ts";
 import type { V2Client } from "../client.ts";
-import { ExitCode, parseBody, RequestError, SERVER_ERROR } from "../failures.ts";
-import { listMembers, type Member } from "../members.ts";
+import { parseBody, RequestError, SERVER_ERROR, V2ExitCode } from "../failures.ts";
+import { listMembers, type V2Member } from "../members.ts";
 import type { V2Session } from "../session.ts";
 
 const EVERY_SECONDS = 10;
@@ -25,7 +25,7 @@ export const clusterHealth: Command<V2Session> = command({
       if (healthy === members.length) write("cluster is healthy\n");
       else write(healthy === 0 ? "cluster is unavailable\n" : "cluster is degraded\n");
       if (!forever && healthy === members.length) return;
-      if (!forever) throw new Failure(ExitCode.unhealthy, "");
+      if (!forever) throw new Failure(V2ExitCode.unhealthy, "");
       write(`\nnext check after ${EVERY_SECONDS} second...\n\n`);
       await sleep(EVERY_SECONDS * 1000, undefined, { signal }).catch(() => undefined);
       if (signal.aborted) return;
@@ -33,7 +33,7 @@ export const clusterHealth: Command<V2Session> = command({
   },
 });
 
-async function membersOf(client: V2Client, session: V2Session): Promise<readonly Member[]> {
+async function membersOf(client: V2Client, session: V2Session): Promise<readonly V2Member[]> {
   try {
     return await listMembers(client, session.limits());
   } catch (error) {
@@ -42,7 +42,11 @@ async function membersOf(client: V2Client, session: V2Session): Promise<readonly
   }
 }
 
-async function isHealthy(client: V2Client, session: V2Session, { id, clientURLs }: Member): Promise<boolean> {
+async function isHealthy(
+  client: V2Client,
+  session: V2Session,
+  { id, clientURLs }: V2Member,
+): Promise<boolean> {
   if (clientURLs.length === 0) {
     write(`member ${id} is unreachable: no available published client urls\n`);
     return false;

@@ -3,7 +3,7 @@
 import { boolean, text, withShort } from "../../../../lib/flags/flags.ts";
 import { goDecimal } from "../../../../lib/flags/go-values.ts";
 import { type Command, command } from "../../command.ts";
-import type { Query } from "../client.ts";
+import type { QueryParameters } from "../client.ts";
 import { refuse } from "../failures.ts";
 import { requestKeys } from "../keys.ts";
 import { printResponse } from "../print.ts";
@@ -35,7 +35,7 @@ export const rmdir: Command<V2Session> = command({
   },
 });
 
-async function remove(session: V2Session, key: string | undefined, query: Query): Promise<void> {
+async function remove(session: V2Session, key: string | undefined, query: QueryParameters): Promise<void> {
   if (key === undefined) refuse("key required");
   const { output } = session.values;
   const client = await session.connect();

@@ -3,7 +3,7 @@ import { posix } from "node:path";
 import { boolean, text } from "../../../../lib/flags/flags.ts";
 import { type Command, command } from "../../command.ts";
 import { write } from "../../output.ts";
-import { type Role, requestAuth } from "../auth.ts";
+import { type RoleJson, requestAuth } from "../auth.ts";
 import { RequestError, refusePlainly } from "../failures.ts";
 import type { V2Session } from "../session.ts";
 
@@ -36,7 +36,7 @@ export const roleGet: Command<V2Session> = command({
       session.limits(),
       "GET",
       `roles/${name}`,
-    )) as Role;
+    )) as RoleJson;
     const listed = (keys: readonly string[] | null): string =>
       (keys ?? []).map((key) => `\t${key}\n`).join("");
     const { kv } = permissions;
@@ -51,7 +51,7 @@ export const roleList: Command<V2Session> = command({
     if (args.length > 0) refusePlainly("No arguments accepted");
     const client = await session.connect();
     const response = await requestAuth(client, session.limits(), "GET", "roles");
-    const { roles } = response as { readonly roles: readonly Role[] | null };
+    const { roles } = response as { readonly roles: readonly RoleJson[] | null };
     write((roles ?? []).map(({ role }) => `${role}\n`).join(""));
   },
 });

@@ -5,7 +5,7 @@ import { type Command, command } from "../../command.ts";
 import { readCredentials } from "../../credentials.ts";
 import { promptPassword } from "../../input.ts";
 import { write } from "../../output.ts";
-import { requestAuth, type User } from "../auth.ts";
+import { requestAuth, type UserJson } from "../auth.ts";
 import { refusePlainly } from "../failures.ts";
 import type { V2Session } from "../session.ts";
 
@@ -29,7 +29,7 @@ export const userGet: Command<V2Session> = command({
   async run(session, args) {
     const name = nameIn(args);
     const client = await session.connect();
-    const { user, roles } = (await requestAuth(client, session.limits(), "GET", `users/${name}`)) as User;
+    const { user, roles } = (await requestAuth(client, session.limits(), "GET", `users/${name}`)) as UserJson;
     const names = (roles ?? []).map((role) => (typeof role === "string" ? role : role.role));
     // etcdctl first decodes whole roles as empty names and keeps those, so it prints a space for each.
     const blanks = " ".repeat((roles ?? []).filter((role) => typeof role !== "string").length);
@@ -44,7 +44,7 @@ export const userList: Command<V2Session> = command({
     if (args.length > 0) refusePlainly("No arguments accepted");
     const client = await session.connect();
     const response = await requestAuth(client, session.limits(), "GET", "users");
-    const { users } = response as { readonly users: readonly User[] | null };
+    const { users } = response as { readonly users: readonly UserJson[] | null };
     write((users ?? []).map(({ user }) => `${user}\n`).join(""));
   },
 });

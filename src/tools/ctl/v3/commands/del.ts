@@ -6,7 +6,7 @@ import { type DeleteRangeRequest, KV, newDeleteRangeRequest } from "../../../../
 import { type Command, command } from "../../command.ts";
 import { readFlags } from "../../etcdctl-dialect.ts";
 import { refuse } from "../../exit.ts";
-import { keyRange } from "../key-range.ts";
+import { parseKeyRange } from "../key-range.ts";
 import type { V3Session } from "../session.ts";
 
 const FLAGS = {
@@ -37,5 +37,5 @@ export function readDel(argv: readonly string[]): DeleteRangeRequest {
 function delRequest(args: readonly string[], flags: FlagValues<typeof FLAGS>): DeleteRangeRequest {
   if (args.length === 0 || args.length > 2)
     refuse("del command needs one argument as key and an optional argument as range_end");
-  return newDeleteRangeRequest({ ...keyRange(args, flags), prevKv: flags.prevKv });
+  return newDeleteRangeRequest({ ...parseKeyRange(args, flags), prevKv: flags.prevKv });
 }

@@ -19,7 +19,7 @@ import { ExitCode, Failure } from "../../exit.ts";
 import { write } from "../../output.ts";
 import { endpointsOf } from "../endpoints.ts";
 import { hintFor, textOf } from "../explain.ts";
-import type { EndpointResult, Health } from "../results.ts";
+import type { EndpointHealth, EndpointResult } from "../results.ts";
 import type { V3Session } from "../session.ts";
 
 const CLUSTER = boolean("ask all members of the cluster, not only --endpoints");
@@ -59,7 +59,10 @@ async function adviceOn(
   return distinct.size === 0 ? {} : { hint: [...distinct].join("\nhint: ") };
 }
 
-async function healthOf(session: V3Session, cluster: Parameters<V3Session["open"]>[0]): Promise<Health> {
+async function healthOf(
+  session: V3Session,
+  cluster: Parameters<V3Session["open"]>[0],
+): Promise<EndpointHealth> {
   const [endpoint = ""] = cluster.endpoints;
   let client: GrpcClient;
   const begin = performance.now();

@@ -13,7 +13,7 @@ import {
 import { type Command, command } from "../../command.ts";
 import { readFlags } from "../../etcdctl-dialect.ts";
 import { ExitCode, Failure, refuse } from "../../exit.ts";
-import { keyRange } from "../key-range.ts";
+import { parseKeyRange } from "../key-range.ts";
 import type { V3Session } from "../session.ts";
 
 const FLAGS = {
@@ -68,7 +68,7 @@ function getRequest(args: readonly string[], flags: FlagValues<typeof FLAGS>): R
       "all keys: get '' --prefix",
     );
   const { consistency, keysOnly, countOnly } = flags;
-  const range = keyRange(args, flags);
+  const range = parseKeyRange(args, flags);
   if (keysOnly && countOnly)
     refuse("`--keys-only` and `--count-only` cannot be set at the same time, choose one");
   if (consistency !== "l" && consistency !== "s")

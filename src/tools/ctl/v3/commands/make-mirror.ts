@@ -25,7 +25,7 @@ import { ExitCode, Failure, refuse, singleArgument } from "../../exit.ts";
 import { promptPasswordOnce } from "../../input.ts";
 import { write } from "../../output.ts";
 import { progress } from "../../progress.ts";
-import type { KeyRange } from "../key-range.ts";
+import type { RequestedKeyRange } from "../key-range.ts";
 import { cancelReasonOf, ResumingWatch } from "../resuming-watch.ts";
 import { NO_TIMEOUT, type V3Session } from "../session.ts";
 
@@ -116,7 +116,7 @@ class Mirror {
     }
   }
 
-  async #copy({ key, rangeEnd }: KeyRange, revision: number, onBatch: () => void): Promise<void> {
+  async #copy({ key, rangeEnd }: RequestedKeyRange, revision: number, onBatch: () => void): Promise<void> {
     for (let next = key; ; ) {
       const request = newRangeRequest({ key: next, rangeEnd, revision, limit: BATCH });
       const { kvs, more } = await this.#from.call(KV.Range, request, NO_TIMEOUT);

@@ -7,7 +7,7 @@ import { Cluster } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { ExitCode, Failure, refuse, singleArgument } from "../../exit.ts";
 import { warnOfLostQuorum } from "../../quorum-advice.ts";
-import { memberId } from "../hex-ids.ts";
+import { parseMemberId } from "../hex-ids.ts";
 import { listMembers } from "../list-members.ts";
 import type { V3Session } from "../session.ts";
 
@@ -82,7 +82,7 @@ export const memberPromote: Command<V3Session> = command({
 /** @throws Failure */
 function onlyId(args: readonly string[]): bigint {
   const id = singleArgument(args, "member ID is not provided", "'member list' prints the ids");
-  return memberId(id);
+  return parseMemberId(id);
 }
 
 /** @throws Failure */

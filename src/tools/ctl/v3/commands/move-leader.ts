@@ -4,7 +4,7 @@ import { quoted } from "../../../../lib/go-quote.ts";
 import { Maintenance } from "../../../../wire/proto/gen/rpc.ts";
 import { type Command, command } from "../../command.ts";
 import { refuse, singleArgument } from "../../exit.ts";
-import { memberId } from "../hex-ids.ts";
+import { parseMemberId } from "../hex-ids.ts";
 import type { V3Session } from "../session.ts";
 
 export const moveLeader: Command<V3Session> = command({
@@ -13,7 +13,7 @@ export const moveLeader: Command<V3Session> = command({
   flags: {},
   async run(session, args) {
     const id = singleArgument(args, "move-leader command needs 1 argument", "'member list' prints the ids");
-    const to = memberId(id, (why) => why);
+    const to = parseMemberId(id, (why) => why);
     const { client, show } = await session.connect();
     for (const endpoint of client.endpoints) {
       const options = { timeoutMs: session.timeoutMs, endpoint };

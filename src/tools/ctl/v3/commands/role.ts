@@ -7,7 +7,7 @@ import { Auth } from "../../../../wire/proto/gen/rpc.ts";
 import { prefixEnd } from "../../../../wire/proto/prefix-end.ts";
 import { type Command, command } from "../../command.ts";
 import { refuse, singleArgument } from "../../exit.ts";
-import { type KeyRange } from "../key-range.ts";
+import { type RequestedKeyRange } from "../key-range.ts";
 import { NO_TIMEOUT, type V3Session } from "../session.ts";
 
 const RANGE_FLAGS = {
@@ -97,7 +97,7 @@ const NONE = new Uint8Array();
 function permissionRange(
   [first = "", end]: readonly string[],
   { prefix, fromKey }: { readonly prefix: boolean; readonly fromKey: boolean },
-): KeyRange {
+): RequestedKeyRange {
   if (prefix && fromKey) refuse("--from-key and --prefix flags are mutually exclusive");
   if (first === "") return { key: ZERO, rangeEnd: prefix || fromKey ? ZERO : NONE };
   const key = rawOfText(first);

@@ -15,7 +15,7 @@ import { ExitCode, Failure, refuse } from "../../exit.ts";
 import { inputLines } from "../../input.ts";
 import { write } from "../../output.ts";
 import { runProgram } from "../../run-program.ts";
-import { keyRange } from "../key-range.ts";
+import { parseKeyRange } from "../key-range.ts";
 import { cancelReasonOf, ResumingWatch } from "../resuming-watch.ts";
 import type { Connected, V3Session } from "../session.ts";
 import { splitWords } from "../split-words.ts";
@@ -72,7 +72,7 @@ function split(
 /** @throws Failure */
 function createWatcher({ client }: Connected, keys: readonly string[], flags: Values): ResumingWatch {
   if (keys.length > 1 && flags.prefix) refuse("`range_end` and `--prefix` are mutually exclusive");
-  const { key, rangeEnd } = keyRange(keys, { prefix: flags.prefix, fromKey: false });
+  const { key, rangeEnd } = parseKeyRange(keys, { prefix: flags.prefix, fromKey: false });
   return new ResumingWatch(client, {
     // etcd has no empty key. The smallest key is a zero byte.
     key: key.length === 0 ? Uint8Array.of(0) : key,

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { createLogger } from "../../../../../src/lib/logger.ts";
 import type { ApiRequest } from "../../../../../src/node/api/http/request.ts";
-import { AuthStore } from "../../../../../src/node/api/v2/auth/auth-store.ts";
+import { V2AuthStore } from "../../../../../src/node/api/v2/auth/auth-store.ts";
 import { Authorizer } from "../../../../../src/node/api/v2/auth/authorizer.ts";
 import { createOneMemberNode } from "../../../../support/one-member-node.ts";
 import { openPasswords } from "../../support/passwords.ts";
@@ -17,7 +17,7 @@ const role = (name: string, permissions: { read: string[]; write: string[] }) =>
 
 async function open(clientCertAuth: boolean): Promise<Authorizer> {
   const passwords = openPasswords();
-  const store = new AuthStore(createOneMemberNode(), passwords, logger);
+  const store = new V2AuthStore(createOneMemberNode(), passwords, logger);
   await store.createUser(user("root", []));
   await store.createUser(user("bob", ["reader"]));
   await store.createRole(role("reader", kv(["/a/*"], [])));

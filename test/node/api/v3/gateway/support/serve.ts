@@ -1,7 +1,7 @@
 /** The gateway in front of the v3 API of a cluster of one member in memory, on a real port. */
 
 import { silentLogger } from "../../../../../../src/lib/logger.ts";
-import { Gateway, type GatewayOptions } from "../../../../../../src/node/api/v3/gateway/gateway.ts";
+import { Gateway, type JsonGatewayOptions } from "../../../../../../src/node/api/v3/gateway/gateway.ts";
 import type { Methods, MethodType } from "../../../../../../src/wire/grpc/service.ts";
 import type { Code } from "../../../../../../src/wire/proto/rpc-error.ts";
 import { serveApi } from "../../../v2/support/serve.ts";
@@ -26,7 +26,7 @@ export interface ServedGateway {
 
 /** @param methods In place of the API's, by path. */
 export async function serveGateway(
-  options: Partial<GatewayOptions> = {},
+  options: Partial<JsonGatewayOptions> = {},
   methods: Methods = new Map(),
 ): Promise<ServedGateway> {
   const { api, node } = openApi();

@@ -4,7 +4,7 @@
  */
 import type { Socket } from "node:net";
 
-export type Protocol = "tls" | "http1" | "http2";
+export type DetectedProtocol = "tls" | "http1" | "http2";
 
 const PREFACE: Buffer = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 const HANDSHAKE_RECORD = 0x16;
@@ -16,7 +16,7 @@ const HANDSHAKE_RECORD = 0x16;
 export function whenProtocolIsKnown(
   socket: Socket,
   timeoutMs: number,
-  known: (protocol: Protocol) => void,
+  known: (protocol: DetectedProtocol) => void,
 ): void {
   let seen: Buffer | undefined;
   const disconnect = (): void => {
@@ -40,7 +40,7 @@ export function whenProtocolIsKnown(
 }
 
 /** @returns undefined if more bytes are needed. */
-function protocolOf(seen: Buffer): Protocol | undefined {
+function protocolOf(seen: Buffer): DetectedProtocol | undefined {
   if (seen[0] === HANDSHAKE_RECORD) return "tls";
   const length = Math.min(seen.length, PREFACE.length);
   const isHttp2 = seen[0] === PREFACE[0] && PREFACE.compare(seen, 0, length, 0, length) === 0;

@@ -2,7 +2,7 @@
 import { array, assert, asyncProperty, constantFrom } from "fast-check";
 import { expect, test } from "vitest";
 import { bytesOfLatin1, latin1Of } from "../../../../src/lib/latin1.ts";
-import { type ListEntry, listLevel } from "../../../../src/node/api/ui/folders.ts";
+import { type ListEntry, listLevel } from "../../../../src/node/api/ui/listing.ts";
 import { newKeyValue } from "../../../../src/wire/proto/gen/kv.ts";
 import { newRangeResponse } from "../../../../src/wire/proto/gen/rpc.ts";
 

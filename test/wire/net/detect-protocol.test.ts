@@ -1,10 +1,10 @@
 /** Which protocol a connection speaks. */
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { type Protocol, whenProtocolIsKnown } from "../../../src/wire/net/first-bytes.ts";
+import { type DetectedProtocol, whenProtocolIsKnown } from "../../../src/wire/net/detect-protocol.ts";
 
 interface Known {
-  readonly protocol: Protocol;
+  readonly protocol: DetectedProtocol;
   /** The first bytes, read again by whoever comes next. */
   readonly seen: string;
 }

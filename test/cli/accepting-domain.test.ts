@@ -1,6 +1,6 @@
 import type { PeerCertificate } from "node:tls";
 import { expect, test } from "vitest";
-import { acceptingDomain } from "../../src/cli/srv-identity.ts";
+import { acceptingDomain } from "../../src/cli/accepting-domain.ts";
 import { createLogger } from "../../src/lib/logger.ts";
 import { readNodeConfig } from "../../src/node/config/read-node-config.ts";
 
