@@ -5,13 +5,13 @@ import type { ClientMethod, GrpcClientStream } from "../../../wire/net/grpc-clie
 import { RpcError } from "../../../wire/proto/rpc-error.ts";
 import type { RpcMethodInfo } from "../../../wire/proto/rpc-method.ts";
 
-export type RawMethod = ClientMethod<Uint8Array, Uint8Array>;
+export type RawMethod = ClientMethod<Uint8Array, Uint8Array> & Pick<RpcMethodInfo, "changesData">;
 
 export const identity = (bytes: Uint8Array): Uint8Array => bytes;
 
 /** The same method with messages that stay encoded. */
-export function rawMethod({ path, type, isRepeatable }: RpcMethodInfo): RawMethod {
-  return { path, type, isRepeatable, encodeRequest: identity, decodeResponse: identity };
+export function rawMethod({ path, type, isRepeatable, changesData }: RpcMethodInfo): RawMethod {
+  return { path, type, isRepeatable, changesData, encodeRequest: identity, decodeResponse: identity };
 }
 
 /** The metadata that makes a member treat two callers differently. */

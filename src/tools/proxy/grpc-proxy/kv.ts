@@ -17,7 +17,7 @@ const RANGE = rawMethod(rpc.KV.Range);
 const PUT = rawMethod(rpc.KV.Put);
 const DELETE_RANGE = rawMethod(rpc.KV.DeleteRange);
 const TXN = rawMethod(rpc.KV.Txn);
-const READ_ONLY_TXN = { ...TXN, isRepeatable: true };
+const READ_ONLY_TXN = { ...TXN, isRepeatable: true, changesData: false };
 const COMPACT = rawMethod(rpc.KV.Compact);
 
 const NO_KEY = new Uint8Array();
@@ -107,7 +107,7 @@ export class KvProxy {
       // Every response has its header in field 1, and a CompactionResponse has nothing else.
       const revision = rpc.decodeCompactionResponse(response).header?.revision ?? 0;
       this.#revision = Math.max(this.#revision, revision);
-      if (revision >= seen || !method.isRepeatable) return response;
+      if (revision >= seen || method.changesData) return response;
       if (staleReads >= STALE_READS_MAX * this.#upstream.endpoints.length) throw NO_GREATER_REVISION;
     }
   }
