@@ -1,5 +1,5 @@
 /**
- * `npm run build`: `dist/`, a file for the program and one for each of its threads and larger parts, in the place of
+ * `npm run build`: `dist/`, a file for the program and one for each of its threads and larger parts, instead of
  * hundreds of sources. It is what is published, and what `bin/quorate` runs while no source is newer: a node starts with it
  * in half the time. Packages stay outside, where npm puts them.
  */

@@ -7,7 +7,7 @@ import { ROOT, read, tracked } from "./support/files.ts";
 
 const documents = tracked.filter((file) => file.endsWith(".md"));
 
-/** As GitHub makes them: lower case, blanks to dashes, punctuation gone. */
+/** Returns the heading anchors that GitHub generates: lower case, with dashes for spaces and no punctuation. */
 function anchorsOf(markdown: string): string[] {
   return [...markdown.matchAll(/^#+ +(.+)$/gm)].map(([, title = ""]) =>
     title
@@ -84,8 +84,8 @@ test("every command of the documents is typed by a test, or its block says why n
     ({ language, text }) => /^(?:console|sh|bash|shell\w*|zsh|fish)$/.test(language) || /^\$ /m.test(text),
   );
   expect(commands.length).toBeGreaterThan(100);
-  const untold = commands.filter((block) => !isTyped(block) && !/^not typed: ./.test(block.remark));
-  expect(untold.map(({ file, text }) => `${file}: ${text.split("\n", 1)[0]}`)).toEqual([]);
+  const unexplained = commands.filter((block) => !isTyped(block) && !/^not typed: ./.test(block.remark));
+  expect(unexplained.map(({ file, text }) => `${file}: ${text.split("\n", 1)[0]}`)).toEqual([]);
 });
 
 // Where this fails, run: node scripts/with-node.cjs scripts/write-flags.ts
@@ -103,7 +103,7 @@ test("texts that docs/troubleshooting.md explains are printed: by its own comman
   expect(explained.filter((text) => !text.split(" … ").every((part) => printed.includes(part)))).toEqual([]);
 });
 
-test("every folder of src with rooms of its own says what it is for", () => {
+test("every module of src has a README", () => {
   const folders = new Set(
     tracked
       .filter((file) => /^src\/\w+\/.*\.ts$/.test(file))

@@ -69,7 +69,7 @@ test("every module has its place in the order", () => {
     files
       .filter((file) => folder === "." || file.startsWith(`${folder}/`))
       .map((file) => moduleIn(folder, file))
-      .filter((room) => !rows.some((row) => row.includes(room))),
+      .filter((name) => !rows.some((row) => row.includes(name))),
   );
   expect(modules).toEqual([]);
 });

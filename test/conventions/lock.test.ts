@@ -33,7 +33,7 @@ test("a platform is read from a package's name", () => {
   expect(() => platformOf("left-pad")).toThrow("left-pad does not name one platform");
 });
 
-test("an optional package without entry, and one with, are told apart", () => {
+test("the check distinguishes optional packages with and without an entry", () => {
   const lock = {
     packages: {
       "node_modules/tool": {

@@ -1,4 +1,4 @@
-/** What no file may hold. Each rule names its cure. */
+/** Text that no file may contain. Each test's name says how to fix a failure. */
 import { expect, test } from "vitest";
 import { linesMatching, read, tracked } from "./support/files.ts";
 
@@ -18,6 +18,10 @@ test("names are exported: no default exports, but for tools that want one", () =
       /^export default\b/,
     ),
   ).toEqual([]);
+});
+
+test("classes use #private members, not TypeScript's private (except for constructors)", () => {
+  expect(linesMatching(code, /^\s*private (?!constructor\()/)).toEqual([]);
 });
 
 test("no test is left out by hand: a skip is conditional and says why, .only is for one's own desk", () => {

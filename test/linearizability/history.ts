@@ -1,5 +1,5 @@
 /** Checks a history of concurrent v2 operations for linearizability. Pure. */
-import { linearize, type Model, type Search, type Timed } from "./linearize.ts";
+import { linearize, type Model, type Search } from "./linearize.ts";
 import {
   ABSENT,
   type Call,
@@ -10,6 +10,7 @@ import {
   type Register,
   step,
 } from "./register.ts";
+import type { Timed } from "./remaining.ts";
 
 export interface Operation extends Timed {
   readonly client: string;

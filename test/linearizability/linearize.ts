@@ -3,14 +3,7 @@
  * recorded outcome. Pure. The algorithm is Wing and Gong's (1993), with the memoization of Lowe (2017, "Testing for
  * linearizability"), as in Porcupine. We add ranks, and use as few indeterminate operations as possible.
  */
-import { Remaining } from "./remaining.ts";
-
-export interface Timed {
-  /** In any unit, as long as all operations share it. */
-  readonly called: number;
-  /** Infinity for an indeterminate operation, which may take effect at any later time or never. */
-  readonly returned: number;
-}
+import { Remaining, type Timed } from "./remaining.ts";
 
 export interface Model<S, O extends Timed> {
   readonly initial: S;

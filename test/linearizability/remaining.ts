@@ -1,5 +1,11 @@
 /** The operations that are not linearized yet, with cheap removal and undo. Pure. */
-import type { Timed } from "./linearize.ts";
+
+export interface Timed {
+  /** In any unit, as long as all operations share it. */
+  readonly called: number;
+  /** Infinity for an indeterminate operation, which may take effect at any later time or never. */
+  readonly returned: number;
+}
 
 export class Remaining<O extends Timed> {
   readonly #sorted: readonly O[];

@@ -66,7 +66,7 @@ class ComputedHistogram extends Histogram {
     return Promise.resolve({ name, help, type, values, aggregator: "sum", collect: () => undefined });
   }
 
-  /** A registry calls this method instead of `get` if it exists. */
+  /** prom-client internal: a registry calls this method instead of `get`. computed-metrics.test.ts checks the output. */
   getForPromString(): Promise<Values> {
     return this.get();
   }

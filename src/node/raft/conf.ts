@@ -8,7 +8,7 @@
  * configuration from storage or a snapshot must pass through `restore` (confchange.ts) first.
  */
 export interface ConfState {
-  /** The voters; in a joint configuration those of the incoming half. */
+  /** The voters. In a joint configuration, these are the incoming half. */
   readonly voters: readonly bigint[];
   /** The voters of the outgoing half; empty unless the configuration is joint. */
   readonly votersOutgoing: readonly bigint[];
@@ -16,7 +16,7 @@ export interface ConfState {
   readonly learners: readonly bigint[];
   /** Voters of the outgoing half that become learners when the joint configuration is left. */
   readonly learnersNext: readonly bigint[];
-  /** The leader leaves this joint configuration by itself as soon as it has been applied. */
+  /** Whether the leader leaves this joint configuration automatically once it is applied. */
   readonly autoLeave: boolean;
 }
 
@@ -67,7 +67,7 @@ export type ConfChange = ConfChangeV1 | ConfChangeV2;
 
 const NO_CONTEXT = new Uint8Array(0);
 
-/** The ConfChangeV2 that leaves a joint configuration: what the leader proposes by itself where `autoLeave` is set. */
+/** The change that leaves a joint configuration. The leader proposes it if `autoLeave` is set. */
 export const LEAVE_JOINT: ConfChangeV2 = { version: 2, transition: "auto", changes: [], context: NO_CONTEXT };
 
 export function confChangeV1(
@@ -107,7 +107,7 @@ export function kindOf(change: ConfChangeV2): ConfChangeKind {
   return { type: "enterJoint", autoLeave: change.transition !== "jointExplicit" };
 }
 
-/** Equal whatever the order of their lists, as raftpb's ConfState.Equivalent has it. */
+/** Compares two configurations, ignoring the order of their lists. Source: raftpb `ConfState.Equivalent`. */
 export function equivalent(a: ConfState, b: ConfState): boolean {
   return (
     a.autoLeave === b.autoLeave &&

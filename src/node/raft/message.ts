@@ -2,7 +2,7 @@
  * The values that Raft members exchange and keep: messages, entries, hard state, snapshots. Pure.
  *
  * Field names and numbers are those of etcd's `raftpb/raft.proto`, so that a codec has nothing to decide. A message
- * carries every field always, absent ones at zero: all messages have one shape, which keeps the hot path fast.
+ * always has every field, with zero for absent ones. This single shape keeps the hot path fast.
  */
 import { assert } from "../../lib/assert.ts";
 import type { ConfState } from "./conf.ts";
@@ -13,10 +13,10 @@ export type NodeId = bigint;
 /** No member: no leader is known, or no vote was cast. */
 export const NONE: NodeId = 0n;
 
-/** Stands for the local thread that stores entries, hard states and snapshots (asynchronous storage writes). */
+/** The id of the local thread that stores entries, hard states and snapshots (asynchronous storage writes). */
 export const APPEND_THREAD: NodeId = 0xffff_ffff_ffff_ffffn;
 
-/** Stands for the local thread that applies committed entries (asynchronous storage writes). */
+/** The id of the local thread that applies committed entries (asynchronous storage writes). */
 export const APPLY_THREAD: NodeId = 0xffff_ffff_ffff_fffen;
 
 /** Wire numbers of `raftpb.MessageType`. See `isLocalType` for the types that a peer must not send. */
@@ -212,7 +212,7 @@ export function isWellFormed(m: Message): boolean {
   return term <= m.term;
 }
 
-/** True for the two ids that stand for a thread of this machine. */
+/** True for the two ids of the local storage threads. */
 export function isLocalThread(id: NodeId): boolean {
   return id === APPEND_THREAD || id === APPLY_THREAD;
 }

@@ -10,7 +10,7 @@ import type { Storage } from "./storage.ts";
  */
 export type ReadOnlyOption = "safe" | "leaseBased";
 
-/** Sizes are bytes as `entrySize` counts them; `Infinity` stands for no limit. */
+/** Sizes are bytes as `entrySize` counts them; `Infinity` means no limit. */
 export interface RaftConfig {
   readonly id: NodeId;
   /** A follower campaigns after a random `[electionTicks, 2 × electionTicks)` ticks without a leader. */
@@ -30,7 +30,7 @@ export interface RaftConfig {
   readonly uncommittedBytesMax: number;
   /** Bound on appends sent to a follower and not answered. */
   readonly inflightMessagesMax: number;
-  /** Bound on the data in these appends; 0 for none. */
+  /** Bound on the data in unanswered appends. 0 means no limit. */
   readonly inflightBytesMax: number;
   /** A leader steps down if no quorum responds for an election timeout (thesis 6.2). */
   readonly checkQuorum: boolean;

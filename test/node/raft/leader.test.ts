@@ -70,7 +70,7 @@ describe("thesis, 4.1: changes of the membership, one member at a time", () => {
     );
   });
 
-  test("a new leader waits too: there may be a change among the entries it took over", () => {
+  test("a new leader also waits: there may be a change among the entries it took over", () => {
     const leader = new Member(1n).elect(2n);
     leader.node.proposeConfChange(confChangeV1("addNode", 4n));
     leader.receive(appResp, 2n, 1, { index: 1 });

@@ -51,7 +51,7 @@ describe("thesis, 6.4: linearizable reads", () => {
     expect(readsOf(leader)).toEqual(["a@1", "b@1", "c@1"]);
   });
 
-  test("the heartbeats that come by themselves confirm too: a lost round is made good", () => {
+  test("periodic heartbeats also confirm reads, which makes up for a lost round", () => {
     const group = new Group(THREE);
     group.elect(1n);
     group.isolate(1n);

@@ -30,7 +30,7 @@ export class Member {
   readonly backend: MemoryBackend = new MemoryBackend();
   readonly options: V3Options;
   machine: V3Machine;
-  private index = 0;
+  #index = 0;
 
   constructor(options: Partial<V3Options> = {}) {
     this.options = { ...OPTIONS, auth: { ...OPTIONS.auth, tokens: new SimpleTokens(300_000) }, ...options };
@@ -47,8 +47,8 @@ export class Member {
   }
 
   apply(request: InternalRaftRequest, entry: Partial<AppliedEntry>): V3Outcome {
-    this.index += 1;
-    return this.machine.apply(request, { index: this.index, now: 0, isServing: false, ...entry });
+    this.#index += 1;
+    return this.machine.apply(request, { index: this.#index, now: 0, isServing: false, ...entry });
   }
 
   /** @throws RpcError what it is refused with. */

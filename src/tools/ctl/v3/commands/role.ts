@@ -93,7 +93,7 @@ export const roleRevokePermission: Command<V3Session> = command({
 const ZERO = Uint8Array.of(0);
 const NONE = new Uint8Array();
 
-/** Like `keyRange`, except that an empty key alone means the key `\0`. @throws Failure */
+/** Like `parseKeyRange`, except that an empty key alone means the key `\0`. @throws Failure */
 function permissionRange(
   [first = "", end]: readonly string[],
   { prefix, fromKey }: { readonly prefix: boolean; readonly fromKey: boolean },
