@@ -62,7 +62,8 @@ function patch(next, old) {
   for (const [at, node] of wanted.entries()) {
     const current = present[at];
     if (current === undefined) old.appendChild(node);
-    else if (current.nodeName !== node.nodeName || idOf(current) !== idOf(node)) old.replaceChild(node, current);
+    else if (current.nodeName !== node.nodeName || idOf(current) !== idOf(node))
+      old.replaceChild(node, current);
     else if (node instanceof Element && current instanceof Element) {
       patchAttributes(node, current);
       patch(node, current);

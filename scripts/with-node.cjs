@@ -16,7 +16,8 @@ function isInstalled(root) {
   const have = JSON.parse(readFileSync(installedLock, "utf8")).packages;
   return Object.entries(wanted).every(
     ([location, entry]) =>
-      location === "" || (have[location] ? have[location].version === entry.version : entry.optional === true),
+      location === "" ||
+      (have[location] ? have[location].version === entry.version : entry.optional === true),
   );
 }
 
