@@ -1,54 +1,94 @@
 /**
- * `npm run build`: `dist/`, a file for the program and one for each of its threads and larger parts, instead of
- * hundreds of sources. It is what is published, and what `bin/quorate` runs while no source is newer: a node starts with it
- * in half the time. Packages stay outside, where npm puts them.
+ * `npm run build`: bundles the sources into `dist/`, which starts in less than half the time. npm publishes this folder,
+ * and `bin/quorate` runs it unless a source file is newer.
  */
-import { globSync, rmSync } from "node:fs";
+import { globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, parse } from "node:path";
 import { type Plugin, rolldown } from "rolldown";
+import { must } from "../src/lib/assert.ts";
 import { root } from "./tools.ts";
 
 const OUTPUT = join(root, "dist");
 
-/**
- * Members start most often, and together. What they share with other commands would be in 50 files more, to find which takes a
- * tenth of their start: so they have a bundle of their own.
- */
-const NODE = join("src", "cli", "node.ts");
-/** Both bundles have the same: whoever catches an error asks for its class. */
-const ERRORS = join("src", "lib", "errors.ts");
+/** These commands get a bundle each. Sharing code with the others would split them into dozens of files, which load slowly. */
+const COMMANDS = ["src/cli/node.ts", "src/cli/serve.ts"];
+/** All bundles share the error classes, so that `instanceof` works across them. */
+const ERRORS = "src/lib/errors.ts";
+const THREADS = globSync("src/{discovery,node}/**/*-thread.ts", { cwd: root });
 
-const inputs = ["src/main.ts", ERRORS, ...globSync("src/**/*-thread.ts", { cwd: root })]
-  // The one that starts the others.
-  .filter((file) => file !== join("src", "lib", "start-thread.ts"));
+/** Small packages that a server loads at every start. All other packages load from node_modules. */
+const BUNDLED_PACKAGES = [
+  "@hono/node-server",
+  "@noble/hashes",
+  "hono",
+  "ipaddr.js",
+  "lru-cache",
+  "nanoid",
+  "rate-limiter-flexible",
+];
+
+/** Importing a built-in module runs all its lazy getters, which load further modules. Destructuring runs only ours. */
+const lazyBuiltins: Plugin = {
+  name: "lazy-builtins",
+  renderChunk: (code) => ({
+    code: code.replaceAll(
+      /^import (\{.*\}) from ("node:.*");$/gm,
+      (_line, names: string, id: string) =>
+        `const ${names.replaceAll(" as ", ": ")} = process.getBuiltinModule(${id});`,
+    ),
+    // Every line stays in place, so the source map remains valid.
+    map: null,
+  }),
+};
 
 rmSync(OUTPUT, { recursive: true, force: true });
-await bundle(inputs, NODE);
-await bundle([NODE], ERRORS);
+await bundle("src/main.ts", [ERRORS, ...COMMANDS]);
+await bundle(ERRORS, []);
+for (const command of COMMANDS) await bundle(command, [ERRORS]);
+for (const thread of THREADS) await bundle(thread, []);
+writeFileSync(join(OUTPUT, "licenses.txt"), BUNDLED_PACKAGES.map(licenseOf).join("\n"));
 
-/** @param apart A source that is in the other bundle. */
-async function bundle(files: readonly string[], apart: string): Promise<void> {
-  const elsewhere: Plugin = {
-    name: "elsewhere",
-    resolveId: (source, importer) =>
-      importer !== undefined && join(importer, "..", source) === join(root, apart)
-        ? { id: `./${parse(apart).name}.js`, external: true }
+/** @param separate Source files to import from their own bundles. */
+async function bundle(entry: string, separate: readonly string[]): Promise<void> {
+  const otherBundles: Plugin = {
+    name: "other-bundles",
+    resolveId: (source, importer = "") =>
+      separate.some((file) => join(root, file) === join(importer, "..", source))
+        ? { id: `./${parse(source).name}.js`, external: true }
         : undefined,
   };
-  const made = await rolldown({
+  const build = await rolldown({
     cwd: root,
-    input: Object.fromEntries(files.map((file) => [parse(file).name, file])),
+    input: entry,
     platform: "node",
-    plugins: [elsewhere],
-    // Packages, but for what the compiler itself brings: nobody installs that.
-    external: /^(?!\.{0,2}\/|src\/|.?@oxc-project\b)/s,
+    plugins: [otherBundles, lazyBuiltins],
+    external: (source) => !isBundled(source),
   });
-  // All in one folder: a thread's file lies beside the one that starts it.
-  await made.write({
+  // The output is flat, because a thread's file must be next to the file that starts it.
+  await build.write({
     dir: OUTPUT,
-    entryFileNames: "[name].js",
     chunkFileNames: "[name]-[hash].js",
+    codeSplitting: {
+      groups: COMMANDS.includes(entry) ? [{ name: parse(entry).name, tags: ["$initial"] }] : [],
+    },
+    comments: { jsdoc: false },
     sourcemap: true,
   });
-  await made.close();
+  await build.close();
+}
+
+/** True for our files, the bundler's own helpers and `BUNDLED_PACKAGES`. */
+function isBundled(source: string): boolean {
+  return (
+    /^(?:\.{0,2}\/|src\/|.?@oxc-project\b)/s.test(source) ||
+    BUNDLED_PACKAGES.some((name) => source === name || source.startsWith(`${name}/`))
+  );
+}
+
+function licenseOf(name: string): string {
+  const [file] = globSync(join(root, "node_modules", name, "LICENSE*"));
+  return `== ${name}\n\n${readFileSync(
+    must(file, () => `${name} has no licence file`),
+    "utf8",
+  )}`;
 }
