@@ -1,11 +1,13 @@
 /** Runs before each test file. The modules that it imports run only once in each process. */
-import { afterAll, chai, vi } from "vitest";
+import { afterAll, beforeEach, chai, vi } from "vitest";
 import "./equal-bytes.ts";
+import { settleWallClock } from "./settle-wall-clock.ts";
 import { deleteTemporaryFolders } from "./temporary-folder.ts";
 
 // The proxy slows every assertion down to catch misspelled matchers, which the type check catches anyway.
 chai.config.useProxy = false;
 
+beforeEach(settleWallClock);
 afterAll(deleteTemporaryFolders);
 
 // The next file may run in this process, and a failed test must not leave it a stopped clock.

@@ -1,0 +1,18 @@
+/** Keeps a test that fakes the time from affecting later tests through `wallClock`, which the whole process shares. */
+import { vi } from "vitest";
+import { wallClock } from "../../src/lib/wall-clock.ts";
+
+const YEAR_MS = 365 * 86_400_000;
+
+/** To `wallClock`, the return to real time is a jump that it distrusts for a minute. This skips the wait. */
+export function settleWallClock(): void {
+  const { earliest, latest } = wallClock.read();
+  if (earliest === latest) return;
+  const [system, monotonic] = [Date.now(), performance.now()];
+  const spies = [
+    vi.spyOn(Date, "now").mockReturnValue(system + YEAR_MS),
+    vi.spyOn(performance, "now").mockReturnValue(monotonic + YEAR_MS),
+  ];
+  wallClock.read();
+  for (const spy of spies) spy.mockRestore();
+}
