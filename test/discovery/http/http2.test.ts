@@ -2,11 +2,12 @@
 import { readFileSync } from "node:fs";
 import { constants } from "node:http2";
 import { type AddressInfo, createServer, type Socket } from "node:net";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { createLogger } from "../../../src/lib/logger.ts";
 import { type Http2Options, Http2Server } from "../../../src/wire/net/http2.ts";
 import { openServerTls } from "../../../src/wire/pki/server-tls.ts";
 import { HAS_OPENSSL, makeAuthority } from "../../support/certificates.ts";
+import { stopClock } from "../../support/stop-clock.ts";
 import { FLAG, FRAME, type Frame, fields, frame, framesOf, get, PREFACE, reset } from "./frames.ts";
 import { type Client, openClient, valueOf } from "./http2-client.ts";
 import { slowRegistrations } from "./slow-registrations.ts";
@@ -303,15 +304,21 @@ describe("bounds", () => {
   });
 
   test("a body without end is cancelled; its connection lives", async () => {
+    stopClock("setTimeout", "clearTimeout");
     const { client, newToken, discovery } = await open(
       {},
       { timeouts: { headersMs: 500, requestMs: 500, checkMs: 100 } },
     );
     const path = await newToken();
-    const { resetCode, status } = await client.ask("PUT", `${path}/a1`, null);
+    const endless = client.ask("PUT", `${path}/a1`, null);
+    // This round trip proves that the server has started the first request's timer.
+    await client.ask("GET", "/health");
+    vi.advanceTimersByTime(500);
+    const { resetCode, status } = await endless;
     expect([status, resetCode]).toEqual([0, CANCEL]);
     expect((await client.ask("PUT", `${path}/a1`, valueOf(M1))).status).toBe(201);
     expect(discovery.index).toBe(3);
+    vi.useRealTimers();
   });
 
   /** The HTTP/2 side alone, with times of the test's choice. */

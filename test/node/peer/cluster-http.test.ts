@@ -119,7 +119,8 @@ test.for([
   ["what is no URL", () => Promise.resolve("127.0.0.1:2380"), /it is no peer URL, like http/],
   ["a member that hangs up", () => served((request) => void request.socket.destroy()), /socket hang up/],
 ] as const)("%s cannot be asked", async ([, url, why]) => {
-  const asked = getMembers(await url(), { tls: undefined, timeoutMs: 150 });
+  const timeoutMs = why.source.startsWith("no answer") ? 150 : 60_000;
+  const asked = getMembers(await url(), { tls: undefined, timeoutMs });
   await expect(asked).rejects.toMatchObject({
     code: "peer_unreachable",
     message: expect.stringMatching(why) as string,

@@ -84,7 +84,8 @@ describe("a peer whose streams carry", () => {
       { readTimeoutMs: 150 },
     );
     await wire.sink.until("a second attempt on both", () => requests.length >= 4);
-    expect(wire.stats.counters(2n).disconnected).toBeGreaterThan(0);
+    // On a busy machine, an attempt may time out before it has connected.
+    await expect.poll(() => wire.stats.counters(2n).disconnected).toBeGreaterThan(0);
   });
 });
 

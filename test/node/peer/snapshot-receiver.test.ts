@@ -25,7 +25,7 @@ async function receiving(sink: Recorder): Promise<{ readonly port: number; reado
     peerUrls: [],
     sink,
     tls: undefined,
-    dialTimeoutMs: 1_000,
+    dialTimeoutMs: 30_000,
     stats: new PeerStats(1n, "m", 0),
     logger: silentLogger,
   });

@@ -1,7 +1,8 @@
 /** The proxy's own responses, and those that it relays. */
 import { type AddressInfo, connect, createServer } from "node:net";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { BODY_BYTES_MAX } from "../../../src/tools/proxy/body.ts";
+import { stopClock } from "../../support/stop-clock.ts";
 import { deadUrl, exchange, openMember, openProxy, type TestProxy } from "./support.ts";
 
 const CORS = {
@@ -217,7 +218,8 @@ describe("forwarding", () => {
   });
 
   test("a member that is silent for longer than it may is passed over", async () => {
-    const silent = await openMember(() => undefined);
+    stopClock("setInterval", "clearInterval");
+    const silent = await openMember(() => void vi.advanceTimersByTime(600));
     const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
     const proxy = await openProxy([silent.url, member.url], { readTimeoutMs: 500 });
     expect(await (await fetch(`${proxy.url}/a`)).text()).toBe("got");

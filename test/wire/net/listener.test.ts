@@ -5,13 +5,14 @@ import { connect as connectHttp2 } from "node:http2";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { type ConnectionOptions, connect as connectTls, type TLSSocket } from "node:tls";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { LogFields } from "../../../src/lib/logger.ts";
 import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
 import { Http2Server } from "../../../src/wire/net/http2.ts";
 import { Listener, type ListenerLimits, type ListenerOptions } from "../../../src/wire/net/listener.ts";
 import { openServerTls, type ServerTlsOptions } from "../../../src/wire/pki/server-tls.ts";
 import { HAS_OPENSSL, makeAuthority } from "../../support/certificates.ts";
+import { stopClock } from "../../support/stop-clock.ts";
 
 const LIMITS: ListenerLimits = {
   headerBytesMax: 4096,
@@ -144,11 +145,15 @@ describe("plain", () => {
   });
 
   test("who says nothing, or too slowly, is sent away", async () => {
+    // Only the wait for the first bytes stops. node:http times the headers with its own clock.
+    stopClock("setTimeout", "clearTimeout");
     const listener = await open({ limits: { ...LIMITS, headersMs: 50 } });
     const [silent, slow] = [wire(listener), wire(listener)];
     slow.socket.write("GET / HTTP/1.1\r\nHost");
-    expect(await silent.closed).toBe("");
     expect(await slow.closed).toContain("408 Request Timeout");
+    vi.advanceTimersByTime(50);
+    expect(await silent.closed).toBe("");
+    vi.useRealTimers();
   });
 
   test("a body that does not go on ends its connection; one that nobody reads does not", async () => {
