@@ -28,7 +28,6 @@ interface MutableEntry extends TokenEntry {
 export class TokenCache {
   readonly #read: Store["load"];
   readonly #cache = new LRUCache<Token, MutableEntry>({
-    max: CACHED_CLUSTERS_MAX,
     maxSize: CACHED_BYTES_MAX,
     sizeCalculation: ({ durable }) => estimateBytes(durable),
   });
@@ -69,7 +68,7 @@ export class TokenCache {
     const resident = this.resident(loaded.token);
     if (resident !== undefined) return resident;
     // Unknown tokens are not cached, or random requests could evict real clusters.
-    if (loaded.durable !== undefined) this.#cache.set(loaded.token, loaded);
+    if (loaded.durable !== undefined) this.#insert(loaded);
     return loaded;
   }
 
@@ -93,7 +92,13 @@ export class TokenCache {
     this.#staged.delete(token);
     // lru-cache recomputes the size of the same object only if it is deleted first.
     this.#cache.delete(token);
-    this.#cache.set(token, entry);
+    this.#insert(entry);
+  }
+
+  /** Enforces the count limit itself, because lru-cache's `max` would allocate every slot at start-up. */
+  #insert(entry: MutableEntry): void {
+    this.#cache.set(entry.token, entry);
+    if (this.#cache.size > CACHED_CLUSTERS_MAX) this.#cache.pop();
   }
 
   /** Forgets a token whose staged changes were lost. The next request reads it from the store. */

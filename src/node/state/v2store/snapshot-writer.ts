@@ -119,13 +119,16 @@ function* textsOf({ root, index, history, stats }: StoreState, number: number): 
     }
   }
   text += ',"WatcherHub":{"EventHistory":{"Queue":{"Events":[';
-  for (const [at, event] of history.events.entries()) {
+  // A young store's ring is mostly empty, so the slots after the last event are written in one step.
+  const used = history.events.slice(0, Math.max(0, history.events.findLastIndex(Boolean)) + 1);
+  for (const [at, event] of used.entries()) {
     text += `${at === 0 ? "" : ","}${event === undefined ? "null" : renderSavedEvent(event)}`;
     if (text.length >= PIECE_LENGTH) {
       yield text;
       text = "";
     }
   }
+  text += ",null".repeat(history.events.length - used.length);
   yield `${text}],"Size":${history.size},"Front":${history.front},"Back":${history.back},"Capacity":${history.events.length}},` +
     `"StartIndex":${history.startIndex},"LastIndex":${history.lastIndex}}},"CurrentIndex":${index},` +
     `"Stats":${renderStats(stats)},"CurrentVersion":${STORE_VERSION}}`;

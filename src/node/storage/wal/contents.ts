@@ -146,7 +146,7 @@ export function readMarks(directory: string): SnapshotMark[] {
  * than the data. Entries are released in order, so sharing pins little memory.
  */
 class Slab {
-  static readonly #bytes = 256 * 1024;
+  static readonly #bytesMax = 256 * 1024;
   #slab: Uint8Array = NO_BYTES;
   #used = 0;
 
@@ -154,7 +154,8 @@ class Slab {
     const { length } = entry.data;
     if (length === 0) return entry;
     if (this.#used + length > this.#slab.length) {
-      this.#slab = new Uint8Array(Math.max(Slab.#bytes, length));
+      // Slabs start small, so that a short log allocates little.
+      this.#slab = new Uint8Array(Math.max(length, Math.min(Slab.#bytesMax, 8 * this.#slab.length)));
       this.#used = 0;
     }
     const data = this.#slab.subarray(this.#used, this.#used + length);
