@@ -33,6 +33,8 @@ const common = {
   setupFiles: ["test/support/setup.ts"],
   // Starting a process costs more than most test files do, so one process runs many files.
   isolate: false,
+  // All cores are busy, so helper threads only add to the cost of garbage collection. Larger heaps collect less often.
+  execArgv: ["--single-threaded-gc", "--min-semi-space-size=16", "--initial-old-space-size=256"],
   restoreMocks: true,
   unstubEnvs: true,
   // The tests start etcdctl very often, and with less garbage collection each start takes a fifth less CPU time.
@@ -62,7 +64,7 @@ export default defineConfig({
         },
       },
       // These tests compare latencies, so they run alone after all others.
-      { test: { ...common, name: "attacks", include: [ATTACKS], sequence: { groupOrder: 1 } } },
+      { test: { ...common, name: "attacks", include: [ATTACKS], execArgv: [], sequence: { groupOrder: 1 } } },
     ],
   },
 });

@@ -1,6 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { goString, goTime, parseGoTime } from "../../src/lib/go-json.ts";
+import { codePoint } from "../support/code-point.ts";
 
 test.each([
   ["plain", '"plain"'],
@@ -23,7 +24,7 @@ test.each([
 
 test("every string can be read again", () => {
   fc.assert(
-    fc.property(fc.string({ unit: "binary" }), (text) => {
+    fc.property(fc.string({ unit: codePoint }), (text) => {
       expect(JSON.parse(goString(text))).toBe(text.toWellFormed());
     }),
   );

@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { RefusedError } from "../../src/lib/errors.ts";
 import { JsonReader } from "../../src/lib/json-reader.ts";
 import { utf8Encode } from "../../src/lib/utf8.ts";
+import { codePoint } from "../support/code-point.ts";
 
 const readerOf = (text: string): JsonReader => new JsonReader(utf8Encode(text));
 
@@ -34,7 +35,7 @@ function read(json: JsonReader): unknown {
   }
 }
 
-const value = fc.jsonValue({ maxDepth: 4, stringUnit: "binary" }).map((each) =>
+const value = fc.jsonValue({ maxDepth: 4, stringUnit: codePoint }).map((each) =>
   // Whole numbers are all that is read.
   JSON.stringify(each, (_, part: unknown) => (typeof part === "number" ? Math.trunc(part % 1e9) : part)),
 );

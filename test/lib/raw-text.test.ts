@@ -2,10 +2,11 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { rawOfText, textOfRaw } from "../../src/lib/raw-text.ts";
 import { utf8Encode } from "../../src/lib/utf8.ts";
+import { codePoint } from "../support/code-point.ts";
 
 test("any bytes come back as they were", () => {
   const pieces = fc.array(
-    fc.oneof(fc.uint8Array({ maxLength: 6 }), fc.string({ unit: "binary", maxLength: 4 }).map(utf8Encode)),
+    fc.oneof(fc.uint8Array({ maxLength: 6 }), fc.string({ unit: codePoint, maxLength: 4 }).map(utf8Encode)),
   );
   fc.assert(
     fc.property(pieces, (some) => {

@@ -27,13 +27,10 @@ export interface QueryShape {
 export function wireName(name: string): Buffer {
   const labels = name === "" || name === "." ? [] : name.replace(/\.$/, "").split(".");
   const parts = labels.map((label) => {
-    const bytes = Buffer.from(
-      label.replaceAll(/\\(\d{3})/g, (_match, code: string) => String.fromCharCode(Number(code))),
-      "latin1",
-    );
-    return Buffer.concat([Buffer.from([bytes.length]), bytes]);
+    const text = label.replaceAll(/\\(\d{3})/g, (_match, code: string) => String.fromCharCode(Number(code)));
+    return String.fromCharCode(text.length) + text;
   });
-  return Buffer.concat([...parts, Buffer.from([0])]);
+  return Buffer.from(`${parts.join("")}\0`, "latin1");
 }
 
 export function query(shape: QueryShape): Buffer {

@@ -1,4 +1,6 @@
 /** The service without HTTP: one request a message. Run by direct.ts. */
+
+import { flushCompileCache } from "node:module";
 import { join } from "node:path";
 import type { MemberId, Token } from "../../../src/discovery/cluster.ts";
 import type { Discovery } from "../../../src/discovery/discovery-port.ts";
@@ -6,6 +8,9 @@ import { createDiscovery } from "../../../src/discovery/service.ts";
 import { openSqliteStore } from "../../../src/discovery/stores/sqlite.ts";
 import { RefusedError } from "../../../src/lib/errors.ts";
 import type { Listing } from "./service-under-test.ts";
+
+// This program is killed, so it would otherwise strip its types again at every start.
+flushCompileCache();
 
 export type Call =
   | { readonly type: "create"; readonly size: number }

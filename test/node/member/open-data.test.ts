@@ -1,5 +1,5 @@
 /** Data directories that a member refuses to start from. Each refusal leaves the files unchanged. */
-import { readdirSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { closeSync, openSync, readdirSync, readSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -34,12 +34,23 @@ afterEach(() => lab.end());
 
 const inMember = (name: string): string => join(place.dataDir, "member", name);
 
+/** Reads in chunks, because a WAL segment has 64 MB. */
+function checksumOf(path: string): number {
+  const chunk = Buffer.allocUnsafe(256 * 1024);
+  const fd = openSync(path, "r");
+  let crc = 0;
+  for (let length = readSync(fd, chunk); length > 0; length = readSync(fd, chunk))
+    crc = crc32(chunk.subarray(0, length), crc);
+  closeSync(fd);
+  return crc;
+}
+
 /** A checksum of each file, except for the empty lock files. */
 function checksums(): Record<string, number> {
   const paths = readdirSync(lab.dir, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && !entry.name.endsWith("lock"))
     .map(({ parentPath, name }) => join(parentPath, name));
-  return Object.fromEntries(paths.map((path) => [path, crc32(readFileSync(path))]));
+  return Object.fromEntries(paths.map((path) => [path, checksumOf(path)]));
 }
 
 /** Starts the member, checks that no file changed, and returns the error message. */

@@ -98,7 +98,8 @@ export class NodeDisk {
   sync(): void {
     const last = this.#last;
     if (last.synced === last.length) return;
-    last.durable = last.bytes.slice();
+    if (last.durable.length === last.bytes.length) last.durable.set(last.bytes);
+    else last.durable = last.bytes.slice();
     last.synced = last.length;
   }
 
@@ -187,9 +188,10 @@ export class NodeDisk {
   #flush(): void {
     const last = this.#last;
     const bytes = this.#encoder.take();
-    last.bytes = grown(last.bytes, last.length + bytes.length);
+    const end = last.length + bytes.length;
+    if (end > last.bytes.length) last.bytes = grown(last.bytes, end);
     last.bytes.set(bytes, last.length);
-    last.length += bytes.length;
+    last.length = end;
   }
 }
 

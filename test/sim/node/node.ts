@@ -383,7 +383,7 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
   }
 
   #send(m: Message): void {
-    this.#must(m.to !== this.id && m.to !== 0n, `it sends ${describeMessage(m)}`);
+    if (m.to === this.id || m.to === 0n) this.#must(false, `it sends ${describeMessage(m)}`);
     // etcd's transport drops messages to unknown peers.
     if (this.#peers.has(m.to)) this.#world.send(m);
     else if (m.snapshot !== undefined) this.sent(m.to, "snapshot failed");

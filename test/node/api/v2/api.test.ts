@@ -4,6 +4,7 @@ import { connect as connectHttp2, createServer as createHttp2Server } from "node
 import { type AddressInfo, connect } from "node:net";
 import { array, assert, asyncProperty, constantFrom, json, oneof, record, string, tuple } from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
+import { codePoint } from "../../../support/code-point.ts";
 import { type Served, serveApi } from "./support/serve.ts";
 
 /** Sends bytes, and reads until the other end closes. */
@@ -206,7 +207,7 @@ test("whatever is asked is answered, and never by a failure of ours", async () =
     ([name, value]) => `${name}=${value}`,
   );
   const parameters = array(parameter, { maxLength: 4 }).map((all) => all.join("&"));
-  const body = oneof(parameters, json({ maxDepth: 3 }), string({ unit: "binary", maxLength: 40 }));
+  const body = oneof(parameters, json({ maxDepth: 3 }), string({ unit: codePoint, maxLength: 40 }));
   const type = constantFrom(
     "application/x-www-form-urlencoded",
     "application/json",

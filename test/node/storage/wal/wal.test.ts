@@ -12,6 +12,7 @@ import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Entry } from "../../../../src/node/raft/message.ts";
 import { readContents } from "../../../../src/node/storage/wal/contents.ts";
+import type { WalOptions } from "../../../../src/node/storage/wal/file-wal.ts";
 import { listSegments, readRecords } from "../../../../src/node/storage/wal/log-reader.ts";
 import type { Wal, WalContents, WalWrite } from "../../../../src/node/storage/wal/ports.ts";
 import { RecordType } from "../../../../src/node/storage/wal/record.ts";
@@ -38,8 +39,12 @@ const save = (entries: readonly Entry[], commit: number, term = 1): WalWrite => 
   hardState: { term, vote: 3n, commit },
 });
 
-async function contentsOf(directory: string, start = START): Promise<WalContents> {
-  const { wal, contents } = await openWal(optionsFor(directory), start);
+async function contentsOf(
+  directory: string,
+  start = START,
+  more: Partial<WalOptions> = {},
+): Promise<WalContents> {
+  const { wal, contents } = await openWal(optionsFor(directory, more), start);
   await wal.close();
   return contents;
 }
@@ -289,6 +294,8 @@ describe("segments", () => {
 
 describe("a loss of power", () => {
   const BASE = 5;
+  /** Larger than any log here, so that no write starts a new segment. */
+  const SMALL = { segmentBytes: 32_768 };
 
   /** The bytes of a log with 5 durable entries, and of the same log after one more write of many entries. */
   async function beforeAndAfter(bytesEach: number): Promise<readonly [Uint8Array, Uint8Array]> {
@@ -314,14 +321,14 @@ describe("a loss of power", () => {
             if (!isWritten && from < disk.length) disk.set(before.subarray(from, to), from);
           }
           const directory = oneSegment(disk);
-          const { entries, hardState } = await contentsOf(directory);
+          const { entries, hardState } = await contentsOf(directory, START, SMALL);
           expect(entries.length).toBeGreaterThanOrEqual(BASE);
           expect(entries).toEqual(complete.slice(0, entries.length));
           // Nothing comes back of what was cut off, also after new writes.
-          const { wal } = await openWal(optionsFor(directory), START);
+          const { wal } = await openWal(optionsFor(directory, SMALL), START);
           await wal.append([save([entryAt(entries.length + 1, 2, 7)], hardState.commit, 2)], true);
           await wal.close();
-          expect((await contentsOf(directory)).entries).toEqual([
+          expect((await contentsOf(directory, START, SMALL)).entries).toEqual([
             ...entries,
             entryAt(entries.length + 1, 2, 7),
           ]);

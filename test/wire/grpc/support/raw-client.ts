@@ -37,7 +37,7 @@ export class FrameLog {
       dataPiece: (bytes, from, to) => {
         this.#data.push(Buffer.from(bytes.subarray(from, to)));
       },
-      dataEnds: (isLast) => this.#note(FrameType.data, isLast, this.#dataStream, Buffer.concat(this.#data)),
+      dataEnds: (isLast) => this.#note(FrameType.data, isLast, this.#dataStream, joined(this.#data)),
       frame: (type, flags, streamId, payload) =>
         this.#note(type, (flags & FrameFlag.endStream) !== 0, streamId, Buffer.from(payload)),
     };
@@ -54,6 +54,10 @@ export class FrameLog {
     const headers = type === FrameType.headers ? (this.#decoder.decode(payload) ?? []) : [];
     this.seen.push({ type: TYPES[type] ?? String(type), streamId, isLast, payload, headers });
   }
+}
+
+function joined(pieces: readonly Buffer[]): Buffer {
+  return (pieces.length === 1 ? pieces[0] : undefined) ?? Buffer.concat(pieces);
 }
 
 /** Returns the error code of an RST_STREAM or GOAWAY frame. */
@@ -109,10 +113,11 @@ export class RawClient {
     return this.seen.filter((each) => each.type === type && (streamId ?? each.streamId) === each.streamId);
   }
 
-  /** Waits for the first matching frame. @throws if the connection closes first. */
+  /** Waits for the first matching frame, and tests each frame once. @throws if the connection closes first. */
   async until(fits: (seen: Seen) => boolean): Promise<Seen> {
-    for (;;) {
-      const found = this.seen.find(fits);
+    for (let checked = 0; ; ) {
+      const found = this.seen.slice(checked).find(fits);
+      checked = this.seen.length;
       if (found !== undefined) return found;
       if (this.socket.readableEnded || this.socket.destroyed) {
         throw new Error(`the connection ended after ${JSON.stringify(this.seen.map(({ type }) => type))}`);
@@ -151,9 +156,11 @@ export class RawClient {
   /** Makes a round trip, which proves that the server has read all earlier frames. */
   async settled(): Promise<void> {
     this.send(settings());
-    const acknowledged = (): number =>
-      this.of("settings").filter(({ payload }) => payload.length === 0).length;
-    await this.until(() => acknowledged() === this.#settingsSent);
+    let acknowledged = 0;
+    await this.until(
+      ({ type, payload }) =>
+        type === "settings" && payload.length === 0 && ++acknowledged === this.#settingsSent,
+    );
   }
 }
 

@@ -15,6 +15,7 @@ import { ENUMS, MESSAGES } from "../../../../../src/wire/proto/gen/descriptors.t
 import { METHODS } from "../../../../../src/wire/proto/gen/methods.ts";
 import { newWatchResponse } from "../../../../../src/wire/proto/gen/rpc.ts";
 import { Code, RpcError } from "../../../../../src/wire/proto/rpc-error.ts";
+import { codePoint } from "../../../../support/code-point.ts";
 
 const of = (name: string): MessageDescriptor => {
   const descriptor = MESSAGES[name];
@@ -31,7 +32,7 @@ function values(field: FieldDescriptor, depth: number): fc.Arbitrary<unknown> {
     case "bool":
       return fc.boolean();
     case "string":
-      return fc.string({ unit: "binary", maxLength: 20 });
+      return fc.string({ unit: codePoint, maxLength: 20 });
     case "bytes":
       return fc.uint8Array({ maxLength: 20 });
     case "int32":

@@ -6,12 +6,16 @@
  * that is never deleted.
  */
 import { mkdirSync } from "node:fs";
+import { flushCompileCache } from "node:module";
 import { setImmediate } from "node:timers/promises";
 import { silentLogger } from "../../../../../src/lib/logger.ts";
 import type { Backend } from "../../../../../src/node/storage/backend/backend.ts";
 import { openBackend } from "../../../../../src/node/storage/backend/open-backend.ts";
 import { write } from "./key-values.ts";
 import { objectionToWindow, WINDOW } from "./window.ts";
+
+// This program is killed, so it would otherwise strip its types again at every start.
+flushCompileCache();
 
 const [folder = "", valueBytes = "200"] = process.argv.slice(2);
 const value = "v".repeat(Number(valueBytes));
