@@ -81,7 +81,7 @@ export async function openProxy(urls: readonly string[], options: TestProxyOptio
   };
   const { isReadonly = false } = options;
   const tls = { options: () => ({}) };
-  const timeouts = { dialTimeoutMs: 30_000, writeTimeoutMs: 5000, readTimeoutMs: 0, ...options };
+  const timeouts = { dialTimeoutMs: 30_000, writeTimeoutMs: 60_000, readTimeoutMs: 0, ...options };
   const upstream = new Upstream({ tls, ...timeouts });
   const metrics = createProxyMetrics();
   const tunnels = new Tunnels({

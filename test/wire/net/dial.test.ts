@@ -5,7 +5,7 @@ import { createServer, type RequestListener } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { createLogger, silentLogger } from "../../../src/lib/logger.ts";
 import { getVersion } from "../../../src/node/peer/cluster-http.ts";
 import { MessageType, message, proposal } from "../../../src/node/raft/message.ts";
@@ -127,7 +127,7 @@ test("a proposal is not sent again: who broke off may have taken it, and it woul
   );
   one.transport.addPeer(2n, [`http://127.0.0.1:${port}`]);
   one.transport.send([heartbeat(one, { id: 2n })]);
-  await vi.waitUntil(() => one.stats.counters(2n).sentBytes > 0);
+  await expect.poll(() => one.stats.counters(2n).sentBytes).toBeGreaterThan(0);
   const entries = [proposal(new Uint8Array(1))];
   one.transport.send([message(MessageType.prop, one.id, 2n, 0, { entries })]);
   await one.sink.until("the loss", () => one.sink.unreachable.length > 0);
