@@ -18,6 +18,9 @@ import {
 } from "./support/etcd.ts";
 import { type Lab, openLab } from "./support/lab.ts";
 import { prepareCustomToken, Quorate } from "./support/quorate.ts";
+import { shared } from "./support/shared.ts";
+
+const sharedService = shared((lab) => Quorate.start(lab));
 
 const QUORATE = join(import.meta.dirname, "../../bin/quorate");
 
@@ -55,10 +58,10 @@ async function startByDiscover(
   return { name, program, clientUrl, peerUrl, clientPort, peerPort, dataDir };
 }
 
-describe.each(ETCDS)("%s", (_name, found) => {
+describe.concurrent.each(ETCDS)("%s", (_name, found) => {
   test("a cluster boots by discover alone, in every form of its output", async (context) => {
     const [lab, etcd] = openLab(context, found);
-    const service = await Quorate.start(lab);
+    const service = await sharedService(lab);
     const token = await service.newToken("size=3");
     const first = await startByDiscover(lab, etcd, "env", "first", token);
     await first.program.says(/1 of 3 members registered \(first\), waiting for 2 more/);
@@ -87,7 +90,7 @@ describe.each(ETCDS)("%s", (_name, found) => {
 
   test("members that use -discovery and members by discover are one cluster", async (context) => {
     const [lab, etcd] = openLab(context, found);
-    const service = await Quorate.start(lab);
+    const service = await sharedService(lab);
     const token = await service.newToken("size=3");
     const first = await startMember(lab, etcd, { name: "first", flags: ["-discovery", token] });
     await first.program.says(REGISTERED);

@@ -21,6 +21,9 @@ import {
 import { type Lab, openLab } from "./support/lab.ts";
 import type { Program } from "./support/program.ts";
 import { Quorate } from "./support/quorate.ts";
+import { shared } from "./support/shared.ts";
+
+const sharedService = shared((lab) => Quorate.start(lab));
 
 const folderOf = (token: string): string => `/_etcd/registry/${token}`;
 const tokenOf = (url: string): string => url.slice(url.lastIndexOf("/") + 1);
@@ -78,7 +81,7 @@ const KINDS = [
 describe.concurrent("through this service", () => {
   test.for(KINDS)("%s: three by a token of /new; a fourth is too late", async ([, found], context) => {
     const [lab, [etcd, node]] = openLab(context, found);
-    const service = await Quorate.start(lab);
+    const service = await sharedService(lab);
     const url = await service.newToken("size=3");
     expect(await threeByToken(lab, etcd, node, tokenOf(url), service.url)).toContain(IGNORED);
     expect(await service.status(url)).toMatchObject({ size: 3, missing: 0 });
@@ -86,7 +89,7 @@ describe.concurrent("through this service", () => {
 
   test.for(KINDS)("%s: the log says what is wrong with a token", async ([, found], context) => {
     const [lab, [, node]] = openLab(context, found);
-    const service = await Quorate.start(lab);
+    const service = await sharedService(lab);
     const url = await service.newToken();
     const flags = ["--discovery-token", url, "--discovery-endpoints", service.url];
     const member = await startMember(lab, node, { name: "m1", flags });
@@ -127,7 +130,7 @@ describe.concurrent("through this service", () => {
 
   test("a member of each protocol: the second gets an error and stops", async (context) => {
     const [lab, [etcd, node]] = openLab(context, needed);
-    const service = await Quorate.start(lab);
+    const service = await sharedService(lab);
     const v3First = await service.newToken("size=2");
     const v3Flags = (url: string): string[] => [
       "--discovery-token",

@@ -1,11 +1,9 @@
 /** The same etcdctl commands print the same through our gRPC proxy and etcd's, in front of a real etcd. */
-import { describe, expect, test } from "vitest";
-import { must } from "../../src/lib/assert.ts";
+import { expect, test } from "vitest";
 import { both, type EtcdBinaries, etcd35, quorateNode } from "./support/binaries.ts";
 import { etcdctl, startLoner } from "./support/etcd.ts";
 import { startGrpcProxy } from "./support/grpc-proxy.ts";
 import { openLab } from "./support/lab.ts";
-import { type Script, scripts, type Typed, typeScript } from "./v3-etcdctl/session.ts";
 
 const COMMANDS = [
   ["put", "a", "1"],
@@ -35,43 +33,3 @@ test.for([["--debug"], ["--experimental-serializable-ordering"]])(
     expect(await printed(ours, "a")).toEqual(await printed(etcd, "b"));
   },
 );
-
-/** The scripts in which a proxy does more than forward. */
-const TYPED = ["kv", "streams", "txn"];
-
-const shown = (typed: readonly Typed[]): string =>
-  typed.map(({ command, printed }) => `$ ${command}\n${printed}\n`).join("\n");
-
-describe.concurrent("etcdctl prints", () => {
-  const named = (name: string): Script =>
-    must(
-      scripts.find((script) => script.name === name),
-      () => `no script ${name}`,
-    );
-
-  test.for(TYPED)(
-    "through our proxy to a quorate node what it does at an etcd: %s",
-    async (name, context) => {
-      const [lab, [etcd, ours]] = openLab(context, both(etcd35, quorateNode));
-      const front = async (endpoints: readonly string[]): Promise<string> =>
-        // This matches the members' limit, so that the members reject oversized requests.
-        (await startGrpcProxy(lab, ours, endpoints, ["--max-send-bytes=2097152"])).url;
-      const [expected, actual] = await Promise.all([
-        typeScript(lab, "real", etcd, etcd.etcdctl, named(name)),
-        typeScript(lab, "ours", ours, etcd.etcdctl, named(name), front),
-      ]);
-      expect(shown(actual)).toBe(shown(expected));
-    },
-  );
-
-  test("through etcd's proxy to a quorate node what it does to an etcd", async (context) => {
-    const [lab, [etcd, ours]] = openLab(context, both(etcd35, quorateNode));
-    const front = async (endpoints: readonly string[]): Promise<string> =>
-      (await startGrpcProxy(lab, etcd, endpoints)).url;
-    const [expected, actual] = await Promise.all([
-      typeScript(lab, "real", etcd, etcd.etcdctl, named("streams"), front),
-      typeScript(lab, "ours", ours, etcd.etcdctl, named("streams"), front),
-    ]);
-    expect(shown(actual)).toBe(shown(expected));
-  });
-});

@@ -17,6 +17,9 @@ import { eventually } from "./support/eventually.ts";
 import { type Lab, openLab } from "./support/lab.ts";
 import { namespaces, openNamespace } from "./support/namespace.ts";
 import { prepareCustomToken, Quorate } from "./support/quorate.ts";
+import { shared } from "./support/shared.ts";
+
+const sharedService = shared((lab) => Quorate.start(lab));
 
 const NAMES = ["m1", "m2", "m3"];
 
@@ -84,7 +87,7 @@ async function tokenStory(
 describe("by a token", () => {
   test("three nodes, of our service", async (context) => {
     const [lab, [etcd, node]] = openLab(context, both(etcd34, quorateNode));
-    const service = await Quorate.start(lab);
+    const service = await sharedService(lab);
     const discovery = await service.newToken("size=3");
     expect(await tokenStory(lab, etcd, discovery, [node, node, node], node)).toEqual(NAMES);
     expect(await service.status(discovery)).toMatchObject({ size: 3, missing: 0 });
@@ -113,7 +116,7 @@ describe("by a token", () => {
   ];
   test.for(MIXED)("a node and two of %s", async ([_name, found], context) => {
     const [lab, [[etcd, theirs], node]] = openLab(context, both(both(etcd34, found), quorateNode));
-    const service = await Quorate.start(lab);
+    const service = await sharedService(lab);
     const discovery = await service.newToken("size=3");
     expect(await tokenStory(lab, etcd, discovery, [node, theirs, theirs], node)).toEqual(NAMES);
   });

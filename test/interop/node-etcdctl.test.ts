@@ -107,7 +107,8 @@ async function transcript(lab: Lab, binaries: EtcdBinaries, etcdctl: string): Pr
     const args = command
       .split(" ")
       .map((word) => (word === "$PEER" ? member.peerUrl : word === "$ID" ? id : word));
-    const argv = ["--endpoints", member.clientUrl, ...args];
+    // Checking a password can take longer than the default timeouts on a busy machine.
+    const argv = ["--endpoints", member.clientUrl, "--timeout=60s", "--total-timeout=60s", ...args];
     const { code, output } = await lab.run(etcdctl, argv, { env: { ETCDCTL_API: "2" } });
     lines.push(`$ etcdctl ${command}\n${masked(output, member, id)}(${code})`);
   }

@@ -15,6 +15,9 @@ import {
 } from "./support/etcd.ts";
 import { type Lab, openLab } from "./support/lab.ts";
 import { prepareCustomToken, Quorate } from "./support/quorate.ts";
+import { shared } from "./support/shared.ts";
+
+const sharedService = shared((lab) => Quorate.start(lab));
 
 /** Runs the whole scenario with a token of size 3. */
 async function aClusterForms(lab: Lab, etcd: EtcdBinaries, discovery: string): Promise<void> {
@@ -53,7 +56,7 @@ async function aClusterForms(lab: Lab, etcd: EtcdBinaries, discovery: string): P
 describe.concurrent.each(ETCDS)("%s", (_name, found) => {
   test("a minted token", async (context) => {
     const [lab, etcd] = openLab(context, found);
-    const service = await Quorate.start(lab);
+    const service = await sharedService(lab);
     const discovery = await service.newToken("size=3");
     expect(discovery).toMatch(new RegExp(`^${service.url}/[0-9a-f]{32}$`));
     await aClusterForms(lab, etcd, discovery);
@@ -62,15 +65,15 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
 
   test("a token of the caller's choice below /v2/keys", async (context) => {
     const [lab, etcd] = openLab(context, found);
-    const service = await Quorate.start(lab);
-    const discovery = await service.customToken("my-cluster", 3);
+    const service = await sharedService(lab);
+    const discovery = await service.customToken(`my-cluster-${etcd.version.replaceAll(".", "-")}`, 3);
     await aClusterForms(lab, etcd, discovery);
     expect(await service.status(discovery)).toMatchObject({ size: 3, missing: 0 });
   });
 
   test("a discovery URL with a final slash", async (context) => {
     const [lab, etcd] = openLab(context, found);
-    const service = await Quorate.start(lab);
+    const service = await sharedService(lab);
     const flags = ["-discovery", `${await service.newToken("size=2")}/`];
     const first = await startMember(lab, etcd, { name: "first", flags });
     const second = await startMember(lab, etcd, { name: "second", flags });
@@ -81,7 +84,7 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
 
   test("more nodes than places, all at once", async (context) => {
     const [lab, etcd] = openLab(context, found);
-    const service = await Quorate.start(lab);
+    const service = await sharedService(lab);
     const discovery = await service.newToken("size=3");
     const names = ["a", "b", "c", "d", "e"];
     const nodes = await Promise.all(

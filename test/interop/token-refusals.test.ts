@@ -19,6 +19,9 @@ import { startForwardProxy } from "./support/forward-proxy.ts";
 import { type Lab, openLab } from "./support/lab.ts";
 import { namespaces, openNamespace } from "./support/namespace.ts";
 import { Quorate } from "./support/quorate.ts";
+import { shared } from "./support/shared.ts";
+
+const sharedService = shared((lab) => Quorate.start(lab));
 
 interface Started {
   readonly service: Quorate;
@@ -29,7 +32,7 @@ interface Started {
 
 /** A token of size 3 and one member that waits. */
 async function oneWaits(lab: Lab, etcd: EtcdBinaries): Promise<Started> {
-  const service = await Quorate.start(lab);
+  const service = await sharedService(lab);
   const discovery = await service.newToken("size=3");
   const flags = ["-discovery", discovery];
   const first = await startMember(lab, etcd, { name: "first", flags });
@@ -156,7 +159,7 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
 
   test("a token that nobody made", async (context) => {
     const [lab, etcd] = openLab(context, found);
-    const service = await Quorate.start(lab);
+    const service = await sharedService(lab);
     const flags = ["-discovery", `${service.url}/${"0123456789abcdef".repeat(2)}`];
     const lost = await startMember(lab, etcd, { name: "lost", flags });
     expect(await lastWords(lost)).toMatch(/100: Key not found \(.+\) \[\d+\]/);

@@ -16,21 +16,24 @@ import {
 import { startForwardProxy } from "./support/forward-proxy.ts";
 import { type Lab, openLab } from "./support/lab.ts";
 import { Quorate } from "./support/quorate.ts";
+import { shared } from "./support/shared.ts";
 
-/** Starts a service with a token of size 2, and returns flags that reach it through a breakable connection. */
+const sharedService = shared((lab) => Quorate.start(lab));
+
+/** Creates a token of size 2, and returns flags that reach it through a breakable connection. */
 async function behindAWire(
   lab: Lab,
-): Promise<{ service: Quorate; token: string; wire: CuttingProxy; flags: string[] }> {
-  const service = await Quorate.start(lab);
+  service: Quorate,
+): Promise<{ token: string; wire: CuttingProxy; flags: string[] }> {
   const token = new URL(await service.newToken("size=2")).pathname;
   const wire = await startCuttingProxy(lab, Number(new URL(service.url).port), await freePort());
-  return { service, token, wire, flags: ["-discovery", `${wire.url}${token}`] };
+  return { token, wire, flags: ["-discovery", `${wire.url}${token}`] };
 }
 
 describe.concurrent.each(ETCDS)("%s", (_name, found) => {
   test("three nodes behind --discovery-proxy", async (context) => {
     const [lab, etcd] = openLab(context, found);
-    const service = await Quorate.start(lab);
+    const service = await sharedService(lab);
     const discovery = await service.newToken("size=3");
     const proxy = await startForwardProxy(lab);
     const flags = ["-discovery", discovery, "--discovery-proxy", proxy.url];
@@ -78,7 +81,8 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
 
   test("the answer to a registration is lost on its way: the node starts again and joins", async (context) => {
     const [lab, etcd] = openLab(context, found);
-    const { service, token, wire, flags } = await behindAWire(lab);
+    const service = await sharedService(lab);
+    const { token, wire, flags } = await behindAWire(lab, service);
     const lost = wire.dropAnswer("PUT");
     const first = await startMember(lab, etcd, { name: "first", flags });
     await lost;
@@ -94,7 +98,8 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
 
   test("the wire breaks under the registration that completes the cluster: the node starts again and joins", async (context) => {
     const [lab, etcd] = openLab(context, found);
-    const { service, wire, flags } = await behindAWire(lab);
+    const service = await Quorate.start(lab);
+    const { wire, flags } = await behindAWire(lab, service);
     const first = await startMember(lab, etcd, { name: "first", flags });
     await first.program.says(WAITING);
 

@@ -19,7 +19,7 @@ async function compare(
   requests: number,
   known: readonly Known[],
 ): Promise<RunResult> {
-  const servers = [await startServer(lab, reference), await startServer(lab, subject)] as const;
+  const servers = await Promise.all([startServer(lab, reference), startServer(lab, subject)]);
   return runDifferential(servers, { seed: SEED, requests, known });
 }
 

@@ -3,7 +3,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { both, findProgram, quorateNode } from "../support/binaries.ts";
-import { eventually } from "../support/eventually.ts";
+import { STEADY } from "../support/cluster.ts";
+import { eventually, SLOW_POLL_MS } from "../support/eventually.ts";
 import { openLab } from "../support/lab.ts";
 import { namespaces, openNamespace } from "../support/namespace.ts";
 import { Quorate } from "../support/quorate.ts";
@@ -46,7 +47,8 @@ test("every panel of the dashboard shows something, and every alert can be judge
   const needed = both(both(findProgram("prometheus"), findProgram("promtool")), quorateNode);
   const [lab, [[prometheus], node]] = openLab(context, namespaces.type === "missing" ? namespaces : needed);
   deployed(lab, "prometheus/alerts.yml");
-  const config = deployed(lab, "prometheus/prometheus.yml", { "15s": "500ms" });
+  // The interval is also the timeout of a scrape, so a shorter one fails on a busy machine.
+  const config = deployed(lab, "prometheus/prometheus.yml", { "15s": "2s" });
 
   const host = "192.0.2.53";
   const place = await openNamespace(lab, { addresses: [...MEMBERS, host], nameserver: host });
@@ -55,27 +57,31 @@ test("every panel of the dashboard shows something, and every alert can be judge
   const storage = `--storage.tsdb.path=${join(lab.dir, "prometheus")}`;
   lab.start("prometheus", prometheus, [`--config.file=${config}`, listen, storage], { place });
   const service = await Quorate.start(lab, { place, host, port: 8087, dns: `${host}:53` });
-  await startMembers(lab, node, place, ["--discovery", await service.newToken()]);
+  await startMembers(lab, node, place, [...STEADY, "--discovery", await service.newToken()]);
 
   const curl = (...args: readonly string[]): Promise<string> => lab.ok("curl", ["-sS", ...args], { place });
   const dashboard = JSON.parse(readFileSync(join(DEPLOY, "grafana/quorate.json"), "utf8")) as Dashboard;
   let silent = expressionsOf(dashboard);
   expect(silent.length).toBeGreaterThan(20);
-  const write = ["--endpoints", `${MEMBERS[0]}:2379`, "put", "greeting", "hello"];
-  await eventually("every panel has an answer", async () => {
-    // Rates need two scrapes with activity between them.
-    await lab.ok(node.etcdctl, write, { place, env: { ETCDCTL_API: "3" } });
-    const ask = ["--next", "-w", "\n", `${API}/query`, "--data-urlencode"];
-    const questions = silent.flatMap((expr) => [...ask, `query=${expr}`]);
-    const answers = (await curl(...questions.slice(1))).split("\n");
-    silent = silent.filter((expr, i) => {
-      const { status, data } = JSON.parse(answers[i] ?? "") as Answer;
-      if (status !== "success") throw new Error(`${expr}: ${answers[i]}`);
-      return data.result.length === 0 && !QUIET.test(expr);
-    });
-    if (silent.length > 0) throw new Error(`nothing for ${silent.join("\n")}`);
-    return true;
-  });
+  const write = ["--endpoints", `${MEMBERS[0]}:2379`, "--command-timeout=60s", "put", "greeting", "hello"];
+  await eventually(
+    "every panel has an answer",
+    async () => {
+      // Rates need two scrapes with activity between them.
+      await lab.ok(node.etcdctl, write, { place, env: { ETCDCTL_API: "3" } });
+      const ask = ["--next", "-w", "\n", `${API}/query`, "--data-urlencode"];
+      const questions = silent.flatMap((expr) => [...ask, `query=${expr}`]);
+      const answers = (await curl(...questions.slice(1))).split("\n");
+      silent = silent.filter((expr, i) => {
+        const { status, data } = JSON.parse(answers[i] ?? "") as Answer;
+        if (status !== "success") throw new Error(`${expr}: ${answers[i]}`);
+        return data.result.length === 0 && !QUIET.test(expr);
+      });
+      if (silent.length > 0) throw new Error(`nothing for ${silent.join("\n")}`);
+      return true;
+    },
+    SLOW_POLL_MS,
+  );
   const rules = await eventually("all rules were judged", async () => {
     const text = await curl(`${API}/rules`);
     return text.includes('"health":"unknown"') ? undefined : text;

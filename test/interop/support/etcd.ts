@@ -76,10 +76,10 @@ export async function agreedVersion(clientUrl: string): Promise<string> {
   });
 }
 
-/** Starts a single-member cluster. */
+/** Starts a single-member cluster, with the cheapest password hashes. */
 export async function startLoner(lab: Lab, etcd: EtcdBinaries, name: string): Promise<Member> {
   const peerPort = await freePort();
-  const flags = ["--initial-cluster", `${name}=http://127.0.0.1:${peerPort}`];
+  const flags = ["--initial-cluster", `${name}=http://127.0.0.1:${peerPort}`, "--bcrypt-cost=4"];
   const member = await startMember(lab, etcd, { name, peerPort, flags });
   await member.program.says(READY);
   await agreedVersion(member.clientUrl);

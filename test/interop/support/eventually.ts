@@ -3,14 +3,20 @@ import { setTimeout as pause } from "node:timers/promises";
 import { PATIENCE_MS } from "./program.ts";
 
 /** The pause grows with each attempt, because frequent polling takes CPU time from the programs under test. */
-const PAUSE_STEP_MS = 25;
-const PAUSE_MAX_MS = 200;
+const PAUSE_STEPS = 8;
+const POLL_MS = 200;
+/** The longest pause for attempts that start a program and wait for something that takes seconds. */
+export const SLOW_POLL_MS = 1600;
 
 /**
  * Calls `ask` until it returns a value other than undefined.
  * @throws Error after PATIENCE_MS, with the last attempt's exception as its cause.
  */
-export async function eventually<T>(what: string, ask: () => Promise<T | undefined>): Promise<T> {
+export async function eventually<T>(
+  what: string,
+  ask: () => Promise<T | undefined>,
+  pauseMaxMs: number = POLL_MS,
+): Promise<T> {
   const deadline = Date.now() + PATIENCE_MS;
   for (let attempt = 1; ; attempt++) {
     let cause: unknown;
@@ -21,6 +27,6 @@ export async function eventually<T>(what: string, ask: () => Promise<T | undefin
       cause = error;
     }
     if (Date.now() > deadline) throw new Error(`not within ${PATIENCE_MS} ms: ${what}`, { cause });
-    await pause(Math.min(attempt * PAUSE_STEP_MS, PAUSE_MAX_MS));
+    await pause(Math.min(attempt / PAUSE_STEPS, 1) * pauseMaxMs);
   }
 }

@@ -28,6 +28,7 @@ export class Lab {
   readonly dir: string = mkdtempSync(join(tmpdir(), "quorate-interop-"));
   readonly #programs: Program[] = [];
   readonly #closers: (() => unknown)[] = [];
+  readonly #shared = new Set<Lab>();
 
   /** Starts a program that is stopped, at the latest, when the test ends. */
   start(name: string, command: string, args: readonly string[], options: StartOptions = {}): Program {
@@ -57,9 +58,16 @@ export class Lab {
     this.#closers.push(close);
   }
 
+  /** Adds the programs of a shared lab to `tails`. */
+  includeTailsOf(other: Lab): void {
+    this.#shared.add(other);
+  }
+
   /** Returns the last output of each program. */
   tails(): string {
-    return this.#programs.map((program) => program.tail()).join("\n");
+    return [...this.#shared, this]
+      .flatMap((lab) => lab.#programs.map((program) => program.tail()))
+      .join("\n");
   }
 
   /** Saves each program's full output to a file, for debugging. */

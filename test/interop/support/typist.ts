@@ -61,8 +61,9 @@ export async function typeDocument(context: TestContext, markdown: string): Prom
     const deadline = Date.now() + PATIENCE_MS;
     const first = await shell.run(typed);
     let last = first;
-    while (!print.matches(last, expected) && Date.now() < deadline)
-      last = await shell.run(`sleep 0.3; ${typed}`);
+    // The pauses grow, because most commands start a program.
+    for (let attempt = 1; !print.matches(last, expected) && Date.now() < deadline; attempt++)
+      last = await shell.run(`sleep ${Math.min(attempt * 3, 10) / 10}; ${typed}`);
     if (print.matches(last, expected)) continue;
     console.error(lastWords(lab));
     return { typed, expected, first, last };

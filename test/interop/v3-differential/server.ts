@@ -37,6 +37,7 @@ export class Server {
     this.address = address;
     this.#client = new Client(address, credentials.createInsecure(), {
       "grpc.max_receive_message_length": -1,
+      "grpc.enable_channelz": 0,
       ...RECONNECT_MS,
     });
   }

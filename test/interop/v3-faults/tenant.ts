@@ -17,6 +17,8 @@ import type { AnyMember } from "./members.ts";
 export const LEASED = "lease/";
 const TTL_SECONDS = 3;
 const RENEW_MS = 500;
+/** Without a pause, a tenant would spin while all members are down. */
+const RETRY_MS = 20;
 
 export interface Tenancy {
   readonly key: string;
@@ -48,7 +50,10 @@ export class Tenant {
       const grant = newLeaseGrantRequest({ id, ttl: TTL_SECONDS });
       const request = ask("leaseGrant", encodeLeaseGrantRequest, grant);
       const granted = await askAs(this.#members.any(this.#random), ROOT, request);
-      if (granted.type !== "answered") continue;
+      if (granted.type !== "answered") {
+        await pause(RETRY_MS);
+        continue;
+      }
       const term = this.#term;
       this.#term = (granted.message as LeaseGrantResponse).header?.raftTerm ?? term;
       const key = `${LEASED}${id}`;
