@@ -37,8 +37,8 @@ const common = {
   execArgv: ["--single-threaded-gc", "--min-semi-space-size=16", "--initial-old-space-size=256"],
   restoreMocks: true,
   unstubEnvs: true,
-  // The tests start etcdctl very often, and with less garbage collection each start takes a fifth less CPU time.
-  env: { GOGC: "400" },
+  // The tests start etcdctl very often. Each start is cheaper with less garbage collection and fewer threads.
+  env: { GOGC: "400", GOMAXPROCS: "1" },
   // Many tests wait for timers or other programs, so more files run at once than there are cores.
   maxWorkers: availableParallelism() + 2,
   // The timeouts are generous because the machine may be busy. A passing test never waits for them.
