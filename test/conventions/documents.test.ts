@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { withFlags } from "../../scripts/write-flags.ts";
-import { TYPED, typedIn } from "../interop/support/typed.ts";
+import { typedIn } from "../interop/support/typed.ts";
 import { ROOT, read, tracked } from "./support/files.ts";
 
 const documents = tracked.filter((file) => file.endsWith(".md"));
@@ -68,18 +68,17 @@ test("a function that a document names with its file is in that file", () => {
   expect(absent).toEqual([]);
 });
 
-// Where this fails: make the block a `console` one, in a document of `TYPED`, or say after ```sh why no test can type it.
+// Where this fails: make the block a `console` one, or say after ```sh why no test can type it.
 test("every command of the documents is typed by a test, or its block says why not", () => {
-  const typed: readonly string[] = [...TYPED.documents, ...TYPED.guides, "docs/operating.md"];
   const blocks = documents
-    .filter((file) => /^(?:docs\/)?[^/]+\.md$/.test(file) && file !== "CONTRIBUTING.md")
+    .filter((file) => file === "README.md" || file.startsWith("docs/"))
     .flatMap((file) =>
       [...read(file).matchAll(/^```(\S*) ?(.*)\n([\s\S]*?)^```$/gm)].map(
         ([, language = "", remark = "", text = ""]) => ({ file, language, remark, text }),
       ),
     );
-  const isTyped = ({ file, language, text }: (typeof blocks)[number]): boolean =>
-    typed.includes(file) && (language === "console" || /^# \S+\.sh\n/.test(text));
+  const isTyped = ({ language, text }: (typeof blocks)[number]): boolean =>
+    language === "console" || /^# \S+\.sh\n/.test(text);
   const commands = blocks.filter(
     ({ language, text }) => /^(?:console|sh|bash|shell\w*|zsh|fish)$/.test(language) || /^\$ /m.test(text),
   );

@@ -1,13 +1,14 @@
-/** Extracts commands, their expected output, and files from a document. */
+/** Extracts commands, their expected output, and files from documents. See test/interop/documents/README.md. */
+import { globSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 
-/**
- * The documents that the two tests with these names run from top to bottom. `test/interop/operating` runs
- * `docs/operating.md` by section, and `test/interop/up.test.ts` runs the README's first minute.
- */
-export const TYPED = {
-  documents: ["README.md", "docs/discovery.md", "docs/dns.md", "docs/pki.md", "docs/doctor.md"],
-  guides: ["docs/recipes.md", "docs/troubleshooting.md", "docs/security.md"],
-} as const;
+const ROOT = join(import.meta.dirname, "../../..");
+const CLUSTER_PAGE = "docs/cluster/start.md";
+const CLUSTER_READY = "<!-- test: cluster ready -->";
+const STEP =
+  /^```(?:console|(?:js|sh|ini|yaml)\n(?:\/\/|#) ([\w.-]+\.\w+))\n([^]*?)^```|^<!-- test: ([^]*?)\s-->/gm;
+
+const read = (file: string): string => readFileSync(join(ROOT, file), "utf8");
 
 export interface Typed {
   readonly command: string;
@@ -25,15 +26,37 @@ function commandsOf(block: string): Typed[] {
   });
 }
 
-/**
- * Returns the commands of `console` blocks in order. A block that begins with a file name in a comment creates that
- * file.
- */
+function commandsOfDirective(directive: string): Typed[] {
+  if (directive.startsWith("$ ")) return commandsOf(directive);
+  if (directive === "cluster ready" || directive === "reset") return [];
+  if (directive !== "cluster") throw new Error(`unknown directive <!-- test: ${directive} -->`);
+  const [setup = "", rest] = read(CLUSTER_PAGE).split(CLUSTER_READY);
+  if (rest === undefined) throw new Error(`${CLUSTER_PAGE} needs the mark ${CLUSTER_READY}`);
+  return typedIn(sessionsIn(setup).at(-1) ?? "");
+}
+
+/** Returns the commands of `console` blocks, file blocks and directives, in order. */
 export function typedIn(markdown: string): Typed[] {
-  const blocks = markdown.matchAll(/^```(console|(?:js|sh)\n(?:\/\/|#) (\S+\.(?:mjs|sh)))\n([\s\S]*?)^```/gm);
-  return [...blocks].flatMap(([, , file, block = ""]) =>
-    file === undefined
-      ? commandsOf(block)
-      : [{ command: `cat > ${file} << 'END OF FILE'\n${block}END OF FILE`, expected: "" }],
+  return [...markdown.matchAll(STEP)].flatMap(([, file, block = "", directive]) => {
+    if (directive !== undefined) return commandsOfDirective(directive);
+    if (file === undefined) return commandsOf(block);
+    return [{ command: `cat > ${file} << 'END OF FILE'\n${block}END OF FILE`, expected: "" }];
+  });
+}
+
+/** Splits a page into the parts that each run in their own shell. */
+function sessionsIn(markdown: string): string[] {
+  return markdown.split(/^<!-- test: reset -->$/m).filter((text) => /^```console$/m.test(text));
+}
+
+export interface ShellSession {
+  readonly name: string;
+  readonly text: string;
+}
+
+/** Returns the shell sessions of the README and of every page under `docs`. */
+export function findSessions(): ShellSession[] {
+  return ["README.md", ...globSync("docs/**/*.md", { cwd: ROOT }).toSorted()].flatMap((file) =>
+    sessionsIn(read(file)).map((text, at) => ({ name: at === 0 ? file : `${file}, part ${at + 1}`, text })),
   );
 }

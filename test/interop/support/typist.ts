@@ -15,6 +15,7 @@ import { Shell } from "./shell.ts";
 import { typedIn } from "./typed.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
+const RETRY_MS = Number(process.env["RETRY_MS"] ?? PATIENCE_MS);
 
 const needed = namespaces.type === "missing" ? namespaces : both(etcd34, findProgram("dig"));
 
@@ -49,7 +50,7 @@ export async function typeDocument(context: TestContext, markdown: string): Prom
   const place = await openNamespace(lab, { addresses, nameserver: "127.0.0.1" });
   symlinkSync(etcd.etcd, join(lab.dir, "etcd"));
   symlinkSync(etcd.etcdctl, join(lab.dir, "etcdctl"));
-  for (const name of ["node_modules", "package.json", "scripts"])
+  for (const name of ["node_modules", "package.json", "scripts", "bin", "deploy"])
     symlinkSync(join(ROOT, name), join(lab.dir, name));
   const path = [lab.dir, join(ROOT, "bin"), join(ROOT, "node_modules/node/bin"), process.env["PATH"]];
   const shell = new Shell(lab, place, { PATH: path.join(":") });
@@ -58,7 +59,7 @@ export async function typeDocument(context: TestContext, markdown: string): Prom
   for (const { command, expected } of typedIn(markdown)) {
     const typed = print.command(command);
     // Retry as a user would, while a node starts or its peers have been connected for less than 5 s.
-    const deadline = Date.now() + PATIENCE_MS;
+    const deadline = Date.now() + RETRY_MS;
     const first = await shell.run(typed);
     let last = first;
     // The pauses grow, because most commands start a program.

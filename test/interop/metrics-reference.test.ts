@@ -1,4 +1,4 @@
-/** Runs the commands of each guide in `docs` against one node, and checks the lists in docs/metrics.md. */
+/** Checks the lists in docs/metrics.md. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -6,14 +6,8 @@ import { quorateNode } from "./support/binaries.ts";
 import { startLoner } from "./support/etcd.ts";
 import { openLab } from "./support/lab.ts";
 import { Quorate } from "./support/quorate.ts";
-import { TYPED } from "./support/typed.ts";
-import { typeDocument } from "./support/typist.ts";
 
 const read = (file: string): string => readFileSync(join(import.meta.dirname, "../..", file), "utf8");
-
-test.concurrent.for(TYPED.guides)("%s: its commands print what it says", async (file, context) => {
-  expect(await typeDocument(context, read(file))).toBeUndefined();
-});
 
 test("docs/metrics.md lists what there is, and nothing else", async (context) => {
   const [lab, node] = openLab(context, quorateNode);

@@ -1,0 +1,3 @@
+import { typeShare } from "./type-share.ts";
+
+typeShare(import.meta.filename);

@@ -1,3 +1,0 @@
-import { typePage } from "./page.ts";
-
-typePage(1, 2);
