@@ -62,7 +62,7 @@ test("etcd and quorate form a cluster through a token, and ctl reaches both", as
   expect(await quorate(`ctl --endpoints=${ours.clientUrl} set k v`, "2")).toBe("v");
   const doctor = await lab.run(node.etcd, ["doctor", token], { place: right });
   expect(doctor.output).toContain("2 of 2 members answer");
-  expect(doctor.output).not.toMatch(/WRONG|NOT CHECKED/);
+  expect(doctor.output).not.toMatch(/ERROR|NOT CHECKED/);
 
   const v3Token = (await quorate(`new --size=1 --server=${service.url}`)).split("/").at(-1);
   const v3Flags = [`--discovery-token=${v3Token}`, `--discovery-endpoints=${service.url}`];

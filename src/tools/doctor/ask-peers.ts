@@ -89,6 +89,6 @@ function timeIn(url: string, body: string): number {
   }
   throw new EnvironmentError(
     "peer_answer",
-    `what ${url}/raft/probing answers has no time: ${body.slice(0, 100)}`,
+    `the response from ${url}/raft/probing has no timestamp: ${body.slice(0, 100)}`,
   );
 }

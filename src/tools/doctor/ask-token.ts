@@ -36,7 +36,7 @@ export async function askToken(
     return { type: "invalid", reason: expectedFailure(failure).message };
   }
   if (/^\/new\/?$/.test(base.pathname))
-    return { type: "invalid", reason: `${tokenUrl} creates tokens, and is not a token itself` };
+    return { type: "invalid", reason: `${tokenUrl} creates tokens and is not a discovery URL` };
   const get = async (subpath: string): Promise<TokenResponse> => {
     const url = new ZonedUrl(base.href, base);
     url.pathname = `${url.pathname.replace(/\/+$/, "")}${subpath}`;
@@ -68,7 +68,7 @@ function failureOf(answer: Exclude<TokenResponse, { readonly type: "node" }>): T
     case "unavailable":
       return { type: "unreachable", reason: answer.reason, obstacle: undefined };
     case "quiet":
-      return { type: "foreign", reason: "an empty answer" };
+      return { type: "foreign", reason: "empty response" };
     case "foreign":
       // This is how discovery.etcd.io reports an unknown token.
       return /unable to GET token/i.test(answer.reason)

@@ -104,7 +104,7 @@ async function askServer(
     const referral = referralIn(http, zone, names.http);
     return {
       ...failed(
-        http.header.rcode === RCODE.REFUSED ? "refuses the question" : "has no authority for the zone",
+        http.header.rcode === RCODE.REFUSED ? "refuses the query" : "is not authoritative for the zone",
       ),
       ...(referral && { referral }),
     };

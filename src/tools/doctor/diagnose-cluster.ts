@@ -181,7 +181,7 @@ function judgeIdentity(
   if (config === undefined || member === undefined || member.peerUrls.some((url) => own.has(url))) return [];
   const recorded = member.peerUrls.join(",");
   if (peers.some(({ url, answer }) => member.peerUrls.includes(url) && answer !== undefined)) {
-    const what = `${config.dataDir} is a copy of the data of ${member.name}, which runs at ${recorded}`;
+    const what = `${config.dataDir} is a copy of the data directory of ${member.name}, which is running at ${recorded}`;
     return isStopped ? [error("data_dir_copied", what, moveAway(config.dataDir))] : [];
   }
   if (config.listenPeerUrls.some(({ text }) => member.peerUrls.includes(text))) return [];
@@ -189,8 +189,8 @@ function judgeIdentity(
   return [
     error(
       "peer_url_changed",
-      `the cluster knows ${config.name} at ${recorded}, but its settings say ${advertised}`,
-      `restore the old URL; or, while the cluster has a quorum, run \`etcdctl member update ${formatId(member.id)} --peer-urls=${advertised}\``,
+      `the cluster expects ${config.name} at ${recorded}, but the member advertises ${advertised}`,
+      `restore the old URL, or run \`etcdctl member update ${formatId(member.id)} --peer-urls=${advertised}\` while the cluster has a quorum`,
     ),
   ];
 }
@@ -202,12 +202,12 @@ function withoutPeers({ config, disk, isNew = false }: Context): readonly Report
       ? error(
           "cluster_unreachable",
           "--initial-cluster-state is existing, but there is no other member to join",
-          "set --initial-cluster as `etcdctl member add` printed it, or set --initial-cluster-state=new",
+          "use the --initial-cluster value from `etcdctl member add`, or set --initial-cluster-state=new",
         )
       : disk?.identity !== undefined && disk.members === undefined
         ? unchecked(
             "peers_unknown",
-            "neither the settings nor the remaining log name the other members",
+            "the other members are not listed in the settings or the write-ahead log",
             "start the member, and run doctor again",
           )
         : undefined;

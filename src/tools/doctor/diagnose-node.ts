@@ -27,7 +27,7 @@ import { tryFiles, withLocalPaths } from "./try-files.ts";
 import { type MemberState, tryListen } from "./try-listen.ts";
 
 const RUN_THERE =
-  "run doctor where the member runs; once it is up, `quorate doctor CLIENT_URL` checks the cluster";
+  "run doctor where the member runs, or run `quorate doctor CLIENT_URL` after the member has started";
 
 /** @param earlier The members that the same report has already examined. */
 export async function diagnoseNode(
@@ -95,14 +95,14 @@ function diagnoseDisk(
 ): ReportSection {
   if (disk === undefined)
     return invisibleDisk(
-      "not examined",
+      "not checked",
       "the data directory is not visible on this machine, and old data in it would override these settings",
-      "run `quorate doctor DIRECTORY` where the data is",
+      "run `quorate doctor DIRECTORY` on the machine that has the data",
     );
   if (disk.problem?.code === "EACCES" && (site.account !== undefined || site.localPath("/") === undefined))
     return invisibleDisk(
       disk.dataDir,
-      `this user may not examine ${disk.dataDir}, and the member may run as another one`,
+      `you do not have access to ${disk.dataDir}, but the member may run as another user`,
       "run doctor with sudo",
     );
   const section = judgeDisk(disk, config.electionMs);
@@ -127,21 +127,23 @@ async function diagnoseListeners(
   if (site.network !== "local") {
     const location = site.network === "container" ? "in a container's network" : "on another machine";
     const sample =
-      site.isTemplate === true ? `; ${SAMPLE_ADDRESS} stands for values that are filled in at the start` : "";
+      site.isTemplate === true
+        ? `; ${SAMPLE_ADDRESS} is a placeholder for values that are set at startup`
+        : "";
     const skipped = unchecked(
       "network_not_visible",
       `the member runs ${location}, so doctor could not bind its ports, resolve its names or reach its peers`,
       RUN_THERE,
     );
     return {
-      section: { name: "listen", seen: `not tried${sample}`, findings: [...advertised, skipped] },
+      section: { name: "listen", seen: `not checked${sample}`, findings: [...advertised, skipped] },
       isStopped: false,
     };
   }
   const { pid, findings } = await tryListen(config, state);
   const seen =
     pid !== undefined
-      ? `the member runs as process ${pid}`
+      ? `the member is running as process ${pid}`
       : findings.length > 0
         ? ""
         : "the member is not running, and its ports are free";
@@ -205,7 +207,7 @@ async function diagnoseFounders(
       : (finding.code === "token_unreachable" ? unchecked : warning)(
           finding.code,
           finding.what,
-          `nothing for this member, which restarts from ${data.dataDir}; to form a new cluster, move that directory away and run doctor again`,
+          `none needed to restart from ${data.dataDir}; to form a new cluster, move that directory aside and run doctor again`,
         ),
   );
   return { ...found, isIncomplete: false, section: { ...section, findings } };

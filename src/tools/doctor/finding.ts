@@ -45,13 +45,13 @@ export function likeliestFirst(findings: readonly Finding[]): readonly Finding[]
 /** Advice for a data directory that belongs to an earlier cluster. */
 export const moveAway = (dataDir: string): string => {
   const member = `${dataDir.replace(/\/+$/, "")}/member`;
-  return `if its data is no longer needed, stop the member, run \`mv ${member} ${member}.old\` (also move any --wal-dir), and start it again`;
+  return `if you no longer need the data, stop the member, run \`mv ${member} ${member}.old\` (also move any --wal-dir), and restart it`;
 };
 
 /** `2 of 3 members answer`, `the only member answers` */
 export function answering(count: number, total: number, noun: string): string {
   if (total === 1) return `the only ${noun} ${count === 1 ? "answers" : "does not answer"}`;
-  return `${count} of ${total} ${noun}s answer`;
+  return `${count} of ${total} ${noun}s ${count === 1 ? "answers" : "answer"}`;
 }
 
 /** Warns about an even cluster size. */
@@ -60,7 +60,7 @@ export function* judgeSize(size: number): Generator<Finding> {
   const failures = size / 2 - 1;
   yield warning(
     "even_size",
-    `${plural(size, "member")} survive the loss of ${failures === 0 ? "none" : failures}, as ${size - 1} would`,
-    `take ${plural(size - 1, "member")} or ${size + 1}`,
+    `${size} members tolerate ${failures === 0 ? "no failures" : plural(failures, "failure")}, the same as ${plural(size - 1, "member")}`,
+    `use ${size - 1} or ${size + 1} members`,
   );
 }

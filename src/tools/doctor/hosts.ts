@@ -49,8 +49,8 @@ export function judgeReach(
     .map(({ name, url }) =>
       error(
         "address_unreachable",
-        `${name} is advertised at ${url}, where no other machine can reach it`,
-        `start ${name} with --initial-advertise-peer-urls set to the address that the others see, under a new token if this one has it`,
+        `${name} advertises ${url}, which other machines cannot reach`,
+        `set --initial-advertise-peer-urls on ${name} to a reachable address; if ${name} has already registered, start all members with a new token`,
       ),
     );
 }

@@ -30,8 +30,8 @@ export function judgeCertificate(input: CertificateInput): readonly Finding[] {
   return [
     error(
       "certificate_authority",
-      `the certificate of ${label} was signed by ${oneLine(certificate.issuer)}, whom this side does not trust`,
-      `give both sides certificates of one authority, or add that authority to the file of ${trustFlag}`,
+      `the certificate of ${label} is signed by an untrusted CA, ${oneLine(certificate.issuer)}`,
+      `add that CA to the ${trustFlag} file, or issue all certificates from one CA`,
     ),
     ...faults,
   ];

@@ -12,8 +12,7 @@ export interface ClockSample {
 
 /** etcd warns about a larger skew. */
 const SKEW_MAX_MS = 1000;
-const FIX =
-  "let all machines set their clocks by NTP (`timedatectl set-ntp true`, or chrony): leases and certificates go by them";
+const FIX = "enable NTP on every machine (`timedatectl set-ntp true`, or chrony)";
 
 export function judgeClocks(readings: readonly ClockSample[]): readonly Finding[] {
   const wrong = readings.filter(({ aheadMs, uncertainMs }) => Math.abs(aheadMs) > SKEW_MAX_MS + uncertainMs);
@@ -25,7 +24,7 @@ export function judgeClocks(readings: readonly ClockSample[]): readonly Finding[
   );
   if (readings.length > 1 && agree) {
     return [
-      error("clock_skew", `the clock of this machine is ${distance(first, -1)} those of all others`, FIX),
+      error("clock_skew", `the clock of this machine is ${distance(first, -1)} the members' clocks`, FIX),
     ];
   }
   return wrong.map((reading) =>

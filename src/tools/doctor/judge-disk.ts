@@ -20,15 +20,15 @@ export function judgeDisk(facts: DiskFacts, electionMs: number): ReportSection {
     findings.push(
       error(
         "disk_slow",
-        `the disk takes ${typicalMs.toFixed(0)} ms to make a write durable: too long for an --election-timeout of ${electionMs} ms`,
-        `put the data directory on a faster disk that it has for itself, or set --election-timeout to ${neededMs} and --heartbeat-interval to ${neededMs / SYNCS_PER_ELECTION} on all members`,
+        `fsync takes ${typicalMs.toFixed(0)} ms, which is too long for an --election-timeout of ${electionMs} ms`,
+        `move the data directory to a faster, dedicated disk, or set --election-timeout=${neededMs} and --heartbeat-interval=${neededMs / SYNCS_PER_ELECTION} on all members`,
       ),
     );
   }
   const speed =
     typicalMs === undefined
       ? ""
-      : `; a write is durable in ${typicalMs.toFixed(1)} ms, which supports an election timeout of ${neededMs} ms and more`;
+      : `; fsync takes ${typicalMs.toFixed(1)} ms, so the election timeout should be at least ${neededMs} ms`;
   return { name: "disk", seen: `${dataDir} (${KIND_LABELS[kind]})${speed}`, findings };
 }
 
@@ -39,22 +39,22 @@ function* judgeDirectory(facts: DiskFacts): Generator<Finding> {
     const id = facts.identity === undefined ? "ID" : formatId(facts.identity.nodeId);
     yield error(
       "log_damaged",
-      `a member does not start on ${dataDir}: ${damage}`,
-      `where the others run, replace it: \`etcdctl member remove ${id}\`, move ${dataDir} away, \`etcdctl member add\` it, and start it with what that prints; a cluster of one comes back from a backup`,
+      `the member cannot start from ${dataDir}: ${damage}`,
+      `if the cluster has a quorum, run \`etcdctl member remove ${id}\`, move ${dataDir} aside and rejoin with \`etcdctl member add\`; otherwise restore a backup`,
     );
   }
   if (kind === "both") {
     yield error(
       "data_dir_both",
-      `${dataDir} has been a member's and a proxy's, and neither starts on it`,
-      `move ${dataDir}/proxy away if it should be a member, or ${dataDir}/member if a proxy`,
+      `${dataDir} contains both member and proxy data, so neither can start`,
+      `to run a member, move ${dataDir}/proxy aside; to run a proxy, move ${dataDir}/member aside`,
     );
   }
   if (mode !== undefined && (mode & 0o077) !== 0) {
     yield warning(
       "data_dir_open",
-      `others on this machine may look into ${dataDir} (mode ${mode.toString(8)}), where all keys and passwords' hashes are`,
-      `chmod 700 ${dataDir}`,
+      `other users have access to ${dataDir} (mode ${mode.toString(8)}), which holds all keys and password hashes`,
+      `run \`chmod 700 ${dataDir}\``,
     );
   }
 }
@@ -65,7 +65,7 @@ export function* judgeNamedDirectory({ dataDir, kind }: DiskFacts): Generator<Fi
   yield error(
     "not_a_data_dir",
     `${dataDir} is not a data directory`,
-    `name a configuration file, or the directory that contains \`member\`: \`find ${dataDir} -name member\``,
+    `pass a configuration file, or the directory that contains \`member\` (try \`find ${dataDir} -name member\`)`,
   );
 }
 
@@ -73,26 +73,26 @@ function judgeProblem(dataDir: string, { code, message }: NonNullable<DiskFacts[
   if (code === "ENOSPC" || code === "EDQUOT") {
     return error(
       "disk_full",
-      `the disk of ${dataDir} is full, so a member there stops: ${message}`,
-      `free some space (\`df -h ${dataDir}\` shows the disk), then start the member again: nothing that it has acknowledged is lost`,
+      `the disk that holds ${dataDir} is full: ${message}`,
+      `free some space (see \`df -h ${dataDir}\`) and restart the member; no acknowledged writes are lost`,
     );
   }
   return error(
     "data_dir_unusable",
-    `${dataDir} cannot be used by whoever runs this: ${message}`,
+    `cannot use ${dataDir}: ${message}`,
     code === "ENOTDIR"
       ? "set --data-dir to a directory"
       : code === "EROFS"
-        ? "mount the disk for writing; where Linux did that to it after an error, `dmesg` says which"
-        : `ask as the user that the member runs as, like \`sudo -u etcd quorate doctor …\`; where that user may not, \`chown -R USER ${dataDir}\``,
+        ? "check `dmesg` for disk errors, then remount the file system read-write"
+        : `run doctor as the member's user (\`sudo -u etcd quorate doctor …\`); if that also fails, run \`chown -R USER ${dataDir}\``,
   );
 }
 
 const KIND_LABELS: Readonly<Record<DiskFacts["kind"], string>> = {
-  absent: "not there yet",
+  absent: "does not exist yet",
   empty: "empty",
-  other: "no data of a member",
-  member: "a member's",
-  proxy: "a proxy's",
-  both: "a member's and a proxy's",
+  other: "no member data",
+  member: "member data",
+  proxy: "proxy data",
+  both: "member and proxy data",
 };

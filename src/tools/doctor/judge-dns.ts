@@ -71,7 +71,7 @@ export function judgeDns(facts: DnsFacts, self: AdvertisedMember | undefined): R
   }
   const records = recordsOf(answers[scheme]);
   const mixture = judgeMixture(facts);
-  const forOlder = scheme === "http" ? "; etcd 3.4 starts from https records only" : "";
+  const forOlder = scheme === "http" ? "; etcd 3.4 needs https records" : "";
   return {
     name: "dns",
     seen: `${srvName(scheme, facts)} has ${plural(records.length, "member")}: ${urls.join(", ")}${forOlder}${source}`,
@@ -91,14 +91,14 @@ function judgeAbsence(facts: DnsFacts, failure: string | undefined): Finding {
   if (failure !== undefined) {
     return error(
       "dns_failing",
-      `DNS cannot say who is in ${facts.domain}: ${failure}`,
-      `see that the parent zone delegates ${facts.domain} to name servers that run and serve it, and that the resolver in /etc/resolv.conf may ask them (\`dig +trace ${names[1]} SRV\`)`,
+      `the SRV lookup for ${facts.domain} failed: ${failure}`,
+      `check the delegation with \`dig +trace ${names[1]} SRV\`, and check that the resolver in /etc/resolv.conf can reach the name servers`,
     );
   }
   return error(
     "srv_missing",
-    `there are no SRV records for the members of ${facts.domain}: neither ${names.join(" nor ")}`,
-    `publish one for each member before the first one starts, under the second name for http and the first for https; \`quorate new --domain ${facts.domain} --member NAME=URL\` does. Where they are published, the parent zone does not delegate to who has them: \`dig +trace ${names[1]} SRV\` shows where it ends`,
+    `there are no SRV records at ${names.join(" or ")}`,
+    `publish one record per member (\`quorate new --domain ${facts.domain} --member NAME=URL\`); if the records exist, check the delegation with \`dig +trace ${names[1]} SRV\``,
   );
 }
 
@@ -108,8 +108,8 @@ function judgeMixture(facts: DnsFacts): readonly Finding[] {
   return [
     error(
       "srv_mixed",
-      `both ${tls} and ${plain} have records, and etcd makes one wrong cluster of both`,
-      "keep those that fit the members' URLs, and remove the others",
+      `both ${tls} and ${plain} have records, and etcd merges them into one incorrect member list`,
+      "keep the records that match the scheme of the peer URLs, and remove the others",
     ),
   ];
 }
@@ -120,7 +120,7 @@ function judgeTargets(records: readonly SrvRecord[], { addresses }: DnsFacts): r
     .map(({ target }) =>
       error(
         "target_without_address",
-        `${target} is a member by its SRV record, and has no address: etcd leaves it out and founds a smaller cluster`,
+        `the SRV target ${target} does not resolve, so etcd skips it and forms a smaller cluster`,
         `publish an A or AAAA record for ${target}`,
       ),
     );
@@ -139,8 +139,8 @@ function judgeSelf(
     return [
       error(
         "own_host_unknown",
-        `${name} advertises ${addressless.map(({ text }) => text).join(", ")}, a name that has no address`,
-        "publish an A or AAAA record for it, or advertise the name of the SRV record",
+        `${name} advertises ${addressless.map(({ text }) => text).join(", ")}, whose host does not resolve`,
+        "publish an A or AAAA record for the host, or advertise the target of the member's SRV record",
       ),
     ];
   }
@@ -152,8 +152,8 @@ function judgeSelf(
     return [
       error(
         "srv_without_self",
-        `none of the SRV records is ${name}, so it exits with "cannot find local etcd member": ${given} is ${own.flatMap(endpointsOf).join(", ")}, and the records are ${endpoints.join(", ")}`,
-        "advertise what the record says, port included, or correct the record; where this machine's own name has a loopback address, look into /etc/hosts",
+        `no SRV record matches ${name} ("cannot find local etcd member"): ${given} resolves to ${own.flatMap(endpointsOf).join(", ")}, but the records point to ${endpoints.join(", ")}`,
+        "use the same host and port in the flag and the record; if the host resolves to a loopback address, check /etc/hosts",
       ),
     ];
   }
@@ -162,7 +162,7 @@ function judgeSelf(
   return [
     error(
       "srv_scheme",
-      `the records are for ${scheme} (${srvName(scheme, facts)}), and ${name} advertises ${other}: ${given}`,
+      `the records are for ${scheme} (${srvName(scheme, facts)}), but ${name} advertises ${other}: ${given}`,
       `advertise ${scheme}:// URLs, or publish the records as ${srvName(other, facts)}`,
     ),
   ];

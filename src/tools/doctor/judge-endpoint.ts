@@ -24,9 +24,9 @@ export interface EndpointInput {
 }
 
 export const FORCE_NEW_CLUSTER =
-  'if that is impossible, restart one remaining member once with --force-new-cluster (docs/operating.md, "The majority is lost")';
+  "if that is impossible, recover with --force-new-cluster as described in docs/cluster/lost-quorum.md";
 
-const TLS_FLAGS = "--cacert, --cert and --key, as `quorate pki client` has printed them";
+const TLS_FLAGS = "--cacert, --cert and --key (`quorate pki client` creates a client certificate)";
 
 export function judgeEndpoint(input: EndpointInput): readonly Finding[] {
   const { endpoint, member, isAutoTls, now } = input;
@@ -43,21 +43,21 @@ export function judgeEndpoint(input: EndpointInput): readonly Finding[] {
     return [
       error(
         "endpoint_peer_port",
-        `${url} is where members reach each other`,
-        "give the URL that the member has for clients (--advertise-client-urls), mostly on port 2379",
+        `${url} is a peer URL, not a client URL`,
+        "pass the member's client URL (--advertise-client-urls), usually on port 2379",
       ),
     ];
   return [
     reason.startsWith("unknown service")
       ? error(
           "endpoint_foreign",
-          `${url} is no etcd`,
-          "give the client URL of a member, mostly on port 2379; of a discovery service, give the URL of the token: `quorate doctor URL/TOKEN`",
+          `${url} is not an etcd endpoint`,
+          "pass a member's client URL, usually on port 2379, or a full discovery URL including the token",
         )
       : error(
           "endpoint_unwilling",
-          `${label} takes connections and does not answer: ${reason}`,
-          "see what its log says",
+          `${label} accepts connections, but the status request failed: ${reason}`,
+          "check the member's log",
         ),
   ];
 }
@@ -67,50 +67,50 @@ function connectionFailure(connection: ProbeFailure, label: string, input: Endpo
   const { url } = input.endpoint;
   switch (connection.type) {
     case "refused":
-      return down(input, member === undefined ? `nobody listens at ${url}` : `${label} does not run`);
+      return down(input, member === undefined ? `nothing is listening at ${url}` : `${label} is down`);
     case "silent":
       return error(
         "member_down",
-        `${label} cannot be reached: no answer${toleranceText(input)}`,
-        "see that the machine is up, and that no firewall stands before the port",
+        `the connection to ${label} timed out${toleranceText(input)}`,
+        "check that the machine is up and that its firewall allows the port",
       );
     case "unresponsive":
       return error(
         "endpoint_mute",
-        `${label} takes connections and says nothing: it hangs${member === undefined ? ", or waits for the first members of its cluster" : ""}`,
+        `${label} accepts connections but does not respond${member === undefined ? "; it is stuck or still waiting for other members" : ""}`,
         member === undefined
-          ? "its log says which; also ask with its own command line: `quorate doctor -- etcd --name …`"
-          : "look at its machine: a full or broken disk, no processor time, a process that was stopped (`kill -CONT PID`); then start it again",
+          ? "check the member's log, or run `quorate doctor -- etcd …` with its command line"
+          : "check its machine for a full or failing disk, CPU overload or a suspended process (`kill -CONT PID`), then restart the member",
       );
     case "unknownHost":
       return error(
         "endpoint_nameless",
-        `the name in ${label} has no address`,
-        "correct --advertise-client-urls of that member, or the URL",
+        `the host of ${label} does not resolve`,
+        "correct the URL, or the member's --advertise-client-urls",
       );
     case "noTls":
       return error(
         "endpoint_scheme",
-        `${label} speaks http, not TLS`,
-        `ask ${url.replace("https:", "http:")}; or give the member a certificate (--cert-file, --key-file)`,
+        `${label} serves http, not https`,
+        `use ${url.replace("https:", "http:")}, or enable TLS on the member (https client URLs, --cert-file and --key-file)`,
       );
     case "tls":
       return error(
         "endpoint_scheme",
-        `${label} speaks TLS, not http`,
-        `ask ${url.replace("http:", "https:")} with ${TLS_FLAGS}${member === undefined ? "" : "; and correct --advertise-client-urls of that member"}`,
+        `${label} serves https, not http`,
+        `use ${url.replace("http:", "https:")} with ${TLS_FLAGS}${member === undefined ? "" : ", and correct the member's --advertise-client-urls"}`,
       );
     case "wantsCertificate":
       return error(
         "endpoint_certificate",
-        `${label} answers only those who show a certificate that its authority has signed`,
-        `give ${TLS_FLAGS}`,
+        `${label} requires a client certificate from a CA that it trusts`,
+        `pass ${TLS_FLAGS}`,
       );
     case "failed":
       return error(
         "endpoint_failed",
-        `${label} cannot be asked: ${connection.reason}`,
-        "see what its log says of this connection",
+        `the connection to ${label} failed: ${connection.reason}`,
+        "check the member's log for a rejected connection",
       );
     default:
       return connection satisfies never;
@@ -123,13 +123,13 @@ function down(input: EndpointInput, what: string): Finding {
     "member_down",
     `${what}: connection refused${toleranceText(input)}`,
     member === undefined
-      ? "start the member; if it ends again, ask with its own command line: `quorate doctor -- etcd --name …`"
+      ? "start the member; if it exits, run `quorate doctor -- etcd …` with its command line"
       : !input.hasQuorum
-        ? `start it; ${FORCE_NEW_CLUSTER}`
-        : `start it; if its data are lost, replace it: \`etcdctl member remove ${formatId(member.id)}\`, then \`member add\``,
+        ? `start the member; ${FORCE_NEW_CLUSTER}`
+        : `start the member; if its data is lost, run \`etcdctl member remove ${formatId(member.id)}\`, then \`etcdctl member add\``,
   );
 }
 
 function toleranceText({ voters }: EndpointInput): string {
-  return voters < 2 ? "" : `; ${plural(voters, "member")} bear the loss of ${Math.floor((voters - 1) / 2)}`;
+  return voters < 2 ? "" : `; ${voters} members tolerate ${plural(Math.floor((voters - 1) / 2), "failure")}`;
 }

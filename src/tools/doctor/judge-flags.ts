@@ -24,7 +24,7 @@ export function judgeFlags({ config, hasLog, isProxy, certificates, now }: Flags
   const firstStart = `${isJoining ? "joins" : "forms"} a cluster ${bootstrapText(config, members.length)}`;
   return {
     name: "flags",
-    seen: `${config.name} ${isProxy ? "is a proxy" : hasLog ? "continues from its data directory" : firstStart}`,
+    seen: `${config.name} ${isProxy ? "is a proxy" : hasLog ? "uses its existing data" : firstStart}`,
     findings: [
       ...judgeReach(members, members.length, false),
       ...judgeSize(isJoining ? 0 : members.length),
@@ -35,9 +35,9 @@ export function judgeFlags({ config, hasLog, isProxy, certificates, now }: Flags
 }
 
 function bootstrapText(config: NodeConfig, size: number): string {
-  if (config.discovery !== "") return "with a token";
-  if (config.discoverySrv !== "") return `with DNS (${config.discoverySrv})`;
-  if (config.discoveryV3 !== undefined) return "with a token of the v3 protocol";
+  if (config.discovery !== "") return "using a discovery URL";
+  if (config.discoverySrv !== "") return `using DNS (${config.discoverySrv})`;
+  if (config.discoveryV3 !== undefined) return "using a v3 discovery token";
   return size === 0 ? "from --initial-cluster" : `of ${plural(size, "member")}`;
 }
 
@@ -51,7 +51,7 @@ function* judgeRisks({ forceNewCluster, unsafeNoFsync }: NodeConfig): Generator<
   if (unsafeNoFsync)
     yield warning(
       "no_fsync",
-      "with --unsafe-no-fsync, a crash of this machine loses data",
+      "with --unsafe-no-fsync, a crash of this machine can lose data",
       "remove the flag",
     );
 }
@@ -78,8 +78,8 @@ function judgeOwnCertificate(
   return [
     (side === "peer" ? error : warning)(
       "certificate_authority",
-      `${file} (${flag}) was signed by ${oneLine(certificate.issuer)}, whom ${trusted} does not have: members that trust the same file refuse it`,
-      "make all certificates with one authority, or add the other to that file on all members",
+      `${file} (${flag}) is signed by ${oneLine(certificate.issuer)}, which is not in ${trusted}; members that use this CA file reject the certificate`,
+      `add that CA to the ${trusted} file on all members, or issue all certificates from one CA`,
     ),
     ...faults,
   ];

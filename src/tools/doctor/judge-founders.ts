@@ -22,7 +22,7 @@ export function* judgeOldData(
     const flag = listed.length > 1 ? "--initial-cluster" : "--discovery-srv";
     yield error(
       "data_dir_old",
-      `${dataDir} belongs to a cluster that has only ever had one member, so the member ignores ${flag} and stays alone`,
+      `${dataDir} belongs to an earlier single-member cluster, so the member ignores ${flag}`,
       moveAway(dataDir),
     );
   }
@@ -37,7 +37,7 @@ export function* judgeNetwork(config: NodeConfig, { network, hosts }: LaunchSite
     yield error(
       "address_unreachable",
       `${config.name} advertises ${config.advertisePeerUrls.join(", ")}, which other containers and machines cannot reach`,
-      "set --initial-advertise-peer-urls to the name or address that the others see",
+      "set --initial-advertise-peer-urls to a name or address that the other members can reach",
     );
   for (const host of new Set(urls.map(hostOf))) {
     if (hosts !== undefined && !/[.:]|^localhost$/.test(host) && !hosts.has(host.toLowerCase()))

@@ -54,9 +54,9 @@ export function judgeHealth(input: HealthInput): ReportSection {
     name: "health",
     seen:
       answered.length === 0
-        ? `nobody answers at ${endpoints.map(({ url }) => url).join(", ")}`
+        ? `no response from ${endpoints.map(({ url }) => url).join(", ")}`
         : `${answering(answered.length, Math.max(members.length, answered.length), "member")}, ` +
-          `${leaderId === undefined ? "none" : leader} leads, etcd ${[...new Set(answered.map(({ status }) => status.version))].join(", ")}`,
+          `${leaderId === undefined ? "no leader" : `${leader} leads`}, etcd ${[...new Set(answered.map(({ status }) => status.version))].join(", ")}`,
     findings: [
       ...endpoints.flatMap((endpoint) => judgeEndpoint({ ...cluster, endpoint, member: memberOf(endpoint) })),
       ...neverStarted
@@ -83,8 +83,8 @@ export function judgeHealth(input: HealthInput): ReportSection {
 const unstarted = ({ id, name, peerUrls, isLearner }: Member, hasQuorum: boolean): Finding =>
   error(
     "member_unstarted",
-    `a member was added for ${peerUrls.join(", ")} and has never started${isLearner ? "" : ", and counts for the majority all the same"}`,
-    `start it${name === "" ? " with the settings that `etcdctl member add` printed" : ""}; ${hasQuorum ? `or remove it with \`etcdctl member remove ${formatId(id)}\`` : FORCE_NEW_CLUSTER}`,
+    `the member added at ${peerUrls.join(", ")} has never started${isLearner ? "" : ", but already counts toward the quorum"}`,
+    `start the member${name === "" ? " with the settings that `etcdctl member add` printed" : ""}${hasQuorum ? `, or run \`etcdctl member remove ${formatId(id)}\`` : `; ${FORCE_NEW_CLUSTER}`}`,
   );
 
 function* judgeUnseen(
@@ -95,7 +95,7 @@ function* judgeUnseen(
     yield unchecked(
       "members_unknown",
       "the cluster did not list its members, so only the given endpoints were checked",
-      "compare them with `etcdctl --user root member list`",
+      "run `etcdctl --user root member list`, and pass every client URL to doctor",
     );
   const silent = answered.filter(({ metrics }) => metrics.size === 0).map(({ url }) => url);
   if (silent.length > 0)
@@ -107,8 +107,8 @@ function* judgeUnseen(
   for (const url of closedPeerUrls)
     yield unchecked(
       "peer_port_closed",
-      `the peer URL ${url} refuses connections from this machine, although its member runs`,
-      "unless a firewall does that on purpose, run `quorate doctor -- etcd …` on that member's machine",
+      `the peer URL ${url} refuses connections from this machine, although the member is running`,
+      "unless a firewall blocks the port on purpose, run `quorate doctor -- etcd …` on that member's machine",
     );
 }
 
@@ -119,8 +119,8 @@ function judgeLeader(answered: readonly Answered[], voters: number, nameOf: Name
     return leaderless.map((endpoint) =>
       error(
         "member_cut_off",
-        `${nameOf(endpoint)} has no leader while others have one: it does not reach them, or they do not reach it`,
-        "see that the members reach each other's peer URLs in both directions (`quorate doctor` with that member's flags tells)",
+        `${nameOf(endpoint)} is cut off from the leader`,
+        "check that the peer URLs are reachable in both directions: run `quorate doctor -- etcd …` on that member's machine",
       ),
     );
   }
@@ -128,10 +128,10 @@ function judgeLeader(answered: readonly Answered[], voters: number, nameOf: Name
   return [
     error(
       "no_leader",
-      `the cluster has no leader, so nothing can be written: ${answered.length} of ${plural(voters, "member")} answer, and it needs ${needed}`,
+      `the cluster has no leader and cannot accept writes${voters === 0 ? "" : `: ${answering(answered.length, voters, "member")}, and the quorum is ${needed}`}`,
       answered.length < needed
         ? `start the other members; ${FORCE_NEW_CLUSTER}`
-        : "see that the members reach each other's peer URLs (`quorate doctor` with the flags of one tells)",
+        : "check that the members can reach each other's peer URLs: run `quorate doctor -- etcd …` on one of their machines",
     ),
   ];
 }
@@ -143,7 +143,7 @@ function* judgeClusters(answered: readonly Answered[]): Generator<Finding> {
   yield error(
     "clusters_differ",
     `${first.url} and ${other.url} are members of different clusters`,
-    "ask about the endpoints of one cluster; if they should be one, stop those of the wrong one, empty their data directories, and `etcdctl member add` them",
+    "pass the endpoints of one cluster; to move a member, stop it, move its data directory aside and run `etcdctl member add`",
   );
 }
 
@@ -162,8 +162,8 @@ function* judgeProgress(
   if (laterIndex === undefined || laterIndex >= newest) return;
   yield error(
     "member_behind",
-    `${name} is ${plural(newest - laterIndex, "entry", "entries")} behind the others, and does not catch up`,
-    "see that it reaches them, and that its disk and processor are not slower than theirs",
+    `${name} is ${plural(newest - laterIndex, "entry", "entries")} behind the other members and is not catching up`,
+    "check the member's network connection, disk latency and CPU load",
   );
 }
 
@@ -175,17 +175,19 @@ function judgeAlarms(answered: readonly Answered[], members: readonly Member[]):
     const [, id = "", alarm = ""] = /(?:memberID:(\d+) )?alarm:([A-Z]+)/.exec(text) ?? [];
     const name = members.find((member) => String(member.id) === id)?.name ?? (id || "a member");
     const which =
-      id === "" ? "see which, `etcdctl endpoint hashkv --cluster`, and replace it" : "replace that member";
+      id === ""
+        ? "find the member with `etcdctl endpoint hashkv --cluster` and replace it"
+        : "replace that member";
     return alarm === "NOSPACE"
       ? error(
           "alarm_nospace",
-          `the keyspace of ${name} is full (alarm NOSPACE), so the cluster takes no writes`,
-          `${freeSpaceAdvice(answered)}, then \`etcdctl alarm disarm\`; where that frees too little, start all members with a larger --quota-backend-bytes first`,
+          `the database of ${name} is full (alarm NOSPACE), so the cluster rejects writes`,
+          `${freeSpaceAdvice(answered)}, then \`etcdctl alarm disarm\`; if that frees too little space, raise --quota-backend-bytes on all members`,
         )
       : error(
           "alarm_corrupt",
-          `the data of ${name} differ from those of the others (alarm ${alarm})`,
-          `${which}: \`etcdctl member remove\`, an empty data directory, \`etcdctl member add\`; then \`etcdctl alarm disarm\``,
+          `the data on ${name} differs from the rest of the cluster (alarm ${alarm})`,
+          `${which} (docs/cluster/members.md), then run \`etcdctl alarm disarm\``,
         );
   });
 }
@@ -193,7 +195,7 @@ function judgeAlarms(answered: readonly Answered[], members: readonly Member[]):
 /** Compaction frees old revisions, but the files shrink only with defragmentation. */
 function freeSpaceAdvice(answered: readonly Answered[]): string {
   const revision = Math.max(...answered.map(({ status }) => status.header?.revision ?? 0));
-  return `drop old revisions, \`etcdctl compact ${revision}\`, and free their room, \`etcdctl defrag --cluster\``;
+  return `run \`etcdctl compact ${revision}\` and \`etcdctl defrag --cluster\``;
 }
 
 function* judgeQuota(answered: readonly Answered[], nameOf: NameOf): Generator<Finding> {
@@ -203,8 +205,8 @@ function* judgeQuota(answered: readonly Answered[], nameOf: NameOf): Generator<F
     if (quota <= 0 || dbSize < quota * QUOTA_PART_MAX) continue;
     yield error(
       "quota_near",
-      `the database of ${nameOf(endpoint)} takes ${Math.round((dbSize / quota) * 100)} % of its quota (${dbSize} of ${quota} bytes); at 100 % the cluster takes no writes`,
-      `${freeSpaceAdvice(answered)}; or raise --quota-backend-bytes on all members`,
+      `the database of ${nameOf(endpoint)} uses ${Math.round((dbSize / quota) * 100)}% of its quota (${dbSize} of ${quota} bytes); at 100% the cluster rejects writes`,
+      `${freeSpaceAdvice(answered)}, or raise --quota-backend-bytes on all members`,
     );
   }
 }
@@ -225,7 +227,7 @@ function* judgeLeaderChanges(answered: readonly Answered[], now: Date): Generato
   const { changes, hours } = worst;
   yield error(
     "leader_changes",
-    `the leader has changed ${changes} times in ${hours < 2 ? `${Math.ceil(hours * 60)} minutes` : `${Math.round(hours)} hours`}; each time writes wait`,
-    "look for a slow disk, a busy machine or a lossy network between members; `quorate doctor` with a member's flags measures disk and distance",
+    `the leader has changed ${changes} times in ${hours < 2 ? plural(Math.ceil(hours * 60), "minute") : `${Math.round(hours)} hours`}; writes pause during each election`,
+    "look for a slow disk, CPU overload or packet loss; `quorate doctor -- etcd …` measures a member's disk and network latency",
   );
 }

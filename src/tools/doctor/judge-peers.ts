@@ -37,9 +37,9 @@ export function judgePeers(input: PeersInput): ReportSection {
   return {
     name: "peers",
     seen:
-      waiting.length === 1 && peers.length === 1
-        ? "the only peer waits for the others"
-        : `${answering(answered.length, peers.length, "peer URL")}${waiting.length > 0 ? `, ${plural(waiting.length, "waits", "wait")} for the others` : ""}` +
+      waiting.length > 0
+        ? `${plural(waiting.length, "peer is", "peers are")} waiting for the remaining members`
+        : answering(answered.length, peers.length, "peer URL") +
           (answered.length === 0 ? "" : `; ${versionsOf(answered)}`),
     findings: [
       ...peers.flatMap((peer) => judgePeer(peer, input)),
@@ -87,10 +87,10 @@ function judgePeer(peer: PeerFacts, input: PeersInput): readonly Finding[] {
   return [
     error(
       "peer_unwilling",
-      `${label} takes connections and does not answer as a member: ${reason}`,
+      `${label} accepts connections but does not respond as an etcd peer: ${reason}`,
       shown === undefined
-        ? "see whether that port is an etcd's, with http, and whether it still waits for other members"
-        : "see that this side shows a certificate that it accepts (--peer-cert-file), and what its log says",
+        ? "check that the URL is the member's peer URL, and whether the member is still waiting for others"
+        : "check that the peer trusts your certificate (--peer-cert-file), and read its log",
     ),
   ];
 }
@@ -102,50 +102,50 @@ function connectionFailure(connection: ProbeFailure, peer: PeerFacts): Finding {
     case "refused":
       return error(
         "peer_refused",
-        `nobody listens at ${label}: connection refused`,
-        "start that member; if it runs, compare the URL with its --listen-peer-urls (`ss -ltn` on its machine)",
+        `nothing is listening at ${label}: connection refused`,
+        "start that member; if it is running, compare the URL with its --listen-peer-urls (`ss -ltn` on its machine)",
       );
     case "silent":
       return error(
         "peer_silent",
-        `${label} cannot be reached: no answer`,
+        `the connection to ${label} timed out`,
         `if \`ping ${hostOf(url)}\` works, open the port in the firewall; otherwise check the address and the machine`,
       );
     case "unknownHost":
       return error(
         "peer_nameless",
-        `the name in ${label} has no address`,
-        `correct the URL, or publish an address for the name; check with \`getent hosts ${hostOf(url)}\``,
+        `the host of ${label} does not resolve`,
+        `correct the URL or add a DNS record, then check with \`getent hosts ${hostOf(url)}\``,
       );
     case "noTls":
       return error(
         "peer_scheme",
-        `${label} is said to be https, and speaks http`,
-        "give that member an https --listen-peer-urls and --peer-cert-file, or have all use http",
+        `${label} serves http, not https`,
+        "enable TLS on that member (https in --listen-peer-urls, --peer-cert-file and --peer-key-file), or use http on all members",
       );
     case "tls":
       return error(
         "peer_scheme",
-        `${label} is said to be http, and speaks TLS`,
-        "have all members use https peer URLs, in --initial-cluster too, each with a certificate (--peer-cert-file, --peer-key-file)",
+        `${label} serves https, not http`,
+        "use https in all peer URLs, including --initial-cluster, and set --peer-cert-file and --peer-key-file on every member",
       );
     case "wantsCertificate":
       return error(
         "peer_certificate",
-        `${label} answers only those who show a certificate that its authority has signed`,
-        "give this side one (--peer-cert-file, --peer-key-file) of the authority that the others have; `quorate pki peer` makes it",
+        `${label} requires a client certificate from a CA that it trusts`,
+        "use a peer certificate from the cluster's CA (`quorate pki peer`): --peer-cert-file and --peer-key-file for a member, --cert and --key for doctor",
       );
     case "unresponsive":
       return error(
         "peer_mute",
-        `${label} takes connections and says nothing: it waits for other members, or it hangs`,
-        "its log says which; start the members that it waits for, or look at its disk and start it again",
+        `${label} accepts connections but does not respond; it is stuck or still waiting for other members`,
+        "start any missing members; otherwise check the member's log and disk, then restart it",
       );
     case "failed":
       return error(
         "peer_failed",
-        `${label} cannot be reached: ${connection.reason}`,
-        "see what its log says of this connection",
+        `the connection to ${label} failed: ${connection.reason}`,
+        "check the member's log for a rejected connection",
       );
     default:
       return connection satisfies never;
@@ -160,8 +160,8 @@ function judgeClusters(answered: readonly Answered[], { identity }: PeersInput):
     return [
       error(
         "clusters_differ",
-        `${nameOf(first)} is in cluster ${formatId(first.answer.clusterId)}, and ${nameOf(other)} in ${formatId(other.answer.clusterId)}: they were started from different lists or tokens`,
-        "stop those of the wrong cluster, empty their data directories, and let them join the other by `etcdctl member add`",
+        `${nameOf(first)} is in cluster ${formatId(first.answer.clusterId)}, but ${nameOf(other)} is in ${formatId(other.answer.clusterId)}: they were started with different member lists or tokens`,
+        "stop the members of the wrong cluster, move their data directories aside, and add each with `etcdctl member add`",
       ),
     ];
   }
@@ -171,8 +171,8 @@ function judgeClusters(answered: readonly Answered[], { identity }: PeersInput):
     return [
       error(
         "wrong_cluster",
-        `the data directory belongs to cluster ${formatId(identity.clusterId)}, and the others are in ${formatId(clusterId)}`,
-        "move it away, and let this member join by `etcdctl member add`; or start it with the data directory of this cluster",
+        `the data directory belongs to cluster ${formatId(identity.clusterId)}, but the other members are in ${formatId(clusterId)}`,
+        "correct --data-dir, or move the directory aside and join with `etcdctl member add`",
       ),
     ];
   }
@@ -180,8 +180,8 @@ function judgeClusters(answered: readonly Answered[], { identity }: PeersInput):
   return [
     error(
       "member_removed",
-      `the data directory is that of member ${formatId(identity.nodeId)}, which the cluster has removed; its id never comes back`,
-      "move it away, and let this machine join again with `etcdctl member add`",
+      `the data directory belongs to member ${formatId(identity.nodeId)}, which was permanently removed from the cluster`,
+      "move the directory aside and rejoin with `etcdctl member add`",
     ),
   ];
 }
@@ -198,8 +198,8 @@ export function* judgeVersions(members: readonly { label: string; version: strin
   if (oldest === undefined || newest === undefined || newest.minor - oldest.minor <= 1) return;
   yield error(
     "version_skew",
-    `${oldest.label} runs etcd ${oldest.text} and ${newest.label} ${newest.text}: more than one minor version apart`,
-    `upgrade the older ones one minor version at a time, beginning with ${oldest.label}`,
+    `${oldest.label} runs etcd ${oldest.text} and ${newest.label} runs ${newest.text}, more than one minor version apart`,
+    `upgrade the older members one minor version at a time, starting with ${oldest.label}`,
   );
 }
 
@@ -210,7 +210,7 @@ function* judgeRoundTrip(answered: readonly Answered[], electionMs: number | und
   if (needed <= Math.max(electionMs, 100)) return;
   yield error(
     "election_timeout_short",
-    `${nameOf(farthest)} is ${Math.round(farthest.answer.roundTripMs)} ms away, too far for an --election-timeout of ${electionMs} ms: leaders will be voted out for nothing`,
-    `set --election-timeout to ${needed} and --heartbeat-interval to ${Math.round(needed / ROUND_TRIPS_PER_ELECTION)} on all members`,
+    `a round trip to ${nameOf(farthest)} takes ${Math.round(farthest.answer.roundTripMs)} ms, which is too long for an --election-timeout of ${electionMs} ms`,
+    `set --election-timeout=${needed} and --heartbeat-interval=${Math.round(needed / ROUND_TRIPS_PER_ELECTION)} on all members to avoid needless elections`,
   );
 }

@@ -27,13 +27,13 @@ export function* judgeService(
     yield error(
       "service_unhealthy",
       `the discovery service is unhealthy: ${reason}`,
-      `check its log and its disk (\`df -h\`) until \`curl ${healthUrl}\` prints OK`,
+      `check the service's log and disk space (\`df -h\`); \`curl ${healthUrl}\` prints OK once it has recovered`,
     );
   if (state === "unknown")
     yield unchecked(
       "service_health_unknown",
       `the health of the discovery service is unknown: ${reason}`,
-      `\`curl ${healthUrl}\``,
+      `run \`curl ${healthUrl}\``,
     );
   // A member that is restarted in a loop is refused many times for one reason.
   const sorted = refusals.toSorted((a, b) => a.time.localeCompare(b.time));
@@ -42,7 +42,7 @@ export function* judgeService(
     yield (isWaiting ? error : warning)(
       "registration_refused",
       `the service refused ${name || "a member"} from ${address} at ${time}: ${why}`,
-      "unless that is already corrected, check the member on its machine with `quorate doctor -- etcd …`, and start it again",
+      "correct that member's settings and restart it; `quorate doctor -- etcd …` on its machine checks them",
     );
   }
 }

@@ -32,17 +32,17 @@ export type Obstacle = "tls" | "noTls" | "wantsCertificate" | "authority" | "pro
 const OBSTACLES: Readonly<Record<Obstacle, readonly [what: string, fix: string]>> = {
   proxy: [
     "the discovery service answers directly, but not through the proxy in https_proxy",
-    "add its host to no_proxy",
+    "add the service's host to no_proxy",
   ],
-  tls: ["the discovery service speaks TLS, and not http", "start all members with its https:// URL"],
-  noTls: ["the discovery service speaks http, and not TLS", "start all members with its http:// URL"],
+  tls: ["the discovery service serves https, not http", "use the https:// discovery URL on all members"],
+  noTls: ["the discovery service serves http, not https", "use the http:// discovery URL on all members"],
   wantsCertificate: [
-    "the discovery service answers only those who show a certificate that its authority has signed",
-    "give one by --cert and --key, or --discovery-cert and --discovery-key; an etcd with --discovery cannot show one, and needs a service without --client-cert-auth",
+    "the discovery service requires a client certificate from a CA that it trusts",
+    "pass --cert and --key to doctor, or --discovery-cert and --discovery-key with --discovery-token; `etcd --discovery` needs a service without --client-cert-auth",
   ],
   authority: [
-    "the certificate of the discovery service is of an authority that this machine does not know",
-    "add that authority to those of the machine (`update-ca-certificates`), which an etcd with --discovery goes by; --cacert names it to this command, and --discovery-cacert to a member with --discovery-token",
+    "the certificate of the discovery service is signed by an untrusted CA",
+    "for `etcd --discovery`, add the CA to the system trust store (`update-ca-certificates`); use --discovery-cacert with --discovery-token, and --cacert with doctor",
   ],
 };
 
@@ -59,7 +59,8 @@ export interface TokenUse {
   readonly isForNewMachines?: boolean;
 }
 
-const NEW_TOKEN = "get a new token (`quorate new`) and start all members with it, on empty data directories";
+const NEW_TOKEN =
+  "create a new token (`quorate new`) and start all members with it and with empty data directories";
 
 export function judgeToken(
   url: string,
@@ -79,28 +80,28 @@ function readFailure(facts: Exclude<TokenFacts, { type: "found" }>): Finding {
       if (facts.obstacle !== undefined) return error("token_unreachable", ...OBSTACLES[facts.obstacle]);
       return error(
         "token_unreachable",
-        `the discovery service does not answer: ${facts.reason}`,
-        "start it, or let this machine reach it; an etcd that waits for it goes on by itself",
+        `cannot reach the discovery service: ${facts.reason}`,
+        "check that the service is running and reachable from this machine; waiting members retry automatically",
       );
     case "invalid":
       return error("token_url", facts.reason, "use the URL that `quorate new` prints");
     case "unknown":
       return error(
         "token_unknown",
-        "the service does not know this token: it has expired, was deleted, or was never made",
+        "the token does not exist: it has expired, was deleted, or is mistyped",
         NEW_TOKEN,
       );
     case "foreign":
       return error(
         "token_foreign",
-        `what answers there is no discovery service: ${facts.reason}`,
-        "compare the URL with what `quorate new` has printed",
+        `the server at this URL is not a discovery service: ${facts.reason}`,
+        "use the URL that `quorate new` printed",
       );
     case "refused":
       return error(
         "token_refused",
-        `the discovery service does not let this member read the token: ${facts.reason}`,
-        "give it a user who may read and write below /_etcd/registry (--discovery-user, --discovery-password)",
+        `the discovery service denied access to the token: ${facts.reason}`,
+        "set --discovery-user and --discovery-password to a user with read and write access to the prefix /_etcd/registry",
       );
     default:
       return facts satisfies never;
@@ -116,11 +117,7 @@ function judgeFound(
   if (size === 0) {
     return section(
       "",
-      error(
-        "token_size",
-        `the size of the token is ${JSON.stringify(written)}, which is no number of members`,
-        NEW_TOKEN,
-      ),
+      error("token_size", `the token has an invalid cluster size: ${JSON.stringify(written)}`, NEW_TOKEN),
     );
   }
   const malformed: Finding[] = [];
@@ -131,7 +128,11 @@ function judgeFound(
     } catch (failure) {
       if (!(failure instanceof RefusedError)) throw failure;
       malformed.push(
-        error("token_value", `${JSON.stringify(value)} is registered, which no etcd can read`, NEW_TOKEN),
+        error(
+          "token_value",
+          `the registration ${JSON.stringify(value)} is not a valid NAME=URL list`,
+          NEW_TOKEN,
+        ),
       );
       return [];
     }
@@ -143,7 +144,7 @@ function judgeFound(
   const late = values.length - size;
   const seen =
     `${Math.min(size, values.length)} of ${plural(size, "member")} registered` +
-    `${names.length === 0 ? "" : `: ${names.join(", ")}`}${late > 0 ? `; ${late} more came too late` : ""}`;
+    `${names.length === 0 ? "" : `: ${names.join(", ")}`}${late > 0 ? `; ${late} more registered after the cluster was full` : ""}`;
   return section(
     seen,
     ...judgeUse(use, missing),
@@ -153,7 +154,7 @@ function judgeFound(
     ...judgeReach(newcomer === undefined ? members : [...members, newcomer], size, missing > 0),
     ...(newcomer === undefined ? [] : judgeSpelling(newcomer, service?.otherSpelling ?? [])),
     ...judgeSelf(members, missing, self),
-    ...(missing > 0 && !isUnused ? [incomplete(names, size, missing, self)] : []),
+    ...(missing > 0 && !isUnused ? [incomplete(names, missing, self)] : []),
     ...judgeSize(size),
   );
 }
@@ -162,8 +163,8 @@ function* judgeSpelling({ name }: ExaminedMember, others: readonly string[]): Ge
   if (others.length === 0) return;
   yield error(
     "token_spelling",
-    `${others.join(", ")} registered with another spelling of the token or the other protocol, so ${name} would compute different member IDs`,
-    "copy the discovery flags exactly from those members, including the host name and any final slash",
+    `${others.join(", ")} registered with a different form of the discovery URL or the other protocol, so ${name} would compute different member IDs`,
+    "use exactly the same discovery flags on all members, including the host name and any trailing slash",
   );
 }
 
@@ -173,7 +174,7 @@ function judgeUse(
 ): readonly Finding[] {
   if (missing === 0) {
     if (!isForNewMachines) return [];
-    const what = "the token is complete, so a new machine that boots with it cannot become a member";
+    const what = "the cluster is full, so a new machine that boots with this token cannot become a member";
     return [error("token_full", what, `for a new cluster, ${NEW_TOKEN}`)];
   }
   // A member writes its log only after its token is complete, so these logs come from another token.
@@ -186,18 +187,12 @@ function judgeUse(
   );
 }
 
-function incomplete(
-  names: readonly string[],
-  size: number,
-  missing: number,
-  self: ExaminedMember | undefined,
-): Finding {
-  const known = names.length === 0 ? "nobody has registered yet" : `only ${names.join(", ")} registered`;
+function incomplete(names: readonly string[], missing: number, self: ExaminedMember | undefined): Finding {
   const isSelfMissing = self !== undefined && !names.includes(self.name);
   return error(
     "token_incomplete",
-    `the cluster waits for ${missing} more of its ${size} members: ${known}${isSelfMissing ? `, and ${self.name} did not` : ""}`,
-    "start the missing members with this URL and empty data directories; if one already runs, check it on its machine with `quorate doctor -- etcd …`",
+    `the cluster is waiting for ${plural(missing, names.length === 0 ? "member" : "more member")}${isSelfMissing ? `; ${self.name} has not registered` : ""}`,
+    "start each missing member with this token and an empty data directory; if it is already running, run `quorate doctor -- etcd …` on its machine",
   );
 }
 
@@ -208,8 +203,8 @@ function* judgeDuplicates(members: readonly AdvertisedMember[]): Generator<Findi
     const urls = members.filter((each) => each.name === name).flatMap((each) => each.urls);
     yield error(
       "duplicate_name",
-      `${name} is the name of two members (${urls.join(", ")}), so none of the cluster can start`,
-      `give each member a --name of its own; then ${NEW_TOKEN}`,
+      `more than one member is named ${name} (${urls.join(", ")}), so the cluster cannot start`,
+      `give each member a unique --name, then ${NEW_TOKEN}`,
     );
   }
   const urls = members.flatMap((member) => member.urls);
@@ -217,8 +212,8 @@ function* judgeDuplicates(members: readonly AdvertisedMember[]): Generator<Findi
     const owners = members.filter((each) => each.urls.includes(url)).map(({ name }) => name);
     yield error(
       "duplicate_url",
-      `${owners.join(" and ")} advertise the same URL, ${url}, so none of the cluster can start`,
-      `give each member an --initial-advertise-peer-urls of its own; then ${NEW_TOKEN}`,
+      `${owners.join(" and ")} advertise the same URL, ${url}, so the cluster cannot start`,
+      `give each member its own --initial-advertise-peer-urls, then ${NEW_TOKEN}`,
     );
   }
 }
@@ -236,9 +231,8 @@ function judgeSelf(
     return [
       error(
         "member_lost_data",
-        `${self.name} has registered before, and its data directory is empty: it exits with "duplicate id"`,
-        "if the others run, replace it with `etcdctl member remove` and `member add`; if none has ever run, " +
-          NEW_TOKEN,
+        `${self.name} has already registered but its data directory is empty, so it exits with "duplicate id"`,
+        "replace the member (docs/cluster/members.md); if the cluster never formed, " + NEW_TOKEN,
       ),
     ];
   }
@@ -247,8 +241,8 @@ function judgeSelf(
     return [
       error(
         "name_taken",
-        `the name ${self.name} is registered already, for ${namesake.urls.join(", ")}`,
-        "give this member another --name",
+        `the name ${self.name} is already registered for ${namesake.urls.join(", ")}`,
+        "give this member a unique --name",
       ),
     ];
   }
@@ -256,8 +250,8 @@ function judgeSelf(
   return [
     error(
       "token_full",
-      `all places of the token are taken, and ${self.name} has none of them`,
-      "to grow the running cluster, `etcdctl member add` it and start it with what that prints; for another cluster, get a new token",
+      `the cluster is full, and ${self.name} is not a member`,
+      "to join, run `etcdctl member add` and use the settings that it prints; for a new cluster, create a new token",
     ),
   ];
 }

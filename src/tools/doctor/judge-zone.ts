@@ -17,8 +17,8 @@ export interface NameServer extends DnsView {
   readonly problem:
     | "has no address"
     | "does not answer"
-    | "refuses the question"
-    | "has no authority for the zone"
+    | "refuses the query"
+    | "is not authoritative for the zone"
     | undefined;
 }
 
@@ -69,8 +69,8 @@ export function* judgeZone(zone: ObservedZone | undefined, resolver: ResolverVie
     else if (zone !== undefined || urls.length > 0)
       yield unchecked(
         "name_servers_unknown",
-        `the resolver's answer for ${domain} could not be compared with its source: ${problems || "there are no NS records"}`,
-        `compare it with ${dig(bad[0])}`,
+        `cannot compare the resolver's answer for ${domain} with an authoritative one: ${problems || "there are no NS records"}`,
+        `run ${dig(bad[0])} from a machine that can reach the name server`,
       );
     return;
   }
@@ -81,7 +81,7 @@ export function* judgeZone(zone: ObservedZone | undefined, resolver: ResolverVie
     if (difference === undefined) continue;
     yield error(
       "name_servers_differ",
-      `the name servers of ${zone.name} disagree: ${nameOf(first)} says ${difference[0]}, and ${nameOf(other)} says ${difference[1]}`,
+      `the name servers of ${zone.name} disagree: ${nameOf(first)} returns ${difference[0]}, but ${nameOf(other)} returns ${difference[1]}`,
       `compare their serials with \`dig +nssearch ${zone.name}\`; raise the primary's serial, or run \`rndc retransfer ${zone.name}\` or \`knotc zone-retransfer ${zone.name}\` on the secondary`,
     );
     return;
@@ -98,21 +98,21 @@ function* judgeResolver(zone: string, server: NameServer, resolver: ResolverView
       yield unchecked(
         "records_private",
         `the resolver has records for ${domain}, but ${nameOf(server)} has none: they are either private, or deleted and still cached`,
-        `${flush}; private records remain`,
+        `${flush}; any records that remain are private`,
       );
     else if (tokenZone !== zone && tokenZone.endsWith(`.${zone}`))
       yield error(
         "zone_not_delegated",
-        `${zone} does not delegate ${tokenZone}, so questions end at ${nameOf(server)} and never reach the discovery service`,
-        `add an NS record for ${tokenZone} to ${zone}, or forward it in the resolver (docs/dns.md); check with \`dig +norecurse @${server.address} ${tokenZone} NS\``,
+        `${zone} does not delegate ${tokenZone}, so queries stop at ${nameOf(server)} and never reach the discovery service`,
+        `add an NS record for ${tokenZone} to ${zone}, or forward the zone in the resolver (docs/reference/dns.md); check with \`dig +norecurse @${server.address} ${tokenZone} NS\``,
       );
     return;
   }
   if (failure !== undefined && urls.length === 0) {
     yield error(
       "resolver_failing",
-      `${nameOf(server)} has the records of ${domain}, but the resolver of this machine fails: ${failure}`,
-      `if \`dig +cd ${srvName} SRV\` works, DNSSEC validation fails; otherwise let the resolver reach ${server.address}, and ${flush}`,
+      `${nameOf(server)} has the records for ${domain}, but this machine's resolver fails: ${failure}`,
+      `if \`dig +cd ${srvName} SRV\` works, repair DNSSEC for the zone; otherwise check that the resolver can reach ${server.address}, and ${flush}`,
     );
     return;
   }
@@ -124,7 +124,7 @@ function* judgeResolver(zone: string, server: NameServer, resolver: ResolverView
       : `or wait for the TTL that \`dig ${srvName} SRV\` shows`;
   yield error(
     "resolver_stale",
-    `the resolver of this machine has old records for ${domain}: it says ${difference[0]}, and the name server ${nameOf(server)} says ${difference[1]}`,
+    `this machine's resolver has stale records for ${domain}: it returns ${difference[0]}, but the name server ${nameOf(server)} returns ${difference[1]}`,
     `${flush}; ${alternative}`,
   );
 }

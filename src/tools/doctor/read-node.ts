@@ -52,14 +52,14 @@ export function readNode(launch: Launch): InspectedSettings {
       readFile,
     );
     if (read.type !== "run")
-      throw new UsageError(`a node that is started with --${read.type} does nothing else`);
+      throw new UsageError(`with --${read.type}, the program prints a message and exits`);
     findings.push(...judgeEmptyDiscovery(launch, read.config));
     return { launch, config: read.config, findings };
   } catch (failure) {
     const { code, message } = expectedFailure(failure);
     findings.push(
       code === "file_not_understood"
-        ? error(code, message, "give that file to doctor")
+        ? error(code, message, "run `quorate doctor FILE` on a copy of that file")
         : refusedFlags(message),
     );
     return { launch, config: undefined, findings };
@@ -69,7 +69,7 @@ export function readNode(launch: Launch): InspectedSettings {
 function refusedFlags(message: string): Finding {
   return error(
     "flags_refused",
-    `the member does not start with these settings: ${message}`,
+    `the member cannot start with these settings: ${message}`,
     /: parse "/.test(message)
       ? "write each URL with its scheme, address and port: http://10.0.1.10:2380"
       : "correct that setting; `quorate node --help` lists all flags",
@@ -83,7 +83,7 @@ const newerSetting = (name: string): Finding =>
   unchecked(
     "setting_newer",
     `${name} needs etcd 3.6 or later, and doctor cannot validate its value`,
-    "compare with `etcd --version`",
+    "check the version with `etcd --version`",
   );
 
 function withoutNewerFlags(launch: Launch, findings: Finding[]): readonly string[] {
@@ -110,7 +110,7 @@ function judgeWarning(launch: Launch, message: string, fields: LogFields): reado
       report(
         "setting_unknown",
         `${message} ${name}: ${hint}`,
-        "correct or remove it; docs/flags.md lists every variable and key",
+        "correct or remove the setting; docs/reference/node.md lists all settings",
       ),
     ];
   }
@@ -120,7 +120,7 @@ function judgeWarning(launch: Launch, message: string, fields: LogFields): reado
     return [
       report(
         "data_dir_default",
-        `no data directory is set, so the member uses ${dataDir} in whichever directory it starts`,
+        `no data directory is set, so the member uses ${dataDir} in its working directory`,
         "set --data-dir to an absolute path",
       ),
     ];
@@ -155,8 +155,8 @@ function* judgeEmptyDiscovery({ argv, environment }: Launch, config: NodeConfig)
   if (isGiven("discovery") && !isGiven("initial-cluster") && !usesDiscovery(config))
     yield error(
       "discovery_empty",
-      "the discovery URL is empty, so the member forms a cluster of its own",
-      "set it to the URL that `quorate new` prints, or remove the setting",
+      "the discovery URL is empty, so the member forms a single-member cluster",
+      "use the URL that `quorate new` prints, or remove the setting",
     );
 }
 

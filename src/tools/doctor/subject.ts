@@ -47,7 +47,7 @@ export function readSubject(
       continue;
     }
     if (/^[^:]*(?:\/|\.(?:ya?ml|json|conf|env)$)/.test(arg))
-      throw new UsageError(`${arg} does not exist, or this user may not see it`);
+      throw new UsageError(`${arg} does not exist, or you do not have access to it`);
     for (const part of arg.split(",").map((each) => each.trim())) {
       if (/^https?:\/\/[^/]+\/./.test(part)) subject.tokenUrls.push(part);
       else if (/^https?:\/\/[^/]+\/?$/.test(part)) subject.endpoints.push(part.replace(/\/$/, ""));
@@ -56,8 +56,8 @@ export function readSubject(
       else if (/^[\w-]+(?:\.[\w-]+)+\.?$/.test(part)) subject.domains.push(part);
       else {
         throw new UsageError(
-          `${JSON.stringify(part)} is no token's URL, domain, endpoint (http://HOST:PORT), folder or file; ` +
-            "a node's own flags stand behind --, as in `quorate doctor -- etcd --name infra1 …`",
+          `${JSON.stringify(part)} is not a discovery URL, domain, endpoint (http://HOST:PORT), directory or file; ` +
+            "put a member's command line after --, as in `quorate doctor -- etcd --name infra1 …`",
         );
       }
     }
@@ -99,7 +99,7 @@ function readFile(path: string, environment: Environment): readonly InspectedSet
     const { code, message } = expectedFailure(failure);
     const finding =
       code === "file_unreadable"
-        ? error(code, message, "name a configuration file, and run doctor as a user who may read it")
+        ? error(code, message, "pass a configuration file, and run doctor as a user that can read it")
         : error(
             "file_not_understood",
             `doctor cannot check ${path}: ${message}`,

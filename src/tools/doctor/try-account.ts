@@ -27,7 +27,7 @@ export function* tryAccount(
     spawnSync("id", [option, "--", user], { encoding: "utf8" }).stdout?.trim() ?? "";
   const uid = /^\d+$/.test(user) ? user : id("-u");
   if (uid === "") {
-    yield error("user_unknown", `the unit's user ${user} does not exist`, `\`useradd --system ${user}\``);
+    yield error("user_unknown", `the unit's user ${user} does not exist`, `run \`useradd --system ${user}\``);
     return;
   }
   if (Number(uid) === process.getuid?.()) return;
@@ -44,8 +44,8 @@ export function* tryAccount(
   if (!may("-e", "/")) {
     yield unchecked(
       "user_differs",
-      `doctor cannot try the member's files as the user ${user}`,
-      `\`sudo -u ${user} quorate doctor …\``,
+      `doctor cannot test file permissions as the user ${user}`,
+      `run \`sudo -u ${user} quorate doctor …\``,
     );
     return;
   }
@@ -58,16 +58,16 @@ export function* tryAccount(
     if (denied !== undefined)
       yield error(
         "data_dir_unusable",
-        `the unit's user ${user} may not write to ${denied}`,
-        `\`mkdir -p ${folder} && chown -R ${user} ${folder}\``,
+        `the unit's user ${user} cannot write to ${denied}`,
+        `run \`mkdir -p ${folder} && chown -R ${user} ${folder}\``,
       );
   }
   for (const path of new Set(TLS_FILES.flatMap((key) => [config.clientTls[key], config.peerTls[key]]))) {
     if (existsSync(path) && !isManaged(path) && !may("-r", path))
       yield error(
         "certificate_unusable",
-        `the unit's user ${user} may not read ${path}`,
-        `\`chown ${user} ${path}\`; \`namei -l ${path}\` shows the directories above it`,
+        `the unit's user ${user} cannot read ${path}`,
+        `run \`chown ${user} ${path}\`, and check the parent directories with \`namei -l ${path}\``,
       );
   }
 }

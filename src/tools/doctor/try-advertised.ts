@@ -57,7 +57,7 @@ async function tryUrl(
   const named = `${flag} ${url.text}`;
   const mismatch = error(
     "advertised_not_served",
-    `${named} does not lead to ${listenFlag} ${listeners.map(({ text }) => text).join(",")}`,
+    `${named} does not match ${listenFlag} ${listeners.map(({ text }) => text).join(",")}`,
     `use the same scheme, address and port in both, or set ${listenFlag}=${url.scheme}://0.0.0.0:${url.port}`,
   );
   const onPort = listeners.filter(({ port }) => port === url.port);
@@ -77,8 +77,8 @@ async function tryUrl(
   if (addresses.length === 0)
     return error(
       "own_host_unknown",
-      `the name in ${named} has no address`,
-      `correct or publish the name; check with \`getent hosts ${url.host}\``,
+      `the host in ${named} does not resolve`,
+      `correct the URL or add a DNS record, then check with \`getent hosts ${url.host}\``,
     );
   const own = addresses.filter(isOwnAddress);
   if (
@@ -97,7 +97,7 @@ async function tryUrl(
   if (!mayForward) return mismatch;
   return unchecked(
     "advertised_indirect",
-    `the member does not itself listen on ${named} (${addresses.join(", ")}), so NAT or a proxy must forward it`,
+    `the member does not listen on ${named} (${addresses.join(", ")}), so the URL works only through NAT or a proxy`,
     `correct the URL, or try \`curl ${url.text}/version\` from another machine while the member runs`,
   );
 }

@@ -21,11 +21,11 @@ const AS_PRINTED = "start the member with the settings that `etcdctl member add`
 const FINDINGS: Readonly<Record<string, readonly [code: string, fix: string]>> = {
   initial_cluster: [
     "initial_cluster",
-    "write --initial-cluster=infra1=http://10.0.1.11:2380,infra2=http://10.0.1.12:2380,…",
+    "use the form --initial-cluster=infra1=http://10.0.1.11:2380,infra2=http://10.0.1.12:2380,…",
   ],
   local_name: [
     "name_not_in_cluster",
-    "set --name to this member's name in --initial-cluster, which must have no spaces around it",
+    "set --name to this member's name in --initial-cluster, and remove any spaces from the list",
   ],
   advertise_mismatch: ["own_url_differs", "use the same URL in both flags, including scheme and port"],
   duplicate_url: ["duplicate_url", "correct --initial-cluster on all members"],
@@ -80,15 +80,15 @@ export async function tryJoin(config: NodeConfig, running: RemoteCluster): Promi
     return [
       error(
         "not_a_member",
-        `the cluster already runs, and ${name} (${urls.join(", ")}) is not one of its members`,
-        add,
+        `the cluster is already running, and ${name} (${urls.join(", ")}) is not one of its members`,
+        `run ${add}`,
       ),
     ];
   if (own.clientUrls.length > 0)
     return [
       error(
         "member_lost_data",
-        `${own.name} has already been bootstrapped at ${urls.join(", ")}, but ${config.dataDir} has no log`,
+        `${own.name} has already been bootstrapped at ${urls.join(", ")}, but ${config.dataDir} has no write-ahead log`,
         `correct --data-dir; if the data is lost, run \`etcdctl member remove ${formatId(own.id)}\`, then ${add}`,
       ),
     ];

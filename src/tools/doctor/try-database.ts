@@ -17,8 +17,7 @@ import type { Launch } from "./files/launch.ts";
 import { error, type Finding } from "./finding.ts";
 import { expectedFailure } from "./node-messages.ts";
 
-const REPLACE =
-  "replace the member (`etcdctl member remove`, an empty data directory, `etcdctl member add`), or restore a backup";
+const REPLACE = "replace the member (docs/cluster/members.md) or restore a backup (docs/cluster/backup.md)";
 
 export function* tryDatabase(
   directories: Pick<NodeConfig, "dataDir" | "walDir">,
@@ -35,7 +34,7 @@ export function* tryDatabase(
     if (identity === undefined && damage === undefined && (index > 0 || has(".snap") || has(".sqlite")))
       yield error(
         "log_gone",
-        `${snapshots} has a member's database, but there is no log in ${wal}`,
+        `${snapshots} contains a database, but there is no write-ahead log in ${wal}`,
         `if the log is elsewhere, set --wal-dir; otherwise ${REPLACE}`,
       );
     if (hasEtcds || !has(".snap") || has(".snap.db")) return;
@@ -44,7 +43,7 @@ export function* tryDatabase(
       yield error(
         "database_unusable",
         `etcd cannot read the database that quorate keeps in ${snapshots}`,
-        'start `quorate node`, or follow "Back to etcd" in docs/operating.md',
+        "start `quorate node`, or migrate back to etcd (docs/cluster/migrate.md)",
       );
   } catch (failure) {
     yield error("database_unusable", `cannot use ${path}: ${messageOf(failure)}`, REPLACE);
@@ -61,7 +60,7 @@ function* tryLog(paths: DataPaths, program: Launch["program"]): Generator<Findin
     const { code, message } = expectedFailure(failure);
     // A newer etcd reads its own data.
     if (code !== "version_too_low" || program === "quorate")
-      yield error(code, message, "copy the data directory first, and then follow this message");
+      yield error(code, message, "back up the data directory, then follow the advice in the message");
   }
 }
 

@@ -69,7 +69,7 @@ export async function tryFiles(given: NodeConfig, site: LaunchSite): Promise<Ope
         unchecked(
           "certificate_not_visible",
           `these files are not visible on this machine: ${hidden.join(", ")}`,
-          "see that they are mounted, and check each certificate with `quorate pki inspect FILE`",
+          "check that the files are mounted, and run `quorate pki inspect FILE` on each certificate",
         ),
       );
       return openTlsFiles(NO_FILES);
@@ -83,7 +83,7 @@ export async function tryFiles(given: NodeConfig, site: LaunchSite): Promise<Ope
         error(
           "certificate_unusable",
           expectedFailure(failure).message,
-          "name a certificate and its own key, both in PEM format; `quorate pki` creates them",
+          "use a certificate and its matching key, both in PEM format; `quorate pki` creates them",
         ),
       );
       return openTlsFiles(NO_FILES);
@@ -108,7 +108,7 @@ function* tryOtherFiles(
       yield error(
         "log_file",
         `the directory of --log-outputs ${output} does not exist`,
-        `\`mkdir -p ${dirname(path)}\``,
+        `run \`mkdir -p ${dirname(path)}\``,
       );
   }
   const keyFiles = /(?<=-key=)[^,]+/g;
@@ -116,7 +116,7 @@ function* tryOtherFiles(
     yield unchecked(
       "certificate_not_visible",
       "the keys of --auth-token are not visible on this machine",
-      "see that they are mounted",
+      "check that the key files are mounted",
     );
     return;
   }

@@ -86,7 +86,7 @@ export async function tryListen(
         unchecked(
           "port_holder_unknown",
           `${namedBy} is in use, and doctor cannot tell whether this member holds it`,
-          `${show} names the process`,
+          `run ${show} to find the process`,
         ),
       ];
     return [
@@ -102,7 +102,7 @@ export async function tryListen(
     findings.push(
       error(
         "data_dir_in_use",
-        `${describe(other)} uses ${config.dataDir}, and listens on other ports`,
+        `${config.dataDir} is in use by ${describe(other)}, which listens on other ports`,
         "stop that process, or give this member its own --data-dir",
       ),
     );

@@ -67,7 +67,7 @@ test("a token", async (context) => {
     token_unknown: containing("expired, was deleted"),
   });
   expect(await examine([url.replace("http:", "https:")])).toEqual({
-    token_unreachable: containing("speaks http, and not TLS"),
+    token_unreachable: containing("serves http, not https"),
   });
   expect(await examine([url.replace(/:\d+\//, ":1/")])).toEqual({
     token_unreachable: containing("connection refused"),
@@ -76,10 +76,10 @@ test("a token", async (context) => {
   const members = [await start("infra1", "10.0.1.10"), await start("infra2", "10.0.1.11")];
   await Promise.all(members.map(async ({ program }) => program.says(REGISTERED)));
   expect(await examine([url])).toEqual({
-    token_incomplete: containing("waits for 1 more of its 3 members: only infra1, infra2 registered"),
+    token_incomplete: containing("waiting for 1 more member"),
   });
   expect(await examine(own("infra3", "10.0.1.12"))).toEqual({
-    token_incomplete: containing("infra3 did not"),
+    token_incomplete: containing("infra3 has not registered"),
   });
   const [, base = "", token = ""] = /^(.*)\/(\w+)$/.exec(url) ?? [];
   const byRpc = ["--discovery-token", token, "--discovery-endpoints", base];
@@ -87,18 +87,18 @@ test("a token", async (context) => {
     await examine(["--", ...commandOf("infra3", "10.0.1.12", join(lab.dir, "infra3"), ...byRpc)]),
   ).toEqual({
     token_spelling: containing("or the other protocol"),
-    token_incomplete: containing("only infra1, infra2 registered, and infra3 did not"),
+    token_incomplete: containing("waiting for 1 more member; infra3 has not registered"),
   });
   expect(await examine(own("infra2", "10.0.1.12"))).toEqual({
     token_incomplete: containing(""),
-    name_taken: containing("infra2 is registered already"),
+    name_taken: containing("infra2 is already registered"),
   });
 
   members.push(await start("infra3", "10.0.1.12"));
   await allReady(members);
   expect(await examine([url])).toEqual({});
   expect(await examine(["http://10.0.1.10:2379/d1f3"])).toEqual({
-    token_foreign: containing("is no discovery service"),
+    token_foreign: containing("is not a discovery service"),
   });
   expect(await examine(own("infra1", "10.0.1.10"))).toEqual({});
   expect(
@@ -107,11 +107,11 @@ test("a token", async (context) => {
         word.replace(/:23(?=\d\d$)/, ":24"),
       ),
     ),
-  ).toEqual({ token_full: containing("infra4 has none of them") });
+  ).toEqual({ token_full: containing("infra4 is not a member") });
 
   await members.at(-1)?.program.stop("SIGKILL");
   expect(await examine(own("infra3", "10.0.1.12").map((word) => word.replace(":2380", ":2390")))).toEqual({
-    peer_url_changed: containing("knows infra3 at http://10.0.1.12:2380"),
+    peer_url_changed: containing("expects infra3 at http://10.0.1.12:2380"),
     peer_refused: containing(""),
   });
   rmSync(join(lab.dir, "infra3"), { recursive: true });
@@ -121,7 +121,7 @@ test("a token", async (context) => {
   });
 });
 
-test("a token that another etcd keeps, which refuses nobody", async (context) => {
+test("a token stored in an etcd, which accepts conflicting registrations", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const registry = await startLoner(lab, etcd, "registry");
   const twins = await prepareCustomToken(lab, registry.clientUrl, "twins", 3);
@@ -131,7 +131,7 @@ test("a token that another etcd keeps, which refuses nobody", async (context) =>
   await Promise.all(same.map(async ({ program }) => program.says(REGISTERED)));
   expect(await findingsOf(lab, [twins])).toEqual({
     token_incomplete: containing(""),
-    duplicate_name: containing("infra1 is the name of two members"),
+    duplicate_name: containing("more than one member is named infra1"),
   });
 
   const deaf = await prepareCustomToken(lab, registry.clientUrl, "deaf", 3);
@@ -139,7 +139,7 @@ test("a token that another etcd keeps, which refuses nobody", async (context) =>
   await Promise.all(members.map(async ({ program }) => program.says(REGISTERED)));
   expect(await findingsOf(lab, [deaf])).toEqual({
     token_incomplete: containing(""),
-    address_unreachable: containing("infra2 is advertised at http://localhost:"),
+    address_unreachable: containing("infra2 advertises http://localhost:"),
     peer_nameless: containing("infra1 (http://infra1.invalid:"),
   });
 });
@@ -193,7 +193,7 @@ test("DNS", async (context) => {
   });
   // No server answers for this domain, so a short timeout saves time.
   expect(await examine(["--timeout=4s", "broken.example"])).toEqual({
-    dns_failing: containing("DNS cannot say who is in broken.example"),
+    dns_failing: containing("the SRV lookup for broken.example failed"),
   });
 
   await declare(
@@ -247,6 +247,6 @@ test("DNS", async (context) => {
   await service.curl("-X", "DELETE", first);
   await declare("example.com", ...hosts.slice(0, 2), "http://10.0.1.12:2480");
   expect(await examine(["example.com"])).toEqual({
-    resolver_stale: containing("has old records for example.com"),
+    resolver_stale: containing("has stale records for example.com"),
   });
 });

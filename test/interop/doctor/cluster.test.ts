@@ -86,7 +86,7 @@ async function fill({ clientUrl }: ClusterMember): Promise<void> {
   });
 }
 
-test("a cluster of all kinds, a member that was removed, and one that never came", async (context) => {
+test("a mixed cluster with a removed member and an unstarted member", async (context) => {
   const kinds = both(both(etcd34, etcd35), quorateNode);
   const [lab, [[older, newer], ours]] = openLab(context, kinds);
   const cluster = await Cluster.found(lab, [older, newer, ours]);
@@ -95,7 +95,7 @@ test("a cluster of all kinds, a member that was removed, and one that never came
   const [asked = ""] = urls;
   expect(await findingsOf(lab, [urls.join(",")])).toEqual({});
   expect(await findingsOf(lab, urls, { env: wrongClock(lab, 10_000) })).toEqual({
-    clock_skew: containing("the clock of this machine is 10 s ahead of those of all others"),
+    clock_skew: containing("the clock of this machine is 10 s ahead of the members' clocks"),
   });
 
   const gone = await cluster.add(newer);
@@ -167,15 +167,15 @@ test("a cluster that loses its leader, a member, its space and its majority", as
     return /"leader":[1-9]/.test(status) ? undefined : true;
   });
   expect(await findingsOf(lab, [leader.clientUrl])).toEqual({
-    member_down: containing("connection refused; 3 members bear the loss of 1"),
-    no_leader: containing("1 of 3 members answer, and it needs 2"),
+    member_down: containing("connection refused; 3 members tolerate 1 failure"),
+    no_leader: containing("1 of 3 members answers, and the quorum is 2"),
     leader_changes: containing(""),
     alarm_nospace: containing(""),
     quota_near: containing(""),
   });
 });
 
-test("a member and the others do not fit", async (context) => {
+test("a member's settings conflict with the running cluster", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const [one, two] = [await startLoner(lab, etcd, "one"), await startLoner(lab, etcd, "two")];
   const own = `http://127.0.0.1:${await freePort()}`;
@@ -185,7 +185,7 @@ test("a member and the others do not fit", async (context) => {
   const [first, second] = [`one=${one.peerUrl}`, `two=${two.peerUrl}`];
 
   expect(await findingsOf(lab, told("new", first, second))).toEqual({
-    clusters_differ: containing("were started from different lists"),
+    clusters_differ: containing("were started with different member lists"),
   });
   expect(await findingsOf(lab, told("other", first, second))).toEqual({
     clusters_differ: containing(""),
@@ -205,7 +205,7 @@ test("a member and the others do not fit", async (context) => {
   expect(await findingsOf(lab, [...twice, "--election-timeout=1000"])).toEqual({
     duplicate_url: containing("of one and of also"),
     not_a_member: containing(""),
-    election_timeout_short: containing("ms away, too far for an --election-timeout of 1000 ms"),
+    election_timeout_short: containing("ms, which is too long for an --election-timeout of 1000 ms"),
     version_skew: containing("runs etcd 3.3."),
   });
   expect(await findingsOf(lab, [...told("new", first, second), "--election-timeout=10"])).toEqual({
@@ -215,7 +215,7 @@ test("a member and the others do not fit", async (context) => {
   expect(
     await findingsOf(lab, nodeOf("two", two.dataDir, two.peerUrl, "--initial-cluster", `${first},${second}`)),
   ).toEqual({
-    data_dir_old: containing("only ever had one member"),
+    data_dir_old: containing("an earlier single-member cluster"),
     wrong_cluster: containing("the data directory belongs to cluster"),
   });
   damageLog(two.dataDir);
@@ -224,7 +224,7 @@ test("a member and the others do not fit", async (context) => {
   });
   await one.program.stop();
   expect(await findingsOf(lab, told("new", first, second))).toEqual({
-    peer_refused: containing("nobody listens at"),
+    peer_refused: containing("nothing is listening at"),
   });
 });
 
@@ -289,8 +289,8 @@ test("certificates of members", async (context) => {
 
   expect(await examine(good)).toEqual({ not_a_member: containing("") });
   expect(await findingsOf(lab, [clientUrl.replace("http:", "https:"), peerUrl ?? ""])).toEqual({
-    endpoint_scheme: containing("speaks http, not TLS"),
-    endpoint_certificate: containing("answers only those who show a certificate"),
+    endpoint_scheme: containing("serves http, not https"),
+    endpoint_certificate: containing("requires a client certificate"),
   });
   serve(misnamed);
   expect(await examine(good)).toEqual({
@@ -304,13 +304,13 @@ test("certificates of members", async (context) => {
   });
   serve(foreign);
   expect(await examine(good)).toEqual({
-    certificate_authority: containing("whom this side does not trust"),
+    certificate_authority: containing("signed by an untrusted CA"),
     peer_refused: containing(""),
   });
   serve(good);
   expect(await examine(foreign)).toEqual({
-    certificate_authority: containing("members that trust the same file refuse it"),
-    peer_certificate: containing("answers only those who show a certificate"),
+    certificate_authority: containing("which is not in --peer-trusted-ca-file"),
+    peer_certificate: containing("requires a client certificate"),
     peer_refused: containing(""),
   });
 });

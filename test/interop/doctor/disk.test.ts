@@ -45,7 +45,7 @@ test("on a disk that is full", async (context) => {
   expect(await findingsOf(lab, [disk.dir], disk)).toEqual({ disk_full: containing("is full") });
 });
 
-test("of two minds, and open to all", async (context) => {
+test("a world-readable directory with member and proxy data", async (context) => {
   const [lab] = openLab(context, { type: "found", value: undefined });
   const dir = join(lab.dir, "data");
   mkdirSync(join(dir, "member"), { recursive: true, mode: 0o755 });
@@ -60,7 +60,7 @@ test("of two minds, and open to all", async (context) => {
     ...ANY_CLIENT_PORT,
   ];
   expect(await findingsOf(lab, ["--", "etcd", "--name=infra1", "--data-dir", dir, ...told])).toEqual({
-    data_dir_both: containing("a member's and a proxy's"),
+    data_dir_both: containing("both member and proxy data"),
     data_dir_open: containing("mode 755"),
   });
 });

@@ -105,11 +105,11 @@ stub-zone:
     sections.map(({ findings }) => Object.fromEntries(findings.map(({ code, what }) => [code, what]))),
   ).toEqual([
     {},
-    { resolver_stale: containing("it says http://m.stale.example.com:2380") },
-    { resolver_stale: containing("it says none") },
-    { resolver_stale: containing("it says 10.0.0.1 for m.moved.example.com") },
-    { name_servers_differ: containing(`(${KNOT}) says http://m.split.example.com:2480`) },
-    { name_server_lame: containing(`(${KNOT}) refuses the question`) },
+    { resolver_stale: containing("it returns http://m.stale.example.com:2380") },
+    { resolver_stale: containing("it returns none") },
+    { resolver_stale: containing("it returns 10.0.0.1 for m.moved.example.com") },
+    { name_servers_differ: containing(`(${KNOT}) returns http://m.split.example.com:2480`) },
+    { name_server_lame: containing(`(${KNOT}) refuses the query`) },
     { delegation_lame: containing("example.com delegates lame.example.com") },
     { zone_not_delegated: containing("does not delegate orphan.example.com") },
   ]);

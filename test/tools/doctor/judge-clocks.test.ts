@@ -7,17 +7,17 @@ const said = (uncertainMs: number, ...aheadMs: readonly number[]): string[] =>
     ({ what }) => what,
   );
 
-test("a clock may be off by a second, and by what is not known of it", () => {
+test("a clock may be off by a second plus the margin of error", () => {
   expect(said(50, 1040, -1040)).toEqual([]);
   expect(said(500, 1490, -1490)).toEqual([]);
   expect(said(0, 0, -1050)).toEqual(["the clock of m1 is 1.1 s behind this machine's"]);
   expect(said(500, 10_200, 0)).toEqual(["the clock of m0 is 10 s ahead of this machine's"]);
 });
 
-test("where all others agree it is this machine's", () => {
+test("this machine's clock is reported if all members agree", () => {
   expect(said(50, 9000, 9040, 9900)).toEqual([
-    "the clock of this machine is 9.0 s behind those of all others",
+    "the clock of this machine is 9.0 s behind the members' clocks",
   ]);
-  expect(said(50, -9000, -9040)).toEqual(["the clock of this machine is 9.0 s ahead of those of all others"]);
+  expect(said(50, -9000, -9040)).toEqual(["the clock of this machine is 9.0 s ahead of the members' clocks"]);
   expect(said(50, 9000, -9000)).toHaveLength(2);
 });

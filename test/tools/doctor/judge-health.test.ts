@@ -39,14 +39,14 @@ const codes = (one: EndpointFacts): string[] =>
     isAutoTls: false,
   }).findings.map(({ code }) => code);
 
-test("an alarm that data differ", () => {
+test("a CORRUPT alarm", () => {
   expect(codes(endpoint([]))).toEqual([]);
   expect(codes(endpoint(["memberID:7 alarm:CORRUPT "]))).toEqual(["alarm_corrupt"]);
   // This alarm names no member.
   expect(codes(endpoint(["alarm:CORRUPT "]))).toEqual(["alarm_corrupt"]);
 });
 
-test("a learner that has never started is no part of the majority", () => {
+test("a learner that has never started does not count toward the quorum", () => {
   const added = (isLearner: boolean): string | undefined =>
     judgeHealth({
       endpoints: [endpoint([])],
@@ -57,18 +57,18 @@ test("a learner that has never started is no part of the majority", () => {
       now: NOW,
       isAutoTls: false,
     }).findings.find(({ code }) => code === "member_unstarted")?.what;
-  expect(added(false)).toContain("counts for the majority");
+  expect(added(false)).toContain("counts toward the quorum");
   expect(added(true)).toMatch(/has never started$/);
 });
 
-test("who leads is said, also where nobody says who the members are", () => {
+test("the leader is reported even without a member list", () => {
   const seen = (leader: bigint): string => {
     const one = endpoint([]);
     const status = newStatusResponse({ ...one.status, leader });
     return judgeHealth({ endpoints: [{ ...one, status }], members: [], now: NOW, isAutoTls: false }).seen;
   };
   expect(seen(0xabcn)).toContain("abc leads");
-  expect(seen(0n)).toContain("none leads");
+  expect(seen(0n)).toContain("no leader");
 });
 
 /** Judges a cluster of three in which only the given members respond. */
@@ -91,7 +91,7 @@ const ofThree = (...statuses: readonly Partial<StatusResponse>[]): string[] =>
     isAutoTls: false,
   }).findings.map(({ code }) => code);
 
-test("who has no leader, and who is behind", () => {
+test("members that have no leader or lag", () => {
   expect(ofThree({}, {}, {})).toEqual([]);
   expect(ofThree({}, {}, { leader: 0n, raftIndex: 5, raftAppliedIndex: 5 })).toEqual([
     "member_cut_off",
@@ -111,7 +111,7 @@ test("a database that is nearly full, and one that is", () => {
   ).toEqual(["alarm_nospace"]);
 });
 
-test("leaders that change: now and then, and all the time", () => {
+test("only frequent leader changes are reported", () => {
   const changes = (count: number, hours: number): string[] =>
     codes(
       endpoint([], {
@@ -138,4 +138,11 @@ test("a member list, metrics or a peer port that cannot be seen are reported", (
     "metrics_unknown",
     "peer_port_closed",
   ]);
+});
+
+test("the quorum is not stated if the members are unknown", () => {
+  const one = endpoint([]);
+  const endpoints = [{ ...one, status: newStatusResponse({ ...one.status, leader: 0n }) }];
+  const { findings } = judgeHealth({ endpoints, members: [], now: NOW, isAutoTls: false });
+  expect(findings[0]?.what).toBe("the cluster has no leader and cannot accept writes");
 });

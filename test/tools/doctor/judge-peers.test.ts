@@ -32,7 +32,7 @@ test("a single peer that etcd has numbered is described by its URL", () => {
     judge({ ...peer("a", {}), name: "0", connection: { type: "refused" }, answer: undefined }),
   ).toMatchObject({
     seen: "the only peer URL does not answer",
-    findings: [{ what: "nobody listens at http://a:2380: connection refused" }],
+    findings: [{ what: "nothing is listening at http://a:2380: connection refused" }],
   });
 });
 
@@ -40,18 +40,18 @@ test("versions may be one minor apart, while a cluster is upgraded", () => {
   const [old, older] = [peer("a", { version: "3.4.23" }), peer("b", { version: "3.3.27" })];
   expect(findings(old, peer("c", {}))).toEqual({});
   expect(findings(old, older, peer("c", {}))).toEqual({
-    version_skew: "b runs etcd 3.3.27 and c 3.5.16: more than one minor version apart",
+    version_skew: "b runs etcd 3.3.27 and c runs 3.5.16, more than one minor version apart",
   });
 });
 
 test("an election takes ten round trips at least", () => {
   expect(findings(peer("near", { roundTripMs: 100 }))).toEqual({});
   expect(findings(peer("near", {}), peer("far", { roundTripMs: 180 }))).toEqual({
-    election_timeout_short: expect.stringContaining("far (http://far:2380) is 180 ms away") as string,
+    election_timeout_short: expect.stringContaining("far (http://far:2380) takes 180 ms") as string,
   });
 });
 
-test("a clock may be off by a second, and by what the way takes", () => {
+test("a clock may be off by a second plus half a round trip", () => {
   expect(findings(peer("a", { aheadMs: 1040, roundTripMs: 100 }))).toEqual({});
   expect(findings(peer("a", { aheadMs: -1050 }))).toEqual({
     clock_skew: expect.stringContaining("is 1.1 s behind this machine's") as string,

@@ -7,17 +7,17 @@ const verdict = (...findings: readonly Finding[]): string | undefined =>
     .split("\n")
     .at(-2);
 
-test("all is well only if every check was made", () => {
-  expect(verdict()).toBe("all is well");
-  expect(verdict(warning("", "", ""))).toBe("all is well, with some advice");
+test("the verdict reports errors first, then skipped checks, then warnings", () => {
+  expect(verdict()).toBe("no problems found");
+  expect(verdict(warning("", "", ""))).toBe("no errors found, 1 warning");
   expect(verdict(warning("", "", ""), unchecked("", "", ""))).toBe(
-    "no fault found, but 1 check could not be made",
+    "no errors found, but 1 check could not run",
   );
-  expect(verdict(unchecked("", "", ""), error("", "", ""))).toBe("1 thing is wrong");
+  expect(verdict(unchecked("", "", ""), error("", "", ""))).toBe("1 error found");
 });
 
 test("a name from the network cannot add lines or control the terminal", () => {
   expect(describeReport([{ name: "token", seen: "a\n\u001b[2J", findings: [] }])).toBe(
-    "token: a  [2J\nall is well\n",
+    "token: a  [2J\nno problems found\n",
   );
 });

@@ -26,7 +26,7 @@ test("a missing file is not taken for a domain", () => {
   expect(() => readSubject(["etcd.conf.yml"], undefined, {})).toThrow("does not exist");
 });
 
-test("without any, the variables of this shell, or the endpoint that everybody has", () => {
+test("without arguments, doctor uses ETCD_ variables or the default endpoint", () => {
   expect(readSubject([], undefined, {}).endpoints).toEqual(["http://127.0.0.1:2379"]);
   expect(readSubject([], undefined, { ETCD_NAME: "infra1" })).toMatchObject({
     endpoints: [],
@@ -58,6 +58,6 @@ test("a node, by its command line, its file, or a file of its variables", () => 
 
 test("an argument of no known form is bad usage", () => {
   expect(() => readSubject(["infra1"], undefined, {})).toThrow(
-    /"infra1" is no token's URL, domain, endpoint/,
+    /"infra1" is not a discovery URL, domain, endpoint/,
   );
 });

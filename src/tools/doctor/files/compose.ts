@@ -166,7 +166,7 @@ function* judgePublished(name: string, service: unknown, services: Services): Ge
       yield error(
         "port_in_use",
         `the services ${first} and ${name} both publish port ${port}`,
-        "give each service its own port of the host in `ports`",
+        "give each service its own host port in `ports`",
       );
   }
 }

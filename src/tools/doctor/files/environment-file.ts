@@ -22,7 +22,7 @@ export function readEnvironmentFile(path: string, text: string, isOfUnit: boolea
       error(
         "line_ignored",
         `systemd ignores line 1 of ${path}, which begins with a byte order mark`,
-        `\`dos2unix ${path}\``,
+        `run \`dos2unix ${path}\``,
       ),
     );
   let hasExport = false;
@@ -49,7 +49,7 @@ export function readEnvironmentFile(path: string, text: string, isOfUnit: boolea
           error(
             "line_ignored",
             `systemd ignores ${line()}, which begins with ${JSON.stringify(name)}`,
-            "write NAME=VALUE without `export`, and end a line that continues with a backslash",
+            "write NAME=VALUE without `export`, and end each continued line with a backslash",
           ),
         );
       continue;
@@ -66,8 +66,8 @@ export function readEnvironmentFile(path: string, text: string, isOfUnit: boolea
       findings.push(
         error(
           "value_not_expanded",
-          `${becomes}, because systemd expands nothing in this file`,
-          "write the value itself",
+          `${becomes}, because systemd does not expand variables or commands in this file`,
+          "write the literal value",
         ),
       );
   }
@@ -75,7 +75,7 @@ export function readEnvironmentFile(path: string, text: string, isOfUnit: boolea
     findings.push(
       unchecked(
         "export_lines",
-        `${path} has lines that begin with \`export\`, which work in a shell and which systemd ignores`,
+        `${path} has \`export\` lines, which a shell accepts but systemd ignores`,
         "remove `export` if a unit reads this file",
       ),
     );

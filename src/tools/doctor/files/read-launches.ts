@@ -46,14 +46,13 @@ export function readLaunches(
   if (entriesOf(valueAt(first, "services")).length > 0)
     return some(readCompose(path, first, shell), "compose file");
   const launch = launchOfSettings(path, text);
-  if (launch === undefined)
-    throw notUnderstood("it has no settings of a member in a format that doctor knows");
+  if (launch === undefined) throw notUnderstood("it contains no member settings in a supported format");
   return [launch];
 }
 
 function some(launches: readonly Launch[], format: string): readonly Launch[] {
   if (launches.length === 0)
-    throw notUnderstood(`it is a ${format}, but doctor found no etcd or \`quorate node\` that it starts`);
+    throw notUnderstood(`this ${format} does not appear to start etcd or \`quorate node\``);
   return launches;
 }
 

@@ -28,7 +28,7 @@ export function launchOfSettings(path: string, text: string): Launch | undefined
         unchecked(
           "flags_in_variable",
           `${name} holds flags, which take effect only if the unit passes them on`,
-          "give doctor the unit: `quorate doctor etcd.service`",
+          "check the unit instead: `quorate doctor etcd.service`",
         ),
       );
     return { ...launch, environment, findings: [...findings, ...flags] };

@@ -74,7 +74,7 @@ function* judgeCommands({ name, directives, isComplete }: Unit): Generator<Findi
     yield unchecked(
       "unit_prepares",
       "doctor does not run ExecStartPre= commands, which may fail or change files",
-      `\`systemctl status ${name}\` shows their result`,
+      `check their result with \`systemctl status ${name}\``,
     );
 }
 
@@ -86,7 +86,7 @@ function* judgeReferences(
   for (const word of argv.filter((each) => /\$[A-Z(]/.test(each) && !line.includes("$$")))
     yield error(
       "value_not_expanded",
-      `systemd passes ${word} on as it is`,
+      `systemd does not expand ${word}`,
       "write ${NAME} with braces; systemd does not run $(commands)",
     );
   for (const [, name = ""] of line.matchAll(/\$\{(\w+)\}/g)) {
