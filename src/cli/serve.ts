@@ -169,7 +169,13 @@ async function openHttp(
   const { allowCustomTokens, clientLimit } = options;
   const onClientLimit = clientLimitReporter(logger.named("http"), metrics, clientLimit);
   const polls = new OpenPolls(clientLimit, (client) => onClientLimit("polls", client));
+  const urls = new PublicUrls(
+    options.publicUrl,
+    clients,
+    `${first?.scheme ?? "http"}://${joinHostPort(first?.host ?? "127.0.0.1", first?.port ?? 0)}`,
+  );
   const v3 = createV3Service({
+    urls,
     logger: logger.named("grpc"),
     discovery,
     clients,
@@ -184,11 +190,7 @@ async function openHttp(
       logger: logger.named("http"),
       metrics,
       clients,
-      urls: new PublicUrls(
-        options.publicUrl,
-        clients,
-        `${first?.scheme ?? "http"}://${joinHostPort(first?.host ?? "127.0.0.1", first?.port ?? 0)}`,
-      ),
+      urls,
       limiter,
       polls,
       waitTimeoutMs: options.waitTimeoutMs,

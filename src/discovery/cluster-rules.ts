@@ -2,8 +2,10 @@
  * The rules of the discovery service, as described in docs/protocol.md. Pure. A rule takes a cluster, a request, the
  * next index and the time. It returns the new cluster or throws a RefusedError. The service then stores the result.
  */
+
 import { assert } from "../lib/assert.ts";
 import { RefusedError } from "../lib/errors.ts";
+import { plural } from "../lib/plural.ts";
 import {
   type Cluster,
   hasRegistered,
@@ -26,7 +28,7 @@ import { isHostLabel, isWithin, normalDomain } from "./domain-name.ts";
 import { idIn, memberIdOf } from "./member-id.ts";
 import { type MemberValue, parseMemberValue } from "./member-value.ts";
 import { isLocalOnly } from "./peer-url.ts";
-import { refuse } from "./refusal.ts";
+import { refuse, TokenGoneError } from "./refusal.ts";
 import type { CreateRequest, Declaration, RegisterRequest } from "./requests.ts";
 import type { Tombstone } from "./store.ts";
 
@@ -104,7 +106,7 @@ export function createCustomCluster(
     if (existing.size === size) return existing;
     refuse(
       "size_fixed",
-      `this token was created for ${existing.size} members: its size cannot be changed to ${size}; use another token`,
+      `this token was created for ${plural(existing.size, "member")}: its size cannot be changed to ${size}; use another token`,
     );
   }
   checkSize(rules, size);
@@ -141,7 +143,7 @@ function checkDomain({ allowedDomains }: Rules, text: string): string {
   const allowed = allowedDomains.length === 0 ? "none" : allowedDomains.join(", ");
   return refuse(
     "domain_not_allowed",
-    `no cluster may own the domain ${domain} here (allowed: ${allowed}); the operator allows domains with --dns-allow-domain`,
+    `the domain ${domain} is not allowed (allowed: ${allowed}); the operator can allow it with --dns-allow-domain`,
   );
 }
 
@@ -197,7 +199,10 @@ function readDeclaration(value: string): MemberValue {
       },
     );
   }
-  return refuse("bad_declaration", `the declared member ${JSON.stringify(value)} has more than one peer URL`);
+  return refuse(
+    "bad_declaration",
+    `the declared member ${JSON.stringify(value)} has more than one peer URL; declare only one`,
+  );
 }
 
 // ---- registering
@@ -238,14 +243,14 @@ function addMember(
 ): RegistrationPlan {
   assert(
     nextIndex > (cluster.members.at(-1)?.createdIndex ?? cluster.createdIndex),
-    () => `index ${nextIndex} is not past the cluster's last: the registry's index went back`,
+    () => `index ${nextIndex} is not above the cluster's last index: the registry's index decreased`,
   );
   const rank = cluster.members.length;
   const role = roleOf(cluster, rank);
   if (rank >= cluster.size + EXTRAS_MAX)
     refuse(
       "too_many_members",
-      `${rank} nodes have registered for this cluster of ${cluster.size}: no more are recorded; get a new token for a new cluster`,
+      `${rank} members have registered for this cluster of ${cluster.size}, which is the limit; get a new token for a new cluster`,
     );
   const length = cluster.members.reduce((sum, { value }) => sum + value.length, request.value.length);
   if (length > VALUES_LENGTH_MAX)
@@ -308,14 +313,14 @@ function repeatMember(
   if (elsewhere && role === "member" && parsed.peerUrls.every(isLocalOnly))
     refuse(
       "defaulted_url",
-      `${JSON.stringify(parsed.name)} (from ${request.from}) and ${describeMember(existing)} both advertise ${existing.peerUrls.join(" and ")}, as every node without --initial-advertise-peer-urls does: etcd takes them for one member; set that flag, and --name, on each`,
+      `${JSON.stringify(parsed.name)} (from ${request.from}) and ${describeMember(existing)} both advertise ${existing.peerUrls.join(" and ")}, so etcd treats them as one member; set --initial-advertise-peer-urls and --name on each`,
     );
   const plan = { created: false, rank, role } as const;
   if (existing.answered) {
     if (isSealed(cluster) && role === "member")
       refuse(
         "member_exists",
-        `${describeMember(existing)} is part of a complete cluster, and its registration was answered: a member that lost its data must not join twice as itself; remove it with \`etcdctl member remove\`, then add it again with --initial-cluster-state existing`,
+        `${describeMember(existing)} has already joined this complete cluster; if it lost its data, remove it with \`etcdctl member remove\`, then add it again with --initial-cluster-state existing`,
       );
     return { ...plan, cluster, member: existing };
   }
@@ -334,7 +339,7 @@ function repeatMember(
 function refuseTakenId(id: MemberId, holder: Member): never {
   return refuse(
     "member_exists",
-    `the id ${id} is held by ${describeMember(holder)} with the value ${JSON.stringify(holder.value)}; etcd computes ids from the peer URLs, so check --initial-advertise-peer-urls`,
+    `the id ${id} belongs to ${describeMember(holder)} with the value ${JSON.stringify(holder.value)}; etcd computes ids from the peer URLs, so check --initial-advertise-peer-urls`,
   );
 }
 
@@ -374,17 +379,20 @@ export function removeMember(
   if (isSealed(cluster))
     refuse(
       "sealed",
-      `the cluster has its ${cluster.size} members and is running on its own: ${describeMember(member)} cannot be deleted here, use \`etcdctl member remove\``,
+      `cannot delete ${describeMember(member)} because the cluster is complete (${cluster.size} of ${cluster.size}); use \`etcdctl member remove\``,
     );
   // A waiting v2 client can be forced to reread the token. A v3 client would keep counting the deleted member.
   const waiting = cluster.members.find(({ protocol }) => protocol === "v3");
   if (waiting !== undefined)
     refuse(
       "waited_for",
-      `${describeMember(member)} cannot be deleted: ${describeMember(waiting)} came by --discovery-token, and a member that waits that way ignores deletions; delete the whole token, and start all members with a new one`,
+      `${describeMember(member)} cannot be deleted: ${describeMember(waiting)} uses v3 discovery, which ignores deletions; delete the token and restart all members with a new one`,
     );
   if (cluster.removed.length >= REMOVALS_MAX)
-    refuse("too_many_removals", `${REMOVALS_MAX} members were deleted from this token: get a new token`);
+    refuse(
+      "too_many_removals",
+      `${REMOVALS_MAX} members were deleted from this token, which is the limit; get a new token`,
+    );
   const removed = { id, createdIndex: member.createdIndex, removedIndex: nextIndex };
   return {
     member,
@@ -424,15 +432,15 @@ export function deletionOf(rules: Rules, token: Token, now: number): Tombstone {
   return { token, reason: "deleted", at: now, forgetAt: now + rules.tokenTtlMs };
 }
 
-/** @throws RefusedError token_expired, token_retired or token_unknown. */
+/** @throws TokenGoneError token_expired, token_retired or token_unknown. */
 export function refuseGone(tombstone: Tombstone | undefined): never {
   if (tombstone === undefined)
-    return refuse(
+    throw new TokenGoneError(
       "token_unknown",
-      'no such token: it was never created here, or expired long ago; get a new one: curl "SERVER/new?size=3"',
+      "no such token: it was never created here, or expired long ago",
     );
   const when = new Date(tombstone.at).toISOString();
-  return tombstone.reason === "expired"
-    ? refuse("token_expired", `this token expired at ${when}; get a new one: curl "SERVER/new?size=3"`)
-    : refuse("token_retired", `this token was deleted at ${when}; get a new one: curl "SERVER/new?size=3"`);
+  throw tombstone.reason === "expired"
+    ? new TokenGoneError("token_expired", `this token expired at ${when}`)
+    : new TokenGoneError("token_retired", `this token was deleted at ${when}`);
 }

@@ -6,6 +6,11 @@ import { hasRegistered, type Member, type Protocol } from "./cluster.ts";
 import { canonicalUrl, isLocalOnly, isLoopbackAddress, knownPeerUrls, type PeerUrl } from "./peer-url.ts";
 import { refuse } from "./refusal.ts";
 
+const PROTOCOL_NAMES: Readonly<Record<Protocol, string>> = {
+  v2: "a discovery URL (v2)",
+  v3: "--discovery-token (v3)",
+};
+
 /** The member that is trying to register. */
 export interface NewMember {
   readonly protocol: Protocol;
@@ -41,13 +46,9 @@ export function refuseOtherProtocol(
 ): void {
   const other = members.find((member) => member.protocol !== newMember.protocol && hasRegistered(member));
   if (other === undefined) return;
-  const [flag, otherFlag] =
-    newMember.protocol === "v3"
-      ? ["--discovery-token", "--discovery URL"]
-      : ["--discovery", "--discovery-token TOKEN"];
   refuse(
     "protocol_mismatch",
-    `${describeNewMember(newMember)} cannot register by ${flag}: ${describeMember(other)} came by ${otherFlag}, and the two compute different ids; start all members of a cluster with the same of these flags, or this one with a token of its own`,
+    `${describeNewMember(newMember)} cannot register with ${PROTOCOL_NAMES[newMember.protocol]} because ${describeMember(other)} used ${PROTOCOL_NAMES[other.protocol]}; start all members of a cluster the same way`,
   );
 }
 
@@ -70,7 +71,7 @@ function refuseName(newMember: NewMember, member: Member): void {
   if (newMember.name !== member.name) return;
   refuse(
     "name_taken",
-    `${describeNewMember(newMember)} cannot register: ${describeMember(member)} with ${member.peerUrls.join(" and ")} has that name already; etcd stops on duplicate names, so give every node a --name of its own`,
+    `${describeNewMember(newMember)} cannot register: ${describeMember(member)} with ${member.peerUrls.join(" and ")} already has that name; give each member a unique --name`,
   );
 }
 
@@ -80,7 +81,7 @@ function refuseUrls(newMember: NewMember, member: Member, theirs: readonly PeerU
   if (clash === undefined) return;
   refuse(
     "url_taken",
-    `${describeNewMember(newMember)} cannot register with peer URL ${clash.text}: ${describeMember(member)} advertises it already; etcd stops on duplicate URLs, so check --initial-advertise-peer-urls of both`,
+    `${describeNewMember(newMember)} cannot register with peer URL ${clash.text}: ${describeMember(member)} already advertises it; give each member unique --initial-advertise-peer-urls`,
   );
 }
 
@@ -123,6 +124,6 @@ function refuseSpelling(newMember: NewMember, member: Member): void {
   if (newMember.discoveryUrl === member.discoveryUrl) return;
   refuse(
     "discovery_url_mismatch",
-    `${describeNewMember(newMember)} was started with the discovery URL ${newMember.discoveryUrl}, but ${describeMember(member)} with ${member.discoveryUrl}; etcd hashes the URL into its ids, so every member needs exactly the same spelling`,
+    `${describeNewMember(newMember)} was started with the discovery URL ${newMember.discoveryUrl}, but ${describeMember(member)} with ${member.discoveryUrl}; use exactly the same URL on every member, because etcd derives member IDs from it`,
   );
 }

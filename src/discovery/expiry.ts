@@ -72,9 +72,9 @@ export class ExpiryCollector {
         await nextTurn();
       }
     } catch (error) {
-      if (!(error instanceof EnvironmentError)) logBug(this.#logger, "collection of expired tokens", error);
-      else if (!this.#stopped) this.#logger.warn("the collection of expired tokens stopped early", { error });
+      if (!(error instanceof EnvironmentError)) logBug(this.#logger, "deletion of expired tokens", error);
+      else if (!this.#stopped) this.#logger.warn("could not finish deleting expired tokens", { error });
     }
-    if (retired + forgotten > 0) this.#logger.info("collected expired tokens", { retired, forgotten });
+    if (retired + forgotten > 0) this.#logger.info("deleted expired tokens", { retired, forgotten });
   }
 }

@@ -27,21 +27,21 @@ export function parseMemberValue(value: string): MemberValue {
     return malformed(`the member's value is ${value.length} characters long, more than ${VALUE_LENGTH_MAX}`);
   const pairs = value.split(",").map(splitPair);
   if (pairs.length > MEMBER_URLS_MAX)
-    return malformed(`the member's value holds ${pairs.length} peer URLs, more than ${MEMBER_URLS_MAX}`);
+    return malformed(`the member's value has ${pairs.length} peer URLs, more than ${MEMBER_URLS_MAX}`);
   const name = checkName(pairs[0]?.name ?? "");
   const seen = new Map<string, string>();
   const peerUrls: PeerUrl[] = [];
   for (const pair of pairs) {
     if (pair.name !== name)
       return malformed(
-        `the member's value holds two names, ${JSON.stringify(name)} and ${JSON.stringify(pair.name)}: a member registers only itself`,
+        `the member's value has two names, ${JSON.stringify(name)} and ${JSON.stringify(pair.name)}: a member can register only itself`,
       );
     const url = parsePeerUrl(pair.url);
     const canonical = canonicalUrl(url);
     const duplicate = seen.get(canonical);
     if (duplicate !== undefined)
       return malformed(
-        `the member's value holds the same peer URL twice, ${duplicate} and ${pair.url}: etcd refuses a cluster with duplicate URLs`,
+        `the member's value has the same peer URL twice, ${duplicate} and ${pair.url}: etcd refuses a cluster with duplicate URLs`,
       );
     seen.set(canonical, pair.url);
     peerUrls.push(url);
@@ -61,10 +61,10 @@ function checkName(name: string): string {
     return malformed(`the member's name is ${name.length} characters long, more than ${NAME_LENGTH_MAX}`);
   // etcd accepts any name, but a line break could forge lines in logs and environment files.
   if (/\p{C}/u.test(name))
-    return malformed(`the member's name ${JSON.stringify(name)} holds control or invisible characters`);
+    return malformed(`the member's name ${JSON.stringify(name)} contains control or invisible characters`);
   // U+FFFD replaces undecodable bytes, so the node would not find its own name in the member list.
   if (name.includes("\uFFFD"))
-    return malformed(`the member's name ${JSON.stringify(name)} holds bytes that are not UTF-8`);
+    return malformed(`the member's name ${JSON.stringify(name)} is not valid UTF-8`);
   return name;
 }
 

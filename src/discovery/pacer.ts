@@ -20,7 +20,7 @@ export const LARGE_ANSWER_BYTES = 8192;
 /** The approximate size of a listed member without its value. */
 const MEMBER_OVERHEAD_BYTES = 100;
 
-const BUSY = new EnvironmentError("busy", "too many requests for large answers are waiting; try again");
+const BUSY = new EnvironmentError("busy", "too many requests for large responses are waiting; try again");
 
 export class Pacer {
   /** A queue for each client. The first client is served next and then moves to the end. */

@@ -38,17 +38,18 @@ export function parsePeerUrl(text: string): PeerUrl {
   const rest = shape[2] ?? "";
   if (scheme !== "http" && scheme !== "https")
     return malformed(`has the scheme "${scheme}": expected http or https`);
-  if (rest.includes("@")) return malformed("holds a user name: expected only host and port after the scheme");
+  if (rest.includes("@"))
+    return malformed("contains a user name: expected only host and port after the scheme");
   if (/[/?#]/.test(rest))
     return malformed(
       "has a path, query or fragment after its port: expected only host and port after the scheme",
     );
   const authority = AUTHORITY.exec(rest);
-  if (authority === null) return malformed("has no readable host and port: an IPv6 address needs [brackets]");
+  if (authority === null) return malformed("has an invalid host or port: an IPv6 address needs [brackets]");
   const [, bracketed, plain, portText] = authority;
   if ((bracketed ?? plain ?? "") === "")
     return malformed("has no host: etcd needs an address or name that the other members can reach");
-  if (portText === undefined || portText === "") return malformed("has no port: etcd's own is 2380");
+  if (portText === undefined || portText === "") return malformed("has no port: etcd's default is 2380");
   const port = /^\d{1,5}$/.test(portText) ? Number(portText) : 0;
   if (port < 1 || port > PORT_MAX) return malformed(`has the port "${portText}": expected 1 to ${PORT_MAX}`);
   const host = bracketed === undefined ? readPlainHost(plain ?? "") : readIpv6(bracketed);

@@ -54,6 +54,17 @@ export class RetryLaterError extends RefusedError {
   }
 }
 
+/** A refusal that only a new token can fix. The HTTP and gRPC layers know the service's URL, and add the command. */
+export class TokenGoneError extends RefusedError {
+  messageWithAdvice(baseUrl: string): string {
+    return `${this.message}; get a new one: ${newTokenCommand(baseUrl)}`;
+  }
+}
+
+export function newTokenCommand(baseUrl: string): string {
+  return `curl "${baseUrl}/new?size=3"`;
+}
+
 /** Throws a RefusedError. The message must name the problem, the offending value and the next step. */
 export function refuse(code: RefusalCode, message: string, options?: ErrorOptions): never {
   throw new RefusedError(code, message, options);

@@ -2,7 +2,9 @@
  * Limits the new members per client and hour, because registrations use disk space until their token expires. A client
  * may use its whole quota at once, as it does when a data centre starts. Pure.
  */
+
 import { clientKey } from "../lib/per-client-limit.ts";
+import { plural } from "../lib/plural.ts";
 import { RetryLaterError } from "./refusal.ts";
 
 const HOUR_MS = 3_600_000;
@@ -34,7 +36,7 @@ export class RegistrationLimit {
       const leftMs = this.#hourBeganAt + HOUR_MS - now;
       throw new RetryLaterError(
         "too_many_registrations",
-        `${before} new members have registered from ${from} within an hour, as many as --registration-limit allows; try again in ${Math.ceil(leftMs / MINUTE_MS)} min`,
+        `${plural(before, "new member")} registered from ${from} within an hour, which reaches --registration-limit; try again in ${Math.ceil(leftMs / MINUTE_MS)} min`,
         Math.ceil(leftMs / 1000),
       );
     }

@@ -134,7 +134,7 @@ class DiscoveryService implements Discovery {
       settlesMs: CLOCK_JUMP_SETTLES_MS,
       onJump: (differenceMs) =>
         this.#logger.warn(
-          "the system clock jumped or the service was down; the difference expires no token until it has lasted",
+          "the system clock jumped or the service was down; token expiry ignores the jump until the new time proves stable",
           { "difference-ms": differenceMs, "wait-ms": CLOCK_JUMP_SETTLES_MS },
         ),
     });
@@ -199,7 +199,7 @@ class DiscoveryService implements Discovery {
     const taken = (): never =>
       refuse(
         "domain_taken",
-        `another cluster owns the domain ${domain}: delete that one first, or choose another name`,
+        `another cluster owns the domain ${domain}: delete its token or choose another domain`,
       );
     if (this.#claimedDomains.has(domain)) return taken();
     this.#claimedDomains.add(domain);
@@ -277,7 +277,11 @@ class DiscoveryService implements Discovery {
       const after = isCluster(before) ? markResponseLost(before, id, createdIndex) : undefined;
       if (after !== undefined) this.#stageSave(entry, after, this.#commits.nextIndex - 1);
     }).catch((error: unknown) => {
-      this.#logger.warn("could not note that an answer was lost", { token: tokenHash(token), id, error });
+      this.#logger.warn("could not record a lost registration response", {
+        token: tokenHash(token),
+        id,
+        error,
+      });
     });
   }
 
@@ -494,6 +498,6 @@ class DiscoveryService implements Discovery {
 
   #refuseWhenClosing(): void {
     if (this.#closing)
-      throw new EnvironmentError("stopping", "the service is stopping; ask again in a moment");
+      throw new EnvironmentError("stopping", "the service is stopping; try again in a moment");
   }
 }

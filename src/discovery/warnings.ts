@@ -1,4 +1,5 @@
 /** Warnings about cluster configurations that can work but are risky. They appear in the status, page and headers. */
+import { plural } from "../lib/plural.ts";
 import { type Cluster, type Member, votersOf } from "./cluster.ts";
 import { isHostLabel, labelOfToken } from "./domain-name.ts";
 import { authorityOf, isLocalOnly, knownPeerUrls, type PeerUrl } from "./peer-url.ts";
@@ -48,11 +49,10 @@ function advertise(voters: readonly Voter[]): string {
 
 function sizeWarnings(size: number): string[] {
   const failures = Math.floor((size - 1) / 2);
-  if (size === 1)
-    return ["a cluster of 1 has no fault tolerance: when its only member is down, so is the cluster"];
+  if (size === 1) return ["a cluster of 1 has no fault tolerance; use 3 or 5 members in production"];
   if (size % 2 === 0) {
     return [
-      `an even size is unwise: of ${size} members ${failures === 0 ? "none" : failures} may fail, just as of ${size - 1}, and there is one more that can; prefer ${size - 1} or ${size + 1}`,
+      `an even size adds no fault tolerance: ${size} members tolerate ${plural(failures, "failure")}, the same as ${size - 1}; use ${size === 2 ? "" : `${size - 1} or `}${size + 1}`,
     ];
   }
   if (size > SIZE_ADVISED_MAX)
@@ -66,7 +66,7 @@ function nameWarnings(cluster: Cluster, voters: readonly Voter[]): string[] {
   const warnings: string[] = [];
   if (labelOfToken(cluster.token) === undefined && cluster.domain === undefined)
     warnings.push(
-      "this token has no name in the DNS: only minted tokens and discovery/LABEL with a lower-case host label have one",
+      "this token has no name in the DNS: to get one, use /new or name the token discovery/LABEL with a lower-case host label",
     );
   const byLower = new Map<string, Voter>();
   for (const voter of voters) {
@@ -74,23 +74,23 @@ function nameWarnings(cluster: Cluster, voters: readonly Voter[]): string[] {
     const duplicate = byLower.get(name.toLowerCase());
     if (duplicate !== undefined)
       warnings.push(
-        `the names ${JSON.stringify(duplicate.member.name)} and ${JSON.stringify(name)} differ only in case: people and the DNS will take them for one`,
+        `the names ${JSON.stringify(duplicate.member.name)} and ${JSON.stringify(name)} differ only in case, which DNS ignores; rename one member`,
       );
     byLower.set(name.toLowerCase(), voter);
     if (name === "default")
       warnings.push(
-        'a member is named "default", as etcd names every node without --name: a second one will be refused',
+        'a member is named "default", so a second member without --name will be rejected; set --name on each member',
       );
     if (/\s/.test(name))
-      warnings.push(`the name ${JSON.stringify(name)} holds white space, which scripts trip over`);
+      warnings.push(`the name ${JSON.stringify(name)} contains white space, which can break scripts`);
   }
   if (cluster.domain !== undefined) {
     const unnamed = voters.filter(({ member }) => !isHostLabel(member.name.toLowerCase()));
     if (unnamed.length > 0)
       warnings.push(
         unnamed.length === 1
-          ? `${quoted(unnamed)} cannot be a host name below ${cluster.domain}: its address record is named by its id`
-          : `${quoted(unnamed)} cannot be host names below ${cluster.domain}: their address records are named by their ids`,
+          ? `${quoted(unnamed)} cannot be a host name below ${cluster.domain}: its address record uses its member ID`
+          : `${quoted(unnamed)} cannot be host names below ${cluster.domain}: their address records use their member IDs`,
       );
   }
   return warnings;
@@ -103,19 +103,19 @@ function schemeWarnings(voters: readonly Voter[]): string[] {
   const [http, https] = [using("http"), using("https")];
   if (http.length > 0 && https.length > 0)
     warnings.push(
-      `peer URLs mix http (${quoted(http)}) and https (${quoted(https)}): peer TLS is set up alike on all members or not at all, and SRV records can name only one of the two`,
+      `peer URLs mix http (${quoted(http)}) and https (${quoted(https)}): use one scheme on all members, because SRV records list only one`,
     );
   const addresses = https.filter(({ urls }) =>
     urls.some((url) => url.scheme === "https" && url.reach !== "name" && url.host !== "localhost"),
   );
   if (addresses.length > 0)
     warnings.push(
-      `${advertise(addresses)} plain IP addresses under https: each peer certificate needs its IP address as a subject alternative name`,
+      `${advertise(addresses)} IP addresses with https: each peer certificate needs its IP address as a subject alternative name`,
     );
   const open = http.filter(({ urls }) => urls.some((url) => url.scheme === "http" && url.reach === "public"));
   if (open.length > 0)
     warnings.push(
-      `${advertise(open)} public addresses without TLS: anyone on the way can read and change the data`,
+      `${advertise(open)} public addresses without TLS: peer traffic can be read and changed in transit; use https`,
     );
   return warnings;
 }
@@ -159,9 +159,9 @@ function discoveryUrlWarnings(voters: readonly Voter[]): string[] {
   if (known === undefined || unknown.length === 0) return [];
   const [ids, they, nodes] =
     unknown.length === 1
-      ? [`the id of ${quoted(unknown)} does`, "it was", "that node was"]
-      : [`the ids of ${quoted(unknown)} do`, "they were", "those nodes were"];
+      ? [`the id of ${quoted(unknown)} does`, "it was", "that member was"]
+      : [`the ids of ${quoted(unknown)} do`, "they were", "those members were"];
   return [
-    `${ids} not come from ${known.member.discoveryUrl}, the discovery URL of "${known.member.name}": unless ${they} chosen by hand, ${nodes} started with another spelling, and the cluster will not form`,
+    `${ids} not match ${known.member.discoveryUrl}, the discovery URL of "${known.member.name}": unless ${they} chosen by hand, ${nodes} started with a different URL and the cluster will not form`,
   ];
 }

@@ -20,8 +20,8 @@ test("a plain cluster of three has none", () => {
 describe("sizes", () => {
   test.each([
     [1, "no fault tolerance"],
-    [2, "of 2 members none may fail, just as of 1, and there is one more that can; prefer 1 or 3"],
-    [4, "of 4 members 1 may fail, just as of 3, and there is one more that can; prefer 3 or 5"],
+    [2, "2 members tolerate 0 failures, the same as 1; use 3"],
+    [4, "4 members tolerate 1 failure, the same as 3; use 3 or 5"],
     [9, "wait for 5 of them"],
   ])("%d", (size, sentence) => {
     const warnings = warningsOf(newCluster(size));
@@ -69,7 +69,7 @@ describe("members", () => {
     ]);
     const two = registered(one, request(3, { id: "beef2" as MemberId }));
     expect(warningsOf(two)).toEqual([
-      expect.stringMatching(/^the ids of "m2", "m3" do not come .* unless they were .*, those nodes were/),
+      expect.stringMatching(/^the ids of "m2", "m3" do not match .* unless they were .*, those members were/),
     ]);
   });
 
@@ -90,9 +90,9 @@ test("a name that cannot be a host below the cluster's domain", () => {
     request(1, { value: "infra_1=http://10.0.0.1:2380" }),
   );
   expect(warningsOf(one)).toEqual([
-    '"infra_1" cannot be a host name below example.com: its address record is named by its id',
+    '"infra_1" cannot be a host name below example.com: its address record uses its member ID',
   ]);
   expect(warningsOf(registered(one, request(2, { value: "infra_2=http://10.0.0.2:2380" })))).toEqual([
-    '"infra_1", "infra_2" cannot be host names below example.com: their address records are named by their ids',
+    '"infra_1", "infra_2" cannot be host names below example.com: their address records use their member IDs',
   ]);
 });

@@ -95,7 +95,7 @@ describe.concurrent("through this service", () => {
     const member = await startMember(lab, node, { name: "m1", flags });
     expect(await member.program.ends()).toMatchObject({ code: 1 });
     expect(member.program.output).toContain(
-      `that is a discovery URL; its last part is the token: --discovery-token ${tokenOf(url)}`,
+      `expected a token, not a discovery URL; use --discovery-token ${tokenOf(url)}`,
     );
   });
 
@@ -142,14 +142,14 @@ describe.concurrent("through this service", () => {
     await first.program.says(REGISTERED);
     const second = await startMember(lab, etcd, { name: "m2", flags: ["--discovery", v3First] });
     expect(await second.program.ends()).toMatchObject({ code: 1 });
-    expect(second.program.output).toContain("came by --discovery-token");
+    expect(second.program.output).toContain("used --discovery-token (v3)");
 
     const v2First = await service.newToken("size=2");
     const third = await startMember(lab, etcd, { name: "m3", flags: ["--discovery", v2First] });
     await third.program.says(REGISTERED);
     const fourth = await startMember(lab, node, { name: "m4", flags: v3Flags(v2First) });
     expect(await fourth.program.ends()).toMatchObject({ code: 1 });
-    expect(fourth.program.output).toContain("came by --discovery URL");
+    expect(fourth.program.output).toContain("used a discovery URL (v2)");
   });
 
   test("over TLS, with a certificate to show", async (context) => {

@@ -65,8 +65,8 @@ function cannotListen(
   const code = codeOf(error);
   const where = `--listen-dns ${joinHostPort(address, port)} (${transport})`;
   const reasons: Readonly<Record<string, string>> = {
-    EADDRINUSE: "the port is in use by another program; stop that, or choose another port",
-    EACCES: `this user may not use port ${port}; allow it (CAP_NET_BIND_SERVICE), or choose a port from 1024`,
+    EADDRINUSE: "the port is in use by another program; stop it or choose another port",
+    EACCES: `this user may not use port ${port}; grant CAP_NET_BIND_SERVICE, or choose a port above 1023`,
     EADDRNOTAVAIL: "this machine does not have that address",
     EAFNOSUPPORT: "this machine has no IPv6",
   };

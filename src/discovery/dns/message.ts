@@ -45,7 +45,10 @@ export class MessageWriter {
 
   /** @param bytesMax The size limit of the message, at most 65,535. */
   constructor(header: MessageHeader, bytesMax: number) {
-    assert(bytesMax <= MESSAGE_BYTES_MAX, () => `a DNS message of ${bytesMax} bytes has no length prefix`);
+    assert(
+      bytesMax <= MESSAGE_BYTES_MAX,
+      () => `a DNS message of ${bytesMax} bytes exceeds the 16-bit length prefix`,
+    );
     this.#bytesMax = bytesMax;
     this.#bytes = new Uint8Array(Math.min(FIRST_BYTES, bytesMax));
     this.#set16(0, header.id);
@@ -96,7 +99,7 @@ export class MessageWriter {
    * @returns false, with nothing written, if the set does not fit.
    */
   add(section: Section, set: RRset): boolean {
-    assert(SECTIONS.indexOf(section) >= this.#section, () => `section ${section} comes too late`);
+    assert(SECTIONS.indexOf(section) >= this.#section, () => `section ${section} is out of order`);
     this.#section = SECTIONS.indexOf(section);
     const start = this.#at;
     this.#newNames = [];
@@ -197,7 +200,7 @@ export class MessageWriter {
   #label(label: string): void {
     assert(
       label.length >= 1 && label.length <= 63,
-      () => `a label of ${label.length} bytes: was the name checked?`,
+      () => `invalid DNS label length of ${label.length} bytes`,
     );
     this.#uint8(label.length);
     for (let i = 0; i < label.length; i++) this.#uint8(label.charCodeAt(i));
@@ -214,7 +217,7 @@ export class MessageWriter {
         const part = text.slice(from, from + TXT_STRING_BYTES_MAX);
         this.#uint8(part.length);
         for (let i = 0; i < part.length; i++) {
-          assert(part.charCodeAt(i) < 0x80, () => `TXT strings are ASCII here: ${JSON.stringify(text)}`);
+          assert(part.charCodeAt(i) < 0x80, () => `TXT strings must be ASCII: ${JSON.stringify(text)}`);
           this.#uint8(part.charCodeAt(i));
         }
         from += TXT_STRING_BYTES_MAX;

@@ -123,7 +123,7 @@ export class Notifier {
       this.#hasWarned = false;
       const rcode = flags & 15;
       if (rcode !== 0 && rcode !== this.#lastRcode) {
-        const cure = "is the zone configured there, with this server as its primary?";
+        const cure = "check that the secondary has the zone, with this server as its primary";
         this.#options.logger.warn("a secondary refuses NOTIFY", {
           secondary: this.#name,
           zone,

@@ -73,7 +73,7 @@ export class RemoteRegistry implements ClusterSource {
   }
 
   all(): AsyncIterable<Cluster> {
-    throw new InvariantError("zones are transferred by the first thread");
+    throw new InvariantError("only the main thread transfers zones");
   }
 
   onChange(): () => void {

@@ -169,7 +169,7 @@ export class DnsServer {
     warnOfWildcards(this.#bound, this.#logger);
     if (rateLimit === 0 && !this.#bound.every(({ host }) => isLoopbackAddress(host)))
       this.#logger.warn(
-        "answers to forged addresses are not limited: set --dns-rate-limit where strangers can ask",
+        "DNS responses are not rate limited; set --dns-rate-limit if untrusted networks can reach this server",
       );
   }
 
@@ -269,7 +269,7 @@ function warnOfWildcards(bound: readonly HostPort[], logger: Logger): void {
       .map(({ address }) => joinHostPort(address, port));
     if (own.length < 2) continue;
     logger.warn(
-      "this machine has several addresses, and UDP answers may leave from another one than was asked; name them instead",
+      "this machine has several addresses, and UDP responses may come from the wrong one; list each address in --listen-dns",
       { instead: own.map((address) => `--listen-dns ${address}`).join(" ") },
     );
   }

@@ -46,7 +46,7 @@ export class ZoneTransfers {
 
     const zone = responder.zoneNamed(questionLabels(message).join("."));
     if (!allowed.has(from)) {
-      const cure = "--dns-secondary or --dns-allow-transfer would allow it";
+      const cure = "allow the client with --dns-secondary or --dns-allow-transfer";
       this.#logRefusal("refused a zone transfer", { from, zone: zone?.name, cure });
       return bareReply(query, message, RCODE.REFUSED);
     }

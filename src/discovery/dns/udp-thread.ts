@@ -13,7 +13,7 @@ import type { ThreadCommand, ThreadData, ThreadMessage } from "./udp-threads.ts"
 /** How often the cache statistics are published. */
 const STATS_INTERVAL_MS = 250;
 
-const port = must(parentPort, () => "this file is a thread, not a program");
+const port = must(parentPort, () => "this file must run as a worker thread");
 const { udp, settings, index, stats } = workerData as ThreadData;
 const post = (message: ThreadMessage): void => port.postMessage(message);
 

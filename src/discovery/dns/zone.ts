@@ -156,7 +156,7 @@ function checked(flag: string, name: string, charsMax: number): string {
   }
   if (lower.length > charsMax) {
     throw new UsageError(
-      `bad value ${JSON.stringify(name)} for ${flag}: at most ${charsMax} characters leave room for the names inside`,
+      `bad value ${JSON.stringify(name)} for ${flag}: expected at most ${charsMax} characters, to leave room for subdomains`,
     );
   }
   return lower;

@@ -60,7 +60,10 @@ export function createApp({ services, accessLog }: AppOptions): App {
   app.all(
     "/",
     unobserved(
-      page({ GET: (c) => (wantedBy(c.req.header("accept")) === "page" ? browser.home(c) : home(c)) }),
+      page({
+        GET: (c) =>
+          wantedBy(c.req.header("accept")) === "page" ? browser.home(c) : home(services.urls.baseOf(c)),
+      }),
     ),
   );
   app.all("/assets/*", unobserved(page({ GET: asset })));
@@ -74,7 +77,7 @@ export function createApp({ services, accessLog }: AppOptions): App {
 }
 
 function refuseMethod(c: HttpContext, allow: string): Response {
-  return plainError(405, `${c.req.method} is not for this path; allowed: ${allow}`, { Allow: allow });
+  return plainError(405, `${c.req.method} is not allowed on this path; allowed: ${allow}`, { Allow: allow });
 }
 
 /**

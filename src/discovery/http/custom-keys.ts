@@ -12,7 +12,7 @@ import { eventBody, sizeNode } from "./v2-node.ts";
 export function customTokensRefusal(): V2Refusal {
   return new V2Refusal(
     "keyNotFound",
-    "tokens of one's own name are switched off here (--allow-custom-tokens); get one from /new",
+    "custom tokens are disabled (--allow-custom-tokens); get a token from /new",
   );
 }
 
@@ -21,7 +21,7 @@ export function unknownCustomTokenRefusal({ key }: KeyName, baseUrl: string): V2
   const path = key.split("/").map(encodeURIComponent).join("/");
   return new V2Refusal(
     "keyNotFound",
-    `no token of this name is prepared here, or it expired long ago; prepare it: curl -X PUT ${baseUrl}/v2/keys${path}/_config/size -d value=3`,
+    `this custom token does not exist or has expired; create it: curl -X PUT ${baseUrl}/v2/keys${path}/_config/size -d value=3`,
   );
 }
 

@@ -1,7 +1,7 @@
 /** Turns handler errors into responses: etcd's JSON for token paths, and plain text elsewhere. */
 import { codeOf, RefusedError } from "../../lib/errors.ts";
 import { logFailure } from "../log-failure.ts";
-import { RetryLaterError } from "../refusal.ts";
+import { RetryLaterError, TokenGoneError } from "../refusal.ts";
 import { clientMessageOf } from "../store.ts";
 import type { HttpContext } from "./context.ts";
 import type { HttpServices } from "./services.ts";
@@ -15,6 +15,8 @@ export function tokenFailure(services: HttpServices, c: HttpContext, error: unkn
 /** Converts any error on a token path to a V2Refusal, and logs it if the service is at fault. */
 export function refusalOf(services: HttpServices, c: HttpContext, error: unknown): V2Refusal {
   if (error instanceof V2Refusal) return error;
+  if (error instanceof TokenGoneError)
+    return new V2Refusal(errorNameOf(error.code), error.messageWithAdvice(services.urls.baseOf(c)));
   if (error instanceof RetryLaterError) {
     const headers = { "Retry-After": String(error.retryAfterSeconds) };
     return new V2Refusal(errorNameOf(error.code), error.message, headers);

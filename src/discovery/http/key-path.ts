@@ -84,7 +84,7 @@ export function customNameProblem(path: string): string | undefined {
   if (config === 0) return "the token has no name; expected /v2/keys/NAME/_config/size";
   const token = segments.slice(0, config === -1 ? undefined : config).join("/");
   return token.length > CUSTOM_TOKEN_LENGTH_MAX
-    ? `the token's name is too long; it may have ${CUSTOM_TOKEN_LENGTH_MAX} characters`
+    ? `the token's name is too long; the limit is ${CUSTOM_TOKEN_LENGTH_MAX} characters`
     : undefined;
 }
 

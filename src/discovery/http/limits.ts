@@ -18,7 +18,7 @@ export const READS_IN_FLIGHT_MAX = 10_000;
 
 /** The error for a client with too many open polls, watches and live pages. */
 export const TOO_MANY_WAIT: string =
-  "too many requests from your address wait for an answer already (--client-limit)";
+  "too many long polls and watches from your address (--client-limit); try again later";
 
 export interface TokenRateLimiter {
   /** @returns undefined if the client may create a token, otherwise the whole seconds to wait. */
@@ -48,7 +48,7 @@ export function clientLimitReporter(
   const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
   return (resource, client) => {
     metrics.clientLimitRefusals.inc({ of: resource });
-    warn("a client has all that it may have open; more is refused", {
+    warn("a client reached --client-limit; rejecting its new connections or requests", {
       "remote-addr": client,
       of: resource,
       "client-limit": clientLimit,

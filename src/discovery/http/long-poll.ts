@@ -25,7 +25,10 @@ export async function answerPoll(
   parameters: URLSearchParams,
 ): Promise<Response> {
   if (key.node.type === "size" || key.node.type === "config") {
-    throw new V2Refusal("invalidField", "the size of a token never changes: there is nothing to wait for");
+    throw new V2Refusal(
+      "invalidField",
+      "cannot wait for the size of a token, which never changes; remove wait=true",
+    );
   }
   const ended = new AbortController();
   const connection = bindingsOf(c);

@@ -19,30 +19,29 @@ export class HttpMetrics {
   readonly registry: Registry = new Registry();
   readonly lostResponses: Counter = this.#counter(
     "quorate_registration_answers_lost_total",
-    "Connections that broke before the answer to a registration was delivered",
+    "Registrations whose response was lost because the connection closed",
   );
   readonly shedReads: Counter = this.#counter(
     "quorate_reads_shed_total",
-    "Reads put off with 503 because too many were being answered",
+    "Reads rejected with 503 because the service was busy",
   );
   readonly clientLimitRefusals: Counter = this.#counter(
     "quorate_client_limit_refusals_total",
-    "What was refused because its client had as much open as --client-limit allows",
+    "Connections and requests rejected by --client-limit",
     ["of"],
   );
   readonly openPages: Gauge = new Gauge({
     name: "quorate_pages_open",
-    help: "Pages in browsers that are kept up to date",
+    help: "Browser pages receiving live updates",
     registers: [this.registry],
   });
-  readonly #registrations = this.#counter(
-    "quorate_registrations_total",
-    "Registrations that were answered with success",
-    ["role", "repeated"],
-  );
+  readonly #registrations = this.#counter("quorate_registrations_total", "Successful registrations", [
+    "role",
+    "repeated",
+  ]);
   readonly #latency = new Histogram({
     name: "quorate_http_request_duration_seconds",
-    help: "Time from a request's headers to its answer, without long polls",
+    help: "Time from request headers to response, excluding long polls",
     labelNames: ["endpoint"],
     buckets: SECONDS,
     registers: [this.registry],
@@ -63,7 +62,7 @@ export class HttpMetrics {
     this.#collectGauge("quorate_registry_index", "Index of the last durable event", () => discovery.index);
     void new Gauge({
       name: "quorate_registry_size",
-      help: "What the registry holds: clusters, members, bytes on disk",
+      help: "Registry size: clusters, members and bytes on disk",
       labelNames: ["of"],
       registers: [this.registry],
       async collect() {
@@ -115,11 +114,11 @@ export class HttpMetrics {
       udp: dns().udpQueries,
       tcp: dns().tcpQueries,
     }));
-    total("quorate_dns_answer_cache_total", "DNS answers by where they came from", "result", () => ({
+    total("quorate_dns_answer_cache_total", "DNS answers by source", "result", () => ({
       hit: dns().cache.hits,
       miss: dns().cache.misses,
     }));
-    total("quorate_dns_limited_total", "UDP queries sent to TCP by the rate limit", "action", () => ({
+    total("quorate_dns_limited_total", "UDP queries redirected to TCP by the rate limit", "action", () => ({
       truncated: dns().rateLimited,
     }));
     total("quorate_dns_transfers_total", "Zone transfers served", "type", () => ({ axfr: dns().transfers }));
@@ -130,7 +129,7 @@ export class HttpMetrics {
     );
     this.#collectGauge(
       "quorate_dns_answer_cache_bytes",
-      "Wire bytes of kept DNS answers",
+      "Size of cached DNS answers in bytes",
       () => dns().cache.bytes,
     );
   }

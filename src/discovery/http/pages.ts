@@ -42,15 +42,18 @@ export const version: HttpHandler = () =>
 export const robots: HttpHandler = () =>
   new Response("User-agent: *\nDisallow: /", { headers: { "Content-Type": "text/plain; charset=utf-8" } });
 
-export const home: HttpHandler = () =>
+export const home = (baseUrl: string): Response =>
   new Response(
     `quorate ${VERSION}: discovery and bootstrap for etcd clusters
 
-GET /new?size=3     a new token: give its URL to every member, etcd --discovery URL, or, from etcd 3.6 on, the
-                    last part of it: --discovery-token TOKEN --discovery-endpoints http://THIS-ADDRESS
-GET /TOKEN?status   who has registered, who is missing
-GET /health         whether registrations can be stored
-GET /metrics        for Prometheus
+GET /new?size=3     create a token and return its discovery URL
+GET /TOKEN?status   list the members that have registered
+GET /health         check that registrations can be stored
+GET /metrics        Prometheus metrics
+
+Start each member with one of:
+  etcd --discovery ${baseUrl}/TOKEN   (etcd 2 to 3.6)
+  etcd --discovery-token TOKEN --discovery-endpoints ${baseUrl}   (etcd 3.6 and later)
 `,
     { headers: PLAIN },
   );
@@ -58,7 +61,7 @@ GET /metrics        for Prometheus
 export const asset: HttpHandler = (c) => {
   const found = findAsset(fileNameOf(c));
   return found === undefined
-    ? plainError(404, "no such file in this version: load the page again")
+    ? plainError(404, "no such file in this version; reload the page")
     : new Response(found.body, { headers: found.headers });
 };
 

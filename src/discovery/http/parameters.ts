@@ -33,7 +33,10 @@ export async function formOf(c: HttpContext): Promise<URLSearchParams> {
   if (text === "") return NO_PARAMETERS;
   const encoding = c.req.header("content-encoding");
   if (encoding !== undefined && encoding.toLowerCase() !== "identity") {
-    throw new V2Refusal("invalidForm", `the body is encoded (${quote(encoding)}); send the form as it is`);
+    throw new V2Refusal(
+      "invalidForm",
+      `the body is encoded (${quote(encoding)}); send it without Content-Encoding`,
+    );
   }
   if (type !== undefined && type.split(";", 1)[0]?.trim().toLowerCase() !== FORM_TYPE) {
     throw new V2Refusal("invalidForm", `the body is ${quote(type)}; send a form: ${FORM_TYPE}`);

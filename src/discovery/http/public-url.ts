@@ -2,6 +2,7 @@
  * Determines the base of discovery URLs. etcd hashes the URL's text into its IDs, so members that were started with
  * different spellings reject each other.
  */
+import type { Call } from "../../wire/grpc/service.ts";
 import type { ClientAddresses } from "./client-address.ts";
 import { bindingsOf, type HttpContext } from "./context.ts";
 
@@ -33,6 +34,11 @@ export class PublicUrls {
     const origin = `${scheme}://${host}`;
     if (origin !== this.#last.origin) this.#last = { origin, base: canonicalBase(origin) ?? this.#fallback };
     return this.#last.base;
+  }
+
+  /** Returns the canonical base URL for a gRPC call, without a trailing slash. */
+  baseOfCall({ origin = "" }: Pick<Call, "origin">): string {
+    return this.publicUrl ?? canonicalBase(origin) ?? this.#fallback;
   }
 
   /** Lists the discovery URLs that a member may have been started with, given the token's path and query. */

@@ -203,7 +203,7 @@ function requestHandler(
   const listener = getRequestListener(options.app.fetch, {
     // This handles an invalid request target or Host header, before routing.
     errorHandler: () =>
-      v2Error("invalidField", "the request's target and its host make no valid URL", options.index()),
+      v2Error("invalidField", "the request's target and host do not form a valid URL", options.index()),
   });
   return (incoming, outgoing) => {
     if (!(outgoing instanceof Http2ServerResponse)) {
@@ -242,7 +242,7 @@ function hostRefusal(rawHeaders: readonly string[], httpVersion: string): string
   }
   // A proxy may have routed the request by a different one of them.
   if (hosts > 1) return `the request has ${hosts} Host headers; send one`;
-  if (hosts === 0 && httpVersion !== "1.0") return "the request has no Host header; HTTP/1.1 wants one";
+  if (hosts === 0 && httpVersion !== "1.0") return "the request has no Host header; HTTP/1.1 requires one";
   return undefined;
 }
 

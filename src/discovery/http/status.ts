@@ -104,5 +104,5 @@ export function summaryOf(cluster: Cluster): string {
   const extra = proxies > 0 ? `, and ${plural(proxies, "proxy", "proxies")}` : "";
   return isSealed(cluster)
     ? `complete: all ${plural(cluster.size, "member")} registered${extra}`
-    : `waiting for ${cluster.size - members} of ${plural(cluster.size, "member")}`;
+    : `${members} of ${plural(cluster.size, "member")} registered`;
 }

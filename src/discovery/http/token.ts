@@ -46,7 +46,7 @@ export function createTokenRoutes(services: HttpServices, browser: BrowserPages)
   return methods({ GET: get, PUT: set, DELETE: drop }, (c, allow) =>
     v2Error(
       "methodNotAllowed",
-      `${c.req.method} is not for this path; allowed: ${allow}`,
+      `${c.req.method} is not allowed on this path; allowed: ${allow}`,
       services.discovery.index,
       {
         Allow: allow,
@@ -153,7 +153,7 @@ async function put(services: HttpServices, c: HttpContext): Promise<Response> {
   const parameter = (name: string): string | null => form.get(name) ?? query.get(name);
   const unsupported = UNSUPPORTED.find((name) => parameter(name) !== null);
   if (unsupported !== undefined) {
-    throw new V2Refusal("invalidField", `${unsupported} is not supported here: a registration is for good`);
+    throw new V2Refusal("invalidField", `${unsupported} is not supported here: registrations are permanent`);
   }
   const prevExist = optionalBoolean(form, "prevExist") ?? optionalBoolean(query, "prevExist");
   const value = parameter("value");
@@ -169,7 +169,7 @@ async function put(services: HttpServices, c: HttpContext): Promise<Response> {
     case "none":
       throw new V2Refusal(
         "invalidField",
-        `${quote(key.node.name)} is no member id: expected 1 to 16 lower-case hex digits`,
+        `${quote(key.node.name)} is not a valid member ID: expected 1 to 16 lower-case hex digits`,
       );
     default:
       return key.node satisfies never;

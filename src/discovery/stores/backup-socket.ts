@@ -51,7 +51,7 @@ export async function openBackupSocket(
       return;
     }
     socket.setTimeout(HELD_MS_MAX, () => {
-      logger.warn("a backup took too long and was given up", { "limit-ms": HELD_MS_MAX });
+      logger.warn("a backup timed out and was canceled", { "limit-ms": HELD_MS_MAX });
       socket.destroy();
     });
     socket.once("data", () => socket.end("whole\n"));

@@ -23,7 +23,7 @@ export function readMigrations(folder: string = MIGRATIONS): readonly Migration[
     .toSorted();
   return files.map((file, at) => {
     const version = Number(file.slice(0, 4));
-    assert(version === at + 1, () => `migration ${file} stands at place ${at + 1}: the numbers have a gap`);
+    assert(version === at + 1, () => `migration ${file} is at position ${at + 1}: the numbers have a gap`);
     return { version, sql: readFileSync(join(folder, file), "utf8") };
   });
 }
@@ -44,12 +44,12 @@ export function refuseForeign(
   if (!empty && application !== APPLICATION_ID)
     throw new EnvironmentError(
       "registry_foreign",
-      `registry ${path}: it is an SQLite database of another program; choose another --data`,
+      `registry ${path}: it is an SQLite database of another program; choose another --data-dir`,
     );
   if (version > newest)
     throw new EnvironmentError(
       "registry_newer",
-      `registry ${path}: it has format ${version}, and this quorate knows formats up to ${newest}; start the newer quorate that wrote it, or give this one another --data`,
+      `registry ${path}: it has format ${version}, but this version supports formats up to ${newest}; upgrade quorate or choose another --data-dir`,
     );
 }
 

@@ -29,10 +29,13 @@ export interface RegistryCopy {
  */
 export async function copyRegistry(registry: string, target: string): Promise<RegistryCopy> {
   if (!existsSync(registry))
-    throw new RefusedError("registry_missing", `there is no registry ${registry}; --data names its folder`);
+    throw new RefusedError(
+      "registry_missing",
+      `there is no registry ${registry}; set --data-dir to the service's data directory`,
+    );
   // A running service would keep writing to the replaced, unlinked file.
   if (existsSync(target) && isSameFile(registry, target))
-    throw new UsageError(`${target} is the registry itself; name another file for its copy`);
+    throw new UsageError(`${target} is the registry itself; choose another file for the backup`);
   const part = `${target}.part`;
   // Also remove SQLite's side files. The journal of a killed backup would be rolled back into this copy.
   const clear = (): Promise<unknown> =>
@@ -80,7 +83,7 @@ function tryConnect(path: string): Promise<Socket | undefined> {
 async function copyOnline(service: Socket, registry: string, part: string): Promise<void> {
   const lines = createInterface({ input: service })[Symbol.asyncIterator]();
   const expectLine = async (wanted: string): Promise<void> => {
-    const { value = "the service stopped, or gave the copy up; try again" } = (await lines.next()) as {
+    const { value = "the service stopped or canceled the backup; try again" } = (await lines.next()) as {
       value?: string;
     };
     if (value !== wanted)

@@ -3,13 +3,16 @@ import { explainSqliteError, type SqliteAdvice } from "../../lib/sqlite-errors.t
 import { StoreError } from "../store.ts";
 
 const ADVICE: SqliteAdvice = {
-  diskFull: ["disk_full", ", nothing that was acknowledged is lost"],
-  readOnly: ["registry_read_only", " for the user that runs quorate, or choose another --data"],
-  denied: ["registry_unwritable", " for the user that runs quorate, or choose another --data"],
-  badPath: ["registry_unwritable", "; choose another --data"],
-  missing: ["registry_unwritable", " and cannot be created; choose another --data"],
-  inUse: ["registry_in_use", ", probably a second quorate; stop that one, or give this one its own --data"],
-  notDatabase: ["registry_not_a_database", "; move it away for a new registry, or restore it from a backup"],
+  diskFull: ["disk_full", "; no acknowledged data was lost"],
+  readOnly: ["registry_read_only", " for the user that runs quorate, or choose another --data-dir"],
+  denied: ["registry_unwritable", " for the user that runs quorate, or choose another --data-dir"],
+  badPath: ["registry_unwritable", "; choose another --data-dir"],
+  missing: ["registry_unwritable", " and cannot be created; choose another --data-dir"],
+  inUse: ["registry_in_use", ", probably a second quorate; stop it or choose another --data-dir"],
+  notDatabase: [
+    "registry_not_a_database",
+    "; move it away to start an empty registry, or restore it from a backup",
+  ],
   damaged: [
     "registry_corrupt",
     "; stop quorate and restore it from a backup, or recover what is left with `sqlite3 FILE .recover`",

@@ -72,7 +72,7 @@ function restrictToOwner(path: string, logger: Logger): void {
   const { mode } = statSync(path);
   if ((mode & 0o077) === 0) return;
   logger.warn(
-    "the registry file was readable by others; tokens are capabilities, so it is now its owner's alone",
+    "the registry file was readable by others; restricted it to its owner because tokens are secret",
     { path, mode: (mode & 0o777).toString(8) },
   );
   chmodSync(path, FILE_MODE);
@@ -144,5 +144,5 @@ export function checkIntegrity(
     )
     .get();
   const [kept, seen] = [highest?.kept ?? 0, highest?.seen ?? 0];
-  if (kept < 1 || seen > kept) damaged(`its last index is ${kept}, and it holds an event ${seen}`);
+  if (kept < 1 || seen > kept) damaged(`its last index is ${kept}, but it contains event ${seen}`);
 }

@@ -120,7 +120,7 @@ export class SqliteStore implements Store {
     return settle(this.#path, () => {
       assert(
         index >= this.#lastIndex,
-        () => `batch up to index ${index} after ${this.#lastIndex}: the index went back`,
+        () => `batch up to index ${index} after ${this.#lastIndex}: the index decreased`,
       );
       let [clusters, members] = [0, 0];
       this.#transact(() => {
@@ -200,7 +200,8 @@ export class SqliteStore implements Store {
     }[];
     assert(
       moved?.busy === 0 && moved.log === moved.checkpointed,
-      () => `the log was not moved into the file: ${JSON.stringify(moved)}; does another connection read it?`,
+      () =>
+        `the WAL checkpoint is incomplete: ${JSON.stringify(moved)}; another connection may be reading the registry`,
     );
     suspendCheckpoints(this.#db, true);
     return () => suspendCheckpoints(this.#db, false);

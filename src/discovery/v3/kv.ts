@@ -12,7 +12,7 @@ import { isMintedToken } from "../domain-name.ts";
 import type { HttpServices } from "../http/services.ts";
 import { logFailure } from "../log-failure.ts";
 import { isLarge, pacer } from "../pacer.ts";
-import { refuse } from "../refusal.ts";
+import { newTokenCommand, refuse, TokenGoneError } from "../refusal.ts";
 import { v3NameOf } from "../v3-name.ts";
 import { FirstRequests } from "./first-request.ts";
 import { headerAt, keyNameOf, keyValueOf, pairsIn, tokenRangeOf } from "./keys.ts";
@@ -21,7 +21,7 @@ import { NOT_WRITABLE, OUTSIDE, rpcErrorOf } from "./refusals.ts";
 
 export type V3Services = Pick<
   HttpServices,
-  "discovery" | "logger" | "clients" | "limiter" | "metrics" | "polls" | "allowCustomTokens"
+  "discovery" | "logger" | "clients" | "limiter" | "metrics" | "polls" | "urls" | "allowCustomTokens"
 >;
 
 /** The integer syntax that Go accepts. */
@@ -51,7 +51,7 @@ export class RegistryKv {
       const pairs = found.type === "live" ? pairsIn(found.cluster, range) : [];
       return answerRange(pairs, request, headerAt(found.index));
     } catch (error) {
-      throw rpcErrorOf(error, () => logFailure(this.#services.logger, call.path, error));
+      throw this.#rpcErrorOf(error, call);
     }
   }
 
@@ -60,7 +60,7 @@ export class RegistryKv {
     if (request.lease !== 0n || request.ignoreValue || request.ignoreLease) {
       throw new RpcError(
         Code.invalidArgument,
-        "lease, ignore_value and ignore_lease are not supported here: a registration is for good",
+        "lease, ignore_value and ignore_lease are not supported here: registrations are permanent",
       );
     }
     const key = keyNameOf(request.key);
@@ -76,13 +76,20 @@ export class RegistryKv {
       const header = headerAt(this.#services.discovery.index);
       return { header, prevKv: before && keyValueOf(before) };
     } catch (error) {
-      throw rpcErrorOf(error, () => logFailure(this.#services.logger, call.path, error));
+      throw this.#rpcErrorOf(error, call);
     }
+  }
+
+  #rpcErrorOf(error: unknown, call: Call): RpcError {
+    const { logger, urls } = this.#services;
+    return error instanceof TokenGoneError
+      ? new RpcError(Code.notFound, error.messageWithAdvice(urls.baseOfCall(call)))
+      : rpcErrorOf(error, () => logFailure(logger, call.path, error));
   }
 
   /** Creates a custom token in the way that etcd's documentation describes. */
   async #putSize(token: Token, value: string, call: Call): Promise<[Cluster, isNew: boolean]> {
-    const { discovery, limiter, clients, allowCustomTokens } = this.#services;
+    const { discovery, limiter, clients, urls, allowCustomTokens } = this.#services;
     const size = Number(value);
     if (!SIZE.test(value) || !Number.isSafeInteger(size)) {
       throw new RpcError(
@@ -95,14 +102,14 @@ export class RegistryKv {
       if (found.type === "live" && found.cluster.size === size) return [found.cluster, false];
       throw new RpcError(
         Code.permissionDenied,
-        "the size of a token that is all hex digits cannot be set: /new makes them, each with its size; choose another " +
-          'name, such as a UUID in upper case, or get a token: curl "SERVER/new?size=3"',
+        "the size of a token that is all hex digits cannot be set, because only /new creates such tokens; choose another " +
+          `name, such as a UUID in upper case, or get a token: ${newTokenCommand(urls.baseOfCall(call))}`,
       );
     }
     if (!allowCustomTokens) {
       throw new RpcError(
         Code.permissionDenied,
-        "tokens of one's own name are switched off here (--allow-custom-tokens); get one from /new",
+        "custom tokens are disabled (--allow-custom-tokens); get a token from /new",
       );
     }
     const retryAfter = await limiter?.take(clients.addressOfCall(call));
@@ -153,7 +160,7 @@ function refuseMissing(token: Token, found: Exclude<TokenLookup, { type: "live" 
   if (/^https?:\//.test(name) && isMintedToken(lastPart)) {
     return refuse(
       "token_unknown",
-      `that is a discovery URL; its last part is the token: --discovery-token ${lastPart}`,
+      `expected a token, not a discovery URL; use --discovery-token ${lastPart}`,
     );
   }
   // `/new` cannot create a custom token, so that case needs different advice.
@@ -161,6 +168,6 @@ function refuseMissing(token: Token, found: Exclude<TokenLookup, { type: "live" 
     ? refuseGone(undefined)
     : refuse(
         "token_unknown",
-        `no token of this name is prepared here, or it expired long ago; prepare it: etcdctl put /_etcd/registry/${name}/_config/size 3`,
+        `this custom token does not exist or has expired; create it: etcdctl put /_etcd/registry/${name}/_config/size 3`,
       );
 }

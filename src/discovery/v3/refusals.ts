@@ -45,17 +45,18 @@ export function rpcErrorOf(error: unknown, onFailure: (error: unknown) => void):
 
 export const OUTSIDE: RpcError = new RpcError(
   Code.permissionDenied,
-  "etcdserver: permission denied: this is a discovery service; it shows the keys of one token at a time, below " +
-    "/_etcd/registry/TOKEN/",
+  "etcdserver: permission denied: this is a discovery service; you can read only one token at" +
+    " a time, below /_etcd/registry/TOKEN/",
 );
 
 export const NOT_WRITABLE: RpcError = new RpcError(
   Code.permissionDenied,
-  "etcdserver: permission denied: this is a discovery service; only /_etcd/registry/TOKEN/_config/size and " +
-    "/_etcd/registry/TOKEN/members/ID can be written, ID in lower-case hex",
+  "etcdserver: permission denied: this is a discovery service; only " +
+    "/_etcd/registry/TOKEN/_config/size and /_etcd/registry/TOKEN/members/ID can be written, " +
+    "with ID in lower-case hex",
 );
 
 export const ONLY_DISCOVERY: RpcError = new RpcError(
   Code.permissionDenied,
-  "etcdserver: permission denied: this is a discovery service; of its keys it serves Range, Put and Watch",
+  "etcdserver: permission denied: this is a discovery service; it supports only Range, Put and Watch",
 );

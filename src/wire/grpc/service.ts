@@ -24,6 +24,8 @@ export interface Call {
   readonly signal: AbortSignal;
   /** The client's address, such as `127.0.0.1:51234`. Empty for a Unix socket. */
   readonly remoteAddress: string;
+  /** The scheme and authority that the client sent, unvalidated. Absent for a call that did not use HTTP/2. */
+  readonly origin?: string;
   /** The common name of the client's certificate, if TLS has verified one. */
   readonly commonName: string | undefined;
   /** Returns the first value that the client sent under a lower-case name. */

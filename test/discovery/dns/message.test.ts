@@ -204,7 +204,7 @@ test("names beyond the reach of a pointer are written out", () => {
 test("sections come in their order", () => {
   const writer = new MessageWriter(header, 512);
   writer.add("authority", { name: "x", type: "NS", ttl: 0, data: ["y"] });
-  expect(() => writer.add("answer", { name: "x", type: "NS", ttl: 0, data: ["y"] })).toThrow(/too late/);
+  expect(() => writer.add("answer", { name: "x", type: "NS", ttl: 0, data: ["y"] })).toThrow(/out of order/);
 });
 
 test("a question echoed into a message is in lower case, byte for byte otherwise", () => {

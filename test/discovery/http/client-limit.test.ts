@@ -57,7 +57,7 @@ test("a trusted proxy has as many as it needs; those behind it are counted", asy
   expect(tooMany.headers.get("retry-after")).toBe("2");
   expect(await refusal(tooMany)).toMatchObject({
     status: 503,
-    cause: "too many requests from your address wait for an answer already (--client-limit)",
+    cause: "too many long polls and watches from your address (--client-limit); try again later",
   });
   expect((await poll("192.0.2.8")).status).toBe(200);
   await waiting.body?.cancel();
@@ -100,7 +100,7 @@ test("a watch too many ends as if the service had stopped, and not at once", asy
   first.send({ createRequest });
   expect(await first.next()).toMatchObject({ created: true });
   second.send({ createRequest });
-  expect(await second.ended).toMatch(/^14 too many requests from your address/);
+  expect(await second.ended).toMatch(/^14 too many long polls and watches from your address/);
 });
 
 test("a page too many ends at once, and asks again by itself", async () => {
@@ -132,6 +132,6 @@ test("new members beyond an hour's allowance get 429, or RESOURCE_EXHAUSTED; tho
   const client = new FaceClient(harness.url);
   const key = `/_etcd/registry${await harness.newToken()}/members/b1`;
   expect(await client.refusal(client.put(key, "m1=http://10.0.0.1:2380"))).toMatch(
-    /^8 2 new members have registered from 127\.0\.0\.1/,
+    /^8 2 new members registered from 127\.0\.0\.1/,
   );
 });

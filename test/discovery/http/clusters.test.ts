@@ -130,7 +130,7 @@ test("what etcd prints when it exits", async () => {
     return outcome.type === "exit" ? outcome.message : outcome.type;
   };
   expect(await exit(member(`${harness.url}/${"0".repeat(32)}`, 1))).toBe(
-    '100: Key not found (no such token: it was never created here, or expired long ago; get a new one: curl "SERVER/new?size=3") [2]',
+    `100: Key not found (no such token: it was never created here, or expired long ago; get a new one: curl "${harness.url}/new?size=3") [2]`,
   );
   const first = discover(member(url, 1));
   await expect.poll(async () => (await harness.discovery.stats()).members, { interval: 5 }).toBe(1);

@@ -84,7 +84,7 @@ test("the error for a missing token explains how to create it, with its own path
   const miss = (path: string): object => ({
     status: 404,
     errorCode: 100,
-    cause: `no token of this name is prepared here, or it expired long ago; prepare it: curl -X PUT https://disc.example.com${path}/_config/size -d value=3`,
+    cause: `this custom token does not exist or has expired; create it: curl -X PUT https://disc.example.com${path}/_config/size -d value=3`,
   });
   for (const below of ["", "/_config/size", "?wait=true", "?status"])
     expect(await refusal(app.request(BASE + below))).toEqual(miss(BASE));
@@ -96,8 +96,8 @@ test("the error for a missing token explains how to create it, with its own path
 
 test.each([
   ["/v2/keys/_config/size", "the token has no name; expected /v2/keys/NAME/_config/size"],
-  [`/v2/keys/${"x".repeat(256)}/_config/size`, "the token's name is too long; it may have 255 characters"],
-  [`/v2/keys/a/${"x".repeat(256)}/abc`, "the token's name is too long; it may have 255 characters"],
+  [`/v2/keys/${"x".repeat(256)}/_config/size`, "the token's name is too long; the limit is 255 characters"],
+  [`/v2/keys/a/${"x".repeat(256)}/abc`, "the token's name is too long; the limit is 255 characters"],
 ])("%s can be no token", async (path, cause) => {
   const { app, put } = await openHarness();
   for (const request of [put(path, "3"), app.request(path)])

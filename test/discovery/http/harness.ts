@@ -73,14 +73,24 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
   const limiter = createTokenRateLimiter(options.rateLimit ?? 0);
   const metrics = new HttpMetrics(discovery);
   const allowCustomTokens = options.allowCustomTokens ?? true;
-  const v3 = createV3Service({ logger, discovery, clients, limiter, metrics, allowCustomTokens, polls });
+  const urls = new PublicUrls(options.publicUrl, clients, "http://127.0.0.1:8087");
+  const v3 = createV3Service({
+    urls,
+    logger,
+    discovery,
+    clients,
+    limiter,
+    metrics,
+    allowCustomTokens,
+    polls,
+  });
   const app = createApp({
     services: {
       discovery,
       logger,
       metrics,
       clients,
-      urls: new PublicUrls(options.publicUrl, clients, "http://127.0.0.1:8087"),
+      urls,
       limiter,
       polls,
       waitTimeoutMs: options.waitTimeoutMs ?? 50_000,

@@ -70,7 +70,7 @@ test("the largest size is the operator's", async () => {
 test("an even size is warned of", async () => {
   const { app } = await openHarness();
   expect((await app.request("/new?size=4")).headers.get("x-quorate-warning")).toContain(
-    "an even size is unwise",
+    "an even size adds no fault tolerance",
   );
   expect((await app.request("/new?size=3")).headers.get("x-quorate-warning")).toBeNull();
 });

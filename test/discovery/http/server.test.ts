@@ -127,13 +127,13 @@ test("HEAD gets GET's headers, spelling and length, and no body, on every path",
   );
 });
 
-const NO_URL = "the request's target and its host make no valid URL";
+const NO_URL = "the request's target and host do not form a valid URL";
 
 const NOT_HTTP = "the request is not valid HTTP";
 const TOO_LONG = "the request's line and headers are longer than 16384 bytes";
 
 test.each([
-  ["GET /x HTTP/1.1\r\n\r\n", "400 Bad Request", "the request has no Host header; HTTP/1.1 wants one"],
+  ["GET /x HTTP/1.1\r\n\r\n", "400 Bad Request", "the request has no Host header; HTTP/1.1 requires one"],
   [
     "GET /x HTTP/1.1\r\nHost: a\r\nhost: b\r\n\r\n",
     "400 Bad Request",

@@ -13,13 +13,13 @@ test("from empty to complete, with an extra", async () => {
 
   expect(await status()).toEqual({
     state: "waiting",
-    summary: "waiting for 2 of 2 members",
+    summary: "0 of 2 members registered",
     size: 2,
     registered: 0,
     missing: 2,
     members: [],
     waiting: [],
-    warnings: [expect.stringContaining("an even size is unwise")],
+    warnings: [expect.stringContaining("an even size adds no fault tolerance")],
     refusals: [],
     created_at: "2026-01-02T03:04:05.000Z",
     expires_at: "2026-01-02T04:04:05.000Z",
@@ -29,7 +29,7 @@ test("from empty to complete, with an extra", async () => {
   await put(`${path}/a1`, "m1=http://10.0.0.1:2380,m1=http://10.0.0.1:7001", connectionFrom("10.0.0.1"));
   expect(await status()).toMatchObject({
     state: "waiting",
-    summary: "waiting for 1 of 2 members",
+    summary: "1 of 2 members registered",
     missing: 1,
     members: [
       {

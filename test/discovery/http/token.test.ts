@@ -74,7 +74,7 @@ test("every miss has the same shape", async () => {
   const { app, newToken, put } = await openHarness();
   await newToken();
   const cause =
-    'no such token: it was never created here, or expired long ago; get a new one: curl "SERVER/new?size=3"';
+    'no such token: it was never created here, or expired long ago; get a new one: curl "http://localhost/new?size=3"';
   const miss = { errorCode: 100, message: "Key not found", cause, index: 2 };
   const paths = [
     UNKNOWN,
@@ -191,7 +191,7 @@ test.each(["ABC", "xyz", "00112233445566778", "a.b"])("%s is no member id", asyn
   expect(answer).toEqual({
     status: 400,
     errorCode: 209,
-    cause: `"${id}" is no member id: expected 1 to 16 lower-case hex digits`,
+    cause: `"${id}" is not a valid member ID: expected 1 to 16 lower-case hex digits`,
   });
 });
 
@@ -288,7 +288,7 @@ test("bodies that are no form are refused in JSON", async () => {
   expect(await refusal(compressed)).toMatchObject({
     status: 400,
     errorCode: 210,
-    cause: 'the body is encoded ("gzip"); send the form as it is',
+    cause: 'the body is encoded ("gzip"); send it without Content-Encoding',
   });
   expect(await refusal(app.request(`${path}/%zz`))).toMatchObject({ status: 400, errorCode: 209 });
   expect(await refusal(app.request(`${path}/%c0%80`))).toMatchObject({ status: 400, errorCode: 209 });
@@ -345,6 +345,6 @@ test("what is unwise is said in a header that any client can read", async () => 
   const path = await newToken("?size=2");
   const response = await put(`${path}/abc`, "mé1=http://10.0.0.1:2380");
   const warning = response.headers.get("x-quorate-warning") ?? "";
-  expect(warning).toContain("an even size is unwise");
+  expect(warning).toContain("an even size adds no fault tolerance");
   expect(warning).toMatch(/^[\x20-\x7e]+$/);
 });

@@ -87,7 +87,9 @@ test("the registry is not replaced by its copy", async () => {
   onTestFinished(() => listener.close());
   const { ino } = statSync(registry);
   const copied = copyRegistry(registry, registry);
-  await expect(copied).rejects.toThrow(`${registry} is the registry itself; name another file for its copy`);
+  await expect(copied).rejects.toThrow(
+    `${registry} is the registry itself; choose another file for the backup`,
+  );
   expect(statSync(registry).ino).toBe(ino);
 });
 
@@ -112,7 +114,7 @@ test("so is the registry of one that does not run", async () => {
 });
 
 test.each([
-  ["a service that stops meanwhile", "still\n", "the service stopped, or gave the copy up; try again"],
+  ["a service that stops meanwhile", "still\n", "the service stopped or canceled the backup; try again"],
   ["one that is being copied already", "another backup is under way\n", "another backup is under way"],
 ])("%s leaves the last copy as it was", async (_what, says, reason) => {
   const { registry, target } = await openPlace();
@@ -161,7 +163,7 @@ test("a failed copy is reported", async () => {
   const { registry, target, store } = await openPlace();
   await store.close();
   await expect(copyRegistry(`${registry}x`, target)).rejects.toThrow(
-    `there is no registry ${registry}x; --data names its folder`,
+    `there is no registry ${registry}x; set --data-dir to the service's data directory`,
   );
   for (const nowhere of [`${registry}/x`, `${registry}.d/x`]) {
     const error = `cannot copy ${registry} to ${nowhere}: E`;

@@ -207,7 +207,7 @@ describe("a file that cannot be a registry", () => {
     const before = readFileSync(path);
     const error = await environmentError(openSqliteStore(path));
     expect(error.message).toContain(
-      `format 7, and this quorate knows formats up to ${readMigrations().length}`,
+      `format 7, but this version supports formats up to ${readMigrations().length}`,
     );
     expect(readFileSync(path)).toEqual(before);
   });
@@ -251,7 +251,7 @@ describe("a file that cannot be a registry", () => {
     db.close();
     const error = await environmentError(openSqliteStore(path));
     expect(error.code).toBe("registry_corrupt");
-    expect(error.message).toContain("its last index is 4, and it holds an event 10");
+    expect(error.message).toContain("its last index is 4, but it contains event 10");
   });
 });
 

@@ -130,13 +130,13 @@ describe("keys", () => {
     const names: readonly (readonly [name: string, why: RegExp])[] = [
       [
         "nobody",
-        /^5 no token of this name is prepared here.*: etcdctl put \/_etcd\/registry\/nobody\/_config\/size 3$/,
+        /^5 this custom token does not exist.*: etcdctl put \/_etcd\/registry\/nobody\/_config\/size 3$/,
       ],
-      ["a".repeat(32), /^5 no such token: .*curl "SERVER\/new/],
-      [token, /^5 this token was deleted at .*curl "SERVER\/new/],
+      ["a".repeat(32), /^5 no such token: .*curl "http:\/\/127\.0\.0\.1:(?!8087\b)\d+\/new/],
+      [token, /^5 this token was deleted at .*curl "http:\/\/127\.0\.0\.1:(?!8087\b)\d+\/new/],
       [
         `http:/quorate.test/${token}`,
-        new RegExp(`^5 that is a discovery URL; .*: --discovery-token ${token}$`),
+        new RegExp(`^5 expected a token, not a discovery URL; use --discovery-token ${token}$`),
       ],
     ];
     for (const [name, why] of names) {
@@ -180,9 +180,7 @@ describe("a registration", () => {
     const refusal = (key: string, value: string, fields = {}): Promise<string> =>
       client.refusal(client.put(key, value, fields));
     expect(await refusal(face.keyOf(1), `other=${urlOf(1)}`)).toMatch(/^6 the id .* is held by member "m1"/);
-    expect(await refusal(face.keyOf(2), `m1=${urlOf(2)}`)).toMatch(
-      /^9 .*give every node a --name of its own/,
-    );
+    expect(await refusal(face.keyOf(2), `m1=${urlOf(2)}`)).toMatch(/^9 .*give each member a unique --name/);
     expect(await refusal(face.keyOf(2), "m2")).toMatch(/^3 .*expected NAME=URL/);
     expect(await refusal("/_etcd/registry/nobody/members/1", "a=http://h:1")).toMatch(
       /^5 .*etcdctl put \/_etcd\/registry\/nobody\/_config\/size 3/,
@@ -216,12 +214,14 @@ describe("one token, two protocols", () => {
     await v3First.join(1);
     const refused = await v2Join(v3First, 2);
     expect(refused.status).toBe(400);
-    expect(await refused.text()).toMatch(/cannot register by --discovery: .*came by --discovery-token/);
+    expect(await refused.text()).toMatch(
+      /cannot register with a discovery URL \(v2\) because .* used --discovery-token/,
+    );
 
     const v2First = await openFace();
     expect((await v2Join(v2First, 1)).status).toBe(201);
     expect(await v2First.client.refusal(v2First.join(2))).toMatch(
-      /^9 .*cannot register by --discovery-token: /,
+      /^9 .*cannot register with --discovery-token \(v3\) /,
     );
     // The same machine, started again the other way, is the same member: it must not be both.
     expect(await v2First.client.refusal(v2First.client.put(v2First.keyOf(1), `v1=${urlOf(1)}`))).toMatch(
@@ -257,7 +257,7 @@ describe("one token, two protocols", () => {
     });
     const v2 = `http://quorate.test/${token}`;
     const refused = await face.put(`${v2}/${memberIdOf([urlOf(2)], v2)}`, `m2=${urlOf(2)}`);
-    expect(await refused.text()).toContain("came by --discovery-token");
+    expect(await refused.text()).toContain("uses v3 discovery");
     await put(2);
   });
 
@@ -267,7 +267,7 @@ describe("one token, two protocols", () => {
     const id = face.keyOf(1).split("/").at(-1);
     const response = await face.app.request(`${v2Url(face)}/${id}`, { method: "DELETE" });
     expect(response.status).toBe(403);
-    expect(await response.text()).toContain("delete the whole token");
+    expect(await response.text()).toContain("delete the token");
   });
 });
 
@@ -443,7 +443,7 @@ test("other methods say what this is", async () => {
   const ask = (method: string): Promise<string> =>
     client.refusal(client.call(method, new Uint8Array(), (bytes) => bytes));
   for (const method of ["KV/DeleteRange", "KV/Txn", "KV/Compact"])
-    expect(await ask(method)).toMatch(/^7 .*it serves Range, Put and Watch/);
+    expect(await ask(method)).toMatch(/^7 .*it supports only Range, Put and Watch/);
   expect(await ask("Auth/Authenticate")).toBe("9 etcdserver: authentication is not enabled");
   expect(await ask("Lease/LeaseGrant")).toMatch(/^12 unknown service etcdserverpb.Lease/);
   expect(await client.call("/grpc.health.v1.Health/Check", new Uint8Array(), (bytes) => [...bytes])).toEqual([

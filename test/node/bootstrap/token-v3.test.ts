@@ -262,10 +262,10 @@ describe("what cannot be", () => {
 
   test("a put that the rules of a discovery service refuse", async () => {
     const registry = new Registry();
-    registry.failures.set("put", [new RpcError(9, 'member "m9" came by --discovery URL')]);
+    registry.failures.set("put", [new RpcError(9, 'member "m9" used a discovery URL (v2)')]);
     expect(await refusalOf(join(registry))).toMatchObject({
       code: "refused_by_service",
-      message: 'discovery: member "m9" came by --discovery URL',
+      message: 'discovery: member "m9" used a discovery URL (v2)',
     });
   });
 });

@@ -154,7 +154,7 @@ test("with --public-url, a Host header neither changes the page nor locks out ot
   expect(await (await app.request(path, { headers: BROWSER })).text()).not.toContain("evil.test");
   const honest = await register(publicUrl, 2);
   expect(honest.status).toBe(201);
-  expect(honest.headers.get("x-quorate-warning")).toContain(`"m1" does not come from ${publicUrl}`);
+  expect(honest.headers.get("x-quorate-warning")).toContain(`"m1" does not match ${publicUrl}`);
   expect((await register("http://alias.test", 3)).status).toBe(400);
 });
 
