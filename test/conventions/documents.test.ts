@@ -9,7 +9,7 @@ const documents = tracked.filter((file) => file.endsWith(".md"));
 
 /** Returns the heading anchors that GitHub generates: lower case, with dashes for spaces and no punctuation. */
 function anchorsOf(markdown: string): string[] {
-  return [...markdown.matchAll(/^#+ +(.+)$/gm)].map(([, title = ""]) =>
+  return [...markdown.replaceAll(/^```[\s\S]*?^```/gm, "").matchAll(/^#+ +(.+)$/gm)].map(([, title = ""]) =>
     title
       .toLowerCase()
       .replaceAll(/[^\p{L}\p{N} _-]/gu, "")

@@ -1,0 +1,65 @@
+/** Rules for the README and the pages in `docs/`. documents.test.ts checks their links and commands. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { ROOT, read, tracked } from "./support/files.ts";
+
+const INDEX = "docs/README.md";
+const SENTENCE_WORDS_MAX = 35;
+
+const pages = tracked.filter((file) => /^docs\/.+\.md$/.test(file));
+const userDocs = ["README.md", ...pages.filter((file) => !file.startsWith("docs/internals/"))];
+
+/** Removes the text that readers do not see: comments, and remarks after a code block's language. */
+function visibleText(markdown: string): string {
+  return markdown.replaceAll(/<!--[\s\S]*?-->/g, "").replaceAll(/^( *```).*/gm, "$1");
+}
+
+/** A heading, list item or table cell also ends a sentence. Inline code counts as one word. */
+function longSentences(markdown: string): string[] {
+  return visibleText(markdown)
+    .replaceAll(/^ *```[\s\S]*?^ *```/gm, "")
+    .replaceAll(/(`+)[\s\S]+?\1/g, "CODE")
+    .split(/[.!?][)"”*_]*\s|\n\s*\n|\||^ *(?:[-*]|#+|\d+\.) /m)
+    .map((sentence) => sentence.trim().split(/\s+/))
+    .filter((words) => words.length > SENTENCE_WORDS_MAX)
+    .map((words) => words.join(" "));
+}
+
+test("the index lists every page once", () => {
+  const listed = [...read(INDEX).matchAll(/^- \[.+?\]\((.+?)\)/gm)].map(([, path]) => `docs/${path}`);
+  expect(listed.toSorted()).toEqual(pages.filter((file) => file !== INDEX).toSorted());
+});
+
+test(`no sentence in the user docs has more than ${SENTENCE_WORDS_MAX} words`, () => {
+  expect(userDocs.flatMap((file) => longSentences(read(file)).map((text) => `${file}: ${text}`))).toEqual([]);
+});
+
+test("a sentence continues across lines, but not across items, cells or code", () => {
+  const half = "word ".repeat(18).trim();
+  expect(longSentences(`${half}\n${half}.`)).toHaveLength(1);
+  for (const separator of [". ", ".** ", "\n\n", "\n- ", " | "])
+    expect(longSentences(half + separator + half)).toEqual([]);
+  expect(longSentences(`${half} \`${half}\`\n\`\`\`sh\n${half} ${half}\n\`\`\``)).toEqual([]);
+});
+
+test("the user docs name no tests", () => {
+  const named = userDocs.flatMap((file) =>
+    [...visibleText(read(file)).matchAll(/(?<![\w.]|\w\/)test\/\w\S*|\S+\.test\.ts/g)].map(
+      ([path]) => `${file}: ${path}`,
+    ),
+  );
+  expect(named).toEqual([]);
+});
+
+test("pages that code and deployment files name exist", () => {
+  const named = tracked
+    .filter((file) => /^(?:src|deploy|scripts|bench)\//.test(file))
+    .flatMap((file) =>
+      [...read(file).replaceAll(/https:\/\/\S+/g, "").matchAll(/\bdocs\/[\w/-]+(?:\.\w+)?/g)].map(([path]) => ({ file, path })),
+    );
+  expect(named.length).toBeGreaterThan(10);
+  // A web page links to `docs/a/b.md` as `docs/a/b`.
+  const exists = (path: string): boolean => [path, `${path}.md`].some((to) => existsSync(join(ROOT, to)));
+  expect(named.filter(({ path }) => !exists(path))).toEqual([]);
+});
