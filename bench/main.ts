@@ -1,5 +1,5 @@
 /**
- * `npm run bench`: measures quorate and the installed competitors in one run. docs/benchmarks.md explains the report.
+ * `npm run bench`: measures quorate and the installed competitors in one run. docs/internals/benchmarks.md explains the report.
  */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";

@@ -1,4 +1,4 @@
-/** Logs an unexpected exception that ends one request but not the process. See "Failures" in docs/architecture.md. */
+/** Logs an unexpected exception that ends one request but not the process. See "Failures" in docs/internals/architecture.md. */
 import type { Logger } from "./logger.ts";
 import { throttledLog } from "./throttled-log.ts";
 import { VERSION } from "./version.ts";

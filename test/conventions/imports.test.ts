@@ -1,4 +1,4 @@
-/** Imports point downwards only (docs/architecture.md): a module may import itself and the modules below it. */
+/** Imports point downwards only (docs/internals/architecture.md): a module may import itself and the modules below it. */
 import { globSync, readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** An upgrade replaces files under running processes. See "Upgrades" in docs/architecture.md. */
+/** An upgrade replaces files under running processes. See "Upgrades" in docs/internals/architecture.md. */
 import { expect, test } from "vitest";
 import { linesMatching, tracked } from "./support/files.ts";
 

@@ -56,7 +56,11 @@ test("pages that code and deployment files name exist", () => {
   const named = tracked
     .filter((file) => /^(?:src|deploy|scripts|bench)\//.test(file))
     .flatMap((file) =>
-      [...read(file).replaceAll(/https:\/\/\S+/g, "").matchAll(/\bdocs\/[\w/-]+(?:\.\w+)?/g)].map(([path]) => ({ file, path })),
+      [
+        ...read(file)
+          .replaceAll(/https:\/\/\S+/g, "")
+          .matchAll(/\bdocs\/[\w/-]+(?:\.\w+)?/g),
+      ].map(([path]) => ({ file, path })),
     );
   expect(named.length).toBeGreaterThan(10);
   // A web page links to `docs/a/b.md` as `docs/a/b`.

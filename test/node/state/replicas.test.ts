@@ -1,6 +1,6 @@
 /**
  * Any log leaves three members with equal state: one that serves, one that follows, and one that restarts from its
- * backend now and then. This does not hold for etcd; see docs/differences.md.
+ * backend now and then. This does not hold for etcd; see docs/internals/differences.md.
  */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
