@@ -25,7 +25,7 @@ function runUnderRightNode(file, args, node = findNode()) {
   if (node === undefined) {
     console.error(
       `quorate needs Node ${OLDEST.join(".")} or newer and this is ${process.version}: ` +
-        "run `npm ci` in its folder (it brings the right one), or install a newer Node",
+        "run `npm ci` in its folder to install the pinned version, or install a newer Node",
     );
     process.exit(1);
   }

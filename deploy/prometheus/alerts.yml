@@ -7,14 +7,14 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }} reaches no majority of its cluster: it can write nothing"
+          summary: "{{ $labels.instance }} has no leader and rejects writes: check that it can reach a majority of the members"
 
       - alert: EtcdMemberDown
         expr: up{job="etcd"} == 0
         for: 3m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance }} is down: start or replace it before the next one goes"
+          summary: "{{ $labels.instance }} is down: start or replace it before another member fails"
 
       - alert: EtcdNoneMayFail
         # At least as many members are down as the cluster can tolerate.
@@ -22,35 +22,35 @@ groups:
         for: 3m
         labels: { severity: page }
         annotations:
-          summary: "members down: {{ $value }}; the next one takes the majority along"
+          summary: "members down: {{ $value }}; the cluster cannot tolerate another failure, so start or replace them"
 
       - alert: EtcdLeaderChanges
         expr: increase(etcd_server_leader_changes_seen_total[15m]) > 3
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance }} saw {{ $value | humanize }} leaders in 15 minutes: a slow disk or network, or too little CPU"
+          summary: "{{ $labels.instance }} saw {{ $value | humanize }} leader changes in 15 minutes: check for a slow disk or network, or too little CPU"
 
       - alert: EtcdSlowDisk
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.5
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "one in 100 syncs takes {{ $value | humanizeDuration }} on {{ $labels.instance }}: its disk holds up writes"
+          summary: "99th percentile WAL sync time is {{ $value | humanizeDuration }} on {{ $labels.instance }}: use a faster or less busy disk"
 
       - alert: EtcdSpaceLow
         expr: etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 0.8
         for: 10m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its quota; when that is full, nothing can be written"
+          summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its quota: compact and defragment it before it rejects writes"
 
       - alert: EtcdDescriptorsLow
         expr: os_fd_used / os_fd_limit > 0.8
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its files and connections open"
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors: raise LimitNOFILE or reduce connections"
 
   - name: quorate
     rules:
@@ -66,7 +66,7 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "the discovery service on {{ $labels.instance }} cannot store registrations: its /health says why"
+          summary: "the discovery service on {{ $labels.instance }} cannot store registrations: see its /health for the reason"
 
   - name: backups
     rules:

@@ -265,7 +265,7 @@ export class JsonReader {
   #unexpected(what: string): RefusedError {
     return new RefusedError(
       "json",
-      `not JSON as expected: ${what} was due at byte ${this.#at} of ${this.#bytes.length}`,
+      `invalid JSON: expected ${what} at byte ${this.#at} of ${this.#bytes.length}`,
     );
   }
 }

@@ -6,7 +6,7 @@ export async function readBody(message: IncomingMessage, bytesMax: number): Prom
   let bytes = 0;
   for await (const chunk of message as AsyncIterable<Buffer>) {
     bytes += chunk.length;
-    if (bytes > bytesMax) throw new Error(`the answer is longer than ${bytesMax} bytes`);
+    if (bytes > bytesMax) throw new Error(`the response is longer than ${bytesMax} bytes`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks, bytes);

@@ -18,7 +18,7 @@ const FAILURES = [
   [
     "io",
     ["SQLITE_IOERR", "EIO"],
-    "the disk reports an error; look at the system's log, the disk may be failing",
+    "the disk reports an error; check the system log for a failing disk",
   ],
 ] as const;
 

@@ -78,7 +78,7 @@ test("a full cluster exits with 3", async () => {
   const { code, stdout, stderr } = await discover(token, "b");
   expect({ code, stdout }).toEqual({ code: 3, stdout: "" });
   expect(stderr.trim().split("\n").at(-1)).toMatch(
-    /^quorate: discovery: cluster is full: the token is for 1 member, and a=http:\/\/a\.test:2380 came first; /,
+    /^quorate: discovery: cluster is full: the token is for 1 member, and a=http:\/\/a\.test:2380 registered first; /,
   );
 });
 
@@ -164,7 +164,7 @@ describe("bad usage", () => {
     [{ name: "" }, "--name is missing"],
     [{ "peer-url": "" }, "--peer-url is missing"],
     [{ "token-url": "http://d" }, "it has no token after the host"],
-    [{ "token-url": "http://d/new" }, "it makes a new token at each request"],
+    [{ "token-url": "http://d/new" }, "it creates a new token on each request"],
     [{ "peer-url": "http://a" }, "has no port"],
     [{ "peer-url": "ftp://a:1" }, 'has the scheme "ftp"'],
     [{ name: "a b" }, '"a b" holds white space, "=" or ","'],

@@ -45,11 +45,11 @@ test("a client shows its certificate and trusts the service's, or learns what is
 
   expect(await quorate(lab, "new", "--server", url)).toEqual({
     code: 1,
-    output: `quorate: cannot reach ${url}: its certificate's authority is unknown here; give it with --ca-file`,
+    output: `quorate: cannot reach ${url}: its certificate is signed by an unknown authority; pass the CA certificate with --cacert`,
   });
   expect(await quorate(lab, "new", "--server", url, ...trusting)).toEqual({
     code: 1,
-    output: `quorate: cannot reach ${url}: the connection closed before the whole answer was there; does it want a client certificate (--cert-file, --key-file)?`,
+    output: `quorate: cannot reach ${url}: the connection closed before the response was complete; it may require a client certificate (--cert, --key)`,
   });
   const misnamed = await start(elsewhere);
   expect(await quorate(lab, "new", "--server", misnamed, ...trusting)).toEqual({

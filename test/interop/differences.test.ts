@@ -247,5 +247,5 @@ test("an RSA key of 1024 bits signs etcd's tokens, and not ours", async (context
   await allReady([await start(etcd)]);
   const { program } = await start(quorate);
   expect(await program.ends()).toMatchObject({ code: 1 });
-  expect(program.output).toContain("its 1024 bits are too few, take 2048 or more");
+  expect(program.output).toContain("it has 1024 bits; use at least 2048");
 });

@@ -102,7 +102,7 @@ describe.each(ETCDS)("%s", (_name, found) => {
     const again = await startAgain(lab, etcd, killed, { flags: [], dataDir });
     await again.program.says(READY);
     lock.release();
-    expect(() => lockDataDir(dataDir)).toThrow(/in use: process \d+ \(an etcd\?\) has locked/);
+    expect(() => lockDataDir(dataDir)).toThrow(/in use: process \d+ \(possibly etcd\) has locked/);
     expect(await get(again, "/before/0")).toBe("0");
     expect(await get(again, "/before/24")).toBe("24");
     expect(await etcdctl(lab, etcd, [again.clientUrl], "3", "get", "--print-value-only", "in-v3")).toBe(

@@ -19,6 +19,6 @@ async function answerOf(...pieces: readonly string[]): Promise<IncomingMessage> 
 test("an answer is read to its end, however many pieces it has, and no further than it may be long", async () => {
   expect(String(await readBody(await answerOf("one ", "two"), 7))).toBe("one two");
   await expect(readBody(await answerOf("one ", "two"), 6)).rejects.toThrow(
-    "the answer is longer than 6 bytes",
+    "the response is longer than 6 bytes",
   );
 });

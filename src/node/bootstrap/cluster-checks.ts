@@ -18,7 +18,7 @@ export function staticCluster(text: string, token: string): InitialCluster {
     const why = messageOf(error);
     throw new RefusedError(
       "initial_cluster",
-      `error setting up initial cluster: ${why}; --initial-cluster is NAME=URL,NAME=URL…, and it was ${JSON.stringify(text)}`,
+      `error setting up initial cluster: ${why}; --initial-cluster must be NAME=URL,NAME=URL…, but is ${JSON.stringify(text)}`,
       { cause: error },
     );
   }
@@ -44,8 +44,7 @@ export function checkUnique({ members, text }: InitialCluster): void {
       if (owner !== undefined) {
         throw new RefusedError(
           "duplicate_url",
-          `initial cluster ${text} has duplicate url: ${url} of ${owner} and of ${name}; give each member the URL at ` +
-            "which the others reach it",
+          `initial cluster ${text} has duplicate url: ${url} of ${owner} and of ${name}; give each member a unique peer ` + "URL",
         );
       }
       owners.set(url, name);

@@ -30,8 +30,7 @@ export function readMemberValue(value: string): { readonly name: string; readonl
     if (name === "" || !isPeerUrl(url)) {
       throw new RefusedError(
         "value_malformed",
-        `discovery: invalid URL: ${JSON.stringify(piece)} was registered, and NAME=http://HOST:PORT was expected; ` +
-          "no member can start from it, so begin again with a new token",
+        `discovery: invalid URL: ${JSON.stringify(piece)} was registered, but NAME=http://HOST:PORT was expected; restart` + " all members with a new token",
       );
     }
     return { name, url };
@@ -69,16 +68,14 @@ export function duplicateName(
 ): RefusedError {
   return new RefusedError(
     "duplicate_name",
-    `discovery: found duplicate name: ${JSON.stringify(name)} is the name of ${some.join(",")} and of ` +
-      `${others.join(",")}; give each node a name of its own`,
+    `discovery: found duplicate name: ${JSON.stringify(name)} is the name of ${some.join(",")} and of ${others.join(",")}; give each member a unique` + " --name",
   );
 }
 
 export function duplicateUrl(url: string, some: string, other: string): RefusedError {
   return new RefusedError(
     "duplicate_url",
-    `discovery: cluster has duplicate url: ${url} is advertised by ${JSON.stringify(some)} and by ` +
-      `${JSON.stringify(other)}; give each node the URL at which the others reach it`,
+    `discovery: cluster has duplicate url: ${url} is advertised by ${JSON.stringify(some)} and by ${JSON.stringify(other)}; give each member a` + " unique peer URL",
   );
 }
 

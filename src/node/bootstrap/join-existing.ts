@@ -40,7 +40,7 @@ export async function joinExisting(
   const remote = await fetchMembers(others.flatMap(([, urls]) => urls).toSorted(), tools);
   const matched = await matchMembers(remote.members, cluster, tools.resolver);
   const self = remote.members.find((member) => matched.get(member) === name);
-  if (self === undefined) throw differ(remote.members, `${own.join(",")} is no member's`);
+  if (self === undefined) throw differ(remote.members, `no member has the peer URL ${own.join(",")}`);
   await checkVersions(
     remote.members.filter((member) => member !== self),
     tools,
@@ -60,9 +60,7 @@ async function fetchMembers(urls: readonly string[], { client, logger }: Existin
   }
   throw new RefusedError(
     "cluster_unreachable",
-    "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs; " +
-      `${urls.length === 0 ? "--initial-cluster names nobody else" : `none of ${urls.join(", ")} answers`}: ` +
-      "--initial-cluster must have all members as `etcdctl member add` printed them",
+    "cannot fetch cluster info from peer urls: could not retrieve cluster information from the " + `given URLs; ${urls.length === 0 ? "--initial-cluster lists no other members" : `none of ${urls.join(", ")} answers`}: --initial-cluster must list all members as \`etcdctl member add\` printed ` + "them",
   );
 }
 
@@ -75,7 +73,7 @@ export async function matchMembers(
   if (remote.length !== members.size) {
     throw differ(
       remote,
-      `member count is unequal: the cluster has ${remote.length}, --initial-cluster has ${members.size}; was this one added (\`etcdctl member add\`)?`,
+      `member count is unequal: the cluster has ${remote.length}, --initial-cluster has ${members.size}; run \`etcdctl member add\` first, and use the list that it prints`,
     );
   }
   const found = new Map<Member, string>();
@@ -124,8 +122,7 @@ async function checkVersions(others: readonly Member[], { client, logger }: Exis
     if (version < (least ?? 0) || isTooHigh) {
       throw new RefusedError(
         "incompatible",
-        `incompatible with current running cluster: member ${formatId(member.id)} says its version is ${cluster}, and ` +
-          `this node works in ${MIN_CLUSTER_VERSION} to ${ETCD_VERSION.replace(/\.\d+$/, ".0")}`,
+        `incompatible with current running cluster: member ${formatId(member.id)} reports version ${cluster}, but this member ` + `supports ${MIN_CLUSTER_VERSION} to ${ETCD_VERSION.replace(/\.\d+$/, ".0")}`,
       );
     }
     answered = true;
@@ -133,7 +130,7 @@ async function checkVersions(others: readonly Member[], { client, logger }: Exis
   if (!answered) {
     throw new RefusedError(
       "incompatible",
-      "incompatible with current running cluster: no member said what its version is; are they up, and do they have a leader?",
+      "incompatible with current running cluster: no member reported the cluster version; check that the members are running and have a leader",
     );
   }
 }

@@ -136,7 +136,7 @@ export class TokenJoin {
 
   #quiet(afterMs: number, random: number): Step {
     if (this.#pending.type !== "watchSelf" && this.#pending.type !== "watchPeers")
-      return this.#tryAgain("it sent an empty answer", random);
+      return this.#tryAgain("it sent an empty response", random);
     if (afterMs >= QUIET_SHORTEST_MS) return this.#send(this.#pending);
     return { type: "pause", ms: QUIET_SHORTEST_MS, reason: undefined };
   }
@@ -146,8 +146,7 @@ export class TokenJoin {
     if (errorCode === KEY_NOT_FOUND) {
       throw new RefusedError(
         "token_unknown",
-        `${sentence}: the service does not know this token (any more); get a new one with \`quorate new\` for all ` +
-          "members of the cluster",
+        `${sentence}: the token does not exist or has expired; get a new one with \`quorate new\` for all ` + "members of the cluster",
       );
     }
     // The service cannot store anything right now, for example because its disk is full or it has no leader.
@@ -185,7 +184,7 @@ export class TokenJoin {
     this.#listed = true;
     const size = this.#size ?? 0;
     const own = this.#nodes.find((node) => node.id === this.#id);
-    if (own !== undefined && own.value !== this.#value) throw duplicateId(this.#id, `${own.value} holds it`);
+    if (own !== undefined && own.value !== this.#value) throw duplicateId(this.#id, `${own.value} has that ID`);
     if (own !== undefined && this.#registeredIndex === undefined && !this.#mayHaveRegistered)
       this.#before = true;
     if (this.#before && this.#request.earlierRegistration === "refused")

@@ -21,9 +21,7 @@ export class ClusterFullError extends RefusedError {
   constructor(size: number, values: readonly string[]) {
     super(
       "cluster_full",
-      `discovery: cluster is full: the token is for ${plural(size, "member")}, and ` +
-        `${values.join(",")} came first; to grow the running cluster use ` +
-        "`etcdctl member add`, for another cluster get a new token with `quorate new`",
+      `discovery: cluster is full: the token is for ${plural(size, "member")}, and ${values.join(",")} registered first; to grow the ` + "running cluster use `etcdctl member add`; for a new cluster get a new token with `quorate " + "new`",
     );
     this.values = values;
   }
@@ -55,14 +53,13 @@ export function checkNoConflict(self: Registrant, members: readonly Registration
 export function memberRemoved(name: string): RefusedError {
   return new RefusedError(
     "member_removed",
-    `the registration of ${JSON.stringify(name)} was deleted from the token; restart the node to register again`,
+    `the registration of ${JSON.stringify(name)} was deleted from the token; restart the member to register again`,
   );
 }
 
 export function duplicateId(id: string, cause: string): RefusedError {
   return new RefusedError(
     "duplicate_id",
-    `discovery: found duplicate id: ${id} is registered already: ${cause}; a member that lost its data comes back ` +
-      "with `etcdctl member remove` and `member add`, and every machine needs peer URLs of its own",
+    `discovery: found duplicate id: ${id} is already registered: ${cause}; if the member lost its data, ` + "run `etcdctl member remove` and `member add`; otherwise give it a unique peer URL",
   );
 }

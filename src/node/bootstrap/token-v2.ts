@@ -38,7 +38,7 @@ export function v2Protocol(tokenUrl: string, proxy: string, role?: "observer"): 
   return {
     token: tokenUrl,
     logFields,
-    hint: `start the others with --discovery=${tokenUrl}, or look at ${tokenUrl} for who is there`,
+    hint: `start the other members with --discovery=${tokenUrl}, or open ${tokenUrl} to see which have registered`,
     async join(member, { mark, logger, signal }, progress) {
       const proxyUrl = proxy === "" ? undefined : parseProxy(proxy);
       if (proxyUrl !== undefined)
@@ -138,13 +138,13 @@ export function parseTokenUrl(text: string): URL {
   const refuse = (what: string): never => {
     throw new RefusedError(
       "token_url",
-      `${JSON.stringify(text)} is not a discovery URL: ${what}, expected one such as \`quorate new\` prints`,
+      `${JSON.stringify(text)} is not a discovery URL: ${what}; get one with \`quorate new\``,
     );
   };
   const url = ZonedUrl.canParse(text) ? new ZonedUrl(text) : refuse("it is not a URL");
   if (url.protocol !== "http:" && url.protocol !== "https:") refuse("its scheme is not http or https");
   if (/^\/*$/.test(url.pathname)) refuse("it has no token after the host");
-  if (url.pathname === "/new") refuse("it makes a new token at each request");
+  if (url.pathname === "/new") refuse("it creates a new token on each request");
   url.pathname = url.pathname.replaceAll(/\/{2,}/g, "/");
   url.username = "";
   url.password = "";

@@ -105,7 +105,7 @@ class GrpcDiscovery implements DiscoveryRpc {
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
       if (!UNANSWERED.includes(error.code)) throw this.#loginRefused(error);
-      const message = `cannot log in at the discovery service ${endpoints.join(",")}: ${error.message}`;
+      const message = `cannot log in to the discovery service ${endpoints.join(",")}: ${error.message}`;
       throw new EnvironmentError("discovery_unreachable", message, { cause: error });
     }
   }

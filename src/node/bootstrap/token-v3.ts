@@ -152,9 +152,7 @@ class TokenV3Join {
     if (found === undefined) {
       throw new RefusedError(
         "size_missing",
-        `discovery: size key not found: nobody has prepared the token ${JSON.stringify(this.#request.token)}, or it has ` +
-          'expired; get one with `curl "SERVICE/new?size=3"`, or prepare it: ' +
-          `\`etcdctl put ${this.#folder}/_config/size 3\``,
+        `discovery: size key not found: the token ${JSON.stringify(this.#request.token)} does not exist or has expired; get one with ` + `\`quorate new\`, or create it: \`etcdctl put ${this.#folder}/_config/size 3\``,
       );
     }
     return { ...found, size: readSize(found.size) };
@@ -175,7 +173,7 @@ class TokenV3Join {
     this.#hasRegistered = true;
     const own = members.find(({ key }) => key === this.#ownKey);
     if (own === undefined) checkNoConflict(this.#request, members.slice(0, size));
-    else if (own.value !== this.#ownValue) throw duplicateId(this.#id, `${own.value} holds it`);
+    else if (own.value !== this.#ownValue) throw duplicateId(this.#id, `${own.value} has that ID`);
     else if (mark.exists()) return false;
     // The cluster is complete, so this member may have voted before it lost its data.
     else if (members.length >= size) throw duplicateId(this.#id, `${own.value} registered before`);
@@ -231,6 +229,6 @@ function readSize(text: string): number {
   if (size > 0 && size <= SIZE_MAX) return size;
   throw new RefusedError(
     "size_bad",
-    `discovery: size key is bad: ${JSON.stringify(text)}, expected the number of members; prepare another token`,
+    `discovery: size key is bad: ${JSON.stringify(text)}, expected the number of members; create another token`,
   );
 }

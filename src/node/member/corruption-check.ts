@@ -2,6 +2,7 @@
  * Compares the members' keyspace hashes: at start-up, and periodically on the leader. Source: etcd
  * `server/etcdserver/corrupt.go`.
  */
+import { plural } from "../../lib/plural.ts";
 import { EnvironmentError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { failureText } from "../../wire/net/failure-text.ts";
@@ -86,9 +87,7 @@ export class CorruptionCheck {
     if (mismatches > 0) {
       throw new EnvironmentError(
         "corrupt",
-        `${self} found data inconsistency with peers: ${mismatches} of them have other data at revision ${own.revision}; ` +
-          "find out by `etcdctl endpoint hashkv --cluster` who differs from most, remove that member and add it again " +
-          "with an empty data directory",
+        `${self} found data inconsistency with peers: ${plural(mismatches, "peer has", "peers have")} different data at revision ${own.revision}; run \`etcdctl endpoint hashkv --cluster\` to find the member that differs, then remove it and add it again with an empty data directory`,
       );
     }
     this.#log.info("initial corruption checking passed; no corruption", { "local-member-id": self });
@@ -187,7 +186,7 @@ export class CorruptionCheck {
   async #own(): Promise<Hash> {
     const hash = await this.#options.hashes.at(0);
     if (hash.type === "hash") return hash;
-    throw new EnvironmentError("corrupt", `the own keyspace has no current revision: ${hash.type}`);
+    throw new EnvironmentError("corrupt", `the local keyspace has no current revision: ${hash.type}`);
   }
 
   /** Fetches each peer's hash from the first of its URLs that responds. */

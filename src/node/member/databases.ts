@@ -90,7 +90,7 @@ export class Databases {
   /** Replaces the database with the one received with the snapshot at `index`. @throws EnvironmentError */
   async install(index: number): Promise<V3Machine> {
     await this.#preparing.get(index)?.catch(() => undefined);
-    const before = must(this.#current, () => "a database is installed before there was one");
+    const before = must(this.#current, () => "cannot install a database before one is open");
     this.#current = await installReceived(before, this.#files, index);
     return openMachine(this.#current, this.#options);
   }

@@ -51,7 +51,7 @@ export class Downgrades implements DowngradePort {
     const { isEnabled, targetVersion } = this.#options.engine.replica.downgrade;
     if (!isEnabled) return;
     this.#log.warn(
-      "a downgrade of the cluster is enabled: no etcd 3.5 starts until it is cancelled (Maintenance.Downgrade)",
+      "a downgrade of the cluster is enabled: etcd 3.5 members cannot start until it is cancelled (Maintenance.Downgrade)",
       { "target-cluster-version": targetVersion },
     );
   }

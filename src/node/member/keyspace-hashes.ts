@@ -80,7 +80,7 @@ export class KeyspaceHashes {
         view.close();
       }
     } catch (error) {
-      this.#log.warn("failed to hash what was compacted", { revision, error });
+      this.#log.warn("failed to hash the compacted revisions", { revision, error });
     }
   }
 

@@ -63,7 +63,7 @@ export class LeadershipTransfer implements LeadershipPort {
       if (!engine.isUp) return;
       const left = deadline - performance.now();
       if (left <= 0) {
-        this.#log.warn("leadership transfer failed: the others will elect a leader", fields);
+        this.#log.warn("leadership transfer failed: the other members will elect a leader", fields);
         return;
       }
       await engine.leaderChangeOr(left);

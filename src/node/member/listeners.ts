@@ -170,7 +170,7 @@ export async function openPeerListeners(
       const secure = isSecure(url);
       if (secure && tls.server === undefined) {
         throw new UsageError(
-          `cannot listen on TLS for ${url.text}: KeyFile and CertFile are not presented; give --peer-cert-file and --peer-key-file, or --peer-auto-tls`,
+          `cannot listen on TLS for ${url.text}: KeyFile and CertFile are not presented; set --peer-cert-file and --peer-key-file, or --peer-auto-tls`,
         );
       }
       return {

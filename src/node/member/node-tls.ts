@@ -116,7 +116,7 @@ async function automaticFlags(
 ): Promise<TlsFlags> {
   if (given.clientCertAuth || given.trustedCaFile !== "" || given.crlFile !== "") {
     logger.warn(
-      `${which} auto TLS asks nobody for a certificate; give certificate files to have clients checked`,
+      `${which} auto TLS does not verify client certificates; use certificate files to authenticate clients`,
       { folder },
     );
   }

@@ -58,7 +58,7 @@ export async function openData(options: OpenDataOptions): Promise<MemberData> {
     makeDirectory(paths.member);
   } catch (error) {
     const text = messageOf(error);
-    throw new EnvironmentError("data_dir", `cannot make the data directory ${paths.member}: ${text}`, {
+    throw new EnvironmentError("data_dir", `cannot create the data directory ${paths.member}: ${text}`, {
       cause: error,
     });
   }

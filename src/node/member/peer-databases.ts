@@ -29,7 +29,7 @@ export class PeerDatabases {
     } catch (error) {
       // Too many views are open, or no thread can be started. Raft retries the snapshot.
       if (error instanceof InvariantError) throw error;
-      this.#log.warn("cannot keep a database for a snapshot", { "snapshot-index": index, error });
+      this.#log.warn("cannot retain the database for a snapshot", { "snapshot-index": index, error });
     }
   }
 
@@ -46,7 +46,7 @@ export class PeerDatabases {
   async *read(index: number): AsyncGenerator<Uint8Array> {
     const held = this.#held.get(index);
     if (held === undefined) {
-      throw new EnvironmentError("database_gone", `the database for the snapshot of ${index} was let go`);
+      throw new EnvironmentError("database_gone", `the database for the snapshot at index ${index} was already released`);
     }
     held.readers += 1;
     try {

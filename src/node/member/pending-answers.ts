@@ -98,7 +98,7 @@ function resultOf(outcome: Settled): Event | V2Error {
 
 function responseOf(outcome: Settled): V3Response {
   const response = outcome.type === "responded" ? outcome.response : undefined;
-  return must(response, () => "a request of the v3 API was answered as if it were another");
+  return must(response, () => "a v3 request got a result of the wrong type");
 }
 
 const apiError = ({ reason, message }: Failed): ApiError => new ApiError(reason, message);

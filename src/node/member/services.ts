@@ -107,6 +107,6 @@ export class Services {
 function raiseCorruptAlarm(engine: Engine, log: Logger): void {
   const alarm = { action: AlarmAction.activate, memberId: 0n, alarm: AlarmType.corrupt };
   engine.propose("alarm", alarm).catch((error: unknown) => {
-    log.error("failed to raise the alarm of a corrupt cluster", { error });
+    log.error("failed to raise the CORRUPT alarm", { error });
   });
 }

@@ -150,7 +150,7 @@ export class Cluster {
       return { type: "removed", id, member: known };
     }
     const context = decodeContext(change.context);
-    assert(context !== undefined, () => `the change of member ${id} was checked and cannot be read`);
+    assert(context !== undefined, () => `the change of member ${id} passed validation but cannot be parsed`);
     const { member, isPromote } = context;
     if (known !== undefined && (isPromote || type === "updateNode")) {
       // An update changes only the URLs. etcd up to 3.5.30 also makes a learner a voter if "isLearner" is absent.
@@ -180,7 +180,7 @@ export class Cluster {
 
   #setVersion(text: string, now: Nanoseconds): OwnKeyOutcome {
     const version = parseVersion(text);
-    if (version === undefined) return { type: "ignored", why: `${JSON.stringify(text)} is no version` };
+    if (version === undefined) return { type: "ignored", why: `${JSON.stringify(text)} is not a valid version` };
     const from = this.#version;
     const to = formatVersion(version);
     this.#version = to;
@@ -192,7 +192,7 @@ export class Cluster {
     const attributes: Attributes | undefined = parseAttributes(text);
     const known = this.#members.get(id);
     if (attributes === undefined)
-      return { type: "ignored", why: `${JSON.stringify(text)} are no attributes` };
+      return { type: "ignored", why: `${JSON.stringify(text)} is not a valid set of member attributes` };
     if (known === undefined) {
       const what = this.#removed.has(id) ? "was removed" : "is not known";
       return { type: "ignored", why: `member ${id.toString(16)} ${what}` };
@@ -229,7 +229,7 @@ export class Cluster {
   #must(result: Event | V2Error): void {
     assert(!(result instanceof V2Error), () => {
       const { name, cause } = result as V2Error;
-      return `the store refuses what was checked: ${name} ${cause}`;
+      return `the store rejected a validated change: ${name} ${cause}`;
     });
   }
 }
@@ -260,7 +260,7 @@ function idIn(key: string): bigint {
 }
 
 function unreadable(key: string, value: string | undefined): RefusedError {
-  const what = value === undefined ? "is not as it has to be" : `has the value ${JSON.stringify(value)}`;
+  const what = value === undefined ? "is malformed" : `has the value ${JSON.stringify(value)}`;
   return new RefusedError(
     "v2_snapshot",
     `the members of the cluster cannot be read: ${key} ${what}; the snapshot is damaged: start from another one, ` +

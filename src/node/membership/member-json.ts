@@ -134,7 +134,7 @@ function readContext(json: JsonReader): ChangeContext {
 function readId(json: JsonReader): bigint {
   const id = json.integer();
   if (id < 0n || id > ID_MAX)
-    throw new RefusedError("json", `${id} is no member id: it has to fit into 64 bits`);
+    throw new RefusedError("json", `${id} is not a valid member ID: it must fit in 64 bits`);
   return id;
 }
 

@@ -22,14 +22,14 @@ export class ByteQueue {
   }
 
   takeByte(): number {
-    const byte = must(this.#first()[this.#offset], () => "a byte was asked for, and none is there");
+    const byte = must(this.#first()[this.#offset], () => "cannot read a byte from an empty queue");
     this.#skip(1);
     return byte;
   }
 
   /** Big-endian. Values above 2^53 are inexact, but they exceed every valid length and index. */
   takeUint64(): number {
-    assert(this.#length >= 8, () => `8 bytes were asked for, and ${this.#length} are there`);
+    assert(this.#length >= 8, () => `cannot read 8 bytes from a queue of ${this.#length}`);
     let value = 0;
     for (let i = 0; i < 8; i += 1) value = value * 256 + this.takeByte();
     return value;
@@ -37,7 +37,7 @@ export class ByteQueue {
 
   /** Returns a view if the bytes lie in one chunk, and a copy otherwise. */
   take(count: number): Uint8Array {
-    assert(count <= this.#length, () => `${count} bytes were asked for, and ${this.#length} are there`);
+    assert(count <= this.#length, () => `cannot read ${count} bytes from a queue of ${this.#length}`);
     if (count === 0) return NOTHING;
     const first = this.#first();
     if (first.length - this.#offset >= count) {

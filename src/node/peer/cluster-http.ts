@@ -31,9 +31,9 @@ export interface RemoteVersion {
 export async function getMembers(peerUrl: string, options: MemberRequestOptions): Promise<RemoteCluster> {
   const response = await requestMember(peerUrl, { method: "GET", path: "/members" }, options);
   const members = parseMembers(response.body);
-  if (members === undefined) throw badResponse(peerUrl, "/members", response, "is no list of members");
+  if (members === undefined) throw badResponse(peerUrl, "/members", response, "is not a list of members");
   if (members.length === 0 || members.some(({ id }) => id === 0n))
-    throw badResponse(peerUrl, "/members", response, "names no member");
+    throw badResponse(peerUrl, "/members", response, "lists no members");
   const clusterId = response.headers["x-etcd-cluster-id"] ?? "";
   if (!/^[\da-f]{1,16}$/i.test(clusterId)) {
     throw badResponse(peerUrl, "/members", response, "has no X-Etcd-Cluster-Id");
@@ -46,7 +46,7 @@ export async function getVersion(peerUrl: string, options: MemberRequestOptions)
   const response = await requestMember(peerUrl, { method: "GET", path: "/version" }, options);
   const { etcdserver, etcdcluster } = parseJsonObject(response.body) ?? {};
   if (typeof etcdserver !== "string" || typeof etcdcluster !== "string") {
-    throw badResponse(peerUrl, "/version", response, "is no version");
+    throw badResponse(peerUrl, "/version", response, "is not a valid version");
   }
   return { server: etcdserver, cluster: etcdcluster };
 }
@@ -100,6 +100,6 @@ function badResponse(peerUrl: string, path: string, response: HttpResponse, why:
   const shown = JSON.stringify(response.body.slice(0, 200));
   return new EnvironmentError(
     "peer_answer",
-    `what ${peerUrl}${path} answers ${why}: status ${response.status}, ${shown}; is it the peer URL of an etcd member?`,
+    `the response from ${peerUrl}${path} ${why}: status ${response.status}, ${shown}; check that this is the peer URL of an etcd member`,
   );
 }

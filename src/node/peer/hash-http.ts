@@ -41,7 +41,7 @@ export async function getHashKv(
   const excerpt = JSON.stringify(result.body.slice(0, 200));
   throw new EnvironmentError(
     "peer_answer",
-    `${peerUrl}${HASH_KV_PATH} says no hash: status ${result.status}, ${excerpt}`,
+    `${peerUrl}${HASH_KV_PATH} returned no hash: status ${result.status}, ${excerpt}`,
   );
 }
 

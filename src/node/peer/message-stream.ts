@@ -50,7 +50,7 @@ export class MessageFrameReader {
       if (this.queue.length < LENGTH_BYTES) return undefined;
       this.#length = this.queue.takeUint64();
       if (this.#length > this.#bytesMax) {
-        throw malformed(`a message of ${this.#length} bytes, where ${this.#bytesMax} are allowed`);
+        throw malformed(`a message of ${this.#length} bytes exceeds the limit of ${this.#bytesMax}`);
       }
     }
     if (this.queue.length < this.#length) return undefined;

@@ -158,7 +158,7 @@ export class MsgAppDecoder implements StreamDecoder {
       }
       case "message": {
         const m = decodeBounded(queue.take(stage.size));
-        if (m.type !== MessageType.app) throw malformed(`a message of type ${m.type} among appends`);
+        if (m.type !== MessageType.app) throw malformed(`a message of type ${m.type} in an append stream`);
         advancePast(this.#position, m);
         this.#stage = KIND;
         return m;
@@ -191,7 +191,7 @@ export class MsgAppDecoder implements StreamDecoder {
 
   #checkSize(bytes: number): void {
     if (bytes > this.#bytesMax) {
-      throw malformed(`a message of ${bytes} bytes, where ${this.#bytesMax} are allowed`);
+      throw malformed(`a message of ${bytes} bytes exceeds the limit of ${this.#bytesMax}`);
     }
   }
 }
@@ -205,6 +205,6 @@ function stageAfterKind(kind: number): Stage {
     case MESSAGE:
       return MESSAGE_SIZE;
     default:
-      throw malformed(`no frame is of kind ${kind}`);
+      throw malformed(`unknown frame kind ${kind}`);
   }
 }

@@ -125,7 +125,7 @@ export class Pipeline {
     const headers = { "Content-Type": "application/protobuf", "Content-Length": String(length) };
     const outgoing = this.#context.request(url, "POST", "/raft", headers, pool);
     outgoing.setTimeout(readTimeoutMs, () => {
-      outgoing.destroy(new Error(`${formatId(this.#peerId)} was silent for ${readTimeoutMs} ms`));
+      outgoing.destroy(new Error(`${formatId(this.#peerId)} did not respond for ${readTimeoutMs} ms`));
     });
     this.#requests.add(outgoing);
     return outgoing;

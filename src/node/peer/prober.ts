@@ -75,7 +75,7 @@ export class Prober {
     const { body } = await requestMember(this.#picker.pick().text, request, options);
     const { Now } = JSON.parse(body) as { readonly Now?: unknown };
     const remoteMs = typeof Now === "string" ? Date.parse(Now) : Number.NaN;
-    if (Number.isNaN(remoteMs)) throw new Error("the answer has no time");
+    if (Number.isNaN(remoteMs)) throw new Error("the response has no timestamp");
     return remoteMs;
   }
 

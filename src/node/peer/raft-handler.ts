@@ -186,7 +186,7 @@ export class RaftHandler {
     error: string,
   ): void {
     const from = headerOf(request, "x-server-from");
-    this.#warn(`refused a message of a peer: ${text}`, { "remote-peer-id": from, error });
+    this.#warn(`rejected a message from a peer: ${text}`, { "remote-peer-id": from, error });
     sendError(response, status, text, { close: true });
   }
 }

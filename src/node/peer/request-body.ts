@@ -50,7 +50,7 @@ export async function* chunksOf(request: IncomingMessage, silenceMs: number): As
       try {
         next = await pieces.next();
       } catch (error) {
-        if (isSilent) throw new BodyError("silent", `nothing came for ${silenceMs} ms`, { cause: error });
+        if (isSilent) throw new BodyError("silent", `no data received for ${silenceMs} ms`, { cause: error });
         throw new BodyError("broken", "unexpected EOF", { cause: error });
       } finally {
         clearTimeout(timer);
@@ -60,7 +60,7 @@ export async function* chunksOf(request: IncomingMessage, silenceMs: number): As
     }
     if (!request.complete) {
       throw isSilent
-        ? new BodyError("silent", `nothing came for ${silenceMs} ms`)
+        ? new BodyError("silent", `no data received for ${silenceMs} ms`)
         : new BodyError("broken", "unexpected EOF");
     }
   } finally {
@@ -81,7 +81,7 @@ export async function readRequest(
       if (bytes + chunk.length > bytesMax) {
         throw new BodyError("tooLong", `the body is longer than ${bytesMax} bytes`);
       }
-      if (!budget.take(chunk.length)) throw new BodyError("noMemory", "too many messages come in at a time");
+      if (!budget.take(chunk.length)) throw new BodyError("noMemory", "too many concurrent incoming messages");
       bytes += chunk.length;
       body.push(chunk);
     }

@@ -26,7 +26,7 @@ export interface SnapshotOutcome {
   readonly text: string;
 }
 
-const TOO_MANY = "too many snapshots come in at a time";
+const TOO_MANY = "too many concurrent incoming snapshots";
 
 interface SnapshotMessage {
   readonly message: Message;

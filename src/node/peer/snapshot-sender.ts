@@ -56,7 +56,7 @@ export class SnapshotSender {
       "remote-peer-id": formatId(target.id),
     };
     if (this.#sending.size >= IN_FLIGHT_MAX) {
-      logger.warn("too many snapshots are on their way; this one is sent later", about);
+      logger.warn("too many snapshots are being sent; delaying this snapshot", about);
       queueMicrotask(() => sink.reportSnapshot(target.id, "failed"));
       return;
     }
@@ -107,7 +107,7 @@ export class SnapshotSender {
 
   close(): void {
     this.#isClosed = true;
-    for (const controller of this.#sending.keys()) controller.abort(new Error("this member stops"));
+    for (const controller of this.#sending.keys()) controller.abort(new Error("this member is stopping"));
     for (const timer of this.#graceTimers) clearTimeout(timer);
     this.#graceTimers.clear();
   }

@@ -41,7 +41,7 @@ const CONF_STATE_BYTES_MAX = 65_536;
 const SMALL_BYTES = CONF_STATE_BYTES_MAX;
 
 export function malformed(what: string): RefusedError {
-  return new RefusedError("malformed_stream", `the stream makes no sense: ${what}`);
+  return new RefusedError("malformed_stream", `malformed stream: ${what}`);
 }
 
 /** Decodes a message in memory proportional to its size. @throws RefusedError malformed_message, malformed_stream */

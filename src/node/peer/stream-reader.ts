@@ -83,7 +83,7 @@ export class StreamReader {
     this.#outgoing = outgoing;
     outgoing.on("socket", (socket) => {
       socket.setTimeout(readTimeoutMs, () => {
-        outgoing.destroy(new Error(`nothing came for ${readTimeoutMs} ms`));
+        outgoing.destroy(new Error(`no data received for ${readTimeoutMs} ms`));
       });
     });
     let action: "dial" | "read" = "dial";

@@ -130,7 +130,7 @@ export class StreamWriter {
       attached.encoder.heartbeat(attached.out);
       this.#write(attached);
     } else if (now - attached.movedAt > this.#context.writeTimeoutMs) {
-      this.#lost(attached, "heartbeat", `nothing was taken for ${this.#context.writeTimeoutMs} ms`);
+      this.#lost(attached, "heartbeat", `the peer read no data for ${this.#context.writeTimeoutMs} ms`);
     }
   }
 

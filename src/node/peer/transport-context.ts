@@ -100,7 +100,7 @@ export class TransportContext {
     const refusal = m.type === MessageType.snap ? "misplaced snapshot" : this.refusal(m);
     if (refusal !== undefined) {
       this.stats.counters(m.from).receivedFailures += 1;
-      this.logger.debug("refused a message of a peer", { from: formatId(m.from), type: m.type, refusal });
+      this.logger.debug("rejected a message from a peer", { from: formatId(m.from), type: m.type, refusal });
       return refusal;
     }
     if (m.type === MessageType.app) this.stats.receivedAppend(m.from, messageSize(m), Date.now());

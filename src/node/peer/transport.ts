@@ -181,7 +181,7 @@ export class HttpTransport implements PeerTransport, PeerDirectory {
     const urls = peerUrls.toSorted().map(dialTarget);
     const usable = urls.filter((url) => url !== undefined);
     if (usable.length < urls.length || urls.length === 0) {
-      this.#context.logger.warn("passed over peer URLs that cannot be used", {
+      this.#context.logger.warn("ignored invalid peer URLs", {
         "remote-peer-id": formatId(id),
         "remote-peer-urls": peerUrls,
       });

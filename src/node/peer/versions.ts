@@ -11,7 +11,7 @@ function compareMinors(a: Version, b: Version): number {
   return a.major - b.major || a.minor - b.minor;
 }
 
-const known = (text: string): Version => must(parseVersion(text), () => `${text} is no version`);
+const known = (text: string): Version => must(parseVersion(text), () => `${text} is not a valid version`);
 const LOCAL = known(ETCD_VERSION);
 const LOCAL_MINIMUM = known(MIN_CLUSTER_VERSION);
 const FIRST_WITH_STREAMS = known("2.1.0");

@@ -155,7 +155,7 @@ class Draft {
       check(!this.#votersOutgoing.has(id), () => `${id} is both a learner and an outgoing voter`);
     }
     for (const id of config.learnersNext) {
-      check(this.#votersOutgoing.has(id), () => `${id} is to become a learner, but is no outgoing voter`);
+      check(this.#votersOutgoing.has(id), () => `${id} is to become a learner, but is not an outgoing voter`);
       check(!this.#voters.has(id), () => `${id} is to become a learner, but is an incoming voter`);
     }
     check(isJoint(config) || !autoLeave, () => "a configuration that is not joint cannot be left");

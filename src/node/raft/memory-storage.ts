@@ -117,7 +117,7 @@ export class MemoryStorage implements Storage {
     if (index > this.#latest.index) return;
     throw new RefusedError(
       "snapshot_out_of_date",
-      `snapshot at ${index} is not newer than the one kept, at ${this.#latest.index}`,
+      `snapshot at ${index} is not newer than the stored snapshot at ${this.#latest.index}`,
     );
   }
 }

@@ -249,7 +249,7 @@ export function countWithin(entries: readonly Entry[], from: number, to: number,
   let size = 0;
   for (let at = from; at < to; at += 1) {
     const entry = entries[at];
-    assert(entry !== undefined, () => `entry at place ${at} of [${from}, ${to}) is absent`);
+    assert(entry !== undefined, () => `entry at position ${at} of [${from}, ${to}) is absent`);
     size += entrySize(entry);
     if (size > maxBytes && at > from) return at - from;
   }

@@ -64,6 +64,6 @@ export function checkConfig(config: RaftConfig): void {
   );
   assert(
     config.readOnly !== "leaseBased" || config.checkQuorum,
-    () => "reads by lease need checkQuorum: it is what ends the lease",
+    () => "lease-based reads require checkQuorum",
   );
 }

@@ -386,7 +386,7 @@ export class Raft {
 
   /** Clears the state of the previous term or role. */
   #reset(term: number): void {
-    assert(term >= this.term, () => `term would go back from ${this.term} to ${term}`);
+    assert(term >= this.term, () => `term would decrease from ${this.term} to ${term}`);
     if (term !== this.term) {
       this.term = term;
       this.vote = NONE;
@@ -455,7 +455,7 @@ export class Raft {
     );
     assert(
       this.role !== "leader" || this.leader === this.id,
-      () => `leader ${this.id} of term ${this.term} takes ${this.leader} for the leader`,
+      () => `leader ${this.id} of term ${this.term} records ${this.leader} as the leader`,
     );
   }
 }

@@ -57,7 +57,7 @@ function readEntry(reader: Reader): Entry {
     switch (reader.field) {
       case 1: {
         const number = reader.uint();
-        if (!isEntryType(number)) throw reader.refused(`there is no type ${number}`);
+        if (!isEntryType(number)) throw reader.refused(`unknown type ${number}`);
         type = number;
         break;
       }
@@ -252,7 +252,7 @@ export function encodeMessage(m: Message): Uint8Array {
 }
 
 export function writeMessage(writer: Writer, m: Message): void {
-  assert(isMessageType(m.type), () => `a message of type ${m.type} never leaves the machine`);
+  assert(isMessageType(m.type), () => `a message of type ${m.type} is local and cannot be encoded`);
   writer.uint(1, m.type);
   writer.uint64(2, m.to);
   writer.uint64(3, m.from);
@@ -296,7 +296,7 @@ export function decodeMessage(bytes: Uint8Array): Message {
     switch (reader.field) {
       case 1: {
         const number = reader.uint();
-        if (!isMessageType(number)) throw reader.refused(`there is no type ${number}`);
+        if (!isMessageType(number)) throw reader.refused(`unknown type ${number}`);
         type = number;
         break;
       }

@@ -128,7 +128,7 @@ export class Applier {
     } catch (error) {
       if (!(error instanceof RefusedError)) throw error;
       // etcd crashes on such an entry at every start.
-      this.#context.settings.logger.error(() => `passed over entry ${index}: ${error.message}`);
+      this.#context.settings.logger.error(() => `skipped entry ${index}: ${error.message}`);
       return { type: "empty" };
     }
   }
@@ -168,7 +168,7 @@ export class Applier {
     } else if (own.type === "attributes") {
       this.#v3.memberChanged(own.member);
     } else {
-      settings.logger.warn(() => `passed over a write to ${request.path}: ${own.why}`);
+      settings.logger.warn(() => `skipped a write to ${request.path}: ${own.why}`);
     }
     return undefined;
   }
@@ -223,10 +223,10 @@ export class Applier {
     try {
       const change = confChangeIn({ type, term: 0, index, data });
       if (change?.version === 1) return change;
-      logger.error(() => `passed over entry ${index}: it is a ConfChangeV2, which no member proposes`);
+      logger.error(() => `skipped entry ${index}: it is a ConfChangeV2, which no member proposes`);
     } catch (error) {
       if (!(error instanceof RefusedError)) throw error;
-      logger.error(() => `passed over entry ${index}: ${error.message}`);
+      logger.error(() => `skipped entry ${index}: ${error.message}`);
     }
     return undefined;
   }

@@ -214,20 +214,20 @@ export class Replica {
     }
     // No member proposes a joint change, and etcd's could not apply one.
     if (m.type === MessageType.prop && m.entries.some(({ type }) => type === EntryType.confChangeV2)) {
-      logger.error(() => `dropped a proposal of ${hex(m.from)}: it holds a ConfChangeV2`);
+      logger.error(() => `dropped a proposal from ${hex(m.from)}: it contains a ConfChangeV2`);
       return;
     }
     // Validate a snapshot before it reaches the disk.
     const problem = m.snapshot === undefined ? undefined : snapshotProblem(m.snapshot.data);
     if (problem !== undefined) {
-      logger.error(() => `dropped a snapshot of ${hex(m.from)}: ${problem}`);
+      logger.error(() => `dropped a snapshot from ${hex(m.from)}: ${problem}`);
       return;
     }
     try {
       this.#core.step(m);
     } catch (error) {
       if (!(error instanceof RefusedError)) throw error;
-      logger.error(() => `dropped a message of ${hex(m.from)}: ${error.message}`);
+      logger.error(() => `dropped a message from ${hex(m.from)}: ${error.message}`);
     }
   }
 
@@ -240,7 +240,7 @@ export class Replica {
    * @param v3 The state from the received database, if the write has a snapshot.
    */
   written(write: DiskWrite, v3?: V3Machine): void {
-    assert(this.#writes[0] === write, () => "a disk write was reported done out of its turn, or twice");
+    assert(this.#writes[0] === write, () => "a disk write completed out of order, or twice");
     let done = this.#writes.shift();
     while (done !== undefined) {
       this.#complete(done, v3);

@@ -41,7 +41,7 @@ export class ReplicatedState {
   restore({ index, term, confState, data }: Snapshot, v3: V3Machine): void {
     assert(
       v3.backend.consistentIndex >= index,
-      () => `the database is of index ${v3.backend.consistentIndex}, its snapshot of ${index}`,
+      () => `the database is at index ${v3.backend.consistentIndex}, but its snapshot is at ${index}`,
     );
     this.v3 = v3;
     this.downgrade = readDowngrade(v3.backend);

@@ -93,7 +93,7 @@ export class V3Applier {
         break;
       case "unknown":
         this.#context.settings.logger.error(
-          () => `passed over entry ${index}: no member of up to 3.5 knows what it asks for`,
+          () => `skipped entry ${index}: its request type does not exist in etcd 3.5`,
         );
         this.#answer(ticket, { type: "refused", error: RPC_ERRORS.notCapable });
         break;

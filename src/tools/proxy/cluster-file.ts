@@ -24,7 +24,7 @@ export class ClusterFile {
     try {
       makeDirectory(folder, FOLDER_MODE);
     } catch (error) {
-      throw environmentError(`cannot make the folder ${folder}`, error);
+      throw environmentError(`cannot create the directory ${folder}`, error);
     }
   }
 
@@ -35,13 +35,13 @@ export class ClusterFile {
       this.#saved = text;
       const { PeerURLs: urls } = JSON.parse(text) as { readonly PeerURLs?: unknown };
       if (!Array.isArray(urls) || urls.length === 0 || urls.some((url) => typeof url !== "string")) {
-        throw new Error("it names no peer URLs");
+        throw new Error("it lists no peer URLs");
       }
       return urls as string[];
     } catch (error) {
       if (codeOf(error) === "ENOENT") return undefined;
       throw environmentError(
-        `cannot use ${this.path}: remove it, and the proxy finds its cluster by its flags again`,
+        `cannot use ${this.path}: remove it so that the proxy uses its flags to find the cluster`,
         error,
       );
     }

@@ -60,7 +60,7 @@ export class TcpGateway {
     this.#interval = formatGoDuration(config.retryDelayMs);
     this.#server.maxConnections = connectionLimit();
     this.#server.on("connection", (client) => void this.#serve(client));
-    this.#server.on("drop", () => this.#warn("too many open connections; new ones are closed"));
+    this.#server.on("drop", () => this.#warn("too many open connections; rejecting new connections"));
   }
 
   /** The bound address, such as `127.0.0.1:23790`. */

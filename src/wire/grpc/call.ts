@@ -162,7 +162,7 @@ export class GrpcCall
     this.#messages.push(message);
     const type = this.#served?.method.type;
     if (this.#messages.length > 1 && (type === "unary" || type === "server_stream")) {
-      this.fail(new RpcError(Code.internal, "grpc: a second message came where one is all there is"));
+      this.fail(new RpcError(Code.internal, "grpc: received a second message, but the method accepts only one"));
     }
     return !this.#isHandled;
   }
@@ -467,5 +467,5 @@ const NOTHING: Uint8Array = new Uint8Array(0);
 const UNEXPECTED_EOF = new RpcError(Code.internal, "unexpected EOF");
 const TOO_MUCH_UNSENT = new RpcError(
   Code.resourceExhausted,
-  "grpc: too much waits to be sent on this stream: the client reads too slowly",
+  "grpc: the stream's send buffer is full: the client reads too slowly",
 );

@@ -201,7 +201,7 @@ export class Http2Connection implements FrameContext, StreamHost {
     if (this.#state === "closed") return;
     this.now = now;
     if (!this.#handler.hasSettings && now - this.#startedAt >= SETTINGS_MS) {
-      this.#fail(new ConnectionError(ErrorCode.settingsTimeout, "no SETTINGS came"));
+      this.#fail(new ConnectionError(ErrorCode.settingsTimeout, "no SETTINGS frame received"));
       return;
     }
     // Other connections may have freed the budget.

@@ -31,7 +31,7 @@ export class FloodGuard {
 
   /** @param cost The cost relative to the cheapest frame. */
   idleFrame(now: number, cost = 1): void {
-    if (!this.#idleFrames.take(now, cost)) throw enhanceYourCalm("too many frames that ask for nothing");
+    if (!this.#idleFrames.take(now, cost)) throw enhanceYourCalm("too many frames without a request");
   }
 
   /** Counts control frames written in reply to the client. */

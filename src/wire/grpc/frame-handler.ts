@@ -79,7 +79,7 @@ export class FrameHandler implements FrameSink {
     if (this.#receiveWindow < 0) {
       throw new ConnectionError(
         ErrorCode.flowControlError,
-        "more DATA came than the connection's window allows",
+        "DATA exceeds the connection's window",
       );
     }
     const stream = this.#context.streams.get(streamId);
@@ -137,7 +137,7 @@ export class FrameHandler implements FrameSink {
         this.#windowUpdate(streamId, payload);
         return;
       case FrameType.pushPromise:
-        throw protocolError("a client has nothing to promise");
+        throw protocolError("PUSH_PROMISE from a client");
       case FrameType.priority:
         if (streamId === 0) throw protocolError("PRIORITY on stream 0");
         expectBytes(payload, 5, "PRIORITY");
@@ -156,10 +156,10 @@ export class FrameHandler implements FrameSink {
   /** SETTINGS must come first, and no frame may interrupt a header block (RFC 9113 §3.4, §6.10). */
   #expectFrame(type: number, flags: number): void {
     if (!this.hasSettings && (type !== FrameType.settings || (flags & FrameFlag.ack) !== 0)) {
-      throw protocolError("the first frame is no SETTINGS");
+      throw protocolError("the first frame is not SETTINGS");
     }
     if (this.#block.isOpen && type !== FrameType.continuation) {
-      throw protocolError("a frame came in the middle of a header block");
+      throw protocolError("a frame interrupted a header block");
     }
   }
 
@@ -212,7 +212,7 @@ export class FrameHandler implements FrameSink {
     const { streams, guard, now } = this.#context;
     const stream = streams.get(streamId);
     if (stream === undefined) {
-      if (streamId > streams.lastId) throw protocolError("RST_STREAM of a stream that was never opened");
+      if (streamId > streams.lastId) throw protocolError("RST_STREAM on a stream that was never opened");
       this.#idleFrame();
       return;
     }
@@ -270,7 +270,7 @@ export class FrameHandler implements FrameSink {
     }
     const stream = streams.get(streamId);
     if (stream === undefined) {
-      if (streamId > streams.lastId) throw protocolError("WINDOW_UPDATE of a stream that was never opened");
+      if (streamId > streams.lastId) throw protocolError("WINDOW_UPDATE on a stream that was never opened");
       // This is usually a stream that has just finished.
       return;
     }
@@ -282,11 +282,11 @@ export class FrameHandler implements FrameSink {
   #notOpen(streamId: number, frameName: "DATA" | "HEADERS"): void {
     const { streams } = this.#context;
     if (streamId > streams.lastId || streamId % 2 === 0) {
-      throw protocolError(`${frameName} of a stream that was never opened`);
+      throw protocolError(`${frameName} on a stream that was never opened`);
     }
     if (streams.isLingering(streamId)) return;
     if (frameName === "HEADERS") {
-      throw new ConnectionError(ErrorCode.streamClosed, "HEADERS of a stream that has ended");
+      throw new ConnectionError(ErrorCode.streamClosed, "HEADERS on a stream that has ended");
     }
     this.#refuse(streamId, ErrorCode.streamClosed);
   }

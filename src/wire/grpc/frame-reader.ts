@@ -93,7 +93,7 @@ export class FrameReader {
           this.#padding = chunk[at++] ?? 0;
           this.#left -= 1 + this.#padding;
           if (this.#left < 0) {
-            throw new ConnectionError(ErrorCode.protocolError, "a DATA frame is all padding, and more");
+            throw new ConnectionError(ErrorCode.protocolError, "DATA padding exceeds the frame");
           }
           this.#state = "data";
           break;
@@ -110,7 +110,7 @@ export class FrameReader {
           if (chunk[at++] !== PREFACE.charCodeAt(PREFACE.length - this.#left)) {
             throw new ConnectionError(
               ErrorCode.protocolError,
-              "the connection does not begin as HTTP/2 does",
+              "invalid HTTP/2 connection preface",
             );
           }
           this.#left--;

@@ -32,7 +32,7 @@ export class HeaderBlock {
       from++;
     }
     if ((flags & FrameFlag.priority) !== 0) from += PRIORITY_BYTES;
-    if (from > to) throw new ConnectionError(ErrorCode.protocolError, "HEADERS are all padding, and more");
+    if (from > to) throw new ConnectionError(ErrorCode.protocolError, "HEADERS padding exceeds the frame");
     this.streamId = streamId;
     this.endsStream = (flags & FrameFlag.endStream) !== 0;
     const fragment = from === 0 && to === payload.length ? payload : payload.subarray(from, to);
@@ -46,7 +46,7 @@ export class HeaderBlock {
   /** Reads a CONTINUATION frame. @returns the block if it is complete. @throws ConnectionError */
   continue(flags: number, streamId: number, payload: Uint8Array): Uint8Array | undefined {
     if (!this.isOpen || streamId !== this.streamId) {
-      throw new ConnectionError(ErrorCode.protocolError, "CONTINUATION of no header block");
+      throw new ConnectionError(ErrorCode.protocolError, "CONTINUATION without a header block");
     }
     this.#fragments.push(new Uint8Array(payload));
     this.#bytes += payload.length;

@@ -38,7 +38,7 @@ export class HpackDecoder {
     while (this.#at < this.#end) {
       const first = block[this.#at] ?? 0;
       if ((first & 0xe0) === 0x20) {
-        if (!isFirst) throw failure("a table size update stands behind a header");
+        if (!isFirst) throw failure("a table size update follows a header");
         this.#resize();
         continue;
       }
@@ -66,13 +66,13 @@ export class HpackDecoder {
 
   #resize(): void {
     const bytesMax = this.#number(0x1f);
-    if (bytesMax > HEADER_TABLE_BYTES) throw failure(`a table of ${bytesMax} bytes was not offered`);
+    if (bytesMax > HEADER_TABLE_BYTES) throw failure(`a table of ${bytesMax} bytes exceeds the advertised limit`);
     this.#table.resize(bytesMax);
   }
 
   #nameAt(index: number): string {
     const name = this.#table.nameAt(index);
-    if (name === undefined) throw failure(`there is no header of index ${index}`);
+    if (name === undefined) throw failure(`invalid header index ${index}`);
     return name;
   }
 
@@ -101,7 +101,7 @@ export class HpackDecoder {
     this.#at = to;
     if (!isHuffman) return latin1Of(this.#bytes.subarray(from, to));
     const text = huffmanDecode(this.#bytes, from, to);
-    if (text === undefined) throw failure("a string in a header block is no Huffman code");
+    if (text === undefined) throw failure("a string in a header block has invalid Huffman coding");
     return text;
   }
 }

@@ -151,7 +151,7 @@ function callHost({ methods, metrics, limits, logger }: GrpcServerOptions): Call
   const services = new Set<string>();
   for (const [path, method] of methods) {
     const [, service] = /^\/([^/]+)\/[^/]+$/.exec(path) ?? [];
-    assert(service !== undefined, () => `${path} is no path of a method: /package.Service/Method`);
+    assert(service !== undefined, () => `${path} is not a method path: expected /package.Service/Method`);
     services.add(service);
     served.set(path, { method, metrics: metrics?.(path, method.type) });
   }

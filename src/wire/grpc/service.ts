@@ -209,5 +209,5 @@ function decoded<T>(decode: Decode<T>, message: Uint8Array): T {
 }
 
 function decodesNothing(): never {
-  throw new RpcError(Code.internal, "grpc: a second message came where one is all there is");
+  throw new RpcError(Code.internal, "grpc: received a second message, but the method accepts only one");
 }

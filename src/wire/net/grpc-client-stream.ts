@@ -183,7 +183,7 @@ export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
     if (this.#status !== undefined) return this.#status;
     if (this.#limits.closed.aborted) return CANCELED;
     if (rstCode === constants.NGHTTP2_REFUSED_STREAM)
-      return new UnprocessedError("the member takes no more calls on this connection");
+      return new UnprocessedError("the member accepts no more calls on this connection");
     if (this.#session?.destroyed) return new RpcError(Code.unavailable, "error reading from server: EOF");
     const message = `stream terminated by RST_STREAM with error code: ${rstCode}`;
     return new RpcError(RESET_CODES[rstCode] ?? Code.internal, message);

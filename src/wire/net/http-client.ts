@@ -91,9 +91,9 @@ export async function requestMember(
   const { method, path } = request;
   const { tls, timeoutMs, dialTimeoutMs, pool, signal } = options;
   const unreachable = (reason: string, cause?: unknown): EnvironmentError =>
-    new EnvironmentError("peer_unreachable", `cannot ask ${url}${path}: ${reason}`, { cause });
+    new EnvironmentError("peer_unreachable", `cannot request ${url}${path}: ${reason}`, { cause });
   const target = dialTarget(url);
-  if (target === undefined) throw unreachable("it is no peer URL, like http://10.0.1.10:2380");
+  if (target === undefined) throw unreachable("expected a peer URL such as http://10.0.1.10:2380");
   if (signal?.aborted === true) throw unreachable(CANCELED);
   const outgoing = startRequest({
     target,
@@ -245,10 +245,10 @@ function readPem(file: string): Buffer | undefined {
   }
 }
 
-const CLOSED = "the connection closed before the whole answer was there";
-const CANCELED = "nobody waits for the answer any more";
-const BAD_REDIRECT = "it redirects in a circle, or to what is no http URL";
-const MAYBE_CERTIFICATE = "; does it want a client certificate (--cert-file, --key-file)?";
+const CLOSED = "the connection closed before the response was complete";
+const CANCELED = "the request was canceled";
+const BAD_REDIRECT = "it redirects in a loop or to a non-HTTP URL";
+const MAYBE_CERTIFICATE = "; it may require a client certificate (--cert, --key)";
 
 const REASONS: Readonly<Record<string, string>> = {
   ECONNREFUSED: "connection refused; is the service running there?",
@@ -259,13 +259,13 @@ const REASONS: Readonly<Record<string, string>> = {
   ETIMEDOUT: "the connection timed out",
   ENOTFOUND: "no such host",
   EAI_AGAIN: "the name server does not answer",
-  DEPTH_ZERO_SELF_SIGNED_CERT: "its certificate is self-signed; give its authority with --ca-file",
-  SELF_SIGNED_CERT_IN_CHAIN: "its certificate's authority is unknown here; give it with --ca-file",
-  UNABLE_TO_VERIFY_LEAF_SIGNATURE: "its certificate's authority is unknown here; give it with --ca-file",
-  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: "its certificate's authority is unknown here; give it with --ca-file",
+  DEPTH_ZERO_SELF_SIGNED_CERT: "its certificate is self-signed; pass its CA certificate with --cacert",
+  SELF_SIGNED_CERT_IN_CHAIN: "its certificate is signed by an unknown authority; pass the CA certificate with --cacert",
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: "its certificate is signed by an unknown authority; pass the CA certificate with --cacert",
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: "its certificate is signed by an unknown authority; pass the CA certificate with --cacert",
   CERT_HAS_EXPIRED: "its certificate has expired",
   ERR_TLS_CERT_ALTNAME_INVALID: "its certificate is for another name",
-  ERR_SSL_WRONG_VERSION_NUMBER: "it does not speak TLS there; is it http?",
+  ERR_SSL_WRONG_VERSION_NUMBER: "it does not use TLS on that port; try http://",
   ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED: `${CLOSED}${MAYBE_CERTIFICATE}`,
 };
 

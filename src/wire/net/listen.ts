@@ -51,7 +51,7 @@ async function bindable({ host, port }: HostPort): Promise<HostPort> {
 async function freeSocketFile(path: string): Promise<string> {
   const found = lstatSync(path, { throwIfNoEntry: false });
   if (found === undefined) return path;
-  if (!found.isSocket()) throw new Error("there is a file of that name, and it is no socket; move it away");
+  if (!found.isSocket()) throw new Error("the file exists and is not a socket; move it away");
   if (await isListening(path)) {
     throw new Error("another program listens on that socket file; stop it, or choose another file");
   }
@@ -79,10 +79,10 @@ function listenError(namedBy: string, error: unknown): EnvironmentError {
 
 const REASONS: Readonly<Record<string, string>> = {
   EADDRINUSE: "the port is in use; stop the program that uses it, or choose another port",
-  EACCES: "not allowed; ports below 1024 need more rights, choose a higher one",
+  EACCES: "permission denied; ports below 1024 require CAP_NET_BIND_SERVICE, so grant it or choose a higher port",
   EADDRNOTAVAIL: "this machine does not have that address",
   ENOTFOUND: "the name has no address",
   EAI_AGAIN: "the name cannot be looked up now",
-  ENOENT: "the folder of the socket file is not there",
-  ENOTSUP: "this system cannot share a port between processes; take --socket-reuse-port away",
+  ENOENT: "the socket's directory does not exist",
+  ENOTSUP: "this system cannot share a port between processes; remove --socket-reuse-port",
 };

@@ -145,7 +145,7 @@ export class Listener {
     server.on("connect", (_incoming, socket) => refuse(socket as Socket, this.#refusal("connect")));
     const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
     const limit = { address: options.namedBy, "connections-max": limits.connectionsMax };
-    server.on("drop", () => warn("too many open connections; new ones are closed", limit));
+    server.on("drop", () => warn("too many open connections; rejecting new connections", limit));
   }
 
   /**
@@ -287,7 +287,7 @@ function schemesOf({ address, plain, tls }: ListenerOptions): string[] {
  */
 function takeConnectionHandler(server: Server): (socket: Socket) => void {
   const [listener, ...others] = server.listeners("connection");
-  assert(listener !== undefined && others.length === 0, () => "node serves connections in another way now");
+  assert(listener !== undefined && others.length === 0, () => "this Node version's HTTP server has unexpected connection listeners");
   server.removeAllListeners("connection");
   return listener.bind(server) as (socket: Socket) => void;
 }

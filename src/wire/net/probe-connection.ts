@@ -55,7 +55,7 @@ export async function probeConnection(
   greets = true,
 ): Promise<ProbeResult> {
   const target = dialTarget(url);
-  if (target === undefined) return { type: "failed", reason: "it is no URL like http://10.0.1.10:2380" };
+  if (target === undefined) return { type: "failed", reason: "expected a URL such as http://10.0.1.10:2380" };
   const found = await connectTo(target, tls, timeoutMs, greets);
   if (found.type === "connected" && greets && !target.secure && speaksTls(found.answer))
     return { type: "tls" };

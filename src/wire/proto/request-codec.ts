@@ -112,7 +112,7 @@ export function decodeRequest(bytes: Uint8Array): Request {
         reader.skip();
     }
   }
-  if (!isMethod(method)) throw reader.refused(`there is no method ${JSON.stringify(method)}`);
+  if (!isMethod(method)) throw reader.refused(`unknown method ${JSON.stringify(method)}`);
   return {
     id,
     method,

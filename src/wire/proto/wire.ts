@@ -85,9 +85,9 @@ export class Reader {
     const wireType = this.#low & 7;
     this.#wireType = wireType;
     this.field = this.#high * 0x2000_0000 + (this.#low >>> 3);
-    if (this.field === 0 || this.field > FIELD_MAX) throw this.refused(`there is no field ${this.field}`);
+    if (this.field === 0 || this.field > FIELD_MAX) throw this.refused(`invalid field number ${this.field}`);
     if (((WIRE_TYPES >> wireType) & 1) === 0)
-      throw this.refused(`field ${this.field} is of the unknown wire type ${wireType}`);
+      throw this.refused(`field ${this.field} has the unknown wire type ${wireType}`);
     return true;
   }
 
@@ -184,7 +184,7 @@ export class Reader {
   /** Returns a reader for the nested message in the current field. */
   message(messageName: string): Reader {
     const length = this.#length();
-    if (this.#depth === DEPTH_MAX) throw this.refused(`messages lie in each other ${DEPTH_MAX} deep`);
+    if (this.#depth === DEPTH_MAX) throw this.refused(`messages are nested ${DEPTH_MAX} deep`);
     return new Reader(this.#bytes, messageName, this.#at - length, this.#at, this.#depth + 1);
   }
 

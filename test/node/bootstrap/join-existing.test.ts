@@ -57,7 +57,7 @@ describe("refused", () => {
       TEXT,
       /^cannot fetch cluster info from peer urls: could not retrieve cluster information .*none of http:\/\/a:2380, http:\/\/b:2380 answers/,
     ],
-    ["nobody else is known", {}, `c=${C}`, /names nobody else/],
+    ["nobody else is known", {}, `c=${C}`, /lists no other members/],
     ["the own name is not there", { [A]: CLUSTER }, `a=${A}`, /couldn't find local name "c"/],
     ["a URL is there twice", { [A]: CLUSTER }, `a=${A},c=${A}`, /has duplicate url/],
     [
@@ -83,13 +83,13 @@ describe("refused", () => {
     ["4.0.0", false],
   ])("a cluster of version %s", async (cluster, downgrade) => {
     await expect(join({ [A]: { ...CLUSTER, cluster, downgrade } })).rejects.toThrow(
-      `incompatible with current running cluster: member 1 says its version is ${cluster}, and this node works in 3.0.0 to 3.5.0`,
+      `incompatible with current running cluster: member 1 reports version ${cluster}, but this member supports 3.0.0 to 3.5.0`,
     );
   });
 
   test("a cluster that has not decided on its version", async () => {
     await expect(join({ [A]: { ...CLUSTER, cluster: "not_decided" } })).rejects.toThrow(
-      "incompatible with current running cluster: no member said what its version is",
+      "incompatible with current running cluster: no member reported the cluster version",
     );
   });
 });

@@ -111,7 +111,7 @@ describe("refused", () => {
 
   test("both names have records", async () => {
     await expect(find({ [HTTP]: THREE, [HTTPS]: ["b.d.test:2380"] })).rejects.toThrow(
-      /both _etcd-server-ssl and _etcd-server have records for d\.test .*keep the records of one of them/,
+      /both _etcd-server-ssl and _etcd-server have records for d\.test .*remove one of the two record sets/,
     );
   });
 
@@ -119,13 +119,13 @@ describe("refused", () => {
     const found = find({ [HTTP]: THREE }, { advertisePeerUrls: ["http://gone.d.test:2380"] });
     await expect(found).rejects.toThrow(RefusedError);
     await expect(found).rejects.toThrow(
-      /lookup gone\.d\.test: no such host; --initial-advertise-peer-urls names it/,
+      /lookup gone\.d\.test: no such host; publish an address for this host of --initial-advertise-peer-urls/,
     );
   });
 
   test("a target without an address: a smaller cluster would be another one", async () => {
     await expect(find({ [HTTP]: [...THREE, "gone.d.test:2380"] })).rejects.toThrow(
-      /lookup gone\.d\.test: no such host; a cluster without this member would be another one/,
+      /lookup gone\.d\.test: no such host; every SRV target must resolve/,
     );
   });
 });

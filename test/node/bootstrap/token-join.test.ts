@@ -179,7 +179,7 @@ describe("a member that comes again", () => {
     const service = new Service(2);
     service.put("a", "other=http://a:2380");
     expect(failure(drive(new TokenJoin(request("a")), service).step)).toMatch(
-      /^duplicate_id: discovery: found duplicate id: .* other=http:\/\/a:2380 holds it/,
+      /^duplicate_id: discovery: found duplicate id: .* other=http:\/\/a:2380 has that ID/,
     );
   });
 });

@@ -126,7 +126,7 @@ describe("a discovery URL", () => {
     ["localhost:8087/t", /scheme is not http or https/],
     ["http://d", /no token after the host/],
     ["http://d//", /no token after the host/],
-    ["http://d/new?size=3", /makes a new token at each request/],
+    ["http://d/new?size=3", /creates a new token on each request/],
   ])("%s is refused", (given, message) => {
     expect(() => parseTokenUrl(given)).toThrow(message);
   });

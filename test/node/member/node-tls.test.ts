@@ -258,7 +258,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     const flags = ["--peer-auto-tls", `--data-dir=${folder}`, "--listen-peer-urls=https://127.0.0.1:1"];
     const side = await open("peer", [...flags, `--peer-trusted-ca-file=${caFile}`]);
     expect(existsSync(join(folder, "fixtures", "peer", "key.pem"))).toBe(true);
-    expect(lines.join("")).toContain("peer auto TLS asks nobody for a certificate");
+    expect(lines.join("")).toContain("peer auto TLS does not verify client certificates");
     const { port } = await serve(mustServe(side));
     expect(await hear(side, port)).toBe(HELLO);
     expect(await hear(await open("peer", []), port)).toBe("x509: certificate signed by unknown authority");

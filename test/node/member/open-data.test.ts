@@ -123,7 +123,7 @@ test("refuses an etcd database that is older than the snapshot", async () => {
 test("refuses an etcd database without its log", async () => {
   await writeEtcdData();
   rmSync(inMember("wal"), { recursive: true });
-  expect(await refusal()).toMatch(/there is no log of it/);
+  expect(await refusal()).toMatch(/its log is missing/);
 });
 
 test("does not import an etcd database if the metrics port is in use", async () => {

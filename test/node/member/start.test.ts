@@ -91,7 +91,7 @@ describe("one member", () => {
     writeFileSync(join(place.dataDir, "member/snap/0000000000000001-0000000000000001.snap"), "");
     expect(hasMemberData(config)).toBe(true);
     expect(() => hasMemberData(elsewhere)).toThrow(
-      /elsewhere no log of it; if the log is elsewhere, .*--wal-dir/,
+      /elsewhere has no log; if the log is elsewhere, .*--wal-dir/,
     );
   });
 
@@ -102,7 +102,7 @@ describe("one member", () => {
     await node.stop();
     rmSync(join(place.dataDir, "member/wal"), { recursive: true });
     for (const _ of [1, 2])
-      await expect(lab.start(place, newCluster([place]))).rejects.toThrow("there is no log of it");
+      await expect(lab.start(place, newCluster([place]))).rejects.toThrow("its log is missing");
   });
 
   test("is alone on its data directory", async () => {
@@ -125,7 +125,7 @@ describe("one member", () => {
   test("refuses a data directory that is a file", async () => {
     const place = await lab.place("a");
     writeFileSync(place.dataDir, "");
-    await expect(lab.start(place, newCluster([place]))).rejects.toThrow(/cannot make the data directory/);
+    await expect(lab.start(place, newCluster([place]))).rejects.toThrow(/cannot create the data directory/);
   });
 
   test("refuses requests once it has stopped", async () => {

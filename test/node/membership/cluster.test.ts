@@ -92,7 +92,7 @@ describe("a member", () => {
       cluster.applyRequest(request({ path: attributesKey(id), val }), NOW);
     expect(say(2n, "{}")).toEqual({ type: "ignored", why: "member 2 was removed" });
     expect(say(3n, "{}")).toEqual({ type: "ignored", why: "member 3 is not known" });
-    expect(say(1n, "{")).toEqual({ type: "ignored", why: '"{" are no attributes' });
+    expect(say(1n, "{")).toEqual({ type: "ignored", why: '"{" is not a valid set of member attributes' });
     expect(store.index).toBe(before);
   });
 
@@ -180,7 +180,7 @@ describe("the version", () => {
     expect(cluster.version).toBeUndefined();
     expect(set(cluster, "3.4.0")).toEqual({ type: "version", from: undefined, to: "3.4.0" });
     expect(set(cluster, "3.5.0")).toEqual({ type: "version", from: "3.4.0", to: "3.5.0" });
-    expect(set(cluster, "newest")).toEqual({ type: "ignored", why: '"newest" is no version' });
+    expect(set(cluster, "newest")).toEqual({ type: "ignored", why: '"newest" is not a valid version' });
     expect([cluster.version, keysOf(store)["/0/version"], store.index]).toEqual(["3.5.0", "3.5.0", 2]);
   });
 });

@@ -46,7 +46,7 @@ describe("a founded cluster", () => {
         "",
       );
     expect(found).toThrow(RefusedError);
-    expect(found).toThrow(/identical ID [0-9a-f]+: "b" and "a" cannot be told apart/);
+    expect(found).toThrow(/identical ID [0-9a-f]+: "b" and "a" hash to the same ID/);
   });
 });
 

@@ -48,6 +48,6 @@ test("what came in one piece is not copied", () => {
 
 test("asking for more than there is, is a mistake of the caller", () => {
   const queue = new ByteQueue();
-  expect(() => queue.takeByte()).toThrow("a byte was asked for");
-  expect(() => queue.take(1)).toThrow("1 bytes were asked for, and 0 are there");
+  expect(() => queue.takeByte()).toThrow("cannot read a byte");
+  expect(() => queue.take(1)).toThrow("1 bytes from a queue of 0");
 });

@@ -43,11 +43,11 @@ test("members come with ids that no double can hold, and the id of their cluster
 });
 
 test.for([
-  ["no JSON", "hello", "is no list of members"],
-  ["an object", MEMBER, "is no list of members"],
-  ["nobody", "[]", "names no member"],
-  ["a member without an id", '[{"peerURLs":[]}]', "names no member"],
-] as const)("%s is no list of members", async ([, body, why]) => {
+  ["no JSON", "hello", "is not a list of members"],
+  ["an object", MEMBER, "is not a list of members"],
+  ["nobody", "[]", "lists no members"],
+  ["a member without an id", '[{"peerURLs":[]}]', "lists no members"],
+] as const)("%s is not a list of members", async ([, body, why]) => {
   const url = await saying(body, 200, { "X-Etcd-Cluster-Id": "1" });
   await expect(getMembers(url, OPTIONS)).rejects.toMatchObject({
     code: "peer_answer",
@@ -63,7 +63,7 @@ test("versions come as they were sent", async () => {
   const url = await saying('{"etcdserver":"3.4.23","etcdcluster":"not_decided"}');
   expect(await getVersion(url, OPTIONS)).toEqual({ server: "3.4.23", cluster: "not_decided" });
   for (const body of ["", "null", "[]", '{"etcdserver":"3.4.23"}']) {
-    await expect(getVersion(await saying(body), OPTIONS)).rejects.toThrow("is no version");
+    await expect(getVersion(await saying(body), OPTIONS)).rejects.toThrow("is not a valid version");
   }
 });
 
@@ -116,7 +116,7 @@ test.for([
     /no answer within 0.15 s/,
   ],
   ["a port that is closed", () => Promise.resolve("http://127.0.0.1:1"), /ECONNREFUSED/],
-  ["what is no URL", () => Promise.resolve("127.0.0.1:2380"), /it is no peer URL, like http/],
+  ["what is no URL", () => Promise.resolve("127.0.0.1:2380"), /expected a peer URL such as http/],
   ["a member that hangs up", () => served((request) => void request.socket.destroy()), /socket hang up/],
 ] as const)("%s cannot be asked", async ([, url, why]) => {
   const timeoutMs = why.source.startsWith("no answer") ? 150 : 60_000;

@@ -80,6 +80,6 @@ test.each(["", "{", "[]", "1", '{"hash":"1"}', '{"header":{"revision":"4"}}'])(
   async (body) => {
     const server = createServer((_request, response) => void response.end(body));
     const url = `http://127.0.0.1:${await listen(server)}`;
-    await expect(getHashKv(url, 0, CLUSTER_ID, OPTIONS)).rejects.toThrow("says no hash");
+    await expect(getHashKv(url, 0, CLUSTER_ID, OPTIONS)).rejects.toThrow("returned no hash");
   },
 );

@@ -43,7 +43,7 @@ test.for(["0000000000100001", "ffffffffffffffff", "8000000000000000"])(
   (length) => {
     const decoder = new MessageDecoder(MIB);
     decoder.push(Buffer.from(length, "hex"));
-    expect(() => decoder.next()).toThrow(/a message of \d+ bytes, where 1048576 are allowed/);
+    expect(() => decoder.next()).toThrow(/a message of \d+ bytes exceeds the limit of 1048576/);
   },
 );
 

@@ -94,7 +94,7 @@ test("appends come out as they went in, however the bytes are cut", () => {
 });
 
 test.for([
-  ["an unknown kind", "03", /no frame is of kind 3/],
+  ["an unknown kind", "03", /unknown frame kind 3/],
   ["more entries than an append can have", "010000000000040001", /262145 entries in one append/],
   ["entries without end", "01ffffffffffffffff", /entries in one append/],
   ["an entry that is too long", "0100000000000000010000000000100000", /a message of 1048584 bytes/],
@@ -104,7 +104,7 @@ test.for([
   [
     "a message of another type",
     `02000000000000001e${hex(encodeMessage(message(8, 1n, 2n, 1)))}`,
-    /type 8 among/,
+    /type 8 in an append stream/,
   ],
 ] as const)("%s ends the stream", ([, bytes, why]) => {
   const decoder = decoderOf();
@@ -117,7 +117,7 @@ test("the bound on bytes is one on all entries of an append together", () => {
   const encoder = new MsgAppEncoder();
   frameOf(encoder, append(6, [entry(7)]));
   decoder.push(frameOf(encoder, append(7, [entry(8, new Uint8Array(50)), entry(9, new Uint8Array(50))])));
-  expect(() => take(decoder)).toThrow("where 100 are allowed");
+  expect(() => take(decoder)).toThrow("exceeds the limit of 100");
 });
 
 test("whatever comes, it is appends, a wait for more, or a refusal", () => {

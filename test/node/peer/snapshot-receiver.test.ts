@@ -68,6 +68,6 @@ test("a fifth concurrent transfer is refused", async () => {
   });
   await sink.until("all four", () => service.begun() === 4);
   const answer = await ask(service, "POST", "/", GOOD, FRAME);
-  expect(answer).toMatchObject({ status: 503, body: "too many snapshots come in at a time" });
+  expect(answer).toMatchObject({ status: 503, body: "too many concurrent incoming snapshots" });
   for (const outgoing of senders) outgoing.destroy();
 });

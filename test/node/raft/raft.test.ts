@@ -110,7 +110,7 @@ describe("a configuration that cannot work is refused", () => {
       change: { messageBytesMax: 9, inflightBytesMax: 8 },
       failure: "bytes in flight (8) must allow a whole message (9)",
     },
-    { change: { readOnly: "leaseBased" as const }, failure: "reads by lease need checkQuorum" },
+    { change: { readOnly: "leaseBased" as const }, failure: "lease-based reads require checkQuorum" },
   ])("$failure", ({ change, failure }) => {
     expect(() => new Raft(configOf(1n, storageOf({}), change))).toThrow(failure);
   });

@@ -153,8 +153,8 @@ describe("what is written is read again, in as many bytes as were foretold", () 
 
 describe("what does not belong is refused", () => {
   test.each([
-    ["a message of a type that stays on the machine", () => decodeMessage(bytes("0813")), "no type 19"],
-    ["an entry of an unknown type", () => decodeEntry(bytes("0803")), "malformed entry: there is no type 3"],
+    ["a message of a type that stays on the machine", () => decodeMessage(bytes("0813")), "unknown type 19"],
+    ["an entry of an unknown type", () => decodeEntry(bytes("0803")), "malformed entry: unknown type 3"],
     ["an index beyond all logs", () => decodeEntry(bytes("188080808080808010")), "field 3 is beyond 2^53"],
     ["a term beyond all terms", () => decodeMessage(bytes("20ffffffffffffffffff01")), "field 4 is beyond"],
     ["an invalid entry in it", () => decodeMessage(bytes("3a020803")), "malformed entry"],

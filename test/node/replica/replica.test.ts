@@ -660,5 +660,5 @@ test("an order that is reported out of its turn is a bug", () => {
   node.replica.campaign();
   group.settle();
   const order = must(node.writing[0], () => "a write");
-  expect(() => node.replica.written({ ...order })).toThrow(/out of its turn/);
+  expect(() => node.replica.written({ ...order })).toThrow(/out of order/);
 });

@@ -172,7 +172,7 @@ export class NodeDisk {
   }
 
   get #last(): Segment {
-    return must(this.#segments.at(-1), () => "a log has a segment");
+    return must(this.#segments.at(-1), () => "the log has no segments");
   }
 
   #begin(name: SegmentName): void {

@@ -25,7 +25,7 @@ test.each([
     "a message too many",
     [headers(1, grpcHeaders("Echo")), data(1, Buffer.concat([one, one]))],
     "13",
-    "grpc: a second message came where one is all there is",
+    "grpc: received a second message, but the method accepts only one",
   ],
   [
     "a compressed message without a word of it",

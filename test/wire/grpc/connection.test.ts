@@ -116,7 +116,7 @@ test("one that never says what it allows is given up after ten seconds", () => {
   pipe.connection.tick(10_999);
   expect(pipe.failures).toEqual([]);
   pipe.connection.tick(11_000);
-  expect(pipe.failures).toEqual(["no SETTINGS came"]);
+  expect(pipe.failures).toEqual(["no SETTINGS frame received"]);
 });
 
 test("a silent one is pinged, and closed when it does not answer", async () => {
@@ -188,7 +188,7 @@ test("DATA beyond the connection's window ends it", async () => {
   const flood = Array.from({ length: 260 }, () => data(1, Buffer.alloc(16_384), false));
   pipe.receive(HELLO, headers(1, grpcHeaders("Nothing")), ...flood);
   await pipe.settled();
-  expect(pipe.failures).toEqual(["more DATA came than the connection's window allows"]);
+  expect(pipe.failures).toEqual(["DATA exceeds the connection's window"]);
   const end = pipe.seen.at(-1);
   expect(end?.type).toBe("goAway");
   expect(end === undefined ? "" : codeOf(end)).toBe("flowControlError");

@@ -59,9 +59,9 @@ test("frames come out as they went in, however they are cut", () => {
 });
 
 test.each([
-  ["another protocol", Buffer.from("GET / HTTP/1.1\r\n\r\n"), "does not begin as HTTP/2"],
+  ["another protocol", Buffer.from("GET / HTTP/1.1\r\n\r\n"), "invalid HTTP/2 connection preface"],
   ["a frame that is too long", Buffer.from("004001000000000001", "hex"), "a frame of 16385 bytes"],
-  ["more padding than payload", frame(0, 8, 1, "0300 00"), "all padding"],
+  ["more padding than payload", frame(0, 8, 1, "0300 00"), "padding exceeds the frame"],
   ["padding without its length", frame(0, 8, 1, ""), "a padded DATA frame is empty"],
 ])("%s is refused", (_what, bytes, message) => {
   const { reader } = recorder();

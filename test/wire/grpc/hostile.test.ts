@@ -175,7 +175,7 @@ test.each([
   await client.trailers(1);
   const frames = Buffer.concat(Array.from({ length: 12_000 }, flood));
   client.send(frames);
-  expect(await client.goAway()).toEqual(["enhanceYourCalm", "too many frames that ask for nothing"]);
+  expect(await client.goAway()).toEqual(["enhanceYourCalm", "too many frames without a request"]);
   await expectServed(serving);
 });
 

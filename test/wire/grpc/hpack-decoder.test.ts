@@ -38,7 +38,7 @@ test("headers that are not kept, and those that never may be, are headers as wel
   const block = hex("040c 2f73 616d 706c 652f 7061 7468 1008 7061 7373 776f 7264 0673 6563 7265 74");
   const heads = decoder();
   expect(heads.decode(block)).toEqual([":path", "/sample/path", "password", "secret"]);
-  expect(() => heads.decode(hex("be"))).toThrow("there is no header of index 62");
+  expect(() => heads.decode(hex("be"))).toThrow("invalid header index 62");
 });
 
 test("a smaller table forgets the oldest", () => {
@@ -65,13 +65,13 @@ test.each([
   ["ff ff ff ff ff 0f", "a number in a header block is too large"],
   ["ff 80 80 80 80 80 80 80 80 80 80 01", "a number in a header block is too large"],
   ["ff 80", "a header block ends within a number"],
-  ["80", "there is no header of index 0"],
-  ["c0", "there is no header of index 64"],
+  ["80", "invalid header index 0"],
+  ["c0", "invalid header index 64"],
   ["00", "a header block ends before a string"],
   ["00 05 61", "a header block ends within a string"],
-  ["00 81 00 00", "a string in a header block is no Huffman code"],
-  ["82 20", "a table size update stands behind a header"],
-  ["3f e2 1f", "a table of 4097 bytes was not offered"],
+  ["00 81 00 00", "a string in a header block has invalid Huffman coding"],
+  ["82 20", "a table size update follows a header"],
+  ["3f e2 1f", "a table of 4097 bytes exceeds the advertised limit"],
 ])("%s: %s", (block, message) => {
   expect(() => decoder().decode(hex(block))).toThrow(message);
 });

@@ -71,7 +71,7 @@ test("redirects are followed, up to a limit", async () => {
     client().request(new URL(path, url), { method: "GET", timeoutMs: 5000 });
   expect(await ask("/")).toMatchObject({ status: 200, body: "there" });
   for (const path of ["/a", "/ftp"])
-    expect(await reasonOf(ask(path))).toBe("it redirects in a circle, or to what is no http URL");
+    expect(await reasonOf(ask(path))).toBe("it redirects in a loop or to a non-HTTP URL");
   expect((await ask("/on")).status).toBe(307);
 });
 
@@ -130,7 +130,7 @@ describe("no answer", () => {
       response.write("half", () => response.destroy());
     });
     const request = client().request(url, { method: "GET", timeoutMs: 5000 });
-    expect(await reasonOf(request)).toBe("the connection closed before the whole answer was there");
+    expect(await reasonOf(request)).toBe("the connection closed before the response was complete");
   });
 
   test("an answer without end is cut off", async () => {
@@ -144,7 +144,7 @@ describe("no answer", () => {
       more();
     });
     const request = client().request(url, { method: "GET", timeoutMs: 5000 });
-    expect(await reasonOf(request)).toMatch(/^the answer is longer than \d+ bytes$/);
+    expect(await reasonOf(request)).toMatch(/^the response is longer than \d+ bytes$/);
   });
 
   test("something answers that is not TLS", async () => {
@@ -153,7 +153,7 @@ describe("no answer", () => {
       method: "GET",
       timeoutMs: 5000,
     });
-    expect(await reasonOf(request)).toBe("it does not speak TLS there; is it http?");
+    expect(await reasonOf(request)).toBe("it does not use TLS on that port; try http://");
   });
 });
 

@@ -62,7 +62,7 @@ describe("through a proxy", () => {
     expect(await bodyOf("https://discovery.internal/t", route)).toBe("value=x");
     expect(asked).toEqual(["discovery.internal:443"]);
     await expect(bodyOf("https://elsewhere.internal:1/t", route)).rejects.toThrow(
-      "the proxy does not connect to elsewhere.internal:1: 403 Forbidden",
+      "the proxy refused to connect to elsewhere.internal:1: 403 Forbidden",
     );
   });
 });

@@ -70,8 +70,8 @@ test("a file that is no socket is left alone, and so is a folder that is not the
   const folder = emptyFolder();
   const path = join(folder, "data");
   writeFileSync(path, "precious");
-  await expect(open({ path })).rejects.toThrow("there is a file of that name, and it is no socket");
+  await expect(open({ path })).rejects.toThrow("the file exists and is not a socket");
   await expect(open({ path: join(folder, "none", "s") })).rejects.toThrow(
-    /cannot listen on --flag URL: (the folder of the socket file is not there|not allowed)/,
+    /cannot listen on --flag URL: (the socket's directory does not exist|permission denied)/,
   );
 });

@@ -207,7 +207,7 @@ describe("plain", () => {
     one.socket.write(GET);
     await one.until(/served/);
     expect(await wire(listener).closed).toBe("");
-    expect(lines.join("")).toContain("too many open connections; new ones are closed");
+    expect(lines.join("")).toContain("too many open connections; rejecting new connections");
   });
 
   test("a socket file", async () => {

@@ -46,6 +46,6 @@ test("a tunnel goes to the member, and sends the credentials to the proxy", asyn
   expect(String(greeting)).toBe("hello");
   expect(asked).toEqual(["10.0.0.1:2379", `Basic ${btoa("user:p@ss")}`]);
   await expect(dial(grpcTarget("[fd00::1]:1", false), { proxy: url })).rejects.toThrow(
-    "the proxy does not connect to [fd00::1]:1: 403",
+    "the proxy refused to connect to [fd00::1]:1: 403",
   );
 });

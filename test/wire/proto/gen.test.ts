@@ -288,7 +288,7 @@ test("transactions lie in each other as deep as any that etcd takes, not deeper 
     writer.end(op);
     bytes = writer.finish();
   }
-  expect(() => decodeTxnRequest(bytes)).toThrow("messages lie in each other 600 deep");
+  expect(() => decodeTxnRequest(bytes)).toThrow("messages are nested 600 deep");
 });
 
 test("any bytes are read or refused, never anything else", () => {

@@ -33,7 +33,7 @@ describe("requests", () => {
   });
 
   test("a request without a method that there is, is refused", () => {
-    expect(() => decodeRequest(bytes("1204464c4950"))).toThrow('there is no method "FLIP"');
+    expect(() => decodeRequest(bytes("1204464c4950"))).toThrow('unknown method "FLIP"');
     expect(() => decodeRequest(bytes(""))).toThrow(RefusedError);
   });
 });

@@ -123,8 +123,8 @@ describe("what is no message is refused, and says why", () => {
     ["ends within a short fixed field", "0d010203", "it ends within a field"],
     ["a length beyond all memory", "0affffffffffffffffff01", "it ends within a field"],
     ["a number without end", "08ffffffffffffffffffff01", "more than ten bytes"],
-    ["field 0", "0001", "there is no field 0"],
-    ["a field with too high a number", "808080801001", "there is no field 536870912"],
+    ["field 0", "0001", "invalid field number 0"],
+    ["a field with too high a number", "808080801001", "invalid field number 536870912"],
     ["a group", "0b0c", "unknown wire type 3"],
     ["a wire type that does not exist", "0f", "unknown wire type 7"],
   ])("%s", (_, text, reason) => {

@@ -36,7 +36,7 @@ export type Handler = (request: ApiRequest) => ApiResponse | Promise<ApiResponse
 /** The client disconnected in the middle of its request, so no response is needed. */
 export class BodyLostError extends Error {
   constructor(options?: ErrorOptions) {
-    super("the client went away before its request was complete", options);
+    super("the client disconnected before its request was complete", options);
     this.name = "BodyLostError";
   }
 }

@@ -41,7 +41,7 @@ export class MembersHandler {
     try {
       if (!(await this.#authorizer.isRoot(request))) return messageError(401, "Insufficient credentials");
     } catch (error) {
-      return this.#failed(error, "failed to check who changes a member", undefined);
+      return this.#failed(error, "failed to authorize a membership change", undefined);
     }
     return this.#serve(request);
   }

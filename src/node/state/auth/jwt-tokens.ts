@@ -121,16 +121,16 @@ function parseKey(file: string, signMethod: string, parse: () => KeyObject): Key
   try {
     key = parse();
   } catch (cause) {
-    throw unusable(file, "it holds no such key in PEM", cause);
+    throw unusable(file, "it is not a PEM key of the expected type", cause);
   }
   const { modulusLength = 0, namedCurve } = key.asymmetricKeyDetails ?? {};
   const curve = CURVES[signMethod];
   if (curve !== undefined) {
     if (key.asymmetricKeyType !== "ec" || namedCurve !== curve)
-      throw unusable(file, `${signMethod} takes a key on the curve ${curve}`);
-  } else if (key.asymmetricKeyType !== "rsa") throw unusable(file, `${signMethod} takes an RSA key`);
+      throw unusable(file, `${signMethod} requires a key on the curve ${curve}`);
+  } else if (key.asymmetricKeyType !== "rsa") throw unusable(file, `${signMethod} requires an RSA key`);
   else if (modulusLength < RSA_BITS_MIN)
-    throw unusable(file, `its ${modulusLength} bits are too few, take ${RSA_BITS_MIN} or more`);
+    throw unusable(file, `it has ${modulusLength} bits; use at least ${RSA_BITS_MIN}`);
   return key;
 }
 

@@ -34,7 +34,7 @@ export function parseTokenFlag(flag: string): TokenFlag {
   for (const pair of pairs) {
     const [name = "", value, ...more] = pair.split("=");
     if (value === undefined || more.length > 0) throw invalid(flag, `"${pair}" is not NAME=VALUE`);
-    if (options.has(name)) throw invalid(flag, `"${name}" comes twice`);
+    if (options.has(name)) throw invalid(flag, `"${name}" is given twice`);
     options.set(name, value);
   }
   switch (type) {
@@ -52,7 +52,7 @@ export function parseTokenFlag(flag: string): TokenFlag {
 function jwtOptions(flag: string, options: ReadonlyMap<string, string>): JwtOptions {
   const signMethod = options.get("sign-method") ?? "";
   if (!METHODS.test(signMethod))
-    throw invalid(flag, `"${signMethod}" is no sign-method: give RS256, ES384, HS512 …`);
+    throw invalid(flag, `"${signMethod}" is not a valid sign-method; use one such as RS256, ES384 or HS512`);
   return {
     type: "jwt",
     signMethod,

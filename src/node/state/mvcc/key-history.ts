@@ -77,7 +77,7 @@ export class KeyHistory {
   }
 
   tombstone(main: number, sub: number): void {
-    assert(this.isLive, () => `a key that is not there is deleted at revision ${main}`);
+    assert(this.isLive, () => `cannot delete a missing key at revision ${main}`);
     this.add(main, sub * 2 + 1, 0, 0);
   }
 

@@ -36,6 +36,6 @@ export class KeyTable<T> {
       key.charCodeAt(length - 2) * 31 +
       key.charCodeAt(length >>> 1) * 101 +
       length;
-    return must(this.#shards[mixed & (SHARDS - 1)], () => "there is a map for every number");
+    return must(this.#shards[mixed & (SHARDS - 1)], () => "the key table is missing a map");
   }
 }

@@ -22,7 +22,7 @@ export function readStore(saved: Uint8Array): StoreState {
 }
 
 function refused(what: string, options?: ErrorOptions): RefusedError {
-  return new RefusedError("v2_snapshot", `this is no saved v2 store: ${what}`, options);
+  return new RefusedError("v2_snapshot", `invalid v2 store snapshot: ${what}`, options);
 }
 
 /** A node whose end has not been read yet. */
@@ -68,7 +68,7 @@ class StoreReader {
 
   #version(): void {
     const version = this.#json.safeInteger();
-    if (version !== STORE_VERSION) throw refused(`its version is ${version}, and ${STORE_VERSION} is known`);
+    if (version !== STORE_VERSION) throw refused(`its version is ${version}, but only ${STORE_VERSION} is supported`);
   }
 
   /** Uses an explicit stack, because a deep path could overflow the call stack. */
@@ -77,7 +77,7 @@ class StoreReader {
     const open: OpenNode[] = [this.#open("/", "")];
     for (;;) {
       const node = open.at(-1);
-      if (node === undefined) throw refused("its tree has no end");
+      if (node === undefined) throw refused("its tree is malformed");
       const key = json.key();
       if (node.isAmongChildren) {
         if (key === undefined) node.isAmongChildren = false;
@@ -142,7 +142,7 @@ class StoreReader {
     const text = this.#json.string();
     if (text === PERMANENT) return undefined;
     const time = parseGoTime(text);
-    if (time === undefined) throw refused(`${JSON.stringify(text)} is no time`);
+    if (time === undefined) throw refused(`${JSON.stringify(text)} is not a valid time`);
     return time;
   }
 
@@ -265,6 +265,6 @@ function isStatName(name: string): name is StatName {
 
 function actionNamed(name: string): Action {
   const action = ACTIONS.find((known) => known === name);
-  if (action === undefined) throw refused(`${JSON.stringify(name)} is no action`);
+  if (action === undefined) throw refused(`${JSON.stringify(name)} is not a valid action`);
   return action;
 }

@@ -401,7 +401,7 @@ export class TreeStore {
 }
 
 function childrenOf({ path, children }: TreeNode): Children {
-  return must(children, () => `${path} is no directory`);
+  return must(children, () => `${path} is not a directory`);
 }
 
 function eventOf(

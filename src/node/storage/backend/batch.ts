@@ -121,7 +121,7 @@ export function readBatch(bytes: Uint8Array, target: BatchTarget): void {
         const bucket = BUCKETS[first];
         assert(
           bucket !== undefined && (kind === PUT || kind === DELETE),
-          () => `a batch says ${kind} of ${first}`,
+          () => `invalid batch operation ${kind} for ${first}`,
         );
         const key = take(second);
         if (kind === PUT) target.put(bucket, key, value());

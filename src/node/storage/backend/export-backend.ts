@@ -37,7 +37,7 @@ export function exportForEtcd(folder: string): Promise<ExportResult> {
  */
 export async function exportSnapshot(folder: string, path: string): Promise<ExportResult> {
   if (existsSync(path)) {
-    throw new RefusedError("file_exists", `${path} is there already: name another file, or move it away`);
+    throw new RefusedError("file_exists", `${path} already exists; choose another file or move it away`);
   }
   return exportTo(folder, path, withHash);
 }
@@ -54,7 +54,7 @@ async function exportTo(
 ): Promise<ExportResult> {
   const generation = newestGeneration(folder);
   if (generation === 0) {
-    throw new RefusedError("no_database", `there is no v3 database of a quorate in ${folder}: v3-*.sqlite`);
+    throw new RefusedError("no_database", `there is no quorate v3 database in ${folder}: v3-*.sqlite`);
   }
   const file = generationPath(folder, generation);
   const db = openFile(file, "read");
@@ -80,7 +80,7 @@ function refuseNewer(path: string, consistentIndex: number): void {
     if (index <= consistentIndex) return;
     throw new RefusedError(
       "newer_database",
-      `${path} is of entry ${index}, ours of ${consistentIndex}: an etcd has gone on there; start quorate once to take it over`,
+      `${path} is at entry ${index}, but quorate's database is at ${consistentIndex}: etcd has run here since; start quorate once to import its changes`,
     );
   } finally {
     reader.close();

@@ -24,7 +24,7 @@ export type ImportResult =
 /** Bounds each transaction, because SQLite holds its changes in memory. */
 const TRANSACTION_BYTES = 8 * 1024 * 1024;
 
-const port = must(parentPort, () => "this file is a thread, not a program");
+const port = must(parentPort, () => "this file must run as a worker thread");
 const { from, to } = workerData as ImportData;
 
 function load(reader: BboltReader): void {

@@ -111,16 +111,13 @@ function checkAgainstLog(
   if (isNew && consistentIndex > 0) {
     throw new EnvironmentError(
       "log_gone",
-      `${folder} holds a v3 database of a member, and there is no log of it; if the log is elsewhere, say where by ` +
-        "--wal-dir; if it is lost, remove this member from the cluster and add it again with an empty data directory",
+      `${folder} contains a member's v3 database, but its log is missing; if the log is elsewhere, set ` + "--wal-dir; if it is lost, remove this member from the cluster and add it again with an " + "empty data directory",
     );
   }
   if (consistentIndex >= snapshotIndex || isUnused || isReceived(folder, snapshotIndex)) return;
   throw new EnvironmentError(
     "backend_behind",
-    `database file (${path} index ${consistentIndex}) does not match with snapshot (index ` +
-      `${snapshotIndex}): some of it is lost; remove this member from the cluster and add it again with an empty data ` +
-      "directory",
+    `database file (${path} index ${consistentIndex}) does not match with snapshot (index ${snapshotIndex}): data is missing; ` + "remove this member from the cluster and add it again with an empty data directory",
   );
 }
 
@@ -141,7 +138,7 @@ async function adoptEtcdDatabase(
   const path = join(folder, ETCD_DATABASE);
   if (own !== undefined && own.consistentIndex >= index) {
     const to = await putAside(folder);
-    logger.warn("put aside the database of an etcd: it has nothing that is not here", {
+    logger.warn("moved etcd's database aside because it has no newer data", {
       path,
       to,
       "consistent-index": index,
@@ -149,14 +146,14 @@ async function adoptEtcdDatabase(
     });
     return own;
   }
-  logger.info("importing the database of an etcd", { path, "consistent-index": index });
+  logger.info("importing etcd's database", { path, "consistent-index": index });
   const start = performance.now();
   const imported = temporaryPath(folder);
   await readLocal(path, () => importBbolt(path, imported));
   const backend = await openNextGeneration(options, own, imported);
   await own?.close();
   const to = await putAside(folder);
-  logger.info("imported the database of an etcd, which is kept under another name", {
+  logger.info("imported etcd's database and renamed the original", {
     path,
     to,
     took: `${Math.round(performance.now() - start)}ms`,
@@ -176,8 +173,7 @@ async function createDatabase(options: OpenBackendOptions, snapshotIndex: number
   if (snapshotIndex > 0 && existsSync(markPath(folder))) {
     throw new EnvironmentError(
       "backend_gone",
-      `the v3 database in ${folder} is gone, and the log begins after the snapshot of ${snapshotIndex}: put ` +
-        "v3-*.sqlite back, or remove this member from the cluster and add it again with an empty data directory",
+      `the v3 database in ${folder} is missing, and the log begins after the snapshot at index ${snapshotIndex}: put ` + "v3-*.sqlite back, or remove this member from the cluster and add it again with an empty " + "data directory",
     );
   }
   const temporary = temporaryPath(folder);
@@ -197,7 +193,7 @@ async function advance(
   if (backend.consistentIndex >= snapshotIndex) return backend;
   logger
     .named("etcdserver/backend.go")
-    .warn("the snapshot is of a member without v3 data: begins with none", {
+    .warn("the snapshot has no v3 data; starting with an empty database", {
       "snapshot-index": snapshotIndex,
     });
   backend.setConsistentIndex(snapshotIndex, 0);
@@ -218,7 +214,7 @@ export async function prepareReceived({ folder }: OpenBackendOptions, index: num
   if (held < index) {
     throw new RefusedError(
       "database_behind",
-      `the database that came with the snapshot of ${index} is of entry ${held}`,
+      `the database received with the snapshot at index ${index} is at entry ${held}`,
     );
   }
   const temporary = temporaryPath(folder);

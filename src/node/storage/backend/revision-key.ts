@@ -63,4 +63,4 @@ function readNumber(bytes: Uint8Array, at: number): number {
 }
 
 const malformed = (key: Uint8Array): RefusedError =>
-  new RefusedError("revision_key", `there is no revision with the key ${[...key.subarray(0, 32)].join(" ")}`);
+  new RefusedError("revision_key", `invalid revision key ${[...key.subarray(0, 32)].join(" ")}`);

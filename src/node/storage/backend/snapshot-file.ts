@@ -15,8 +15,7 @@ export async function checkSnapshotHash(path: string): Promise<void> {
   if (size % SECTOR_BYTES !== HASH_BYTES) {
     throw new RefusedError(
       "snapshot_hash",
-      `snapshot missing hash but --skip-hash-check=false: ${path} has ${size} bytes and was not saved by \`snapshot save\`; ` +
-        "if it is a copy of member/snap/db, say --skip-hash-check",
+      `snapshot missing hash but --skip-hash-check=false: ${path} has ${size} bytes and was not saved by ` + "`snapshot save`; if it is a copy of member/snap/db, use --skip-hash-check",
     );
   }
   const hash = createHash("sha256");
@@ -28,7 +27,7 @@ export async function checkSnapshotHash(path: string): Promise<void> {
   if (given === actual) return;
   throw new RefusedError(
     "snapshot_hash",
-    `expected sha256 ${given}, got ${actual}: ${path} is damaged, or not all of it; take another copy or snapshot`,
+    `expected sha256 ${given}, got ${actual}: ${path} is damaged or incomplete; use another copy or snapshot`,
   );
 }
 

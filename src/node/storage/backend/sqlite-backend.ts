@@ -295,7 +295,7 @@ export class SqliteBackend implements Backend {
     if (this.#views.size >= VIEWS_MAX)
       throw new RefusedError(
         "too_many_views",
-        `${VIEWS_MAX} views of the v3 database are open; wait for one to end`,
+        `${VIEWS_MAX} views of the v3 database are open; try again when one has closed`,
       );
     this.commit();
     const barrier = createBarrier();

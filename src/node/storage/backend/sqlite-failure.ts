@@ -11,7 +11,7 @@ const ADVICE: SqliteAdvice = {
   readOnly: ["backend_read_only", ""],
   denied: ["backend_unwritable", ""],
   missing: ["backend_missing", ""],
-  inUse: ["backend_in_use", "; stop that one"],
+  inUse: ["backend_in_use", "; stop that process"],
   notDatabase: ["backend_damaged", REPLACE],
   damaged: ["backend_damaged", REPLACE],
   io: ["disk_error", ""],
@@ -21,8 +21,8 @@ const ADVICE: SqliteAdvice = {
 type Scope = "member" | "request";
 
 const RETRY: Readonly<Record<Scope, string>> = {
-  member: " and start again: the log holds what is missing",
-  request: " and ask again: nothing has changed",
+  member: " and start again: the missing data is recovered from the log",
+  request: " and try again: nothing has changed",
 };
 
 /** Wraps an error that the environment caused, and returns any other error unchanged. */

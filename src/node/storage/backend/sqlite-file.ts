@@ -129,11 +129,11 @@ export function configureLoader(db: Database.Database): void {
 
 function checkFormat(db: Database.Database, path: string): void {
   const pragma = (name: string): number => Number(db.pragma(name, { simple: true }));
-  if (pragma("application_id") !== APPLICATION_ID) throw damaged(path, "it is not one of quorate's");
+  if (pragma("application_id") !== APPLICATION_ID) throw damaged(path, "it is not a quorate database");
   if (pragma("user_version") !== FORMAT)
     throw damaged(
       path,
-      `it is of format ${pragma("user_version")}, this quorate knows ${FORMAT}: use a newer one`,
+      `it has format ${pragma("user_version")}, but this version supports format ${FORMAT}; upgrade quorate`,
     );
 }
 
@@ -239,15 +239,15 @@ export class FileContents implements Contents {
       at += valueBytes;
       return { main, sub, isTombstone, value: bytes.subarray(at - valueBytes, at) };
     });
-    assert(at === bytes.length, () => `${this.#path} gave ${bytes.length} bytes of ${at}`);
+    assert(at === bytes.length, () => `${this.#path} returned ${bytes.length} bytes of ${at}`);
     this.#sliceRows = Math.min(rows * 2, SLICE_ROWS_MAX);
     return { revisions, next: rows === sizes.length ? row[0] + 1 : this.#after(revisions) };
   }
 
   /** Returns the number of the row after the last of `revisions`. */
   #after(revisions: readonly RevisionId[]): number {
-    const { main, sub } = must(revisions.at(-1), () => "a slice has at least one revision");
-    return must(this.#numberFrom.get(main, sub + 1), () => `nothing follows revision ${main}/${sub} now`);
+    const { main, sub } = must(revisions.at(-1), () => "a slice has no revisions");
+    return must(this.#numberFrom.get(main, sub + 1), () => `no revision follows ${main}/${sub}`);
   }
 }
 

@@ -38,7 +38,7 @@ const IDLE_MS = 60_000;
 /** A bbolt file must leave this much disk space for the member's own writes. */
 const FREE_BYTES_MIN = 64 * 1024 * 1024;
 
-const port = must(parentPort, () => "this file is a thread, not a program");
+const port = must(parentPort, () => "this file must run as a worker thread");
 const data = workerData as ViewData;
 const barrier = new Int32Array(data.barrier);
 
@@ -98,8 +98,7 @@ function writeBbolt(contents: FileContents, path: string): number {
   if (bavail * bsize < size + FREE_BYTES_MIN) {
     throw new EnvironmentError(
       "disk_full",
-      `there is no room in ${dirname(path)} for a snapshot of ${size} bytes: ${bavail * bsize} are free, of which ` +
-        `${FREE_BYTES_MIN} are left to the member`,
+      `not enough space in ${dirname(path)} for a snapshot of ${size} bytes: ${bavail * bsize} are free, of which ${FREE_BYTES_MIN} are reserved ` + "for the member",
     );
   }
   const file = openSync(path, "wx", 0o600);

@@ -32,7 +32,7 @@ import {
  */
 const CHECKPOINT_BYTES = 16 * 1024 * 1024;
 
-const port = must(parentPort, () => "this file is a thread, not a program");
+const port = must(parentPort, () => "this file must run as a worker thread");
 const { folder, generation: firstGeneration, shared, unsafeNoFsync } = workerData as WriterData;
 const { words, numbers } = shared;
 const send = (message: WriterMessage): void => port.postMessage(message);

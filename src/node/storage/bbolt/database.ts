@@ -84,7 +84,7 @@ export class BboltDatabase {
     const root = this.#bucketRoot(bucket);
     if (root === undefined) return;
     for (const { flags, key, value } of this.#walk(root)) {
-      if (flags !== 0) throw this.#damaged(root.id, "a bucket in a bucket: this is no database of an etcd");
+      if (flags !== 0) throw this.#damaged(root.id, "it has a nested bucket, so this is not an etcd database");
       yield { key, value };
     }
   }
@@ -100,7 +100,7 @@ export class BboltDatabase {
     if (element === undefined) return undefined;
     const { flags, value } = element;
     if (flags !== BUCKET_ELEMENT || value.length < BUCKET_HEAD_BYTES)
-      throw this.#damaged(this.#meta.root, `${JSON.stringify(name)} is no bucket`);
+      throw this.#damaged(this.#meta.root, `${JSON.stringify(name)} is not a bucket`);
     const root = Number(viewOf(value).getBigUint64(0, true));
     if (root !== 0) return this.#page(root);
     const bytes = value.subarray(BUCKET_HEAD_BYTES);
@@ -150,10 +150,10 @@ export class BboltDatabase {
 
   *#elements({ id, head, bytes }: Page): Generator<Element> {
     if (head.flag !== PageFlag.leaf && head.flag !== PageFlag.branch)
-      throw this.#damaged(id, `it is neither leaf nor branch but ${head.flag}`);
+      throw this.#damaged(id, `expected a leaf or branch, found type ${head.flag}`);
     const view = viewOf(bytes);
     const part = (from: number, length: number): Uint8Array => {
-      if (from + length > bytes.length) throw this.#damaged(id, "an element goes on beyond its end");
+      if (from + length > bytes.length) throw this.#damaged(id, "an element extends past the end of the page");
       return bytes.subarray(from, from + length);
     };
     part(PAGE_HEAD_BYTES, head.count * ELEMENT_BYTES);
@@ -174,11 +174,11 @@ export class BboltDatabase {
 
   #page(id: number): Page {
     const { pageSize, highWater } = this.#meta;
-    if (id < 2 || id >= highWater) throw this.#damaged(id, `there are only the pages 2 to ${highWater - 1}`);
+    if (id < 2 || id >= highWater) throw this.#damaged(id, `valid pages are 2 to ${highWater - 1}`);
     const first = this.#bytes(id * pageSize, pageSize);
     const head = readPageHead(first);
-    if (head.id !== id) throw this.#damaged(id, `it says that it is page ${head.id}`);
-    if (id + head.overflow >= highWater) throw this.#damaged(id, "it goes on beyond the end of the file");
+    if (head.id !== id) throw this.#damaged(id, `its header has page ID ${head.id}`);
+    if (id + head.overflow >= highWater) throw this.#damaged(id, "it extends past the end of the file");
     const bytes = head.overflow === 0 ? first : this.#bytes(id * pageSize, (head.overflow + 1) * pageSize);
     return { id, head, bytes };
   }
@@ -190,7 +190,7 @@ export class BboltDatabase {
     for (const at of first === undefined ? PAGE_SIZES : [first.pageSize]) second ??= this.#metaAt(at);
     const newest = (second?.txid ?? -1n) > (first?.txid ?? -1n) ? second : first;
     if (newest === undefined)
-      throw this.#damaged(0, "there is no valid meta: this is no bbolt file, or not all of it");
+      throw this.#damaged(0, "no valid meta page: the file is incomplete or not a bbolt file");
     if (newest.highWater * newest.pageSize > this.#source.size)
       throw this.#damaged(
         0,

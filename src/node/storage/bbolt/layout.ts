@@ -87,12 +87,12 @@ function layOutLevel(elements: Iterable<ElementSize>, from: number): PageLayout[
 function checkElement(key: Uint8Array, valueBytes: number, last: Uint8Array | undefined): void {
   assert(
     key.length > 0 && key.length <= KEY_BYTES_MAX,
-    () => `a key has 1 to ${KEY_BYTES_MAX} bytes: ${key.length}`,
+    () => `a key must have 1 to ${KEY_BYTES_MAX} bytes: ${key.length}`,
   );
-  assert(valueBytes <= VALUE_BYTES_MAX, () => `a value has at most ${VALUE_BYTES_MAX} bytes: ${valueBytes}`);
+  assert(valueBytes <= VALUE_BYTES_MAX, () => `a value may have at most ${VALUE_BYTES_MAX} bytes: ${valueBytes}`);
   assert(
     last === undefined || compareBytes(last, key) < 0,
-    () => `keys come in the order of their bytes, each once: ${key.join(" ")}`,
+    () => `keys must be unique and in byte order: ${key.join(" ")}`,
   );
 }
 
@@ -100,7 +100,7 @@ function joinLast(pages: readonly PageLayout[]): PageLayout[] {
   const joined = [...pages];
   const last = joined.pop();
   const before = joined.pop();
-  assert(last !== undefined && before !== undefined, () => "two pages are joined");
+  assert(last !== undefined && before !== undefined, () => "a page to merge is missing");
   return [
     ...joined,
     { ...before, count: before.count + last.count, bytes: before.bytes + last.bytes - PAGE_HEAD_BYTES },

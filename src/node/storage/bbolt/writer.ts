@@ -123,7 +123,7 @@ function* treePages(
     fillLeaf(page, leaf, pagesFor(leaf.bytes) - 1, iterator, elementFlags);
     yield page;
   }
-  assert(iterator.next().done === true, () => "a bucket gave more items the second time");
+  assert(iterator.next().done === true, () => "a bucket returned more items the second time");
   let below = tree.leaves;
   for (const level of tree.branches) {
     let child = 0;
@@ -152,9 +152,9 @@ function fillLeaf(
   let dataAt = PAGE_HEAD_BYTES + count * ELEMENT_BYTES;
   for (let i = 0; i < count; i += 1, at += ELEMENT_BYTES) {
     const step = items.next();
-    assert(step.done !== true, () => "a bucket gave fewer items the second time");
+    assert(step.done !== true, () => "a bucket returned fewer items the second time");
     const { key, value } = step.value;
-    assert(dataAt + key.length + value.length <= bytes, () => "a bucket gave other items the second time");
+    assert(dataAt + key.length + value.length <= bytes, () => "a bucket returned different items the second time");
     view.setUint32(at, elementFlags, true);
     view.setUint32(at + 4, dataAt - at, true);
     view.setUint32(at + 8, key.length, true);

@@ -65,13 +65,13 @@ function lockFile(directory: string, path: string): Database.Database {
 
 function notLockable(directory: string, path: string, cause: unknown): EnvironmentError {
   const text = messageOf(cause);
-  return new EnvironmentError("data_dir_lock", `cannot lock ${directory} by ${path}: ${text}`, { cause });
+  return new EnvironmentError("data_dir_lock", `cannot lock ${directory} with ${path}: ${text}`, { cause });
 }
 
 function inUse(directory: string, why: string, cause?: unknown): EnvironmentError {
   return new EnvironmentError(
     "data_dir_in_use",
-    `the data directory ${directory} is in use: ${why}; stop that process, or give this one a directory of its own (--data-dir, --wal-dir)`,
+    `the data directory ${directory} is in use: ${why}; stop that process, or choose another directory (--data-dir, --wal-dir)`,
     { cause },
   );
 }
@@ -81,7 +81,7 @@ function lockedFile(paths: readonly string[]): string | undefined {
   const holders = flocks();
   for (const path of paths) {
     const pid = holders.get(fileKey(statSync(path, { bigint: true, throwIfNoEntry: false })));
-    if (pid !== undefined) return `process ${pid} (an etcd?) has locked ${path}`;
+    if (pid !== undefined) return `process ${pid} (possibly etcd) has locked ${path}`;
   }
   return undefined;
 }

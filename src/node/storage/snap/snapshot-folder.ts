@@ -169,7 +169,7 @@ export class SnapshotFolder {
     } catch (error) {
       if (!(error instanceof RefusedError)) throw unreadable(path, error);
       const broken = `${path}.broken`;
-      this.#logger.warn("failed to read a snap file: it is put aside", {
+      this.#logger.warn("failed to read a snap file; moved it aside", {
         path,
         "broken-path": broken,
         error,

@@ -66,7 +66,7 @@ async function attempt<T>(path: string, work: Promise<T>): Promise<T> {
     const text = messageOf(error);
     throw new EnvironmentError(
       "snap_write",
-      `cannot write ${path}: ${text}; is the disk full, or the folder not ours to write?`,
+      `cannot write ${path}: ${text}; check the free space and the directory's permissions`,
       { cause: error },
     );
   }

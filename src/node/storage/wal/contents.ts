@@ -49,7 +49,7 @@ export function readContents(directory: string, start: WalStart): ReadLog {
         if (mark.term !== start.term)
           throw mismatch(
             directory,
-            `the snapshot of index ${start.index} is of term ${start.term}, and the log names one of term ${mark.term} (wal: snapshot mismatch)`,
+            `the snapshot of index ${start.index} has term ${start.term}, but the log records term ${mark.term} (wal: snapshot mismatch)`,
           );
         found = true;
         break;
@@ -63,15 +63,15 @@ export function readContents(directory: string, start: WalStart): ReadLog {
   if (!found)
     throw mismatch(
       directory,
-      `it does not name the snapshot of index ${start.index} and term ${start.term} (wal: snapshot not found)`,
+      `it does not record the snapshot of index ${start.index} and term ${start.term} (wal: snapshot not found)`,
     );
-  if (metadata === undefined) throw mismatch(directory, "it does not say whose log it is");
+  if (metadata === undefined) throw mismatch(directory, "it has no member metadata");
   const isInLog = ({ index, term }: SnapshotMark): boolean => entries[index - start.index - 1]?.term === term;
   const gap = later.find((mark) => mark.index <= hardState.commit && !isInLog(mark));
   if (gap !== undefined)
     throw mismatch(
       directory,
-      `it goes on from the snapshot of index ${gap.index} and term ${gap.term}, which is not there or cannot be read`,
+      `it continues from the snapshot of index ${gap.index} and term ${gap.term}, which is missing or unreadable`,
     );
   return { contents: { metadata, hardState, entries }, end: step.value };
 }
@@ -113,7 +113,7 @@ function nextState(before: HardState, record: LocatedRecord): HardState {
 
 function sameMetadata(before: Metadata | undefined, now: Metadata, record: LocatedRecord): Metadata {
   if (before !== undefined && (before.nodeId !== now.nodeId || before.clusterId !== now.clusterId))
-    throw corrupt(record.path, record.offset, "it belongs to another member than the segment before it");
+    throw corrupt(record.path, record.offset, "it belongs to a different member than the previous segment");
   return now;
 }
 

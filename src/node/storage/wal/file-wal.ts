@@ -133,7 +133,7 @@ export class FileWal implements Wal {
     if (keep === 0) return;
     while (this.#segments.length > keep && this.#released > 0) {
       const [oldest] = this.#segments;
-      assert(oldest !== undefined, () => "there is a released segment");
+      assert(oldest !== undefined, () => "the released segment is missing");
       const path = join(this.#directory, formatSegmentName(oldest));
       this.#segments.shift();
       this.#released -= 1;
@@ -164,7 +164,7 @@ export class FileWal implements Wal {
     for (const entry of entries) {
       assert(
         entry.index <= this.#lastIndex + 1,
-        () => `entry ${entry.index} is to be written after entry ${this.#lastIndex}: a log has no gaps`,
+        () => `entry ${entry.index} would leave a gap after entry ${this.#lastIndex}`,
       );
       this.#encoder.entry(entry);
       this.#lastIndex = entry.index;
@@ -179,7 +179,7 @@ export class FileWal implements Wal {
   /** Ends the current segment. Later records go to the next one. */
   #cut(): void {
     const last = this.#segments.at(-1);
-    assert(last !== undefined, () => "a log has a segment");
+    assert(last !== undefined, () => "the log has no segments");
     const begins = { sequence: last.sequence + 1, index: this.#lastIndex + 1 };
     this.#segments.push(begins);
     this.#segmentStart = this.#encoder.length;

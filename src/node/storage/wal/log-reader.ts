@@ -102,7 +102,7 @@ function recordIn(reader: SegmentReader, frame: Frame, crc: number): WalRecord |
   };
   const { recordBytes, padBytes } = frame.head;
   if (frame.body.length < recordBytes + padBytes)
-    return problem("a record goes on beyond the end of the file");
+    return problem("a record extends past the end of the file");
   let record: WalRecord;
   try {
     record = decodeRecord(frame.body.subarray(0, recordBytes));

@@ -30,7 +30,7 @@ export function decodeRecord(bytes: Uint8Array): WalRecord {
     else if (reader.field === 3) data = reader.bytes();
     else reader.skip();
   }
-  if (!isRecordType(type)) throw reader.refused(`there is no type ${type}`);
+  if (!isRecordType(type)) throw reader.refused(`unknown type ${type}`);
   return { type, crc, data };
 }
 

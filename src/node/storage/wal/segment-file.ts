@@ -152,7 +152,7 @@ export function lockSegment(path: string): Database.Database {
   } catch (error) {
     if (codeOf(error).startsWith("SQLITE_BUSY")) {
       database.close();
-      throw new Error(`another process (an etcd?) has locked ${path}; stop it first`, { cause: error });
+      throw new Error(`another process (possibly etcd) has locked ${path}; stop it first`, { cause: error });
     }
     // SQLITE_NOTADB is expected. Any other error means a file system without locks, which etcd cannot use either.
   }

@@ -58,7 +58,7 @@ export class SegmentReader {
       return undefined;
     }
     if (head === "damaged" || head.recordBytes > RECORD_BYTES_MAX)
-      throw corrupt(this.path, this.#at, "this is not the length of a record");
+      throw corrupt(this.path, this.#at, "invalid record length");
     const bodyAt = this.#at + FRAME_HEAD_BYTES;
     const body = this.#bytes(bodyAt, head.recordBytes + head.padBytes);
     return { offset: this.#at, head, body };

@@ -42,7 +42,7 @@ export function writeFailed(directory: string, error: unknown): EnvironmentError
   const advice = isFull(error) ? "the disk is full: free some space there" : "check the disk";
   return new EnvironmentError(
     "wal_write",
-    `cannot write the log in ${directory}: ${text}; ${advice}, then start this member again: nothing that was acknowledged is lost`,
+    `cannot write the log in ${directory}: ${text}; ${advice}, then start this member again: no acknowledged data was lost`,
     { cause: error },
   );
 }

@@ -137,7 +137,7 @@ async function repair({ logger }: WalOptions, { path, offset, size }: LogEnd): P
   await copyFile(path, broken, constants.COPYFILE_FICLONE);
   syncPath(broken);
   await syncDirectory(dirname(path));
-  log.warn("repaired: the last write was cut off, and was not acknowledged to anybody", {
+  log.warn("repaired the log by discarding an incomplete, unacknowledged write", {
     path,
     "good-bytes": offset,
     "file-bytes": size,

@@ -209,7 +209,7 @@ function openClusterTls({ clusterTls }: GrpcProxyOptions, logger: Logger): Clien
   const name = commonNameOf(certificateIn(certFile, readFileSync(certFile)).toLegacyObject());
   if (name) {
     throw new UsageError(
-      `cert has non empty Common Name (${name}): ${certFile}; members would take every client without a token for that user`,
+      `cert has non empty Common Name (${name}): ${certFile}; members would authenticate every client without a token as that user; use a certificate without a Common Name`,
     );
   }
   return tls;

@@ -156,12 +156,12 @@ test("keys that cannot be used are refused at the start, with the file", () => {
   );
   expect(() => open("HS256", { privateKeyFile: file("empty", "") })).toThrow("auth: missing key data");
   expect(() => open("RS256", { privateKeyFile: missing })).toThrow(`${missing}: ENOENT`);
-  expect(() => open("RS256", { privateKeyFile: secret })).toThrow("it holds no such key in PEM");
-  expect(() => open("RS256", KEYS.ES)).toThrow("RS256 takes an RSA key");
-  expect(() => open("ES256", KEYS.RS)).toThrow("ES256 takes a key on the curve prime256v1");
-  expect(() => open("ES256", { privateKeyFile: large })).toThrow("ES256 takes a key on the curve prime256v1");
+  expect(() => open("RS256", { privateKeyFile: secret })).toThrow("it is not a PEM key of the expected type");
+  expect(() => open("RS256", KEYS.ES)).toThrow("RS256 requires an RSA key");
+  expect(() => open("ES256", KEYS.RS)).toThrow("ES256 requires a key on the curve prime256v1");
+  expect(() => open("ES256", { privateKeyFile: large })).toThrow("ES256 requires a key on the curve prime256v1");
   expect(() => open("RS256", { privateKeyFile: weak, publicKeyFile: "" })).toThrow(
-    "its 1024 bits are too few",
+    "it has 1024 bits; use at least",
   );
   expect(() => open("RS256", { publicKeyFile: other })).toThrow("auth: public and private keys don't match");
 });

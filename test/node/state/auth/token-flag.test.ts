@@ -20,8 +20,8 @@ test("JSON web tokens need their method; unknown options are reported", () => {
 });
 
 test.each([
-  ["jwt", '"" is no sign-method'],
-  ["jwt,sign-method=none", '"none" is no sign-method'],
+  ["jwt", '"" is not a valid sign-method'],
+  ["jwt,sign-method=none", '"none" is not a valid sign-method'],
   ["jwt,sign-method=RS256,ttl=soon", 'time: invalid duration "soon"'],
   ["jwt,sign-method", '"sign-method" is not NAME=VALUE'],
   ["jwt,sign-method=RS256=ES256", "is not NAME=VALUE"],

@@ -110,5 +110,5 @@ test("a deletion of what is not there, and a revision out of order, are bugs", (
   const history = historyOf(index, "a");
   expect(() => index.put(history, 5, 1)).toThrow("revision 5 (2) of a key comes after 5 (2)");
   index.tombstone(history, 6, 0);
-  expect(() => index.tombstone(history, 7, 0)).toThrow("a key that is not there is deleted at revision 7");
+  expect(() => index.tombstone(history, 7, 0)).toThrow("cannot delete a missing key at revision 7");
 });

@@ -114,20 +114,20 @@ describe("what storage tools write", () => {
 
 describe("what is no saved store", () => {
   test.each([
-    ["nothing", "", "an object was due at byte 0 of 0"],
+    ["nothing", "", "expected an object at byte 0 of 0"],
     ["another document", "{}", "it has no Root"],
     ["a file as root", `{"Root":${FILE},"CurrentIndex":1}`, "its Root is a file"],
     ["no index", `{"Root":${root("")}}`, "it has no CurrentIndex"],
-    ["another version", '{"CurrentVersion":3}', "its version is 3, and 2 is known"],
+    ["another version", '{"CurrentVersion":3}', "its version is 3, but only 2 is supported"],
     ["a cut end", `{"Root":${root("")},"CurrentIn`, "the end of the string was due"],
     ["more than the end", `{"Root":${root("")},"CurrentIndex":1}{`, "the end was due"],
-    ["a bad time", `{"Root":{"ExpireTime":"tomorrow"}}`, '"tomorrow" is no time'],
-    ["an impossible day", `{"Root":{"ExpireTime":"2026-02-30T00:00:00Z"}}`, "is no time"],
+    ["a bad time", `{"Root":{"ExpireTime":"tomorrow"}}`, '"tomorrow" is not a valid time'],
+    ["an impossible day", `{"Root":{"ExpireTime":"2026-02-30T00:00:00Z"}}`, "is not a valid time"],
     ["an index too big", '{"CurrentIndex":9007199254740992}', "a number below 2^53"],
     [
       "an unknown action",
       '{"WatcherHub":{"EventHistory":{"Queue":{"Events":[{"action":"eat"}]}}}}',
-      '"eat" is no action',
+      '"eat" is not a valid action',
     ],
     [
       "an event of nothing",

@@ -29,7 +29,7 @@ test("what goes to an etcd is what came from one", async () => {
   expect(readFileSync(path)).toEqual(expected);
   expect(await exportForEtcd(folder)).toEqual(exported);
   await writeBbolt(path, fill(3001, 3101));
-  await expect(exportForEtcd(folder)).rejects.toThrow("is of entry 3101, ours of 3100");
+  await expect(exportForEtcd(folder)).rejects.toThrow("is at entry 3101, but quorate's database is at 3100");
 });
 
 test("a snapshot ends with the hash of all before", async () => {
@@ -39,12 +39,12 @@ test("a snapshot ends with the hash of all before", async () => {
   const saved = readFileSync(path);
   expect(saved.length).toBe(bytes + 32);
   expect(saved.subarray(bytes)).toEqual(createHash("sha256").update(saved.subarray(0, bytes)).digest());
-  await expect(exportSnapshot(folder, path)).rejects.toThrow("is there already");
+  await expect(exportSnapshot(folder, path)).rejects.toThrow("already exists");
 });
 
 test("where there is nothing to export nothing is written", async () => {
   const folder = snapFolder();
-  await expect(exportForEtcd(folder)).rejects.toThrow("there is no v3 database of a quorate");
+  await expect(exportForEtcd(folder)).rejects.toThrow("there is no quorate v3 database");
   writeFileSync(join(folder, "v3-0000000000000001.sqlite"), "damaged");
   await expect(exportForEtcd(folder)).rejects.toThrow("it is not an SQLite database");
   expect(readdirSync(folder)).toEqual(["v3-0000000000000001.sqlite"]);

@@ -83,7 +83,7 @@ describe("a member's own database", () => {
     await visit(folder, NONE, fill(9, 12));
     rmSync(join(folder, FIRST));
     await expect(open(folder, { isNew: false, snapshotIndex: 12 })).rejects.toThrow(
-      "is gone, and the log begins",
+      "is missing, and the log begins",
     );
     expect(await visit(folder, NONE, state)).toEqual([0, 0]);
   });
@@ -97,12 +97,12 @@ describe("a member's own database", () => {
   test("is refused to a member with a new log", async () => {
     const folder = snapFolder();
     await visit(folder, NONE, fill(9, 12));
-    await expect(open(folder, { isNew: true, snapshotIndex: 0 })).rejects.toThrow("there is no log of it");
+    await expect(open(folder, { isNew: true, snapshotIndex: 0 })).rejects.toThrow("its log is missing");
   });
 
   test.each<[string, (path: string) => void, string]>([
     ["text", (path) => writeFileSync(path, "no database ".repeat(2000)), "it is not an SQLite database"],
-    ["of another program", (path) => writeFileSync(path, ""), "it is not one of quorate's"],
+    ["of another program", (path) => writeFileSync(path, ""), "it is not a quorate database"],
     ["cut off", (path) => truncateSync(path, 8192), "it is damaged"],
   ])("that is %s is refused, with its name and what to do", async (_, damage, message) => {
     const folder = snapFolder();
@@ -153,7 +153,7 @@ describe("the database of an etcd", () => {
   test("that is empty is ignored, where no snapshot says that there was more", async () => {
     const folder = snapFolder();
     writeFileSync(join(folder, "db"), "");
-    await expect(open(folder, { isNew: false, snapshotIndex: 12 })).rejects.toThrow("there is no valid meta");
+    await expect(open(folder, { isNew: false, snapshotIndex: 12 })).rejects.toThrow("no valid meta page");
     expect(await visit(folder, { isNew: true, snapshotIndex: 0 }, state)).toEqual([0, 0]);
     expect(files(folder)).toEqual([FIRST]);
   });
@@ -268,7 +268,7 @@ describe("the database that came with a snapshot", () => {
     await expect(prepareReceived(options(folder), 300)).rejects.toThrow(RefusedError);
     await writeBbolt(received(folder, 301), fill(200, 300));
     await expect(prepareReceived(options(folder), 301)).rejects.toThrow(
-      "the database that came with the snapshot of 301 is of entry 300",
+      "the database received with the snapshot at index 301 is at entry 300",
     );
     expect(files(folder).filter((name) => !name.endsWith(".snap.db"))).toEqual([]);
   });

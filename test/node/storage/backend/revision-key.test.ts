@@ -24,5 +24,5 @@ test.each([
   ["another mark", "00000000000000025f000000000000000175"],
   ["an unsafe integer", "ff000000000000025f0000000000000001"],
 ])("%s is no key", (_, text) => {
-  expect(() => decodeRevisionKey(Buffer.from(text, "hex"))).toThrow("there is no revision with the key");
+  expect(() => decodeRevisionKey(Buffer.from(text, "hex"))).toThrow("invalid revision key");
 });

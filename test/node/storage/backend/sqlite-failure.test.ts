@@ -8,11 +8,11 @@ test("a full disk says what to do next: a member stops by it, a request is refus
   expect(sqliteFailure("x.sqlite", full)).toMatchObject({
     code: "disk_full",
     message:
-      "v3 database x.sqlite: the disk is full; free space and start again: the log holds what is missing (ENOSPC)",
+      "v3 database x.sqlite: the disk is full; free space and start again: the missing data is recovered from the log (ENOSPC)",
   });
   expect(sqliteFailure("x.sqlite", full, "request")).toMatchObject({
     code: "disk_full",
-    message: "v3 database x.sqlite: the disk is full; free space and ask again: nothing has changed (ENOSPC)",
+    message: "v3 database x.sqlite: the disk is full; free space and try again: nothing has changed (ENOSPC)",
   });
 });
 

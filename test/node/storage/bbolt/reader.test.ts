@@ -67,7 +67,7 @@ describe("the metas", () => {
     expect(reading(file, ({ txid }) => txid)).toBe(7n);
     expect(reading(damaged, ({ txid }) => txid)).toBe(6n);
     damaged[4096 + 40] = 99;
-    expect(() => reading(damaged, () => 0)).toThrow("there is no valid meta");
+    expect(() => reading(damaged, () => 0)).toThrow("no valid meta page");
   });
 
   test("another page size is also found through the second meta", () => {
@@ -96,7 +96,7 @@ describe("the metas", () => {
     ["zeros", Buffer.alloc(20_000)],
     ["text", Buffer.from("no database ".repeat(1000))],
   ])("a file of %s is rejected", (_, bytes) => {
-    expect(() => reading(bytes, () => 0)).toThrow("this is no bbolt file, or not all of it");
+    expect(() => reading(bytes, () => 0)).toThrow("the file is incomplete or not a bbolt file");
   });
 
   test("a file that ends too early is rejected", () => {
@@ -120,35 +120,35 @@ describe("pages that lie", () => {
   }
 
   test.each<[string, (bytes: Buffer) => void, string]>([
-    ["another number", (b) => b.writeUInt32LE(9, 2 * PAGE), "page 2: it says that it is page 9"],
-    ["another kind", (b) => b.writeUInt16LE(4, 2 * PAGE + 8), "page 2: it is neither leaf nor branch but 4"],
+    ["another number", (b) => b.writeUInt32LE(9, 2 * PAGE), "page 2: its header has page ID 9"],
+    ["another kind", (b) => b.writeUInt16LE(4, 2 * PAGE + 8), "page 2: expected a leaf or branch, found type 4"],
     [
       "too many elements",
       (b) => b.writeUInt16LE(300, 2 * PAGE + 10),
-      "page 2: an element goes on beyond its end",
+      "page 2: an element extends past the end of the page",
     ],
     [
       "overflow without end",
       (b) => b.writeUInt32LE(7, 2 * PAGE + 12),
-      "page 2: it goes on beyond the end of the file",
+      "page 2: it extends past the end of the file",
     ],
     [
       "an element elsewhere",
       (b) => b.writeUInt32LE(0xffff_0000, 2 * PAGE + 20),
-      "an element goes on beyond its end",
+      "an element extends past the end of the page",
     ],
     [
       "keys in no order",
       (b) => b.writeUInt32LE(b.readUInt32LE(2 * PAGE + 20), 2 * PAGE + 36),
       "not in order",
     ],
-    ["a bucket in a bucket", (b) => b.writeUInt32LE(1, 2 * PAGE + 16), "a bucket in a bucket"],
+    ["a nested bucket", (b) => b.writeUInt32LE(1, 2 * PAGE + 16), "a nested bucket"],
     [
       "a root that is no page",
       (b) => b.writeUInt32LE(77, 3 * PAGE + 33),
-      "page 77: there are only the pages 2 to 3",
+      "page 77: valid pages are 2 to 3",
     ],
-    ["no bucket in the root", (b) => b.writeUInt32LE(0, 3 * PAGE + 16), '"b" is no bucket'],
+    ["no bucket in the root", (b) => b.writeUInt32LE(0, 3 * PAGE + 16), '"b" is not a bucket'],
   ])("%s", (_, change, reason) => {
     const read = (): unknown => contentsOf(changed(change));
     expect(read).toThrow(RefusedError);

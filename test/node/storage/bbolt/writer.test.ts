@@ -93,14 +93,14 @@ describe("faults of the caller are found", () => {
   const item = (key: string): BboltItem => ({ key: Buffer.from(key), value: Buffer.from("v") });
 
   test.each<[string, () => unknown, string]>([
-    ["no order", () => written([bucket("b", [item("b"), item("a")])]), "in the order of their bytes"],
-    ["a key twice", () => written([bucket("b", [item("a"), item("a")])]), "each once"],
-    ["a bucket twice", () => written([bucket("b"), bucket("b")]), "each once"],
-    ["an empty key", () => written([bucket("b", [item("")])]), "a key has 1 to 32768 bytes"],
+    ["no order", () => written([bucket("b", [item("b"), item("a")])]), "in byte order"],
+    ["a key twice", () => written([bucket("b", [item("a"), item("a")])]), "must be unique"],
+    ["a bucket twice", () => written([bucket("b"), bucket("b")]), "must be unique"],
+    ["an empty key", () => written([bucket("b", [item("")])]), "a key must have 1 to 32768 bytes"],
     [
       "a long key",
       () => written([bucket("b", [item("a".repeat(32_769))])]),
-      "a key has 1 to 32768 bytes: 32769",
+      "a key must have 1 to 32768 bytes: 32769",
     ],
   ])("%s", (_, write, reason) => {
     expect(write).toThrow(InvariantError);

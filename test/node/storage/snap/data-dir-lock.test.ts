@@ -84,7 +84,7 @@ test.skipIf(!existsSync("/proc/locks") || !existsSync("/usr/bin/flock"))(
         catch (error) { console.log(error.message); }`;
       return execFileSync("flock", [file, process.execPath, "--input-type=module", "-e", program]).toString();
     };
-    expect(attempt(segment)).toMatch(/is in use: process \d+ \(an etcd\?\) has locked .*0\.wal;/);
+    expect(attempt(segment)).toMatch(/is in use: process \d+ \(possibly etcd\) has locked .*0\.wal;/);
     expect(attempt(segment, elsewhere)).toBe("taken\n");
     expect(attempt(join(elsewhere, "0.wal"), elsewhere)).toContain("in use");
     lockDataDir(directory).release();

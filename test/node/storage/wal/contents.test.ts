@@ -73,7 +73,7 @@ describe("what comes after a snapshot", () => {
     expect(readContents(directory, snapshot).contents.entries).toEqual([entryAt(6, 3)]);
     // Without that snapshot there is no way from the entries before it to the one after it.
     expect(() => readContents(directory, START)).toThrow(
-      "it goes on from the snapshot of index 5 and term 2, which is not there",
+      "it continues from the snapshot of index 5 and term 2, which is missing",
     );
   });
 
@@ -136,7 +136,7 @@ describe("what does not fit is refused", () => {
         return readContents(oneSegment(encoder.take()), START);
       },
       "wal_corrupt",
-      "it belongs to another member",
+      "it belongs to a different member",
     ],
     [
       "nobody's",
@@ -146,7 +146,7 @@ describe("what does not fit is refused", () => {
         return readContents(oneSegment(encoder.take()), START);
       },
       "wal_mismatch",
-      "it does not say whose log it is",
+      "it has no member metadata",
     ],
   ])("%s", (_, read, code, reason) => {
     expect(read).toThrow(EnvironmentError);

@@ -43,7 +43,7 @@ test.runIf(hasPython)("keeps others off, and is kept off by them", async () => {
   lock.close();
   const holder = spawn(PYTHON, ["-c", HOLDER, path], { stdio: ["pipe", "pipe", "inherit"] });
   await once(holder.stdout, "data");
-  expect(() => lockSegment(path)).toThrow(`another process (an etcd?) has locked ${path}`);
+  expect(() => lockSegment(path)).toThrow(`another process (possibly etcd) has locked ${path}`);
   holder.stdin.end();
   await once(holder, "exit");
   lockSegment(path).close();

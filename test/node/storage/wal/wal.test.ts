@@ -147,7 +147,7 @@ describe("a log that goes on", () => {
   test("writes no entry that leaves a gap: that is a fault of ours", async () => {
     const wal = await createWal(optionsFor(newFolder()), METADATA);
     await withWal(wal, async () => {
-      await expect(wal.append([save([entryAt(2)], 0)], true)).rejects.toThrow("a log has no gaps");
+      await expect(wal.append([save([entryAt(2)], 0)], true)).rejects.toThrow("would leave a gap");
     });
   });
 });
@@ -349,7 +349,7 @@ describe("a loss of power", () => {
     const path = segmentPath(directory, FIRST);
     expect(lines.map(([msg]) => msg)).toEqual([
       "repairing",
-      "repaired: the last write was cut off, and was not acknowledged to anybody",
+      "repaired the log by discarding an incomplete, unacknowledged write",
     ]);
     expect(lines[1]?.[1]).toMatchObject({ path, "broken-path": `${path}.broken` });
     expect(new Uint8Array(readFileSync(`${path}.broken`))).toEqual(torn);

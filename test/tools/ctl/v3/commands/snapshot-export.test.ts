@@ -43,7 +43,7 @@ test("a database that an etcd has gone on with is not overwritten", async () => 
   const before = readFileSync(db);
   const { code, stderr } = await exported("--data-dir", dataDir);
   expect(code).toBe(1);
-  expect(stderr).toContain("db is of entry 41, ours of 40: an etcd has gone on there");
+  expect(stderr).toContain("db is at entry 41, but quorate's database is at 40: etcd has run here since");
   expect(readFileSync(db)).toEqual(before);
 });
 
@@ -57,7 +57,7 @@ test("as a snapshot, with its hash", async () => {
   const again = await exported("--data-dir", dataDir, file);
   expect([again.code, again.stderr]).toEqual([
     1,
-    `Error: ${file} is there already: name another file, or move it away\n`,
+    `Error: ${file} already exists; choose another file or move it away\n`,
   ]);
 });
 
@@ -76,6 +76,6 @@ test("a directory without a database, or none", async () => {
   onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }));
   expect((await exported("--data-dir", dataDir)).stderr).toContain("name the data directory of a member");
   mkdirSync(join(dataDir, "member/snap"), { recursive: true });
-  expect((await exported("--data-dir", dataDir)).stderr).toContain("there is no v3 database of a quorate");
+  expect((await exported("--data-dir", dataDir)).stderr).toContain("there is no quorate v3 database");
   expect(await exported()).toMatchObject({ code: 128, stderr: expect.stringContaining("needs --data-dir") });
 });
