@@ -14,7 +14,7 @@ export abstract class CallContext extends Stream implements Call {
   readonly path: string;
   readonly deadline: number | undefined;
   protected readonly grpc: GrpcHead;
-  readonly #fields: readonly string[];
+  readonly #head: RequestHead;
   #cancelReason: RpcError | undefined;
   #aborter: AbortController | undefined;
   #listeners: readonly CancelListener[] = NO_LISTENERS;
@@ -23,7 +23,7 @@ export abstract class CallContext extends Stream implements Call {
     super(connection, id, head.contentLength);
     this.path = head.path;
     this.grpc = grpc;
-    this.#fields = head.fields;
+    this.#head = head;
     if (grpc.timeoutMs !== undefined) this.deadline = performance.now() + grpc.timeoutMs;
   }
 
@@ -47,18 +47,22 @@ export abstract class CallContext extends Stream implements Call {
     return this.connection.client.address;
   }
 
+  get origin(): string {
+ return `${this.#head.scheme}://${this.#head.authority}`;
+}
+
   get commonName(): string | undefined {
     return this.connection.client.commonName;
   }
 
   metadata(name: string): string | undefined {
-    const fields = this.#fields;
+    const fields = this.#head.fields;
     for (let at = 0; at < fields.length; at += 2) if (fields[at] === name) return fields[at + 1];
     return undefined;
   }
 
   metadataAll(name: string): readonly string[] {
-    return valuesOf(this.#fields, name);
+    return valuesOf(this.#head.fields, name);
   }
 
   onCancel(listener: CancelListener): void {

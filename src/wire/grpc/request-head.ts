@@ -9,6 +9,7 @@ import { parseTimeout } from "./timeout.ts";
 export interface RequestHead {
   readonly method: string;
   readonly path: string;
+  readonly scheme: string;
   readonly authority: string;
   /** Alternating names and values in the client's order, without pseudo-headers. */
   readonly fields: readonly string[];
@@ -66,17 +67,19 @@ export function readHead(headers: readonly string[]): RequestHead | undefined {
   if (!areFieldsValid(fields)) return undefined;
   const method = pseudo.get(":method") ?? "";
   const path = pseudo.get(":path") ?? "";
+  const scheme = pseudo.get(":scheme") ?? "";
   const authority = pseudo.get(":authority") ?? valuesOf(fields, "host")[0] ?? "";
   if (!NAME.test(method.toLowerCase())) return undefined;
   if (method === "CONNECT") {
     if (pseudo.has(":scheme") || pseudo.has(":path") || authority === "") return undefined;
-  } else if ((pseudo.get(":scheme") ?? "") === "" || path === "") return undefined;
+  } else if (scheme === "" || path === "") return undefined;
   const lengths = valuesOf(fields, "content-length");
   const [length] = lengths;
   if (lengths.some((each) => each !== length || !/^\d{1,15}$/.test(each))) return undefined;
   return {
     method,
     path,
+    scheme,
     authority,
     fields,
     contentLength: length === undefined ? undefined : Number(length),
