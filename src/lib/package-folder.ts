@@ -9,7 +9,10 @@ import { assert } from "./assert.ts";
 function findPackage(): string {
   let folder = import.meta.dirname;
   while (!existsSync(join(folder, "package.json"))) {
-    assert(folder !== dirname(folder), () => `${import.meta.dirname} is not inside a package; reinstall quorate`);
+    assert(
+      folder !== dirname(folder),
+      () => `${import.meta.dirname} is not inside a package; reinstall quorate`,
+    );
     folder = dirname(folder);
   }
   return folder;

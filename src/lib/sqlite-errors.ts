@@ -15,11 +15,7 @@ const FAILURES = [
   ["inUse", ["SQLITE_BUSY", "SQLITE_LOCKED"], "another process is using it"],
   ["notDatabase", ["SQLITE_NOTADB"], "it is not an SQLite database"],
   ["damaged", ["SQLITE_CORRUPT"], "it is damaged"],
-  [
-    "io",
-    ["SQLITE_IOERR", "EIO"],
-    "the disk reports an error; check the system log for a failing disk",
-  ],
+  ["io", ["SQLITE_IOERR", "EIO"], "the disk reports an error; check the system log for a failing disk"],
 ] as const;
 
 /** The caller's stable error code for each kind of failure, and the text to append to the shared message. */

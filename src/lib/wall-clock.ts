@@ -19,10 +19,13 @@ export const wallClock: ExpiryClock = new ExpiryClock({
   toleranceMs: TOLERANCE_MS,
   settlesMs: JUMP_SETTLES_MS,
   onJump: (differenceMs) =>
-    jumpLogger.warn("the system clock jumped; expiry of v2 keys and JWTs ignores the jump until the new time proves stable", {
-      "difference-ms": differenceMs,
-      "wait-ms": JUMP_SETTLES_MS,
-    }),
+    jumpLogger.warn(
+      "the system clock jumped; expiry of v2 keys and JWTs ignores the jump until the new time proves stable",
+      {
+        "difference-ms": differenceMs,
+        "wait-ms": JUMP_SETTLES_MS,
+      },
+    ),
 });
 
 export function logClockJumps(logger: Logger): void {

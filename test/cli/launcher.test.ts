@@ -183,7 +183,7 @@ describe("which Node", () => {
     expect(await run(process.execPath, ["--input-type=commonjs", "-e", program])).toMatchObject({
       code: 1,
       stderr:
-        "quorate needs Node 22.18 or newer and this is v20.19.0: run `npm ci` in its folder (it brings the right one), or install a newer Node\n",
+        "quorate needs Node 22.18 or newer and this is v20.19.0: run `npm ci` in its folder to install the pinned version, or install a newer Node\n",
     });
   });
 });

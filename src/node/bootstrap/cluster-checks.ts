@@ -44,7 +44,8 @@ export function checkUnique({ members, text }: InitialCluster): void {
       if (owner !== undefined) {
         throw new RefusedError(
           "duplicate_url",
-          `initial cluster ${text} has duplicate url: ${url} of ${owner} and of ${name}; give each member a unique peer ` + "URL",
+          `initial cluster ${text} has duplicate url: ${url} of ${owner} and of ${name}; give each member a unique peer ` +
+            "URL",
         );
       }
       owners.set(url, name);

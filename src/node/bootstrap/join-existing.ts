@@ -60,7 +60,9 @@ async function fetchMembers(urls: readonly string[], { client, logger }: Existin
   }
   throw new RefusedError(
     "cluster_unreachable",
-    "cannot fetch cluster info from peer urls: could not retrieve cluster information from the " + `given URLs; ${urls.length === 0 ? "--initial-cluster lists no other members" : `none of ${urls.join(", ")} answers`}: --initial-cluster must list all members as \`etcdctl member add\` printed ` + "them",
+    "cannot fetch cluster info from peer urls: could not retrieve cluster information from the " +
+      `given URLs; ${urls.length === 0 ? "--initial-cluster lists no other members" : `none of ${urls.join(", ")} answers`}: --initial-cluster must list all members as \`etcdctl member add\` printed ` +
+      "them",
   );
 }
 
@@ -122,7 +124,8 @@ async function checkVersions(others: readonly Member[], { client, logger }: Exis
     if (version < (least ?? 0) || isTooHigh) {
       throw new RefusedError(
         "incompatible",
-        `incompatible with current running cluster: member ${formatId(member.id)} reports version ${cluster}, but this member ` + `supports ${MIN_CLUSTER_VERSION} to ${ETCD_VERSION.replace(/\.\d+$/, ".0")}`,
+        `incompatible with current running cluster: member ${formatId(member.id)} reports version ${cluster}, but this member ` +
+          `supports ${MIN_CLUSTER_VERSION} to ${ETCD_VERSION.replace(/\.\d+$/, ".0")}`,
       );
     }
     answered = true;

@@ -79,7 +79,8 @@ function clusterOf(
   if (schemes.size > 1) {
     refuse(
       "srv_mixed",
-      `both _etcd-server-ssl and _etcd-server have records for ${request.domain} (${entries.map(({ url }) => url).join(", ")}); remove one of the two ` + "record sets, or the members will compute different IDs",
+      `both _etcd-server-ssl and _etcd-server have records for ${request.domain} (${entries.map(({ url }) => url).join(", ")}); remove one of the two ` +
+        "record sets, or the members will compute different IDs",
     );
   }
   const members = new Map<string, readonly string[]>();
@@ -131,7 +132,8 @@ async function entriesOf(
       if (error instanceof Error && error.name === "AbortError") throw error;
       throw new RefusedError(
         "srv_lookup",
-        `error setting up initial cluster: ${failed(messageOf(error)).failure}; every SRV target must resolve, so publish its ` + "address or remove its record",
+        `error setting up initial cluster: ${failed(messageOf(error)).failure}; every SRV target must resolve, so publish its ` +
+          "address or remove its record",
         { cause: error },
       );
     }
@@ -179,7 +181,8 @@ async function ownAddresses(host: string, resolver: AddressResolver): Promise<re
     if (error instanceof Error && error.name === "AbortError") throw error;
     throw new RefusedError(
       "srv_lookup",
-      `error setting up initial cluster: ${messageOf(error)}; publish an address for this host of ` + "--initial-advertise-peer-urls, or advertise the name of the SRV record",
+      `error setting up initial cluster: ${messageOf(error)}; publish an address for this host of ` +
+        "--initial-advertise-peer-urls, or advertise the name of the SRV record",
       { cause: error },
     );
   }

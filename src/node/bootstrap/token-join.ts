@@ -146,7 +146,8 @@ export class TokenJoin {
     if (errorCode === KEY_NOT_FOUND) {
       throw new RefusedError(
         "token_unknown",
-        `${sentence}: the token does not exist or has expired; get a new one with \`quorate new\` for all ` + "members of the cluster",
+        `${sentence}: the token does not exist or has expired; get a new one with \`quorate new\` for all ` +
+          "members of the cluster",
       );
     }
     // The service cannot store anything right now, for example because its disk is full or it has no leader.
@@ -184,7 +185,8 @@ export class TokenJoin {
     this.#listed = true;
     const size = this.#size ?? 0;
     const own = this.#nodes.find((node) => node.id === this.#id);
-    if (own !== undefined && own.value !== this.#value) throw duplicateId(this.#id, `${own.value} has that ID`);
+    if (own !== undefined && own.value !== this.#value)
+      throw duplicateId(this.#id, `${own.value} has that ID`);
     if (own !== undefined && this.#registeredIndex === undefined && !this.#mayHaveRegistered)
       this.#before = true;
     if (this.#before && this.#request.earlierRegistration === "refused")

@@ -21,7 +21,9 @@ export class ClusterFullError extends RefusedError {
   constructor(size: number, values: readonly string[]) {
     super(
       "cluster_full",
-      `discovery: cluster is full: the token is for ${plural(size, "member")}, and ${values.join(",")} registered first; to grow the ` + "running cluster use `etcdctl member add`; for a new cluster get a new token with `quorate " + "new`",
+      `discovery: cluster is full: the token is for ${plural(size, "member")}, and ${values.join(",")} registered first; to grow the ` +
+        "running cluster use `etcdctl member add`; for a new cluster get a new token with `quorate " +
+        "new`",
     );
     this.values = values;
   }
@@ -60,6 +62,7 @@ export function memberRemoved(name: string): RefusedError {
 export function duplicateId(id: string, cause: string): RefusedError {
   return new RefusedError(
     "duplicate_id",
-    `discovery: found duplicate id: ${id} is already registered: ${cause}; if the member lost its data, ` + "run `etcdctl member remove` and `member add`; otherwise give it a unique peer URL",
+    `discovery: found duplicate id: ${id} is already registered: ${cause}; if the member lost its data, ` +
+      "run `etcdctl member remove` and `member add`; otherwise give it a unique peer URL",
   );
 }

@@ -152,7 +152,8 @@ class TokenV3Join {
     if (found === undefined) {
       throw new RefusedError(
         "size_missing",
-        `discovery: size key not found: the token ${JSON.stringify(this.#request.token)} does not exist or has expired; get one with ` + `\`quorate new\`, or create it: \`etcdctl put ${this.#folder}/_config/size 3\``,
+        `discovery: size key not found: the token ${JSON.stringify(this.#request.token)} does not exist or has expired; get one with ` +
+          `\`quorate new\`, or create it: \`etcdctl put ${this.#folder}/_config/size 3\``,
       );
     }
     return { ...found, size: readSize(found.size) };

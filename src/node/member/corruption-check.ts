@@ -2,9 +2,10 @@
  * Compares the members' keyspace hashes: at start-up, and periodically on the leader. Source: etcd
  * `server/etcdserver/corrupt.go`.
  */
-import { plural } from "../../lib/plural.ts";
+
 import { EnvironmentError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
+import { plural } from "../../lib/plural.ts";
 import { failureText } from "../../wire/net/failure-text.ts";
 import { formatId } from "../../wire/proto/member-id.ts";
 import type { Member } from "../membership/member.ts";

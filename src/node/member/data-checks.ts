@@ -57,7 +57,9 @@ export function checkEtcdData(
   if (newer === undefined) return;
   throw new EnvironmentError(
     "version_too_low",
-    `invalid downgrade; server version is lower than determined cluster version: ${snapshots} holds data ` + `of etcd ${newer} and was not modified. Start that etcd again and downgrade to 3.5 with \`etcdctl ` + "downgrade enable`, one minor version at a time",
+    `invalid downgrade; server version is lower than determined cluster version: ${snapshots} holds data ` +
+      `of etcd ${newer} and was not modified. Start that etcd again and downgrade to 3.5 with \`etcdctl ` +
+      "downgrade enable`, one minor version at a time",
   );
 }
 

@@ -471,6 +471,7 @@ export class Engine extends ReplicaView implements V3NodePort {
 function versionTooLow(clusterVersion: string): EnvironmentError {
   return new EnvironmentError(
     "version_too_low",
-    "invalid downgrade; server version is lower than determined cluster version: the cluster " + `version is ${clusterVersion}; run that version or a newer one`,
+    "invalid downgrade; server version is lower than determined cluster version: the cluster " +
+      `version is ${clusterVersion}; run that version or a newer one`,
   );
 }

@@ -46,7 +46,10 @@ export class PeerDatabases {
   async *read(index: number): AsyncGenerator<Uint8Array> {
     const held = this.#held.get(index);
     if (held === undefined) {
-      throw new EnvironmentError("database_gone", `the database for the snapshot at index ${index} was already released`);
+      throw new EnvironmentError(
+        "database_gone",
+        `the database for the snapshot at index ${index} was already released`,
+      );
     }
     held.readers += 1;
     try {

@@ -57,7 +57,9 @@ export function hasMemberData(config: Pick<NodeConfig, "dataDir" | "walDir">): b
   if (filesEnding(".snap", snapshots).length === 0) return false;
   throw new EnvironmentError(
     "log_gone",
-    `${snapshots} contains a member's snapshots, but ${wal} has no log; if the log is elsewhere, set ` + "--wal-dir; if it is lost, remove this member from the cluster and add it again with an " + "empty data directory",
+    `${snapshots} contains a member's snapshots, but ${wal} has no log; if the log is elsewhere, set ` +
+      "--wal-dir; if it is lost, remove this member from the cluster and add it again with an " +
+      "empty data directory",
   );
 }
 

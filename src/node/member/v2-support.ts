@@ -65,7 +65,8 @@ export class V2Support {
     return Promise.reject(
       new ApiError(
         "endsMembers",
-        `member ${formatId(id)} runs etcd ${version}, which crashes permanently on a v2 write or quorum read; use the v3` + " API, and start all members without --enable-v2",
+        `member ${formatId(id)} runs etcd ${version}, which crashes permanently on a v2 write or quorum read; use the v3` +
+          " API, and start all members without --enable-v2",
       ),
     );
   }

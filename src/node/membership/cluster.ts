@@ -180,7 +180,8 @@ export class Cluster {
 
   #setVersion(text: string, now: Nanoseconds): OwnKeyOutcome {
     const version = parseVersion(text);
-    if (version === undefined) return { type: "ignored", why: `${JSON.stringify(text)} is not a valid version` };
+    if (version === undefined)
+      return { type: "ignored", why: `${JSON.stringify(text)} is not a valid version` };
     const from = this.#version;
     const to = formatVersion(version);
     this.#version = to;

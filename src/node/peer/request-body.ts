@@ -81,7 +81,8 @@ export async function readRequest(
       if (bytes + chunk.length > bytesMax) {
         throw new BodyError("tooLong", `the body is longer than ${bytesMax} bytes`);
       }
-      if (!budget.take(chunk.length)) throw new BodyError("noMemory", "too many concurrent incoming messages");
+      if (!budget.take(chunk.length))
+        throw new BodyError("noMemory", "too many concurrent incoming messages");
       bytes += chunk.length;
       body.push(chunk);
     }

@@ -18,7 +18,10 @@ export class Inflights {
 
   constructor(size: number, maxBytes: number) {
     assert(Number.isSafeInteger(size) && size > 0, () => `invalid window of ${size} messages in flight`);
-    assert(Number.isSafeInteger(maxBytes) && maxBytes >= 0, () => `invalid window of ${maxBytes} bytes in flight`);
+    assert(
+      Number.isSafeInteger(maxBytes) && maxBytes >= 0,
+      () => `invalid window of ${maxBytes} bytes in flight`,
+    );
     this.size = size;
     this.maxBytes = maxBytes;
   }

@@ -48,8 +48,8 @@ export abstract class CallContext extends Stream implements Call {
   }
 
   get origin(): string {
- return `${this.#head.scheme}://${this.#head.authority}`;
-}
+    return `${this.#head.scheme}://${this.#head.authority}`;
+  }
 
   get commonName(): string | undefined {
     return this.connection.client.commonName;

@@ -162,7 +162,9 @@ export class GrpcCall
     this.#messages.push(message);
     const type = this.#served?.method.type;
     if (this.#messages.length > 1 && (type === "unary" || type === "server_stream")) {
-      this.fail(new RpcError(Code.internal, "grpc: received a second message, but the method accepts only one"));
+      this.fail(
+        new RpcError(Code.internal, "grpc: received a second message, but the method accepts only one"),
+      );
     }
     return !this.#isHandled;
   }

@@ -77,10 +77,7 @@ export class FrameHandler implements FrameSink {
     if (streamId === 0) throw protocolError("DATA on stream 0");
     this.#receiveWindow -= length;
     if (this.#receiveWindow < 0) {
-      throw new ConnectionError(
-        ErrorCode.flowControlError,
-        "DATA exceeds the connection's window",
-      );
+      throw new ConnectionError(ErrorCode.flowControlError, "DATA exceeds the connection's window");
     }
     const stream = this.#context.streams.get(streamId);
     this.#dataStream = undefined;

@@ -108,10 +108,7 @@ export class FrameReader {
         case "preface":
           if (at === end) return at;
           if (chunk[at++] !== PREFACE.charCodeAt(PREFACE.length - this.#left)) {
-            throw new ConnectionError(
-              ErrorCode.protocolError,
-              "invalid HTTP/2 connection preface",
-            );
+            throw new ConnectionError(ErrorCode.protocolError, "invalid HTTP/2 connection preface");
           }
           this.#left--;
           if (this.#left === 0) this.#state = "head";

@@ -66,7 +66,8 @@ export class HpackDecoder {
 
   #resize(): void {
     const bytesMax = this.#number(0x1f);
-    if (bytesMax > HEADER_TABLE_BYTES) throw failure(`a table of ${bytesMax} bytes exceeds the advertised limit`);
+    if (bytesMax > HEADER_TABLE_BYTES)
+      throw failure(`a table of ${bytesMax} bytes exceeds the advertised limit`);
     this.#table.resize(bytesMax);
   }
 

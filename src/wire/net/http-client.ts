@@ -260,9 +260,12 @@ const REASONS: Readonly<Record<string, string>> = {
   ENOTFOUND: "no such host",
   EAI_AGAIN: "the name server does not answer",
   DEPTH_ZERO_SELF_SIGNED_CERT: "its certificate is self-signed; pass its CA certificate with --cacert",
-  SELF_SIGNED_CERT_IN_CHAIN: "its certificate is signed by an unknown authority; pass the CA certificate with --cacert",
-  UNABLE_TO_VERIFY_LEAF_SIGNATURE: "its certificate is signed by an unknown authority; pass the CA certificate with --cacert",
-  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: "its certificate is signed by an unknown authority; pass the CA certificate with --cacert",
+  SELF_SIGNED_CERT_IN_CHAIN:
+    "its certificate is signed by an unknown authority; pass the CA certificate with --cacert",
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE:
+    "its certificate is signed by an unknown authority; pass the CA certificate with --cacert",
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
+    "its certificate is signed by an unknown authority; pass the CA certificate with --cacert",
   CERT_HAS_EXPIRED: "its certificate has expired",
   ERR_TLS_CERT_ALTNAME_INVALID: "its certificate is for another name",
   ERR_SSL_WRONG_VERSION_NUMBER: "it does not use TLS on that port; try http://",

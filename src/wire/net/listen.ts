@@ -79,7 +79,8 @@ function listenError(namedBy: string, error: unknown): EnvironmentError {
 
 const REASONS: Readonly<Record<string, string>> = {
   EADDRINUSE: "the port is in use; stop the program that uses it, or choose another port",
-  EACCES: "permission denied; ports below 1024 require CAP_NET_BIND_SERVICE, so grant it or choose a higher port",
+  EACCES:
+    "permission denied; ports below 1024 require CAP_NET_BIND_SERVICE, so grant it or choose a higher port",
   EADDRNOTAVAIL: "this machine does not have that address",
   ENOTFOUND: "the name has no address",
   EAI_AGAIN: "the name cannot be looked up now",

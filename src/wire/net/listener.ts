@@ -287,7 +287,10 @@ function schemesOf({ address, plain, tls }: ListenerOptions): string[] {
  */
 function takeConnectionHandler(server: Server): (socket: Socket) => void {
   const [listener, ...others] = server.listeners("connection");
-  assert(listener !== undefined && others.length === 0, () => "this Node version's HTTP server has unexpected connection listeners");
+  assert(
+    listener !== undefined && others.length === 0,
+    () => "this Node version's HTTP server has unexpected connection listeners",
+  );
   server.removeAllListeners("connection");
   return listener.bind(server) as (socket: Socket) => void;
 }

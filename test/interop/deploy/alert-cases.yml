@@ -26,19 +26,19 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, job: etcd, instance: a }
             exp_annotations:
-              summary: "a is down: start or replace it before the next one goes"
+              summary: "a is down: start or replace it before another member fails"
       - eval_time: 5m
         alertname: EtcdNoneMayFail
         exp_alerts:
           - exp_labels: { severity: page, job: etcd }
             exp_annotations:
-              summary: "members down: 1; the next one takes the majority along"
+              summary: "members down: 1; the cluster cannot tolerate another failure, so start or replace them"
       - eval_time: 5m
         alertname: EtcdNoLeader
         exp_alerts:
           - exp_labels: { severity: page, instance: b }
             exp_annotations:
-              summary: "b reaches no majority of its cluster: it can write nothing"
+              summary: "b has no leader and rejects writes: check that it can reach a majority of the members"
 
   - name: one of five is down, which leaves one to fail
     interval: 1m
@@ -87,25 +87,25 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, instance: a }
             exp_annotations:
-              summary: "a saw 15 leaders in 15 minutes: a slow disk or network, or too little CPU"
+              summary: "a saw 15 leader changes in 15 minutes: check for a slow disk or network, or too little CPU"
       - eval_time: 25m
         alertname: EtcdSlowDisk
         exp_alerts:
           - exp_labels: { severity: ticket, instance: a }
             exp_annotations:
-              summary: "one in 100 syncs takes 1.019s on a: its disk holds up writes"
+              summary: "99th percentile WAL sync time is 1.019s on a: use a faster or less busy disk"
       - eval_time: 25m
         alertname: EtcdSpaceLow
         exp_alerts:
           - exp_labels: { severity: page, instance: a }
             exp_annotations:
-              summary: "a has used 90% of its quota; when that is full, nothing can be written"
+              summary: "a has used 90% of its quota: compact and defragment it before it rejects writes"
       - eval_time: 25m
         alertname: EtcdDescriptorsLow
         exp_alerts:
           - exp_labels: { severity: ticket, instance: a }
             exp_annotations:
-              summary: "a has 90% of its files and connections open"
+              summary: "a uses 90% of its file descriptors: raise LimitNOFILE or reduce connections"
 
   - name: the discovery service is down, or has no room
     interval: 1m
@@ -130,7 +130,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: quorate, instance: b, method: put, code: "503" }
             exp_annotations:
-              summary: "the discovery service on b cannot store registrations: its /health says why"
+              summary: "the discovery service on b cannot store registrations: see its /health for the reason"
 
   - name: one backup is overdue and another is recent
     interval: 5m

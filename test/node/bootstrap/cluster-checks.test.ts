@@ -17,7 +17,9 @@ test("names and URLs, in etcd's order", () => {
 });
 
 test.each(["a", "a=foo", "a=http://h", "a=http://h:1/x"])("%s is refused with the flag", (text) => {
-  expect(() => cluster(text)).toThrow(/^error setting up initial cluster: .*--initial-cluster must be NAME=URL/);
+  expect(() => cluster(text)).toThrow(
+    /^error setting up initial cluster: .*--initial-cluster must be NAME=URL/,
+  );
 });
 
 test("the own name must be among them", () => {

@@ -68,7 +68,8 @@ class StoreReader {
 
   #version(): void {
     const version = this.#json.safeInteger();
-    if (version !== STORE_VERSION) throw refused(`its version is ${version}, but only ${STORE_VERSION} is supported`);
+    if (version !== STORE_VERSION)
+      throw refused(`its version is ${version}, but only ${STORE_VERSION} is supported`);
   }
 
   /** Uses an explicit stack, because a deep path could overflow the call stack. */

@@ -111,13 +111,16 @@ function checkAgainstLog(
   if (isNew && consistentIndex > 0) {
     throw new EnvironmentError(
       "log_gone",
-      `${folder} contains a member's v3 database, but its log is missing; if the log is elsewhere, set ` + "--wal-dir; if it is lost, remove this member from the cluster and add it again with an " + "empty data directory",
+      `${folder} contains a member's v3 database, but its log is missing; if the log is elsewhere, set ` +
+        "--wal-dir; if it is lost, remove this member from the cluster and add it again with an " +
+        "empty data directory",
     );
   }
   if (consistentIndex >= snapshotIndex || isUnused || isReceived(folder, snapshotIndex)) return;
   throw new EnvironmentError(
     "backend_behind",
-    `database file (${path} index ${consistentIndex}) does not match with snapshot (index ${snapshotIndex}): data is missing; ` + "remove this member from the cluster and add it again with an empty data directory",
+    `database file (${path} index ${consistentIndex}) does not match with snapshot (index ${snapshotIndex}): data is missing; ` +
+      "remove this member from the cluster and add it again with an empty data directory",
   );
 }
 
@@ -173,7 +176,9 @@ async function createDatabase(options: OpenBackendOptions, snapshotIndex: number
   if (snapshotIndex > 0 && existsSync(markPath(folder))) {
     throw new EnvironmentError(
       "backend_gone",
-      `the v3 database in ${folder} is missing, and the log begins after the snapshot at index ${snapshotIndex}: put ` + "v3-*.sqlite back, or remove this member from the cluster and add it again with an empty " + "data directory",
+      `the v3 database in ${folder} is missing, and the log begins after the snapshot at index ${snapshotIndex}: put ` +
+        "v3-*.sqlite back, or remove this member from the cluster and add it again with an empty " +
+        "data directory",
     );
   }
   const temporary = temporaryPath(folder);
@@ -191,11 +196,9 @@ async function advance(
   snapshotIndex: number,
 ): Promise<SqliteBackend> {
   if (backend.consistentIndex >= snapshotIndex) return backend;
-  logger
-    .named("etcdserver/backend.go")
-    .warn("the snapshot has no v3 data; starting with an empty database", {
-      "snapshot-index": snapshotIndex,
-    });
+  logger.named("etcdserver/backend.go").warn("the snapshot has no v3 data; starting with an empty database", {
+    "snapshot-index": snapshotIndex,
+  });
   backend.setConsistentIndex(snapshotIndex, 0);
   await backend.makeDurable();
   return backend;

@@ -15,7 +15,8 @@ export async function checkSnapshotHash(path: string): Promise<void> {
   if (size % SECTOR_BYTES !== HASH_BYTES) {
     throw new RefusedError(
       "snapshot_hash",
-      `snapshot missing hash but --skip-hash-check=false: ${path} has ${size} bytes and was not saved by ` + "`snapshot save`; if it is a copy of member/snap/db, use --skip-hash-check",
+      `snapshot missing hash but --skip-hash-check=false: ${path} has ${size} bytes and was not saved by ` +
+        "`snapshot save`; if it is a copy of member/snap/db, use --skip-hash-check",
     );
   }
   const hash = createHash("sha256");

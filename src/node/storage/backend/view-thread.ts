@@ -98,7 +98,8 @@ function writeBbolt(contents: FileContents, path: string): number {
   if (bavail * bsize < size + FREE_BYTES_MIN) {
     throw new EnvironmentError(
       "disk_full",
-      `not enough space in ${dirname(path)} for a snapshot of ${size} bytes: ${bavail * bsize} are free, of which ${FREE_BYTES_MIN} are reserved ` + "for the member",
+      `not enough space in ${dirname(path)} for a snapshot of ${size} bytes: ${bavail * bsize} are free, of which ${FREE_BYTES_MIN} are reserved ` +
+        "for the member",
     );
   }
   const file = openSync(path, "wx", 0o600);

@@ -84,7 +84,8 @@ export class BboltDatabase {
     const root = this.#bucketRoot(bucket);
     if (root === undefined) return;
     for (const { flags, key, value } of this.#walk(root)) {
-      if (flags !== 0) throw this.#damaged(root.id, "it has a nested bucket, so this is not an etcd database");
+      if (flags !== 0)
+        throw this.#damaged(root.id, "it has a nested bucket, so this is not an etcd database");
       yield { key, value };
     }
   }
@@ -153,7 +154,8 @@ export class BboltDatabase {
       throw this.#damaged(id, `expected a leaf or branch, found type ${head.flag}`);
     const view = viewOf(bytes);
     const part = (from: number, length: number): Uint8Array => {
-      if (from + length > bytes.length) throw this.#damaged(id, "an element extends past the end of the page");
+      if (from + length > bytes.length)
+        throw this.#damaged(id, "an element extends past the end of the page");
       return bytes.subarray(from, from + length);
     };
     part(PAGE_HEAD_BYTES, head.count * ELEMENT_BYTES);

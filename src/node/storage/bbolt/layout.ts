@@ -89,7 +89,10 @@ function checkElement(key: Uint8Array, valueBytes: number, last: Uint8Array | un
     key.length > 0 && key.length <= KEY_BYTES_MAX,
     () => `a key must have 1 to ${KEY_BYTES_MAX} bytes: ${key.length}`,
   );
-  assert(valueBytes <= VALUE_BYTES_MAX, () => `a value may have at most ${VALUE_BYTES_MAX} bytes: ${valueBytes}`);
+  assert(
+    valueBytes <= VALUE_BYTES_MAX,
+    () => `a value may have at most ${VALUE_BYTES_MAX} bytes: ${valueBytes}`,
+  );
   assert(
     last === undefined || compareBytes(last, key) < 0,
     () => `keys must be unique and in byte order: ${key.join(" ")}`,

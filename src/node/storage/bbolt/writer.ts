@@ -154,7 +154,10 @@ function fillLeaf(
     const step = items.next();
     assert(step.done !== true, () => "a bucket returned fewer items the second time");
     const { key, value } = step.value;
-    assert(dataAt + key.length + value.length <= bytes, () => "a bucket returned different items the second time");
+    assert(
+      dataAt + key.length + value.length <= bytes,
+      () => "a bucket returned different items the second time",
+    );
     view.setUint32(at, elementFlags, true);
     view.setUint32(at + 4, dataAt - at, true);
     view.setUint32(at + 8, key.length, true);

@@ -101,8 +101,7 @@ function recordIn(reader: SegmentReader, frame: Frame, crc: number): WalRecord |
     if (!reader.isTorn(frame)) throw corrupt(reader.path, frame.offset, what, options);
   };
   const { recordBytes, padBytes } = frame.head;
-  if (frame.body.length < recordBytes + padBytes)
-    return problem("a record extends past the end of the file");
+  if (frame.body.length < recordBytes + padBytes) return problem("a record extends past the end of the file");
   let record: WalRecord;
   try {
     record = decodeRecord(frame.body.subarray(0, recordBytes));

@@ -159,7 +159,9 @@ test("keys that cannot be used are refused at the start, with the file", () => {
   expect(() => open("RS256", { privateKeyFile: secret })).toThrow("it is not a PEM key of the expected type");
   expect(() => open("RS256", KEYS.ES)).toThrow("RS256 requires an RSA key");
   expect(() => open("ES256", KEYS.RS)).toThrow("ES256 requires a key on the curve prime256v1");
-  expect(() => open("ES256", { privateKeyFile: large })).toThrow("ES256 requires a key on the curve prime256v1");
+  expect(() => open("ES256", { privateKeyFile: large })).toThrow(
+    "ES256 requires a key on the curve prime256v1",
+  );
   expect(() => open("RS256", { privateKeyFile: weak, publicKeyFile: "" })).toThrow(
     "it has 1024 bits; use at least",
   );

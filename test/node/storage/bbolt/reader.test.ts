@@ -121,7 +121,11 @@ describe("pages that lie", () => {
 
   test.each<[string, (bytes: Buffer) => void, string]>([
     ["another number", (b) => b.writeUInt32LE(9, 2 * PAGE), "page 2: its header has page ID 9"],
-    ["another kind", (b) => b.writeUInt16LE(4, 2 * PAGE + 8), "page 2: expected a leaf or branch, found type 4"],
+    [
+      "another kind",
+      (b) => b.writeUInt16LE(4, 2 * PAGE + 8),
+      "page 2: expected a leaf or branch, found type 4",
+    ],
     [
       "too many elements",
       (b) => b.writeUInt16LE(300, 2 * PAGE + 10),
@@ -143,11 +147,7 @@ describe("pages that lie", () => {
       "not in order",
     ],
     ["a nested bucket", (b) => b.writeUInt32LE(1, 2 * PAGE + 16), "a nested bucket"],
-    [
-      "a root that is no page",
-      (b) => b.writeUInt32LE(77, 3 * PAGE + 33),
-      "page 77: valid pages are 2 to 3",
-    ],
+    ["a root that is no page", (b) => b.writeUInt32LE(77, 3 * PAGE + 33), "page 77: valid pages are 2 to 3"],
     ["no bucket in the root", (b) => b.writeUInt32LE(0, 3 * PAGE + 16), '"b" is not a bucket'],
   ])("%s", (_, change, reason) => {
     const read = (): unknown => contentsOf(changed(change));

@@ -115,7 +115,12 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     const { call } = this;
     if (call.isFinished) return true;
     if (this.#body.writableLength > UNSENT_BYTES_MAX) {
-      call.abort(new RpcError(Code.resourceExhausted, "grpc: the stream's send buffer is full: the client reads too slowly"));
+      call.abort(
+        new RpcError(
+          Code.resourceExhausted,
+          "grpc: the stream's send buffer is full: the client reads too slowly",
+        ),
+      );
       this.#body.destroy();
       return true;
     }
