@@ -19,6 +19,12 @@ const FLAGS = {
       placeholder: "NAME=URL",
     }),
     domain: text("DNS domain that the cluster will own; the service must allow it", "", "DOMAIN"),
+    "client-port": integer(
+      "port in the client SRV records; 0 uses the service's --dns-client-port",
+      0,
+      0,
+      65_535,
+    ),
     timeout: duration("give up when the service has not answered by then", "10s", 1, 3_600_000),
   },
   TLS: TLS_FLAGS,
@@ -38,6 +44,7 @@ export const newToken: Command = defineCommand({
     url.searchParams.set("size", String(values.size));
     for (const member of values.member) url.searchParams.append("member", member);
     if (values.domain !== "") url.searchParams.set("domain", values.domain);
+    if (values.clientPort !== 0) url.searchParams.set("client-port", String(values.clientPort));
     const { status, headers, body } = await client.request(url, {
       method: "POST",
       timeoutMs: values.timeout,

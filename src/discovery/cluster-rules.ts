@@ -76,6 +76,7 @@ export function createCluster(rules: Rules, token: Token, request: CreateRequest
     createdAt: moment.now,
     expiresAt: domain === undefined ? moment.now + rules.tokenTtlMs : undefined,
     domain,
+    clientPort: request.clientPort,
     members: [],
     removed: [],
     sealedIndex: undefined,

@@ -71,6 +71,8 @@ export interface Cluster {
   readonly expiresAt: number | undefined;
   /** The DNS domain that the cluster owns. Lower case, no trailing dot. */
   readonly domain: string | undefined;
+  /** The port in the client SRV records. The default is `--dns-client-port`. */
+  readonly clientPort?: number | undefined;
   /** Sorted by `createdIndex`. A member's position is its rank. */
   readonly members: readonly Member[];
   readonly removed: readonly RemovedMember[];

@@ -10,6 +10,8 @@ export interface Declaration {
 export interface CreateRequest {
   readonly size: number;
   readonly domain?: string;
+  /** The port for the client SRV records, from 1 to 65535. */
+  readonly clientPort?: number | undefined;
   readonly declared?: readonly Declaration[];
   /** The discovery URL without the token. A trailing slash is optional. Declared members' IDs depend on it. */
   readonly baseUrl: string;

@@ -32,11 +32,12 @@ test("asks for what was asked of it", async () => {
     (_request, response) => response.end(URL_GIVEN),
     "--size=5",
     "--domain=example.com",
+    "--client-port=4001",
     "--member=infra0=http://10.0.1.10:2380",
     "--member=infra1=http://10.0.1.11:2380",
   );
   expect(asked).toEqual([
-    "POST /new?size=5&member=infra0%3Dhttp%3A%2F%2F10.0.1.10%3A2380&member=infra1%3Dhttp%3A%2F%2F10.0.1.11%3A2380&domain=example.com",
+    "POST /new?size=5&member=infra0%3Dhttp%3A%2F%2F10.0.1.10%3A2380&member=infra1%3Dhttp%3A%2F%2F10.0.1.11%3A2380&domain=example.com&client-port=4001",
   ]);
 });
 

@@ -19,6 +19,7 @@ export interface Site {
   readonly labels: "id" | "name";
   /** Lower-case names that the zone reserves. */
   readonly taken: ReadonlySet<string>;
+  /** The default for clusters that were created without a client port. */
   readonly clientPort: number;
 }
 
@@ -66,7 +67,7 @@ export function clusterRecords(cluster: Cluster, site: Site): readonly RRset[] {
       const target = peer.isAddress ? ownName : peer.host;
       if (!isName(target)) continue;
       addSrv(servers, target, peer.port);
-      addSrv(clients, target, site.clientPort);
+      addSrv(clients, target, cluster.clientPort ?? site.clientPort);
     }
     const own = published.filter((peer) => peer.isAddress).map((peer) => peer.host);
     if (isName(ownName)) addresses.push(...addressSets(ownName, ttl, own));

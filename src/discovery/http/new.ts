@@ -1,6 +1,7 @@
 /**
  * Serves `/new`, which creates a token and returns its URL as plain text without a newline, like discovery.etcd.io. The
- * parameters are `size`, `domain` and `member`. `createCluster` in ../cluster-rules.ts validates their values.
+ * parameters are `size`, `domain`, `member` and `client-port`. `createCluster` in ../cluster-rules.ts applies the
+ * rules.
  */
 
 import { RefusedError } from "../../lib/errors.ts";
@@ -13,6 +14,7 @@ import { plainError } from "./v2-error.ts";
 import { warningHeader } from "./warning-header.ts";
 
 const DEFAULT_SIZE = 3;
+const PORT_MAX = 65_535;
 
 /** Nearly every request has this query, so it gets a fast path. */
 const ONLY_SIZE = /^size=([1-9]\d{0,8})$/;
@@ -58,6 +60,7 @@ async function requestOf(c: HttpContext, baseUrl: string): Promise<CreateRequest
   const declared = members.filter((line) => line !== "").map(declarationOf);
   return {
     size: sizeOf(one("size", all("size"))),
+    clientPort: clientPortOf(one("client-port", all("client-port"))),
     baseUrl,
     ...(domain === undefined ? {} : { domain }),
     ...(declared.length === 0 ? {} : { declared }),
@@ -82,6 +85,16 @@ function sizeOf(given: string | undefined): number {
     );
   }
   return Number(given);
+}
+
+function clientPortOf(given: string | undefined): number | undefined {
+  if (given === undefined || given === "") return undefined;
+  const port = Number(given);
+  if (/^\d+$/.test(given) && port >= 1 && port <= PORT_MAX) return port;
+  throw new RefusedError(
+    "client_port_malformed",
+    `client-port is ${quote(given)}; expected a port from 1 to ${PORT_MAX}`,
+  );
 }
 
 /** Parses a declared member, such as `infra0=http://10.0.1.10:2380`. */

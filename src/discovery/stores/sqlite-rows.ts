@@ -14,6 +14,7 @@ export interface ClusterRow {
   readonly gone_reason: "expired" | "deleted" | null;
   readonly gone_at: number | null;
   readonly forget_at: number | null;
+  readonly client_port: number | null;
 }
 
 export interface MemberRow {
@@ -48,6 +49,7 @@ export function toCluster(
     createdAt: row.created_at,
     expiresAt: row.expires_at ?? undefined,
     domain: row.domain_path === null ? undefined : reverseLabels(row.domain_path),
+    clientPort: row.client_port ?? undefined,
     members,
     removed,
     sealedIndex: row.sealed_index ?? undefined,

@@ -16,7 +16,7 @@ export interface Statements {
   readonly page: Database.Statement<[number, number], ClusterRow>;
   readonly expired: Database.Statement<[number, number], ClusterRow>;
   readonly insertCluster: Database.Statement<
-    [number, string, string, number, number, number | null, string | null, number | null]
+    [number, string, string, number, number, number | null, string | null, number | null, number | null]
   >;
   readonly seal: Database.Statement<[number | null, number]>;
   readonly deleteCluster: Database.Statement<[number]>;
@@ -52,7 +52,7 @@ export function prepareStatements(db: Database.Database): Statements {
     expired: db.prepare(
       "SELECT * FROM clusters WHERE expires_at <= ? AND gone_at IS NULL ORDER BY expires_at LIMIT ?",
     ),
-    insertCluster: db.prepare("INSERT INTO clusters VALUES (?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL, NULL)"),
+    insertCluster: db.prepare("INSERT INTO clusters VALUES (?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL, NULL, ?)"),
     seal: db.prepare("UPDATE clusters SET sealed_index = ? WHERE created_index = ?"),
     deleteCluster: db.prepare("DELETE FROM clusters WHERE created_index = ?"),
     members: db.prepare("SELECT * FROM members WHERE cluster = ? ORDER BY created_index"),

@@ -243,6 +243,7 @@ export class SqliteStore implements Store {
         after.expiresAt ?? null,
         after.domain === undefined ? null : reverseLabels(after.domain),
         after.sealedIndex ?? null,
+        after.clientPort ?? null,
       );
       if (after.kind === "minted") this.#tokens.addMinted(after.token, after.createdIndex);
       else this.#tokens.addCustom(after.token, after.createdIndex);

@@ -162,3 +162,12 @@ test.each(["?size=", "?size"])("/new%s creates a token for three members", async
   const response = await app.request(`${await newToken(query)}/_config/size`);
   expect(await response.json()).toMatchObject({ node: { value: "3" } });
 });
+
+test.each(["0", "65536", "-1", "1e3", "etcd"])("rejects client-port=%s", async (port) => {
+  const { app } = await openHarness();
+  const response = await app.request(`/new?client-port=${port}`);
+  expect([response.status, await response.text()]).toEqual([
+    400,
+    `client-port is "${port}"; expected a port from 1 to 65535\n`,
+  ]);
+});

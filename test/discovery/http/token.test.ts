@@ -70,6 +70,12 @@ test("HEAD answers like GET and never waits", async () => {
   expect((await app.request(UNKNOWN, { method: "HEAD" })).status).toBe(404);
 });
 
+test("the advice for a missing token uses --public-url", async () => {
+  const { app } = await openHarness({ publicUrl: "https://example.com/discovery" });
+  const { cause } = await refusal(app.request(UNKNOWN));
+  expect(cause).toContain('curl "https://example.com/discovery/new?size=3"');
+});
+
 test("every miss has the same shape", async () => {
   const { app, newToken, put } = await openHarness();
   await newToken();

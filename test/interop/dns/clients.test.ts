@@ -65,6 +65,24 @@ const lines = (output: string): string[] =>
     .map((line) => line.replaceAll(/\s+/g, " "))
     .filter((line) => line !== "" && !line.startsWith(";"));
 
+test("a token's client port overrides --dns-client-port and survives a restart", async (context) => {
+  const [lab, binary] = openLab(context, dig);
+  const port = String(await freePort());
+  const service = await Quorate.start(lab, {
+    flags: ["--dns-client-port", "4001"],
+    dns: `127.0.0.1:${port}`,
+  });
+  const query = "size=1&member=a=http://a.example:2380";
+  const urls = [await service.newToken(`${query}&client-port=12379`), await service.newToken(query)];
+  const questions = urls.flatMap((url) => [`_etcd-client._tcp.${url.slice(-32)}.${ZONE}`, "SRV"]);
+  const ask = async (): Promise<string[]> =>
+    lines(await lab.ok(binary, ["@127.0.0.1", "-p", port, "+short", ...questions]));
+  const expected = ["0 0 12379 a.example.", "0 0 4001 a.example."];
+  expect(await ask()).toEqual(expected);
+  await service.restart("SIGKILL");
+  expect(await ask()).toEqual(expected);
+});
+
 describe("dig", () => {
   let setting: Setting;
   beforeEach(async (context) => {
