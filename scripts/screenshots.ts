@@ -1,4 +1,4 @@
-/** `npm run screenshots`: regenerates the images of docs/pages.md with a real browser. */
+/** `npm run screenshots`: regenerates the pictures in docs/images with a real browser. */
 import { mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -1,5 +1,5 @@
 /**
- * The rules of the discovery service, as described in docs/protocol.md. Pure. A rule takes a cluster, a request, the
+ * The rules of the discovery service, as described in docs/reference/protocol.md. Pure. A rule takes a cluster, a request, the
  * next index and the time. It returns the new cluster or throws a RefusedError. The service then stores the result.
  */
 

@@ -17,7 +17,7 @@ export interface Victim {
 }
 
 export interface Attack {
-  /** `service` has the flags of docs/security.md, and `default-service` has none. */
+  /** `service` has the limits of docs/discovery/production.md, and `default-service` has none. */
   readonly target: "service" | "default-service" | "node";
   /** Prepares the victim and starts the traffic. */
   readonly start: (victim: Victim) => void | Promise<void>;

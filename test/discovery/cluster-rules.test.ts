@@ -1,4 +1,4 @@
-/** One test for each sentence of docs/protocol.md that is a rule. */
+/** One test for each sentence of docs/reference/protocol.md that is a rule. */
 import { describe, expect, test } from "vitest";
 import {
   type Cluster,

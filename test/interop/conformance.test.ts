@@ -1,6 +1,6 @@
 /**
  * Sends the same requests to a real etcd 3.4 and to quorate's custom tokens, and compares status, content type, index
- * header and JSON. A step with a deliberate difference (docs/protocol.md) gives quorate's response and the reason. A
+ * header and JSON. A step with a deliberate difference gives quorate's response and the reason. A
  * difference that no longer exists must be removed.
  */
 import { isDeepStrictEqual } from "node:util";

@@ -1,6 +1,6 @@
 /**
  * Runs `quorate up` in a terminal and controls it from a second one, on etcd's usual ports in a network namespace. It
- * also checks the README's first minute.
+ * also checks the page "Run a local cluster".
  */
 import { readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,12 +12,11 @@ import { type Lab, openLab, type Place } from "./support/lab.ts";
 import { namespaces, openNamespace } from "./support/namespace.ts";
 import type { Program } from "./support/program.ts";
 import { Shell } from "./support/shell.ts";
-import { typedIn } from "./support/typed.ts";
+import { TERMINAL_PAGE, typedIn } from "./support/typed.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 const QUORATE = join(ROOT, "bin/quorate");
-const README = readFileSync(join(ROOT, "README.md"), "utf8");
-const FIRST_MINUTE = README.slice(README.indexOf("## The first minute"), README.indexOf("## With the etcd"));
+const PAGE = readFileSync(join(ROOT, TERMINAL_PAGE), "utf8");
 /** Long timeouts keep a busy machine from causing elections. */
 const STEADY = ["--", "--election-timeout=3000", "--heartbeat-interval=300"];
 
@@ -57,7 +56,7 @@ function normal(text: string): string {
     .trim();
 }
 
-test("the first minute is as the README shows it, and Ctrl-C leaves no process", async (context) => {
+test("a local cluster behaves as its page shows, and Ctrl-C leaves no process", async (context) => {
   const [lab] = openLab(context, inNamespace(findProgram("script")));
   const place = await openNamespace(lab, { nameserver: "127.0.0.1" });
   // This pipe acts as the keyboard and never reaches its end.
@@ -67,13 +66,13 @@ test("the first minute is as the README shows it, and Ctrl-C leaves no process",
   const terminal = `exec 3<>keys; exec script -qec "exec $* ${STEADY.join(" ")}" /dev/null <&3`;
   const up = start(lab, place, [], terminal);
   await up.says(/Ctrl-C stops all/);
-  const shown = [...FIRST_MINUTE.matchAll(/^```text\n([\s\S]*?)^```/gm)].map(([, text = ""]) => text);
+  const shown = [...PAGE.matchAll(/^```text\n([\s\S]*?)^```/gm)].map(([, text = ""]) => text);
   expect(shown).toHaveLength(1);
   await expect.poll(() => normal(screenOf(up.output).join("\n"))).toBe(normal(shown.join("")));
 
   const shell = new Shell(lab, place, {});
   await shell.run(`ln -s ${join(ROOT, "bin")} bin`);
-  const typed = typedIn(FIRST_MINUTE);
+  const typed = typedIn(PAGE);
   expect(typed.length).toBeGreaterThan(3);
   const before = up.mark();
   for (const { command, expected } of typed) {

@@ -3,6 +3,8 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 const ROOT = join(import.meta.dirname, "../../..");
+/** This page needs a terminal, so `up.test.ts` types it. */
+export const TERMINAL_PAGE = "docs/get-started/local-cluster.md";
 const CLUSTER_PAGE = "docs/cluster/start.md";
 const CLUSTER_READY = "<!-- test: cluster ready -->";
 const STEP =
@@ -56,7 +58,10 @@ export interface ShellSession {
 
 /** Returns the shell sessions of the README and of every page under `docs`. */
 export function findSessions(): ShellSession[] {
-  return ["README.md", ...globSync("docs/**/*.md", { cwd: ROOT }).toSorted()].flatMap((file) =>
+  return [
+    "README.md",
+    ...globSync("docs/**/*.md", { cwd: ROOT, exclude: [TERMINAL_PAGE] }).toSorted(),
+  ].flatMap((file) =>
     sessionsIn(read(file)).map((text, at) => ({ name: at === 0 ? file : `${file}, part ${at + 1}`, text })),
   );
 }

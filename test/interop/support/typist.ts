@@ -57,7 +57,7 @@ export async function typeDocument(context: TestContext, markdown: string): Prom
 
   const print = new Print();
   for (const { command, expected } of typedIn(markdown)) {
-    const typed = print.command(command);
+    const typed = print.command(command).replace(/# runs until Ctrl-C$/, ">> terminal.log 2>&1 &");
     // Retry as a user would, while a node starts or its peers have been connected for less than 5 s.
     const deadline = Date.now() + RETRY_MS;
     const first = await shell.run(typed);
