@@ -1,14 +1,15 @@
 /** `quorate backup`: copies the discovery service's registry, even while the service runs. */
+import { plural } from "../lib/plural.ts";
 import { join } from "node:path";
 import { REGISTRY_FILE } from "../discovery/serve-flags.ts";
 import { copyRegistry } from "../discovery/stores/registry-copy.ts";
 import { UsageError } from "../lib/errors.ts";
-import { text } from "../lib/flags/flags.ts";
+import { formerly, text } from "../lib/flags/flags.ts";
 import { type Command, defineCommand } from "./command.ts";
 
 const FLAGS = {
   Registry: {
-    data: text("folder that holds the registry: what `quorate serve` was given", "./quorate-data", "DIR"),
+    "data-dir": formerly("data", text("data directory of `quorate serve`", "./quorate-data", "DIR")),
   },
 };
 
@@ -24,10 +25,10 @@ export const backup: Command = defineCommand({
   flags: FLAGS,
   help: HELP,
   argumentsMax: 1,
-  async run({ data }, [file]) {
-    if (file === undefined) throw new UsageError("into which file? quorate backup [--data DIR] FILE");
-    const { clusters, members } = await copyRegistry(join(data, REGISTRY_FILE), file);
-    process.stdout.write(`Registry saved at ${file}: tokens ${clusters}, members ${members}\n`);
+  async run({ dataDir }, [file]) {
+    if (file === undefined) throw new UsageError("missing FILE; usage: quorate backup [--data-dir DIR] FILE");
+    const { clusters, members } = await copyRegistry(join(dataDir, REGISTRY_FILE), file);
+    process.stdout.write(`Registry saved at ${file}: ${plural(clusters, "token")}, ${plural(members, "member")}\n`);
     return 0;
   },
 });

@@ -53,6 +53,11 @@ export function printNote(sentence: string): void {
   process.stderr.write(`quorate: ${sentence}\n`);
 }
 
+/** Rewrites `help COMMAND [SUBCOMMAND]` as `COMMAND [SUBCOMMAND] --help`. It drops flags, which could hide `--help`. */
+export function expandHelp(argv: readonly string[]): readonly string[] {
+  return argv[0] === "help" ? [...argv.slice(1).filter((word) => !word.startsWith("-")), "--help"] : argv;
+}
+
 /** Checks the argument that should name a subcommand. */
 export function needsHelp(word: string | undefined): word is "help" | "--help" | "-help" | "-h" | undefined {
   return word === undefined || ["help", "--help", "-help", "-h"].includes(word);

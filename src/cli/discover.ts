@@ -4,6 +4,7 @@
  * members started either way compute the same IDs and can form one cluster.
  */
 
+import { plural } from "../lib/plural.ts";
 import { parseMemberValue } from "../discovery/member-value.ts";
 import { EnvironmentError, RefusedError, UsageError } from "../lib/errors.ts";
 import { choice, duration, formatDuration, list, text } from "../lib/flags/flags.ts";
@@ -45,7 +46,7 @@ const EXIT_SIGNAL: Readonly<Record<string, number>> = { SIGINT: 130, SIGTERM: 14
 const AFTER_TIMEOUT = {
   none: "the discovery service was unavailable, so this command did not register the member. Check --token-url and the service",
   sent: "the discovery service did not confirm the registration. It is safe to run the same command again",
-  listed: "this member stays registered, and the same command goes on waiting",
+  listed: "this member stays registered. Run the same command again to keep waiting",
 } as const;
 
 const HELP = `quorate discover: register this member under a token, wait for the others, print etcd's variables
@@ -64,7 +65,7 @@ class Interrupted extends RefusedError {
   constructor(signal: string) {
     super(
       "interrupted",
-      "stopped; a registration that was made stays, so the same command goes on where this one ended",
+      "interrupted; any registration is kept. Run the same command again to continue",
     );
     this.exitCode = EXIT_SIGNAL[signal] ?? 1;
   }
@@ -123,13 +124,13 @@ function variablesOf({ name, peerUrls }: JoinRequest, cluster: InitialCluster): 
 
 /** @throws UsageError for a registration that the service or etcd would reject. */
 function checkRequest({ tokenUrl, name, peerUrls }: JoinRequest): void {
-  if (tokenUrl === "") throw new UsageError("--token-url is missing: the URL that `quorate new` printed");
-  if (name === "") throw new UsageError("--name is missing: what the other members will call this one");
+  if (tokenUrl === "") throw new UsageError("--token-url is missing: set it to the URL that `quorate new` printed");
+  if (name === "") throw new UsageError("--name is missing: give this member a unique name");
   // etcd accepts spaces, but a shell would split the output at them. "=" and "," are separators in --initial-cluster.
   if (/[\s\p{C}=,]/u.test(name))
-    throw new UsageError(`--name ${JSON.stringify(name)} holds white space, "=" or ",": take another`);
+    throw new UsageError(`--name ${JSON.stringify(name)} must not contain white space, "=" or ","`);
   if (peerUrls.length === 0)
-    throw new UsageError("--peer-url is missing: where the other members reach this one, http://HOST:2380");
+    throw new UsageError("--peer-url is missing: set it to this member's peer URL, such as http://HOST:2380");
   try {
     parseTokenUrl(tokenUrl);
     parseMemberValue(peerUrls.map((url) => `${name}=${url}`).join(","));
@@ -142,15 +143,15 @@ function checkRequest({ tokenUrl, name, peerUrls }: JoinRequest): void {
 /** Registering again is safe after an interrupted start, but not after the loss of the data directory. */
 function noteEarlierRegistration(line: ProgressLine, name: string): void {
   line.note(
-    `${JSON.stringify(name)} had registered before; if it has run and its data directory is lost, do not start it ` +
-      "with this: `etcdctl member remove` and `member add` bring it back",
+    `${JSON.stringify(name)} is already registered. If it has run before and lost its data directory, ` +
+"do not start it with these settings. Replace it with `etcdctl member remove` and `member add`",
   );
 }
 
 function describeProgress({ size, names }: JoinProgress): string {
   const missing = size - names.length;
   const listed = names.length === 0 ? "" : ` (${names.join(", ")})`;
-  return `${names.length} of ${size} members registered${listed}${missing > 0 ? `, waiting for ${missing} more` : ""}`;
+  return `${names.length} of ${plural(size, "member")} registered${listed}${missing > 0 ? `, waiting for ${missing} more` : ""}`;
 }
 
 /** A signal that is aborted by Ctrl-C, by SIGTERM, or when the time is up. */

@@ -45,8 +45,8 @@ export const doctor: Command = defineCommand({
   argumentsMax: Number.POSITIVE_INFINITY,
   wrapsProgram: true,
   async run(values, args, { afterDashes }) {
-    const { cacert: caFile, cert: certFile, key: keyFile, json, timeout: timeoutMs } = values;
-    const tls = clientTls({ caFile, certFile, keyFile }, ["--cert", "--key"]);
+    const { json, timeout: timeoutMs } = values;
+    const tls = clientTls(values);
     const sections = await diagnose(readSubject(args, afterDashes, process.env), { tls, timeoutMs });
     process.stdout.write(
       json

@@ -18,7 +18,7 @@ export const grpcProxy: Command = startCommand({
     if (options === "help") return options;
     const logger = createLogger(options.isDebugging ? "debug" : "info").named("etcdmain/grpc_proxy.go");
     for (const warning of warnings) logger.warn(warning);
-    for (const flag of options.idle) logger.warn("a flag has no effect here", { flag });
+    for (const flag of options.idle) logger.warn("flag has no effect", { flag });
     const running = await startGrpcProxy(options, logger);
     return { logger, close: () => running.close(CLOSE_MS) };
   },

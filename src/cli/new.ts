@@ -63,7 +63,8 @@ function readUrl(requested: URL, status: number, body: string, retryAfter: strin
   if (status === 200 || status === 404 || (status >= 300 && status < 400)) {
     throw new RefusedError(
       "not_a_service",
-      `${requested.origin} is not a discovery service, or not under this path: ${requested.pathname} answered ${status}${excerpt(answer)}`,
+      `${requested.origin} is not a discovery service, or the path in --server is wrong: ` +
+`${requested.pathname} answered ${status}${excerpt(answer)}`,
     );
   }
   const later = retryAfter === undefined ? "" : ` (Retry-After: ${retryAfter})`;

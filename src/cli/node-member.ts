@@ -137,7 +137,7 @@ class MemberLifecycle {
     const node = await startNode({
       config,
       bootstrap: () =>
-        found === undefined ? Promise.reject(new Error("the log is gone")) : Promise.resolve(found),
+        found === undefined ? Promise.reject(new Error("the write-ahead log is missing")) : Promise.resolve(found),
       peerTls: connectTls,
       tokens,
       registry,
@@ -306,7 +306,7 @@ class MemberLifecycle {
       "discovery-proxy": config.discoveryProxy,
     });
     if (config.unsafeNoFsync) {
-      this.#logger.warn("--unsafe-no-fsync: a crash of this machine loses data, and may break the cluster");
+      this.#logger.warn("--unsafe-no-fsync: a machine crash loses data and may corrupt the cluster");
     }
   }
 

@@ -93,7 +93,7 @@ async function runNode(config: NodeConfig, log: NodeLog): Promise<number> {
   const logger = log.logger.named(CALLER);
   const starting = new AbortController();
   const signalled = stopSignal((second) => {
-    logger.warn("stopped at once by a second signal", { signal: second });
+    logger.warn("received a second signal; exiting immediately", { signal: second });
     endBySignal(second);
   });
   void signalled.then((signal) => starting.abort(new Error(`stopped by ${signal} while starting`)));
@@ -128,7 +128,7 @@ function abandonStart(signal: NodeJS.Signals, logger: Logger): never {
 
 function exitCode(reason: StopReason, logger: Logger): number {
   if (reason.type !== "failed") return 0;
-  logger.fatal("the node cannot go on", { error: reason.error });
+  logger.fatal("the node cannot continue", { error: reason.error });
   return 1;
 }
 
@@ -144,8 +144,8 @@ async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Pro
   if (kind === "member") {
     throw new RefusedError(
       "cluster_full",
-      `discovery: cluster is full, and ${config.dataDir} was a member's before: it does not become a proxy; use an ` +
-        "empty --data-dir",
+      `discovery: cluster is full, and ${config.dataDir} belongs to a member; to run as a proxy, use an ` +
+"empty --data-dir",
     );
   }
   return asProxy(config, () => Promise.resolve(member.peerUrls), log);
@@ -153,7 +153,7 @@ async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Pro
 
 /** A proxy queries members over its own connections, so it needs no peer client here. */
 function proxyTools({ logger }: NodeLog, signal: AbortSignal): BootstrapTools {
-  const unused = (): Promise<never> => Promise.reject(new Error("a proxy asks nobody at its start"));
+  const unused = (): Promise<never> => Promise.reject(new Error("a proxy does not use the peer client"));
   return {
     names: systemResolver,
     client: { members: unused, version: unused, downgradeEnabled: unused },
@@ -179,7 +179,7 @@ async function asProxy(
 function logRuntimeProblems(logger: Logger): void {
   process.removeAllListeners("warning");
   process.on("warning", ({ name, message }) =>
-    logger.warn("warning of the runtime", { name, error: message }),
+    logger.warn("Node.js warning", { name, error: message }),
   );
   process.on("uncaughtException", (error) => {
     logger.fatal("a bug stopped the node; please report it", {

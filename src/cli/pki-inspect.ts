@@ -1,4 +1,5 @@
 /** `quorate pki inspect`: describes certificates and their problems. */
+import { plural } from "../lib/plural.ts";
 import { boolean } from "../lib/flags/flags.ts";
 import { certificateFiles } from "../wire/pki/authority.ts";
 import { dayOf, daysUntil } from "../wire/pki/certificate-faults.ts";
@@ -44,8 +45,8 @@ function describe(
     `${file}: ${kind} ${subject}`,
     ...(names.length === 0 ? [] : [`  for ${names.join(", ")}`]),
     `  signed by ${issuer === subject ? "itself" : issuer}`,
-    `  valid until ${dayOf(notAfter)}${days < 0 ? "" : `, ${days} days`}`,
-    ...faults.map(({ what, fix }) => `  WRONG: it ${what}\n    ${fix}`),
+    `  valid until ${dayOf(notAfter)}${days < 0 ? "" : `, ${plural(days, "day")} left`}`,
+    ...faults.map(({ what, fix }) => `  problem: the certificate ${what}\n    fix: ${fix}`),
   ];
   return `${lines.join("\n")}\n`;
 }

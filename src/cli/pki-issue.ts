@@ -119,18 +119,18 @@ ${explanation}It prints the flags ${kind === "client" ? "of etcdctl" : "of etcd 
       const name = given === "" ? (hosts[0] ?? "") : given;
       if (needsHosts && hosts.length === 0) {
         throw new UsageError(
-          `who is it for? --hosts takes the names and addresses by which others reach this member`,
+          "--hosts is missing: list this member's host names and IP addresses",
         );
       }
-      if (name === "") throw new UsageError("who is it for? --name takes the user's name");
-      if (name.startsWith("*")) throw new UsageError("--name is needed where the first host is a pattern");
+      if (name === "") throw new UsageError("--name is missing: set it to the user name");
+      if (name.startsWith("*")) throw new UsageError("--name is required when the first host is a wildcard");
       const authority = openAuthority(dir);
       const files = filesOf(dir, `${name}-${kind}`);
       const all = [...new Set([...hosts, ...always])];
       issuePair(authority, files, { commonName: name, hosts: all, usages }, validity, new Date());
       const [made] = readCertificates(files.certFile);
-      const until = made === undefined ? "" : ` until ${dayOf(made.validToDate)}`;
-      printNote(`${files.certFile} is for ${all.length === 0 ? name : all.join(", ")}${until}`);
+      const until = made === undefined ? "" : `, valid until ${dayOf(made.validToDate)}`;
+      printNote(`created ${files.certFile} for ${all.length === 0 ? name : all.join(", ")}${until}`);
       process.stdout.write(`${flags(files, authority).join(" ")}\n`);
       return 0;
     },
@@ -146,7 +146,7 @@ function parseHost(given: string): string {
     /^(?:\*\.)?[a-z0-9_](?:[a-z0-9_-]*[a-z0-9_])?(?:\.[a-z0-9_](?:[a-z0-9_-]*[a-z0-9_])?)*$/i.test(given);
   if (isIP(given) === 0 && !isName)
     throw new Error(
-      "expected a name or an address, without scheme, port and brackets: infra1.example.com, 10.0.1.11",
+      "expected a host name or IP address without scheme, port or brackets, such as 10.0.1.11",
     );
   return withoutZone(given);
 }

@@ -10,7 +10,7 @@ import {
   revoke,
 } from "../wire/pki/authority.ts";
 import { dayOf } from "../wire/pki/certificate-faults.ts";
-import { type Command, defineCommand, needsHelp, printHelp, printNote } from "./command.ts";
+import { type Command, defineCommand, expandHelp, needsHelp, printHelp, printNote } from "./command.ts";
 import { pkiInspect } from "./pki-inspect.ts";
 import { DIR, pkiClient, pkiPeer, pkiServer } from "./pki-issue.ts";
 import { pkiRenew } from "./pki-renew.ts";
@@ -38,7 +38,7 @@ const pkiInit: Command = defineCommand({
   run({ dir, name, validity }) {
     const { caFile, certificate } = createAuthority(dir, name, validity, new Date());
     printNote(
-      `${caFile} is an authority until ${dayOf(certificate.validToDate)}; keep ${dir}/ca.key to yourself`,
+      `created CA ${caFile}, valid until ${dayOf(certificate.validToDate)}; keep ${dir}/ca.key secret`,
     );
     return 0;
   },
@@ -57,7 +57,7 @@ const pkiRevoke: Command = defineCommand({
   help: REVOKE_HELP,
   argumentsMax: Number.POSITIVE_INFINITY,
   run({ dir }, files) {
-    if (files.length === 0) throw new UsageError("which ones? quorate pki revoke FILE…");
+    if (files.length === 0) throw new UsageError("missing FILE; usage: quorate pki revoke FILE…");
     const authority = openAuthority(dir);
     // Any further certificates in a file are the issuers of the first.
     revoke(
@@ -65,7 +65,7 @@ const pkiRevoke: Command = defineCommand({
       files.flatMap((file) => readCertificates(file).slice(0, 1)),
       new Date(),
     );
-    for (const file of files) printNote(`${file} is on the list ${revocationFiles(authority).join(" and ")}`);
+    for (const file of files) printNote(`revoked ${file}; copy ${revocationFiles(authority).join(" and ")} to every member`);
     return 0;
   },
 });
@@ -113,11 +113,11 @@ export const pki: Command = {
     Object.entries(TOOLS).map(([name, { command }]) => [name, flagsOf(command.flags)]),
   ),
   async run(argv, warnings) {
-    const [first, ...rest] = argv;
+    const [first, ...rest] = expandHelp(argv);
     if (needsHelp(first)) return printHelp(HELP, first);
     const tool = Object.hasOwn(TOOLS, first) ? TOOLS[first] : undefined;
     if (tool === undefined)
-      throw new UsageError(`unknown tool ${JSON.stringify(first)}; \`quorate pki --help\` lists the tools`);
+      throw new UsageError(`unknown command ${JSON.stringify(first)}; \`quorate pki --help\` lists the commands`);
     return tool.command.run(rest, warnings);
   },
 };

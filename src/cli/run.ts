@@ -5,7 +5,7 @@
 import { EnvironmentError, RefusedError, UsageError } from "../lib/errors.ts";
 import { unknownVariables, unknownVariableWarning } from "../lib/flags/unknown-variables.ts";
 import { suggestion } from "../lib/suggestion.ts";
-import { type Command, needsHelp, printHelp, printNote } from "./command.ts";
+import { type Command, expandHelp, needsHelp, printHelp, printNote } from "./command.ts";
 
 /** Commands are loaded on demand, so `quorate new` does not wait for the service's modules. */
 export type CommandLoaders = Readonly<Record<string, CommandEntry>>;
@@ -63,6 +63,8 @@ export const COMMANDS: CommandLoaders = {
   },
 };
 
+const HELP_HINT = "; `quorate --help` lists the commands";
+
 function help(commands: CommandLoaders): string {
   const list = Object.entries(commands).map(([name, { summary }]) => `  ${name.padEnd(10)} ${summary}`);
   return `quorate: discovery and bootstrap for etcd clusters
@@ -86,18 +88,18 @@ async function warningsFor({ flags }: Command, commands: CommandLoaders): Promis
 
 /** @returns the exit code: 0 done, 1 failed, 2 bad usage; a command may add its own. */
 export async function runCli(argv: readonly string[], commands: CommandLoaders = COMMANDS): Promise<number> {
-  const [name, ...rest] = argv;
+  const [name, ...rest] = expandHelp(argv);
   try {
     if (needsHelp(name)) return printHelp(help(commands), name);
     if (["version", "--version", "-version"].includes(name)) {
       const { VERSION } = await import("../lib/version.ts");
-      process.stdout.write(`quorate Version: ${VERSION}\n`);
+      process.stdout.write(`quorate ${VERSION}\n`);
       return 0;
     }
     const command = Object.hasOwn(commands, name) ? commands[name] : undefined;
     if (command === undefined)
       throw new UsageError(
-        `unknown command ${JSON.stringify(name)}${suggestion("", name, Object.keys(commands))}; \`quorate --help\` lists the commands`,
+        `unknown command ${JSON.stringify(name)}${suggestion("", name, Object.keys(commands)) || HELP_HINT}`,
       );
     const loaded = await command.load();
     return await loaded.run(rest, await warningsFor(loaded, commands));

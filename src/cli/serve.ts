@@ -57,14 +57,14 @@ export const serve: Command = {
     for (const warning of warnings) logger.warn(warning);
     // Handle signals before opening anything, so that a signal during start-up also stops the service gracefully.
     const stopping = stopSignal((second) => {
-      logger.warn("stopped at once by a second signal", { signal: second });
+      logger.warn("received a second signal; exiting immediately", { signal: second });
       process.exit(1);
     });
     const serving = await startServing(options, logger);
     const systemd = new SystemdNotifier(process.env, logger);
     await systemd.notify("READY=1");
     const signal = await stopping;
-    logger.info("stopping: answering what is in flight", { signal, "deadline-ms": SHUTDOWN_DEADLINE_MS });
+    logger.info("stopping: finishing requests in flight", { signal, "deadline-ms": SHUTDOWN_DEADLINE_MS });
     await systemd.notify("STOPPING=1");
     await serving.close();
     logger.info("stopped");

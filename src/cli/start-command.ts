@@ -37,7 +37,7 @@ ${describeFlags(flags)}
       const at = firstWord(argv);
       if (argv[at] !== "start") {
         throw new UsageError(
-          `unknown command ${JSON.stringify(`${name} ${argv[at] ?? first}`)}; it is \`quorate ${name} start\``,
+          `unknown command ${JSON.stringify(`${name} ${argv[at] ?? first}`)}; use \`quorate ${name} start\``,
         );
       }
       const started = await start(argv.toSpliced(at, 1), warnings);

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { delimiter, join, relative, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { UsageError } from "../lib/errors.ts";
-import { boolean, integer, text } from "../lib/flags/flags.ts";
+import { boolean, formerly, integer, text } from "../lib/flags/flags.ts";
 import type { Environment } from "../lib/flags/parse.ts";
 import { PACKAGE_FOLDER } from "../lib/package-folder.ts";
 import { plural } from "../lib/plural.ts";
@@ -44,12 +44,8 @@ const FLAGS = {
       65_534,
     ),
   },
-  Folder: {
-    data: text(
-      "holds data and logs, and stays: with the same folder the same cluster goes on",
-      DEFAULT_FOLDER,
-      "DIR",
-    ),
+  Data: {
+"data-dir": formerly("data", text("directory for data and logs; reuse it to restart the same cluster", DEFAULT_FOLDER, "DIR")),
     rm: boolean("remove the folder at the end"),
   },
   "From another terminal": {
@@ -71,15 +67,15 @@ export const up: Command = defineCommand({
   help: HELP,
   wrapsProgram: true,
   async run(values, _args, { given, afterDashes: moreFlags = [] }) {
-    if (values.data === "") throw new UsageError("--data needs a folder");
+    if (values.dataDir === "") throw new UsageError("--data-dir must not be empty");
     if (values.dns && values.etcd !== "") {
       throw new UsageError(
-        "--dns is for quorate's own nodes: an etcd asks this machine's DNS, which does not know the cluster",
+        "--dns cannot be used with --etcd: etcd uses the system resolver, which does not have this cluster's records",
       );
     }
-    const folder = new ClusterFolder(shortPath(values.data));
+    const folder = new ClusterFolder(shortPath(values.dataDir));
     const actions = CONTROL_ACTIONS.filter((action) => values[action] !== "");
-    if (actions.length > 1) throw new UsageError(`--${actions.join(" and --")}: one at a time`);
+    if (actions.length > 1) throw new UsageError(`--${actions.join(" and --")} cannot be used together`);
     const [action] = actions;
     if (action !== undefined) {
       process.stdout.write(`${await sendControlRequest(folder.socket, action, values[action])}\n`);
@@ -88,13 +84,13 @@ export const up: Command = defineCommand({
     folder.make();
     await refuseIfRunning(folder.socket);
     const plan = await openPlan(folder, values, given);
-    const data = given.has("data") ? ` --data ${folder.path}` : "";
+    const data = given.has("data-dir") ? ` --data-dir ${folder.path}` : "";
     return runCluster(plan, folder, moreFlags, { data, isRemoved: values.rm });
   },
 });
 
 interface FolderOptions {
-  /** The `--data` flag to repeat in suggested commands, or "". */
+  /** The `--data-dir` flag to repeat in suggested commands, or "". */
   readonly data: string;
   readonly isRemoved: boolean;
 }
@@ -127,8 +123,8 @@ async function runCluster(
   }
   screen.note(
     isRemoved
-      ? `all has ended, and ${folder.path} is removed`
-      : `all has ended; \`${quorate} up${data}\` goes on with this cluster, \`rm -r ${folder.path}\` removes it`,
+      ? `stopped; removed ${folder.path}`
+      : `stopped; restart this cluster with \`${quorate} up${data}\`, or delete it with \`rm -r ${folder.path}\``,
   );
   return 0;
 }
@@ -167,8 +163,8 @@ function printPlan(
 ): void {
   const ports = members.map(({ clientPort }) => clientPort).join(", ");
   screen.note(
-    `${plural(size, "member")}${members.length > size ? ` and ${members.length - size} more` : ""} ` +
-      `for clients on ${ports}; discovery on ${servicePort}, its DNS on ${dnsPort}; data and logs in ${path}`,
+    `${plural(size, "member")}${members.length > size ? ` and ${plural(members.length - size, "proxy", "proxies")}` : ""} ` +
+      `for clients on ${ports}; discovery on ${servicePort}, DNS on ${dnsPort}; data and logs in ${path}`,
   );
 }
 

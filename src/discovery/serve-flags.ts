@@ -9,6 +9,7 @@ import {
   duration,
   type FlagGroups,
   type FlagValues,
+  formerly,
   integer,
   list,
   type MergedGroups,
@@ -26,7 +27,7 @@ const HOUR_MS = 3_600_000;
 /** Ten years. A longer duration is assumed to be a mistake. */
 const LONGEST_MS = 87_600 * HOUR_MS;
 
-/** The registry's file name inside `--data`. */
+/** The registry's file name inside `--data-dir`. */
 export const REGISTRY_FILE = "registry.db";
 
 export interface HttpAddress extends HostPort {
@@ -95,7 +96,7 @@ const FLAGS = {
   },
   Registry: {
     store: choice("what keeps the registry", ["sqlite"], "sqlite"),
-    data: text("folder that holds the registry", "./quorate-data", "DIR"),
+    "data-dir": formerly("data", text("directory for the registry", "./quorate-data", "DIR")),
     "max-size": integer("largest size a token may have", 100, 1, 1000),
     "token-ttl": duration("a token expires this long after its creation", "168h", 1000, LONGEST_MS),
     "gc-interval": duration("expired tokens are looked for this often", "5m", 100, 24 * HOUR_MS),
@@ -226,7 +227,7 @@ export function readServeOptions(
             trustedCaFile: values.clientCertAuth ? values.trustedCaFile : undefined,
             crlFile: values.clientCrlFile === "" ? undefined : values.clientCrlFile,
           },
-    data: values.data,
+    data: values.dataDir,
     maxSize: values.maxSize,
     tokenTtlMs: values.tokenTtl,
     gcIntervalMs: values.gcInterval,
@@ -249,12 +250,12 @@ export function readServeOptions(
 function check(options: FlagValues<MergedGroups<typeof FLAGS>>, rest: readonly string[]): void {
   const [extra] = rest;
   if (extra === "true" || extra === "false")
-    throw new UsageError(`unexpected argument "${extra}"; give a switch its value as --NAME=${extra}`);
+    throw new UsageError(`unexpected argument "${extra}"; write a boolean flag as --NAME=${extra}`);
   refuseArguments(rest);
   if (options.listenHttp.length === 0) throw new UsageError("--listen-http needs at least one address");
   refuseRepeated("--listen-http", options.listenHttp);
   refuseRepeated("--listen-dns", options.listenDns);
-  if (options.data === "") throw new UsageError("--data needs a folder");
+  if (options.dataDir === "") throw new UsageError("--data-dir must not be empty");
   const https = options.listenHttp.find(({ scheme }) => scheme === "https");
   if (https !== undefined && (options.certFile === "" || options.keyFile === "")) {
     throw new UsageError(
@@ -262,19 +263,19 @@ function check(options: FlagValues<MergedGroups<typeof FLAGS>>, rest: readonly s
     );
   }
   if (https === undefined && (options.certFile !== "" || options.keyFile !== "")) {
-    throw new UsageError("--cert-file and --key-file are for an https:// address in --listen-http; add one");
+    throw new UsageError("--cert-file and --key-file need an https:// address in --listen-http");
   }
   if (options.clientCertAuth !== (options.trustedCaFile !== "")) {
-    throw new UsageError("--client-cert-auth and --trusted-ca-file go together");
+    throw new UsageError("--client-cert-auth and --trusted-ca-file must be set together");
   }
   if (options.clientCrlFile !== "" && !options.clientCertAuth) {
     throw new UsageError("--client-crl-file needs --client-cert-auth");
   }
   if (options.clientCertAuth && https === undefined) {
-    throw new UsageError("--client-cert-auth is for an https:// address in --listen-http; add one");
+    throw new UsageError("--client-cert-auth needs an https:// address in --listen-http");
   }
   if (options.listenDns.length > 0 && options.dnsZone.length === 0) {
-    throw new UsageError("--dns-zone needs a zone while --listen-dns serves one");
+    throw new UsageError("--dns-zone must not be empty; to disable DNS, use --listen-dns=");
   }
 }
 
@@ -286,7 +287,7 @@ function refuseRepeated(flag: string, addresses: readonly HostPort[]): void {
     if (port === 0) continue;
     const canonical = isIP(host) === 0 ? host.toLowerCase() : ipaddr.parse(host).toString();
     const address = joinHostPort(canonical, port);
-    if (seen.has(address)) throw new UsageError(`${flag} has ${address} twice; give it once`);
+    if (seen.has(address)) throw new UsageError(`${flag} lists ${address} twice; remove one`);
     seen.add(address);
   }
 }
@@ -304,7 +305,7 @@ function parseHttpAddress(given: string): HttpAddress {
 function parseHostPort(given: string): HostPort {
   const match = /^(?:\[([^\]]+)\]|([^:[\]/]*)):(\d{1,5})$/.exec(given);
   const port = Number(match?.[3]);
-  if (match === null || port > 65_535) throw new Error("expected HOST:PORT, an IPv6 HOST in brackets");
+  if (match === null || port > 65_535) throw new Error("expected HOST:PORT, or [ADDRESS]:PORT for IPv6");
   const [, ipv6, name] = match;
   if (ipv6 !== undefined && isIP(ipv6) !== 6) throw new Error("expected an IPv6 address in the brackets");
   if (name !== undefined && !/^[A-Za-z0-9._-]*$/.test(name))

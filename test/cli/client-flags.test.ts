@@ -1,16 +1,27 @@
 import { expect, test } from "vitest";
-import { clientTls } from "../../src/cli/client-flags.ts";
+import { clientTls, TLS_FLAGS } from "../../src/cli/client-flags.ts";
 import { UsageError } from "../../src/lib/errors.ts";
-import { refuseArguments } from "../../src/lib/flags/parse.ts";
+import { parseFlags, refuseArguments } from "../../src/lib/flags/parse.ts";
 
 test("a certificate and its key go together", () => {
-  const both = { caFile: "", certFile: "c.pem", keyFile: "k.pem" };
-  expect(clientTls(both)).toBe(both);
-  expect(() => clientTls({ ...both, keyFile: "" })).toThrow(UsageError);
-  expect(() => clientTls({ ...both, certFile: "" })).toThrow(UsageError);
+  const both = { cacert: "", cert: "c.pem", key: "k.pem" };
+  expect(clientTls(both)).toEqual({ caFile: "", certFile: "c.pem", keyFile: "k.pem" });
+  expect(() => clientTls({ ...both, key: "" })).toThrow(UsageError);
+  expect(() => clientTls({ ...both, cert: "" })).toThrow(UsageError);
 });
 
 test("an argument that is no flag is named", () => {
   refuseArguments([]);
   expect(() => refuseArguments(["size=3"])).toThrow('unexpected argument "size=3"; flags begin with --');
+});
+
+test("the former TLS flags and variables work, except for the server's own certificate", () => {
+  const read = (argv: string[], environment: Record<string, string>): unknown =>
+    parseFlags({ TLS: TLS_FLAGS }, argv, environment).values;
+  const files = { cacert: "a", cert: "c", key: "k" };
+  const former = { QUORATE_CA_FILE: "a", QUORATE_CERT_FILE: "c", QUORATE_KEY_FILE: "k" };
+  expect(read(["--ca-file=a", "-cert-file", "c", "--key-file=k"], { QUORATE_CERT: "x" })).toEqual(files);
+  expect(read([], former)).toEqual(files);
+  expect(read([], { ...former, QUORATE_CERT: "x", QUORATE_KEY: "" })).toEqual({ ...files, cert: "x" });
+  expect(read([], { ...former, QUORATE_LISTEN_HTTP: "https://:8087" })).toEqual({ cacert: "a", cert: "", key: "" });
 });

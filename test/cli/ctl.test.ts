@@ -26,7 +26,7 @@ test.each(["health", "status"])(
     const line = ["ctl", "--endpoints=127.0.0.1:1", "--command-timeout=200ms", "--dial-timeout=200ms"];
     const { code, stderr } = await quorate([...line, "endpoint", what]);
     expect(code).toBe(1);
-    expect(stderr).toMatch(/\nhint: nothing listens on 127\.0\.0\.1:1: is the member running.*\n$/);
+    expect(stderr).toMatch(/\nhint: nothing listens on 127\.0\.0\.1:1: check that the member is running.*\n$/);
   },
 );
 
@@ -42,14 +42,14 @@ test("a value without quotes gets a note on what was stored", async () => {
   expect(await quorate(["ctl", endpoint, "put", "greeting", "hello", "to", "all"])).toMatchObject({
     code: 0,
     stdout: "OK\n",
-    stderr: 'hint: the value is "hello", without "to all": one with spaces needs quotes\n',
+    stderr: 'hint: using the value "hello" and ignoring "to all"; quote a value that contains spaces\n',
   });
 });
 
 test.each(["4", "constructor"])("API %s, which there is not, is refused", async (api) => {
   expect(await quorate(["ctl", "get", "x"], { env: { ETCDCTL_API: api } })).toMatchObject({
     code: 1,
-    stderr: `unsupported API version: ${api}\nhint: ETCDCTL_API is 2 or 3, not "${api}"\n`,
+    stderr: `unsupported API version: ${api}\nhint: ETCDCTL_API must be 2 or 3, not "${api}"\n`,
   });
 });
 
@@ -69,7 +69,7 @@ test("a misspelt variable is reported, a known one is not", async () => {
   expect(await quorate(["ctl", "version"], { env })).toMatchObject({
     code: 0,
     stderr:
-      "warning: the variable ETCDCTL_ENDPOINT is not known and changes nothing; did you mean ETCDCTL_ENDPOINTS?\n",
+      "warning: ignoring unknown variable ETCDCTL_ENDPOINT; did you mean ETCDCTL_ENDPOINTS?\n",
   });
 });
 

@@ -69,7 +69,7 @@ test("two members wait for each other and print the same cluster, each its own n
 
   const again = await discover(token, "a");
   expect(again).toMatchObject({ code: 0, stdout: printed("a") });
-  expect(again.stderr).toContain('quorate: "a" had registered before; ');
+  expect(again.stderr).toContain('quorate: "a" is already registered. ');
 });
 
 test("a full cluster exits with 3", async () => {
@@ -119,7 +119,7 @@ describe("an end before the cluster is complete", () => {
     const { code, stderr } = await discover(await newToken(2), "a", [], { onStderr });
     expect(code).toBe(expected);
     expect(stderr.trim().split("\n").at(-1)).toBe(
-      "quorate: stopped; a registration that was made stays, so the same command goes on where this one ended",
+      "quorate: interrupted; any registration is kept. Run the same command again to continue",
     );
   });
 });

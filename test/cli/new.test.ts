@@ -125,7 +125,7 @@ describe("fails with one line", () => {
   test.each([
     [["--server", "discovery.example.com"], "expected a URL such as https://discovery.example.com"],
     [["--size", "0"], "expected a whole number from 1 to 1000"],
-    [["--cert-file", "x.pem"], "--cert-file and --key-file go together"],
+    [["--cert-file", "x.pem"], "--cert and --key must be set together"],
   ])("%j is bad usage", async (args, message) => {
     const { code, stderr } = await quorate(["new", ...args]);
     expect(code).toBe(2);

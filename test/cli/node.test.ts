@@ -297,7 +297,7 @@ describe("what cannot be started ends with code 1 and the reason", () => {
     service.register("b", ["http://127.0.0.1:1"]);
     const node = await start([`--discovery=${service.tokenUrl}`]);
     expect(await node.ends).toBe(1);
-    expect(node.lines.at(-1)?.["error"]).toMatch(/discovery: cluster is full, and .* was a member's before/);
+    expect(node.lines.at(-1)?.["error"]).toMatch(/discovery: cluster is full, and .* belongs to a member/);
     expect(readdirSync(join(folder, "data"))).not.toContain("proxy");
   });
 });

@@ -15,11 +15,11 @@ test("from nothing to flags, and what they are about", async () => {
   const { dir, pki } = folder();
   expect(await pki("peer", "--hosts", "10.0.1.11")).toMatchObject({
     code: 1,
-    stderr: expect.stringContaining("`quorate pki init` makes one") as string,
+    stderr: expect.stringContaining("create one with `quorate pki init`") as string,
   });
   expect(await pki("inspect")).toMatchObject({
     code: 1,
-    stderr: expect.stringMatching(/there is no folder \S+: `quorate pki init` makes it/) as string,
+    stderr: expect.stringMatching(/\S+ does not exist; create a CA with `quorate pki init`/) as string,
   });
   expect(await pki("init")).toMatchObject({ code: 0, stdout: "" });
   const peer = await pki("peer", "--hosts", "infra1.example.com,10.0.1.11", "--name=infra1");
@@ -35,7 +35,7 @@ test("from nothing to flags, and what they are about", async () => {
   const inspected = await pki("inspect");
   expect(inspected.code).toBe(1);
   expect(inspected.stdout).toMatch(
-    /root-client\.pem: client CN=root[^]* WRONG: it expires on \S+, in 19 days/,
+    /root-client\.pem: client CN=root[^]* problem: the certificate expires on \S+, in 19 days/,
   );
   expect(await pki("renew")).toMatchObject({
     code: 0,
@@ -50,10 +50,10 @@ test("from nothing to flags, and what they are about", async () => {
 });
 
 test.each([
-  [["peer"], "who is it for? --hosts takes"],
-  [["peer", "--hosts", "https://10.0.1.11:2380"], "expected a name or an address, without scheme"],
-  [["server", "--hosts", "*.example.com"], "--name is needed"],
-  [["client"], "--name takes the user's name"],
+  [["peer"], "--hosts is missing"],
+  [["peer", "--hosts", "https://10.0.1.11:2380"], "expected a host name or IP address without scheme"],
+  [["server", "--hosts", "*.example.com"], "--name is required"],
+  [["client"], "--name is missing"],
   [["client", "--name", "../root"], "expected up to 64 letters"],
   [["revoke"], "which ones?"],
   [["sign"], 'unknown tool "sign"'],

@@ -20,14 +20,14 @@ describe("the list of commands", () => {
 });
 
 test.each(["version", "--version", "-version"])("%s prints the version", async (word) => {
-  expect(await quorate([word])).toMatchObject({ code: 0, stdout: `quorate Version: ${VERSION}\n` });
+  expect(await quorate([word])).toMatchObject({ code: 0, stdout: `quorate ${VERSION}\n` });
 });
 
 test("a near command is named", async () => {
   const { code, stderr } = await quorate(["sevre"]);
   expect([code, stderr]).toEqual([
     2,
-    'quorate: unknown command "sevre"; did you mean serve?; `quorate --help` lists the commands\n',
+    'quorate: unknown command "sevre"; did you mean serve?\n',
   ]);
 });
 
@@ -70,7 +70,7 @@ test("a variable that no command knows is warned of; another command's is not", 
   expect(code).toBe(1);
   const [warning, reason] = stderr.split("\n");
   expect(warning).toBe(
-    "quorate: warning: the variable QUORATE_SISE is not known and changes nothing; did you mean QUORATE_SIZE?",
+    "quorate: warning: ignoring unknown variable QUORATE_SISE; did you mean QUORATE_SIZE?",
   );
   expect(reason).toMatch(/^quorate: cannot reach http:/);
   const help = await quorate(["new", "--help"], { env: { QUORATE_SISE: "5" } });
@@ -101,4 +101,21 @@ describe("how a command fails", () => {
     expect(code).toBe(1);
     expect(stderr).toMatch(/InvariantError: applied <= committed\n\s+at /);
   });
+});
+
+test.each([
+  ["serve", "Usage: quorate serve "],
+  ["pki peer", "Usage: quorate pki peer "],
+  ["gateway start", "Usage: quorate gateway start "],
+  ["ctl member add", "quorate ctl member add - "],
+])("help %s prints that command's help", async (words, expected) => {
+  const { code, stdout } = await quorate(["help", ...words.split(" ")]);
+  expect(stdout).toContain(expected);
+  expect(code).toBe(0);
+});
+
+test("up reads QUORATE_DATA and ignores the variables of a Kubernetes Service, without a warning", async () => {
+  const env = { QUORATE_DATA: "absent", QUORATE_PORT: "tcp://10.0.0.11:8087", QUORATE_SERVICE_HOST: "10.0.0.11" };
+  const { stderr } = await quorate(["up", "--kill=leader"], { env });
+  expect(stderr).toMatch(/^quorate: no `quorate up` is running in absent;/);
 });

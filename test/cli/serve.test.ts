@@ -95,12 +95,12 @@ test("a second signal stops at once", async () => {
   stuck.write(`PUT ${token}/a1 HTTP/1.1\r\nHost: q\r\nContent-Length: 99\r\nExpect: 100-continue\r\n\r\n`);
   await stuck.until(/100 Continue/);
   child.kill("SIGTERM");
-  await expect.poll(stderr, { interval: 5 }).toContain("stopping: answering what is in flight");
+  await expect.poll(stderr, { interval: 5 }).toContain("stopping: finishing requests in flight");
   // Twice within half a second is still the same Ctrl-C.
   const insist = setInterval(() => child.kill("SIGTERM"), 50);
   expect(await exited).toBe(1);
   clearInterval(insist);
-  expect(stderr()).toContain("stopped at once by a second signal");
+  expect(stderr()).toContain("received a second signal; exiting immediately");
 });
 
 test("a port in use is one line and exit 1", async () => {
@@ -172,7 +172,7 @@ test("a variable that no command knows is warned of in the log", async () => {
   expect(warnings.map((line) => JSON.parse(line) as unknown)).toEqual([
     expect.objectContaining({
       caller: "cli/serve",
-      msg: "the variable QUORATE_DNS_ZONES is not known and changes nothing; did you mean QUORATE_DNS_ZONE?",
+      msg: "ignoring unknown variable QUORATE_DNS_ZONES; did you mean QUORATE_DNS_ZONE?",
     }),
   ]);
 });
@@ -197,7 +197,7 @@ test("its registry is backed up while it runs, and restored as `quorate backup -
   const kept = new URL(await (await fetch(`${first.url}/new?size=1`)).text()).pathname;
   expect(await quorate(["backup", "--data", data, saved])).toMatchObject({
     code: 0,
-    stdout: `Registry saved at ${saved}: tokens 1, members 0\n`,
+    stdout: `Registry saved at ${saved}: 1 token, 0 members\n`,
   });
   const lost = new URL(await (await fetch(`${first.url}/new?size=1`)).text()).pathname;
   first.child.kill("SIGKILL");
@@ -211,7 +211,7 @@ test("its registry is backed up while it runs, and restored as `quorate backup -
 
   expect(await quorate(["backup", "--data", data])).toMatchObject({
     code: 2,
-    stderr: "quorate: into which file? quorate backup [--data DIR] FILE\n",
+    stderr: "quorate: missing FILE; usage: quorate backup [--data-dir DIR] FILE\n",
   });
 });
 

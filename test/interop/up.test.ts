@@ -49,7 +49,7 @@ function normal(text: string): string {
   return text
     .replaceAll(QUORATE, "bin/quorate")
     .replaceAll(/\b(?:leader|follower)\b(?= +\d)/g, "ROLE")
-    .replaceAll(/infra\d (?=leads|is killed)/g, "NAME ")
+    .replaceAll(/infra\d (?=leads|killed)/g, "NAME ")
     .replaceAll(/\b\d+\.\d s\b/g, "TIME")
     .replaceAll(/(?<= )\d+(?= )/g, "N")
     .replaceAll(/ +/g, " ")
@@ -65,7 +65,7 @@ test("a local cluster behaves as its page shows, and Ctrl-C leaves no process", 
   // Without `exec`, the parent shell would die of Ctrl-C first.
   const terminal = `exec 3<>keys; exec script -qec "exec $* ${STEADY.join(" ")}" /dev/null <&3`;
   const up = start(lab, place, [], terminal);
-  await up.says(/Ctrl-C stops all/);
+  await up.says(/Press Ctrl-C to stop/);
   const shown = [...PAGE.matchAll(/^```text\n([\s\S]*?)^```/gm)].map(([, text = ""]) => text);
   expect(shown).toHaveLength(1);
   await expect.poll(() => normal(screenOf(up.output).join("\n"))).toBe(normal(shown.join("")));
@@ -83,7 +83,7 @@ test("a local cluster behaves as its page shows, and Ctrl-C leaves no process", 
     });
     expect(normal(printed)).toBe(normal(expected));
   }
-  const [, killed = ""] = await up.says(/(infra\d) has ended: killed by SIGKILL/, before);
+  const [, killed = ""] = await up.says(/(infra\d) exited: killed by SIGKILL/, before);
   const [, next] = await up.says(/(infra\d) leads in term/, up.output.indexOf(`${killed} has ended`));
   expect(next).not.toBe(killed);
 
@@ -92,12 +92,12 @@ test("a local cluster behaves as its page shows, and Ctrl-C leaves no process", 
     `${next} is paused\nquorate: ${next} is paused: nothing to pause`,
   );
   expect(await shell.run("bin/quorate up")).toBe(
-    "quorate: another `quorate up` runs the cluster in quorate-up; stop that one, or choose another folder (--data)",
+    "quorate: another `quorate up` is running in quorate-up; stop it, or choose another --data-dir",
   );
   expect(processesOf(lab).length).toBeGreaterThanOrEqual(4);
   writeFileSync(keys, "\u0003");
   expect(await up.ends()).toEqual({ code: 0, signal: null });
-  expect(up.output).toContain("goes on with this cluster");
+  expect(up.output).toContain("restart this cluster with");
   expect(processesOf(lab)).toEqual([]);
 
   // Run the same cluster without a terminal, and kill it with no chance to clean up.
@@ -115,7 +115,7 @@ test("members find each other by DNS, and who is not in it is a proxy", async (c
   await up.says(/infra2 +proxy .* http:\/\/127\.0\.0\.1:2389/);
   expect(await lab.ok("curl", ["-sS", "http://127.0.0.1:2389/version"], { place })).toContain('"etcdserver"');
   expect((await up.stop()).code).toBe(0);
-  expect(up.output).toContain("all has ended, and quorate-up is removed");
+  expect(up.output).toContain("stopped; removed quorate-up");
   expect(readdirSync(lab.dir)).not.toContain("quorate-up");
 });
 
@@ -131,8 +131,8 @@ test("a real etcd runs as a member, and one that ends is shown with its last wor
     "--heartbeat-interval=900",
   ]);
   expect((await failed.ends()).code).toBe(1);
-  expect(failed.output).toMatch(/infra1 has ended: exit code 1\ninfra1 said: .*election-timeout/s);
-  expect(failed.output).toContain("quorate: the cluster cannot form with 0 of 1 members");
+  expect(failed.output).toMatch(/infra1 exited: exit code 1\ninfra1 logged: .*election-timeout/s);
+  expect(failed.output).toContain("quorate: the cluster cannot form with 0 of 1 member;");
   const up = start(lab, place, ["--size=1", "--etcd", etcd.etcd]);
   await up.says(/infra1 +leader/);
   const endpoint = ["--endpoints=127.0.0.1:2379", "put", "greeting", "hello"];

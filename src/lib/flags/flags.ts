@@ -27,6 +27,10 @@ export interface Flag<T> {
   readonly parse: (text: string) => T;
   /** A one-letter alias, for dialects that have them. */
   readonly short?: string;
+  /** An earlier name, which still works as a flag and as a variable. The current name's variable takes precedence. */
+  readonly formerName?: string;
+  /** Ignores the former name's variable if this variable is set, because the former then configures another command. */
+  readonly formerVariableUnless?: string;
   /** Makes an empty environment variable override the default. */
   readonly acceptsEmptyVariable?: boolean;
 }
@@ -71,6 +75,10 @@ export function variableName(flag: string, prefix: string): string {
 
 export function withShort<T>(short: string, flag: Flag<T>): Flag<T> {
   return { ...flag, short };
+}
+
+export function formerly<T>(formerName: string, flag: Flag<T>): Flag<T> {
+  return { ...flag, formerName };
 }
 
 export function text(help: string, fallback = "", placeholder = "TEXT"): Flag<string> {

@@ -61,7 +61,7 @@ function split(given: string): UrlParts {
   const authority = /^\/\/([^/?#]*)([^?#]*)/.exec(rest);
   if (authority === null) return { scheme: scheme.toLowerCase(), host: "", path: rest, text };
   const [, user = "", host = ""] = /^(.*@)?(.*)$/s.exec(authority[1] ?? "") ?? [];
-  if (user !== "") fail("a user name has no place in it");
+  if (user !== "") fail("URL must not contain a user name");
   if (/^\[[^\]]*$/.test(host)) fail("missing ']' in host");
   const port = host.startsWith("[")
     ? host.slice(host.lastIndexOf("]") + 1)

@@ -110,6 +110,8 @@ function flagsIn(argument: string, flags: FlagTable, dialect: Dialect): Occurren
   const [, dashes, name = "", text] = /^(--?)([^=]*)(?:=(.*))?$/s.exec(argument) ?? [];
   const flag = Object.hasOwn(flags, name) ? flags[name] : undefined;
   if (flag !== undefined) return [{ name, flag, text }];
+  const renamed = Object.entries(flags).find(([, { formerName }]) => formerName === name);
+  if (renamed !== undefined) return [{ name: renamed[0], flag: renamed[1], text }];
   if (dialect.hasShortFlags && dashes === "-") return shortFlagsIn(argument.slice(1), flags, dialect);
   if (name === "" || name.startsWith("-")) throw dialect.error({ type: "badSyntax", argument });
   throw dialect.error({ type: "unknownFlag", name, hint: suggestion("--", name, Object.keys(flags)) });
@@ -154,12 +156,23 @@ export function withVariables(
 ): GivenFlags {
   const all = new Map(given);
   for (const [name, flag] of Object.entries(flags)) {
-    const variable = variableName(name, dialect.variablePrefix);
+    const variable = chooseVariable({ name, flag }, environment, dialect.variablePrefix);
     const text = environment[variable];
     if (given.has(name) || text === undefined || (text === "" && !flag.acceptsEmptyVariable)) continue;
+    // Kubernetes sets QUORATE_PORT=tcp://ADDRESS:PORT in every pod next to a Service named "quorate".
+    if (variable.endsWith("_PORT") && /^(?:tcp|udp|sctp):\/\//.test(text)) continue;
     all.set(name, parseValue(flags, name, text, dialect, variable));
   }
   return all;
+}
+
+/** Chooses between the variables of a flag's current and former names. */
+function chooseVariable({ name, flag }: NamedFlag, environment: Environment, prefix: string): string {
+  const { formerName, formerVariableUnless } = flag;
+  const current = variableName(name, prefix);
+  if (formerName === undefined || environment[current]) return current;
+  if (formerVariableUnless !== undefined && environment[formerVariableUnless]) return current;
+  return variableName(formerName, prefix);
 }
 
 /** Returns each flag's given value or its default, under the flag's name in camelCase. */
@@ -205,7 +218,7 @@ function usageError(problem: FlagProblem): UsageError {
     case "badSyntax":
       return new UsageError(`bad flag syntax: ${problem.argument}`);
     case "unknownFlag":
-      return new UsageError(`unknown flag --${problem.name}${problem.hint}; --help lists the flags`);
+      return new UsageError(`unknown flag --${problem.name}${problem.hint || "; --help lists the flags"}`);
     case "missingValue":
       return new UsageError(
         `--${problem.name} needs a value (${problem.flag.placeholder}): ${problem.flag.help}`,

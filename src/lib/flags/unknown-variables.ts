@@ -32,10 +32,11 @@ export function unknownVariableWarning(
   tables: readonly FlagGroups[],
   prefix: string = QUORATE_PREFIX,
 ): string {
-  return `the variable ${name} is not known and changes nothing${suggestion("", name, namesOf(tables, prefix))}`;
+  return `ignoring unknown variable ${name}${suggestion("", name, namesOf(tables, prefix))}`;
 }
 
 function namesOf(tables: readonly FlagGroups[], prefix: string): ReadonlySet<string> {
-  const flags = tables.flatMap((groups) => Object.values(groups)).flatMap((table) => Object.keys(table));
-  return new Set(flags.map((flag) => variableName(flag, prefix)));
+  const flags = tables.flatMap((groups) => Object.values(groups)).flatMap((table) => Object.entries(table));
+  const names = flags.flatMap(([name, { formerName = name }]) => [name, formerName]);
+  return new Set(names.map((name) => variableName(name, prefix)));
 }

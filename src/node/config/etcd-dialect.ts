@@ -38,7 +38,7 @@ export function readEtcdFlags(flags: FlagTable, argv: readonly string[]): GivenF
   const [extra] = args;
   if (extra === undefined) return isHelp ? "help" : given;
   const isBoolean = extra === "true" || extra === "false";
-  const hint = isBoolean ? `a switch has its value as --NAME=${extra}` : "flags begin with --";
+  const hint = isBoolean ? `write a boolean flag as --NAME=${extra}` : "flags begin with --";
   throw new RefusedError("not_a_flag", `'${extra}' is not a valid flag; ${hint}`);
 }
 
@@ -79,7 +79,7 @@ export function withEtcdVariables(
     if (variable === "ETCD_UNSUPPORTED_ARCH") continue;
     note("warn", "unrecognized environment variable", {
       "environment-variable": `${variable}=${text}`,
-      hint: `it changes nothing${suggestion("", variable, variables.keys())}`,
+      hint: `the variable is ignored${suggestion("", variable, variables.keys())}`,
     });
   }
   return { given, notes };

@@ -105,10 +105,10 @@ function checkDiscoveryV3(settings: NodeSettings): void {
     refuse("--discovery-endpoints must not contain empty endpoints");
   if (token !== "" && settings.proxy !== "off")
     refuse(
-      "--proxy has no part in --discovery-token; a proxy finds its members by --discovery or --initial-cluster",
+      "--proxy cannot be used with --discovery-token; use --discovery or --initial-cluster",
     );
   if ((settings.discoveryCert === "") !== (settings.discoveryKey === ""))
-    refuse("--discovery-cert and --discovery-key go together; one of them is not set");
+    refuse("--discovery-cert and --discovery-key must be set together");
 }
 
 function checkTimes({ heartbeatInterval: heartbeat, electionTimeout: election }: NodeSettings): void {

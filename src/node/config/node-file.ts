@@ -136,7 +136,7 @@ function unknownKey(key: string, section: Section): LogNote {
   const correct = FILE_KEYS.get(key);
   const hint =
     correct === undefined
-      ? `it changes nothing${suggestion("", key, Object.keys(section))}`
+      ? `the key is ignored${suggestion("", key, Object.keys(section))}`
       : `use ${correct}`;
   return { level: "warn", msg: "unknown key in the configuration file", fields: { key, hint } };
 }
@@ -237,13 +237,13 @@ const EXPECTED: Readonly<Record<ValueType | "object", string>> = {
   bool: "true or false",
   int: "a whole number",
   int64: "a whole number",
-  uint: "a whole number, not negative",
-  uint32: "a whole number up to 4294967295, not negative",
-  uint64: "a whole number, not negative",
-  "time.Duration": "a whole number of nanoseconds, 5s is 5000000000",
-  string: "a text; put it in quotes",
-  "[]string": "a list of texts, such as [a, b]",
-  object: "keys and values below it",
+  uint: "a non-negative whole number",
+  uint32: "a whole number from 0 to 4294967295",
+  uint64: "a non-negative whole number",
+  "time.Duration": "a whole number of nanoseconds (5s is 5000000000)",
+  string: "a string; put the value in quotes",
+  "[]string": "a list of strings, such as [a, b]",
+  object: "nested keys and values",
 };
 
 function mismatch(key: string, value: unknown, type: ValueType | "object", cause?: unknown): RefusedError {

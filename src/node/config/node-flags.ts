@@ -16,8 +16,8 @@ export const DEFAULT_CLIENT_URL = "http://localhost:2379";
 export const DEFAULT_LOG_OUTPUT = "default";
 
 const NO_ROTATION = "quorate does not rotate its log; use logrotate with copytruncate";
-const NO_TRACING = "there is no tracing";
-const NOT_BBOLT = "what it tunes is bbolt, which is not the node's own backend";
+const NO_TRACING = "quorate does not support tracing";
+const NOT_BBOLT = "quorate does not store its data in bbolt";
 
 const GROUPS = {
   Member: {
@@ -193,7 +193,7 @@ const GROUPS = {
   "Profiling and monitoring": {
     "enable-pprof": noEffect(
       boolean("serve /debug/pprof/"),
-      "it is Go's; use Node.js' --cpu-prof or --inspect in NODE_OPTIONS",
+      "use --cpu-prof or --inspect in NODE_OPTIONS instead",
     ),
     metrics: text("basic, or extensive with histograms of every gRPC call", "basic"),
     "listen-metrics-urls": goUrls("more URLs that serve /metrics and /health"),
@@ -248,7 +248,7 @@ const GROUPS = {
     "experimental-compact-hash-check-time": goDuration("time between those comparisons", "1m0s"),
     "experimental-enable-v2v3": refused(
       text("serve the v2 API from v3 keys below a prefix", "", "PREFIX"),
-      "it is not emulated; --enable-v2 serves the v2 API from its own tree, as etcd does by default",
+      "use --enable-v2, which keeps v2 keys in a separate store",
     ),
     "experimental-enable-lease-checkpoint": boolean("tell the others how long leases still live"),
     "experimental-enable-lease-checkpoint-persist": boolean(
@@ -296,9 +296,9 @@ const GROUPS = {
     version: boolean("say which version this is, and exit"),
   },
   "Only in etcd 3.4": {
-    debug: withNote(boolean("log from level debug on"), "deprecated: --log-level=debug"),
-    "log-package-levels": noEffect(text("levels by package"), "the log has one level: --log-level"),
-    "log-output": withNote(text("where the log goes", DEFAULT_LOG_OUTPUT), "deprecated: --log-outputs"),
+    debug: withNote(boolean("log from level debug on"), "deprecated: use --log-level=debug"),
+    "log-package-levels": noEffect(text("levels by package"), "use --log-level"),
+    "log-output": withNote(text("where the log goes", DEFAULT_LOG_OUTPUT), "deprecated: use --log-outputs"),
     "experimental-backend-bbolt-freelist-type": noEffect(
       text("how bbolt keeps its free pages: array or map", "array"),
       NOT_BBOLT,

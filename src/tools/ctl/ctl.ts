@@ -27,7 +27,7 @@ export async function runCtl(
   if (run !== undefined) return run(argv, environment);
   const known = Object.keys(APIS).join(" or ");
   process.stderr.write(
-    `unsupported API version: ${version}\nhint: ETCDCTL_API is ${known}, not ${quoted(version)}\n`,
+    `unsupported API version: ${version}\nhint: ETCDCTL_API must be ${known}, not ${quoted(version)}\n`,
   );
   return ExitCode.error;
 }

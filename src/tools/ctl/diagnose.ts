@@ -34,33 +34,36 @@ export async function diagnose(
   const [, host = "", port = ""] = /^\[?(.*?)\]?:(\d+)$/.exec(target) ?? [];
   const proxy = proxyFor(host, Number(port), environment);
   if (port !== "" && proxy !== undefined)
-    return `${target} is asked through the proxy ${proxy.host} (HTTPS_PROXY): does it let you through? NO_PROXY=HOST leaves it out`;
+    return `requests to ${target} go through the proxy ${proxy.host} (HTTPS_PROXY); check the proxy, or ` +
+"bypass it with NO_PROXY=HOST";
   const found = await probeConnection(url, tls, PROBE_TIMEOUT_MS);
   switch (found.type) {
     case "refused":
       return scheme.startsWith("unix")
-        ? `there is no socket ${target}, or nobody listens there`
-        : `nothing listens on ${target}: is the member running, and is that its client port (2379)? --endpoints names others`;
+        ? `nothing listens on the socket ${target}; check that the member is running`
+        : `nothing listens on ${target}: check that the member is running and that --endpoints has its ` +
+"client port (usually 2379)";
     case "unknownHost":
-      return `no such host: ${target} (--endpoints)`;
+      return `no such host: ${target}; check --endpoints`;
     case "silent":
-      return `${target} does not answer: is the machine up, and does a firewall let you through?`;
+      return `${target} does not answer: check that the machine is up and that no firewall blocks the port`;
     case "unresponsive":
-      return `${target} takes connections and says nothing: does the member wait for others, or hang? Its log says more`;
+      return `${target} accepts connections but does not respond: the member may be waiting for its peers; check its log`;
     case "noTls":
-      return `${target} speaks no TLS: --endpoints=http://${target}, without ${flags.authority} and ${flags.certificate}`;
+      return `${target} does not use TLS: use --endpoints=http://${target}, without ${flags.authority} and ` +
+`${flags.certificate}`;
     case "tls":
-      return `${target} speaks TLS: --endpoints=https://${target}, with ${flags.authority} of its authority`;
+      return `${target} requires TLS: use --endpoints=https://${target} with ${flags.authority}`;
     case "wantsCertificate":
-      return `${target} wants a certificate that its authority has signed: ${flags.certificate}`;
+      return `${target} requires a client certificate from a CA that it trusts: set ${flags.certificate}`;
     case "failed":
       return `${target}: ${found.reason}`;
     case "connected": {
       const refusal = found.shown?.refusal;
       if (isSecure && refusal !== undefined && tls.options().rejectUnauthorized !== false)
         return /UNABLE_TO|SELF_SIGNED/.test(refusal)
-          ? `the certificate of ${target} is of an unknown authority: ${flags.authority} names it`
-          : `the certificate of ${target} is refused here: ${refusal}`;
+          ? `the certificate of ${target} is signed by an unknown CA: set ${flags.authority}`
+          : `the certificate of ${target} failed verification: ${refusal}`;
       return isSecure ? undefined : hintForPlaintext(target, found.answer);
     }
     default:
@@ -70,6 +73,6 @@ export async function diagnose(
 
 function hintForPlaintext(target: string, answer: string): string | undefined {
   if (isPeerPortResponse(answer))
-    return `${target} is where members reach each other: clients have another port, mostly 2379`;
-  return /^HTTP\/1\.\d /.test(answer) ? undefined : `${target} is no etcd`;
+    return `${target} is a peer port: use the client port (usually 2379)`;
+  return /^HTTP\/1\.\d /.test(answer) ? undefined : `${target} is not an etcd server; check --endpoints`;
 }

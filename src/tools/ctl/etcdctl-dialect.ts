@@ -43,7 +43,7 @@ function flagError(problem: FlagProblem): FlagError {
         return new FlagError(`unknown flag: --${problem.name}`, problem.hint.slice(2));
       return new FlagError(
         `unknown shorthand flag: '${problem.name}' in -${problem.letters}`,
-        "what begins with - is a flag; where it is not, put -- ahead of it",
+        "put -- before an argument that begins with -",
       );
     case "missingValue": {
       const { name, flag, letters } = problem;
@@ -61,7 +61,7 @@ function valueError({ name, flag, text, variable, cause }: BadValue): FlagError 
   const value = quoted(text);
   const why = flag.type === "bool" ? `strconv.ParseBool: parsing ${value}: invalid syntax` : messageOf(cause);
   if (variable !== undefined)
-    return new FlagError(`invalid value ${value} for ${variable}: ${why}`, "unset it, or correct it", {
+    return new FlagError(`invalid value ${value} for ${variable}: ${why}`, "correct or unset the variable", {
       cause,
     });
   const shown = flag.short === undefined ? `--${name}` : `-${flag.short}, --${name}`;

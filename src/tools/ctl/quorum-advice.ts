@@ -2,7 +2,8 @@
 import { lacksQuorum } from "../../node/membership/reconfig-check.ts";
 
 export const RESTORE_QUORUM =
-  "Start the missing members. If they are gone for good, restart one remaining member once with --force-new-cluster";
+  "Start the missing members. If they are permanently lost, restart one remaining member once with " +
+"--force-new-cluster";
 
 /** Warns if the cluster cannot commit until the member that was just added starts. */
 export function warnOfLostQuorum(name: string, voters: readonly { readonly name: string }[]): void {

@@ -25,7 +25,7 @@ export async function openTls({
   if ((cert === "") !== (key === ""))
     refuse(
       `KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`,
-      "--cert and --key go together",
+      "--cert and --key must be set together",
     );
   const { acceptingName, openClientTls } = await import("../../wire/pki/client-tls.ts");
   const { silentLogger } = await import("../../lib/logger.ts");

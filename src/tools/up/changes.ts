@@ -1,4 +1,5 @@
 /** Describes the changes between two probes of a cluster. Pure. */
+import { plural } from "../../lib/plural.ts";
 import { leaderAmong, type ProcessState, type ProcessStatus } from "./process-state.ts";
 
 /** @param founders Names of the voting members. */
@@ -19,12 +20,12 @@ export function describeChanges(
 function changeOf(before: ProcessState | undefined, { type, ...now }: ProcessState): readonly string[] {
   if (before?.type === type) return [];
   if (type === "ended" && "reason" in now)
-    return [`has ended: ${now.reason}`, ...now.errorLines.map((line) => `said: ${line}`)];
+    return [`exited: ${now.reason}`, ...now.errorLines.map((line) => `logged: ${line}`)];
   if (before === undefined) return [];
   if (type === "paused") return ["is paused"];
-  if (type === "silent") return ["does not answer"];
-  if (before.type === "ended") return ["starts again"];
-  return before.type === "paused" || before.type === "silent" ? ["goes on"] : [];
+  if (type === "silent") return ["is not responding"];
+  if (before.type === "ended") return ["is restarting"];
+  return before.type === "paused" || before.type === "silent" ? ["resumed"] : [];
 }
 
 function electionOf(
@@ -42,6 +43,6 @@ function electionOf(
     statuses.filter(({ name, state }) => founders.has(name) && state.type === "member").length;
   if (old === undefined) return [];
   return alive(now) >= quorum
-    ? ["nobody leads; the members elect"]
-    : [`nobody leads: ${alive(now)} of ${founders.size} members answer, and a quorum is ${quorum}`];
+    ? ["no leader: an election is in progress"]
+    : [`no leader: ${alive(now)} of ${plural(founders.size, "member")} responding, quorum is ${quorum}`];
 }

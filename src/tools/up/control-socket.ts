@@ -21,13 +21,13 @@ export async function refuseIfRunning(path: string): Promise<void> {
   if (Buffer.byteLength(path) > PATH_BYTES_MAX) {
     throw new EnvironmentError(
       "folder",
-      `${path} is too long for the path of a socket; choose a shorter --data`,
+      `the socket path ${path} is too long; choose a shorter --data-dir`,
     );
   }
   if (await isListening(path)) {
     throw new EnvironmentError(
       "folder_in_use",
-      `another \`quorate up\` runs the cluster in ${dirname(path)}; stop that one, or choose another folder (--data)`,
+      `another \`quorate up\` is running in ${dirname(path)}; stop it, or choose another --data-dir`,
     );
   }
 }
@@ -41,7 +41,7 @@ export async function serveControlSocket(
     const [, given = "", name = ""] = url.split("/");
     const action = CONTROL_ACTIONS.find((known) => known === given);
     try {
-      if (action === undefined) throw new RefusedError("no_such_order", `there is no order ${given}`);
+      if (action === undefined) throw new RefusedError("no_such_order", `unknown action ${given}`);
       response.end(await perform(action, name));
     } catch (error) {
       response.writeHead(409).end(messageOf(error));
@@ -60,7 +60,7 @@ export async function sendControlRequest(path: string, action: ControlAction, na
   if (!(await isListening(path))) {
     throw new EnvironmentError(
       "not_running",
-      `no \`quorate up\` runs in ${dirname(path)}; --data names the folder of one elsewhere`,
+      `no \`quorate up\` is running in ${dirname(path)}; set --data-dir to the directory of the running cluster`,
     );
   }
   const question = { method: "POST", path: `/${action}/${encodeURI(name)}` } as const;

@@ -40,7 +40,7 @@ export class ClusterFolder {
     try {
       makeDirectory(this.path);
     } catch (error) {
-      const message = `cannot make the folder ${this.path}: ${messageOf(error)} (--data)`;
+      const message = `cannot create the directory ${this.path}: ${messageOf(error)}; check --data-dir`;
       throw new EnvironmentError("folder", message, { cause: error });
     }
   }
@@ -53,7 +53,8 @@ export class ClusterFolder {
     if (others.length === 0) return undefined;
     throw new EnvironmentError(
       "folder",
-      `${this.path} holds something else than a cluster of \`quorate up\` (${others.slice(0, 3).join(", ")}); choose another folder (--data)`,
+      `${this.path} contains files that \`quorate up\` did not create ` +
+`(${others.slice(0, 3).join(", ")}); choose another --data-dir`,
     );
   }
 

@@ -2,6 +2,7 @@
  * Runs the processes of a planned cluster. It starts them in stages: the discovery service, the founding members, and
  * then the extra members, which become proxies.
  */
+import { plural } from "../../lib/plural.ts";
 import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
 import { requestMember } from "../../wire/net/http-client.ts";
 import { Child } from "./child.ts";
@@ -89,7 +90,7 @@ export class LocalCluster {
     } else if (this.#stage === "founders") {
       const running = foundersOf(this.#plan).filter(({ name }) => typeOf(name) !== "ended");
       if (running.length < this.#needed)
-        throw this.#cannotForm(`with ${running.length} of ${this.#plan.size} members`);
+        throw this.#cannotForm(`with ${running.length} of ${plural(this.#plan.size, "member")}`);
       if (leaderAmong(statuses) === undefined || running.some(({ name }) => typeOf(name) !== "member"))
         return false;
       for (const member of extrasOf(this.#plan)) this.#startMember(member);
@@ -104,13 +105,13 @@ export class LocalCluster {
   async perform(action: ControlAction, given: string): Promise<string> {
     const name = given === "leader" ? leaderAmong(this.#statuses)?.name : given;
     if (name === undefined)
-      throw new RefusedError("no_leader", "nobody leads now; try again, or give a name");
+      throw new RefusedError("no_leader", "the cluster has no leader; try again, or name a member");
     const child = this.#children.get(name);
     if (child === undefined) {
       const names = [...this.#children.keys()].join(", ");
       throw new RefusedError(
         "no_such_member",
-        `there is no ${JSON.stringify(name)} here; there are ${names}`,
+        `unknown name ${JSON.stringify(name)}; expected one of ${names}`,
       );
     }
     const { type } = child.state;
@@ -118,12 +119,12 @@ export class LocalCluster {
       action
     ];
     if (!needs.includes(type)) {
-      const state = type === "ended" ? "does not run" : type === "paused" ? "is paused" : "runs";
+      const state = type === "ended" ? "is not running" : type === "paused" ? "is paused" : "is running";
       throw new RefusedError("wrong_state", `${name} ${state}: nothing to ${action}`);
     }
     if (action === "kill") await child.end("SIGKILL");
     else child[action]();
-    return `${name} ${{ kill: "is killed", pause: "is paused", resume: "goes on", start: "starts" }[action]}`;
+    return `${name} ${{ kill: "killed", pause: "paused", resume: "resumed", start: "started" }[action]}`;
   }
 
   /** Stops the members first, because they may need the service while they shut down. */
@@ -163,7 +164,7 @@ export class LocalCluster {
       timeoutMs: TOKEN_TIMEOUT_MS,
     });
     if (status !== 200)
-      throw new EnvironmentError("no_token", `the discovery service gave no token: ${body.trim()}`);
+      throw new EnvironmentError("no_token", `the discovery service did not create a token: ${body.trim()}`);
     this.#plan = { ...this.#plan, discoveryUrl: body.trim() };
     this.#options.folder.write(this.#plan);
   }
@@ -189,7 +190,7 @@ export class LocalCluster {
   #cannotForm(how: string): EnvironmentError {
     return new EnvironmentError(
       "cannot_form",
-      `the cluster cannot form ${how}; ${this.#options.isRemoved ? "without --rm its logs stay, which say more" : `the logs in ${this.#options.folder.path} say more`}`,
+      `the cluster cannot form ${how}; ${this.#options.isRemoved ? "run without --rm to keep the logs" : `see the logs in ${this.#options.folder.path}`}`,
     );
   }
 }

@@ -38,8 +38,8 @@ export async function openPlan(
     if (!given.has(name) || options[name] === existing[name]) continue;
     throw new RefusedError(
       "other_cluster",
-      `the cluster in ${folder.path} was founded with --${name}=${existing[name]}, and keeps that; ` +
-        `for --${name}=${options[name]} remove that folder, or choose another (--data)`,
+      `the cluster in ${folder.path} was created with --${name}=${existing[name]}; to use ` +
+`--${name}=${options[name]}, delete that directory or choose another --data-dir`,
     );
   }
   await requireFree(SERVICE, [plan.servicePort, plan.dnsPort]);

@@ -49,7 +49,7 @@ export function serviceArguments(plan: Plan, dataDir: string): readonly string[]
     `--dns-zone=${ZONE}`,
     // DNS threads would only delay the start, since a single cluster uses the service.
     "--dns-threads=0",
-    `--data=${dataDir}`,
+    `--data-dir=${dataDir}`,
   ];
 }
 

@@ -30,8 +30,9 @@ function portTaken(port: number, requiredBy: string): EnvironmentError {
   return new EnvironmentError(
     "port_taken",
     port > LAST_PORT
-      ? `${requiredBy} needs port ${port}, and ${LAST_PORT} is the last one; begin with a lower one`
-      : `port ${port}, for ${requiredBy}, is taken by another program; \`ss -ltnp 'sport = :${port}'\` says which: stop it, or choose other ports`,
+      ? `${requiredBy} needs port ${port}, but the highest port is ${LAST_PORT}; choose a lower --port`
+      : `port ${port}, needed for ${requiredBy}, is in use; find the process with \`ss -ltnp 'sport = ` +
+`:${port}'\` and stop it, or choose another --port`,
   );
 }
 

@@ -54,9 +54,9 @@ export function createAuthority(folder: string, commonName: string, lifeMs: numb
   const request: Omit<CertificateRequest, "key"> = { commonName, hosts: [], usages: "authority" };
   const { caFile: certFile, keyFile, crlFile } = authorityFiles(folder);
   // Check all files first, so that a refusal does not leave half a CA behind.
-  refuseExisting(certFile, "that authority signs on without init; for a new one take another folder (--dir)");
+  refuseExisting(certFile, "keep using this CA, or choose another --dir for a new one");
   for (const file of [keyFile, ...revocationFiles({ crlFile })])
-    refuseExisting(file, "move it away if its authority is gone, or take another folder (--dir)");
+    refuseExisting(file, "remove it if its CA is no longer in use, or choose another --dir");
   writePair({ certFile, keyFile }, (key) =>
     issueCertificate({ ...request, key }, datesFrom(now, lifeMs), "self"),
   );
@@ -72,7 +72,7 @@ export function openAuthority(folder: string): Authority {
   if (!existsSync(caFile)) {
     throw new RefusedError(
       "no_authority",
-      `there is no authority in ${folder} (${caFile}): \`quorate pki init\` makes one, --dir names another folder`,
+      `no CA found in ${folder} (${caFile}); create one with \`quorate pki init\`, or set --dir`,
     );
   }
   const certificates = readCertificates(caFile);
@@ -87,7 +87,7 @@ export function openAuthority(folder: string): Authority {
   if (!certificate.ca) {
     throw new EnvironmentError(
       "certificate_unusable",
-      `${caFile} may not sign others: it is the certificate of ${oneLine(certificate.subject)}, not of an authority`,
+      `${caFile} is not a CA certificate (subject ${oneLine(certificate.subject)}); set --dir to a CA's directory`,
     );
   }
   const chain = certificates.filter((each) => !isSelfSigned(each)).map(String);
@@ -117,13 +117,15 @@ export function renewCertificate(authority: Authority, certFile: string, now: Da
   if (certificate === undefined || !isSignedBy(certificate, authority.certificate)) {
     throw new RefusedError(
       "not_ours",
-      `${certFile} was signed by ${oneLine(certificate?.issuer ?? "nobody")}, not by the authority in ${authority.caFile}, which cannot renew it`,
+      `cannot renew ${certFile}: it was signed by ${oneLine(certificate?.issuer ?? "nobody")}, not by ` +
+`the CA in ${authority.caFile}; set --dir to the issuer's directory`,
     );
   }
   if (isRevoked(authority, certificate)) {
     throw new RefusedError(
       "revoked",
-      `${certFile} was revoked (${authority.crlFile}), so its key must not be used again: move it away, and make another one`,
+      `${certFile} was revoked (${authority.crlFile}) and cannot be renewed; remove it and its key, and ` +
+"create a new certificate",
     );
   }
   const lifeMs = certificate.validToDate.getTime() - certificate.validFromDate.getTime() - BACKDATED_MS;
@@ -149,8 +151,8 @@ export function revoke(authority: Authority, certificates: readonly X509Certific
     throw new RefusedError(
       "not_ours",
       each.ca
-        ? `${oneLine(each.subject)} is an authority, which no list keeps out: take it out of the ca.pem of all members`
-        : `${oneLine(each.subject)} was not signed by the authority in ${caFile}, whose list does not keep it out: --dir names the folder of the one that did`,
+        ? `${oneLine(each.subject)} is a CA and cannot be revoked; remove it from ca.pem on every member`
+        : `${oneLine(each.subject)} was not signed by the CA in ${caFile}; set --dir to the issuer's directory`,
     );
   }
   const before = readLists(authority);
@@ -182,14 +184,14 @@ export function certificateFiles(folder: string): readonly string[] {
   if (!existsSync(folder)) {
     throw new RefusedError(
       "no_authority",
-      `there is no folder ${folder}: \`quorate pki init\` makes it, with an authority; --dir names another`,
+      `the directory ${folder} does not exist; create a CA with \`quorate pki init\`, or set --dir`,
     );
   }
   let names: readonly string[];
   try {
     names = readdirSync(folder).filter((name) => name.endsWith(".pem"));
   } catch (error) {
-    throw new EnvironmentError("certificate_unreadable", `cannot look into ${folder}: ${messageOf(error)}`, {
+    throw new EnvironmentError("certificate_unreadable", `cannot read the directory ${folder}: ${messageOf(error)}`, {
       cause: error,
     });
   }
@@ -227,7 +229,8 @@ function datesWithin(
   if (validToDate <= now) {
     throw new RefusedError(
       "authority_expired",
-      `the authority in ${caFile} expired on ${dayOf(validToDate)}: renew it first, with \`quorate pki renew ${caFile}\`, and give the new ca.pem to all who trust it`,
+      `the CA in ${caFile} expired on ${dayOf(validToDate)}; run \`quorate pki renew ${caFile}\`, then ` +
+"copy ca.pem to all members and clients",
     );
   }
   const { notBefore, notAfter } = datesFrom(now, lifeMs);

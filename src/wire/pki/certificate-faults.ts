@@ -42,8 +42,8 @@ export function certificateFaults(
   for (const usage of usages.filter((each) => !has.includes(each))) {
     faults.push({
       code: "usage_missing",
-      what: `may not be shown by a ${usage} (its extended key usage is for ${has.join(" and ") || "something else"})`,
-      fix: `make one with ${usage}Auth: etcd's members are servers and clients to each other`,
+      what: `cannot be used by a ${usage} (its extended key usage is for ${has.join(" and ") || "something else"})`,
+      fix: `create a certificate with ${usage}Auth; etcd members act as both servers and clients`,
     });
   }
   for (const host of hosts.filter((each) => !matchesHost(certificate, each))) {
@@ -51,8 +51,9 @@ export function certificateFaults(
     const names = [...dns, ...ip];
     faults.push({
       code: "name_missing",
-      what: `is not for ${host}: ${names.length === 0 ? "it has no subject alternative names, and the common name does not count" : `its names are ${names.join(", ")}`}`,
-      fix: `make one with ${host} among its names (--hosts), or use a URL with one of these`,
+      what: `is not valid for ${host}: ` +
+`${names.length === 0 ? "it has no subject alternative names, and the common name is ignored" : `its names are ${names.join(", ")}`}`,
+      fix: `create a certificate with ${host} in --hosts, or use a URL that matches the certificate`,
     });
   }
   return faults;
@@ -68,7 +69,7 @@ function* faultsOfDates(
     yield {
       code: "not_yet_valid",
       what: `is not valid before ${validFromDate.toISOString()}`,
-      fix: "set this machine's clock, or that of the machine that made it",
+      fix: "check the clocks of this machine and of the machine that issued the certificate",
     };
   } else if (validToDate <= now) {
     yield { code: "expired", what: `expired on ${dayOf(validToDate)}`, fix };

@@ -48,12 +48,13 @@ export function opensslCiphers(names: readonly string[]): string | undefined {
     const openssl = OPENSSL_NAMES[name];
     if (openssl === undefined || !Object.hasOwn(OPENSSL_NAMES, name)) {
       throw new UsageError(
-        `unexpected TLS cipher suite "${name}": --cipher-suites takes Go's names, as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256`,
+        `unexpected TLS cipher suite "${name}": --cipher-suites takes Go's names, such as ` +
+"TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",
       );
     }
     if (!supported.has(openssl.toLowerCase())) {
       throw new UsageError(
-        `the TLS cipher suite "${name}" is too weak for this machine's TLS library, which does not have it; take it out of --cipher-suites`,
+        `the TLS cipher suite "${name}" is too weak for this machine's TLS library; remove it from --cipher-suites`,
       );
     }
     return openssl;

@@ -63,7 +63,7 @@ function* faultsOfKey(file: string, certificate: X509Certificate): Generator<Cer
   if ((mode & 0o004) !== 0) {
     yield {
       code: "key_readable",
-      what: `has a key that everybody on this machine may read (${keyFile}, mode ${mode.toString(8)})`,
+      what: `has a world-readable key (${keyFile}, mode ${mode.toString(8)})`,
       fix: `chmod 600 ${keyFile}`,
     };
   }
@@ -72,8 +72,8 @@ function* faultsOfKey(file: string, certificate: X509Certificate): Generator<Cer
   if (!certificate.checkPrivateKey(privateKeyIn(keyFile, readCertificateFile(keyFile)))) {
     yield {
       code: "key_differs",
-      what: `does not belong to the key beside it, ${keyFile}`,
-      fix: "put the two that were made together into one place",
+      what: `does not match the key ${keyFile}`,
+      fix: "restore the matching key, or create a new certificate",
     };
   }
 }
@@ -99,7 +99,7 @@ function* faultsOfFolder(
     if (missing === undefined) return;
     yield {
       code: "root_missing",
-      what: `was signed by ${missing}, whose certificate is not in the file: \`quorate node\` cannot check clients by it`,
+      what: `was signed by ${missing}, whose certificate is not in the file, so \`quorate node\` cannot verify clients`,
       fix: `append the certificate of ${missing} to ${caFile}`,
     };
     return;
@@ -108,7 +108,7 @@ function* faultsOfFolder(
     yield {
       code: "revoked",
       what: `is on the revocation list, ${revocationFiles({ crlFile }).join(" and ")}`,
-      fix: "make another one, and remove this",
+      fix: "remove this certificate and create a new one",
     };
   }
   if (!existsSync(caFile) || isSelfSigned(certificate)) return;
@@ -116,8 +116,8 @@ function* faultsOfFolder(
   if (!signers.some((signer) => isSignedBy(certificate, signer))) {
     yield {
       code: "other_authority",
-      what: `was signed by ${oneLine(certificate.issuer)}, which ${basename(caFile)} beside it does not have`,
-      fix: `issue it again with this authority, or append the certificate of that one to ${caFile}`,
+      what: `was signed by ${oneLine(certificate.issuer)}, which is not in ${basename(caFile)}`,
+      fix: `reissue it with this CA, or append its issuer's certificate to ${caFile}`,
     };
   }
 }

@@ -17,7 +17,7 @@ export function writeNewFile(path: string, content: string | Uint8Array, mode: n
     syncPath(dirname(path));
   } catch (error) {
     // EEXIST can also mean that the folder is a file.
-    if (codeOf(error) === "EEXIST") refuseExisting(path, "take another --name, or move it away", error);
+    if (codeOf(error) === "EEXIST") refuseExisting(path, "choose another --name, or remove the file", error);
     throw unwritable(path, error);
   }
 }
@@ -25,7 +25,7 @@ export function writeNewFile(path: string, content: string | Uint8Array, mode: n
 /** @throws RefusedError file_exists */
 export function refuseExisting(path: string, advice: string, cause?: unknown): void {
   if (!existsSync(path)) return;
-  throw new RefusedError("file_exists", `${path} is there already and stays as it is; ${advice}`, { cause });
+  throw new RefusedError("file_exists", `${path} already exists; ${advice}`, { cause });
 }
 
 /** Replaces a file atomically, and keeps its owner and mode. @throws EnvironmentError */

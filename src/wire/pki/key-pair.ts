@@ -18,7 +18,7 @@ export interface KeyPairFiles {
 export function checkKeyPair({ certFile, keyFile }: KeyPairFiles, pair: KeyPair, logger: Logger): KeyPair {
   const served = certificateIn(certFile, pair.cert);
   if (!served.checkPrivateKey(privateKeyIn(keyFile, pair.key))) {
-    throw unusable(keyFile, `this key does not belong to the certificate in ${certFile}`);
+    throw unusable(keyFile, `the key does not match the certificate in ${certFile}`);
   }
   warnOfDates(certFile, served, logger);
   return pair;
@@ -29,7 +29,7 @@ export function certificateIn(path: string, pem: Buffer): X509Certificate {
   try {
     return new X509Certificate(pem);
   } catch (error) {
-    throw unusable(path, `it holds no certificate that can be read (PEM): ${messageOf(error)}`, error);
+    throw unusable(path, `expected a PEM certificate: ${messageOf(error)}`, error);
   }
 }
 
@@ -62,7 +62,7 @@ export function privateKeyIn(path: string, pem: Buffer): ReturnType<typeof creat
   } catch (error) {
     throw unusable(
       path,
-      `it holds no private key that can be read (PEM, without a passphrase): ${messageOf(error)}`,
+      `expected a PEM private key without a passphrase: ${messageOf(error)}`,
       error,
     );
   }
@@ -76,7 +76,7 @@ function warnOfDates(
 ): void {
   const now = Date.now();
   if (now >= validFromDate.getTime() && now <= validToDate.getTime()) return;
-  logger.warn("the certificate is not valid now: etcd retries forever without saying why", {
+  logger.warn("the certificate has expired or is not yet valid; renew it or check the clock", {
     "cert-file": certFile,
     "not-before": validFromDate.toISOString(),
     "not-after": validToDate.toISOString(),

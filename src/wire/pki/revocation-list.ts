@@ -100,7 +100,7 @@ function revokedIn({ path, content }: CrlFile): readonly RevokedCertificate[] {
     const { tbsCertList } = AsnConvert.parse(toArrayBuffer(der), CertificateList, { berOptions });
     return tbsCertList.revokedCertificates ?? [];
   } catch (error) {
-    const problem = `it holds no list of revoked certificates that can be read (PEM or DER): ${messageOf(error)}`;
+    const problem = `expected a certificate revocation list (PEM or DER): ${messageOf(error)}`;
     throw unusable(path, problem, error);
   }
 }

@@ -60,7 +60,7 @@ export async function selfSigned(
   } catch (error) {
     throw new EnvironmentError(
       "certificate_unwritable",
-      `cannot keep the automatic certificate in ${folder}: ${messageOf(error)}`,
+      `cannot write the self-signed certificate to ${folder}: ${messageOf(error)}`,
       { cause: error },
     );
   }

@@ -51,7 +51,7 @@ function warnOfMissingRoot(path: string, pem: Buffer, logger: Logger): void {
   const missing = missingIssuer(certificatesIn(path, pem));
   if (missing === undefined) return;
   logger.warn(
-    "clients will be refused: append the certificate of the authority above to the trusted CA file",
+    "clients will be refused: append the missing issuer's certificate to the trusted CA file",
     {
       "trusted-ca-file": path,
       missing,

@@ -70,7 +70,7 @@ function algorithmOf({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject): Al
   if (found !== undefined) return found;
   throw new RefusedError(
     "key_kind",
-    `cannot sign with a key of the kind ${kind}; expected one of ${Object.keys(ALGORITHMS).join(", ")}`,
+    `cannot sign with a key of type ${kind}; expected one of ${Object.keys(ALGORITHMS).join(", ")}`,
   );
 }
 

@@ -124,7 +124,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     const [one, two] = [authority.issue("one"), authority.issue("two")];
     await expect(open({ certFile: one.certFile, keyFile: two.keyFile })).rejects.toThrow(EnvironmentError);
     await expect(open({ certFile: one.certFile, keyFile: two.keyFile })).rejects.toThrow(
-      /two\.key: this key does not belong to the certificate in \S+one\.pem/,
+      /two\.key: the key does not match the certificate in \S+one\.pem/,
     );
   });
 
@@ -133,10 +133,10 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     const one = issue("one");
     const empty = join(folder, "empty.pem");
     writeFileSync(empty, "");
-    await expect(open({ ...one, certFile: empty })).rejects.toThrow(/empty\.pem: it holds no certificate/);
-    await expect(open({ ...one, keyFile: empty })).rejects.toThrow(/empty\.pem: it holds no private key/);
+    await expect(open({ ...one, certFile: empty })).rejects.toThrow(/empty\.pem: expected a PEM certificate/);
+    await expect(open({ ...one, keyFile: empty })).rejects.toThrow(/empty\.pem: expected a PEM private key/);
     await expect(open({ ...one, trustedCaFile: empty })).rejects.toThrow(
-      /empty\.pem: it holds no certificate/,
+      /empty\.pem: expected a PEM certificate/,
     );
   });
 
@@ -153,7 +153,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
   test("a certificate that has expired is served, and the log says so", async () => {
     const authority = makeAuthority();
     const { lines } = await open(authority.issue("late", -1));
-    expect(lines.join("")).toMatch(/the certificate is not valid now.*"not-after":"\d{4}-/);
+    expect(lines.join("")).toMatch(/the certificate has expired or is not yet valid.*"not-after":"\d{4}-/);
   });
 });
 

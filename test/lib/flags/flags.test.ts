@@ -143,8 +143,8 @@ describe("what is wrong is said with the flag or variable, the value, and what w
     [["--store=file"], 'bad value "file" for --store: expected sqlite or etcd'],
     [["--max-size"], "--max-size needs a value (N): largest size"],
     [["--no-such"], "unknown flag --no-such; --help lists the flags"],
-    [["--max-sise=3"], "unknown flag --max-sise; did you mean --max-size?; --help lists the flags"],
-    [["--maxsize=3"], "unknown flag --maxsize; did you mean --max-size?; --help lists the flags"],
+    [["--max-sise=3"], "unknown flag --max-sise; did you mean --max-size?"],
+    [["--maxsize=3"], "unknown flag --maxsize; did you mean --max-size?"],
     [["--constructor"], "unknown flag --constructor; --help lists the flags"],
   ])("%j", (argv, message) => {
     expect(refusal(argv)).toBe(message);

@@ -39,7 +39,7 @@ describe("what etcd refuses, in its words", () => {
     ["127.0.0.1:2380", 'parse "127.0.0.1:2380": first path segment in URL cannot contain colon'],
     ["://a:1", 'parse "://a:1": missing protocol scheme'],
     ["http://a:1\n", 'parse "http://a:1\\n": net/url: invalid control character in URL'],
-    ["http://user@a:1", 'parse "http://user@a:1": a user name has no place in it'],
+    ["http://user@a:1", 'parse "http://user@a:1": URL must not contain a user name'],
   ])("%j", (text, message) => {
     expect(() => parseUrl(text)).toThrow(message);
   });

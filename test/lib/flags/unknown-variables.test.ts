@@ -43,6 +43,6 @@ test.each([
   ["QUORATE_COLOUR", ""],
 ])("%s is named%s", (name, nearest) => {
   expect(unknownVariableWarning(name, [SERVE, NEW])).toBe(
-    `the variable ${name} is not known and changes nothing${nearest}`,
+    `ignoring unknown variable ${name}${nearest}`,
   );
 });

@@ -81,8 +81,8 @@ test.each([
   [`${BOTH} --discovery-srv=example.com`, "multiple discovery or bootstrap flags are set"],
   [`${BOTH} --initial-cluster=a=http://h:1`, "multiple discovery or bootstrap flags are set"],
   [`${BOTH} --discovery-proxy=http://p:1`, "both v2 discovery settings (discovery, discovery-proxy) and v3"],
-  [`${BOTH} --proxy=on`, "--proxy has no part in --discovery-token"],
-  [`${BOTH} --discovery-cert=c`, "--discovery-cert and --discovery-key go together"],
+  [`${BOTH} --proxy=on`, "--proxy cannot be used with --discovery-token"],
+  [`${BOTH} --discovery-cert=c`, "--discovery-cert and --discovery-key must be set together"],
 ])("%s: refused", (flags, message) => {
   expect(() => read(flags)).toThrow(message);
 });

@@ -35,7 +35,7 @@ describe("the command line", () => {
     expect(parse("--pre-vote")).toEqual(new Map([["pre-vote", true]]));
     expect(parse("--pre-vote=false")).toEqual(new Map([["pre-vote", false]]));
     expect(() => parse("--pre-vote", "false")).toThrow(
-      new RefusedError("not_a_flag", "'false' is not a valid flag; a switch has its value as --NAME=false"),
+      new RefusedError("not_a_flag", "'false' is not a valid flag; write a boolean flag as --NAME=false"),
     );
   });
 
@@ -126,7 +126,7 @@ describe("variables", () => {
         msg: "unrecognized environment variable",
         fields: {
           "environment-variable": "ETCD_NAMES=x",
-          hint: "it changes nothing; did you mean ETCD_NAME?",
+          hint: "the variable is ignored; did you mean ETCD_NAME?",
         },
       },
     ]);

@@ -80,8 +80,8 @@ describe("a value of another type is refused with its key and what is expected",
     ["snapshot-count: 5.5", "cannot unmarshal number 5.5 into snapshot-count"],
     ["snapshot-count: -5", "cannot unmarshal number -5 into snapshot-count"],
     ["snapshot-count: 18446744073709551616", "cannot unmarshal number 18446744073709551616"],
-    ["max-concurrent-streams: 4294967296", "expected a whole number up to 4294967295"],
-    ["name: 123", "cannot unmarshal number into name of type string; expected a text; put it in quotes"],
+    ["max-concurrent-streams: 4294967296", "expected a whole number from 0 to 4294967295"],
+    ["name: 123", "cannot unmarshal number into name of type string; expected a string; put the value in quotes"],
     ["name: [a]", "cannot unmarshal array into name"],
     ["name: {a: b}", "cannot unmarshal object into name"],
     ["proxy: on", "cannot unmarshal bool into proxy of type string"],
@@ -108,10 +108,10 @@ test("a key that changes nothing is reported, with the one that would", () => {
   );
   expect(values.size).toBe(0);
   expect(notes.map(({ fields }) => [fields["key"], fields["hint"]])).toEqual([
-    ["nam", "it changes nothing; did you mean name?"],
+    ["nam", "the key is ignored; did you mean name?"],
     ["cert-file", "use client-transport-security: cert-file"],
-    ["peer-transport-security.foo", "it changes nothing"],
-    ["config", "it changes nothing"],
+    ["peer-transport-security.foo", "the key is ignored"],
+    ["config", "the key is ignored"],
   ]);
 });
 

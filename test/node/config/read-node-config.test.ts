@@ -188,7 +188,7 @@ describe("nothing is left out in silence", () => {
     ]);
     expect(warnings.map(({ msg }) => msg)).toEqual([
       expect.stringMatching(/^--enable-pprof has no effect: .*--cpu-prof/),
-      "--debug is deprecated: --log-level=debug",
+      "--debug is deprecated: use --log-level=debug",
       "flag is no longer supported - ignoring",
       "flag is no longer supported - ignoring",
     ]);

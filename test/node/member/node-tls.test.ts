@@ -240,7 +240,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
       peer(one, "--peer-cert-allowed-cn=a,b", "--peer-cert-allowed-hostname=c"),
       'AllowedCNs and AllowedHostnames are mutually exclusive (cns=["a" "b"], hostnames=["c"])',
     );
-    await refuses(peer(one, `--peer-trusted-ca-file=${one.keyFile}`), /one\.key: it holds no certificate/);
+    await refuses(peer(one, `--peer-trusted-ca-file=${one.keyFile}`), /one\.key: expected a PEM certificate/);
     await refuses(peer(one, trusting(authority), "--peer-crl-file=/nowhere"), "/nowhere");
   });
 

@@ -41,12 +41,12 @@ test.for([
   ["HTTP/1.1 404 Not Found\r\n\r\n", undefined],
   [
     'HTTP/1.1 200 OK\r\n\r\n[{"id":1}]',
-    "HERE is where members reach each other: clients have another port, mostly 2379",
+    "HERE is a peer port: use the client port (usually 2379)",
   ],
   ["-ERR unknown command\r\n", "HERE is no etcd"],
   [
     "\x15\x03\x01\0\x02\x02\x46",
-    "HERE speaks TLS: --endpoints=https://HERE, with --cacert=FILE of its authority",
+    "HERE requires TLS: use --endpoints=https://HERE with --cacert=FILE",
   ],
 ] as const)("somebody who answers %j", async ([answer, hint]) => {
   expect(await told("http", answering(answer))).toBe(hint);
@@ -83,9 +83,9 @@ test.skipIf(!HAS_OPENSSL)("what TLS can have against us", async () => {
   const cacert = authority.caFile;
   expect(await told("https", https(), { cacert })).toBeUndefined();
   expect(await told("https", https(), { insecureSkipTlsVerify: true })).toBeUndefined();
-  expect(await told("https", https())).toContain("of an unknown authority: --cacert=FILE names it");
+  expect(await told("https", https())).toContain("signed by an unknown CA: set --cacert=FILE");
   expect(await told("https", answering("HTTP/1.1 400 Bad Request\r\n\r\n"), { cacert })).toBe(
-    "HERE speaks no TLS: --endpoints=http://HERE, without --cacert=FILE and --cert=FILE --key=FILE",
+    "HERE does not use TLS: use --endpoints=http://HERE, without --cacert=FILE and --cert=FILE --key=FILE",
   );
   // Like etcd's client port, this server silently closes connections with an unknown protocol.
   const curt = createServer((socket) =>
@@ -94,9 +94,9 @@ test.skipIf(!HAS_OPENSSL)("what TLS can have against us", async () => {
       else socket.end("HTTP/1.1 404 Not Found\r\n\r\n");
     }),
   );
-  expect(await told("https", curt, { cacert })).toContain("HERE speaks no TLS");
+  expect(await told("https", curt, { cacert })).toContain("HERE does not use TLS");
   const strict = https({ ca: readFileSync(cacert), requestCert: true, rejectUnauthorized: true });
   expect(await told("https", strict, { cacert })).toBe(
-    "HERE wants a certificate that its authority has signed: --cert=FILE --key=FILE",
+    "HERE requires a client certificate from a CA that it trusts: set --cert=FILE --key=FILE",
   );
 });

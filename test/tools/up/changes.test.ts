@@ -22,8 +22,8 @@ test("an election is reported from the loss of the leader to the next one", () =
   expect(describeChanges([], healthy, FOUNDERS)).toEqual(["a leads in term 2"]);
   expect(describeChanges(healthy, healthy, FOUNDERS)).toEqual([]);
   expect(describeChanges(healthy, without, FOUNDERS)).toEqual([
-    "a has ended: killed by SIGKILL",
-    "nobody leads; the members elect",
+    "a exited: killed by SIGKILL",
+    "no leader: an election is in progress",
   ]);
   expect(describeChanges(without, next, FOUNDERS)).toEqual(["b leads in term 3"]);
 });
@@ -35,7 +35,7 @@ test("of two that think they lead, the later term counts", () => {
 
 test("without a quorum it says how many are needed", () => {
   expect(describeChanges(healthy, statuses(killed, killed, member("3", "0", 2)), FOUNDERS).at(-1)).toBe(
-    "nobody leads: 1 of 3 members answer, and a quorum is 2",
+    "no leader: 1 of 3 members responding, quorum is 2",
   );
 });
 
@@ -57,17 +57,17 @@ test("one member's ways: halted, silent, dead with its last words, and back", ()
   });
   expect(told).toEqual([
     "b is paused",
-    "b does not answer",
-    "b goes on",
-    "b has ended: exit code 1",
-    "b said: no space left",
-    "b starts again",
+    "b is not responding",
+    "b resumed",
+    "b exited: exit code 1",
+    "b logged: no space left",
+    "b is restarting",
   ]);
 });
 
 test("one that has ended before anybody looked", () => {
   const failed: ProcessState = { type: "ended", reason: "spawn /nope ENOENT", errorLines: [] };
-  expect(describeChanges([], statuses(failed), FOUNDERS)).toEqual(["a has ended: spawn /nope ENOENT"]);
+  expect(describeChanges([], statuses(failed), FOUNDERS)).toEqual(["a exited: spawn /nope ENOENT"]);
 });
 
 test("the table has a line for each, and says how far behind one is", () => {

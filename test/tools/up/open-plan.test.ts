@@ -29,10 +29,10 @@ test("a taken port is passed over, unless it was asked for", async () => {
   const { members } = await openPlan(newFolder(), { ...OPTIONS, size: 1, port }, new Set());
   expect(members[0]?.clientPort).toBeGreaterThan(port);
   await expect(openPlan(newFolder(), { ...OPTIONS, port }, new Set(["port"]))).rejects.toThrow(
-    `port ${port + 1}, for --port, is taken by another program; \`ss -ltnp 'sport = :${port + 1}'\` says which`,
+    `port ${port + 1}, needed for --port, is in use; find the process with \`ss -ltnp 'sport = :${port + 1}'\` and stop it`,
   );
   await expect(openPlan(newFolder(), { ...OPTIONS, port: 65_529 }, new Set(["port"]))).rejects.toThrow(
-    "--port needs port 65539, and 65535 is the last one",
+    "--port needs port 65539, but the highest port is 65535",
   );
 });
 
@@ -41,7 +41,7 @@ test("a folder goes on with its cluster, and with no other", async () => {
   const plan = await openPlan(folder, { ...OPTIONS, port: await freePort() }, new Set());
   expect(await openPlan(folder, { ...OPTIONS, size: 3 }, new Set())).toEqual(plan);
   await expect(openPlan(folder, { ...OPTIONS, size: 3 }, new Set(["size"]))).rejects.toThrow(
-    `the cluster in ${folder.path} was founded with --size=2, and keeps that; for --size=3 remove that folder, or choose another (--data)`,
+    `the cluster in ${folder.path} was created with --size=2; to use --size=3, delete that directory or choose another --data-dir`,
   );
   const [first] = plan.members;
   await occupy(first?.peerPort ?? 0);
@@ -53,7 +53,7 @@ test("a folder goes on with its cluster, and with no other", async () => {
 test("a folder of something else is left alone", async () => {
   const folder = newFolder();
   writeFileSync(join(folder.path, "thesis.txt"), "");
-  await expect(openPlan(folder, OPTIONS, new Set())).rejects.toThrow("holds something else than a cluster");
+  await expect(openPlan(folder, OPTIONS, new Set())).rejects.toThrow("contains files that `quorate up` did not create");
 });
 
 test("a folder is taken whose first plan was only half written", async () => {

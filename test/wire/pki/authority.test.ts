@@ -83,7 +83,7 @@ test("nothing takes the place of another", () => {
   const { certFile, keyFile } = issue(authority, folder, "infra1");
   const before = [certFile, keyFile, authority.caFile].map((file) => readFileSync(file, "utf8"));
   expect(() => issue(authority, folder, "infra1")).toThrow(/infra1\.pem is there already/);
-  expect(() => authorityIn(folder)).toThrow(/ca\.pem is there already.* signs on without init/);
+  expect(() => authorityIn(folder)).toThrow(/ca\.pem already exists; keep using this CA/);
   rmSync(certFile);
   expect(() => issue(authority, folder, "infra1")).toThrow(/infra1\.key is there already/);
   expect(existsSync(certFile)).toBe(false);
@@ -96,7 +96,7 @@ test("beside the list of an old authority none is made", () => {
   const { crlFile, caFile } = authorityIn(folder);
   rmSync(caFile);
   rmSync(filesOf(folder, "ca").keyFile);
-  expect(() => authorityIn(folder)).toThrow(`${crlFile} is there already and stays as it is; move it away`);
+  expect(() => authorityIn(folder)).toThrow(`${crlFile} already exists; remove it`);
   expect(existsSync(caFile)).toBe(false);
 });
 
@@ -144,7 +144,7 @@ test("nothing outlives its authority; that is renewed, and what it had signed st
   expect(only(certFile).validToDate).toEqual(authority.certificate.validToDate);
   const later = new Date(NOW.getTime() + 6 * DAY_MS);
   expect(() => issue(authority, folder, "infra2", 10, later)).toThrow(
-    /expired on 2026-03-06: renew it first/,
+    /expired on 2026-03-06; run `quorate pki renew/,
   );
   const renewed = renewCertificate(authority, authority.caFile, later);
   expect(renewed.validToDate).toEqual(new Date(later.getTime() + 5 * DAY_MS));
@@ -208,8 +208,8 @@ test("what was revoked is not renewed, and a list is only for what its authority
   const { certFile } = issue(authority, folder, "infra1");
   const certificate = only(certFile);
   const strangers = authorityIn(other);
-  expect(() => revoke(strangers, [certificate], NOW)).toThrow(/CN=infra1 was not signed by the authority in/);
-  expect(() => revoke(strangers, [strangers.certificate], NOW)).toThrow(/no list keeps out/);
+  expect(() => revoke(strangers, [certificate], NOW)).toThrow(/CN=infra1 was not signed by the CA in/);
+  expect(() => revoke(strangers, [strangers.certificate], NOW)).toThrow(/is a CA and cannot be revoked/);
   revoke(authority, [certificate], NOW);
   expect(isRevoked(authority, certificate)).toBe(true);
   expect(() => renewCertificate(authority, certFile, NOW)).toThrow(/infra1\.pem was revoked/);
@@ -218,7 +218,7 @@ test("what was revoked is not renewed, and a list is only for what its authority
 
 test("what is no authority is named", () => {
   const folder = emptyFolder();
-  expect(() => openAuthority(folder)).toThrow(/there is no authority in .*`quorate pki init` makes one/);
+  expect(() => openAuthority(folder)).toThrow(/no CA found in .*create one with `quorate pki init`/);
   const authority = authorityIn(folder);
   const { certFile, keyFile } = issue(authority, folder, "infra1");
   copyFileSync(keyFile, join(folder, "ca.key"));
@@ -226,7 +226,7 @@ test("what is no authority is named", () => {
     /ca\.key is not the key of the first certificate in \S+ca\.pem/,
   );
   copyFileSync(certFile, join(folder, "ca.pem"));
-  expect(() => openAuthority(folder)).toThrow(/may not sign others: it is the certificate of CN=infra1/);
+  expect(() => openAuthority(folder)).toThrow(/is not a CA certificate \(subject CN=infra1/);
 });
 
 test("writes the revocation list as DER, the only format that etcd 3.6 reads", () => {

@@ -50,5 +50,5 @@ test("a name that Go does not know is refused in etcd's words", () => {
 });
 
 test("a suite that Go has and OpenSSL has no more is refused", () => {
-  expect(() => opensslCiphers(["TLS_RSA_WITH_RC4_128_SHA"])).toThrow(/is too weak.*take it out/);
+  expect(() => opensslCiphers(["TLS_RSA_WITH_RC4_128_SHA"])).toThrow(/is too weak.*remove it/);
 });

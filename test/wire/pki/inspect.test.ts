@@ -95,5 +95,5 @@ test("the authority and the list beside it", () => {
   appendFileSync(authority.caFile, readCertificates(other.authority.caFile).join(""));
   expect(codes(stray)).toEqual([]);
   writeFileSync(authority.crlFile, "lost");
-  expect(() => codes(stray)).toThrow(/crl\.der: it holds no list of revoked certificates/);
+  expect(() => codes(stray)).toThrow(/crl\.der: expected a certificate revocation list/);
 });

@@ -53,7 +53,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
   test("what is no list is named", async () => {
     const authority = makeAuthority();
     await expect(openRevocations(authority.caFile, silentLogger)).rejects.toThrow(
-      /ca\.pem: it holds no list of revoked certificates/,
+      /ca\.pem: expected a certificate revocation list/,
     );
   });
 });

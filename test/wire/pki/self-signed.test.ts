@@ -98,6 +98,6 @@ test("a folder that cannot be made is named", async () => {
   const file = join(emptyFolder(), "file");
   writeFileSync(file, "");
   await expect(selfSigned(join(file, "peer"), [], 1, silentLogger)).rejects.toThrow(
-    /cannot keep the automatic certificate in \S+\/file\/peer: ENOTDIR/,
+    /cannot write the self-signed certificate to \S+\/file\/peer: ENOTDIR/,
   );
 });

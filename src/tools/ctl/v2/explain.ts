@@ -7,7 +7,7 @@ import { ClusterError, DeadlineError, NetworkError, RequestError } from "./failu
 import type { V2Session } from "./session.ts";
 
 const FLAGS = { authority: "--ca-file=FILE", certificate: "--cert-file=FILE --key-file=FILE" };
-const NO_MAJORITY = `a cluster needs more than half of its members: 'cluster-health' says which of them answer. ${RESTORE_QUORUM}`;
+const NO_MAJORITY = `a cluster needs more than half of its members: 'cluster-health' shows which ones answer. ${RESTORE_QUORUM}`;
 
 /** @returns undefined if the error does not come from a request. */
 export async function explain(session: V2Session, error: unknown): Promise<Explanation | undefined> {

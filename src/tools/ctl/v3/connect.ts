@@ -44,7 +44,7 @@ export async function connect(cluster: ClusterFlags, times: GlobalValues): Promi
     .filter((endpoint) => endpoint !== "");
   if (endpoints.length === 0)
     throw new Failure(ExitCode.badConnection, "etcdclient: no available endpoints", {
-      hint: "--endpoints=HOST:PORT names members",
+      hint: "set --endpoints=HOST:PORT",
     });
   const isSecure = usesTls(cluster);
   const needsTls = endpoints.some((endpoint) => grpcTarget(endpoint, isSecure).secure);

@@ -16,7 +16,7 @@ export async function discoverEndpoints(values: GlobalValues): Promise<readonly 
   } catch (error) {
     if (error instanceof EnvironmentError || error instanceof RefusedError)
       throw new Failure(ExitCode.error, error.message, {
-        hint: "--endpoints=HOST:PORT names members directly",
+        hint: "set --endpoints=HOST:PORT",
       });
     throw error;
   }
@@ -30,8 +30,8 @@ async function byToken(values: GlobalValues): Promise<readonly string[]> {
   const { status, body, headers } = await http.request(url, { method: "GET", timeoutMs });
   const result = parseTokenResponse(status, headers["x-etcd-index"], body, 0);
   if (result.type !== "node")
-    throw new Failure(ExitCode.error, `${url.href} names no cluster`, {
-      hint: "reason" in result ? result.reason : "is it the URL that the members were started with?",
+    throw new Failure(ExitCode.error, `no cluster found at ${url.href}`, {
+      hint: "reason" in result ? result.reason : "use the discovery URL that the members were started with",
     });
   const peers = result.children.flatMap(({ value }) =>
     value.split(",").map((pair) => pair.replace(/^.*?=/, "")),
@@ -52,5 +52,5 @@ async function byToken(values: GlobalValues): Promise<readonly string[]> {
     }
   }
   const hint = peers.length === 0 ? "no member has registered there yet" : failures.join("; ");
-  throw new Failure(ExitCode.error, `no member of ${url.href} says where clients reach it`, { hint });
+  throw new Failure(ExitCode.error, `no member of ${url.href} reported its client URLs`, { hint });
 }

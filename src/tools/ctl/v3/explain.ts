@@ -30,36 +30,38 @@ function goText({ code, message }: RpcError): string {
 }
 
 const NO_MAJORITY = `a cluster needs more than half of its members: 'member list' shows them, and 'endpoint status --cluster' shows which ones answer. ${RESTORE_QUORUM}`;
-const WRONG_USER = "is it the right --user=NAME:PASSWORD (or ETCDCTL_USER)?";
-const MEMBERS = "'member list' prints the members and their ids";
+const WRONG_USER = "check --user=NAME:PASSWORD (or ETCDCTL_USER)";
+const MEMBERS = "'member list' shows the member IDs";
 
 const HINTS: Partial<Record<keyof typeof RPC_ERRORS, string>> = {
   noLeader: NO_MAJORITY,
   timeout: NO_MAJORITY,
   timeoutLeaderFailure: NO_MAJORITY,
   timeoutConnectionLost: NO_MAJORITY,
-  leaderChanged: "try again: another member leads now",
+  leaderChanged: "the leader changed; try again",
   authFailed: WRONG_USER,
-  userEmpty: "users must log in here: --user=NAME:PASSWORD (or ETCDCTL_USER)",
+  userEmpty: "authentication is enabled: set --user=NAME:PASSWORD (or ETCDCTL_USER)",
   invalidAuthToken: WRONG_USER,
-  permissionDenied: "'user get NAME --detail', asked as root, says what a user may do",
-  authNotEnabled: "'user add root', then 'auth enable'",
-  rootUserNotExist: "'user add root' first",
+  permissionDenied: "run 'user get NAME --detail' as root to see the user's permissions",
+  authNotEnabled: "run 'user add root', then 'auth enable'",
+  rootUserNotExist: "run 'user add root' first",
   noSpace:
-    "the database is full: 'compaction REVISION' (the newest: get x -w json), 'defrag --cluster', then 'alarm disarm'",
-  compacted: "that revision is forgotten: leave --rev out, or take a later one",
-  futureRevision: "the cluster has not come as far: leave --rev out",
-  leaseNotFound: "it has run out, or was revoked: 'lease list' prints those that there are",
+    "the database is full: run 'compaction REVISION', 'defrag --cluster', then 'alarm disarm'. 'get x " +
+"-w json' shows the current revision",
+  compacted: "that revision is compacted: omit --rev, or use a later revision",
+  futureRevision: "that revision does not exist yet: omit --rev, or use an earlier revision",
+  leaseNotFound: "the lease expired or was revoked: 'lease list' shows the active leases",
   memberNotFound: MEMBERS,
   memberNotLearner: MEMBERS,
-  learnerNotReady: "it has not caught up with the leader yet: try again in a while",
-  learnerUnsupported: "that member is a learner: ask another one (--endpoints)",
-  notEnoughStarted: "the cluster would have no majority: start the members that are down first",
+  learnerNotReady: "the learner has not caught up with the leader yet: try again later",
+  learnerUnsupported: "that member is a learner: set --endpoints to a voting member",
+  notEnoughStarted: "the cluster would lose quorum: start the stopped members first",
   unhealthy:
-    "a member was not connected for long enough: 'endpoint health --cluster', and try again in some seconds",
-  tooManyOps: "a transaction may have 128 operations (--max-txn-ops of the members)",
-  requestTooLarge: "a request may have 1.5 MiB (--max-request-bytes of the members)",
-  tooManyLearners: "promote or remove the learner that there is first: 'member list'",
+    "a member is down or has only just connected: check 'endpoint health --cluster', and try again in " +
+"a few seconds",
+  tooManyOps: "split the transaction, or raise --max-txn-ops on the members (default 128)",
+  requestTooLarge: "send less data, or raise --max-request-bytes on the members (default 1.5 MiB)",
+  tooManyLearners: "promote or remove the existing learner first: 'member list' shows it",
 };
 
 /** @param text The result of `textOf`. @param endpoints The endpoints of the call, by default all. */

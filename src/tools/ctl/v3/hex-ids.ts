@@ -16,7 +16,7 @@ export function parseMemberId(
   message = (why: string) => `bad member ID arg (${why}), expecting ID in Hex`,
 ): bigint {
   return parse(text, "ParseUint", UNSIGNED_MAX, (why) =>
-    refuse(message(why), "'member list' prints the ids"),
+    refuse(message(why), "'member list' shows the member IDs"),
   );
 }
 

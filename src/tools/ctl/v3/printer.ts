@@ -17,7 +17,7 @@ export async function createPrinter(format: string, isHex: boolean): Promise<Pri
   return (kind, result) => {
     const formatter = formatters[kind];
     if (formatter !== undefined) return formatter(result);
-    const hint = "print this answer in another format: --write-out=simple, or json";
+    const hint = "use --write-out=simple or --write-out=json";
     throw new Failure(ExitCode.badFeature, `${format} not supported as output format`, { hint });
   };
 }

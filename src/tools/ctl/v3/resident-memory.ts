@@ -21,10 +21,10 @@ export async function residentMemory({ endpoints, cert, key, cacert }: ClusterFl
     const { body } = await http.request(url, { method: "GET", timeoutMs: TIMEOUT_MS });
     const bytes = Number(METRIC.exec(body)?.[1]);
     if (bytes > 0) return bytes;
-    throw new EnvironmentError("no_metric", `${url.href} does not say it`);
+    throw new EnvironmentError("no_metric", `${url.href} does not report this metric`);
   } catch (error) {
     if (!(error instanceof EnvironmentError)) throw error;
-    const hint = `${error.message}; is ${endpoint} a member's client URL?`;
+    const hint = `${error.message}; check that ${endpoint} is a member's client URL`;
     throw new Failure(ExitCode.error, "could not read process_resident_memory_bytes", { hint });
   }
 }

@@ -140,7 +140,7 @@ export function readGrpcProxyOptions(
   return {
     listen: parseHostPort(
       values.listenAddr,
-      `bad value ${JSON.stringify(values.listenAddr)} for --listen-addr: HOST:PORT`,
+      `bad value ${JSON.stringify(values.listenAddr)} for --listen-addr: expected HOST:PORT`,
     ),
     listenText: values.listenAddr,
     metrics: values.metricsAddr === "" ? undefined : metricsOf(values.metricsAddr),
@@ -201,19 +201,19 @@ function check(values: FlagValues<MergedGroups<typeof FLAGS>>): void {
     throw new UsageError(`invalid resolver-ttl ${ttl}: --resolver-prefix needs one`);
   if (prefix === "" && ttl > 0) throw new UsageError(`invalid resolver-prefix "": --resolver-ttl needs one`);
   if (prefix !== "" && advertised === "") {
-    throw new UsageError(`invalid advertise-client-url "": it is what is registered under --resolver-prefix`);
+    throw new UsageError("invalid advertise-client-url \"\": --resolver-prefix needs an address to register");
   }
   if (values.autoTls && values.selfSignedCertValidity === 0) {
     throw new UsageError("selfSignedCertValidity is invalid,it should be greater than 0");
   }
-  if ((values.cert === "") !== (values.key === "")) throw new UsageError("--cert and --key go together");
+  if ((values.cert === "") !== (values.key === "")) throw new UsageError("--cert and --key must be set together");
   if (
     (values.certFile === "") !== (values.keyFile === "") ||
     (values.certFile === "" && values.trustedCaFile !== "")
   ) {
-    throw new UsageError("--cert-file and --key-file go together, and --trusted-ca-file needs both");
+    throw new UsageError("--cert-file and --key-file must be set together, and --trusted-ca-file needs both");
   }
-  if (values.endpoints.length === 0) throw new UsageError("--endpoints is empty: where is the cluster?");
+  if (values.endpoints.length === 0) throw new UsageError("--endpoints is empty: set it to the cluster's client URLs");
 }
 
 function metricsOf(given: string): NonNullable<GrpcProxyOptions["metrics"]> {

@@ -37,7 +37,7 @@ export const backup: Command<V2Session> = command({
     "with-v3": boolean("also back up the keys of the v3 API"),
   },
   async run(_session, _args, { dataDir, walDir, backupDir, backupWalDir, withV3 }) {
-    if (dataDir === "" || backupDir === "") refusePlainly("--data-dir and --backup-dir are needed");
+    if (dataDir === "" || backupDir === "") refusePlainly("--data-dir and --backup-dir are required");
     const from = folders(dataDir, walDir);
     const to = folders(backupDir, backupWalDir);
     for (const folder of [to.snapshots, to.log]) refuseUsed(folder);
@@ -68,7 +68,7 @@ const folders = (dataDir: string, walDir: string): Folders => ({
 /** @throws Failure */
 function refuseUsed(folder: string): void {
   if (existsSync(folder) && readdirSync(folder).length > 0)
-    refusePlainly(`${folder} is not empty: name another folder, or move it away`);
+    refusePlainly(`${folder} is not empty: choose another directory`);
 }
 
 /** Writes the log last, because a directory without a log does not count as a member's. */

@@ -41,5 +41,5 @@ async function defragmentStopped(dataDir: string): Promise<void> {
   const { withStoppedMember } = await import("../stopped-member.ts");
   const work = withStoppedMember({ dataDir, walDir: "" }, defragmentFile);
   const { bytesBefore, bytes } = await withProgress(`defragmenting ${dataDir}`, work);
-  write(`Finished defragmenting ${dataDir}: ${humanBytes(bytes)} instead of ${humanBytes(bytesBefore)}\n`);
+  write(`Finished defragmenting ${dataDir}: from ${humanBytes(bytesBefore)} to ${humanBytes(bytes)}\n`);
 }

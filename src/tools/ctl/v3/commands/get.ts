@@ -65,14 +65,14 @@ function getRequest(args: readonly string[], flags: FlagValues<typeof FLAGS>): R
   if (args.length === 0)
     refuse(
       "get command needs one argument as key and an optional argument as range_end",
-      "all keys: get '' --prefix",
+      "to get all keys: get '' --prefix",
     );
   const { consistency, keysOnly, countOnly } = flags;
   const range = parseKeyRange(args, flags);
   if (keysOnly && countOnly)
     refuse("`--keys-only` and `--count-only` cannot be set at the same time, choose one");
   if (consistency !== "l" && consistency !== "s")
-    throw new Failure(ExitCode.badFeature, `unknown consistency flag "${consistency}"`, { hint: "l or s" });
+    throw new Failure(ExitCode.badFeature, `unknown consistency flag "${consistency}"`, { hint: "use l (linearizable) or s (serializable)" });
   return newRangeRequest({
     ...range,
     limit: flags.limit,

@@ -3,6 +3,7 @@
  * `etcdctl/ctlv3/command/make_mirror_command.go`, `client/v3/mirror/syncer.go`.
  */
 
+import { plural } from "../../../../lib/plural.ts";
 import { boolean, type FlagValues, text } from "../../../../lib/flags/flags.ts";
 import { rawOfText } from "../../../../lib/raw-text.ts";
 import type { GrpcClient } from "../../../../wire/net/grpc-client.ts";
@@ -96,9 +97,9 @@ class Mirror {
       const { header } = await this.#from.call(KV.Range, newRangeRequest({ key }), NO_TIMEOUT);
       const revision = header?.revision ?? 0;
       await this.#copy(range, revision, () =>
-        line.show(`copied ${this.#copied} keys as of revision ${revision}`),
+        line.show(`copied ${plural(this.#copied, "key")} as of revision ${revision}`),
       );
-      line.show(`${this.#copied} keys copied; following changes`);
+      line.show(`${plural(this.#copied, "key")} copied; following changes`);
       const watcher = new ResumingWatch(this.#from, {
         ...range,
         startRevision: revision + 1,
@@ -107,7 +108,7 @@ class Mirror {
       for await (const response of watcher.responses()) {
         if (response.canceled) throw new Failure(ExitCode.error, cancelReasonOf(response));
         await this.#follow(response);
-        line.show(`${this.#copied} changes copied`);
+        line.show(`${plural(this.#copied, "change")} copied`);
       }
       throw new Failure(ExitCode.error, RPC_ERRORS.watchCanceled.message);
     } finally {

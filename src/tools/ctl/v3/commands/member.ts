@@ -81,7 +81,7 @@ export const memberPromote: Command<V3Session> = command({
 
 /** @throws Failure */
 function onlyId(args: readonly string[]): bigint {
-  const id = singleArgument(args, "member ID is not provided", "'member list' prints the ids");
+  const id = singleArgument(args, "member ID is not provided", "'member list' shows the member IDs");
   return parseMemberId(id);
 }
 

@@ -12,7 +12,7 @@ export const moveLeader: Command<V3Session> = command({
   more: "The leader has to be among --endpoints.",
   flags: {},
   async run(session, args) {
-    const id = singleArgument(args, "move-leader command needs 1 argument", "'member list' prints the ids");
+    const id = singleArgument(args, "move-leader command needs 1 argument", "'member list' shows the member IDs");
     const to = parseMemberId(id, (why) => why);
     const { client, show } = await session.connect();
     for (const endpoint of client.endpoints) {
@@ -26,7 +26,7 @@ export const moveLeader: Command<V3Session> = command({
       });
       return;
     }
-    const hint = `'endpoint status --cluster' says which member leads; ${quoted(client.endpoints.join(","))} does not`;
+    const hint = `the leader is not among ${quoted(client.endpoints.join(","))}; find it with 'endpoint status --cluster'`;
     refuse(`no leader endpoint given at [${client.endpoints.join(" ")}]`, hint);
   },
 });

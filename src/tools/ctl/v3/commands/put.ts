@@ -33,7 +33,8 @@ export const put: Command<V3Session> = command({
     const [, value, ...more] = args;
     if (more.length > 0)
       process.stderr.write(
-        `hint: the value is ${quoted(value ?? "")}, without ${quoted(more.join(" "))}: one with spaces needs quotes\n`,
+        `hint: using the value ${quoted(value ?? "")} and ignoring ${quoted(more.join(" "))}; quote a ` +
+"value that contains spaces\n",
       );
   },
 });
@@ -58,7 +59,7 @@ async function putRequest(
   let value = given === undefined ? undefined : rawOfText(given);
   if (value === undefined && !ignoreValue) {
     value = await input();
-    if (value.length === 0) refuse(NEEDS, `an empty value is given as '': put ${key} ''`);
+    if (value.length === 0) refuse(NEEDS, `to store an empty value: put ${key} ''`);
   }
   const lease = leaseId(flags.lease, "bad lease ID");
   return newPutRequest({

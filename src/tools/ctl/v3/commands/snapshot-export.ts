@@ -22,7 +22,7 @@ export const snapshotExport: Command<V3Session> = command({
   },
   async run(_session, [file, ...more], { dataDir, walDir }) {
     if (dataDir === "" || more.length > 0)
-      refuse("snapshot export needs --data-dir and one filename at most");
+      refuse("snapshot export needs --data-dir and at most one filename");
     const { path, revision, consistentIndex, bytes } = await withStoppedMember(
       { dataDir, walDir },
       (folder) => (file === undefined ? exportForEtcd(folder) : exportSnapshot(folder, file)),

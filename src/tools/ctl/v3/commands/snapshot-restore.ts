@@ -189,7 +189,7 @@ function makeFolder(folder: string): void {
     makeDirectory(folder);
   } catch (error) {
     const why = messageOf(error);
-    throw new EnvironmentError("data_dir", `cannot make ${folder}: ${why}`, { cause: error });
+    throw new EnvironmentError("data_dir", `cannot create ${folder}: ${why}`, { cause: error });
   }
 }
 

@@ -70,7 +70,7 @@ async function chooseEndpoint(client: GrpcClient, { timeoutMs }: CallOptions): P
 }
 
 async function receive(client: GrpcClient, options: CallOptions, file: FileHandle): Promise<void> {
-  const line = progress("asking for a snapshot");
+  const line = progress("requesting a snapshot");
   try {
     const stream = await client.stream(Maintenance.Snapshot, options);
     stream.write({});

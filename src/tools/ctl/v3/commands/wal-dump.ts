@@ -1,4 +1,5 @@
 /** `wal dump`: prints the log of a quorate or etcd member, record by record, without changing it. */
+import { plural } from "../../../../lib/plural.ts";
 import { once } from "node:events";
 import { join } from "node:path";
 import { RefusedError } from "../../../../lib/errors.ts";
@@ -85,9 +86,9 @@ export const walDump: Command<V3Session> = command({
 });
 
 function describeEnd({ path, offset, size, torn }: LogEnd, shown: number): string {
-  const end = `end       ${path} at offset ${offset} of ${size} bytes; ${shown} entries shown`;
+  const end = `end       ${path} at offset ${offset} of ${size} bytes; ${plural(shown, "entry", "entries")} shown`;
   return torn
-    ? `${end}\ntorn      the last write was cut off after offset ${offset}: a start cuts it away`
+    ? `${end}\ntorn      the last write is incomplete after offset ${offset}; the member truncates it at startup`
     : end;
 }
 
@@ -97,7 +98,7 @@ function findLog(given: string): string {
     if (listSegments(directory).length > 0) return directory;
   throw new RefusedError(
     "no_log",
-    `there is no log in ${given}: name a data directory, or a folder with *.wal files`,
+    `no write-ahead log in ${given}: give a data directory, or a directory with *.wal files`,
   );
 }
 
@@ -108,7 +109,7 @@ function firstIndex(directory: string, requested: number): number {
 
 function parseKind(text: string): EntryKind {
   const kind = ENTRY_KINDS.find((each) => each === text);
-  if (kind === undefined) throw new Error(`expected some of ${ENTRY_KINDS.join(", ")}`);
+  if (kind === undefined) throw new Error(`expected one or more of ${ENTRY_KINDS.join(", ")}`);
   return kind;
 }
 

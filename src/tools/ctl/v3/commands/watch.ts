@@ -65,7 +65,7 @@ function split(
   if (key !== "" && named.length > 0)
     refuse(`${ARGS} (found conflicting environment key)`, "unset ETCDCTL_WATCH_KEY");
   const keys = key === "" ? named : [key, ...(end === "" ? [] : [end])];
-  if (keys.length === 0) refuse(ARGS, "which key? all: watch '' --prefix");
+  if (keys.length === 0) refuse(ARGS, "give a key, or watch all keys: watch '' --prefix");
   return [keys, program ?? []];
 }
 

@@ -69,7 +69,7 @@ describe("errors are reported after the readable records", () => {
     expect(stdout).toMatch(/index=38 v2/);
     expect(stdout).toMatch(
       new RegExp(
-        String.raw`\nend {7}${path} at offset (\d+) of 4700 bytes; 39 entries shown\ntorn {6}the last write was cut off after offset \1: a start cuts it away\n$`,
+        String.raw`\nend {7}${path} at offset (\d+) of 4700 bytes; 39 entries shown\ntorn {6}the last write is incomplete after offset \1; the member truncates it at startup\n$`,
       ),
     );
   });
@@ -87,7 +87,7 @@ describe("errors are reported after the readable records", () => {
     const empty = mkdtempSync(join(all, "empty-"));
     expect(await dump(empty)).toMatchObject({
       code: 1,
-      stderr: `Error: there is no log in ${empty}: name a data directory, or a folder with *.wal files\n`,
+      stderr: `Error: no write-ahead log in ${empty}: give a data directory, or a directory with *.wal files\n`,
     });
     for (const args of [[], [empty, "more"]])
       expect(await dump(...args)).toMatchObject({
@@ -96,7 +96,7 @@ describe("errors are reported after the readable records", () => {
       });
     expect(await dump("--entry-type=v4", empty)).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining("expected some of conf, empty, v2, v3, unreadable"),
+      stderr: expect.stringContaining("expected one or more of conf, empty, v2, v3, unreadable"),
     });
   });
 });
