@@ -7,8 +7,14 @@ import type { TlsFiles } from "../wire/net/http-client.ts";
 type TlsFlagName = "cacert" | "cert" | "key";
 
 export const TLS_FLAGS: Readonly<Record<TlsFlagName, Flag<string>>> = {
-  cacert: formerly("ca-file", text("CA bundle to verify the service with, instead of the system's (PEM)", "", "FILE")),
-  cert: sharedWithServe("cert-file", text("client certificate, for a service with --client-cert-auth (PEM)", "", "FILE")),
+  cacert: formerly(
+    "ca-file",
+    text("CA bundle to verify the service with, instead of the system's (PEM)", "", "FILE"),
+  ),
+  cert: sharedWithServe(
+    "cert-file",
+    text("client certificate, for a service with --client-cert-auth (PEM)", "", "FILE"),
+  ),
   key: sharedWithServe("key-file", text("private key for --cert (PEM)", "", "FILE")),
 };
 

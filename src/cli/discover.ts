@@ -4,10 +4,10 @@
  * members started either way compute the same IDs and can form one cluster.
  */
 
-import { plural } from "../lib/plural.ts";
 import { parseMemberValue } from "../discovery/member-value.ts";
 import { EnvironmentError, RefusedError, UsageError } from "../lib/errors.ts";
 import { choice, duration, formatDuration, list, text } from "../lib/flags/flags.ts";
+import { plural } from "../lib/plural.ts";
 import { ProgressLine } from "../lib/progress-line.ts";
 import type { InitialCluster } from "../node/bootstrap/initial-cluster.ts";
 import type { JoinRequest } from "../node/bootstrap/token-join.ts";
@@ -22,18 +22,13 @@ const TIMEOUT_MAX_MS = 500 * 3_600_000;
 
 const FLAGS = {
   Member: {
-    "token-url": text("the discovery URL, exactly as the other members have it", "", "URL"),
-    name: text("this member's name, different from the others'", "", "NAME"),
-    "peer-url": list("where the other members reach it, as http://HOST:PORT", { placeholder: "URL" }),
+    "token-url": text("discovery URL; must be identical on every member", "", "URL"),
+    name: text("unique name of this member", "", "NAME"),
+    "peer-url": list("peer URLs of this member, such as http://HOST:2380", { placeholder: "URL" }),
   },
   Output: {
-    format: choice("how the variables are printed", FORMATS, "env"),
-    timeout: duration(
-      "give up when the cluster is not complete by then; 0s waits forever",
-      "0s",
-      0,
-      TIMEOUT_MAX_MS,
-    ),
+    format: choice("output format", FORMATS, "env"),
+    timeout: duration("how long to wait for all members; 0s waits forever", "0s", 0, TIMEOUT_MAX_MS),
   },
   TLS: TLS_FLAGS,
 };
@@ -49,24 +44,22 @@ const AFTER_TIMEOUT = {
   listed: "this member stays registered. Run the same command again to keep waiting",
 } as const;
 
-const HELP = `quorate discover: register this member under a token, wait for the others, print etcd's variables
+const HELP = `quorate discover: register a member, wait for its peers and print etcd's settings
 
 Usage: quorate discover --token-url URL --name NAME --peer-url URL[,URL] [FLAGS]
 
-Then, for example:
+Pass the output to etcd as environment variables:
+
   env $(quorate discover ...) etcd --listen-peer-urls ... --listen-client-urls ... --advertise-client-urls ...
 
-Exit codes: 0 printed, 1 failed, 2 bad usage, ${EXIT_FULL} the cluster is full.
+Exit codes: 0 success, 1 failure, 2 bad usage, ${EXIT_FULL} the cluster is full.
 `;
 
 class Interrupted extends RefusedError {
   readonly exitCode: number;
 
   constructor(signal: string) {
-    super(
-      "interrupted",
-      "interrupted; any registration is kept. Run the same command again to continue",
-    );
+    super("interrupted", "interrupted; any registration is kept. Run the same command again to continue");
     this.exitCode = EXIT_SIGNAL[signal] ?? 1;
   }
 }
@@ -124,7 +117,8 @@ function variablesOf({ name, peerUrls }: JoinRequest, cluster: InitialCluster): 
 
 /** @throws UsageError for a registration that the service or etcd would reject. */
 function checkRequest({ tokenUrl, name, peerUrls }: JoinRequest): void {
-  if (tokenUrl === "") throw new UsageError("--token-url is missing: set it to the URL that `quorate new` printed");
+  if (tokenUrl === "")
+    throw new UsageError("--token-url is missing: set it to the URL that `quorate new` printed");
   if (name === "") throw new UsageError("--name is missing: give this member a unique name");
   // etcd accepts spaces, but a shell would split the output at them. "=" and "," are separators in --initial-cluster.
   if (/[\s\p{C}=,]/u.test(name))
@@ -144,7 +138,7 @@ function checkRequest({ tokenUrl, name, peerUrls }: JoinRequest): void {
 function noteEarlierRegistration(line: ProgressLine, name: string): void {
   line.note(
     `${JSON.stringify(name)} is already registered. If it has run before and lost its data directory, ` +
-"do not start it with these settings. Replace it with `etcdctl member remove` and `member add`",
+      "do not start it with these settings. Replace it with `etcdctl member remove` and `member add`",
   );
 }
 

@@ -8,35 +8,36 @@ import { type Command, defineCommand } from "./command.ts";
 
 const FLAGS = {
   Output: {
-    json: boolean("print JSON: sections, each with what was seen and what is wrong"),
-    timeout: duration("how long one question may take", "5s", 100, 600_000),
+    json: boolean("print the report as JSON"),
+    timeout: duration("timeout for each request", "5s", 100, 600_000),
   },
   TLS: {
-    cacert: text("authority of the members' certificates (PEM); without it the system's count", "", "FILE"),
-    cert: text("certificate to show to members, as `quorate pki client` makes it (PEM)", "", "FILE"),
-    key: text("its private key (PEM)", "", "FILE"),
+    cacert: text("CA bundle to verify members with, instead of the system's (PEM)", "", "FILE"),
+    cert: text("client certificate (PEM)", "", "FILE"),
+    key: text("private key for --cert (PEM)", "", "FILE"),
   },
 };
 
-const HELP = `quorate doctor: find out why a cluster does not form or is unwell, and what to do
+const HELP = `quorate doctor: diagnose a cluster that does not form or is unhealthy
 
-Usage: quorate doctor [FLAGS] [WHAT…] [-- ETCD'S COMMAND LINE]
+Usage: quorate doctor [FLAGS] [TARGET…] [-- ETCD COMMAND LINE]
 
-WHAT is whatever you have:
-  http://10.0.1.5:8087/d1f3…          the URL of a discovery token
-  example.com                         the domain of --discovery-srv
-  http://10.0.1.11:2379,…             endpoints: client URLs of members
+A TARGET is one of:
+
+  http://10.0.1.5:8087/d1f3…          a discovery URL
+  example.com                         a --discovery-srv domain
+  http://10.0.1.11:2379,…             client URLs of members
   /var/lib/etcd                       a data directory
   etcd.service                        a systemd unit or drop-in
   /etc/default/etcd, etcd.conf.yml    a file of ETCD_ variables, or a YAML configuration
   etcd.yaml, compose.yaml, user-data  a Kubernetes manifest, a compose file or a cloud-config
 
-A member that does not start is best asked about on its own machine, by its own command line:
+If a member does not start, run doctor on its machine with its command line:
 
   quorate doctor -- etcd --name infra1 --discovery http://10.0.1.5:8087/d1f3…
 
-Without any, it takes the ETCD_ variables of this shell, or else http://127.0.0.1:2379. Nothing is changed.
-Exit code 0: no fault was found; 1: something is wrong; 2: bad usage.
+Without a target, doctor checks this shell's ETCD_ variables, or else http://127.0.0.1:2379.
+It changes nothing. Exit codes: 0 no errors found, 1 errors found, 2 bad usage.
 `;
 
 export const doctor: Command = defineCommand({

@@ -9,7 +9,7 @@ import { startCommand } from "./start-command.ts";
 
 export const gateway: Command = startCommand({
   name: "gateway",
-  summary: "pass connections on to the members of a cluster, byte by byte",
+  summary: "forward TCP connections to the members of a cluster",
   flags: GATEWAY_FLAGS,
   async start(argv, warnings) {
     const options = readGatewayOptions(argv, process.env);

@@ -11,7 +11,7 @@ const CLOSE_MS = 5000;
 
 export const grpcProxy: Command = startCommand({
   name: "grpc-proxy",
-  summary: "serve the v3 API of a cluster, and bundle what clients ask of it",
+  summary: "proxy the v3 API, caching reads and merging watches",
   flags: GRPC_PROXY_FLAGS,
   async start(argv, warnings) {
     const options = readGrpcProxyOptions(argv, process.env);

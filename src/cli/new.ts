@@ -10,27 +10,31 @@ import { type Command, defineCommand, printNote } from "./command.ts";
 
 const FLAGS = {
   Token: {
-    size: integer("number of members; odd is best, 3 or 5 for most", 3, 1, 1000),
+    size: integer("number of members; usually 3 or 5", 3, 1, 1000),
     server: {
-      ...text("the discovery service", "http://127.0.0.1:8087", "URL"),
+      ...text("URL of the discovery service", "http://127.0.0.1:8087", "URL"),
       parse: parseServer,
     },
-    member: list("a member declared before it runs, for pure DNS bootstrap; once for each", {
+    member: list("declare a member for DNS bootstrap; repeat for each member", {
       placeholder: "NAME=URL",
     }),
-    domain: text("DNS domain that the cluster will own; the service must allow it", "", "DOMAIN"),
+    domain: text(
+      "domain for the cluster's SRV records; needs --dns-allow-domain on the service",
+      "",
+      "DOMAIN",
+    ),
     "client-port": integer(
       "port in the client SRV records; 0 uses the service's --dns-client-port",
       0,
       0,
       65_535,
     ),
-    timeout: duration("give up when the service has not answered by then", "10s", 1, 3_600_000),
+    timeout: duration("how long to wait for the service", "10s", 1, 3_600_000),
   },
   TLS: TLS_FLAGS,
 };
 
-const HELP = `quorate new: get a token for a new cluster and print its discovery URL
+const HELP = `quorate new: create a discovery token and print its URL
 
 Usage: quorate new [--size N] [--server URL] [FLAGS]
 `;
@@ -64,7 +68,7 @@ function readUrl(requested: URL, status: number, body: string, retryAfter: strin
     throw new RefusedError(
       "not_a_service",
       `${requested.origin} is not a discovery service, or the path in --server is wrong: ` +
-`${requested.pathname} answered ${status}${excerpt(answer)}`,
+        `${requested.pathname} answered ${status}${excerpt(answer)}`,
     );
   }
   const later = retryAfter === undefined ? "" : ` (Retry-After: ${retryAfter})`;

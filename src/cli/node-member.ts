@@ -137,7 +137,9 @@ class MemberLifecycle {
     const node = await startNode({
       config,
       bootstrap: () =>
-        found === undefined ? Promise.reject(new Error("the write-ahead log is missing")) : Promise.resolve(found),
+        found === undefined
+          ? Promise.reject(new Error("the write-ahead log is missing"))
+          : Promise.resolve(found),
       peerTls: connectTls,
       tokens,
       registry,

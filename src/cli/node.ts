@@ -145,7 +145,7 @@ async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Pro
     throw new RefusedError(
       "cluster_full",
       `discovery: cluster is full, and ${config.dataDir} belongs to a member; to run as a proxy, use an ` +
-"empty --data-dir",
+        "empty --data-dir",
     );
   }
   return asProxy(config, () => Promise.resolve(member.peerUrls), log);
@@ -178,9 +178,7 @@ async function asProxy(
 /** Routes Node's warnings and uncaught exceptions to the log, so that standard error holds only JSON lines. */
 function logRuntimeProblems(logger: Logger): void {
   process.removeAllListeners("warning");
-  process.on("warning", ({ name, message }) =>
-    logger.warn("Node.js warning", { name, error: message }),
-  );
+  process.on("warning", ({ name, message }) => logger.warn("Node.js warning", { name, error: message }));
   process.on("uncaughtException", (error) => {
     logger.fatal("a bug stopped the node; please report it", {
       error: error.message,
@@ -198,11 +196,11 @@ function versionText(): string {
   );
 }
 
-const HELP = "quorate node: a member of an etcd cluster, or a proxy to one\n";
+const HELP = "quorate node: run an etcd-compatible cluster member or proxy\n";
 
 const USAGE = `Usage: quorate node [FLAGS]
 
-  --help                lists the flags
-  --version             says which etcd it stands for, and which quorate it is
-  --config-file FILE    reads the settings from a YAML or JSON file; other flags and ETCD_ variables are then ignored
+  --help                list all flags
+  --version             print the etcd and quorate versions
+  --config-file FILE    read a YAML or JSON file, and ignore other flags and ETCD_ variables
 `;

@@ -1,6 +1,7 @@
 /** `quorate pki inspect`: describes certificates and their problems. */
-import { plural } from "../lib/plural.ts";
+
 import { boolean } from "../lib/flags/flags.ts";
+import { plural } from "../lib/plural.ts";
 import { certificateFiles } from "../wire/pki/authority.ts";
 import { dayOf, daysUntil } from "../wire/pki/certificate-faults.ts";
 import { type CertificateReport, inspectFile } from "../wire/pki/inspect.ts";
@@ -9,15 +10,15 @@ import { DIR } from "./pki-issue.ts";
 
 const FLAGS = {
   Certificates: { dir: DIR },
-  Output: { json: boolean("print JSON: a list of certificates, each with what is wrong with it") },
+  Output: { json: boolean("print the report as JSON") },
 };
 
-const HELP = `quorate pki inspect: say what certificates are for, how long they count, and what is wrong with them
+const HELP = `quorate pki inspect: show certificates and check them for problems
 
 Usage: quorate pki inspect [FLAGS] [FILE…]
 
-Without FILE, those of the folder. FILE may be any certificate (PEM), also one that others have made. Exit code 0: all
-is well; 1: something is wrong, or will be: a certificate expires within 30 days.
+FILE is a PEM certificate from any CA. Without FILE, all certificates in --dir are checked.
+The exit code is 1 if a certificate has a problem or expires within 30 days.
 `;
 
 export const pkiInspect: Command = defineCommand({

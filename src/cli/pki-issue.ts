@@ -15,7 +15,7 @@ import { dayOf } from "../wire/pki/certificate-faults.ts";
 import type { KeyPairFiles } from "../wire/pki/key-pair.ts";
 import { type Command, defineCommand, printNote } from "./command.ts";
 
-export const DIR: Flag<string> = text("folder of the authority and what it signs", "pki", "DIR");
+export const DIR: Flag<string> = text("directory for the CA and its certificates", "pki", "DIR");
 
 interface CertificateKind {
   readonly name: "server" | "peer" | "client";
@@ -33,11 +33,12 @@ const crlFlag = (name: string, { crlFile }: Authority): readonly string[] =>
 
 const SERVER: CertificateKind = {
   name: "server",
-  summary: "make a certificate that a member shows to clients",
-  explanation: `--hosts has all names and addresses by which clients reach the member: those of --advertise-client-urls, at least.
-localhost, 127.0.0.1 and ::1 are added. It may also be shown by a client: etcd does so, to itself, for its JSON API.
-\`quorate serve\` takes the same flags with an https:// address in --listen-http. Give it only --cert-file and --key-file
-if members use etcd's --discovery, which sends no client certificate.
+  summary: "create a member's certificate for client connections",
+  explanation: `--hosts must include every host in --advertise-client-urls. localhost, 127.0.0.1 and ::1 are added.
+The certificate also allows client authentication, which etcd's JSON gateway needs.
+
+\`quorate serve\` takes the same flags, with an https:// address in --listen-http.
+Give it only --cert-file and --key-file if members use --discovery, which sends no client certificate.
 `,
   usages: ["server", "client"],
   hosts: ["localhost", "127.0.0.1", "::1"],
@@ -52,9 +53,9 @@ if members use etcd's --discovery, which sends no client certificate.
 
 const PEER: CertificateKind = {
   name: "peer",
-  summary: "make a certificate that a member shows to other members",
-  explanation: `--hosts has all names and addresses of --initial-advertise-peer-urls, and the address that the member's connections
-come from: etcd compares that with the certificate. A member is both server and client to the others.
+  summary: "create a member's certificate for peer connections",
+  explanation: `--hosts must include every host in --initial-advertise-peer-urls.
+Also include the source address of the member's connections, which its peers verify.
 `,
   usages: ["server", "client"],
   hosts: [],
@@ -69,8 +70,8 @@ come from: etcd compares that with the certificate. A member is both server and 
 
 const CLIENT: CertificateKind = {
   name: "client",
-  summary: "make a certificate for a client",
-  explanation: `The name is the user that the client is, where the cluster has users (\`etcdctl auth enable\`). It needs no --hosts.
+  summary: "create a client certificate",
+  explanation: `If authentication is enabled, --name is the user that the client logs in as.
 `,
   usages: ["client"],
   hosts: [],
@@ -96,16 +97,20 @@ function issueCommand({
   return defineCommand({
     flags: {
       Certificate: {
-        hosts: list("names and addresses that it is for", { placeholder: "HOST", each: parseHost }),
+        hosts: list("host names and IP addresses that the certificate is valid for", {
+          placeholder: "HOST",
+          each: parseHost,
+        }),
         name: {
           ...text(
-            `common name, and the files' name: NAME-${kind}.pem and .key${needsHosts ? "; without it, the first host" : ""}`,
+            `common name${needsHosts ? " (by default the first host)" : ""}; the files are NAME-${kind}.pem ` +
+              `and NAME-${kind}.key`,
             "",
             "NAME",
           ),
           parse: parseName,
         },
-        validity: duration("how long it counts", "365d", 60_000, 100 * 365 * 86_400_000),
+        validity: duration("how long the certificate is valid", "365d", 60_000, 100 * 365 * 86_400_000),
         dir: DIR,
       },
     },
@@ -113,14 +118,13 @@ function issueCommand({
 
 Usage: quorate pki ${kind} ${needsHosts ? "--hosts HOST,… [--name NAME]" : "--name NAME"} [FLAGS]
 
-${explanation}It prints the flags ${kind === "client" ? "of etcdctl" : "of etcd and of `quorate node`"} that use the certificate.
-`,
+Prints the flags that make ${kind === "client" ? "etcdctl or quorate ctl" : "etcd or quorate node"} use the certificate.
+
+${explanation}`,
     run({ hosts, name: given, validity, dir }) {
       const name = given === "" ? (hosts[0] ?? "") : given;
       if (needsHosts && hosts.length === 0) {
-        throw new UsageError(
-          "--hosts is missing: list this member's host names and IP addresses",
-        );
+        throw new UsageError("--hosts is missing: list this member's host names and IP addresses");
       }
       if (name === "") throw new UsageError("--name is missing: set it to the user name");
       if (name.startsWith("*")) throw new UsageError("--name is required when the first host is a wildcard");
@@ -145,9 +149,7 @@ function parseHost(given: string): string {
   const isName =
     /^(?:\*\.)?[a-z0-9_](?:[a-z0-9_-]*[a-z0-9_])?(?:\.[a-z0-9_](?:[a-z0-9_-]*[a-z0-9_])?)*$/i.test(given);
   if (isIP(given) === 0 && !isName)
-    throw new Error(
-      "expected a host name or IP address without scheme, port or brackets, such as 10.0.1.11",
-    );
+    throw new Error("expected a host name or IP address without scheme, port or brackets, such as 10.0.1.11");
   return withoutZone(given);
 }
 

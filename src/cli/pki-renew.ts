@@ -17,7 +17,7 @@ const FLAGS = {
   Certificates: {
     dir: DIR,
     within: duration(
-      "without FILE: renew those of the folder that expire within this time",
+      "without FILE, renew the certificates in --dir that expire within this time",
       `${EXPIRES_SOON_DAYS}d`,
       0,
       100 * 365 * 86_400_000,
@@ -25,13 +25,13 @@ const FLAGS = {
   },
 };
 
-const HELP = `quorate pki renew: give certificates later dates, for as long as they were first made for
+const HELP = `quorate pki renew: renew certificates
 
 Usage: quorate pki renew [FLAGS] [FILE…]
 
-Names and key stay, and the file changes at once. etcd and \`quorate node\` look at it for every new connection, so
-nothing is restarted; copy it to the member if that is another machine. Run it every day by cron: it does what is due.
-The authority is renewed like the others: give the new ca.pem to everybody before the old one expires.
+A renewed certificate keeps its names, key and lifetime. Copy it to the member; no restart is needed.
+Without FILE, only certificates that expire soon are renewed, so you can run this command daily.
+After renewing the CA, copy ca.pem to all members and clients before the old one expires.
 `;
 
 export const pkiRenew: Command = defineCommand({

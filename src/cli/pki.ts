@@ -18,18 +18,18 @@ import { pkiRenew } from "./pki-renew.ts";
 const INIT_FLAGS = {
   Authority: {
     dir: DIR,
-    name: text("what certificates say of who signed them", "etcd authority", "NAME"),
-    validity: duration("how long it may sign and be trusted", "3650d", 3_600_000, 100 * 365 * 86_400_000),
+    name: text("common name of the CA", "etcd authority", "NAME"),
+    validity: duration("how long the CA is valid", "3650d", 3_600_000, 100 * 365 * 86_400_000),
   },
 };
 
-const INIT_HELP = `quorate pki init: make an authority, which signs the certificates of a cluster
+const INIT_HELP = `quorate pki init: create a certificate authority (CA)
 
 Usage: quorate pki init [--dir DIR] [FLAGS]
 
-It writes ca.pem, which everybody has to trust, its key ca.key, and crl.der, the list of revoked certificates.
-Anyone with the key can make certificates that your cluster accepts: keep it on one machine, and a copy in a safe.
-An authority that you have already needs no init: put it into the folder as ca.pem and ca.key.
+Writes the certificate ca.pem, the private key ca.key and the revocation list crl.der.
+Anyone with ca.key can create certificates that your cluster accepts. Keep it secret and back it up.
+To use an existing CA instead, copy it into --dir as ca.pem and ca.key.
 `;
 
 const pkiInit: Command = defineCommand({
@@ -44,12 +44,13 @@ const pkiInit: Command = defineCommand({
   },
 });
 
-const REVOKE_HELP = `quorate pki revoke: make certificates invalid, because a key was lost or a person has left
+const REVOKE_HELP = `quorate pki revoke: revoke certificates
 
 Usage: quorate pki revoke [--dir DIR] FILE…
 
-It adds them to crl.der of the folder. Members that run with --client-crl-file (clients) and --peer-crl-file (members)
-read it for every new connection; connections that stand stay. Copy it to every member.
+Adds the certificates to crl.der in --dir. Copy that file to every member.
+Members with --client-crl-file or --peer-crl-file check new connections against it.
+Existing connections stay open.
 `;
 
 const pkiRevoke: Command = defineCommand({
@@ -65,7 +66,8 @@ const pkiRevoke: Command = defineCommand({
       files.flatMap((file) => readCertificates(file).slice(0, 1)),
       new Date(),
     );
-    for (const file of files) printNote(`revoked ${file}; copy ${revocationFiles(authority).join(" and ")} to every member`);
+    for (const file of files)
+      printNote(`revoked ${file}; copy ${revocationFiles(authority).join(" and ")} to every member`);
     return 0;
   },
 });
@@ -76,36 +78,35 @@ interface Tool {
 }
 
 const TOOLS: Readonly<Record<string, Tool>> = {
-  init: { summary: "make an authority, which signs all others", command: pkiInit },
-  server: { summary: "make a certificate that a member shows to clients", command: pkiServer },
-  peer: { summary: "make a certificate that a member shows to other members", command: pkiPeer },
-  client: { summary: "make a certificate for a client; its name is its user", command: pkiClient },
-  renew: { summary: "give certificates a new date, without a restart", command: pkiRenew },
-  revoke: { summary: "make certificates invalid", command: pkiRevoke },
-  inspect: { summary: "say what certificates are for, how long, and what is wrong", command: pkiInspect },
+  init: { summary: "create a certificate authority (CA)", command: pkiInit },
+  server: { summary: "create a member's certificate for client connections", command: pkiServer },
+  peer: { summary: "create a member's certificate for peer connections", command: pkiPeer },
+  client: { summary: "create a client certificate", command: pkiClient },
+  renew: { summary: "renew certificates", command: pkiRenew },
+  revoke: { summary: "revoke certificates", command: pkiRevoke },
+  inspect: { summary: "show certificates and check them for problems", command: pkiInspect },
 };
 
 const LIST = Object.entries(TOOLS)
   .map(([name, { summary }]) => `  ${name.padEnd(7)}  ${summary}\n`)
   .join("");
 
-const HELP = `quorate pki: make and look after the certificates of a cluster
+const HELP = `quorate pki: create and manage TLS certificates
 
-Usage: quorate pki TOOL [FLAGS]
+Usage: quorate pki COMMAND [FLAGS]
 
-Tools:
+Commands:
+
 ${LIST}
-\`quorate pki TOOL --help\` says more of each.
-
-A cluster with TLS needs an authority, and for each member a certificate for its clients and one for its peers:
+Create one CA, a server and a peer certificate for each member, and a certificate for each client:
 
   quorate pki init
   quorate pki server --name infra1 --hosts infra1.example.com,10.0.1.11
   quorate pki peer --name infra1 --hosts infra1.example.com,10.0.1.11
   quorate pki client --name root
 
-Each of the last three prints the flags that use what it made. A member gets its own files and ca.pem; ca.key stays
-where it is.
+Copy ca.pem and each member's own files to that member. Do not copy ca.key.
+Run \`quorate help pki COMMAND\` for a command's flags.
 `;
 
 export const pki: Command = {
@@ -117,7 +118,9 @@ export const pki: Command = {
     if (needsHelp(first)) return printHelp(HELP, first);
     const tool = Object.hasOwn(TOOLS, first) ? TOOLS[first] : undefined;
     if (tool === undefined)
-      throw new UsageError(`unknown command ${JSON.stringify(first)}; \`quorate pki --help\` lists the commands`);
+      throw new UsageError(
+        `unknown command ${JSON.stringify(first)}; \`quorate pki --help\` lists the commands`,
+      );
     return tool.command.run(rest, warnings);
   },
 };

@@ -18,47 +18,47 @@ interface CommandEntry {
 
 export const COMMANDS: CommandLoaders = {
   up: {
-    summary: "run a whole cluster on this machine, to try things with",
+    summary: "run a local cluster for development",
     load: async () => (await import("./up.ts")).up,
   },
   serve: {
-    summary: "run the discovery service: tokens over HTTP, SRV records over DNS",
+    summary: "run the discovery service",
     load: async () => (await import("./serve.ts")).serve,
   },
   backup: {
-    summary: "copy the discovery service's registry, also while it runs",
+    summary: "back up the discovery service's registry",
     load: async () => (await import("./backup.ts")).backup,
   },
   node: {
-    summary: "run a member of an etcd cluster, or a proxy to one",
+    summary: "run an etcd-compatible cluster member or proxy",
     load: async () => (await import("./node.ts")).node,
   },
   gateway: {
-    summary: "pass connections on to the members of a cluster, byte by byte",
+    summary: "forward TCP connections to the members of a cluster",
     load: async () => (await import("./gateway.ts")).gateway,
   },
   "grpc-proxy": {
-    summary: "serve the v3 API of a cluster, and bundle what clients ask of it",
+    summary: "proxy the v3 API, caching reads and merging watches",
     load: async () => (await import("./grpc-proxy.ts")).grpcProxy,
   },
   new: {
-    summary: "get a token for a new cluster and print its URL",
+    summary: "create a discovery token and print its URL",
     load: async () => (await import("./new.ts")).newToken,
   },
   discover: {
-    summary: "register a member under a token, wait for the others, print etcd's variables",
+    summary: "register a member, wait for its peers and print etcd's settings",
     load: async () => (await import("./discover.ts")).discover,
   },
   doctor: {
-    summary: "find out why a cluster does not form or is unwell, and what to do",
+    summary: "diagnose a cluster that does not form or is unhealthy",
     load: async () => (await import("./doctor.ts")).doctor,
   },
   pki: {
-    summary: "make and look after the certificates of a cluster",
+    summary: "create and manage TLS certificates",
     load: async () => (await import("./pki.ts")).pki,
   },
   ctl: {
-    summary: "operate a cluster, as with etcdctl: keys, members, snapshots and all",
+    summary: "manage keys and clusters with etcdctl's commands",
     load: async () => (await import("./ctl.ts")).ctl,
   },
 };
@@ -73,8 +73,11 @@ Usage: quorate COMMAND [FLAGS]
 
 Commands:
 ${list.join("\n")}
+  version    print the version
 
-\`quorate COMMAND --help\` lists the flags of a command, \`quorate version\` says which one this is. Every flag has a variable: --max-size is QUORATE_MAX_SIZE, of \`quorate node\` etcd's: --data-dir is ETCD_DATA_DIR.
+Run \`quorate help COMMAND [SUBCOMMAND]\` for a command's flags.
+Flags can also be set as environment variables: --max-size is QUORATE_MAX_SIZE.
+\`quorate node\` uses the prefix ETCD_, and \`quorate ctl\` uses ETCDCTL_.
 `;
 }
 

@@ -221,7 +221,7 @@ function reachable(url: string): string {
   return url.replace("//0.0.0.0:", "//127.0.0.1:").replace("//[::]:", "//127.0.0.1:");
 }
 
-const HELP = `quorate serve: the discovery service
+const HELP = `quorate serve: run the discovery service
 
 Usage: quorate serve [FLAGS]
 `;

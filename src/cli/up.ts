@@ -32,34 +32,39 @@ const LAUNCHER = join(PACKAGE_FOLDER, "bin/quorate");
 
 const FLAGS = {
   Cluster: {
-    size: integer("number of members; 3 survive the loss of one", 3, 1, 9),
-    extra: integer("nodes that come when the cluster is full, and become proxies to it", 0, 0, 9),
-    dns: boolean("let members find each other by SRV records of the service, not by a token"),
-    etcd: text("run this etcd as members, not `quorate node`", "", "PROGRAM"),
+    size: integer("number of members", 3, 1, 9),
+    extra: integer("number of extra nodes, which run as proxies", 0, 0, 9),
+    dns: boolean("bootstrap with DNS SRV records instead of a discovery URL"),
+    etcd: text("etcd binary to run instead of `quorate node`", "", "PROGRAM"),
     port: integer(
-      "the first member's port for clients, with that for peers behind it; the others follow in tens. " +
-        "Ports that are taken are passed over, unless you give this",
+      "first client port; the peer port is one higher, and each further member adds 10. Without this " +
+        "flag, ports in use are skipped",
       2379,
       1,
       65_534,
     ),
   },
   Data: {
-"data-dir": formerly("data", text("directory for data and logs; reuse it to restart the same cluster", DEFAULT_FOLDER, "DIR")),
-    rm: boolean("remove the folder at the end"),
+    "data-dir": formerly(
+      "data",
+      text("directory for data and logs; reuse it to restart the same cluster", DEFAULT_FOLDER, "DIR"),
+    ),
+    rm: boolean("delete the data directory on exit"),
   },
   "From another terminal": {
-    kill: text("end a member by SIGKILL; NAME may be `leader`, in all of these", "", "NAME"),
-    pause: text("halt a member, as if its machine hung", "", "NAME"),
-    resume: text("let it go on", "", "NAME"),
-    start: text("start a member that has ended", "", "NAME"),
+    kill: text("kill a member with SIGKILL", "", "NAME"),
+    pause: text("pause a member, to simulate a hung machine", "", "NAME"),
+    resume: text("resume a paused member", "", "NAME"),
+    start: text("restart a stopped member", "", "NAME"),
   },
 };
 
-const HELP = `quorate up: a whole cluster on this machine, to try things with
+const HELP = `quorate up: run a local cluster for development
 
-Usage: quorate up [FLAGS] [-- FLAGS OF EVERY MEMBER]
+Usage: quorate up [FLAGS] [-- MEMBER FLAGS]
        quorate up --kill|--pause|--resume|--start NAME
+
+Flags after -- are passed to every member. NAME is a member's name, or \`leader\`.
 `;
 
 export const up: Command = defineCommand({

@@ -36,123 +36,113 @@ export interface HttpAddress extends HostPort {
 
 const FLAGS = {
   HTTP: {
-    "listen-http": list("addresses that serve HTTP: http://HOST:PORT, or https:// with --cert-file", {
+    "listen-http": list("URLs to listen on; https:// needs --cert-file and --key-file", {
       fallback: ["http://127.0.0.1:8087"],
       placeholder: "URL",
       each: parseHttpAddress,
     }),
     "public-url": {
       ...text(
-        "the URL that members reach this service at, as handed out by /new; without it, each request's Host header counts",
+        "base of the discovery URLs that /new returns; defaults to the request's Host header",
         "",
         "URL",
       ),
       parse: parsePublicUrl,
     },
-    "trust-proxy": list(
-      "addresses or networks of proxies whose X-Forwarded-For, -Host and -Proto are believed",
-      {
-        placeholder: "CIDR",
-        each: parseNetworkText,
-      },
-    ),
+    "trust-proxy": list("reverse proxies whose X-Forwarded-For, -Host and -Proto headers are trusted", {
+      placeholder: "CIDR",
+      each: parseNetworkText,
+    }),
     "rate-limit": integer(
-      "new tokens a second for one client address (IPv6: for one /64); 0 is off",
+      "maximum new tokens per second per client address (IPv6: per /64); 0 is unlimited",
       1000,
       0,
       1_000_000,
     ),
     "registration-limit": integer(
-      "new members an hour from one client address; 0 is off",
+      "maximum registrations per hour per client address; 0 is unlimited",
       10_000,
       0,
       1_000_000_000,
     ),
     "client-limit": integer(
-      "connections, and requests that wait for news, that one client address may have open (IPv6: one /64); 0 is off",
+      "maximum open connections and long polls per client address (IPv6: per /64); 0 is unlimited",
       5000,
       0,
       1_000_000,
     ),
     "wait-timeout": duration(
-      "a long poll without news ends after this, before load balancers cut it",
+      "how long an idle long poll stays open; keep it below your load balancer's timeout",
       "50s",
       1000,
       HOUR_MS,
     ),
   },
   TLS: {
-    "cert-file": text("certificate chain for https addresses (PEM); read again when it changes", "", "FILE"),
-    "key-file": text("its private key (PEM)", "", "FILE"),
+    "cert-file": text("server certificate chain (PEM); reloaded when it changes", "", "FILE"),
+    "key-file": text("private key for --cert-file (PEM)", "", "FILE"),
     "client-cert-auth": boolean(
-      "accept only clients with a certificate of --trusted-ca-file; etcd sends none when it asks for discovery",
+      "require client certificates signed by --trusted-ca-file; etcd's v2 --discovery cannot send one",
     ),
-    "trusted-ca-file": text("authorities of client certificates (PEM)", "", "FILE"),
+    "trusted-ca-file": text("CA bundle to verify client certificates with (PEM)", "", "FILE"),
     "client-crl-file": text(
-      "list of revoked client certificates (DER or PEM); read again when it changes",
+      "revocation list for client certificates (DER or PEM); reloaded when it changes",
       "",
       "FILE",
     ),
   },
   Registry: {
-    store: choice("what keeps the registry", ["sqlite"], "sqlite"),
+    store: choice("storage backend for the registry", ["sqlite"], "sqlite"),
     "data-dir": formerly("data", text("directory for the registry", "./quorate-data", "DIR")),
-    "max-size": integer("largest size a token may have", 100, 1, 1000),
-    "token-ttl": duration("a token expires this long after its creation", "168h", 1000, LONGEST_MS),
-    "gc-interval": duration("expired tokens are looked for this often", "5m", 100, 24 * HOUR_MS),
-    "allow-custom-tokens": boolean("accept tokens of the caller's own name below /v2/keys", true),
+    "max-size": integer("maximum cluster size", 100, 1, 1000),
+    "token-ttl": duration("lifetime of a token, from its creation", "168h", 1000, LONGEST_MS),
+    "gc-interval": duration("how often to delete expired tokens", "5m", 100, 24 * HOUR_MS),
+    "allow-custom-tokens": boolean("let clients create tokens with custom names under /v2/keys", true),
   },
   DNS: {
-    "listen-dns": list(
-      "addresses that serve DNS over UDP and TCP: HOST:PORT; empty (--listen-dns=, or the variable set to nothing) for none",
-      {
-        acceptsEmptyVariable: true,
-        fallback: ["127.0.0.1:8053"],
-        placeholder: "HOST:PORT",
-        each: parseHostPort,
-      },
-    ),
-    "dns-zone": list("zones in which every token has its names", {
+    "listen-dns": list("addresses to serve DNS on, over UDP and TCP; an empty value disables DNS", {
+      acceptsEmptyVariable: true,
+      fallback: ["127.0.0.1:8053"],
+      placeholder: "HOST:PORT",
+      each: parseHostPort,
+    }),
+    "dns-zone": list("zones to publish every token's records in", {
       fallback: ["discovery.internal"],
       placeholder: "ZONE",
       each: parseDomain,
     }),
-    "dns-allow-domain": list("domains that tokens may own with /new?domain=, themselves or below them", {
+    "dns-allow-domain": list("domains that /new?domain= may claim, including their subdomains", {
       placeholder: "DOMAIN",
       each: parseDomain,
     }),
     "dns-client-port": integer("port in the _etcd-client records", 2379, 1, 65_535),
     "dns-rate-limit": integer(
-      "UDP answers a second for one client network (IPv4 /24, IPv6 /56); 0 is off; a public server needs one, 200 or so",
+      "maximum UDP responses per second per client network (IPv4 /24, IPv6 /56); 0 is unlimited. Use " +
+        "about 200 on a public server",
       0,
       0,
       10_000_000,
     ),
-    "dns-threads": integer(
-      "threads that answer DNS over UDP; 0: the one that does everything else",
-      2,
-      0,
-      64,
-    ),
-    "dns-name-server": list("names in the zones' NS records; without it ns.ZONE", {
+    "dns-threads": integer("worker threads for DNS over UDP; 0 uses the main thread", 2, 0, 64),
+    "dns-name-server": list("host names for the NS records; defaults to ns.ZONE", {
       placeholder: "NAME",
       each: parseDomain,
     }),
-    "dns-name-server-address": list("addresses of the name servers that lie inside a zone", {
+    "dns-name-server-address": list("IP addresses of the name servers inside a zone", {
       placeholder: "ADDRESS",
       each: parseAddress,
     }),
-    "dns-secondary": list("servers that get a NOTIFY for every change and may transfer the zones", {
+    "dns-secondary": list("secondary servers, which receive NOTIFY messages and may transfer the zones", {
       placeholder: "ADDRESS[:PORT]",
       each: parseSecondary,
     }),
-    "dns-allow-transfer": list("more addresses or networks that may transfer the zones", {
+    "dns-allow-transfer": list("additional addresses or networks that may transfer the zones", {
       placeholder: "CIDR",
       each: parseNetworkText,
     }),
   },
   Logging: {
-    "log-level": choice("the least level that is logged", LOG_LEVELS, "info"),
+    "log-level": choice("minimum log level", LOG_LEVELS, "info"),
   },
 };
 

@@ -23,5 +23,9 @@ test("the former TLS flags and variables work, except for the server's own certi
   expect(read(["--ca-file=a", "-cert-file", "c", "--key-file=k"], { QUORATE_CERT: "x" })).toEqual(files);
   expect(read([], former)).toEqual(files);
   expect(read([], { ...former, QUORATE_CERT: "x", QUORATE_KEY: "" })).toEqual({ ...files, cert: "x" });
-  expect(read([], { ...former, QUORATE_LISTEN_HTTP: "https://:8087" })).toEqual({ cacert: "a", cert: "", key: "" });
+  expect(read([], { ...former, QUORATE_LISTEN_HTTP: "https://:8087" })).toEqual({
+    cacert: "a",
+    cert: "",
+    key: "",
+  });
 });

@@ -26,7 +26,9 @@ test.each(["health", "status"])(
     const line = ["ctl", "--endpoints=127.0.0.1:1", "--command-timeout=200ms", "--dial-timeout=200ms"];
     const { code, stderr } = await quorate([...line, "endpoint", what]);
     expect(code).toBe(1);
-    expect(stderr).toMatch(/\nhint: nothing listens on 127\.0\.0\.1:1: check that the member is running.*\n$/);
+    expect(stderr).toMatch(
+      /\nhint: nothing listens on 127\.0\.0\.1:1: check that the member is running.*\n$/,
+    );
   },
 );
 
@@ -68,8 +70,7 @@ test("a misspelt variable is reported, a known one is not", async () => {
   const env = { ETCDCTL_ENDPOINT: "x", ETCDCTL_WATCH_KEY: "x", ETCDCTL_HEX: "true" };
   expect(await quorate(["ctl", "version"], { env })).toMatchObject({
     code: 0,
-    stderr:
-      "warning: ignoring unknown variable ETCDCTL_ENDPOINT; did you mean ETCDCTL_ENDPOINTS?\n",
+    stderr: "warning: ignoring unknown variable ETCDCTL_ENDPOINT; did you mean ETCDCTL_ENDPOINTS?\n",
   });
 });
 

@@ -25,10 +25,7 @@ test.each(["version", "--version", "-version"])("%s prints the version", async (
 
 test("a near command is named", async () => {
   const { code, stderr } = await quorate(["sevre"]);
-  expect([code, stderr]).toEqual([
-    2,
-    'quorate: unknown command "sevre"; did you mean serve?\n',
-  ]);
+  expect([code, stderr]).toEqual([2, 'quorate: unknown command "sevre"; did you mean serve?\n']);
 });
 
 test.each(["nonsense", "constructor", "__proto__", "--size"])("%s is no command", async (word) => {
@@ -115,7 +112,11 @@ test.each([
 });
 
 test("up reads QUORATE_DATA and ignores the variables of a Kubernetes Service, without a warning", async () => {
-  const env = { QUORATE_DATA: "absent", QUORATE_PORT: "tcp://10.0.0.11:8087", QUORATE_SERVICE_HOST: "10.0.0.11" };
+  const env = {
+    QUORATE_DATA: "absent",
+    QUORATE_PORT: "tcp://10.0.0.11:8087",
+    QUORATE_SERVICE_HOST: "10.0.0.11",
+  };
   const { stderr } = await quorate(["up", "--kill=leader"], { env });
   expect(stderr).toMatch(/^quorate: no `quorate up` is running in absent;/);
 });

@@ -8,7 +8,7 @@ import { type Environment, parseFlags } from "../../lib/flags/parse.ts";
 
 export const NAME_SERVER_FLAGS: { readonly DNS: { readonly "name-server": Flag<readonly string[]> } } = {
   DNS: {
-    "name-server": list("DNS servers that a node asks for SRV records, in place of its machine's", {
+    "name-server": list("DNS servers for SRV lookups, instead of the system's", {
       placeholder: "ADDRESS[:PORT]",
       each: parseServer,
     }),

@@ -104,9 +104,7 @@ function checkDiscoveryV3(settings: NodeSettings): void {
   if (endpoints.some((endpoint) => endpoint.trim() === ""))
     refuse("--discovery-endpoints must not contain empty endpoints");
   if (token !== "" && settings.proxy !== "off")
-    refuse(
-      "--proxy cannot be used with --discovery-token; use --discovery or --initial-cluster",
-    );
+    refuse("--proxy cannot be used with --discovery-token; use --discovery or --initial-cluster");
   if ((settings.discoveryCert === "") !== (settings.discoveryKey === ""))
     refuse("--discovery-cert and --discovery-key must be set together");
 }

@@ -30,7 +30,7 @@ export interface FileOnly {
 export const NO_FILE: FileOnly = { clientAllowedCommonNames: [], discoveryServerName: "" };
 
 const FILE_ONLY = {
-  "allowed-cn": goList("common names of which a client's certificate must have one"),
+  "allowed-cn": goList("allowed common names in client certificates"),
   "discovery-server-name": text("name in the certificate of the v3 discovery service"),
 };
 const SETTINGS: FlagTable = { ...NODE_FLAGS, ...FILE_ONLY };

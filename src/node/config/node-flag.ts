@@ -32,6 +32,6 @@ export function extension<T>(flag: Flag<T>): NodeFlag<T> {
 
 /** Accepted alone or with `=` and any value. */
 export const OBSOLETE: NodeFlag<string> = {
-  ...text("of an etcd before 3.4; ignored", "", ""),
+  ...text("obsolete since etcd 3.4; ignored", "", ""),
   support: "obsolete",
 };

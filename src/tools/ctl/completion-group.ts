@@ -4,11 +4,11 @@ import { type CommandGroup, from } from "./command.ts";
 const scripts = async () => import("./completion.ts");
 
 export const COMPLETION: CommandGroup<unknown> = {
-  summary: "what makes a shell complete these commands",
+  summary: "print a shell completion script",
   commands: {
-    bash: from(scripts, "completionBash", "print it for bash"),
-    zsh: from(scripts, "completionZsh", "print it for zsh"),
-    fish: from(scripts, "completionFish", "print it for fish"),
-    powershell: from(scripts, "completionPowershell", "print it for PowerShell"),
+    bash: from(scripts, "completionBash", "print the completion script for bash"),
+    zsh: from(scripts, "completionZsh", "print the completion script for zsh"),
+    fish: from(scripts, "completionFish", "print the completion script for fish"),
+    powershell: from(scripts, "completionPowershell", "print the completion script for PowerShell"),
   },
 };

@@ -57,20 +57,20 @@ const completion = (shell: string, script: string, how: string): Command<unknown
 export const completionBash: Command<unknown> = completion(
   "bash",
   BASH,
-  "source <(quorate ctl completion bash), in ~/.bashrc for always",
+  "Add `source <(quorate ctl completion bash)` to ~/.bashrc.",
 );
 export const completionZsh: Command<unknown> = completion(
   "zsh",
   ZSH,
-  "source <(quorate ctl completion zsh), behind compinit in ~/.zshrc for always",
+  "Add `source <(quorate ctl completion zsh)` to ~/.zshrc, after compinit.",
 );
 export const completionFish: Command<unknown> = completion(
   "fish",
   FISH,
-  "quorate ctl completion fish | source, in ~/.config/fish/config.fish for always",
+  "Add `quorate ctl completion fish | source` to ~/.config/fish/config.fish.",
 );
 export const completionPowershell: Command<unknown> = completion(
   "powershell",
   POWERSHELL,
-  "quorate ctl completion powershell | Out-String | Invoke-Expression, in $PROFILE for always",
+  "Add `quorate ctl completion powershell | Out-String | Invoke-Expression` to $PROFILE.",
 );

@@ -34,15 +34,17 @@ export async function diagnose(
   const [, host = "", port = ""] = /^\[?(.*?)\]?:(\d+)$/.exec(target) ?? [];
   const proxy = proxyFor(host, Number(port), environment);
   if (port !== "" && proxy !== undefined)
-    return `requests to ${target} go through the proxy ${proxy.host} (HTTPS_PROXY); check the proxy, or ` +
-"bypass it with NO_PROXY=HOST";
+    return (
+      `requests to ${target} go through the proxy ${proxy.host} (HTTPS_PROXY); check the proxy, or ` +
+      "bypass it with NO_PROXY=HOST"
+    );
   const found = await probeConnection(url, tls, PROBE_TIMEOUT_MS);
   switch (found.type) {
     case "refused":
       return scheme.startsWith("unix")
         ? `nothing listens on the socket ${target}; check that the member is running`
         : `nothing listens on ${target}: check that the member is running and that --endpoints has its ` +
-"client port (usually 2379)";
+            "client port (usually 2379)";
     case "unknownHost":
       return `no such host: ${target}; check --endpoints`;
     case "silent":
@@ -50,8 +52,10 @@ export async function diagnose(
     case "unresponsive":
       return `${target} accepts connections but does not respond: the member may be waiting for its peers; check its log`;
     case "noTls":
-      return `${target} does not use TLS: use --endpoints=http://${target}, without ${flags.authority} and ` +
-`${flags.certificate}`;
+      return (
+        `${target} does not use TLS: use --endpoints=http://${target}, without ${flags.authority} and ` +
+        `${flags.certificate}`
+      );
     case "tls":
       return `${target} requires TLS: use --endpoints=https://${target} with ${flags.authority}`;
     case "wantsCertificate":
@@ -72,7 +76,6 @@ export async function diagnose(
 }
 
 function hintForPlaintext(target: string, answer: string): string | undefined {
-  if (isPeerPortResponse(answer))
-    return `${target} is a peer port: use the client port (usually 2379)`;
+  if (isPeerPortResponse(answer)) return `${target} is a peer port: use the client port (usually 2379)`;
   return /^HTTP\/1\.\d /.test(answer) ? undefined : `${target} is not an etcd server; check --endpoints`;
 }

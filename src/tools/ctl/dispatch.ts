@@ -25,7 +25,10 @@ export async function dispatch<S>(
   environment: Environment,
 ): Promise<number> {
   exitOnOutputError();
-  const root: CommandGroup<S> = { summary: "operate a cluster, as with etcdctl", commands: table.commands };
+  const root: CommandGroup<S> = {
+    summary: "manage keys and clusters with etcdctl's commands",
+    commands: table.commands,
+  };
   if (argv[0] === COMPLETE) {
     const { candidates } = await import("./complete.ts");
     for (const [word, description] of await candidates(root, table.flags, argv.slice(1)))

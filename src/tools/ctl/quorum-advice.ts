@@ -3,7 +3,7 @@ import { lacksQuorum } from "../../node/membership/reconfig-check.ts";
 
 export const RESTORE_QUORUM =
   "Start the missing members. If they are permanently lost, restart one remaining member once with " +
-"--force-new-cluster";
+  "--force-new-cluster";
 
 /** Warns if the cluster cannot commit until the member that was just added starts. */
 export function warnOfLostQuorum(name: string, voters: readonly { readonly name: string }[]): void {

@@ -37,18 +37,10 @@ const FLAGS = {
     "retry-delay": goDuration("delay before retrying failed endpoints", "1m0s"),
   },
   DNS: {
-    "discovery-srv": text(
-      "domain whose _etcd-client[-ssl]._tcp records name the cluster's endpoints",
-      "",
-      "DOMAIN",
-    ),
-    "discovery-srv-name": text("suffix of the service's name in DNS: _etcd-client-NAME._tcp", "", "NAME"),
-    "insecure-discovery": boolean("accept SRV records of endpoints without TLS"),
-    "trusted-ca-file": text(
-      "CA that must have signed the certificates of endpoints found by DNS (PEM)",
-      "",
-      "FILE",
-    ),
+    "discovery-srv": text("domain whose SRV records list the client endpoints", "", "DOMAIN"),
+    "discovery-srv-name": text("suffix of the SRV service name: _etcd-client-NAME._tcp", "", "NAME"),
+    "insecure-discovery": boolean("accept endpoints without TLS from SRV records"),
+    "trusted-ca-file": text("CA bundle to verify endpoints from SRV records with (PEM)", "", "FILE"),
   },
 };
 

@@ -54,7 +54,7 @@ export class ClusterFolder {
     throw new EnvironmentError(
       "folder",
       `${this.path} contains files that \`quorate up\` did not create ` +
-`(${others.slice(0, 3).join(", ")}); choose another --data-dir`,
+        `(${others.slice(0, 3).join(", ")}); choose another --data-dir`,
     );
   }
 

@@ -2,8 +2,9 @@
  * Runs the processes of a planned cluster. It starts them in stages: the discovery service, the founding members, and
  * then the extra members, which become proxies.
  */
-import { plural } from "../../lib/plural.ts";
+
 import { EnvironmentError, RefusedError } from "../../lib/errors.ts";
+import { plural } from "../../lib/plural.ts";
 import { requestMember } from "../../wire/net/http-client.ts";
 import { Child } from "./child.ts";
 import type { ControlAction } from "./control-socket.ts";

@@ -39,7 +39,7 @@ export async function openPlan(
     throw new RefusedError(
       "other_cluster",
       `the cluster in ${folder.path} was created with --${name}=${existing[name]}; to use ` +
-`--${name}=${options[name]}, delete that directory or choose another --data-dir`,
+        `--${name}=${options[name]}, delete that directory or choose another --data-dir`,
     );
   }
   await requireFree(SERVICE, [plan.servicePort, plan.dnsPort]);

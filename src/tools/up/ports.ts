@@ -32,7 +32,7 @@ function portTaken(port: number, requiredBy: string): EnvironmentError {
     port > LAST_PORT
       ? `${requiredBy} needs port ${port}, but the highest port is ${LAST_PORT}; choose a lower --port`
       : `port ${port}, needed for ${requiredBy}, is in use; find the process with \`ss -ltnp 'sport = ` +
-`:${port}'\` and stop it, or choose another --port`,
+          `:${port}'\` and stop it, or choose another --port`,
   );
 }
 

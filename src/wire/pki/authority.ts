@@ -118,14 +118,14 @@ export function renewCertificate(authority: Authority, certFile: string, now: Da
     throw new RefusedError(
       "not_ours",
       `cannot renew ${certFile}: it was signed by ${oneLine(certificate?.issuer ?? "nobody")}, not by ` +
-`the CA in ${authority.caFile}; set --dir to the issuer's directory`,
+        `the CA in ${authority.caFile}; set --dir to the issuer's directory`,
     );
   }
   if (isRevoked(authority, certificate)) {
     throw new RefusedError(
       "revoked",
       `${certFile} was revoked (${authority.crlFile}) and cannot be renewed; remove it and its key, and ` +
-"create a new certificate",
+        "create a new certificate",
     );
   }
   const lifeMs = certificate.validToDate.getTime() - certificate.validFromDate.getTime() - BACKDATED_MS;
@@ -191,9 +191,13 @@ export function certificateFiles(folder: string): readonly string[] {
   try {
     names = readdirSync(folder).filter((name) => name.endsWith(".pem"));
   } catch (error) {
-    throw new EnvironmentError("certificate_unreadable", `cannot read the directory ${folder}: ${messageOf(error)}`, {
-      cause: error,
-    });
+    throw new EnvironmentError(
+      "certificate_unreadable",
+      `cannot read the directory ${folder}: ${messageOf(error)}`,
+      {
+        cause: error,
+      },
+    );
   }
   const ca = basename(authorityFiles(folder).caFile);
   return [ca, ...names.filter((name) => name !== ca).toSorted()]
@@ -230,7 +234,7 @@ function datesWithin(
     throw new RefusedError(
       "authority_expired",
       `the CA in ${caFile} expired on ${dayOf(validToDate)}; run \`quorate pki renew ${caFile}\`, then ` +
-"copy ca.pem to all members and clients",
+        "copy ca.pem to all members and clients",
     );
   }
   const { notBefore, notAfter } = datesFrom(now, lifeMs);

@@ -51,8 +51,9 @@ export function certificateFaults(
     const names = [...dns, ...ip];
     faults.push({
       code: "name_missing",
-      what: `is not valid for ${host}: ` +
-`${names.length === 0 ? "it has no subject alternative names, and the common name is ignored" : `its names are ${names.join(", ")}`}`,
+      what:
+        `is not valid for ${host}: ` +
+        `${names.length === 0 ? "it has no subject alternative names, and the common name is ignored" : `its names are ${names.join(", ")}`}`,
       fix: `create a certificate with ${host} in --hosts, or use a URL that matches the certificate`,
     });
   }

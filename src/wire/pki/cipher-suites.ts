@@ -49,7 +49,7 @@ export function opensslCiphers(names: readonly string[]): string | undefined {
     if (openssl === undefined || !Object.hasOwn(OPENSSL_NAMES, name)) {
       throw new UsageError(
         `unexpected TLS cipher suite "${name}": --cipher-suites takes Go's names, such as ` +
-"TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",
+          "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",
       );
     }
     if (!supported.has(openssl.toLowerCase())) {

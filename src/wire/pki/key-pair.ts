@@ -60,11 +60,7 @@ export function privateKeyIn(path: string, pem: Buffer): ReturnType<typeof creat
   try {
     return createPrivateKey(pem);
   } catch (error) {
-    throw unusable(
-      path,
-      `expected a PEM private key without a passphrase: ${messageOf(error)}`,
-      error,
-    );
+    throw unusable(path, `expected a PEM private key without a passphrase: ${messageOf(error)}`, error);
   }
 }
 

@@ -50,13 +50,10 @@ export async function openServerTls(options: ServerTlsOptions, logger: Logger): 
 function warnOfMissingRoot(path: string, pem: Buffer, logger: Logger): void {
   const missing = missingIssuer(certificatesIn(path, pem));
   if (missing === undefined) return;
-  logger.warn(
-    "clients will be refused: append the missing issuer's certificate to the trusted CA file",
-    {
-      "trusted-ca-file": path,
-      missing,
-    },
-  );
+  logger.warn("clients will be refused: append the missing issuer's certificate to the trusted CA file", {
+    "trusted-ca-file": path,
+    missing,
+  });
 }
 
 async function admission(

@@ -42,7 +42,5 @@ test.each([
   ["QUORATE_SIZES", "; did you mean QUORATE_SIZE?"],
   ["QUORATE_COLOUR", ""],
 ])("%s is named%s", (name, nearest) => {
-  expect(unknownVariableWarning(name, [SERVE, NEW])).toBe(
-    `ignoring unknown variable ${name}${nearest}`,
-  );
+  expect(unknownVariableWarning(name, [SERVE, NEW])).toBe(`ignoring unknown variable ${name}${nearest}`);
 });

@@ -39,15 +39,9 @@ const answering = (answer: string): Server =>
 
 test.for([
   ["HTTP/1.1 404 Not Found\r\n\r\n", undefined],
-  [
-    'HTTP/1.1 200 OK\r\n\r\n[{"id":1}]',
-    "HERE is a peer port: use the client port (usually 2379)",
-  ],
+  ['HTTP/1.1 200 OK\r\n\r\n[{"id":1}]', "HERE is a peer port: use the client port (usually 2379)"],
   ["-ERR unknown command\r\n", "HERE is no etcd"],
-  [
-    "\x15\x03\x01\0\x02\x02\x46",
-    "HERE requires TLS: use --endpoints=https://HERE with --cacert=FILE",
-  ],
+  ["\x15\x03\x01\0\x02\x02\x46", "HERE requires TLS: use --endpoints=https://HERE with --cacert=FILE"],
 ] as const)("somebody who answers %j", async ([answer, hint]) => {
   expect(await told("http", answering(answer))).toBe(hint);
 });

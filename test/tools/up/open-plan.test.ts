@@ -53,7 +53,9 @@ test("a folder goes on with its cluster, and with no other", async () => {
 test("a folder of something else is left alone", async () => {
   const folder = newFolder();
   writeFileSync(join(folder.path, "thesis.txt"), "");
-  await expect(openPlan(folder, OPTIONS, new Set())).rejects.toThrow("contains files that `quorate up` did not create");
+  await expect(openPlan(folder, OPTIONS, new Set())).rejects.toThrow(
+    "contains files that `quorate up` did not create",
+  );
 });
 
 test("a folder is taken whose first plan was only half written", async () => {

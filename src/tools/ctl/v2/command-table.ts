@@ -8,21 +8,21 @@ import { COMMANDS } from "./commands.ts";
 import { V2Session } from "./session.ts";
 
 const FLAGS = {
-  debug: boolean("print each request as a command line of curl"),
-  "no-sync": boolean("ask the endpoints as they were given, not those that the members name"),
-  output: withShort("o", text("how answers are printed: simple, extended, json", "simple")),
-  "discovery-srv": withShort("D", text("domain whose SRV records name the members")),
-  "discovery-srv-name": text("suffix of the service's name in those records"),
-  "insecure-discovery": boolean("also accept members without TLS from SRV records"),
-  endpoints: goList("URLs of members; without it http://127.0.0.1:2379 and http://127.0.0.1:4001"),
-  endpoint: goList("an old name of --endpoints"),
-  peers: withShort("C", goList("an old name of --endpoints")),
+  debug: boolean("print each request as a curl command"),
+  "no-sync": boolean("use only the given endpoints, not the advertised client URLs"),
+  output: withShort("o", text("output format: simple, extended or json", "simple")),
+  "discovery-srv": withShort("D", text("domain whose SRV records list the client endpoints")),
+  "discovery-srv-name": text("suffix of the SRV service name: _etcd-client-NAME._tcp"),
+  "insecure-discovery": boolean("accept endpoints without TLS from SRV records"),
+  endpoints: goList("client URLs; defaults to http://127.0.0.1:2379 and http://127.0.0.1:4001"),
+  endpoint: goList("deprecated: use --endpoints"),
+  peers: withShort("C", goList("deprecated: use --endpoints")),
   "cert-file": text("client certificate (PEM)"),
-  "key-file": text("its private key (PEM)"),
-  "ca-file": text("authority of the members' certificates (PEM); without it the system's"),
-  username: withShort("u", text("NAME:PASSWORD, or NAME: then you are asked")),
-  timeout: goDuration("how long a member may take to begin its answer", "2s"),
-  "total-timeout": goDuration("how long a command may take, if it does not follow something", "5s"),
+  "key-file": text("private key for --cert-file (PEM)"),
+  "ca-file": text("CA bundle to verify members with, instead of the system's (PEM)"),
+  username: withShort("u", text("NAME:PASSWORD, or NAME to prompt for the password")),
+  timeout: goDuration("how long to wait for response headers", "2s"),
+  "total-timeout": goDuration("timeout for a command, except long-running ones such as watch", "5s"),
 };
 
 /** Source: etcd `etcdctl/ctlv2/ctl.go@v3.4.23`; github.com/urfave/cli for unknown commands. */

@@ -44,7 +44,7 @@ export function readCompare(line: string): Compare {
   const [whole, name = "", key = "", operator = "", text = ""] = COMPARISON.exec(line) ?? [];
   const [keyText, valueText] = [unquoted(key), unquoted(text)];
   if (whole === undefined || keyText === undefined || valueText === undefined)
-    throw malformed(line, "write a comparison as value(\"KEY\") = \"TEXT\"");
+    throw malformed(line, 'write a comparison as value("KEY") = "TEXT"');
   const target = Object.hasOwn(TARGETS, name) ? TARGETS[name] : undefined;
   if (target === undefined)
     throw malformed(`${line} (unknown target ${name})`, "value, version, create, mod or lease");

@@ -47,7 +47,7 @@ const HINTS: Partial<Record<keyof typeof RPC_ERRORS, string>> = {
   rootUserNotExist: "run 'user add root' first",
   noSpace:
     "the database is full: run 'compaction REVISION', 'defrag --cluster', then 'alarm disarm'. 'get x " +
-"-w json' shows the current revision",
+    "-w json' shows the current revision",
   compacted: "that revision is compacted: omit --rev, or use a later revision",
   futureRevision: "that revision does not exist yet: omit --rev, or use an earlier revision",
   leaseNotFound: "the lease expired or was revoked: 'lease list' shows the active leases",
@@ -58,7 +58,7 @@ const HINTS: Partial<Record<keyof typeof RPC_ERRORS, string>> = {
   notEnoughStarted: "the cluster would lose quorum: start the stopped members first",
   unhealthy:
     "a member is down or has only just connected: check 'endpoint health --cluster', and try again in " +
-"a few seconds",
+    "a few seconds",
   tooManyOps: "split the transaction, or raise --max-txn-ops on the members (default 128)",
   requestTooLarge: "send less data, or raise --max-request-bytes on the members (default 1.5 MiB)",
   tooManyLearners: "promote or remove the existing learner first: 'member list' shows it",

@@ -20,7 +20,10 @@ export async function withStoppedMember<T>(
 ): Promise<T> {
   const folder = join(dataDir, "member/snap");
   if (!existsSync(folder))
-    throw new RefusedError("no_database", `${folder} does not exist: set --data-dir to a member's data directory`);
+    throw new RefusedError(
+      "no_database",
+      `${folder} does not exist: set --data-dir to a member's data directory`,
+    );
   const lock = lockDataDir(dataDir, walDir === "" ? undefined : walDir);
   try {
     return await work(folder);

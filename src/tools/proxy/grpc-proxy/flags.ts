@@ -66,56 +66,68 @@ const FLAGS = {
     "listen-addr": text("listen address", "127.0.0.1:23790", "HOST:PORT"),
     endpoints: list("etcd cluster endpoints", { fallback: ["127.0.0.1:2379"], placeholder: "URL" }),
     "endpoints-auto-sync-interval": goDuration(
-      "how often the cluster is asked for its endpoints; 0: never",
+      "how often to refresh the endpoints from the cluster; 0 disables it",
       "0s",
     ),
     "advertise-client-url": text(
-      "address to register and to return as the member list; empty: return the real members",
+      "address to register and to return as the member list; if empty, the real members are returned",
       "127.0.0.1:23790",
       "HOST:PORT",
     ),
-    "resolver-prefix": text("where proxies register in the cluster, the same for all of them", "", "PREFIX"),
-    "resolver-ttl": integer("time to live of that registration, in seconds", 0, 0, MAX_INT32),
+    "resolver-prefix": text("key prefix that all proxies register under", "", "PREFIX"),
+    "resolver-ttl": integer("TTL of the proxy's registration, in seconds", 0, 0, MAX_INT32),
     "metrics-addr": text("additional address for /metrics and /health", "", "URL"),
-    "data-dir": text("where the certificate of --auto-tls is kept", "default.proxy", "DIR"),
-    debug: boolean("log on the level debug"),
-    "enable-pprof": boolean("no effect: Go's; use Node.js' --cpu-prof or --inspect in NODE_OPTIONS"),
+    "data-dir": text("directory for the --auto-tls certificate", "default.proxy", "DIR"),
+    debug: boolean("enable debug logging"),
+    "enable-pprof": boolean("no effect; use --cpu-prof or --inspect in NODE_OPTIONS instead"),
   },
   "Connections to the cluster": {
-    "dial-keepalive-time": goDuration("after this without a word, the connection is tried; 0: never", "0s"),
-    "dial-keepalive-timeout": goDuration("how long the answer to that may take", DURATION),
+    "dial-keepalive-time": goDuration("how often to ping an idle connection; 0 disables pings", "0s"),
+    "dial-keepalive-timeout": goDuration(
+      "how long to wait for a ping response before disconnecting",
+      DURATION,
+    ),
     "permit-without-stream": boolean("also ping connections without calls"),
-    "max-send-bytes": integer("bytes of a message to the cluster", 1_572_864, 0, MAX_INT32),
-    "max-recv-bytes": integer("bytes of a message from the cluster", MAX_INT32, 0, MAX_INT32),
-    cert: text("client certificate shown to the cluster (PEM)", "", "FILE"),
-    key: text("its private key (PEM)", "", "FILE"),
-    cacert: text("CA that must have signed the certificates of the cluster (PEM)", "", "FILE"),
-    "insecure-skip-tls-verify": boolean("take whatever certificate the cluster shows (only for tests)"),
+    "max-send-bytes": integer("maximum size of a message to the cluster, in bytes", 1_572_864, 0, MAX_INT32),
+    "max-recv-bytes": integer(
+      "maximum size of a message from the cluster, in bytes",
+      MAX_INT32,
+      0,
+      MAX_INT32,
+    ),
+    cert: text("client certificate (PEM)", "", "FILE"),
+    key: text("private key for --cert (PEM)", "", "FILE"),
+    cacert: text("CA bundle to verify members with, instead of the system's (PEM)", "", "FILE"),
+    "insecure-skip-tls-verify": boolean("do not verify the members' certificates (for testing only)"),
   },
-  "Connections of clients": {
-    "cert-file": text("certificate of the proxy (PEM)", "", "FILE"),
-    "key-file": text("its private key (PEM)", "", "FILE"),
-    "trusted-ca-file": text("CA that must have signed the clients' certificates (PEM)", "", "FILE"),
-    "auto-tls": boolean("TLS with a certificate of its own making"),
-    "client-crl-file": text("revoked client certificates", "", "FILE"),
-    "listen-cipher-suites": list("TLS cipher suites, by Go's names"),
-    "self-signed-cert-validity": integer("validity of the certificate of --auto-tls, in years", 1, 0, 1000),
-    "grpc-keepalive-min-time": goDuration("clients may not ping more often than this", "5s"),
-    "grpc-keepalive-interval": goDuration("after this without a word, the client is pinged", "2h0m0s"),
-    "grpc-keepalive-timeout": goDuration("how long the answer to that may take", DURATION),
-    "max-concurrent-streams": integer("open calls of one connection", MAX_UINT32, 0, MAX_UINT32),
+  "Connections from clients": {
+    "cert-file": text("server certificate for client connections (PEM)", "", "FILE"),
+    "key-file": text("private key for --cert-file (PEM)", "", "FILE"),
+    "trusted-ca-file": text("CA bundle to verify client certificates with (PEM)", "", "FILE"),
+    "auto-tls": boolean("use a self-signed certificate for client connections"),
+    "client-crl-file": text("revocation list for client certificates", "", "FILE"),
+    "listen-cipher-suites": list("allowed TLS 1.2 cipher suites, using Go's names"),
+    "self-signed-cert-validity": integer("lifetime of self-signed certificates, in years", 1, 0, 1000),
+    "grpc-keepalive-min-time": goDuration(
+      "minimum time between a client's pings; faster clients are disconnected",
+      "5s",
+    ),
+    "grpc-keepalive-interval": goDuration("how often to ping an idle client", "2h0m0s"),
+    "grpc-keepalive-timeout": goDuration(
+      "how long to wait for a ping response before disconnecting",
+      DURATION,
+    ),
+    "max-concurrent-streams": integer("maximum concurrent calls per connection", MAX_UINT32, 0, MAX_UINT32),
   },
   DNS: {
-    "discovery-srv": text(
-      "domain whose _etcd-client[-ssl]._tcp records name the cluster's endpoints",
-      "",
-      "DOMAIN",
-    ),
-    "discovery-srv-name": text("suffix of the service's name in DNS: _etcd-client-NAME._tcp", "", "NAME"),
-    "insecure-discovery": boolean("accept SRV records of endpoints without TLS"),
+    "discovery-srv": text("domain whose SRV records list the client endpoints", "", "DOMAIN"),
+    "discovery-srv-name": text("suffix of the SRV service name: _etcd-client-NAME._tcp", "", "NAME"),
+    "insecure-discovery": boolean("accept endpoints without TLS from SRV records"),
   },
   Experimental: {
-    "experimental-serializable-ordering": boolean("reads never go back to an older revision than was seen"),
+    "experimental-serializable-ordering": boolean(
+      "never serve a read from an older revision than an earlier read",
+    ),
   },
 };
 
@@ -201,19 +213,21 @@ function check(values: FlagValues<MergedGroups<typeof FLAGS>>): void {
     throw new UsageError(`invalid resolver-ttl ${ttl}: --resolver-prefix needs one`);
   if (prefix === "" && ttl > 0) throw new UsageError(`invalid resolver-prefix "": --resolver-ttl needs one`);
   if (prefix !== "" && advertised === "") {
-    throw new UsageError("invalid advertise-client-url \"\": --resolver-prefix needs an address to register");
+    throw new UsageError('invalid advertise-client-url "": --resolver-prefix needs an address to register');
   }
   if (values.autoTls && values.selfSignedCertValidity === 0) {
     throw new UsageError("selfSignedCertValidity is invalid,it should be greater than 0");
   }
-  if ((values.cert === "") !== (values.key === "")) throw new UsageError("--cert and --key must be set together");
+  if ((values.cert === "") !== (values.key === ""))
+    throw new UsageError("--cert and --key must be set together");
   if (
     (values.certFile === "") !== (values.keyFile === "") ||
     (values.certFile === "" && values.trustedCaFile !== "")
   ) {
     throw new UsageError("--cert-file and --key-file must be set together, and --trusted-ca-file needs both");
   }
-  if (values.endpoints.length === 0) throw new UsageError("--endpoints is empty: set it to the cluster's client URLs");
+  if (values.endpoints.length === 0)
+    throw new UsageError("--endpoints is empty: set it to the cluster's client URLs");
 }
 
 function metricsOf(given: string): NonNullable<GrpcProxyOptions["metrics"]> {

@@ -28,12 +28,12 @@ import { translateBuckets, translateEntry, translateTree } from "../translate.ts
 
 export const backup: Command<V2Session> = command({
   usage: "backup --data-dir=<dir> --backup-dir=<dir> [options]",
-  more: "A member with --force-new-cluster begins a new cluster from it. With --with-v3 the copied one must not run.",
+  more: "To restore, start a member on the backup with --force-new-cluster. Stop the member before using --with-v3.",
   flags: {
-    "data-dir": text("data directory of the member, of quorate or of etcd"),
-    "wal-dir": text("where its log is, if not below the data directory"),
-    "backup-dir": text("the data directory that is made"),
-    "backup-wal-dir": text("where its log goes, if not below"),
+    "data-dir": text("data directory of a quorate or etcd member"),
+    "wal-dir": text("write-ahead log directory, if separate from the data directory"),
+    "backup-dir": text("directory to write the backup to"),
+    "backup-wal-dir": text("separate directory for the backup's write-ahead log"),
     "with-v3": boolean("also back up the keys of the v3 API"),
   },
   async run(_session, _args, { dataDir, walDir, backupDir, backupWalDir, withV3 }) {

@@ -14,7 +14,7 @@ const EVERY_SECONDS = 10;
 
 export const clusterHealth: Command<V2Session> = command({
   usage: "cluster-health [options]",
-  flags: { forever: withShort("f", boolean("look again every 10 seconds")) },
+  flags: { forever: withShort("f", boolean("repeat the check every 10 seconds")) },
   async run(session, _args, { forever }) {
     const client = await session.connectWithoutSync();
     const members = await failingWith(SERVER_ERROR, membersOf(client, session));

@@ -34,7 +34,7 @@ export const memberList: Command<V2Session> = command({
 
 export const memberAdd: Command<V2Session> = command({
   usage: "add <name> <peerURL>",
-  more: "Prints the variables that the new member is to be started with.",
+  more: "Prints the environment variables to start the new member with.",
   flags: {},
   async run(session, args) {
     const [newName = "", url = ""] = args;

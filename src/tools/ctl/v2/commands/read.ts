@@ -9,8 +9,8 @@ import { printResponse } from "../print.ts";
 import type { V2Session } from "../session.ts";
 
 const FLAGS = {
-  sort: boolean("in the order of the keys"),
-  quorum: withShort("q", boolean("ask the majority, so that nothing old is printed")),
+  sort: boolean("sort by key"),
+  quorum: withShort("q", boolean("use a quorum read, which never returns stale data")),
 };
 
 export const get: Command<V2Session> = command({
@@ -30,8 +30,8 @@ export const ls: Command<V2Session> = command({
   usage: "ls [options] [key]",
   flags: {
     ...FLAGS,
-    recursive: withShort("r", boolean("all keys below")),
-    p: withShort("p", boolean("put a slash behind directories")),
+    recursive: withShort("r", boolean("list subdirectories recursively")),
+    p: withShort("p", boolean("append a slash to directories")),
   },
   async run(session, [key = "/"], { sort, quorum, recursive, p }) {
     const client = await session.connect();

@@ -13,9 +13,9 @@ export const rm: Command<V2Session> = command({
   usage: "rm [options] <key>",
   flags: {
     dir: boolean("also remove an empty directory"),
-    recursive: withShort("r", boolean("a directory with all that is in it")),
-    "with-value": text("only if this is the value"),
-    "with-index": goDecimal("only if it was changed last at this index"),
+    recursive: withShort("r", boolean("remove a directory and its contents")),
+    "with-value": text("require this current value"),
+    "with-index": goDecimal("require this modified index"),
   },
   async run(session, [key], { dir, recursive, withValue, withIndex }) {
     await remove(session, key, {

@@ -73,13 +73,13 @@ export const roleRevoke: Command<V2Session> = changePermissions("revoke");
 function changePermissions(change: "grant" | "revoke"): Command<V2Session> {
   return command({
     usage: `${change} --path=<path> [--read|--write|--readwrite] <role>`,
-    more: "A path that ends in * is of all keys that begin with it.",
+    more: "A path that ends in * matches all keys with that prefix.",
     flags: {
-      path: text("which keys"),
-      read: boolean("to read them"),
-      write: boolean("to write them"),
-      readwrite: boolean("both"),
-      rw: boolean("both, in short"),
+      path: text("key path that the permission applies to"),
+      read: boolean("read access"),
+      write: boolean("write access"),
+      readwrite: boolean("read and write access"),
+      rw: boolean("same as --readwrite"),
     },
     async run(session, args, { path, read, write: isWrite, readwrite, rw }) {
       if (path === "") refusePlainly("No path specified; please use `--path`");

@@ -9,7 +9,7 @@ import { requestAuth, type UserJson } from "../auth.ts";
 import { refusePlainly } from "../failures.ts";
 import type { V2Session } from "../session.ts";
 
-const ROLES = { roles: goList("roles: ROLE,ROLE") };
+const ROLES = { roles: goList("comma-separated role names") };
 const PROMPT = "New password: ";
 
 export const userAdd: Command<V2Session> = command({

@@ -12,13 +12,13 @@ import { printResponse } from "../print.ts";
 import type { V2Session } from "../session.ts";
 
 const FLAGS = {
-  "after-index": goDecimal("changes after this index, also those that were before"),
-  recursive: withShort("r", boolean("also watch all keys below")),
+  "after-index": goDecimal("start after this index, which may be in the past"),
+  recursive: withShort("r", boolean("also watch all keys in the directory")),
 };
 
 export const watch: Command<V2Session> = command({
   usage: "watch [options] <key>",
-  flags: { ...FLAGS, forever: withShort("f", boolean("go on after the first change")) },
+  flags: { ...FLAGS, forever: withShort("f", boolean("keep watching after the first change")) },
   async run(session, [key], flags) {
     if (key === undefined) refuse("key required");
     for await (const response of changes(session, key, flags)) {
@@ -32,7 +32,8 @@ export const watch: Command<V2Session> = command({
 
 export const execWatch: Command<V2Session> = command({
   usage: "exec-watch [options] <key> -- <command> [args...]",
-  more: "Runs the command for each change: ETCD_WATCH_ACTION, _KEY, _VALUE and _MODIFIED_INDEX say which.",
+  more: `The command receives each change in ETCD_WATCH_ACTION, ETCD_WATCH_KEY, ETCD_WATCH_VALUE
+  and ETCD_WATCH_MODIFIED_INDEX.`,
   flags: FLAGS,
   async run(session, args, flags, afterDashes = []) {
     if (args.length < 2) refuse("key and command to exec required");

@@ -9,16 +9,17 @@ import { requestKeys } from "../keys.ts";
 import { printResponse } from "../print.ts";
 import type { V2Session } from "../session.ts";
 
-const TTL = { ttl: goDecimal("after how many seconds it goes by itself") };
-const VALUE = "Without a value it is what comes on standard input. Put -- ahead of one that begins with -.";
+const TTL = { ttl: goDecimal("time to live, in seconds") };
+const VALUE =
+  "Reads the value from standard input if it is omitted. Put -- before a value that begins with a dash.";
 
 export const set: Command<V2Session> = command({
   usage: "set [options] <key> <value>",
   more: VALUE,
   flags: {
     ...TTL,
-    "swap-with-value": text("only if this is the value"),
-    "swap-with-index": goDecimal("only if it was changed last at this index"),
+    "swap-with-value": text("require this current value"),
+    "swap-with-index": goDecimal("require this modified index"),
   },
   async run(session, args, { ttl, swapWithValue, swapWithIndex }) {
     await write(session, args, ttl, {
@@ -31,7 +32,7 @@ export const set: Command<V2Session> = command({
 export const mk: Command<V2Session> = command({
   usage: "mk [options] <key> <value>",
   more: VALUE,
-  flags: { ...TTL, "in-order": boolean("make a key with a number for its name, below <key>") },
+  flags: { ...TTL, "in-order": boolean("create a sequentially numbered key in the given directory") },
   async run(session, args, { ttl, inOrder }) {
     await write(session, args, ttl, inOrder ? undefined : { prevExist: false });
   },

@@ -22,7 +22,7 @@ export const alarmList: Command<V3Session> = command({
 
 export const alarmDisarm: Command<V3Session> = command({
   usage: "disarm",
-  more: "After NOSPACE, make room first: compaction, then defrag; else the alarm is soon back.",
+  more: "After NOSPACE, run 'compaction' and 'defrag' first, or the alarm is raised again.",
   flags: {},
   async run(session, args) {
     if (args.length > 0) refuse("alarm disarm command accepts no arguments");

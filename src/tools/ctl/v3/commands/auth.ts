@@ -20,7 +20,7 @@ export const authStatus: Command<V3Session> = command({
 
 export const authEnable: Command<V3Session> = command({
   usage: "enable",
-  more: "There must be a user root: 'user add root'. It gets the role root, if it has not.",
+  more: "Create the root user first, with 'user add root'. This command grants it the root role if needed.",
   flags: {},
   async run(session, args) {
     if (args.length > 0) refuse("auth enable command does not accept any arguments");

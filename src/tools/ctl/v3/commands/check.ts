@@ -63,15 +63,15 @@ const CLEAN_UP = { timeoutMs: 30_000 };
 
 const flags = (prefix: string) =>
   ({
-    load: text("s, m, l or xl", "s"),
-    prefix: text("what the keys begin with that are written, and deleted at the end", prefix),
+    load: text("workload size: s, m, l or xl", "s"),
+    prefix: text("prefix for the test keys, which are deleted afterwards", prefix),
     "auto-compact": boolean("compact the history at the end"),
     "auto-defrag": boolean("defragment the database at the end"),
   }) as const;
 
 export const checkPerf: Command<V3Session> = command({
   usage: "perf [options]",
-  more: "Writes for a minute: 150, 1000, 8000 or 15000 keys a second, by --load.",
+  more: "Writes 150, 1000, 8000 or 15000 keys per second for one minute, depending on --load.",
   flags: flags("/etcdctl-check-perf/"),
   async run(session, _args, { load, prefix, autoCompact, autoDefrag }) {
     const { rate, clients: count } = PERF[modelOf(load)];
@@ -142,7 +142,8 @@ function reportPerf(writer: Writer, rate: number, wanted: number): void {
 
 export const checkDatascale: Command<V3Session> = command({
   usage: "datascale [options]",
-  more: "Writes 10,000, 100,000, 1,000,000 or 3,000,000 keys of 1 KiB, by --load, and says how much memory the first endpoint has taken for them.",
+  more: `Writes 10,000, 100,000, 1,000,000 or 3,000,000 keys of 1 KiB, depending on --load.
+  Reports how much the first endpoint's memory grew.`,
   flags: flags("/etcdctl-check-datascale/"),
   async run(session, _args, { load, prefix, autoCompact, autoDefrag }) {
     const { keys, clients: count } = DATASCALE[modelOf(load)];

@@ -11,7 +11,7 @@ import type { V3Session } from "../session.ts";
 
 export const compaction: Command<V3Session> = command({
   usage: "compaction [options] <revision>",
-  more: "The keys as they are now stay, and so does what they were at REVISION and after it.",
+  more: "The given revision and all later ones stay readable.",
   flags: { physical: boolean("wait until the old revisions are removed from the database") },
   async run(session, args, { physical }) {
     const [given, ...more] = args;

@@ -13,10 +13,10 @@ import type { V3Session } from "../session.ts";
 
 export const defrag: Command<V3Session> = command({
   usage: "defrag",
-  more: "One member after the other. An etcd answers nobody while it does that: leave the leader for last.",
+  more: "Defragments one member at a time. An etcd member blocks requests meanwhile, so defragment the leader last.",
   flags: {
-    cluster: boolean("all members of the cluster, not only --endpoints"),
-    "data-dir": text("data directory of a member that does not run, instead of asking one that does"),
+    cluster: boolean("use all members of the cluster, not only --endpoints"),
+    "data-dir": text("defragment this data directory of a stopped member"),
   },
   async run(session, _args, { cluster, dataDir }) {
     if (dataDir !== "") return defragmentStopped(dataDir);

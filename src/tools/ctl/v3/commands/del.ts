@@ -10,15 +10,15 @@ import { parseKeyRange } from "../key-range.ts";
 import type { V3Session } from "../session.ts";
 
 const FLAGS = {
-  prefix: boolean("all keys that begin so"),
-  "prev-kv": boolean("print what was deleted"),
-  "from-key": boolean("this key and all behind it, in the order of their bytes"),
-  range: boolean("says that the second argument is meant: the end of a range"),
+  prefix: boolean("match all keys with this prefix"),
+  "prev-kv": boolean("print the deleted keys and values"),
+  "from-key": boolean("match this key and all later keys, in byte order"),
+  range: boolean("confirm that the second argument is the end of a range"),
 };
 
 export const del: Command<V3Session> = command({
   usage: "del [options] <key> [range_end]",
-  more: "With two arguments all keys from the first up to the second are deleted, not two keys.",
+  more: "Two arguments delete the whole range from key up to, but not including, range_end.",
   flags: FLAGS,
   async run(session, args, flags) {
     const request = delRequest(args, flags);

@@ -17,8 +17,8 @@ const TTL_SECONDS = 60;
 
 export const elect: Command<V3Session> = command({
   usage: "elect <election-name> [proposal]",
-  more: "Waits until it is elected, prints the proposal, and leads until it is interrupted.",
-  flags: { listen: withShort("l", boolean("print who leads, whenever that changes")) },
+  more: "Waits to be elected, prints the proposal, and stays leader until interrupted.",
+  flags: { listen: withShort("l", boolean("print each new leader instead of campaigning")) },
   async run(session, args, { listen }) {
     const [name, proposal, ...more] = args;
     if (name === undefined || more.length > 0)

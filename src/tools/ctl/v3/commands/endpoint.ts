@@ -22,11 +22,11 @@ import { hintFor, textOf } from "../explain.ts";
 import type { EndpointHealth, EndpointResult } from "../results.ts";
 import type { V3Session } from "../session.ts";
 
-const CLUSTER = boolean("ask all members of the cluster, not only --endpoints");
+const CLUSTER = boolean("use all members of the cluster, not only --endpoints");
 
 export const endpointHealth: Command<V3Session> = command({
   usage: "health",
-  more: "Each member is asked to read through the cluster: it is healthy if it has a leader and a majority.",
+  more: "A member is healthy if it can serve a quorum read and no alarm is active.",
   flags: { cluster: CLUSTER },
   async run(session, _args, { cluster }) {
     const print = await session.printer();
@@ -105,7 +105,9 @@ const ALARMS: Readonly<Record<number, string>> = {
 
 export const endpointStatus: Command<V3Session> = command({
   usage: "status",
-  more: "A line is: endpoint, id, version, size of the database, whether it leads, whether it is a learner, Raft's term, index, applied index, errors.",
+  more:
+    "Columns: endpoint, ID, version, database size, is leader, is learner, Raft term, index, applied " +
+    "index, errors.",
   flags: { cluster: CLUSTER },
   async run(session, _args, { cluster }) {
     const { client, show } = await session.connect();
@@ -120,7 +122,7 @@ export const endpointStatus: Command<V3Session> = command({
 export const endpointHashKv: Command<V3Session> = command({
   usage: "hashkv",
   more: "Members with the same keys and history have the same hash, at the same --rev.",
-  flags: { cluster: CLUSTER, rev: goDecimal("up to this revision; 0 for all") },
+  flags: { cluster: CLUSTER, rev: goDecimal("last revision to hash; 0 means the latest") },
   async run(session, _args, { cluster, rev }) {
     const { client, show } = await session.connect();
     const { results, failed } = await callEach(session, cluster, "hash", (options) =>

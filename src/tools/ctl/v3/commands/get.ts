@@ -17,16 +17,16 @@ import { parseKeyRange } from "../key-range.ts";
 import type { V3Session } from "../session.ts";
 
 const FLAGS = {
-  consistency: text("l: as of now (linearizable); s: as the asked member knows it (serializable)", "l"),
-  order: text("ASCEND or DESCEND"),
-  "sort-by": text("CREATE, KEY, MODIFY, VALUE or VERSION"),
+  consistency: text("l (linearizable), or s (serializable, may be stale)", "l"),
+  order: text("sort order: ASCEND or DESCEND"),
+  "sort-by": text("sort field: CREATE, KEY, MODIFY, VALUE or VERSION"),
   limit: goDecimal("maximum number of keys; 0 for all"),
-  prefix: boolean("all keys that begin so"),
-  "from-key": boolean("this key and all behind it, in the order of their bytes"),
-  rev: goDecimal("as of this revision"),
-  "keys-only": boolean("no values"),
-  "count-only": boolean("only how many there are, with --write-out=fields"),
-  "print-value-only": boolean("no keys, with --write-out=simple"),
+  prefix: boolean("match all keys with this prefix"),
+  "from-key": boolean("match this key and all later keys, in byte order"),
+  rev: goDecimal("revision to read; 0 means the latest"),
+  "keys-only": boolean("print only the keys"),
+  "count-only": boolean("print only the number of keys; needs --write-out=fields"),
+  "print-value-only": boolean("print only the values; needs --write-out=simple"),
 };
 
 const ORDERS = { "": SortOrder.none, ASCEND: SortOrder.ascend, DESCEND: SortOrder.descend };
@@ -72,7 +72,9 @@ function getRequest(args: readonly string[], flags: FlagValues<typeof FLAGS>): R
   if (keysOnly && countOnly)
     refuse("`--keys-only` and `--count-only` cannot be set at the same time, choose one");
   if (consistency !== "l" && consistency !== "s")
-    throw new Failure(ExitCode.badFeature, `unknown consistency flag "${consistency}"`, { hint: "use l (linearizable) or s (serializable)" });
+    throw new Failure(ExitCode.badFeature, `unknown consistency flag "${consistency}"`, {
+      hint: "use l (linearizable) or s (serializable)",
+    });
   return newRangeRequest({
     ...range,
     limit: flags.limit,

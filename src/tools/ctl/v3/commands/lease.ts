@@ -29,7 +29,7 @@ export const leaseGrant: Command<V3Session> = command({
 
 export const leaseRevoke: Command<V3Session> = command({
   usage: "revoke <leaseID>",
-  more: "The keys of the lease go with it.",
+  more: "Also deletes the keys attached to the lease.",
   flags: {},
   async run(session, args) {
     const given = singleArgument(args, "lease revoke command needs 1 argument");
@@ -69,8 +69,8 @@ export const leaseList: Command<V3Session> = command({
 
 export const leaseKeepAlive: Command<V3Session> = command({
   usage: "keep-alive [options] <leaseID>",
-  more: "Goes on until it is interrupted, or the lease is gone.",
-  flags: { once: boolean("renew it once, and end") },
+  more: "Runs until interrupted, or until the lease expires or is revoked.",
+  flags: { once: boolean("renew the lease once and exit") },
   async run(session, args, { once }) {
     const given = singleArgument(args, "lease keep-alive command needs lease ID as argument");
     const id = leaseId(given);

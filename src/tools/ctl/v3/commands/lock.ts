@@ -15,8 +15,8 @@ const UNLOCK = { ...Lock.Unlock, isRepeatable: true };
 
 export const lock: Command<V3Session> = command({
   usage: "lock <lockname> [exec-command arg1 arg2 ...]",
-  more: "The program finds the lock's key in ETCD_LOCK_KEY and its revision in ETCD_LOCK_REV; its exit code is ours.",
-  flags: { ttl: goDecimal("after how many seconds the lock is free if this process dies", 10) },
+  more: "The command receives ETCD_LOCK_KEY and ETCD_LOCK_REV. Its exit code is passed on.",
+  flags: { ttl: goDecimal("seconds until the lock is released if this process dies", 10) },
   async run(session, args, { ttl }) {
     const [name, ...program] = args;
     if (name === undefined) refuse("lock takes a lock name argument and an optional command to execute");

@@ -3,8 +3,8 @@
  * `etcdctl/ctlv3/command/make_mirror_command.go`, `client/v3/mirror/syncer.go`.
  */
 
-import { plural } from "../../../../lib/plural.ts";
 import { boolean, type FlagValues, text } from "../../../../lib/flags/flags.ts";
+import { plural } from "../../../../lib/plural.ts";
 import { rawOfText } from "../../../../lib/raw-text.ts";
 import type { GrpcClient } from "../../../../wire/net/grpc-client.ts";
 import { EventType, type KeyValue } from "../../../../wire/proto/gen/kv.ts";
@@ -31,15 +31,15 @@ import { cancelReasonOf, ResumingWatch } from "../resuming-watch.ts";
 import { NO_TIMEOUT, type V3Session } from "../session.ts";
 
 const FLAGS = {
-  prefix: text("copy keys that begin so; without it all"),
+  prefix: text("copy only keys with this prefix"),
   "dest-prefix": text("prefix that replaces --prefix at the destination"),
   "no-dest-prefix": boolean("remove --prefix from the keys at the destination"),
   "dest-cert": text("client certificate for the destination (PEM)"),
-  "dest-key": text("its private key (PEM)"),
-  "dest-cacert": text("authority of the destination's certificates (PEM)"),
-  "dest-insecure-transport": boolean("no TLS for a destination without a scheme", true),
-  "dest-user": text("NAME:PASSWORD at the destination, or NAME: then you are asked"),
-  "dest-password": text("password of --dest-user"),
+  "dest-key": text("private key for --dest-cert (PEM)"),
+  "dest-cacert": text("CA bundle to verify the destination with (PEM)"),
+  "dest-insecure-transport": boolean("allow plaintext to a destination without a scheme", true),
+  "dest-user": text("NAME:PASSWORD for the destination, or NAME to prompt for the password"),
+  "dest-password": text("password for --dest-user"),
 };
 
 const BATCH = 1000;
@@ -49,7 +49,7 @@ const REPORT_INTERVAL_MS = 30_000;
 
 export const makeMirror: Command<V3Session> = command({
   usage: "make-mirror [options] <destination>",
-  more: "Prints every 30 s how many changes were copied. Leases are not.",
+  more: "Prints the number of copied changes every 30 seconds. Leases are not copied.",
   flags: FLAGS,
   async run(session, args, flags) {
     const destination = singleArgument(args, "make-mirror takes one destination argument");

@@ -11,11 +11,11 @@ import { parseMemberId } from "../hex-ids.ts";
 import { listMembers } from "../list-members.ts";
 import type { V3Session } from "../session.ts";
 
-const PEER_URLS = text("where the other members reach it: URLs, with commas");
+const PEER_URLS = text("comma-separated peer URLs of the member");
 
 export const memberList: Command<V3Session> = command({
   usage: "list",
-  more: "A line is: id, status, name, peer URLs, client URLs, whether it is a learner.",
+  more: "Columns: ID, status, name, peer URLs, client URLs, is learner.",
   flags: {},
   async run(session) {
     const { client, show } = await session.connect();
@@ -25,8 +25,11 @@ export const memberList: Command<V3Session> = command({
 
 export const memberAdd: Command<V3Session> = command({
   usage: "add <memberName> [options]",
-  more: "Prints the variables that the new member is to be started with.",
-  flags: { "peer-urls": PEER_URLS, learner: boolean("it follows without a vote, until 'member promote'") },
+  more: "Prints the environment variables to start the new member with.",
+  flags: {
+    "peer-urls": PEER_URLS,
+    learner: boolean("add a learner, which does not vote until 'member promote'"),
+  },
   async run(session, args, flags) {
     const [name, ...more] = args;
     if (name === undefined) refuse("member name not provided");
@@ -70,7 +73,7 @@ export const memberUpdate: Command<V3Session> = command({
 
 export const memberPromote: Command<V3Session> = command({
   usage: "promote <memberID>",
-  more: "A learner gets its vote. It must have caught up with the leader.",
+  more: "The learner must have caught up with the leader.",
   flags: {},
   async run(session, args) {
     const id = onlyId(args);

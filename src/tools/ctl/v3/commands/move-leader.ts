@@ -9,10 +9,14 @@ import type { V3Session } from "../session.ts";
 
 export const moveLeader: Command<V3Session> = command({
   usage: "move-leader <transferee-member-id>",
-  more: "The leader has to be among --endpoints.",
+  more: "--endpoints must include the current leader.",
   flags: {},
   async run(session, args) {
-    const id = singleArgument(args, "move-leader command needs 1 argument", "'member list' shows the member IDs");
+    const id = singleArgument(
+      args,
+      "move-leader command needs 1 argument",
+      "'member list' shows the member IDs",
+    );
     const to = parseMemberId(id, (why) => why);
     const { client, show } = await session.connect();
     for (const endpoint of client.endpoints) {

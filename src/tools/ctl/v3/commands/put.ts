@@ -13,17 +13,17 @@ import { leaseId } from "../hex-ids.ts";
 import type { V3Session } from "../session.ts";
 
 const FLAGS = {
-  lease: text("lease that the key goes with, in hexadecimal", "0"),
+  lease: text("ID of the lease to attach, in hexadecimal", "0"),
   "prev-kv": boolean("also print the previous key and value"),
-  "ignore-value": boolean("keep the value: only the lease changes"),
-  "ignore-lease": boolean("keep the lease: only the value changes"),
+  "ignore-value": boolean("keep the current value"),
+  "ignore-lease": boolean("keep the current lease"),
 };
 
 const NEEDS = "put command needs 1 argument and input from stdin or 2 arguments";
 
 export const put: Command<V3Session> = command({
   usage: "put [options] <key> <value> (<value> can also be given from stdin)",
-  more: "A value that begins with - needs -- ahead of it: put KEY -- VALUE. Without a value, standard input is it.",
+  more: "Reads the value from standard input if it is omitted. Put -- before a value that begins with a dash.",
   flags: FLAGS,
   async run(session, args, flags) {
     const request = await putRequest(args, flags, readStdin);
@@ -34,7 +34,7 @@ export const put: Command<V3Session> = command({
     if (more.length > 0)
       process.stderr.write(
         `hint: using the value ${quoted(value ?? "")} and ignoring ${quoted(more.join(" "))}; quote a ` +
-"value that contains spaces\n",
+          "value that contains spaces\n",
       );
   },
 });

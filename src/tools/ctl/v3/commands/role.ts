@@ -11,8 +11,8 @@ import { type RequestedKeyRange } from "../key-range.ts";
 import { NO_TIMEOUT, type V3Session } from "../session.ts";
 
 const RANGE_FLAGS = {
-  prefix: boolean("all keys that begin so"),
-  "from-key": boolean("this key and all behind it, in the order of their bytes"),
+  prefix: boolean("match all keys with this prefix"),
+  "from-key": boolean("match this key and all later keys, in byte order"),
 };
 const TYPES: Readonly<Record<string, PermissionType>> = PermissionType;
 

@@ -13,12 +13,12 @@ import { withStoppedMember } from "../stopped-member.ts";
 
 export const snapshotExport: Command<V3Session> = command({
   usage: "export --data-dir <directory> [filename]",
-  more: `Without a filename it is written as DIRECTORY/member/snap/db: an etcd 3.5 started there goes on where quorate stopped, and
-  quorate goes on after that etcd. With one it is a snapshot, as 'snapshot save' writes it. Either way what the log has
-  beyond the database's last entry is not in it: an etcd reads that from the log.`,
+  more: `Without a filename, writes DIRECTORY/member/snap/db, so that etcd 3.5 can start on the directory.
+  You can switch back to quorate later. With a filename, writes a snapshot like 'snapshot save'.
+  Neither file includes log entries newer than the database; etcd replays those from the log.`,
   flags: {
-    "data-dir": text("data directory of the member, which does not run"),
-    "wal-dir": text("where its log is, if not below the data directory"),
+    "data-dir": text("data directory of the stopped member"),
+    "wal-dir": text("write-ahead log directory, if separate from the data directory"),
   },
   async run(_session, [file, ...more], { dataDir, walDir }) {
     if (dataDir === "" || more.length > 0)

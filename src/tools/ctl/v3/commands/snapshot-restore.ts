@@ -44,27 +44,28 @@ import type { V3Session } from "../session.ts";
 const DEFAULT_URL = "http://localhost:2380";
 
 const FLAGS = {
-  name: text("the member's name, as --initial-cluster has it", "default"),
-  "data-dir": text("the folder that is made; without it NAME.etcd"),
-  "wal-dir": text("where its log goes; without it into the data directory"),
-  "initial-advertise-peer-urls": goUrls("where the other members reach it", DEFAULT_URL),
-  "initial-cluster": text("the members of the new cluster", `default=${DEFAULT_URL}`),
-  "initial-cluster-token": text("tells clusters apart that have the same URLs", "etcd-cluster"),
-  "skip-hash-check": boolean("take a file without a hash at its end: a copy of member/snap/db"),
+  name: text("the member's name in --initial-cluster", "default"),
+  "data-dir": text("data directory; defaults to NAME.etcd"),
+  "wal-dir": text("write-ahead log directory, if separate from the data directory"),
+  "initial-advertise-peer-urls": goUrls("comma-separated peer URLs of the member", DEFAULT_URL),
+  "initial-cluster": text("names and peer URLs of the initial members", `default=${DEFAULT_URL}`),
+  "initial-cluster-token": text("name that distinguishes clusters with the same peer URLs", "etcd-cluster"),
+  "skip-hash-check": boolean("accept a file without a checksum, such as a copy of member/snap/db"),
   "bump-revision": integer(
-    "revisions that are passed over, so that none is given a second time",
+    "amount to add to the revision, so that revisions are not reused",
     0,
     0,
     Number.MAX_SAFE_INTEGER,
   ),
-  "mark-compacted": boolean("tell clients that what they have seen is compacted; with --bump-revision"),
-  "initial-memory-map-size": goDecimal("taken as etcdctl takes it; without effect"),
+  "mark-compacted": boolean("mark earlier revisions as compacted; required with --bump-revision"),
+  "initial-memory-map-size": goDecimal("no effect; accepted for compatibility with etcdctl"),
 };
 
 export const snapshotRestore: Command<V3Session> = command({
   usage: "restore <filename> [options]",
-  more: `Run it once for each member, with the same file, --initial-cluster and --initial-cluster-token, then start
-  'quorate node' (or an etcd) with the same --name, --data-dir and --wal-dir. Members of the old cluster do not belong to the new one.`,
+  more: `Run this once per member, with the same file, --initial-cluster and --initial-cluster-token.
+  Then start 'quorate node' or etcd with the same --name, --data-dir and --wal-dir.
+  Members of the old cluster are not part of the new one.`,
   flags: FLAGS,
   async run(_session, args, values) {
     const path = singleArgument(args, "snapshot restore requires exactly one argument");

@@ -8,8 +8,8 @@ import type { V3Session } from "../session.ts";
 
 export const snapshotStatus: Command<V3Session> = command({
   usage: "status <filename>",
-  more: `A line is: hash, revision, number of keys, size. All of the file is read, and damage is reported. The hash at the
-  end of a snapshot is not looked at: 'snapshot restore' does.`,
+  more: `Columns: hash, revision, number of keys, size. Reads the whole file and reports damage.
+  Only 'snapshot restore' verifies the trailing checksum.`,
   flags: {},
   async run(session, args) {
     const path = singleArgument(args, "snapshot status requires exactly one argument");

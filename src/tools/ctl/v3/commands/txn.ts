@@ -15,14 +15,15 @@ import { readDel } from "./del.ts";
 import { readGet } from "./get.ts";
 import { readPut } from "./put.ts";
 
-const MORE = `Reads three lists from standard input, each ended by an empty line: comparisons, what is done if all of them are true, and what is done if not.
-  value("KEY") = "TEXT"     also: version, create, mod (revisions), lease; and !=, <, >
-  put KEY VALUE             also: get and del, with their flags`;
+const MORE = `Reads three lists from standard input: comparisons, requests on success, and requests on failure.
+  End each list with an empty line. A comparison looks like \`value("KEY") = "TEXT"\`.
+  It can also test version, create, mod or lease, and use \`!=\`, \`<\` or \`>\`.
+  A request is a get, put or del command with its flags.`;
 
 export const txn: Command<V3Session> = command({
   usage: "txn [options]",
   more: MORE,
-  flags: { interactive: withShort("i", boolean("say what is wanted next")) },
+  flags: { interactive: withShort("i", boolean("prompt for each list")) },
   async run(session, args, { interactive }) {
     if (args.length > 0) refuse("txn command does not accept argument");
     const { client, show } = await session.connect();

@@ -13,17 +13,14 @@ import { nextLine, promptPassword } from "../../input.ts";
 import { write } from "../../output.ts";
 import { NO_TIMEOUT, type V3Session } from "../session.ts";
 
-const INTERACTIVE = boolean(
-  "ask for the password on the terminal; =false reads it from standard input",
-  true,
-);
+const INTERACTIVE = boolean("prompt for the password; false reads it from standard input", true);
 
 export const userAdd: Command<V3Session> = command({
   usage: "add <user name or user:password> [options]",
   flags: {
     interactive: INTERACTIVE,
-    "new-user-password": text("the password"),
-    "no-password": boolean("the user logs in by certificate alone"),
+    "new-user-password": text("password for the new user"),
+    "no-password": boolean("create a user that can log in only with a certificate"),
   },
   async run(session, args, { interactive, newUserPassword, noPassword }) {
     const name = singleArgument(args, "user add command requires user name as its argument");
@@ -50,7 +47,7 @@ export const userDelete: Command<V3Session> = command({
 
 export const userGet: Command<V3Session> = command({
   usage: "get <user name> [options]",
-  flags: { detail: boolean("print what the user's roles may do") },
+  flags: { detail: boolean("also show the permissions of the user's roles") },
   async run(session, args, { detail }) {
     const user = singleArgument(args, "user get command requires user name as its argument");
     const { client, show } = await session.connect();

@@ -1,9 +1,10 @@
 /** `wal dump`: prints the log of a quorate or etcd member, record by record, without changing it. */
-import { plural } from "../../../../lib/plural.ts";
+
 import { once } from "node:events";
 import { join } from "node:path";
 import { RefusedError } from "../../../../lib/errors.ts";
 import { boolean, type Flag, integer, list } from "../../../../lib/flags/flags.ts";
+import { plural } from "../../../../lib/plural.ts";
 import { decodeEntry } from "../../../../node/raft/raftpb.ts";
 import { decoded } from "../../../../node/storage/wal/contents.ts";
 import {
@@ -31,14 +32,14 @@ const EXIT_TORN = 3;
 
 export const walDump: Command<V3Session> = command({
   usage: "dump [options] <directory>",
-  more: `The directory is a member's, or the folder of a log. Exit code 0: all was read; 3: all but a last write that was cut off,
-  which a start would cut away; 1: the log is damaged, or missing.`,
+  more: `Give a data directory or a write-ahead log directory. The exit code is 1 if the log is damaged or missing.
+  It is 3 if only the last write is incomplete, which the member repairs at startup.`,
   flags: {
     "start-index": integer("skip entries before this index", 0, 0, Number.MAX_SAFE_INTEGER),
-    "entry-type": list("print only entries, of these kinds: conf, empty, v2, v3, unreadable", {
+    "entry-type": list("print only entries of these types: conf, empty, v2, v3, unreadable", {
       each: parseKind,
     }) satisfies Flag<readonly EntryKind[]>,
-    full: boolean("print values whole, however long"),
+    full: boolean("do not truncate long values"),
   },
   async run(_session, args, values) {
     const given = singleArgument(args, "wal dump requires exactly one argument");

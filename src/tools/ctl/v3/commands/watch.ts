@@ -21,11 +21,11 @@ import type { Connected, V3Session } from "../session.ts";
 import { splitWords } from "../split-words.ts";
 
 const FLAGS = {
-  interactive: withShort("i", boolean("read watches from standard input: 'watch KEY', and 'progress'")),
-  prefix: boolean("all keys that begin so"),
-  rev: goDecimal("from this revision on; 0 for what comes"),
+  interactive: withShort("i", boolean("read 'watch KEY' and 'progress' commands from standard input")),
+  prefix: boolean("match all keys with this prefix"),
+  rev: goDecimal("revision to start from; 0 watches only new changes"),
   "prev-kv": boolean("also print the previous key and value"),
-  "progress-notify": boolean("say now and then up to which revision nothing was missed"),
+  "progress-notify": boolean("print periodic progress notifications"),
 };
 type Values = FlagValues<typeof FLAGS>;
 
@@ -33,8 +33,9 @@ const ARGS = "bad number of arguments";
 
 export const watch: Command<V3Session> = command({
   usage: "watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
-  more: `What follows -- is run for each event, which it finds in ETCD_WATCH_REVISION, _EVENT_TYPE, _KEY and _VALUE.
-  The key may also be in ETCDCTL_WATCH_KEY, and the end of a range in ETCDCTL_WATCH_RANGE_END.`,
+  more: `The command after -- runs for each event. It receives ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE,
+  ETCD_WATCH_KEY and ETCD_WATCH_VALUE.
+  You can also set the range with ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END.`,
   flags: FLAGS,
   async run(session, args, flags, afterDashes) {
     if (flags.interactive) {

@@ -74,7 +74,9 @@ test("not while somebody works on the directory", async () => {
 test("a directory without a database, or none", async () => {
   const dataDir = mkdtempSync(join(tmpdir(), "quorate-export-"));
   onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }));
-  expect((await exported("--data-dir", dataDir)).stderr).toContain("set --data-dir to a member's data directory");
+  expect((await exported("--data-dir", dataDir)).stderr).toContain(
+    "set --data-dir to a member's data directory",
+  );
   mkdirSync(join(dataDir, "member/snap"), { recursive: true });
   expect((await exported("--data-dir", dataDir)).stderr).toContain("there is no quorate v3 database");
   expect(await exported()).toMatchObject({ code: 128, stderr: expect.stringContaining("needs --data-dir") });
