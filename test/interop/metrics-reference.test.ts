@@ -1,4 +1,4 @@
-/** Checks the lists in docs/metrics.md. */
+/** Checks the lists in docs/reference/metrics.md. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -9,12 +9,12 @@ import { Quorate } from "./support/quorate.ts";
 
 const read = (file: string): string => readFileSync(join(import.meta.dirname, "../..", file), "utf8");
 
-test("docs/metrics.md lists what there is, and nothing else", async (context) => {
+test("docs/reference/metrics.md lists what there is, and nothing else", async (context) => {
   const [lab, node] = openLab(context, quorateNode);
   const service = await Quorate.start(lab);
   const { clientUrl } = await startLoner(lab, node, "m");
-  const [, ofNode = "", ofService = ""] = read("docs/metrics.md").split(
-    /^## What (?:a node|the service) tells$/m,
+  const [, ofNode = "", ofService = ""] = read("docs/reference/metrics.md").split(
+    /^## (?:Member|Discovery service)$/m,
   );
   for (const [url, list] of [
     [clientUrl, ofNode],

@@ -95,16 +95,16 @@ test("every panel of the dashboard shows something, and every alert can be judge
   expect(asked.filter((name) => !counted.includes(`"${name}"`))).toEqual([]);
 });
 
-test("the alerts are raised by the numbers that call for them, and are those of docs/metrics.md", async (context) => {
+test("the alerts are raised by the numbers that call for them, and are those of docs/cluster/monitor.md", async (context) => {
   const [lab, promtool] = openLab(context, findProgram("promtool"));
   const rules = deployed(lab, "prometheus/alerts.yml");
   const cases = deployed(lab, "../test/interop/deploy/alert-cases.yml", { RULES: rules });
   expect(await lab.ok(promtool, ["test", "rules", cases])).toContain("SUCCESS");
 
   const text = readFileSync(rules, "utf8");
-  const guide = readFileSync(join(DEPLOY, "../docs/metrics.md"), "utf8");
-  const [, table = ""] = /^## When to wake somebody$([^]*?)^## /m.exec(guide) ?? [];
-  const told = [...table.matchAll(/^\| `([^`]+)`/gm)].map(([, expr = ""]) => expr);
+  const guide = readFileSync(join(DEPLOY, "../docs/cluster/monitor.md"), "utf8");
+  const [, table = ""] = /^## Alerts$([^]*?)^## /m.exec(guide) ?? [];
+  const told = [...table.matchAll(/^\| `([^`]+)`/gm)].map(([, name]) => name);
   expect(told.length).toBeGreaterThan(5);
-  expect(told.filter((expr) => !text.includes(`expr: ${expr}\n`))).toEqual([]);
+  expect(told).toEqual([...text.matchAll(/- alert: (\w+)/g)].map(([, name]) => name));
 });

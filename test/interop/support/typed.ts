@@ -28,6 +28,20 @@ function commandsOf(block: string): Typed[] {
   });
 }
 
+/** Turns commands for infra1 into those for infra2 and infra3. A line with `--initial-cluster` stays as it is. */
+function repeatForOtherMembers(block: string | undefined): Typed[] {
+  if (block === undefined) throw new Error("<!-- test: repeat --> must follow a console block");
+  const page = read(CLUSTER_PAGE);
+  const idOf = (n: number): string => new RegExp(`^\\w+(?=, started, infra${n},)`, "m").exec(page)?.[0] ?? "";
+  return [2, 3].flatMap((n) =>
+    commandsOf(
+      block.replaceAll(/^(?!.*--initial-cluster ).+/gm, (line) =>
+        line.replaceAll("infra1", `infra${n}`).replaceAll(":123", `:${n}23`).replaceAll(idOf(1), idOf(n)),
+      ),
+    ),
+  );
+}
+
 function commandsOfDirective(directive: string): Typed[] {
   if (directive.startsWith("$ ")) return commandsOf(directive);
   if (directive === "cluster ready" || directive === "reset") return [];
@@ -39,7 +53,8 @@ function commandsOfDirective(directive: string): Typed[] {
 
 /** Returns the commands of `console` blocks, file blocks and directives, in order. */
 export function typedIn(markdown: string): Typed[] {
-  return [...markdown.matchAll(STEP)].flatMap(([, file, block = "", directive]) => {
+  return [...markdown.matchAll(STEP)].flatMap(([, file, block = "", directive], at, steps) => {
+    if (directive === "repeat") return repeatForOtherMembers(steps[at - 1]?.[2]);
     if (directive !== undefined) return commandsOfDirective(directive);
     if (file === undefined) return commandsOf(block);
     return [{ command: `cat > ${file} << 'END OF FILE'\n${block}END OF FILE`, expected: "" }];
