@@ -1,15 +1,27 @@
-/** `npm run screenshots`: regenerates the pictures in docs/images with a real browser. */
-import { mkdirSync, statSync } from "node:fs";
+/**
+ * `npm run screenshots` retakes the pictures in docs/images with Chromium. `npm run screenshots -- FOLDER` also saves
+ * every page and state there: at desktop and phone width, light and dark, and all four on one contact sheet.
+ */
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { chromium, type Page } from "playwright-core";
+import { chromium } from "playwright-core";
 import { startService } from "../test/browser/support/service.ts";
 import { findProgram, quorateNode } from "../test/interop/support/binaries.ts";
 import { allReady, type Member, startMember } from "../test/interop/support/etcd.ts";
 import { Lab } from "../test/interop/support/lab.ts";
 import { freePort } from "../test/support/ports.ts";
 
-const FOLDER = join(import.meta.dirname, "../docs/images");
+const [folder] = process.argv.slice(2);
+
+const DOCS_FOLDER = join(import.meta.dirname, "../docs/images");
+/** The pictures that the documentation uses, each with the last element that it shows. */
+const IN_DOCS: Readonly<Record<string, string>> = {
+  "service-forming": "#members",
+  "service-complete": "#folds",
+  "node-status": "#load",
+};
+const SCREENS = { desktop: { width: 920, height: 500 }, phone: { width: 375, height: 667 } };
 /** The images are committed, so they must stay small. */
 const BYTES_MAX = 100_000;
 
@@ -18,86 +30,167 @@ if (chromiumFound.type === "missing") throw new Error(chromiumFound.reason);
 // Disabling subpixel antialiasing halves the size of an image.
 const args = ["--no-sandbox", "--disable-gpu", "--disable-lcd-text"];
 const browser = await chromium.launch({ executablePath: chromiumFound.value, args });
-mkdirSync(FOLDER, { recursive: true });
+const [page, sheet] = [await browser.newPage(), await browser.newPage()];
 
-async function open(url: string, colorScheme: "light" | "dark", height: number): Promise<Page> {
-  const profile = await browser.newContext({ colorScheme, viewport: { width: 880, height } });
-  const page = await profile.newPage();
-  await page.goto(url);
-  return page;
+/** Captures `url`, or the page that is open. */
+async function take(name: string, url?: string): Promise<void> {
+  if (url !== undefined) await page.goto(url);
+  await page.getByText("Live updates are off").waitFor({ state: "detached" });
+  const last = IN_DOCS[name];
+  if (last !== undefined) await saveForDocs(name, last);
+  if (folder !== undefined) await saveVariants(name, folder);
+  if (last !== undefined || folder !== undefined) process.stdout.write(`${name}\n`);
 }
 
-async function take(page: Page, name: string): Promise<void> {
-  const path = join(FOLDER, `${name}.png`);
-  await page.screenshot({ path });
-  const bytes = statSync(path).size;
-  process.stdout.write(`docs/images/${name}.png: ${bytes} bytes\n`);
-  if (bytes > BYTES_MAX)
-    throw new Error(`${name}.png has more than ${BYTES_MAX} bytes: show less of the page`);
+async function saveForDocs(name: string, last: string): Promise<void> {
+  await page.setViewportSize(SCREENS.desktop);
+  await page.emulateMedia({ colorScheme: "light" });
+  const box = await page.locator(last).boundingBox();
+  if (box === null) throw new Error(`${name} does not show ${last}`);
+  const clip = { x: 0, y: 0, width: SCREENS.desktop.width, height: box.y + box.height + 26 };
+  const image = await page.screenshot({ fullPage: true, clip });
+  if (image.length > BYTES_MAX) throw new Error(`${name}.png has more than ${BYTES_MAX} bytes: show less of the page`);
+  writeFileSync(join(DOCS_FOLDER, `${name}.png`), image);
+}
+
+async function saveVariants(name: string, into: string): Promise<void> {
+  mkdirSync(join(into, "sheets"), { recursive: true });
+  let images = "";
+  for (const [screen, size] of Object.entries(SCREENS)) {
+    await page.setViewportSize(size);
+    for (const colorScheme of ["light", "dark"] as const) {
+      await page.emulateMedia({ colorScheme });
+      const image = await page.screenshot({ path: join(into, `${name}-${screen}-${colorScheme}.png`), fullPage: true });
+      images += `<img src="data:image/png;base64,${image.toString("base64")}">`;
+    }
+  }
+  await sheet.setContent(`<body style="display: flex; align-items: start; gap: 8px; background: gray">${images}`);
+  await sheet.screenshot({ path: join(into, "sheets", `${name}.png`), fullPage: true });
+}
+
+async function unfold(): Promise<void> {
+  for (const summary of await page.locator("summary").all()) await summary.click();
 }
 
 async function captureService(): Promise<void> {
-  const flags = ["--public-url=http://discovery.example.com:8087", "--dns-allow-domain=example.com"];
-  const service = await startService(flags);
-  await take(await open(service.url, "light", 780), "service-home");
-  const token = new URL(await service.newToken("size=3")).pathname;
-  const url = service.url + token;
-  await service.register(url, "infra1", 1);
-  const page = await open(url, "light", 820);
-  await page.getByText("Live").waitFor();
-  await take(page, "service-forming");
-  for (const at of [2, 3]) await service.register(url, `infra${at}`, at);
-  const complete = await open(url, "dark", 700);
-  await complete.getByText("Live").waitFor();
-  await take(complete, "service-complete");
-  const shown = async (query: string): Promise<string> =>
-    service.url + new URL(await service.newToken(query)).pathname;
-  const declared = "member=infra1=http://10.0.1.11:2380&member=infra2=http://10.0.1.12:2380";
-  const byDns = await shown(`size=2&domain=example.com&${declared}`);
-  await take(await open(byDns, "light", 830), "service-declared");
-  const full = await shown("size=2");
-  for (const at of [1, 2, 3]) await service.register(full, `infra${at}`, at);
-  await take(await open(full, "light", 760), "service-unwise");
-  await fetch(full, { method: "DELETE" });
-  await take(await open(full, "dark", 640), "service-gone");
-  await service.close();
+  const service = await startService(["--public-url=https://discovery.example.com", "--dns-allow-domain=example.com"]);
+  const create = async (query: string): Promise<string> => service.url + new URL(await service.newToken(query)).pathname;
+  try {
+    await take("service-home", service.url);
+    await unfold();
+    await page.locator("[name=domain]").fill("etcd.example.org");
+    await page.locator("[name=member]").fill("infra1=http://10.0.1.11:2380");
+    await page.getByRole("button", { name: "Create token" }).click();
+    await page.getByRole("alert").waitFor();
+    await take("service-refused-form");
+
+    const url = await create("size=3");
+    await page.goto(url);
+    await page.getByRole("radio", { name: "etcd 3.6 and newer" }).check();
+    await take("service-new");
+    await service.register(url, "infra1", 1);
+    await take("service-forming", url);
+    for (const at of [2, 3]) await service.register(url, `infra${at}`, at);
+    await take("service-complete", url);
+
+    const pair = await create("size=2");
+    await service.register(pair, "infra1", 1);
+    // The service refuses the duplicate name.
+    await service.register(pair, "infra1", 2).catch(() => undefined);
+    await page.goto(pair);
+    await unfold();
+    await take("service-refusals");
+    for (const at of [2, 3]) await service.register(pair, `infra${at}`, at);
+    await take("service-late", pair);
+
+    const declared = [1, 2, 3].map((at) => `member=infra${at}=http://10.0.1.1${at}:2380`).join("&");
+    await page.goto(await create(`size=3&domain=example.com&${declared}`));
+    await page.locator("#dns summary").click();
+    await take("service-dns");
+    await take("service-404", `${service.url}/no/such/page`);
+
+    rmSync(join(service.dataDir, "registry.db"));
+    while ((await fetch(`${service.url}/health`)).ok) await sleep(200);
+    await take("service-not-writable", service.url);
+  } finally {
+    await service.close();
+  }
 }
 
-/** Captures one member of a three-node cluster, with enough load to fill its charts. */
-async function captureNode(): Promise<void> {
+async function captureExpired(): Promise<void> {
+  const service = await startService(["--token-ttl=1s"]);
+  try {
+    const url = await service.newToken("size=3");
+    while ((await fetch(url)).ok) await sleep(200);
+    await take("service-expired", url);
+  } finally {
+    await service.close();
+  }
+}
+
+async function startCluster(lab: Lab): Promise<readonly Member[]> {
   if (quorateNode.type === "missing") throw new Error(quorateNode.reason);
-  const lab = new Lab();
   const ports = [await freePort(), await freePort(), await freePort()];
   const initial = ports.map((port, at) => `infra${at + 1}=http://127.0.0.1:${port}`).join(",");
   const members: Member[] = [];
   for (const [at, peerPort] of ports.entries()) {
-    const flags = ["--initial-cluster", initial, "--ui-write"];
+    const flags = ["--initial-cluster", initial, "--ui-write", "--enable-v2=false"];
     members.push(await startMember(lab, quorateNode.value, { name: `infra${at + 1}`, peerPort, flags }));
   }
   await allReady(members);
-  const url = members[0]?.clientUrl ?? "";
-  const put = async (key: string, value: string): Promise<void> => {
-    const body = JSON.stringify({ key: btoa(key), value: btoa(value) });
-    await (await fetch(`${url}/v3/kv/put`, { method: "POST", body })).text();
-  };
-  await put("/registry/pods/default/web-1", '{\n  "kind": "Pod",\n  "node": "worker-3"\n}');
-  const page = await open(`${url}/ui/`, "light", 760);
-  for (let at = 0; at < 400; at++) {
-    await put(`/registry/events/${at}`, "x".repeat(500 + at * 20));
-    await sleep(Math.round(60 + 50 * Math.sin(at / 15)));
-  }
-  await take(page, "node-status");
-  await take(await open(`${url}/ui/keys?key=/registry/pods/default/web-1`, "dark", 620), "node-key");
-  await take(await open(`${url}/ui/keys?folder=/registry/`, "light", 480), "node-keys");
-  await members[2]?.program.stop("SIGKILL");
-  await page.locator("h1", { hasText: "infra3 cannot be reached" }).waitFor();
-  await take(page, "node-away");
-  await members[1]?.program.stop("SIGKILL");
-  await page.locator("h1", { hasText: "There is no leader" }).waitFor();
-  await take(page, "node-no-leader");
-  await lab.close();
+  return members;
 }
 
-await captureService();
-await captureNode();
-await browser.close();
+/** Captures the first member of three, with enough load to fill its charts. */
+async function captureNode(members: readonly Member[]): Promise<void> {
+  const url = members[0]?.clientUrl ?? "";
+  const call = async (method: string, request: object): Promise<void> => {
+    const response = await fetch(`${url}/v3/${method}`, { method: "POST", body: JSON.stringify(request) });
+    const text = await response.text();
+    if (!response.ok) throw new Error(`${method}: ${text}`);
+  };
+  const put = (key: string, value: string): Promise<void> => call("kv/put", { key: btoa(key), value: btoa(value) });
+  const pod = "/registry/pods/default/web-1";
+  await put(pod, '{\n  "kind": "Pod",\n  "node": "worker-3"\n}');
+  await put("/registry/health", "ok");
+  for (let at = 0; at < 300; at++) {
+    await put(`/registry/events/${at}`, "x".repeat(500 + at * 20));
+    if (at % 110 < 85) await call("kv/range", { key: btoa(pod) });
+    await sleep(Math.round(60 + 30 * Math.sin(at / 15)));
+  }
+  await take("node-status", url);
+  await take("node-keys", `${url}/ui/keys?folder=/registry/`);
+  await take("node-key", `${url}/ui/keys?key=${pod}`);
+  await take("node-404", `${url}/ui/keys/plain`);
+
+  await call("maintenance/alarm", { action: "ACTIVATE", alarm: "NOSPACE", memberID: "1" });
+  await take("node-alarm", url);
+  await call("maintenance/alarm", { action: "DEACTIVATE", alarm: "NOSPACE", memberID: "1" });
+
+  await call("auth/user/add", { name: "root", password: "secret" });
+  await call("auth/role/add", { name: "root" });
+  await call("auth/user/grant", { user: "root", role: "root" });
+  await call("auth/enable", {});
+  await take("node-sign-in", `${url}/ui/keys`);
+
+  await page.goto(url);
+  for (const [member, text, name] of [
+    [members[2], /Degraded: .* infra[12] leads/, "node-degraded"],
+    [members[1], /No leader/, "node-no-leader"],
+    [members[0], /Reconnecting/, "node-disconnected"],
+  ] as const) {
+    await member?.program.stop("SIGKILL");
+    await page.getByText(text).first().waitFor();
+    await take(name);
+  }
+}
+
+const nodes = new Lab();
+try {
+  await captureService();
+  await captureExpired();
+  await captureNode(await startCluster(nodes));
+} finally {
+  await nodes.close();
+  await browser.close();
+}

@@ -9,6 +9,7 @@ import { silentLogger } from "../../../src/lib/logger.ts";
 
 export interface Service {
   readonly url: string;
+  readonly dataDir: string;
   /** @returns the discovery URL. */
   newToken(query: string): Promise<string>;
   /** Registers as etcd does. @param at Determines the member's ID and address. */
@@ -32,6 +33,7 @@ async function serve(data: string, flags: readonly string[]): Promise<Service> {
   const url = must(serving.httpAddresses[0], () => "listens nowhere");
   return {
     url,
+    dataDir: data,
     newToken: async (query) => (await fetch(`${url}/new?${query}`)).text(),
     async register(discoveryUrl, name, at) {
       const response = await fetch(`${discoveryUrl}/${(0xa0 + at).toString(16)}?prevExist=false`, {
