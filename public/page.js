@@ -1,8 +1,8 @@
 /**
  * Live updates and Copy buttons. Pages are readable without this script.
  *
- * The server renders every update. The script patches the DOM node by node to preserve focus, selection and open
- * details.
+ * The server renders every update. The script patches the DOM node by node to preserve focus, selection, open
+ * details and selected tabs.
  */
 
 const main = /** @type {HTMLElement} */ (document.getElementById("main"));
@@ -13,9 +13,14 @@ const spoken = /** @type {HTMLElement} */ (document.getElementById("spoken"));
 /** Browsers do not reconnect after a response that is not a stream, such as a proxy's 502, so we retry ourselves. */
 const RETRY_MS = 5000;
 
-/** @param {string} text */
-function setStatus(text) {
-  if (line !== null && line.textContent !== text) line.textContent = text;
+/**
+ * @param {string} text
+ * @param {"good" | "bad" | ""} tone
+ */
+function setStatus(text, tone) {
+  if (line === null || line.textContent === text) return;
+  line.textContent = text;
+  line.className = tone;
 }
 
 /** @type {EventSource | undefined} */
@@ -27,15 +32,15 @@ function listen() {
   if (live === "seen" && document.hidden) return;
   const source = new EventSource(location.pathname);
   events = source;
-  source.addEventListener("open", () => setStatus("Live"));
+  source.addEventListener("open", () => setStatus("Updates live", "good"));
   source.addEventListener("view", (event) => show(event.data));
   source.addEventListener("over", (event) => {
     source.close();
     show(event.data);
-    setStatus("");
+    setStatus("", "");
   });
   source.addEventListener("error", () => {
-    setStatus("No connection. Trying again …");
+    setStatus("Reconnecting…", "bad");
     if (source.readyState === EventSource.CLOSED) setTimeout(listen, RETRY_MS);
   });
 }
@@ -45,7 +50,11 @@ function show(data) {
   const next = document.createElement("main");
   next.innerHTML = JSON.parse(data);
   const before = main.querySelector("h1")?.textContent;
+  const selected = [...main.querySelectorAll(".tabs input:checked")];
   patch(next, main);
+  // Each group falls back to its first tab if the selected one is gone.
+  for (const tab of [...main.querySelectorAll(".tabs > :first-child > input"), ...selected])
+    if (tab instanceof HTMLInputElement) tab.checked = true;
   const after = main.querySelector("h1")?.textContent ?? "";
   if (after === before) return;
   spoken.textContent = after;
@@ -53,23 +62,25 @@ function show(data) {
 }
 
 /**
- * Makes the children of `old` match those of `next`, leaving equal nodes untouched.
+ * Makes the children of `old` match those of `next`, leaving equal nodes untouched. An element with an ID survives
+ * when its siblings come or go.
  * @param {Node} next
  * @param {Node} old
  */
 function patch(next, old) {
-  const [wanted, present] = [[...next.childNodes], [...old.childNodes]];
+  const wanted = [...next.childNodes];
+  const ids = new Set(["", ...wanted.map(idOf)]);
+  for (const gone of [...old.childNodes].filter((node) => !ids.has(idOf(node)))) gone.remove();
   for (const [at, node] of wanted.entries()) {
-    const current = present[at];
-    if (current === undefined) old.appendChild(node);
-    else if (current.nodeName !== node.nodeName || idOf(current) !== idOf(node))
-      old.replaceChild(node, current);
+    const current = old.childNodes[at];
+    if (current === undefined || idOf(current) !== idOf(node)) old.insertBefore(node, current ?? null);
+    else if (current.nodeName !== node.nodeName) old.replaceChild(node, current);
     else if (node instanceof Element && current instanceof Element) {
       patchAttributes(node, current);
       patch(node, current);
     } else if (current.nodeValue !== node.nodeValue) current.nodeValue = node.nodeValue;
   }
-  for (const rest of present.slice(wanted.length)) rest.remove();
+  for (const rest of [...old.childNodes].slice(wanted.length)) rest.remove();
 }
 
 /** @param {Node} node */
@@ -99,7 +110,7 @@ document.addEventListener("click", (event) => {
   if (button === null || text === null || text === undefined) return;
   getSelection()?.selectAllChildren(text);
   const copied = document.execCommand("copy");
-  spoken.textContent = copied ? "Copied" : "Selected: copy it with your keyboard";
+  spoken.textContent = copied ? "Copied" : "Selected. Copy it with your keyboard.";
   button.classList.add(copied ? "copied" : "selected");
   setTimeout(() => button.classList.remove("copied", "selected"), 2000);
 });

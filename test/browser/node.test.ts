@@ -59,14 +59,14 @@ const headline = (page: Page, text: string): Promise<void> =>
 test("status changes by itself, while somebody looks", async (context) => {
   const { http } = await node(context);
   const page = await visit(context, `${http}/ui`);
-  await headline(page, "infra1 is the only member");
+  await headline(page, "Healthy: 1 of 1 member, infra1 leads");
   const revision = page.locator(".pairs div", { hasText: "Revision" }).locator("dd");
   const before = Number(await revision.innerText());
   await ask(http, "kv/put", { key: btoa("k"), value: btoa("v") });
   await revision.filter({ hasText: String(before + 1) }).waitFor({ timeout: 120_000 });
-  const chart = page.getByRole("img", { name: /^Changes of the last minutes: now / });
+  const chart = page.getByRole("img", { name: /^Writes in the last minutes: now / });
   await chart.waitFor();
-  expect(await chart.locator("polyline").getAttribute("points")).toMatch(/^\d+,[\d.]+/);
+  expect(await chart.locator("polyline").getAttribute("points")).toMatch(/^[\d.]+,[\d.]+/);
 });
 
 test("without JavaScript keys are made, changed and deleted", async (context) => {
@@ -82,23 +82,23 @@ test("without JavaScript keys are made, changed and deleted", async (context) =>
   await page.getByRole("button", { name: "Save" }).click();
   expect(await page.getByLabel("Value").inputValue()).toBe("good night");
   await page.getByText("Delete this key").click();
-  await page.getByRole("button", { name: "Delete it for good" }).click();
+  await page.getByRole("button", { name: "Delete permanently" }).click();
   await headline(page, "/app/");
-  expect(await page.getByText("There is nothing here").isVisible()).toBe(true);
+  expect(await page.getByText("No keys found").isVisible()).toBe(true);
 });
 
 test("over TLS a browser comes by HTTP/2, and all of it is there", async (context) => {
   const { https } = await node(context);
   const page = await visit(context, `${https}/ui/`, { ignoreHTTPSErrors: true });
   expect(await page.evaluate("performance.getEntriesByType('navigation')[0].nextHopProtocol")).toBe("h2");
-  await page.getByRole("status").getByText("Live").waitFor();
+  await page.getByRole("status").getByText("Updates live").waitFor();
 });
 
 test("text is readable by day and by night, on any screen", async (context) => {
   const { http } = await node(context);
   await ask(http, "kv/put", { key: btoa("/a/long/key/".repeat(9)), value: btoa("v".repeat(500)) });
   const page = await visit(context, `${http}/ui/`, { viewport: SMALL });
-  for (const place of ["keys", `keys?key=${"/a/long/key/".repeat(9)}`, "keys?key=absent", ""]) {
+  for (const place of ["keys", `keys?key=${"/a/long/key/".repeat(9)}`, "keys?key=absent", "keys/plain", ""]) {
     await page.goto(`${http}/ui/${place}`);
     expect(await legibilityOf(page)).toEqual({ faint: [], width: SMALL.width });
   }

@@ -23,8 +23,8 @@ const headline = (page: Page, text: string): Promise<void> =>
 
 /** Runs a command from the page, changing only the settings that two members on one machine cannot share. */
 async function paste(lab: Lab, page: Page, program: string, name: string): Promise<void> {
-  await page.locator("details", { hasText: program }).locator("summary").first().waitFor();
-  const text = await page.locator(`details:has(summary:text-is("${program}")) code`).textContent();
+  await page.getByRole("radio", { name: program }).check();
+  const text = await page.locator("#start pre:visible").textContent();
   const [peerPort, clientPort] = [await freePort(), await freePort()];
   const script = (text ?? "")
     .replace(/^IP=.*$/m, "IP=127.0.0.1")
@@ -42,27 +42,27 @@ test("a cluster forms before one's eyes, by the commands that its page gives", a
   await page.evaluate("window.isSameDocument = true");
   expect(await page.locator(".missing").count()).toBe(2);
 
-  await paste(lab, page, "etcd 2 to 3.5", "infra1");
-  await headline(page, "Waiting for 1 of 2 members");
+  await paste(lab, page, "etcd 2 to 3.6", "infra1");
+  await headline(page, "1 of 2 members registered");
   expect(await page.locator(".here b").allTextContents()).toEqual(["infra1"]);
   await paste(lab, page, "quorate node", "infra2");
-  await headline(page, "Complete: all 2 members registered");
+  await headline(page, "Complete: 2 of 2 members registered");
   expect(await page.locator("#result code").last().textContent()).toMatch(
     /^infra1=http:\/\/127\.0\.0\.1:\d+,infra2=http:\/\/127\.0\.0\.1:\d+$/,
   );
-  expect(await page.title()).toBe("Complete: all 2 members registered · quorate");
+  expect(await page.title()).toBe("Complete: 2 of 2 members registered · quorate");
   expect(await page.evaluate("window.isSameDocument")).toBe(true);
 });
 
 test("without JavaScript a token is made and its page is read", async (context) => {
   const page = await visit(context, service.url, { javaScriptEnabled: false });
-  await page.getByLabel("5 two may fail").check();
-  await page.getByRole("button", { name: "Make a token" }).first().click();
-  await headline(page, "Waiting for 5 of 5 members");
+  await page.getByLabel("5 2 can fail").check();
+  await page.getByRole("button", { name: "Create token" }).click();
+  await headline(page, "0 of 5 members registered");
   await service.register(page.url(), "infra1", 1);
-  await page.getByRole("link", { name: "Look again" }).click();
-  await headline(page, "Waiting for 4 of 5 members");
-  await page.locator("summary", { hasText: "quorate node" }).click();
+  await page.getByRole("link", { name: "Reload" }).click();
+  await headline(page, "1 of 5 members registered");
+  await page.getByRole("radio", { name: "quorate node" }).check();
   expect(await page.getByText("quorate node --name $(hostname)").isVisible()).toBe(true);
   expect(await page.getByRole("button", { name: "Copy" }).count()).toBe(0);
 });
@@ -70,7 +70,7 @@ test("without JavaScript a token is made and its page is read", async (context) 
 test("all of it is done with the keyboard alone, and an update takes nothing out of its hand", async (context) => {
   const page = await visit(context, service.url, { permissions: ["clipboard-read"] });
   const focused = (): Promise<string> =>
-    page.evaluate("document.activeElement.ariaLabel ?? document.activeElement.innerText ?? ''");
+    page.evaluate("document.activeElement.ariaLabel ?? (document.activeElement.labels?.[0] ?? document.activeElement).innerText ?? ''");
   const tabTo = async (name: string): Promise<void> => {
     for (let presses = 0; presses < 30 && (await focused()) !== name; presses++)
       await page.keyboard.press("Tab");
@@ -82,9 +82,9 @@ test("all of it is done with the keyboard alone, and an update takes nothing out
   // Change the size from the default 3 to 1.
   await page.keyboard.press("ArrowLeft");
   await page.keyboard.press("Enter");
-  await headline(page, "Waiting for 1 of 1 member");
-  await tabTo("quorate node");
-  await page.keyboard.press("Enter");
+  await headline(page, "0 of 1 member registered");
+  await tabTo("etcd 2 to 3.6");
+  await page.keyboard.press("ArrowLeft");
   await tabTo("Copy the command for quorate node");
   await service.register(await service.newToken("size=1"), "elsewhere", 1);
   await page.keyboard.press("Enter");
@@ -97,20 +97,20 @@ test("all of it is done with the keyboard alone, and an update takes nothing out
   await service.register(page.url(), "infra1", 1);
   await headline(page, "Complete");
   expect(await focused()).toBe("Copy the discovery URL");
-  await page.getByRole("status").getByText("Complete: all 1 member registered").waitFor();
+  await page.getByRole("status").getByText("Complete: 1 of 1 member registered").waitFor();
 });
 
 test("a screen reader finds its way", async (context) => {
   const url = await service.newToken("size=2");
   await service.register(url, "infra1", 1);
   const page = await visit(context, url);
-  await page.getByRole("status").getByText("Live").waitFor();
+  await page.getByRole("status").getByText("Updates live").waitFor();
   const outline = await page.locator("body").ariaSnapshot();
   expect(outline).toContain("- banner:");
   expect(outline).toContain("- main:");
   expect(outline).toContain("- contentinfo:");
-  expect(outline).toContain('- heading "Waiting for 1 of 2 members" [level=1]');
-  expect(outline).toMatch(/- region "Members":\n\s+- list:\n\s+- listitem:\n\s+- text: infra1 http/);
+  expect(outline).toContain('- heading "1 of 2 members registered" [level=1]');
+  expect(outline).toMatch(/- region "Members":\n.*heading.*\n\s+- list:\n\s+- listitem:\n\s+- text: infra1 http/);
 });
 
 test("text is readable by day and by night, and a small screen shows all of a line", async (context) => {
@@ -130,11 +130,30 @@ test("a page finds the service again, after both have said farewell", async (con
   const first = await startService(flags);
   const url = await first.newToken("size=1");
   const page = await visit(context, url);
-  await page.getByRole("status").getByText("Live").waitFor();
+  await page.getByRole("status").getByText("Updates live").waitFor();
   const second = await first.restart();
   await second.register(url, "infra1", 1);
   await headline(page, "Complete");
   await second.close();
-  await page.getByRole("status").getByText("No connection").waitFor();
-  expect(await page.locator("h1").innerText()).toBe("Complete: all 1 member registered");
+  await page.getByRole("status").getByText("Reconnecting").waitFor();
+  expect(await page.locator("h1").innerText()).toBe("Complete: 1 of 1 member registered");
+});
+
+test("a live update keeps the selected tab and open folds, and replaces a tab that is gone", async (context) => {
+  const page = await visit(context, service.url);
+  for (const [tab, command] of [["quorate node", /^quorate node /m], ["etcd 3.6 and newer", /^etcd .*\n +--discovery /m]] as const) {
+    await page.goto(await service.newToken("size=3"));
+    await page.getByRole("radio", { name: tab }).check();
+    await page.getByText("Troubleshoot a missing member").click();
+    await service.register(page.url(), "infra1", 1);
+    await headline(page, "1 of 3");
+    expect(await page.locator("#start pre:visible").textContent()).toMatch(command);
+    expect(await page.getByText("quorate doctor").isVisible()).toBe(true);
+  }
+});
+
+test("on a phone the discovery URL is above the fold, and commands scroll", async (context) => {
+  const page = await visit(context, await service.newToken("size=3"), { viewport: SMALL });
+  expect(await page.evaluate("document.querySelector('#address .copy').getBoundingClientRect().bottom")).toBeLessThan(SMALL.height);
+  expect(await page.evaluate("document.querySelector('#start pre').scrollWidth")).toBeGreaterThan(SMALL.width);
 });

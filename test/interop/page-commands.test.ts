@@ -10,7 +10,7 @@ import { Quorate } from "./support/quorate.ts";
 /** The first command of a program, as text. */
 function commandOf(page: string, program: string): string {
   const [, command = ""] =
-    new RegExp(`<summary>${program}</summary>.*?<code>(.*?)</code>`, "s").exec(page) ?? [];
+    new RegExp(`>${program}</label>.*?<code>(.*?)</code>`, "s").exec(page) ?? [];
   return command.replaceAll("&#39;", "'").replaceAll("&quot;", '"').replaceAll("&amp;", "&");
 }
 
@@ -26,7 +26,7 @@ test("a member starts by the names that its cluster's page gives, and another by
 
   const byDns = commandOf(
     await page("size=1&domain=example.com&member=infra0=http://10.0.1.10:2380"),
-    "DNS, any etcd",
+    "DNS SRV",
   );
   expect(byDns).toContain("--initial-advertise-peer-urls http://infra0.example.com:2380");
   await run("by DNS", byDns.replace("etcd", `exec ${etcd.etcd}`));

@@ -27,7 +27,8 @@ export function createApp({ services, accessLog }: AppOptions): App {
   const app: App = new Hono<{ Bindings: NodeBindings }>({ getPath: (request) => pathOf(request.url) });
 
   const finish = answerHeadAsGet(app);
-  const browser = new BrowserPages(services);
+  const healthCheck = createHealthCheck(discovery);
+  const browser = new BrowserPages(services, healthCheck);
 
   const observed = (endpoint: EndpointLabel, handler: HttpHandler): HttpHandler => {
     return async (c) => {
@@ -36,6 +37,8 @@ export function createApp({ services, accessLog }: AppOptions): App {
       try {
         response = await handler(c);
       } catch (error) {
+        // The form on the home page uses the error to mark the field at fault.
+        if (error instanceof Error) c.error = error;
         response = endpoint === "token" ? tokenFailure(services, c, error) : plainFailure(services, c, error);
       }
       const isPoll = endpoint === "token" && c.req.raw.url.includes("wait=true");
@@ -53,7 +56,7 @@ export function createApp({ services, accessLog }: AppOptions): App {
   const create = createNew(services);
   const creating = observed("new", page({ GET: create, PUT: create, POST: create }, { head: false }));
   app.all("/new", (c) => browser.create(c, creating));
-  app.all("/health", observed("health", page({ GET: health(createHealthCheck(discovery)) })));
+  app.all("/health", observed("health", page({ GET: health(healthCheck) })));
   app.all("/metrics", unobserved(page({ GET: metricsPage(metrics) })));
   app.all("/version", unobserved(page({ GET: version })));
   app.all("/robots.txt", unobserved(page({ GET: robots })));

@@ -5,10 +5,11 @@
  */
 
 import { RefusedError } from "../../lib/errors.ts";
+import { wantedBy } from "../../wire/web/accept.ts";
 import type { CreateRequest, Declaration } from "../requests.ts";
 import { warningsOf } from "../warnings.ts";
 import type { HttpContext, HttpHandler } from "./context.ts";
-import { formOf, queryText, quote } from "./parameters.ts";
+import { formOf, queryOf, queryText, quote } from "./parameters.ts";
 import type { HttpServices } from "./services.ts";
 import { plainError } from "./v2-error.ts";
 import { warningHeader } from "./warning-header.ts";
@@ -47,14 +48,12 @@ async function requestOf(c: HttpContext, baseUrl: string): Promise<CreateRequest
     const plain = ONLY_SIZE.exec(query);
     if (plain !== null) return { size: Number(plain[1]), baseUrl };
   }
-  const form = await formOf(c);
-  const parameters = new URLSearchParams(query);
-  const all = (name: string): string[] => {
-    const inBody = form.getAll(name);
-    return inBody.length > 0 ? inBody : parameters.getAll(name);
-  };
+  const parameters = await parametersOf(c);
+  const all = (name: string): string[] => parameters.getAll(name);
 
-  const domain = one("domain", all("domain"));
+  const given = one("domain", all("domain"));
+  // The browser form sends its optional field even if it is empty. From a script, an empty domain is a mistake.
+  const domain = given === "" && wantedBy(c.req.header("accept")) === "page" ? undefined : given;
   // The browser form sends all members in one field, one per line, even if the field is empty.
   const members = all("member").flatMap((value) => value.split(/\r?\n/));
   const declared = members.filter((line) => line !== "").map(declarationOf);
@@ -65,6 +64,18 @@ async function requestOf(c: HttpContext, baseUrl: string): Promise<CreateRequest
     ...(domain === undefined ? {} : { domain }),
     ...(declared.length === 0 ? {} : { declared }),
   };
+}
+
+/** A body can be read only once, and the page for a refused form needs it again. */
+const forms = new WeakMap<HttpContext, Promise<URLSearchParams>>();
+
+/** Returns the parameters of the body and the query. The body takes precedence. */
+export async function parametersOf(c: HttpContext): Promise<URLSearchParams> {
+  const reading = forms.get(c) ?? formOf(c);
+  forms.set(c, reading);
+  const form = await reading;
+  const inBody = new Set(form.keys());
+  return new URLSearchParams([...form, ...[...queryOf(c)].filter(([name]) => !inBody.has(name))]);
 }
 
 function one(name: string, values: readonly string[]): string | undefined {

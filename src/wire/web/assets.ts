@@ -26,7 +26,7 @@ const ASSETS: readonly (readonly [name: string, asset: Asset])[] = readdirSync(F
   const hash = createHash("sha256").update(body).digest("hex").slice(0, 8);
   const { name, ext } = parse(file);
   const headers = {
-    "Content-Type": must(TYPES[extname(file)], () => `public/${file} is of a type that has no name here`),
+    "Content-Type": must(TYPES[extname(file)], () => `public/${file} has an unknown file type`),
     "Cache-Control": "public, max-age=31536000, immutable",
     "X-Content-Type-Options": "nosniff",
   };

@@ -12,7 +12,7 @@ export type Link = readonly [text: string, path: string];
 export type PageContent = Pick<Page, "title" | "main">;
 
 export interface Page {
-  /** The navigation links. The first leads to the home page. */
+  /** The navigation links, which follow the link to the home page. */
   readonly links: readonly Link[];
   /** The path of the link to mark as the current page. */
   readonly here?: string;
@@ -56,6 +56,15 @@ export async function pageResponse(page: Page): Promise<Response> {
   return new Response(text, { status: page.status ?? 200, headers: { ...HEADERS, ...page.headers } });
 }
 
+/** A page at a deeper path uses absolute links, because every relative link would grow with the path. */
+const RELATIVE_DEPTH_MAX = 16;
+
+/** Returns the relative path from a URL to `prefix`. Relative links keep working under a proxy's path prefix. */
+export function rootOf(url: string, prefix = "/"): string {
+  const depth = new URL(url).pathname.slice(prefix.length).split("/").length - 1;
+  return depth > RELATIVE_DEPTH_MAX ? prefix : "../".repeat(depth);
+}
+
 function documentOf({ links, here, title, root, main, live, aside = html`` }: Page): Markup {
   const asset = (file: string): string => `${root}assets/${assetName(file)}`;
   const link = ([text, path]: Link): Markup =>
@@ -73,9 +82,10 @@ function documentOf({ links, here, title, root, main, live, aside = html`` }: Pa
 </head>
 <body>
 <header>
+<a class="brand" href="${root || "./"}"><img src="${asset("icon.svg")}" alt="" width="22" height="22">quorate</a>
 <nav aria-label="Pages">${links.map(link)}</nav>
 ${aside}
-${live !== undefined ? html`<p id="line" role="status">As of when it was loaded. <a href="">Look again</a></p>` : ""}
+${live !== undefined ? html`<p id="line" role="status">Live updates are off. <a href="">Reload</a></p>` : ""}
 </header>
 <main id="main"${live === undefined ? "" : html` data-live="${live}"`}>${main}</main>
 <p class="spoken" id="spoken" role="status"></p>

@@ -14,11 +14,18 @@ import {
 } from "../../cluster.ts";
 import type { RRset } from "../../dns/records.ts";
 import { warningsOf } from "../../warnings.ts";
-import { summaryOf } from "../status.ts";
+import { badge, banner, sentence, type Tone, verdict } from "../../../wire/web/status.ts";
+import { tabs } from "../../../wire/web/tabs.ts";
+import type { RefusedRegistration } from "../../refusal-log.ts";
+import { agoText, dateText } from "./time-text.ts";
 import { type CommandContext, type StartCommand, shellQuoted, startCommands } from "./start-commands.ts";
 
 export interface ClusterView extends CommandContext {
   readonly cluster: Cluster;
+  /** Oldest first. */
+  readonly refusals: readonly RefusedRegistration[];
+  /** The relative path to the service's root. */
+  readonly root: string;
   /** Milliseconds since 1970. */
   readonly now: number;
 }
@@ -27,21 +34,30 @@ export interface ClusterView extends CommandContext {
 const ROWS_MAX = 50;
 /** Characters of members' text in one list. The list ends with the row that exceeds this number. */
 const LIST_LENGTH_MAX = 4096;
-/** Characters of one warning, or of one member's URLs. Longer text is cut. */
+/** Characters of one warning or refusal, or of one member's URLs. Longer text is cut. */
 const TEXT_LENGTH_MAX = 600;
+/** The most members whose refusals are shown. */
+const REFUSALS_MAX = 3;
 
 export function clusterPage(view: ClusterView): PageContent {
   const { cluster } = view;
-  const title = titleOf(cluster);
-  const main = html`<h1>${title}</h1>
-${section("members", undefined, membersOf(view))}
-${section("late", "Came too late", lateOf(view))}
-${section("warnings", "Warnings", warningsList(warningsOf(cluster)))}
-${section("start", "Start the members", startOf(startCommands(cluster, view), cluster))}
-${section("result", "All members in one line", resultOf(cluster))}
+  const registered = votersOf(cluster).filter(hasRegistered).length;
+  const isComplete = registered === cluster.size;
+  const [tone, title, detail] = verdictOf(cluster, registered);
+  const progress = isSealed(cluster) ? cluster.size : registered;
+  const main = html`${verdict(tone, title, detail)}
+<progress class="${tone}" max="${cluster.size}" value="${progress}" aria-label="${title}"></progress>
 ${section("address", "Discovery URL", addressOf(view))}
-${section("trouble", "When a member does not come", troubleOf(view))}
-${section("dns", "Names in the DNS", namesOf(view.records))}`;
+<div id="notices">${refusalsOf(view, isComplete)}${warningsBanner(warningsOf(cluster))}</div>
+${section("members", "Members", membersOf(view))}
+${section("late", "Registered after the cluster was full", lateOf(view))}
+${section("start", "Start the members", startOf(startCommands(cluster, view), cluster))}
+<div class="folds" id="folds">${[
+    fold("trouble", "Troubleshoot a missing member", isComplete ? undefined : troubleOf(view)),
+    fold("removal", "Remove a registration", removalOf(view)),
+    fold("result", "Static member list", resultOf(cluster)),
+    fold("dns", "DNS records", namesOf(view.records)),
+  ]}</div>`;
   return { title, main };
 }
 
@@ -64,19 +80,25 @@ function rowTextOf(member: Member): string {
 }
 
 /** An empty section is hidden instead of omitted, so that a live update does not shift the other sections. */
-function section(id: string, heading: string | undefined, content: Markup | undefined): Markup {
+function section(id: string, heading: string, content: Markup | undefined): Markup {
   if (content === undefined) return html`<section id="${id}" hidden></section>`;
-  return heading === undefined
-    ? html`<section id="${id}" aria-label="Members">${content}</section>`
-    : html`<section id="${id}" aria-labelledby="${id}-heading"><h2 id="${id}-heading">${heading}</h2>${content}</section>`;
+  return html`<section id="${id}" aria-labelledby="${id}-heading"><h2 id="${id}-heading">${heading}</h2>${content}</section>`;
 }
 
-function titleOf(cluster: Cluster): string {
-  const { size } = cluster;
-  const isDeclared = isSealed(cluster) && !votersOf(cluster).every(hasRegistered);
-  if (isDeclared) return size === 1 ? "The member is declared" : `All ${size} members are declared`;
-  const summary = summaryOf(cluster);
-  return summary.charAt(0).toUpperCase() + summary.slice(1);
+function fold(id: string, summary: string, content: Markup | undefined): Markup | "" {
+  return content === undefined ? "" : html`<details id="${id}"><summary>${summary}</summary>${content}</details>`;
+}
+
+function verdictOf(cluster: Cluster, registered: number): [tone: Tone, title: string, detail: string] {
+  const { size, domain } = cluster;
+  const all = plural(size, "member");
+  if (registered === size)
+    return ["good", `Complete: ${size} of ${all} registered`, "Discovery is done. A running cluster does not depend on this service."];
+  if (isSealed(cluster)) {
+    const detail = domain === undefined ? "Start each member with its command below." : `The members can start with the DNS records of ${domain}.`;
+    return ["good", `Ready: ${size} of ${all} declared`, detail];
+  }
+  return ["pending", `${registered} of ${all} registered`, registered === 0 ? "Waiting for the first member." : `Waiting for ${plural(size - registered, "more member")}.`];
 }
 
 function membersOf({ cluster, now }: ClusterView): Markup {
@@ -85,21 +107,20 @@ function membersOf({ cluster, now }: ClusterView): Markup {
   const empty = Math.min(missing, ROWS_MAX - shown.length);
   return html`<ol class="members">${shown.map((member) => rowOf(member, now))}${Array.from(
     { length: empty },
-    () => html`<li class="missing"><b>Missing</b></li>`,
+    () => html`<li class="missing"><span class="vacant">Not registered yet</span>${badge("pending", "Waiting")}</li>`,
   )}</ol>${more(cluster.size - shown.length - empty)}`;
 }
 
-function rowOf(member: Member, now: number): Markup {
-  const at = new Date(member.registeredAt).toISOString();
-  const when = hasRegistered(member)
-    ? html`<time datetime="${at}">${spanText(now - member.registeredAt)} ago</time>`
-    : "declared";
-  return html`<li class="${hasRegistered(member) ? "here" : "missing"}"><b>${member.name}</b><span class="url">${urlsOf(member)}</span><span class="when">${when}</span></li>`;
+function rowOf(member: Member, now: number, state = badge("good", "Registered")): Markup {
+  const identity = html`<b>${member.name}</b><span class="url">${urlsOf(member)}</span>`;
+  return hasRegistered(member)
+    ? html`<li class="here">${identity}<span class="when">${agoText(member.registeredAt, now)}</span>${state}</li>`
+    : html`<li class="missing">${identity}${badge("neutral", "Declared")}</li>`;
 }
 
 function more(count: number): Markup | "" {
   return count > 0
-    ? html`<p class="more">And ${count} more: <a href="?status">all of them as JSON</a></p>`
+    ? html`<p class="more">And ${count} more. <a href="?status">See all as JSON</a></p>`
     : "";
 }
 
@@ -107,91 +128,107 @@ function lateOf({ cluster, now }: ClusterView): Markup | undefined {
   const extras = cluster.members.slice(cluster.size);
   if (extras.length === 0) return undefined;
   const shown = fitting(extras, rowTextOf);
-  return html`<p>The cluster was full. They serve as proxies, or have ended: their logs say which.</p>
-<ol class="members">${shown.map((member) => rowOf(member, now))}</ol>${more(extras.length - shown.length)}`;
+  return html`<p class="hint">These machines run as proxies or have exited. Check their logs.</p>
+<ol class="members">${shown.map((member) => rowOf(member, now, badge("neutral", "Not a member")))}</ol>${more(extras.length - shown.length)}`;
 }
 
-function warningsList(warnings: readonly string[]): Markup | undefined {
-  if (warnings.length === 0) return undefined;
-  const shown = fitting(warnings, (warning) => warning).map((warning) => truncate(warning, TEXT_LENGTH_MAX));
-  return html`<ul>${shown.map((warning) => html`<li>${warning.charAt(0).toUpperCase() + warning.slice(1)}.</li>`)}</ul>${more(warnings.length - shown.length)}`;
+/** Shows the latest refusal of each member, newest first, unless a member of that name has registered since. */
+function refusalsOf({ cluster, refusals, now }: ClusterView, isComplete: boolean): Markup | "" {
+  const open = refusals
+    .filter((refusal) => refusal === refusals.findLast(({ name, address }) => name === refusal.name && address === refusal.address))
+    .filter(({ name, time }) => !cluster.members.some((member) => member.name === name && member.registeredAt > time))
+    .toReversed();
+  if (open.length === 0) return "";
+  const items = open.slice(0, REFUSALS_MAX).map(
+    ({ name, address, time, reason }) =>
+      html`<li><span class="hint"><b>${name || "Unnamed member"}</b> from ${address}, ${agoText(time, now)}</span><br>${sentence(truncate(reason, TEXT_LENGTH_MAX))}</li>`,
+  );
+  return banner(isComplete ? "warning" : "bad", `${plural(open.length, "registration")} refused`, html`<ul>${items}</ul>${more(open.length - items.length)}`);
+}
+
+function warningsBanner(warnings: readonly string[]): Markup | "" {
+  if (warnings.length === 0) return "";
+  const items = fitting(warnings, (warning) => warning).map((warning) => html`<li>${sentence(truncate(warning, TEXT_LENGTH_MAX))}</li>`);
+  return banner("warning", plural(warnings.length, "warning"), html`<ul>${items}</ul>${more(warnings.length - items.length)}`);
 }
 
 function startOf(offers: readonly StartCommand[], cluster: Cluster): Markup | undefined {
   if (offers.length === 0) return undefined;
-  const isDeclared = offers.some(({ commands }) => commands.some(({ name }) => name !== undefined));
-  const isOpen = offers.length > 1 && !cluster.members.some(hasRegistered);
-  return html`<p>${
-    isDeclared
-      ? "Each on its own machine. Those that start by DNS are not heard of here."
-      : "Paste this on every machine that is missing. It takes the machine’s own name and first address."
-  }${isOpen ? " Choose one way for all of them." : ""}</p>
-${offers.map(({ program, note, commands }, at) => {
-  const id = program.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-");
-  return html`<details name="start" id="${id}"${at === 0 ? html` open` : ""}><summary>${program}</summary>${
-    note === undefined ? "" : html`<p>${note}</p>`
-  }${commands.map(({ name, text }) => copyable(text, `Copy the command for ${name ?? program}`))}</details>`;
-})}`;
+  const hints = [
+    offers[0]?.commands[0]?.name === undefined
+      ? "Run this on each machine. It uses the host name and first IP address."
+      : "Run each member’s command on its own machine.",
+    ...(cluster.members.some(hasRegistered) ? [] : ["Use the same tab for all members."]),
+    ...(cluster.domain !== undefined && isSealed(cluster) ? ["Members that start through DNS do not register, so they stay “Declared”."] : []),
+  ];
+  const items = offers.map((offer) => {
+    const id = offer.program.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-");
+    return { id, label: offer.program, content: html`${commandsOf(id, offer, cluster)}${noteOf(offer)}` };
+  });
+  return html`<p class="hint">${hints.join(" ")}</p>${tabs("program", "Program", items)}`;
+}
+
+/** Renders the command for any machine, or one tab for each declared member. */
+function commandsOf(id: string, { program, commands }: StartCommand, cluster: Cluster): Markup {
+  const items = commands.map(({ name, text }) => ({
+    id: `${id}-${cluster.members.find((member) => member.name === name)?.createdIndex}`,
+    label: name ?? "",
+    content: copyable(text, `Copy the command for ${name ?? program}`),
+  }));
+  return items[0]?.label === "" ? items[0].content : tabs(`${id}-member`, "Member", items);
+}
+
+function noteOf({ note }: StartCommand): Markup | "" {
+  if (note === undefined) return "";
+  const parts = note.split("`").map((part, at) => (at % 2 === 0 ? part : html`<code>${part}</code>`));
+  return html`<p class="hint">${parts}</p>`;
 }
 
 function resultOf(cluster: Cluster): Markup | undefined {
   const members = initialCluster(cluster);
   if (members === undefined) return undefined;
   if (members.length > LIST_LENGTH_MAX)
-    return html`<p>The line is too long for this page. See <code>initial_cluster</code> in <a href="?status">the status</a>.</p>`;
-  const text = shellQuoted(members);
-  // The spans make the line wrap between URLs.
-  const line = text.split(",").map((url, at) => html`${at === 0 ? "" : ","}<span>${url}</span>`);
-  return html`<p>For <code>--initial-cluster</code>.</p>${copyable(html`${line}`, "Copy all members")}`;
+    return html`<p>The list is too long for this page. See <code>initial_cluster</code> in <a href="?status">the status</a>.</p>`;
+  return html`<p>To start all members without discovery, pass this value to <code>--initial-cluster</code>.</p>${copyable(shellQuoted(members), "Copy the member list")}`;
 }
 
-function addressOf({ cluster, discoveryUrl, now }: ClusterView): Markup {
-  const made = html`<time datetime="${new Date(cluster.createdAt).toISOString()}">${spanText(now - cluster.createdAt)} ago</time>`;
-  const kept =
-    cluster.expiresAt === undefined ? "" : `, kept for another ${spanText(cluster.expiresAt - now)}`;
-  return html`${copyable(discoveryUrl, "Copy the discovery URL")}<p>Made ${made}${kept}. ${
-    isSealed(cluster)
-      ? "Members need it for their first start only."
-      : "Whoever has it can join this cluster, and delete members from it."
-  }</p>`;
+function addressOf({ cluster, discoveryUrl }: ClusterView): Markup {
+  const expiry = cluster.expiresAt === undefined ? "Never expires" : html`Expires ${dateText(cluster.expiresAt)}`;
+  const advice = isSealed(cluster)
+    ? "Members need this URL only for their first start."
+    : "Keep it secret: anyone with this URL can join or remove members.";
+  return html`${copyable(discoveryUrl, "Copy the discovery URL")}<p class="hint">${advice} ${expiry}.</p>`;
 }
 
-function troubleOf({ cluster, discoveryUrl }: ClusterView): Markup {
+function withoutQuery(url: string): string {
+  return url.split("?", 1)[0] ?? url;
+}
+
+function troubleOf({ discoveryUrl, root }: ClusterView): Markup {
+  return html`<p>On the member’s machine, check that it reaches this service. The response lists refused registrations.</p>
+${copyable(`curl ${shellQuoted(`${withoutQuery(discoveryUrl)}?status`)}`, "Copy the status command")}
+<p>If quorate is installed there, run a full diagnosis.</p>
+${copyable(`quorate doctor ${shellQuoted(discoveryUrl)}`, "Copy the doctor command")}
+<p>If the member logged an error, look it up in <a href="${root}docs/troubleshoot/errors">Error messages</a>.</p>`;
+}
+
+function removalOf({ cluster, discoveryUrl }: ClusterView): Markup | undefined {
   // `removeMember` refuses deletions once a v3 member is waiting.
   const isFixed = isSealed(cluster) || cluster.members.some(({ protocol }) => protocol === "v3");
-  const removable = isFixed ? [] : fitting(cluster.members, ({ name }) => name + discoveryUrl);
-  // The member's path must not include the query of the discovery URL.
-  const [address] = discoveryUrl.split("?", 1);
-  const removal = html`<details id="removal"><summary>It has registered before, and lost its data since</summary><p>Delete it here, and start it again.</p>${removable.map(
-    ({ id, name }) =>
-      copyable(`curl -X DELETE ${shellQuoted(`${address}/${id}`)}`, `Copy the command that deletes ${name}`),
-  )}</details>`;
-  return html`<p>This finds the reason, on the machine where it should run.</p>${copyable(
-    `quorate doctor ${shellQuoted(discoveryUrl)}`,
-    "Copy the command that finds the reason",
-  )}${removable.length === 0 ? "" : removal}`;
+  if (isFixed || cluster.members.length === 0) return undefined;
+  const items = fitting(cluster.members, ({ name }) => name + discoveryUrl).map(({ id, name, createdIndex }) => ({
+    id: `remove-${createdIndex}`,
+    label: name,
+    content: copyable(`curl -X DELETE ${shellQuoted(`${withoutQuery(discoveryUrl)}/${id}`)}`, `Copy the command that removes ${name}`),
+  }));
+  return html`<p>If a member lost its data after it registered, remove its registration and start it again.</p>${tabs("removed", "Member", items)}`;
 }
 
 function namesOf(records: readonly RRset[]): Markup | undefined {
   const services = records.flatMap((set) => (set.type === "SRV" ? [set] : []));
   if (services.length === 0) return undefined;
-  return html`<dl>${services.map(
+  return html`<dl class="records" tabindex="0">${services.map(
     ({ name, data }) =>
       html`<dt>${name}</dt>${fitting(data, ({ target }) => target).map(({ target, port }) => html`<dd>${target}:${port}</dd>`)}`,
   )}</dl>`;
-}
-
-const UNITS = [
-  ["day", 86_400_000],
-  ["hour", 3_600_000],
-  ["minute", 60_000],
-] as const;
-
-/** Formats a duration, for example as `2 days`, `4 minutes`, `less than a minute`. */
-function spanText(ms: number): string {
-  for (const [unit, length] of UNITS) {
-    const count = Math.floor(ms / length);
-    if (count > 0) return plural(count, unit);
-  }
-  return "less than a minute";
 }

@@ -2,6 +2,8 @@
 import { html } from "hono/html";
 import { copyable } from "../../../wire/web/copyable.ts";
 import type { Markup, PageContent } from "../../../wire/web/page.ts";
+import { banner, sentence, verdict } from "../../../wire/web/status.ts";
+import { dateText } from "./time-text.ts";
 import type { Tombstone } from "../../store.ts";
 
 /** The operator's limits on new tokens, which determine the choices in the form. */
@@ -11,88 +13,106 @@ export interface TokenLimits {
   readonly allowedDomains: readonly string[];
 }
 
-const SIZES = [
-  [1, "to try things out"],
-  [3, "one may fail"],
-  [5, "two may fail"],
-  [7, "three may fail"],
-] as const;
+export interface RefusedForm {
+  readonly input: URLSearchParams;
+  readonly message: string;
+  /** The code of the RefusedError, if the input was at fault. */
+  readonly code: string | undefined;
+}
+
+type Field = "size" | "domain" | "member";
+
+const FIELD_OF_CODE: Readonly<Record<string, Field>> = {
+  size_malformed: "size",
+  size_out_of_range: "size",
+  bad_domain: "domain",
+  domain_not_allowed: "domain",
+  domain_taken: "domain",
+  bad_declaration: "member",
+};
+
+const SIZES = [1, 3, 5, 7];
 const USUAL_SIZE = 3;
 
-/**
- * @param base The service's URL, without a trailing slash.
- * @param refusal The reason why the submitted form was rejected.
- */
-export function homePage(tokenLimits: TokenLimits, base: string, refusal?: string): PageContent {
+/** @param base The service's URL, without a trailing slash. */
+export function homePage(limits: TokenLimits, base: string, root: string, refused?: RefusedForm): PageContent {
+  const title = "Start an etcd cluster";
   return {
-    title: refusal === undefined ? "Start an etcd cluster" : "No token was made",
-    main: html`<h1>${refusal === undefined ? "Start an etcd cluster" : "No token was made"}</h1>
-${refusal === undefined ? "" : html`<p class="refusal" role="alert">${refusal}</p>`}
-<p>The members of a new cluster have to find each other. Make a token here, start every member with it, and watch them arrive.</p>
-${newClusterForm("", tokenLimits)}
-${tokenLimits.allowedDomains.length === 0 ? "" : domainForm(tokenLimits)}
+    title: refused === undefined ? title : "Token not created",
+    main: html`<h1>${title}</h1>
+<p class="lead">Create a discovery token and start each member with it. The members find each other and form a cluster.</p>
+${tokenForm(root, limits, refused)}
 <section aria-labelledby="shell">
-<h2 id="shell">From a shell</h2>
-<p>This also makes a token. Start etcd with what it prints: <code>etcd --discovery URL</code>.</p>
-${copyable(`curl "${base}/new?size=${Math.min(USUAL_SIZE, tokenLimits.maxSize)}"`, "Copy the command that makes a token")}
-<p>The documentation of this version: <a href="docs/discovery.md">ways to start a cluster</a>, <a href="docs/dns.md">its names in the DNS</a>, <a href="docs/troubleshooting.md">what error texts mean</a>, and <a href="docs/README.md">all the rest</a>.</p>
-</section>`,
+<h2 id="shell">Or use a shell</h2>
+${copyable(`curl "${base}/new?size=${Math.min(USUAL_SIZE, limits.maxSize)}"`, "Copy the command that creates a token")}
+<p class="hint">This prints a discovery URL. Open it in a browser to get the start commands.</p>
+</section>
+<nav class="guides" aria-label="Guides">
+<a href="${root}docs/discovery/bootstrap-etcd"><b>Bootstrap etcd</b> With a token or DNS SRV</a>
+<a href="${root}docs/discovery/production"><b>Run in production</b> TLS, DNS and backups</a>
+<a href="${root}docs/troubleshoot/doctor"><b>Troubleshoot</b> When a cluster does not form</a>
+</nav>`,
   };
 }
 
 /** The page for an unknown, expired or deleted token. */
-export function gonePage(
-  tombstone: Tombstone | undefined,
-  root: string,
-  tokenLimits: TokenLimits,
-): PageContent {
-  const title =
+export function gonePage(tombstone: Tombstone | undefined, root: string, limits: TokenLimits): PageContent {
+  const title = `Token ${tombstone?.reason ?? "not found"}`;
+  const detail =
     tombstone === undefined
-      ? "There is no such token"
-      : tombstone.reason === "expired"
-        ? "This token has expired"
-        : "This token was deleted";
-  const at = tombstone === undefined ? undefined : new Date(tombstone.at).toISOString();
-  const reason =
-    at === undefined
-      ? "It was never made here, or it expired long ago. Look whether the address is complete: a token has 32 characters."
-      : html`That was on <time datetime="${at}">${at.slice(0, 16).replace("T", " at ")} UTC</time>.`;
+      ? "It was not created here, or it expired long ago. Check that the URL is complete: a generated token has 32 characters."
+      : html`This token ${tombstone.reason === "expired" ? "expired" : "was deleted"} on ${dateText(tombstone.at)}.`;
   return {
     title,
-    main: html`<h1>${title}</h1>
-<p>${reason}</p>
-<p>A cluster that has formed is not harmed: its members need the token for their first start only. One that has not formed needs a new token, the same for all its members.</p>
-<h2>Make a new one</h2>
-${newClusterForm(root, tokenLimits)}`,
+    main: html`${verdict("neutral", title, detail)}
+<p>A running cluster is not affected. If your cluster has not formed yet, create a new token and start every member with it.</p>
+${tokenForm(root, limits)}`,
   };
 }
 
-function newClusterForm(root: string, { maxSize }: TokenLimits): Markup {
-  const usual = Math.min(USUAL_SIZE, maxSize);
-  return html`<form method="post" action="${root}new">
-<fieldset class="sizes">
-<legend>Members</legend>
-${SIZES.filter(([size]) => size <= maxSize).map(
-  ([size, meaning]) =>
-    html`<label><input type="radio" name="size" value="${size}"${size === usual ? html` checked` : ""}> <b>${size}</b> <span>${meaning}</span></label>`,
-)}
-</fieldset>
-<button>Make a token</button>
+function tokenForm(root: string, limits: TokenLimits, refused?: RefusedForm): Markup {
+  const hasDns = limits.allowedDomains.length > 0;
+  const field = fieldOf(refused);
+  const isInline = field === "size" || (hasDns && field !== undefined);
+  return html`<form method="post" action="${root}new" class="card">
+${refused === undefined || isInline ? "" : banner("bad", "Token not created", html`${sentence(refused.message)}`)}
+${sizeField(limits, refused)}
+${hasDns ? dnsFields(limits, refused) : ""}
+<button>Create token</button>
 </form>`;
 }
 
-function domainForm({ maxSize, allowedDomains }: TokenLimits): Markup {
-  const example = allowedDomains[0] ?? "";
-  return html`<details>
-<summary>With a DNS domain of its own</summary>
-<form method="post" action="new" class="fields">
-<label>Domain <span>${allowedDomains.join(", ")}, or below</span>
-<input name="domain" required placeholder="${example}" autocapitalize="off" spellcheck="false"></label>
-<label>Number of members
-<input name="size" type="number" min="1" max="${maxSize}" value="${Math.min(USUAL_SIZE, maxSize)}" required></label>
-<label>Members that are known already <span>one a line; all of them, if they start with <code>-discovery-srv</code></span>
-<textarea name="member" rows="3" spellcheck="false" placeholder="infra0=http://10.0.1.10:2380"></textarea></label>
-<button>Make a token</button>
-</form>
+function sizeField({ maxSize }: TokenLimits, refused: RefusedForm | undefined): Markup {
+  const given = Number(refused?.input.get("size"));
+  const chosen = Number.isInteger(given) && given >= 1 && given <= maxSize ? given : Math.min(USUAL_SIZE, maxSize);
+  const sizes = [...new Set([...SIZES, chosen])].filter((size) => size <= maxSize).toSorted((a, b) => a - b);
+  return html`<fieldset class="sizes"><legend>Number of members</legend>${sizes.map((size) => {
+    const failures = Math.floor((size - 1) / 2);
+    return html`<label><input type="radio" name="size" value="${size}"${size === chosen ? html` checked` : ""}> <b>${size}</b> <span>${failures === 0 ? "For testing" : `${failures} can fail`}</span></label>`;
+  })}</fieldset>${errorOf("size", refused)}`;
+}
+
+function dnsFields({ allowedDomains }: TokenLimits, refused: RefusedForm | undefined): Markup {
+  const domain = refused?.input.get("domain") ?? "";
+  const members = refused?.input.getAll("member").join("\n") ?? "";
+  const validity = (field: Field): Markup | "" =>
+    fieldOf(refused) === field ? html` aria-invalid="true" aria-describedby="error" autofocus` : "";
+  return html`<details class="fields"${domain === "" && members === "" ? "" : html` open`}>
+<summary>DNS discovery (optional)</summary>
+<label>Domain <span>Use ${allowedDomains.join(", ")} or a subdomain.</span>
+<input name="domain" value="${domain}" placeholder="${allowedDomains[0]}" autocapitalize="off" spellcheck="false"${validity("domain")}></label>
+${errorOf("domain", refused)}
+<label>Members <span>One per line. List every member to use <code>--discovery-srv</code>.</span>
+<textarea name="member" rows="3" spellcheck="false" placeholder="infra1=http://10.0.1.11:2380"${validity("member")}>${members}</textarea></label>
+${errorOf("member", refused)}
 </details>`;
+}
+
+function fieldOf(refused: RefusedForm | undefined): Field | undefined {
+  return FIELD_OF_CODE[refused?.code ?? ""];
+}
+
+function errorOf(field: Field, refused: RefusedForm | undefined): Markup | "" {
+  if (refused === undefined || fieldOf(refused) !== field) return "";
+  return html`<p class="error" id="error" role="alert">${sentence(refused.message)}</p>`;
 }

@@ -2,31 +2,34 @@
 import { html } from "hono/html";
 import { wantedBy } from "../../../wire/web/accept.ts";
 import { EventStreams, type View } from "../../../wire/web/event-stream.ts";
-import { type Link, type PageContent, pageResponse } from "../../../wire/web/page.ts";
+import { type Link, type PageContent, pageResponse, rootOf } from "../../../wire/web/page.ts";
 import type { TokenLookup } from "../../discovery-port.ts";
 import { logFailure } from "../../log-failure.ts";
 import { pacer } from "../../pacer.ts";
 import type { HttpContext, HttpHandler } from "../context.ts";
 import type { KeyName } from "../key-path.ts";
+import type { HealthCheck } from "../health.ts";
+import { parametersOf } from "../new.ts";
+import { RefusedError } from "../../../lib/errors.ts";
+import { errorPage, notFoundPage } from "../../../wire/web/error-page.ts";
+import { banner, sentence } from "../../../wire/web/status.ts";
 import type { HttpServices } from "../services.ts";
 import { statusOf, type V2Refusal } from "../v2-error.ts";
 import { clusterPage } from "./cluster-page.ts";
-import { gonePage, homePage } from "./home-page.ts";
+import { gonePage, homePage, type RefusedForm } from "./home-page.ts";
 
 /** The most live pages, in total and per cluster. Beyond either limit, the oldest page has to reconnect. */
 const STREAMS_MAX = 2000;
 const CLUSTER_STREAMS_MAX = 200;
 /**
- * How often an idle page is refreshed. This updates relative times and keeps load balancers from closing the stream.
+ * How often an idle page is refreshed. This updates relative times, refusals and the health banner, and keeps load
+ * balancers from closing the stream.
  */
 const REFRESH_MS = 20_000;
-/** A page at a deeper path uses absolute links, because every relative link would grow with the path. */
-const RELATIVE_DEPTH_MAX = 16;
+/** A path that probably holds an incomplete or mistyped token. */
+const LIKE_A_TOKEN = /^\/[0-9a-f]{8}/i;
 
-const LINKS: readonly Link[] = [
-  ["quorate", ""],
-  ["Documentation", "docs/README.md"],
-];
+const LINKS: readonly Link[] = [["Documentation", "docs/"]];
 
 /** `key` is undefined if the path cannot refer to a token. */
 export interface KeyLookup {
@@ -37,8 +40,10 @@ export interface KeyLookup {
 export class BrowserPages {
   readonly #services: HttpServices;
   readonly #streams: EventStreams;
+  readonly #health: HealthCheck;
 
-  constructor(services: HttpServices) {
+  constructor(services: HttpServices, health: HealthCheck) {
+    this.#health = health;
     this.#services = services;
     this.#streams = new EventStreams({
       streamsMax: STREAMS_MAX,
@@ -49,14 +54,11 @@ export class BrowserPages {
     services.discovery.onChange(({ token }) => this.#streams.changed(token));
   }
 
-  home(c: HttpContext, status = 200, refusal?: string): Promise<Response> {
+  async home(c: HttpContext, status = 200, refused?: RefusedForm): Promise<Response> {
     const { tokenLimits, urls } = this.#services;
-    return pageResponse({
-      links: LINKS,
-      ...homePage(tokenLimits, urls.baseOf(c), refusal),
-      root: "",
-      status,
-    });
+    const root = rootOf(c.req.url);
+    const content = withHealth(homePage(tokenLimits, urls.baseOf(c), root, refused), await this.#health());
+    return pageResponse({ links: LINKS, ...content, root, status });
   }
 
   /** Wraps the handler of `/new`. A browser is redirected to the new cluster, or gets the form again with the error. */
@@ -64,7 +66,12 @@ export class BrowserPages {
     if (wantedBy(c.req.header("accept")) !== "page") return handler(c);
     const response = await handler(c);
     const text = await response.text();
-    if (!response.ok) return this.home(c, response.status, text.trim());
+    if (!response.ok) {
+      // An unreadable body has no input to keep.
+      const input = await parametersOf(c).catch(() => new URLSearchParams());
+      const code = c.error instanceof RefusedError ? c.error.code : undefined;
+      return this.home(c, response.status, { input, code, message: text.trim() });
+    }
     // The redirect is relative, because the browser may use a different address than the members.
     const token = text.slice(text.lastIndexOf("/") + 1);
     return new Response(null, { status: 303, headers: { Location: token, "Cache-Control": "no-store" } });
@@ -73,22 +80,26 @@ export class BrowserPages {
   /** Serves a cluster's page, or the reason why its token is missing. */
   async cluster(c: HttpContext, lookup: KeyLookup): Promise<Response> {
     const { clients, urls } = this.#services;
-    const root = rootOf(c);
+    const root = rootOf(c.req.url);
+    if (lookup.key === undefined && !LIKE_A_TOKEN.test(c.req.path))
+      return pageResponse({ links: LINKS, ...notFoundPage(root), root, status: 404 });
+    const failure = await this.#health();
     const isLive = lookup.found.type === "live";
     if (isLive) await pacer.turn(clients.addressOf(c));
-    const page = { links: LINKS, ...this.#render(urls.baseOf(c), root, lookup), root };
+    const page = { links: LINKS, ...withHealth(this.#render(urls.baseOf(c), root, lookup), failure), root };
     return pageResponse(isLive ? { ...page, live: "open" } : { ...page, status: 404 });
   }
 
   /** Streams the live updates of a cluster's page. */
   events(c: HttpContext, lookup: KeyLookup): Response {
     const { discovery, clients, urls, polls, metrics } = this.#services;
-    const [base, root, token] = [urls.baseOf(c), rootOf(c), lookup.key?.token];
+    const [base, root, token] = [urls.baseOf(c), rootOf(c.req.url), lookup.key?.token];
     const address = clients.addressOf(c);
     const render = async (): Promise<View> => {
+      const failure = await this.#health();
       await pacer.turn(address);
       const found = token === undefined ? lookup.found : await discovery.find(token);
-      const { main } = this.#render(base, root, { key: lookup.key, found });
+      const { main } = withHealth(this.#render(base, root, { key: lookup.key, found }), failure);
       return { content: String(await main), over: found.type !== "live" };
     };
     return this.#streams.open(token ?? "", `${base} ${root}`, render, (end) => {
@@ -104,13 +115,12 @@ export class BrowserPages {
   }
 
   refusal(c: HttpContext, { reason, message, headers }: V2Refusal): Promise<Response> {
-    const title = "This cannot be shown";
-    const main = html`<h1>${title}</h1><p class="refusal">${message}</p>`;
-    return pageResponse({ links: LINKS, title, main, root: rootOf(c), status: statusOf(reason), headers });
+    const status = statusOf(reason);
+    return pageResponse({ links: LINKS, ...errorPage(status, message), root: rootOf(c.req.url), status, headers });
   }
 
   #render(base: string, root: string, { key, found }: KeyLookup): PageContent {
-    const { tokenLimits, recordsOf } = this.#services;
+    const { discovery, tokenLimits, recordsOf } = this.#services;
     if (key === undefined || found.type !== "live") {
       return gonePage(found.type === "gone" ? found.tombstone : undefined, root, tokenLimits);
     }
@@ -119,13 +129,15 @@ export class BrowserPages {
     // New members must spell the URL exactly as the registered members did.
     const discoveryUrl =
       cluster.members.find((member) => member.discoveryUrl !== undefined)?.discoveryUrl ?? own;
-    return clusterPage({ cluster, base, discoveryUrl, records: recordsOf(cluster), now: Date.now() });
+    return clusterPage({ cluster, base, root, discoveryUrl, refusals: discovery.refusalsOf(cluster), records: recordsOf(cluster), now: Date.now() });
   }
 }
 
-/** Returns the relative path to the service's root. Relative links keep working under a proxy's path prefix. */
-function rootOf(c: HttpContext): string {
-  const { pathname } = new URL(c.req.raw.url);
-  const depth = pathname.split("/").length - 2;
-  return depth > RELATIVE_DEPTH_MAX ? "/" : "../".repeat(depth);
+/** Puts a banner above the content if the registry cannot be written. @param failure The health check's result. */
+function withHealth({ title, main }: PageContent, failure: string | undefined): PageContent {
+  const notice =
+    failure === undefined
+      ? ""
+      : banner("bad", "The registry cannot be written", html`<p>${sentence(failure)}</p><p>New tokens and registrations may fail. Running clusters are not affected. Check the service’s log.</p>`);
+  return { title, main: html`<div id="health">${notice}</div>${main}` };
 }

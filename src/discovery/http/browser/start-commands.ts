@@ -10,6 +10,7 @@ import { v3NameOf } from "../../v3-name.ts";
 export interface StartCommand {
   /** A label such as `etcd 3.6 and newer`. */
   readonly program: string;
+  /** Advice for this program, with flags in backticks. */
   readonly note?: string;
   /** One command per declared member, or a single unnamed command that works on any machine. */
   readonly commands: readonly { readonly name: string | undefined; readonly text: string }[];
@@ -25,6 +26,8 @@ export interface CommandContext {
 
 /** The most declared members shown at once. Further ones appear as these register. */
 const DECLARED_SHOWN_MAX = 9;
+
+const NEXT_LINE = " \\\n  ";
 
 const PEER_URL = /^(https?):\/\/(.+):(\d+)\/?$/i;
 
@@ -61,31 +64,33 @@ export function startCommands(cluster: Cluster, context: CommandContext): readon
 
   const byUrl = `--discovery ${shellQuoted(context.discoveryUrl)}`;
   const v3Name = v3NameOf(cluster.token);
-  const byToken = `--discovery-token ${shellQuoted(v3Name ?? "")} --discovery-endpoints ${context.base}`;
+  const byToken = `--discovery-token ${shellQuoted(v3Name ?? "")}${NEXT_LINE}--discovery-endpoints ${context.base}`;
+  const tlsNote = context.base.startsWith("https:")
+    ? "If a private CA signed this service’s certificate, add `--discovery-cacert FILE`."
+    : undefined;
+  const v3Offer = offer("etcd 3.6 and newer", "etcd", byToken, missing, tlsNote);
   const { domain } = cluster;
   const byDns =
     domain === undefined || !isSealed(cluster)
       ? []
       : [
           offer(
-            "DNS, any etcd",
+            "DNS SRV",
             "etcd",
             `--discovery-srv ${domain}`,
             missing.map((each) => ({ ...each, host: dnsNameOf(each.host, domain, context.records) })),
             missing.some(({ scheme }) => scheme === "http")
-              ? "etcd 3.4 finds only members that use https; 3.5 and newer also find these."
+              ? "Use etcd 3.5 or newer. etcd 3.4 finds only members with https peer URLs."
               : undefined,
           ),
         ];
   const first = cluster.members.find(hasRegistered)?.protocol;
-  if (first === "v3")
-    return [offer("etcd 3.6 and newer", "etcd", byToken), offer("quorate node", "quorate node", byToken)];
-  if (first === "v2" || v3Name === undefined || declared.length > 0) {
-    return [...byDns, offer("etcd 2 to 3.6", "etcd", byUrl), offer("quorate node", "quorate node", byUrl)];
-  }
+  if (first === "v3") return [v3Offer, offer("quorate node", "quorate node", byToken, missing, tlsNote)];
+  const isV2Only = first === "v2" || v3Name === undefined || declared.length > 0;
   return [
-    offer("etcd 2 to 3.5", "etcd", byUrl),
-    offer("etcd 3.6 and newer", "etcd", byToken),
+    ...byDns,
+    offer("etcd 2 to 3.6", "etcd", byUrl),
+    ...(isV2Only ? [] : [v3Offer]),
     offer("quorate node", "quorate node", byUrl),
   ];
 }
@@ -140,7 +145,7 @@ function commandOf(
         ]
       : []),
   ];
-  const command = lines.join(" \\\n  ");
+  const command = lines.join(NEXT_LINE);
   return name === undefined ? `IP=$(hostname -I | cut -d' ' -f1)\n${command}` : command;
 }
 

@@ -1,4 +1,4 @@
-/** Recent samples for the charts of the status page. Samples are taken only while the page is open. Pure. */
+/** Recent samples for the charts of the status page. Pure. */
 
 export interface Sample {
   /** Milliseconds, on any clock. */
@@ -11,7 +11,8 @@ export interface Sample {
   readonly reads: number;
 }
 
-/** Three minutes of samples, at one sample every two seconds. */
+export const SAMPLE_INTERVAL_MS = 2000;
+/** Three minutes of samples. */
 export const SAMPLES_MAX = 90;
 /** A sample that follows sooner than this is dropped, because rates over short intervals are noisy. */
 const APART_MS = 1000;

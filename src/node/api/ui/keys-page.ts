@@ -3,6 +3,7 @@ import { html } from "hono/html";
 import { humanBytes } from "../../../lib/human-bytes.ts";
 import { truncate } from "../../../lib/truncate.ts";
 import type { Markup } from "../../../wire/web/page.ts";
+import { banner, verdict } from "../../../wire/web/status.ts";
 import { KEY_LENGTH_MAX, type KeyView, type Level } from "./keys.ts";
 
 export interface Content {
@@ -23,15 +24,15 @@ export function levelPage(folder: string, { entries, next }: Level, mayWrite: bo
   const title = folder === "" || folder === "/" ? "Keys" : folder;
   return {
     title,
-    main: html`${crumbs(folder)}<h1>${title}</h1>
+    main: html`${folder === "" ? "" : crumbs(folder)}<h1>${title}</h1>
 ${finder(folder)}
-${entries.length === 0 ? html`<p>There is nothing here.</p>` : ""}
+${entries.length === 0 ? html`<p class="empty">No keys found.</p>` : ""}
 <ul class="keys">${entries.map(({ key, isFolder }) =>
       key.length > KEY_LENGTH_MAX
         ? html`<li>${truncate(key.slice(folder.length), LONG_KEY_SHOWN)}</li>`
-        : html`<li><a href="${addressOf(isFolder ? { folder: key } : { key })}">${key.slice(folder.length) || key}</a></li>`,
+        : html`<li${isFolder ? html` class="folder"` : ""}><a href="${addressOf(isFolder ? { folder: key } : { key })}">${key.slice(folder.length) || key}</a></li>`,
     )}</ul>
-${next === undefined ? "" : html`<p><a href="${addressOf({ folder, from: next.slice(0, KEY_LENGTH_MAX) })}">More</a></p>`}
+${next === undefined ? "" : html`<p><a href="${addressOf({ folder, from: next.slice(0, KEY_LENGTH_MAX) })}">Next page</a></p>`}
 ${mayWrite ? newKey(folder) : ""}`,
   };
 }
@@ -46,22 +47,22 @@ export function keyPage(view: KeyView, mayWrite: boolean, note?: string): Conten
   const value =
     mayWrite && isWhole && !shown.includes("\r")
       ? changeForms(key, shown, revision)
-      : html`<pre class="value">${shown ?? "This value is no text."}</pre>`;
+      : html`<pre class="value" tabindex="0">${shown ?? "Binary value. Read it with quorate ctl get."}</pre>`;
   return {
     title: key,
     main: html`${crumbs(key)}<h1>${key}</h1>
-${note === undefined ? "" : html`<p class="refusal" role="alert">${note}</p>`}
+${note === undefined ? "" : banner("bad", "Not saved", html`${note}`)}
 ${value}
-${shown !== undefined && !isWhole ? html`<p>That was the beginning of it.</p>` : ""}
-<dl class="pairs">${facts.map(([name, fact]) => html`<div><dt>${name}</dt><dd>${fact}</dd></div>`)}${size}</dl>`,
+${shown !== undefined && !isWhole ? html`<p class="hint">Value truncated. Read all of it with <code>quorate ctl get</code>.</p>` : ""}
+<dl class="pairs card">${facts.map(([name, fact]) => html`<div><dt>${name}</dt><dd>${fact}</dd></div>`)}${size}</dl>`,
   };
 }
 
 export function missingPage(key: string, mayWrite: boolean): Content {
-  const title = "There is no such key";
+  const title = "Key not found";
   return {
     title,
-    main: html`${crumbs(key)}<h1>${title}</h1><p><code>${key}</code></p>${mayWrite ? newKey(key) : ""}`,
+    main: html`${crumbs(key)}${verdict("neutral", title, html`<span class="url">${key}</span>`)}${mayWrite ? newKey(key) : ""}`,
   };
 }
 
@@ -75,11 +76,11 @@ function crumbs(key: string): Markup {
   ]
     .slice(-CRUMBS_MAX)
     .map(({ index }) => key.slice(0, index + 1));
-  return html`<nav class="crumbs" aria-label="Above"><a href="?">Keys</a>${above.map((folder, at) => html` <a href="${addressOf({ folder })}">${folder.slice(above[at - 1]?.length ?? 0)}</a>`)}</nav>`;
+  return html`<nav class="crumbs" aria-label="Parent folders"><a href="?">Keys</a>${above.map((folder, at) => html` <a href="${addressOf({ folder })}">${folder.slice(above[at - 1]?.length ?? 0)}</a>`)}</nav>`;
 }
 
 function finder(folder: string): Markup {
-  return html`<form class="finder"><label>Keys that begin with <input name="folder" value="${folder}" autocapitalize="off" spellcheck="false"></label><button>Show</button></form>`;
+  return html`<form class="finder"><label>Filter by prefix <input name="folder" value="${folder}" autocapitalize="off" spellcheck="false"></label><button>Filter</button></form>`;
 }
 
 function changeForms(key: string, text: string, revision: number): Markup {
@@ -87,7 +88,7 @@ function changeForms(key: string, text: string, revision: number): Markup {
   // Browsers drop the first newline in a textarea.
   return html`<form method="post" class="fields">${hidden}<label>Value<textarea name="value" rows="8" spellcheck="false">
 ${text}</textarea></label><button>Save</button></form>
-<form method="post"><details id="deletion"><summary>Delete this key</summary>${hidden}<button name="delete" value="yes">Delete it for good</button></details></form>`;
+<form method="post"><details id="deletion"><summary>Delete this key</summary>${hidden}<button class="danger" name="delete" value="yes">Delete permanently</button></details></form>`;
 }
 
 function newKey(folder: string): Markup {

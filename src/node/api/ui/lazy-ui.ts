@@ -5,6 +5,7 @@ import { failRequest } from "../../../wire/net/fail-request.ts";
 import type { Incoming } from "../http/request.ts";
 import { type HeaderList, plainError } from "../http/response.ts";
 import { type Outgoing, sendResponse } from "../http/send.ts";
+import { History, SAMPLE_INTERVAL_MS } from "./history.ts";
 import type { Ui, UiOptions } from "./ui.ts";
 import type { V2Access } from "./v2-keys.ts";
 
@@ -14,12 +15,16 @@ const URL_LENGTH_MAX = 40_000;
 export class LazyUi {
   readonly #options: UiOptions;
   readonly #warn = throttledLog((msg, fields) => this.#options.logger.warn(msg, fields));
+  /** Sampled from the start, so that the charts are filled when a page opens. */
+  readonly #history = new History();
+  readonly #sampler = setInterval(() => this.#sample(), SAMPLE_INTERVAL_MS).unref();
   #loading: Promise<Ui> | undefined;
   #loaded: Ui | undefined;
   #isClosed = false;
 
   constructor(options: UiOptions) {
     this.#options = options;
+    this.#sample();
   }
 
   /** @param v2 Undefined if the v2 API is disabled. @param extra Headers that are added to every response. */
@@ -27,13 +32,13 @@ export class LazyUi {
     if ((incoming.url ?? "").length > URL_LENGTH_MAX) {
       sendResponse(
         outgoing,
-        plainError(414, `the URL of a page may have up to ${URL_LENGTH_MAX} characters`),
+        plainError(414, `the URL is too long; the limit is ${URL_LENGTH_MAX} characters`),
         extra,
       );
       return;
     }
     this.#loading ??= loadLate(() => import("./ui.ts")).then((module) => {
-      this.#loaded = new module.Ui(this.#options, v2);
+      this.#loaded = new module.Ui(this.#options, v2, this.#history);
       if (this.#isClosed) this.#loaded.close();
       return this.#loaded;
     });
@@ -51,6 +56,12 @@ export class LazyUi {
 
   close(): void {
     this.#isClosed = true;
+    clearInterval(this.#sampler);
     this.#loaded?.close();
+  }
+
+  #sample(): void {
+    const { kv, backend } = this.#options.v3.machine;
+    this.#history.add({ at: performance.now(), size: backend.size, changes: kv.revision, reads: kv.counts.ranges });
   }
 }

@@ -2,6 +2,7 @@
 import { html } from "hono/html";
 import type { Permission } from "../../../wire/proto/gen/auth.ts";
 import { PermissionType } from "../../../wire/proto/gen/auth.ts";
+import { banner, verdict } from "../../../wire/web/status.ts";
 import { textOfKey } from "./key-text.ts";
 import { addressOf, type Content } from "./keys-page.ts";
 
@@ -9,22 +10,22 @@ import { addressOf, type Content } from "./keys-page.ts";
 export function signInPage(returnTo: string, refusal?: string): Content {
   return {
     title: "Sign in",
-    main: html`<h1>Sign in</h1>
-${refusal === undefined ? html`<p>This cluster has users: its keys are shown to who may read them.</p>` : html`<p class="refusal" role="alert">${refusal}</p>`}
-<form method="post" action="sign-in" class="fields narrow"><input type="hidden" name="place" value="${returnTo}"><label>Name<input name="name" required autocomplete="username" autocapitalize="off" spellcheck="false"></label><label>Password<input name="password" type="password" autocomplete="current-password"></label><button>Sign in</button></form>`,
+    main: html`<div class="card narrow"><h1>Sign in</h1>
+${refusal === undefined ? html`<p class="hint">Authentication is enabled. Sign in as an etcd user to browse keys.</p>` : banner("bad", "Sign-in failed", html`${refusal}`)}
+<form method="post" action="sign-in" class="fields"><input type="hidden" name="place" value="${returnTo}"><label>User name<input name="name" required autocomplete="username" autocapitalize="off" spellcheck="false"></label><label>Password<input name="password" type="password" autocomplete="current-password"></label><button>Sign in</button></form></div>`,
   };
 }
 
 /** @param permissions The user's permissions, if they are known. */
 export function deniedPage(user: string, permissions: readonly Permission[] = []): Content {
   const readable = permissions.filter(({ permType }) => permType !== PermissionType.write);
-  const title = `${user === "" ? "You" : user} may not read this`;
+  const title = "Permission denied";
   return {
     title,
-    main: html`<h1>${title}</h1>${
+    main: html`${verdict("bad", title, `${user === "" ? "This user" : user} has no role that allows this request.`)}${
       readable.length === 0
         ? ""
-        : html`<p>But these:</p><ul class="keys">${readable.map(({ key, rangeEnd }) => {
+        : html`<h2>Keys that you can read</h2><ul class="keys">${readable.map(({ key, rangeEnd }) => {
             const text = textOfKey(key);
             const address = addressOf(rangeEnd.length === 0 ? { key: text } : { folder: text });
             return html`<li><a href="${address}">${text}</a></li>`;

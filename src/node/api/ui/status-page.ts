@@ -4,6 +4,8 @@ import { humanBytes } from "../../../lib/human-bytes.ts";
 import { formatId } from "../../../wire/proto/member-id.ts";
 import { copyable } from "../../../wire/web/copyable.ts";
 import type { Markup } from "../../../wire/web/page.ts";
+import { plural } from "../../../lib/plural.ts";
+import { badge, type Tone, verdict } from "../../../wire/web/status.ts";
 import type { Member } from "../../membership/member.ts";
 import type { NodePort } from "../v2/node-port.ts";
 import type { V3NodePort } from "../v3/node-port.ts";
@@ -22,78 +24,86 @@ const BEHIND_MIN = 100;
 
 const ALARMS: Readonly<Record<string, { readonly title: string; readonly remedy: Markup }>> = {
   NOSPACE: {
-    title: "The database is full: writes are refused",
-    remedy: html`<p>Delete what is not needed, then make room, on each member, and let writes in again:</p>${copyable(
+    title: "Alarm: the database is full",
+    remedy: html`<p>Delete the keys that you do not need. Then compact, defragment and disarm the alarm. See <a href="docs/cluster/space">how to free space</a>.</p>${copyable(
       `REVISION=$(etcdctl endpoint status -w json | grep -o '"revision":[0-9]*' | head -1 | cut -d: -f2)
 etcdctl compaction $REVISION
 etcdctl defrag --cluster
 etcdctl alarm disarm`,
-      "Copy the commands that make room",
+      "Copy the commands that free space",
     )}`,
   },
   CORRUPT: {
-    title: "The data of a member differ from the others’",
-    remedy: html`<p>Find out which one it is (<code>etcdctl alarm list</code>), replace that member, then <code>etcdctl alarm disarm</code>.</p>`,
+    title: "Alarm: a member’s data is corrupt",
+    remedy: html`<p>Find the member with <code>etcdctl alarm list</code> and <a href="docs/cluster/members">replace it</a>. Then run <code>etcdctl alarm disarm</code>.</p>`,
   },
 };
 
 export function statusPage(view: StatusView): { readonly title: string; readonly main: Markup } {
   const { node, v3, quotaBytes, rates } = view;
-  const title = titleOf(node);
+  const [tone, title, detail] = verdictOf(node);
   const { term, commit, applied } = node.raftStatus();
-  const quota = Number.isFinite(quotaBytes) ? humanBytes(quotaBytes) : "as much as there is";
-  const trouble = troubleOf(node);
+  const quota = Number.isFinite(quotaBytes) ? humanBytes(quotaBytes) : "Unlimited";
+  const steps = [...troubleOf(node), ...[...new Set(node.alarms)].map((alarm) => ALARMS[alarm]?.remedy ?? alarm)];
   return {
     title,
-    main: html`<h1>${title}</h1>
-<section id="alarms"${node.alarms.length === 0 ? html` hidden` : ""}>${[...new Set(node.alarms)].map((alarm) => ALARMS[alarm]?.remedy ?? alarm)}</section>
-<section id="members" aria-label="Members"><ol class="members">${membersOf(node).map((member) => rowOf(member, node))}</ol></section>
-<section id="trouble" aria-label="What to do"${trouble === undefined ? html` hidden` : ""}>${trouble}</section>
-<section id="load" aria-label="Load of this member"><div id="charts">
+    main: html`${verdict(tone, title, detail)}
+<section id="trouble" aria-label="What to do"${steps.length === 0 ? html` hidden` : ""}>${steps.length === 0 ? "" : html`<h2>What to do</h2>${steps}`}</section>
+<section id="members" aria-label="Members"><h2>Members</h2><ol class="members">${membersOf(node).map((member) => rowOf(member, node))}</ol></section>
+<section id="load" aria-label="Activity"><h2>Activity <span class="hint">up to the last 3 minutes</span></h2><div id="charts">
 ${chart("Database", rates.size, (bytes) => humanBytes(bytes))}
-${chart("Changes", rates.changes, perSecond)}
+${chart("Writes", rates.changes, perSecond)}
 ${chart("Reads", rates.reads, perSecond)}
-</div><p class="more">What this member did while the page was open, for up to three minutes.</p></section>
-<section id="numbers" aria-label="Numbers"><dl class="pairs">
+</div></section>
+<section id="numbers" aria-label="Details"><h2>Details</h2><dl class="pairs card">
 ${pair("Keys", String(v3.machine.kv.keyCount))}${pair("Revision", String(v3.machine.kv.revision))}
-${pair("Space in use", humanBytes(v3.machine.backend.sizeInUse))}${pair("Space allowed", quota)}
-${pair("Term", String(term))}${pair("Log", `applied ${applied} of ${commit}`)}
-${pair("Version", node.clusterVersion ?? "not decided yet")}
-${pair("Member", formatId(node.memberId))}${pair("Cluster", formatId(node.clusterId))}
+${pair("Space in use", humanBytes(v3.machine.backend.sizeInUse))}${pair("Quota", quota)}
+${pair("Cluster version", node.clusterVersion ?? "Not set yet")}
+${pair("Raft term", String(term))}${pair("Entries applied", `${applied} of ${commit}`)}
+${pair("Member ID", formatId(node.memberId))}${pair("Cluster ID", formatId(node.clusterId))}
 </dl></section>`,
   };
 }
 
-function titleOf(node: NodePort): string {
-  const [alarm] = node.alarms;
-  if (node.leader === 0n) return "There is no leader: nothing can be written";
-  if (alarm !== undefined) return ALARMS[alarm]?.title ?? `Alarm ${alarm}`;
-  const unreachable = node.members.filter(({ id, name }) => name !== "" && !node.isConnected(id));
-  if (unreachable.length > 0) return `${unreachable.map(({ name }) => name).join(", ")} cannot be reached`;
-  const own = nameOf(node, node.memberId);
-  if (node.leader !== node.memberId) return `${own} follows ${nameOf(node, node.leader)}`;
-  const { length } = node.members;
-  return length === 1 ? `${own} is the only member` : `${own} leads ${length} members`;
+/** Counts the voting members: all of them, the reachable ones, and the size of a quorum. */
+function quorumOf(node: NodePort): { total: number; reachable: number; needed: number } {
+  const voters = node.members.filter(({ isLearner }) => !isLearner);
+  const reachable = voters.filter(({ id }) => node.isConnected(id)).length;
+  return { total: voters.length, reachable, needed: Math.floor(voters.length / 2) + 1 };
 }
 
-/** Explains missing members or a missing leader. Returns undefined if the cluster is healthy. */
-function troubleOf(node: NodePort): Markup | undefined {
-  const voters = node.members.filter(({ isLearner }) => !isLearner);
-  const here = voters.filter(({ id }) => node.isConnected(id)).length;
-  const needed = Math.floor(voters.length / 2) + 1;
-  if (here === voters.length && node.leader !== 0n) return undefined;
-  const guide = (section: string): Markup => html`“${section}” in <a href="docs/operating.md">the guide</a>`;
+function verdictOf(node: NodePort): [tone: Tone, title: string, detail: string] {
+  const { total, reachable, needed } = quorumOf(node);
+  const reach = `${nameOf(node, node.memberId)} reaches ${reachable} of ${plural(total, "voting member")}. A quorum needs ${needed}.`;
+  if (node.leader === 0n) return ["bad", "No leader: writes are unavailable", reach];
+  const [alarm] = node.alarms;
+  if (alarm !== undefined)
+    return ["bad", ALARMS[alarm]?.title ?? `Alarm: ${alarm}`, `The cluster rejects writes until you disarm the ${alarm} alarm.`];
+  const connected = node.members.filter(({ id }) => node.isConnected(id)).length;
+  const summary = `${connected} of ${plural(node.members.length, "member")}, ${nameOf(node, node.leader)} leads`;
+  const spare = reachable - needed;
+  if (spare < 0) return ["bad", `Degraded: ${summary}`, reach];
+  if (connected < node.members.length) {
+    const margin = spare === 0 ? "but cannot lose another member" : `and can lose ${plural(spare, "more member")}`;
+    return ["warning", `Degraded: ${summary}`, `The cluster still works, ${margin}.`];
+  }
+  return ["good", `Healthy: ${summary}`, spare === 0 ? "A cluster of this size tolerates no failures." : `The cluster can lose ${plural(spare, "member")} and keep working.`];
+}
+
+/** Returns the steps to take about missing members or a missing leader. */
+function troubleOf(node: NodePort): readonly Markup[] {
+  if (node.leader !== 0n && node.members.every(({ id }) => node.isConnected(id))) return [];
   const [own] = node.members.find(({ id }) => id === node.memberId)?.clientUrls ?? [];
-  const command =
-    own === undefined
-      ? ""
-      : html`<p>This looks for the reason:</p>${copyable(`quorate doctor ${own}`, "Copy the command that looks for the reason")}`;
-  if (here < needed)
-    return html`<p>${here} of ${voters.length} members ${here === 1 ? "is" : "are"} here, and ${needed} are needed. Start others again. If they are gone for good: ${guide("The majority is lost")}.</p>${command}`;
-  if (node.leader === 0n)
-    return html`<p>Enough members are here: they elect a leader within seconds, or something is in their way.</p>${command}`;
-  const spare = here - needed;
-  return html`<p>The others go on, and ${spare === 0 ? "none" : spare} of them may fail. Start again what is missing. If it is gone for good: ${guide("Replace a dead member")}.</p>${command}`;
+  if (own === undefined) return [html`<p>${adviceOf(node)}</p>`];
+  return [html`<p>${adviceOf(node)} To find the cause, run:</p>`, copyable(`quorate doctor ${own}`, "Copy the doctor command")];
+}
+
+function adviceOf(node: NodePort): Markup {
+  const { reachable, needed } = quorumOf(node);
+  if (reachable < needed)
+    return html`Start the unreachable members. If they are permanently lost, <a href="docs/cluster/lost-quorum">recover from lost quorum</a>.`;
+  if (node.leader === 0n) return html`Enough members are reachable, so an election should end within seconds.`;
+  return html`Start each unreachable member, or <a href="docs/cluster/members">replace it</a> if it is permanently lost.`;
 }
 
 function nameOf(node: NodePort, id: bigint): string {
@@ -105,20 +115,21 @@ function membersOf(node: NodePort): readonly Member[] {
   return node.members.toSorted((a, b) => a.name.localeCompare(b.name));
 }
 
-function rowOf({ id, name, clientUrls, isLearner }: Member, node: NodePort): Markup {
-  const lag = lagOf(id, node);
+function rowOf(member: Member, node: NodePort): Markup {
+  const { id, clientUrls, isLearner } = member;
   const [url] = clientUrls;
   const isOwn = id === node.memberId;
-  const isConnected = node.isConnected(id);
-  const isBehind = lag !== undefined && lag >= BEHIND_MIN;
-  const notes = [
-    ...(id === node.leader ? ["leader"] : []),
-    ...(isLearner ? ["learner"] : []),
-    ...(isConnected ? [] : [name === "" ? "has not started yet" : "cannot be reached"]),
-    ...(isBehind ? [`${lag} entries behind`] : []),
-  ].join(", ");
-  const shown = name === "" ? formatId(id) : name;
-  return html`<li class="${isConnected && !isBehind ? "here" : "missing"}"><b>${isOwn || url?.startsWith("http") !== true ? shown : html`<a href="${url}/ui/">${shown}</a>`}</b><span class="url">${clientUrls.join(" ")}</span><span class="when">${notes}</span></li>`;
+  const notes = [...(isOwn ? ["this member"] : []), ...(isLearner ? ["learner"] : [])].join(", ");
+  const name = nameOf(node, id);
+  return html`<li><b>${isOwn || url?.startsWith("http") !== true ? name : html`<a href="${url}/ui/">${name}</a>`}</b><span class="url">${clientUrls.join(" ")}</span><span class="when">${notes}</span>${badgeOf(member, node)}</li>`;
+}
+
+function badgeOf({ id, name }: Member, node: NodePort): Markup {
+  if (!node.isConnected(id)) return name === "" ? badge("pending", "Not started") : badge("bad", "Unreachable");
+  if (node.leader === 0n) return badge("warning", "Reachable");
+  const lag = lagOf(id, node) ?? 0;
+  if (lag >= BEHIND_MIN) return badge("warning", `${lag} entries behind`);
+  return badge("good", id === node.leader ? "Leader" : "Follower");
 }
 
 /** Returns a member's lag in entries. Only the leader knows the lag of other members. */
@@ -145,8 +156,9 @@ function chart(name: string, values: readonly number[], format: (value: number) 
   const last = shown.at(-1);
   const points = shown.map((value, at) => {
     const height = top === 0 ? 0 : (value / top) * (CHART_HEIGHT - 2);
-    return `${CHART_WIDTH - shown.length + 1 + at},${(CHART_HEIGHT - 1 - height).toFixed(1)}`;
-  });
-  const summary = last === undefined ? "no value yet" : `now ${format(last)}, at most ${format(top)}`;
-  return html`<figure><figcaption>${name} <b>${last === undefined ? "…" : format(last)}</b></figcaption><svg viewBox="0 0 ${CHART_WIDTH} ${CHART_HEIGHT}" preserveAspectRatio="none" role="img" aria-label="${name} of the last minutes: ${summary}"><polyline points="${points.join(" ")}"/></svg></figure>`;
+    return `${((at * CHART_WIDTH) / Math.max(1, shown.length - 1)).toFixed(1)},${(CHART_HEIGHT - 1 - height).toFixed(1)}`;
+  }).join(" ");
+  const area = shown.length < 2 ? "" : `0,${CHART_HEIGHT} ${points} ${CHART_WIDTH},${CHART_HEIGHT}`;
+  const summary = last === undefined ? "no value yet" : `now ${format(last)}, peak ${format(top)}`;
+  return html`<figure><figcaption>${name} <b>${last === undefined ? "No data" : format(last)}</b></figcaption><svg viewBox="0 0 ${CHART_WIDTH} ${CHART_HEIGHT}" preserveAspectRatio="none" role="img" aria-label="${name} in the last minutes: ${summary}"><polygon points="${area}"/><polyline points="${points}"/></svg></figure>`;
 }

@@ -11,13 +11,14 @@ import { wantedBy } from "../../../wire/web/accept.ts";
 import { findAsset } from "../../../wire/web/assets.ts";
 import { findDocument } from "../../../wire/web/documents.ts";
 import { EventStreams, type View } from "../../../wire/web/event-stream.ts";
-import { type Link, type Markup, type Page, pageResponse } from "../../../wire/web/page.ts";
+import { type Link, type Markup, type Page, pageResponse, rootOf } from "../../../wire/web/page.ts";
 import { type Incoming, IncomingRequest } from "../http/request.ts";
 import type { Outgoing } from "../http/send.ts";
 import type { NodePort } from "../v2/node-port.ts";
 import { InProcessClient, type InProcessClientOptions } from "../v3/in-process-client.ts";
 import type { V3NodePort } from "../v3/node-port.ts";
-import { History } from "./history.ts";
+import { errorPage, notFoundPage } from "../../../wire/web/error-page.ts";
+import { type History, SAMPLE_INTERVAL_MS } from "./history.ts";
 import { KEY_LENGTH_MAX, type Keys, KeysRefusal } from "./keys.ts";
 import { addressOf, type Content, keyPage, levelPage, missingPage } from "./keys-page.ts";
 import { isSameOrigin, sessionCookie, sessionOf, type UiSession } from "./session.ts";
@@ -39,13 +40,11 @@ export interface UiOptions extends InProcessClientOptions {
 
 type UiContext = Context<{ Bindings: HttpBindings }>;
 
-/** How often an open status page is refreshed and a sample is taken. */
-const REFRESH_MS = 2000;
 const STREAMS_MAX = 100;
 /** An editable value has up to 16,000 characters, and URL encoding can turn each into nine bytes. */
 const FORM_BYTES_MAX = 160_000;
 
-const KEY_TOO_LONG = `These pages handle keys of up to ${KEY_LENGTH_MAX} characters. Use etcdctl for longer keys.`;
+const KEY_TOO_LONG = `These pages handle keys of up to ${KEY_LENGTH_MAX} characters. Use quorate ctl for longer keys.`;
 
 const STATUS = "status";
 
@@ -55,26 +54,27 @@ export class Ui {
   readonly #v2: V2Access | undefined;
   readonly #links: readonly Link[];
   readonly #listener: ReturnType<typeof getRequestListener>;
-  readonly #history = new History();
+  readonly #history: History;
   /** Each function ends the event stream of one open status page. */
   readonly #ends = new Set<() => void>();
   readonly #streams = new EventStreams({
     streamsMax: STREAMS_MAX,
     topicStreamsMax: STREAMS_MAX,
-    refreshMs: REFRESH_MS,
+    refreshMs: SAMPLE_INTERVAL_MS,
     onError: (error) => logBug(this.#options.logger, `GET ${UI_PREFIX}`, error),
   });
 
   /** @param v2 Undefined if the v2 API is disabled. */
-  constructor(options: UiOptions, v2: V2Access | undefined) {
+  constructor(options: UiOptions, v2: V2Access | undefined, history: History) {
     this.#options = options;
+    this.#history = history;
     this.#node = options.node;
     this.#v2 = v2;
     this.#links = [
-      ["quorate", ""],
+      ["Status", ""],
       ["Keys", "keys"],
       ...(v2 === undefined ? [] : [["v2 keys", "v2"] as const]),
-      ["Documentation", "docs/operating.md"],
+      ["Documentation", "docs/"],
     ];
     this.#listener = getRequestListener(this.#routes().fetch);
   }
@@ -92,7 +92,7 @@ export class Ui {
     const app = new Hono<{ Bindings: HttpBindings }>();
     app.use(async (c, next) => {
       if (c.req.method === "GET" || c.req.method === "HEAD" || isSameOrigin(c.env.incoming)) return next();
-      return this.#refuse(c, 403, "This request does not come from a page of this node.");
+      return this.#refuse(c, 403, "The request came from another site. Use the form on this member’s own page.");
     });
     app.get("/ui/", (c) => this.#serveStatus(c));
     for (const api of ["keys", ...(this.#v2 === undefined ? [] : ["v2" as const])] as const) {
@@ -117,11 +117,11 @@ export class Ui {
         ? c.notFound()
         : new Response(text, { headers: { "Content-Type": "text/plain; charset=utf-8" } });
     });
-    app.notFound((c) => this.#refuse(c, 404, "There is no such page."));
+    app.notFound((c) => this.#page(c, notFoundPage(rootOf(c.req.url, UI_PREFIX)), { status: 404 }));
     app.onError((error, c) => {
       if (error instanceof KeysRefusal) return this.#refuse(c, 400, error.message);
       logBug(this.#options.logger, `${c.req.method} ${c.req.path}`, error);
-      return this.#refuse(c, 500, "Something went wrong here; the log of this node says what.");
+      return this.#refuse(c, 500, "An internal error occurred. Check this member’s log.");
     });
 
     return app;
@@ -154,12 +154,13 @@ export class Ui {
 
   #page(c: UiContext, content: Content, more: Partial<Page> = {}): Promise<Response> {
     const { user, token } = sessionOf(c.env.incoming, this.#node.clusterId);
+    const root = rootOf(c.req.url, UI_PREFIX);
     return pageResponse({
       links: this.#links,
       here: c.req.path.slice(UI_PREFIX.length),
-      root: "",
+      root,
       ...content,
-      ...(token === undefined ? {} : { aside: signedIn(user) }),
+      ...(token === undefined ? {} : { aside: signedIn(user, root) }),
       ...more,
       // With a stricter policy, browsers would withhold the Origin that `isSameOrigin` checks.
       headers: { "Referrer-Policy": "same-origin", ...more.headers },
@@ -167,14 +168,6 @@ export class Ui {
   }
 
   #status(): Content {
-    const { v3 } = this.#options;
-    const { kv } = v3.machine;
-    this.#history.add({
-      at: performance.now(),
-      size: v3.machine.backend.size,
-      changes: kv.revision,
-      reads: kv.counts.ranges,
-    });
     return statusPage({ ...this.#options, rates: this.#history.rates() });
   }
 
@@ -208,11 +201,11 @@ export class Ui {
   async #change(c: UiContext, keys: Keys): Promise<Response> {
     const { mayWrite } = this.#options;
     if (!mayWrite)
-      return this.#refuse(c, 403, "This node was started without --ui-write: keys can only be read here.");
+      return this.#refuse(c, 403, "These pages are read-only. Start the member with --ui-write to edit keys.");
     const form = await formOf(c);
     const [key, revision] = [form.get("key") ?? "", Number(form.get("revision"))];
     if (!Number.isSafeInteger(revision) || revision < 0)
-      return this.#refuse(c, 400, "The form does not say which revision of the key it changes.");
+      return this.#refuse(c, 400, "The form has no valid revision. Reload the key and try again.");
     if (key.length > KEY_LENGTH_MAX) return this.#refuse(c, 400, KEY_TOO_LONG);
     const isDeletion = form.has("delete");
     const value = (form.get("value") ?? "").replaceAll("\r\n", "\n");
@@ -221,18 +214,13 @@ export class Ui {
       return seeOther(addressOf(isDeletion ? { folder } : { key }));
     }
     const found = await keys.find(key);
-    const note = "Not saved: somebody has changed this key meanwhile. This is what it is now.";
+    const note = "Another client changed this key first. Review its current value below and try again.";
     const content = found === undefined ? missingPage(key, mayWrite) : keyPage(found, mayWrite, note);
     return this.#page(c, content, { status: 409 });
   }
 
   #refuse(c: UiContext, code: number, message: string): Promise<Response> {
-    const title = "This was refused";
-    return this.#page(
-      c,
-      { title, main: html`<h1>${title}</h1><p class="refusal">${message}</p>` },
-      { status: code },
-    );
+    return this.#page(c, errorPage(code, message), { status: code });
   }
 
   /** Responds to a rejection with a sign-in prompt, or with the list of keys that the user may read. */
@@ -265,8 +253,8 @@ async function permissionsOf(client: InProcessClient, name: string): Promise<rea
   return permissions;
 }
 
-function signedIn(user: string): Markup {
-  return html`<form method="post" action="sign-out">${user} <button class="plain">Sign out</button></form>`;
+function signedIn(user: string, root: string): Markup {
+  return html`<form method="post" action="${root}sign-out">${user} <button class="plain">Sign out</button></form>`;
 }
 
 function seeOther(location: string, cookie?: string): Response {
@@ -277,7 +265,7 @@ function seeOther(location: string, cookie?: string): Response {
 
 async function formOf(c: UiContext): Promise<URLSearchParams> {
   const length = Number(c.req.header("content-length") ?? Number.POSITIVE_INFINITY);
-  if (length > FORM_BYTES_MAX) throw new KeysRefusal("failed", "The form is too long.");
+  if (length > FORM_BYTES_MAX) throw new KeysRefusal("failed", `The form is larger than ${FORM_BYTES_MAX} bytes. Use quorate ctl for large values.`);
   return new URLSearchParams(await c.req.text());
 }
 

@@ -54,9 +54,9 @@ export class V2Keys implements Keys {
       bytes: bytes.length,
       revision: found.modifiedIndex,
       facts: [
-        ["Changed at index", String(found.modifiedIndex)],
-        ["Made at index", String(found.createdIndex)],
-        ...(found.ttl === 0 ? [] : [["Ends in", `${found.ttl} s`] as const]),
+        ["Modified at index", String(found.modifiedIndex)],
+        ["Created at index", String(found.createdIndex)],
+        ...(found.ttl === 0 ? [] : [["Expires in", `${found.ttl} s`] as const]),
       ],
     };
   }
@@ -123,6 +123,6 @@ function callHandler(keys: KeysHandler, request: ApiRequest): Promise<{ status: 
 
 function unauthorized(request: ApiRequest): KeysRefusal {
   return request.header("authorization") === ""
-    ? new KeysRefusal("signIn", "The v2 API has users of its own.")
-    : new KeysRefusal("denied", "This user may not, or the password is wrong.");
+    ? new KeysRefusal("signIn", "The v2 API has its own users. Reload this page and sign in as a v2 user.")
+    : new KeysRefusal("denied", "The password is wrong, or this user lacks permission. Reload this page to try again.");
 }

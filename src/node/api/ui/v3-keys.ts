@@ -38,8 +38,8 @@ export class V3Keys implements Keys {
       bytes: value.length,
       revision: modRevision,
       facts: [
-        ["Changed at revision", String(modRevision)],
-        ["Made at revision", String(createRevision)],
+        ["Modified at revision", String(modRevision)],
+        ["Created at revision", String(createRevision)],
         ["Version", String(version)],
         ...(lease === 0n ? [] : [["Lease", lease.toString(16)] as const]),
       ],

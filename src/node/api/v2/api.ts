@@ -214,6 +214,8 @@ export class V2Api {
       const v2 = keys && { authorizer: this.#authorizer, keys, share: this.#share };
       if (path.startsWith(UI_PREFIX)) this.#ui.handle(incoming, outgoing, v2, extra);
       else sendResponse(outgoing, redirect(request.method, UI_PREFIX, query), extra);
+    } else if (this.#ui !== undefined && path === "/" && isFromBrowser(request)) {
+      sendResponse(outgoing, { status: 302, headers: ["Location", `.${UI_PREFIX}`, "Vary", "Accept"], body: "" }, extra);
     } else this.#route(this.#clientRouter, request, outgoing, extra);
   }
 
@@ -345,6 +347,10 @@ function createV2Disabled(logger: Logger): Handler {
     isLogged = true;
     return plainError(404, `404 page not found\n${advice}`);
   };
+}
+
+function isFromBrowser(request: ApiRequest): boolean {
+  return request.method === "GET" && request.header("accept").startsWith("text/html");
 }
 
 const GATEWAY_PREFIX = "/v3/";

@@ -1,8 +1,9 @@
 /** Browsers get pages, and other clients are unaffected. test/browser covers appearance and live updates. */
 import { expect, test } from "vitest";
 import { memberIdOf } from "../../../../src/discovery/member-id.ts";
+import { EnvironmentError } from "../../../../src/lib/errors.ts";
 import { longValueOf } from "../../make.ts";
-import { openHarness } from "../harness.ts";
+import { type Harness, openHarness } from "../harness.ts";
 
 const BROWSER = { Accept: "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8" };
 
@@ -26,7 +27,7 @@ test("browsers get pages; everybody else gets what they always got", async () =>
     "x-content-type-options": "nosniff",
     "x-robots-tag": "noindex, nofollow",
   });
-  expect(await page.text()).toContain("<h1>Waiting for 2 of 3 members</h1>");
+  expect(await page.text()).toContain("<h1>1 of 3 members registered</h1>");
 
   // A request for a key or the status gets JSON, even from a browser.
   for (const query of ["?status", "/a1", "/_config/size", "/a1?wait=true&waitIndex=1"]) {
@@ -65,14 +66,14 @@ test("the form makes a token and leads to its page, or says why not", async () =
   const member = "infra0=http://10.0.1.10:2380\r\ninfra1=http://10.0.1.11:2380\r\n";
   const declared = await send({ size: "2", domain: "a.example.com", member });
   const page = await app.request(`/${declared.headers.get("location")}`, { headers: BROWSER });
-  expect(await page.text()).toContain("<h1>All 2 members are declared</h1>");
+  expect(await page.text()).toContain("<h1>Ready: 2 of 2 members declared</h1>");
   expect((await send({ size: "2", domain: "b.example.com", member: "" })).status).toBe(303);
 
   const refused = await send({ size: "2", domain: "else.test", member: "" });
   expect(refused.status).toBe(403);
   const text = await refused.text();
   expect(text).toMatch(/role="alert">[^<]*else\.test/);
-  expect(text).toContain('<form method="post" action="new">');
+  expect(text).toContain('<form method="post" action="new" class="card">');
   expect(text).not.toContain('value="7"');
 });
 
@@ -83,13 +84,14 @@ test("what is gone says since when, and that a cluster that has formed is not ha
   const headline = async (path: string): Promise<[number, string | undefined]> => {
     const response = await app.request(path, { headers: BROWSER });
     const text = await response.text();
-    expect(text).toContain("is not harmed");
+    expect(text).toContain("is not affected");
     return [response.status, /<h1>([^<]+)/.exec(text)?.[1]];
   };
-  expect(await headline(deleted)).toEqual([404, "This token was deleted"]);
+  expect(await headline(deleted)).toEqual([404, "Token deleted"]);
   clock.now += 1000;
-  expect(await headline(expired)).toEqual([404, "This token has expired"]);
-  expect(await headline("/0123456789abcdef0123456789abcdef")).toEqual([404, "There is no such token"]);
+  expect(await headline(expired)).toEqual([404, "Token expired"]);
+  expect(await headline("/0123456789abcdef0123456789abcdef")).toEqual([404, "Token not found"]);
+  expect(await headline("/0123456789abcdef")).toEqual([404, "Token not found"]);
   expect((await app.request(expired)).headers.get("content-type")).toBe("application/json");
 });
 
@@ -122,7 +124,7 @@ test("what members say of themselves runs nothing in the shell of who copies a c
   expect(await shown()).toContain(`<code>curl -X DELETE ${place}</code>`);
   expect((await put(`${path}/b2`, "$(reboot)=http://10.0.0.2:2380")).status).toBe(201);
   expect(await shown()).toContain(
-    "<span>&#39;m1=http://10.0.0.1:2380</span>,<span>$(reboot)=http://10.0.0.2:2380&#39;</span>",
+    "<code>&#39;m1=http://10.0.0.1:2380,$(reboot)=http://10.0.0.2:2380&#39;</code>",
   );
 });
 
@@ -133,10 +135,10 @@ test("a page hears of each change, and of the end", async () => {
   const reader = (response.body ?? new ReadableStream()).getReader();
   const next = async (): Promise<string> =>
     new TextDecoder().decode((await reader.read()).value as Uint8Array);
-  expect(await next()).toContain("<h1>Waiting for 1 of 1 member</h1>");
+  expect(await next()).toContain("<h1>0 of 1 member registered</h1>");
   expect(await (await app.request("/metrics")).text()).toContain("quorate_pages_open 1");
   await put(`${path}/a1`, "m1=http://10.0.0.1:2380");
-  expect(await next()).toContain("<h1>Complete: all 1 member registered</h1>");
+  expect(await next()).toContain("<h1>Complete: 1 of 1 member registered</h1>");
   await app.request(path, { method: "DELETE" });
   expect(await next()).toMatch(/^event: over\n.*This token was deleted/);
   expect(await (await app.request("/metrics")).text()).toContain("quorate_pages_open 0");
@@ -167,4 +169,46 @@ test("a page stays small whatever the members and the path contain", async () =>
     expect(text.length).toBeLessThan(40_000);
     expect(text).toContain("And 15 more");
   }
+});
+
+async function pageOf({ app }: Harness, path: string, init: RequestInit = {}): Promise<string> {
+  return (await app.request(path, { ...init, headers: BROWSER })).text();
+}
+
+test("a refused form keeps its input and marks the field at fault", async () => {
+  const harness = await openHarness({ allowedDomains: ["example.com"] });
+  const body = new URLSearchParams({ size: "5", domain: "else.test", member: "<a>=http://a:1" });
+  const page = await pageOf(harness, "/new", { method: "POST", body });
+  expect(page.match(/<form/g)).toHaveLength(1);
+  expect(page).toContain('value="5" checked');
+  expect(page).toMatch(/value="else.test"[^>]* aria-invalid="true"/);
+  expect(page).toContain(">&lt;a&gt;=http://a:1</textarea>");
+});
+
+test("only a browser may send an empty domain", async () => {
+  const { app } = await openHarness({ allowedDomains: ["example.com"] });
+  expect((await app.request("/new?domain=", { headers: BROWSER })).status).toBe(303);
+  expect((await app.request("/new?domain=")).status).toBe(400);
+});
+
+test("a banner appears when the registry cannot be written", async () => {
+  const warning = /The registry cannot be written.*The disk is full\./;
+  expect(await pageOf(await openHarness(), "/")).not.toContain('role="alert"');
+  const harness = await openHarness();
+  harness.discovery.checkWritable = () => Promise.reject(new EnvironmentError("disk_full", "the disk is full"));
+  for (const path of ["/", await harness.newToken()]) expect(await pageOf(harness, path)).toMatch(warning);
+});
+
+test("a refusal and the troubleshooting advice are shown until the member has registered", async () => {
+  const harness = await openHarness();
+  const path = await harness.newToken("?size=2");
+  for (const name of ["a1", "a2", "a2"]) await harness.put(`${path}/${name}`, `${name}=http://10.0.0.1:2380`);
+  expect(await pageOf(harness, path)).toMatch(/Expires <time[^>]+>9 Jan 2026, 03:04 UTC.*1 registration refused.*<b>a2<.*Troubleshoot.*curl [^<]*\?status/s);
+  harness.clock.now += 1;
+  await harness.put(`${path}/a2`, "a2=http://10.0.0.2:2380");
+  expect(await pageOf(harness, path)).not.toMatch(/refused|Troubleshoot/);
+});
+
+test("a path that is unlike a token gets the general 404 page", async () => {
+  expect(await pageOf(await openHarness(), "/no/such/page")).toContain("<h1>Page not found</h1>");
 });

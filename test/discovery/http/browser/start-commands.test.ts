@@ -16,7 +16,8 @@ test("one command fits every machine", () => {
         name: undefined,
         text: String.raw`IP=$(hostname -I | cut -d' ' -f1)
 etcd --name $(hostname) \
-  --discovery-token 0123456789abcdef0123456789abcdef --discovery-endpoints http://quorate.example:8087 \
+  --discovery-token 0123456789abcdef0123456789abcdef \
+  --discovery-endpoints http://quorate.example:8087 \
   --initial-advertise-peer-urls http://$IP:2380 \
   --listen-peer-urls http://$IP:2380 \
   --advertise-client-urls http://$IP:2379 \
@@ -27,7 +28,7 @@ etcd --name $(hostname) \
 });
 
 test("the first member decides how the others have to come, and a complete cluster needs none", () => {
-  expect(programs(newCluster(3))).toEqual(["etcd 2 to 3.5", "etcd 3.6 and newer", "quorate node"]);
+  expect(programs(newCluster(3))).toEqual(["etcd 2 to 3.6", "etcd 3.6 and newer", "quorate node"]);
   expect(programs(registered(newCluster(3), request(1)))).toEqual(["etcd 2 to 3.6", "quorate node"]);
   const v3 = registered(newCluster(3), request(1, { protocol: "v3", id: "a1" as MemberId }));
   expect(programs(v3)).toEqual(["etcd 3.6 and newer", "quorate node"]);
@@ -56,7 +57,7 @@ test("each declared member has a command of its own, with the name that the DNS 
     { name: "b.e.example.com", type: "AAAA", ttl: 1, data: ["fd00::2"] },
   ] as const;
   const [byDns, byUrl] = startCommands(cluster, { ...context, records });
-  expect(byDns?.program).toBe("DNS, any etcd");
+  expect(byDns?.program).toBe("DNS SRV");
   expect(byDns?.note).toContain("3.4 finds only");
   expect(byDns?.commands.map(({ text }) => text)).toEqual([
     String.raw`etcd --name a \
@@ -82,4 +83,9 @@ test("what people have named cannot run anything in a shell", () => {
   const [offer] = startCommands(newCluster(3, { declared }), { ...context, discoveryUrl });
   expect(offer?.commands[0]?.text).toContain(String.raw`etcd --name 'it'\''s $(reboot)' `);
   expect(offer?.commands[0]?.text).toContain(`--discovery '${discoveryUrl}' `);
+});
+
+test("only v3 discovery over https mentions --discovery-cacert", () => {
+  const notes = startCommands(newCluster(3), { ...context, base: "https://d.test" }).map(({ note }) => note);
+  expect(notes).toEqual([undefined, expect.stringContaining("--discovery-cacert FILE"), undefined]);
 });

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { must } from "../../../../src/lib/assert.ts";
 import { createLogger } from "../../../../src/lib/logger.ts";
 import { LazyUi } from "../../../../src/node/api/ui/lazy-ui.ts";
@@ -48,6 +48,7 @@ async function serveUi(
     logger: createLogger("debug", () => undefined),
     ...options,
   });
+  onTestFinished(() => ui.close());
   const { url, api } = await serveApi({ ui, ...apiOptions }, node);
   return {
     url,
@@ -75,25 +76,26 @@ test("status, and what it says first when something is wrong", async () => {
   const { get, node } = await serveUi();
   expect((await get("/ui/"))[2]).toContain('<section id="trouble" aria-label="What to do" hidden></section>');
   const title = async (): Promise<string> => (await get("/ui"))[1];
-  expect(await title()).toBe("default is the only member");
+  expect(await title()).toBe("Healthy: 1 of 1 member, default leads");
   node.members.push({ ...node.members[0], id: 7n, name: "two", clientUrls: ["http://two:2379"] } as never);
-  expect(await title()).toBe("two cannot be reached");
+  expect(await title()).toBe("Degraded: 1 of 2 members, default leads");
   const [, , alone] = await get("/ui/");
   expect(alone).toContain('<a href="http://two:2379/ui/">two</a>');
-  expect(alone).toContain("1 of 2 members is here, and 2 are needed");
+  expect(alone).toContain("reaches 1 of 2 voting members. A quorum needs 2.");
   expect(alone).toContain("<code>quorate doctor http://");
   node.alarms = ["NOSPACE"];
-  expect(await title()).toBe("The database is full: writes are refused");
+  expect(await title()).toBe("Alarm: the database is full");
   expect((await get("/ui/"))[2]).toContain("etcdctl alarm disarm");
   node.leader = 0n;
-  expect(await title()).toBe("There is no leader: nothing can be written");
+  expect(await title()).toBe("No leader: writes are unavailable");
+  expect((await get("/ui/"))[2]).toContain('class="verdict bad"');
 });
 
 test("an open page hears of the member", async () => {
   const { url } = await serveUi();
   const { body } = await fetch(`${url}/ui/`, { headers: { Accept: "text/event-stream" } });
   const reader = (body ?? new ReadableStream()).getReader();
-  expect(new TextDecoder().decode((await reader.read()).value as Uint8Array)).toContain("Changes <b>…</b>");
+  expect(new TextDecoder().decode((await reader.read()).value as Uint8Array)).toContain("<h1>Healthy: 1 of 1 member");
   await reader.cancel();
 });
 
@@ -111,7 +113,7 @@ test("keys are read, and changed only where the node allows it", async () => {
 
   // Somebody else was first: nothing is lost.
   const late = await open.post("/ui/keys", { key: "a/b", revision: "0", value: "3" });
-  expect([late.status, await late.text()]).toEqual([409, expect.stringContaining("somebody has changed")]);
+  expect([late.status, await late.text()]).toEqual([409, expect.stringContaining("Another client changed")]);
   expect(await valueOf(open.v3.api, "a/b")).toBe("1\n2");
   const revision = String(open.v3.node.machine.kv.revision);
   expect((await open.post("/ui/keys", { key: "a/b", revision, delete: "yes" })).status).toBe(303);
@@ -152,7 +154,8 @@ test("with users, people sign in and see what they may", async () => {
   expect((await post("/ui/keys", { key: "a1", revision: "0", value: "1" }, alice)).status).toBe(303);
   expect((await get("/ui/keys?folder=a", alice))[2]).toContain('href="?key=a1"');
   const [status, title, text] = await get("/ui/keys", alice);
-  expect([status, title]).toEqual([403, "alice may not read this"]);
+  expect([status, title]).toEqual([403, "Permission denied"]);
+  expect(text).toContain("alice has no role");
   expect(text).toContain('href="?folder=a"');
   expect((await post("/ui/keys", { key: "b", revision: "0", value: "1" }, alice)).status).toBe(403);
   expect((await get("/ui/keys", await signIn(root.name, root.password)))[1]).toBe("Keys");
@@ -176,7 +179,7 @@ test("the v2 tree is read and changed by its own rules", async () => {
   await fetch(`${url}/v2/keys/brief?value=1&ttl=100`, { method: "PUT" });
   const revision = String(node.store.index);
   expect((await post("/ui/v2", { key: "/brief", revision, value: "2" })).status).toBe(303);
-  expect((await get("/ui/v2?key=/brief"))[2]).toMatch(/<dt>Ends in<\/dt><dd>(100|9\d) s/);
+  expect((await get("/ui/v2?key=/brief"))[2]).toMatch(/<dt>Expires in<\/dt><dd>(100|9\d) s/);
 
   const json = { "Content-Type": "application/json" };
   const user = JSON.stringify({ user: "root", password: "r" });
@@ -263,4 +266,30 @@ test("a failed assertion in a page answers 500", async () => {
   const { get, node } = await serveUi();
   node.store.get = () => must<never>(undefined, () => "a planted bug");
   expect((await get("/ui/v2"))[0]).toBe(500);
+});
+
+test("a browser at / is led to the status page, and other clients get etcd's 404", async () => {
+  const { get } = await serveUi();
+  expect((await get("/"))[1]).toMatch(/^Healthy/);
+  expect(await get("/", { Accept: "*/*" })).toEqual([404, "", "404 page not found\n"]);
+});
+
+test("the 404 page finds its style sheet at any depth", async () => {
+  const { get, url } = await serveUi();
+  for (const path of ["/ui/x", "/ui/keys/plain", `/ui${"/x".repeat(30)}`]) {
+    const [status, title, text] = await get(path);
+    const [, style = ""] = /rel="stylesheet" href="([^"]+)"/.exec(text) ?? [];
+    const [styleStatus] = await get(new URL(style, url + path).pathname);
+    expect([status, title, styleStatus]).toEqual([404, "Page not found", 200]);
+  }
+});
+
+test("the charts show activity from before the page was opened", async () => {
+  vi.useFakeTimers({ toFake: ["setInterval", "performance"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const { get, v3 } = await serveUi();
+  await ask(v3.api, PUT, newPutRequest({ key: Buffer.from("k") }));
+  vi.advanceTimersByTime(2000);
+  vi.useRealTimers();
+  expect((await get("/ui/"))[2]).toContain("Writes <b>0.5/s</b>");
 });

@@ -1,0 +1,29 @@
+/** Dates and durations on pages. */
+import { html } from "hono/html";
+import { plural } from "../../../lib/plural.ts";
+import type { Markup } from "../../../wire/web/page.ts";
+
+const UNITS = [
+  ["day", 86_400_000],
+  ["hour", 3_600_000],
+  ["minute", 60_000],
+] as const;
+
+/** Formats milliseconds since 1970 as `31 Dec 2026, 18:30 UTC`. */
+export function dateText(ms: number): Markup {
+  const [, day, month, year, time = ""] = new Date(ms).toUTCString().split(" ");
+  return timeElement(ms, `${Number(day)} ${month} ${year}, ${time.slice(0, 5)} UTC`);
+}
+
+/** Formats a past time as `2 days ago` or `just now`. */
+export function agoText(ms: number, now: number): Markup {
+  for (const [unit, length] of UNITS) {
+    const count = Math.floor((now - ms) / length);
+    if (count > 0) return timeElement(ms, `${plural(count, unit)} ago`);
+  }
+  return timeElement(ms, "just now");
+}
+
+function timeElement(ms: number, text: string): Markup {
+  return html`<time datetime="${new Date(ms).toISOString()}">${text}</time>`;
+}

@@ -1,0 +1,37 @@
+/** Verdicts, banners and badges. Each has a colour, an icon and words, so that none depends on colour alone. */
+import { html } from "hono/html";
+import type { Markup } from "./page.ts";
+
+export type Tone = "good" | "pending" | "warning" | "bad" | "neutral";
+
+/** SVG paths on a grid of 24 by 24. */
+const ICONS: Readonly<Record<Tone, string>> = {
+  good: "m7 12.5 3.5 3.5 6.5-7.5",
+  pending: "M12 6v6.5l4 2.5",
+  warning: "M12 6.5v6.5m0 4.4v.1",
+  bad: "m8 8 8 8m0-8-8 8",
+  neutral: "M7 12h10",
+};
+
+function icon(tone: Tone): Markup {
+  return html`<svg class="icon" viewBox="0 0 24 24" aria-hidden="true"><path d="${ICONS[tone]}"/></svg>`;
+}
+
+/** The headline of a page. A warning or a failure is drawn as a banner. */
+export function verdict(tone: Tone, title: string, detail: string | Markup): Markup {
+  return html`<div class="verdict ${tone}">${icon(tone)}<h1>${title}</h1><p>${detail}</p></div>`;
+}
+
+export function banner(tone: Tone, title: string, content: Markup): Markup {
+  return html`<div class="banner ${tone}" role="${tone === "bad" ? "alert" : "note"}">${icon(tone)}<strong>${title}</strong><div>${content}</div></div>`;
+}
+
+export function badge(tone: Tone, text: string): Markup {
+  return html`<span class="badge ${tone}">${icon(tone)}${text}</span>`;
+}
+
+/** Capitalizes an error message and ends it with a full stop. A leading name or value keeps its case. */
+export function sentence(message: string): string {
+  const text = message.replace(/^(?!etcd|quorate)[a-z](?=[a-z]* )/, (first) => first.toUpperCase());
+  return /[.?…]$/.test(text) ? text : `${text}.`;
+}
