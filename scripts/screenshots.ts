@@ -49,7 +49,8 @@ async function saveForDocs(name: string, last: string): Promise<void> {
   if (box === null) throw new Error(`${name} does not show ${last}`);
   const clip = { x: 0, y: 0, width: SCREENS.desktop.width, height: box.y + box.height + 26 };
   const image = await page.screenshot({ fullPage: true, clip });
-  if (image.length > BYTES_MAX) throw new Error(`${name}.png has more than ${BYTES_MAX} bytes: show less of the page`);
+  if (image.length > BYTES_MAX)
+    throw new Error(`${name}.png has more than ${BYTES_MAX} bytes: show less of the page`);
   writeFileSync(join(DOCS_FOLDER, `${name}.png`), image);
 }
 
@@ -60,11 +61,16 @@ async function saveVariants(name: string, into: string): Promise<void> {
     await page.setViewportSize(size);
     for (const colorScheme of ["light", "dark"] as const) {
       await page.emulateMedia({ colorScheme });
-      const image = await page.screenshot({ path: join(into, `${name}-${screen}-${colorScheme}.png`), fullPage: true });
+      const image = await page.screenshot({
+        path: join(into, `${name}-${screen}-${colorScheme}.png`),
+        fullPage: true,
+      });
       images += `<img src="data:image/png;base64,${image.toString("base64")}">`;
     }
   }
-  await sheet.setContent(`<body style="display: flex; align-items: start; gap: 8px; background: gray">${images}`);
+  await sheet.setContent(
+    `<body style="display: flex; align-items: start; gap: 8px; background: gray">${images}`,
+  );
   await sheet.screenshot({ path: join(into, "sheets", `${name}.png`), fullPage: true });
 }
 
@@ -73,8 +79,12 @@ async function unfold(): Promise<void> {
 }
 
 async function captureService(): Promise<void> {
-  const service = await startService(["--public-url=https://discovery.example.com", "--dns-allow-domain=example.com"]);
-  const create = async (query: string): Promise<string> => service.url + new URL(await service.newToken(query)).pathname;
+  const service = await startService([
+    "--public-url=https://discovery.example.com",
+    "--dns-allow-domain=example.com",
+  ]);
+  const create = async (query: string): Promise<string> =>
+    service.url + new URL(await service.newToken(query)).pathname;
   try {
     await take("service-home", service.url);
     await unfold();
@@ -149,7 +159,8 @@ async function captureNode(members: readonly Member[]): Promise<void> {
     const text = await response.text();
     if (!response.ok) throw new Error(`${method}: ${text}`);
   };
-  const put = (key: string, value: string): Promise<void> => call("kv/put", { key: btoa(key), value: btoa(value) });
+  const put = (key: string, value: string): Promise<void> =>
+    call("kv/put", { key: btoa(key), value: btoa(value) });
   const pod = "/registry/pods/default/web-1";
   await put(pod, '{\n  "kind": "Pod",\n  "node": "worker-3"\n}');
   await put("/registry/health", "ok");

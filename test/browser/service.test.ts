@@ -70,7 +70,9 @@ test("without JavaScript a token is made and its page is read", async (context) 
 test("all of it is done with the keyboard alone, and an update takes nothing out of its hand", async (context) => {
   const page = await visit(context, service.url, { permissions: ["clipboard-read"] });
   const focused = (): Promise<string> =>
-    page.evaluate("document.activeElement.ariaLabel ?? (document.activeElement.labels?.[0] ?? document.activeElement).innerText ?? ''");
+    page.evaluate(
+      "document.activeElement.ariaLabel ?? (document.activeElement.labels?.[0] ?? document.activeElement).innerText ?? ''",
+    );
   const tabTo = async (name: string): Promise<void> => {
     for (let presses = 0; presses < 30 && (await focused()) !== name; presses++)
       await page.keyboard.press("Tab");
@@ -110,7 +112,9 @@ test("a screen reader finds its way", async (context) => {
   expect(outline).toContain("- main:");
   expect(outline).toContain("- contentinfo:");
   expect(outline).toContain('- heading "1 of 2 members registered" [level=1]');
-  expect(outline).toMatch(/- region "Members":\n.*heading.*\n\s+- list:\n\s+- listitem:\n\s+- text: infra1 http/);
+  expect(outline).toMatch(
+    /- region "Members":\n.*heading.*\n\s+- list:\n\s+- listitem:\n\s+- text: infra1 http/,
+  );
 });
 
 test("text is readable by day and by night, and a small screen shows all of a line", async (context) => {
@@ -141,7 +145,10 @@ test("a page finds the service again, after both have said farewell", async (con
 
 test("a live update keeps the selected tab and open folds, and replaces a tab that is gone", async (context) => {
   const page = await visit(context, service.url);
-  for (const [tab, command] of [["quorate node", /^quorate node /m], ["etcd 3.6 and newer", /^etcd .*\n +--discovery /m]] as const) {
+  for (const [tab, command] of [
+    ["quorate node", /^quorate node /m],
+    ["etcd 3.6 and newer", /^etcd .*\n +--discovery /m],
+  ] as const) {
     await page.goto(await service.newToken("size=3"));
     await page.getByRole("radio", { name: tab }).check();
     await page.getByText("Troubleshoot a missing member").click();
@@ -154,6 +161,10 @@ test("a live update keeps the selected tab and open folds, and replaces a tab th
 
 test("on a phone the discovery URL is above the fold, and commands scroll", async (context) => {
   const page = await visit(context, await service.newToken("size=3"), { viewport: SMALL });
-  expect(await page.evaluate("document.querySelector('#address .copy').getBoundingClientRect().bottom")).toBeLessThan(SMALL.height);
-  expect(await page.evaluate("document.querySelector('#start pre').scrollWidth")).toBeGreaterThan(SMALL.width);
+  expect(
+    await page.evaluate("document.querySelector('#address .copy').getBoundingClientRect().bottom"),
+  ).toBeLessThan(SMALL.height);
+  expect(await page.evaluate("document.querySelector('#start pre').scrollWidth")).toBeGreaterThan(
+    SMALL.width,
+  );
 });

@@ -9,8 +9,7 @@ import { Quorate } from "./support/quorate.ts";
 
 /** The first command of a program, as text. */
 function commandOf(page: string, program: string): string {
-  const [, command = ""] =
-    new RegExp(`>${program}</label>.*?<code>(.*?)</code>`, "s").exec(page) ?? [];
+  const [, command = ""] = new RegExp(`>${program}</label>.*?<code>(.*?)</code>`, "s").exec(page) ?? [];
   return command.replaceAll("&#39;", "'").replaceAll("&quot;", '"').replaceAll("&amp;", "&");
 }
 

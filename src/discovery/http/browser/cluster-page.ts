@@ -4,6 +4,8 @@ import { plural } from "../../../lib/plural.ts";
 import { truncate } from "../../../lib/truncate.ts";
 import { copyable } from "../../../wire/web/copyable.ts";
 import type { Markup, PageContent } from "../../../wire/web/page.ts";
+import { badge, banner, sentence, type Tone, verdict } from "../../../wire/web/status.ts";
+import { tabs } from "../../../wire/web/tabs.ts";
 import {
   type Cluster,
   hasRegistered,
@@ -13,12 +15,10 @@ import {
   votersOf,
 } from "../../cluster.ts";
 import type { RRset } from "../../dns/records.ts";
-import { warningsOf } from "../../warnings.ts";
-import { badge, banner, sentence, type Tone, verdict } from "../../../wire/web/status.ts";
-import { tabs } from "../../../wire/web/tabs.ts";
 import type { RefusedRegistration } from "../../refusal-log.ts";
-import { agoText, dateText } from "./time-text.ts";
+import { warningsOf } from "../../warnings.ts";
 import { type CommandContext, type StartCommand, shellQuoted, startCommands } from "./start-commands.ts";
+import { agoText, dateText } from "./time-text.ts";
 
 export interface ClusterView extends CommandContext {
   readonly cluster: Cluster;
@@ -86,19 +86,34 @@ function section(id: string, heading: string, content: Markup | undefined): Mark
 }
 
 function fold(id: string, summary: string, content: Markup | undefined): Markup | "" {
-  return content === undefined ? "" : html`<details id="${id}"><summary>${summary}</summary>${content}</details>`;
+  return content === undefined
+    ? ""
+    : html`<details id="${id}"><summary>${summary}</summary>${content}</details>`;
 }
 
 function verdictOf(cluster: Cluster, registered: number): [tone: Tone, title: string, detail: string] {
   const { size, domain } = cluster;
   const all = plural(size, "member");
   if (registered === size)
-    return ["good", `Complete: ${size} of ${all} registered`, "Discovery is done. A running cluster does not depend on this service."];
+    return [
+      "good",
+      `Complete: ${size} of ${all} registered`,
+      "Discovery is done. A running cluster does not depend on this service.",
+    ];
   if (isSealed(cluster)) {
-    const detail = domain === undefined ? "Start each member with its command below." : `The members can start with the DNS records of ${domain}.`;
+    const detail =
+      domain === undefined
+        ? "Start each member with its command below."
+        : `The members can start with the DNS records of ${domain}.`;
     return ["good", `Ready: ${size} of ${all} declared`, detail];
   }
-  return ["pending", `${registered} of ${all} registered`, registered === 0 ? "Waiting for the first member." : `Waiting for ${plural(size - registered, "more member")}.`];
+  return [
+    "pending",
+    `${registered} of ${all} registered`,
+    registered === 0
+      ? "Waiting for the first member."
+      : `Waiting for ${plural(size - registered, "more member")}.`,
+  ];
 }
 
 function membersOf({ cluster, now }: ClusterView): Markup {
@@ -107,7 +122,8 @@ function membersOf({ cluster, now }: ClusterView): Markup {
   const empty = Math.min(missing, ROWS_MAX - shown.length);
   return html`<ol class="members">${shown.map((member) => rowOf(member, now))}${Array.from(
     { length: empty },
-    () => html`<li class="missing"><span class="vacant">Not registered yet</span>${badge("pending", "Waiting")}</li>`,
+    () =>
+      html`<li class="missing"><span class="vacant">Not registered yet</span>${badge("pending", "Waiting")}</li>`,
   )}</ol>${more(cluster.size - shown.length - empty)}`;
 }
 
@@ -119,9 +135,7 @@ function rowOf(member: Member, now: number, state = badge("good", "Registered"))
 }
 
 function more(count: number): Markup | "" {
-  return count > 0
-    ? html`<p class="more">And ${count} more. <a href="?status">See all as JSON</a></p>`
-    : "";
+  return count > 0 ? html`<p class="more">And ${count} more. <a href="?status">See all as JSON</a></p>` : "";
 }
 
 function lateOf({ cluster, now }: ClusterView): Markup | undefined {
@@ -135,21 +149,40 @@ function lateOf({ cluster, now }: ClusterView): Markup | undefined {
 /** Shows the latest refusal of each member, newest first, unless a member of that name has registered since. */
 function refusalsOf({ cluster, refusals, now }: ClusterView, isComplete: boolean): Markup | "" {
   const open = refusals
-    .filter((refusal) => refusal === refusals.findLast(({ name, address }) => name === refusal.name && address === refusal.address))
-    .filter(({ name, time }) => !cluster.members.some((member) => member.name === name && member.registeredAt > time))
+    .filter(
+      (refusal) =>
+        refusal ===
+        refusals.findLast(({ name, address }) => name === refusal.name && address === refusal.address),
+    )
+    .filter(
+      ({ name, time }) =>
+        !cluster.members.some((member) => member.name === name && member.registeredAt > time),
+    )
     .toReversed();
   if (open.length === 0) return "";
-  const items = open.slice(0, REFUSALS_MAX).map(
-    ({ name, address, time, reason }) =>
-      html`<li><span class="hint"><b>${name || "Unnamed member"}</b> from ${address}, ${agoText(time, now)}</span><br>${sentence(truncate(reason, TEXT_LENGTH_MAX))}</li>`,
+  const items = open
+    .slice(0, REFUSALS_MAX)
+    .map(
+      ({ name, address, time, reason }) =>
+        html`<li><span class="hint"><b>${name || "Unnamed member"}</b> from ${address}, ${agoText(time, now)}</span><br>${sentence(truncate(reason, TEXT_LENGTH_MAX))}</li>`,
+    );
+  return banner(
+    isComplete ? "warning" : "bad",
+    `${plural(open.length, "registration")} refused`,
+    html`<ul>${items}</ul>${more(open.length - items.length)}`,
   );
-  return banner(isComplete ? "warning" : "bad", `${plural(open.length, "registration")} refused`, html`<ul>${items}</ul>${more(open.length - items.length)}`);
 }
 
 function warningsBanner(warnings: readonly string[]): Markup | "" {
   if (warnings.length === 0) return "";
-  const items = fitting(warnings, (warning) => warning).map((warning) => html`<li>${sentence(truncate(warning, TEXT_LENGTH_MAX))}</li>`);
-  return banner("warning", plural(warnings.length, "warning"), html`<ul>${items}</ul>${more(warnings.length - items.length)}`);
+  const items = fitting(warnings, (warning) => warning).map(
+    (warning) => html`<li>${sentence(truncate(warning, TEXT_LENGTH_MAX))}</li>`,
+  );
+  return banner(
+    "warning",
+    plural(warnings.length, "warning"),
+    html`<ul>${items}</ul>${more(warnings.length - items.length)}`,
+  );
 }
 
 function startOf(offers: readonly StartCommand[], cluster: Cluster): Markup | undefined {
@@ -159,7 +192,9 @@ function startOf(offers: readonly StartCommand[], cluster: Cluster): Markup | un
       ? "Run this on each machine. It uses the host name and first IP address."
       : "Run each member’s command on its own machine.",
     ...(cluster.members.some(hasRegistered) ? [] : ["Use the same tab for all members."]),
-    ...(cluster.domain !== undefined && isSealed(cluster) ? ["Members that start through DNS do not register, so they stay “Declared”."] : []),
+    ...(cluster.domain !== undefined && isSealed(cluster)
+      ? ["Members that start through DNS do not register, so they stay “Declared”."]
+      : []),
   ];
   const items = offers.map((offer) => {
     const id = offer.program.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-");
@@ -193,7 +228,8 @@ function resultOf(cluster: Cluster): Markup | undefined {
 }
 
 function addressOf({ cluster, discoveryUrl }: ClusterView): Markup {
-  const expiry = cluster.expiresAt === undefined ? "Never expires" : html`Expires ${dateText(cluster.expiresAt)}`;
+  const expiry =
+    cluster.expiresAt === undefined ? "Never expires" : html`Expires ${dateText(cluster.expiresAt)}`;
   const advice = isSealed(cluster)
     ? "Members need this URL only for their first start."
     : "Keep it secret: anyone with this URL can join or remove members.";
@@ -216,11 +252,16 @@ function removalOf({ cluster, discoveryUrl }: ClusterView): Markup | undefined {
   // `removeMember` refuses deletions once a v3 member is waiting.
   const isFixed = isSealed(cluster) || cluster.members.some(({ protocol }) => protocol === "v3");
   if (isFixed || cluster.members.length === 0) return undefined;
-  const items = fitting(cluster.members, ({ name }) => name + discoveryUrl).map(({ id, name, createdIndex }) => ({
-    id: `remove-${createdIndex}`,
-    label: name,
-    content: copyable(`curl -X DELETE ${shellQuoted(`${withoutQuery(discoveryUrl)}/${id}`)}`, `Copy the command that removes ${name}`),
-  }));
+  const items = fitting(cluster.members, ({ name }) => name + discoveryUrl).map(
+    ({ id, name, createdIndex }) => ({
+      id: `remove-${createdIndex}`,
+      label: name,
+      content: copyable(
+        `curl -X DELETE ${shellQuoted(`${withoutQuery(discoveryUrl)}/${id}`)}`,
+        `Copy the command that removes ${name}`,
+      ),
+    }),
+  );
   return html`<p>If a member lost its data after it registered, remove its registration and start it again.</p>${tabs("removed", "Member", items)}`;
 }
 

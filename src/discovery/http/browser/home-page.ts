@@ -3,8 +3,8 @@ import { html } from "hono/html";
 import { copyable } from "../../../wire/web/copyable.ts";
 import type { Markup, PageContent } from "../../../wire/web/page.ts";
 import { banner, sentence, verdict } from "../../../wire/web/status.ts";
-import { dateText } from "./time-text.ts";
 import type { Tombstone } from "../../store.ts";
+import { dateText } from "./time-text.ts";
 
 /** The operator's limits on new tokens, which determine the choices in the form. */
 export interface TokenLimits {
@@ -29,13 +29,21 @@ const FIELD_OF_CODE: Readonly<Record<string, Field>> = {
   domain_not_allowed: "domain",
   domain_taken: "domain",
   bad_declaration: "member",
+  name_taken: "member",
+  url_taken: "member",
+  loopback_url: "member",
 };
 
 const SIZES = [1, 3, 5, 7];
 const USUAL_SIZE = 3;
 
 /** @param base The service's URL, without a trailing slash. */
-export function homePage(limits: TokenLimits, base: string, root: string, refused?: RefusedForm): PageContent {
+export function homePage(
+  limits: TokenLimits,
+  base: string,
+  root: string,
+  refused?: RefusedForm,
+): PageContent {
   const title = "Start an etcd cluster";
   return {
     title: refused === undefined ? title : "Token not created",
@@ -84,7 +92,8 @@ ${hasDns ? dnsFields(limits, refused) : ""}
 
 function sizeField({ maxSize }: TokenLimits, refused: RefusedForm | undefined): Markup {
   const given = Number(refused?.input.get("size"));
-  const chosen = Number.isInteger(given) && given >= 1 && given <= maxSize ? given : Math.min(USUAL_SIZE, maxSize);
+  const chosen =
+    Number.isInteger(given) && given >= 1 && given <= maxSize ? given : Math.min(USUAL_SIZE, maxSize);
   const sizes = [...new Set([...SIZES, chosen])].filter((size) => size <= maxSize).toSorted((a, b) => a - b);
   return html`<fieldset class="sizes"><legend>Number of members</legend>${sizes.map((size) => {
     const failures = Math.floor((size - 1) / 2);

@@ -1,18 +1,18 @@
 /** Serves browsers: the home page, live cluster pages and error pages. */
 import { html } from "hono/html";
+import { RefusedError } from "../../../lib/errors.ts";
 import { wantedBy } from "../../../wire/web/accept.ts";
+import { errorPage, notFoundPage } from "../../../wire/web/error-page.ts";
 import { EventStreams, type View } from "../../../wire/web/event-stream.ts";
 import { type Link, type PageContent, pageResponse, rootOf } from "../../../wire/web/page.ts";
+import { banner, sentence } from "../../../wire/web/status.ts";
 import type { TokenLookup } from "../../discovery-port.ts";
 import { logFailure } from "../../log-failure.ts";
 import { pacer } from "../../pacer.ts";
 import type { HttpContext, HttpHandler } from "../context.ts";
-import type { KeyName } from "../key-path.ts";
 import type { HealthCheck } from "../health.ts";
+import type { KeyName } from "../key-path.ts";
 import { parametersOf } from "../new.ts";
-import { RefusedError } from "../../../lib/errors.ts";
-import { errorPage, notFoundPage } from "../../../wire/web/error-page.ts";
-import { banner, sentence } from "../../../wire/web/status.ts";
 import type { HttpServices } from "../services.ts";
 import { statusOf, type V2Refusal } from "../v2-error.ts";
 import { clusterPage } from "./cluster-page.ts";
@@ -116,7 +116,13 @@ export class BrowserPages {
 
   refusal(c: HttpContext, { reason, message, headers }: V2Refusal): Promise<Response> {
     const status = statusOf(reason);
-    return pageResponse({ links: LINKS, ...errorPage(status, message), root: rootOf(c.req.url), status, headers });
+    return pageResponse({
+      links: LINKS,
+      ...errorPage(status, message),
+      root: rootOf(c.req.url),
+      status,
+      headers,
+    });
   }
 
   #render(base: string, root: string, { key, found }: KeyLookup): PageContent {
@@ -129,7 +135,15 @@ export class BrowserPages {
     // New members must spell the URL exactly as the registered members did.
     const discoveryUrl =
       cluster.members.find((member) => member.discoveryUrl !== undefined)?.discoveryUrl ?? own;
-    return clusterPage({ cluster, base, root, discoveryUrl, refusals: discovery.refusalsOf(cluster), records: recordsOf(cluster), now: Date.now() });
+    return clusterPage({
+      cluster,
+      base,
+      root,
+      discoveryUrl,
+      refusals: discovery.refusalsOf(cluster),
+      records: recordsOf(cluster),
+      now: Date.now(),
+    });
   }
 }
 
@@ -138,6 +152,10 @@ function withHealth({ title, main }: PageContent, failure: string | undefined): 
   const notice =
     failure === undefined
       ? ""
-      : banner("bad", "The registry cannot be written", html`<p>${sentence(failure)}</p><p>New tokens and registrations may fail. Running clusters are not affected. Check the service’s log.</p>`);
+      : banner(
+          "bad",
+          "The registry cannot be written",
+          html`<p>${sentence(failure)}</p><p>New tokens and registrations may fail. Running clusters are not affected. Check the service’s log.</p>`,
+        );
   return { title, main: html`<div id="health">${notice}</div>${main}` };
 }

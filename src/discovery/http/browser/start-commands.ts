@@ -58,7 +58,7 @@ export function startCommands(cluster: Cluster, context: CommandContext): readon
     ...(note === undefined ? {} : { note }),
     commands: members.slice(0, DECLARED_SHOWN_MAX).map((each) => ({
       name: each.name,
-      text: commandOf(binary, discovery, each),
+      text: commandOf(binary, discovery, each, cluster.clientPort),
     })),
   });
 
@@ -128,16 +128,17 @@ function commandOf(
   binary: string,
   discovery: string,
   { name, scheme, host, listen, port }: MissingMember,
+  clientPort = 2379,
 ): string {
-  const local = listen === "0.0.0.0" ? "" : ",http://127.0.0.1:2379";
+  const local = listen === "0.0.0.0" ? "" : `,http://127.0.0.1:${clientPort}`;
   const url = (at: string): string => (name === undefined ? at : shellQuoted(at));
   const lines = [
     `${binary} --name ${name === undefined ? "$(hostname)" : shellQuoted(name)}`,
     discovery,
     `--initial-advertise-peer-urls ${url(`${scheme}://${host}:${port}`)}`,
     `--listen-peer-urls ${url(`${scheme}://${listen}:${port}`)}`,
-    `--advertise-client-urls ${url(`http://${host}:2379`)}`,
-    `--listen-client-urls ${url(`http://${listen}:2379${local}`)}`,
+    `--advertise-client-urls ${url(`http://${host}:${clientPort}`)}`,
+    `--listen-client-urls ${url(`http://${listen}:${clientPort}${local}`)}`,
     ...(scheme === "https"
       ? [
           "--peer-cert-file peer.pem --peer-key-file peer.key",

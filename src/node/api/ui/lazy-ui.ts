@@ -62,6 +62,11 @@ export class LazyUi {
 
   #sample(): void {
     const { kv, backend } = this.#options.v3.machine;
-    this.#history.add({ at: performance.now(), size: backend.size, changes: kv.revision, reads: kv.counts.ranges });
+    this.#history.add({
+      at: performance.now(),
+      size: backend.size,
+      changes: kv.revision,
+      reads: kv.counts.ranges,
+    });
   }
 }

@@ -1,10 +1,10 @@
 /** The status page: leader, lagging members, alarms and load, as this member sees them. */
 import { html } from "hono/html";
 import { humanBytes } from "../../../lib/human-bytes.ts";
+import { plural } from "../../../lib/plural.ts";
 import { formatId } from "../../../wire/proto/member-id.ts";
 import { copyable } from "../../../wire/web/copyable.ts";
 import type { Markup } from "../../../wire/web/page.ts";
-import { plural } from "../../../lib/plural.ts";
 import { badge, type Tone, verdict } from "../../../wire/web/status.ts";
 import type { Member } from "../../membership/member.ts";
 import type { NodePort } from "../v2/node-port.ts";
@@ -44,7 +44,10 @@ export function statusPage(view: StatusView): { readonly title: string; readonly
   const [tone, title, detail] = verdictOf(node);
   const { term, commit, applied } = node.raftStatus();
   const quota = Number.isFinite(quotaBytes) ? humanBytes(quotaBytes) : "Unlimited";
-  const steps = [...troubleOf(node), ...[...new Set(node.alarms)].map((alarm) => ALARMS[alarm]?.remedy ?? alarm)];
+  const steps = [
+    ...troubleOf(node),
+    ...[...new Set(node.alarms)].map((alarm) => ALARMS[alarm]?.remedy ?? alarm),
+  ];
   return {
     title,
     main: html`${verdict(tone, title, detail)}
@@ -78,16 +81,27 @@ function verdictOf(node: NodePort): [tone: Tone, title: string, detail: string] 
   if (node.leader === 0n) return ["bad", "No leader: writes are unavailable", reach];
   const [alarm] = node.alarms;
   if (alarm !== undefined)
-    return ["bad", ALARMS[alarm]?.title ?? `Alarm: ${alarm}`, `The cluster rejects writes until you disarm the ${alarm} alarm.`];
+    return [
+      "bad",
+      ALARMS[alarm]?.title ?? `Alarm: ${alarm}`,
+      `The cluster rejects writes until you disarm the ${alarm} alarm.`,
+    ];
   const connected = node.members.filter(({ id }) => node.isConnected(id)).length;
   const summary = `${connected} of ${plural(node.members.length, "member")}, ${nameOf(node, node.leader)} leads`;
   const spare = reachable - needed;
   if (spare < 0) return ["bad", `Degraded: ${summary}`, reach];
   if (connected < node.members.length) {
-    const margin = spare === 0 ? "but cannot lose another member" : `and can lose ${plural(spare, "more member")}`;
+    const margin =
+      spare === 0 ? "but cannot lose another member" : `and can lose ${plural(spare, "more member")}`;
     return ["warning", `Degraded: ${summary}`, `The cluster still works, ${margin}.`];
   }
-  return ["good", `Healthy: ${summary}`, spare === 0 ? "A cluster of this size tolerates no failures." : `The cluster can lose ${plural(spare, "member")} and keep working.`];
+  return [
+    "good",
+    `Healthy: ${summary}`,
+    spare === 0
+      ? "A cluster of this size tolerates no failures."
+      : `The cluster can lose ${plural(spare, "member")} and keep working.`,
+  ];
 }
 
 /** Returns the steps to take about missing members or a missing leader. */
@@ -95,14 +109,18 @@ function troubleOf(node: NodePort): readonly Markup[] {
   if (node.leader !== 0n && node.members.every(({ id }) => node.isConnected(id))) return [];
   const [own] = node.members.find(({ id }) => id === node.memberId)?.clientUrls ?? [];
   if (own === undefined) return [html`<p>${adviceOf(node)}</p>`];
-  return [html`<p>${adviceOf(node)} To find the cause, run:</p>`, copyable(`quorate doctor ${own}`, "Copy the doctor command")];
+  return [
+    html`<p>${adviceOf(node)} To find the cause, run:</p>`,
+    copyable(`quorate doctor ${own}`, "Copy the doctor command"),
+  ];
 }
 
 function adviceOf(node: NodePort): Markup {
   const { reachable, needed } = quorumOf(node);
   if (reachable < needed)
     return html`Start the unreachable members. If they are permanently lost, <a href="docs/cluster/lost-quorum">recover from lost quorum</a>.`;
-  if (node.leader === 0n) return html`Enough members are reachable, so an election should end within seconds.`;
+  if (node.leader === 0n)
+    return html`Enough members are reachable, so an election should end within seconds.`;
   return html`Start each unreachable member, or <a href="docs/cluster/members">replace it</a> if it is permanently lost.`;
 }
 
@@ -125,7 +143,8 @@ function rowOf(member: Member, node: NodePort): Markup {
 }
 
 function badgeOf({ id, name }: Member, node: NodePort): Markup {
-  if (!node.isConnected(id)) return name === "" ? badge("pending", "Not started") : badge("bad", "Unreachable");
+  if (!node.isConnected(id))
+    return name === "" ? badge("pending", "Not started") : badge("bad", "Unreachable");
   if (node.leader === 0n) return badge("warning", "Reachable");
   const lag = lagOf(id, node) ?? 0;
   if (lag >= BEHIND_MIN) return badge("warning", `${lag} entries behind`);
@@ -154,10 +173,12 @@ function chart(name: string, values: readonly number[], format: (value: number) 
   const shown = values.slice(-SAMPLES_MAX);
   const top = Math.max(...shown, 0);
   const last = shown.at(-1);
-  const points = shown.map((value, at) => {
-    const height = top === 0 ? 0 : (value / top) * (CHART_HEIGHT - 2);
-    return `${((at * CHART_WIDTH) / Math.max(1, shown.length - 1)).toFixed(1)},${(CHART_HEIGHT - 1 - height).toFixed(1)}`;
-  }).join(" ");
+  const points = shown
+    .map((value, at) => {
+      const height = top === 0 ? 0 : (value / top) * (CHART_HEIGHT - 2);
+      return `${((at * CHART_WIDTH) / Math.max(1, shown.length - 1)).toFixed(1)},${(CHART_HEIGHT - 1 - height).toFixed(1)}`;
+    })
+    .join(" ");
   const area = shown.length < 2 ? "" : `0,${CHART_HEIGHT} ${points} ${CHART_WIDTH},${CHART_HEIGHT}`;
   const summary = last === undefined ? "no value yet" : `now ${format(last)}, peak ${format(top)}`;
   return html`<figure><figcaption>${name} <b>${last === undefined ? "No data" : format(last)}</b></figcaption><svg viewBox="0 0 ${CHART_WIDTH} ${CHART_HEIGHT}" preserveAspectRatio="none" role="img" aria-label="${name} in the last minutes: ${summary}"><polygon points="${area}"/><polyline points="${points}"/></svg></figure>`;

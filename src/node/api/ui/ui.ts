@@ -10,6 +10,7 @@ import { RpcError } from "../../../wire/proto/rpc-error.ts";
 import { wantedBy } from "../../../wire/web/accept.ts";
 import { findAsset } from "../../../wire/web/assets.ts";
 import { findDocument } from "../../../wire/web/documents.ts";
+import { errorPage, notFoundPage } from "../../../wire/web/error-page.ts";
 import { EventStreams, type View } from "../../../wire/web/event-stream.ts";
 import { type Link, type Markup, type Page, pageResponse, rootOf } from "../../../wire/web/page.ts";
 import { type Incoming, IncomingRequest } from "../http/request.ts";
@@ -17,7 +18,6 @@ import type { Outgoing } from "../http/send.ts";
 import type { NodePort } from "../v2/node-port.ts";
 import { InProcessClient, type InProcessClientOptions } from "../v3/in-process-client.ts";
 import type { V3NodePort } from "../v3/node-port.ts";
-import { errorPage, notFoundPage } from "../../../wire/web/error-page.ts";
 import { type History, SAMPLE_INTERVAL_MS } from "./history.ts";
 import { KEY_LENGTH_MAX, type Keys, KeysRefusal } from "./keys.ts";
 import { addressOf, type Content, keyPage, levelPage, missingPage } from "./keys-page.ts";
@@ -92,7 +92,11 @@ export class Ui {
     const app = new Hono<{ Bindings: HttpBindings }>();
     app.use(async (c, next) => {
       if (c.req.method === "GET" || c.req.method === "HEAD" || isSameOrigin(c.env.incoming)) return next();
-      return this.#refuse(c, 403, "The request came from another site. Use the form on this member’s own page.");
+      return this.#refuse(
+        c,
+        403,
+        "The request came from another site. Use the form on this member’s own page.",
+      );
     });
     app.get("/ui/", (c) => this.#serveStatus(c));
     for (const api of ["keys", ...(this.#v2 === undefined ? [] : ["v2" as const])] as const) {
@@ -201,7 +205,11 @@ export class Ui {
   async #change(c: UiContext, keys: Keys): Promise<Response> {
     const { mayWrite } = this.#options;
     if (!mayWrite)
-      return this.#refuse(c, 403, "These pages are read-only. Start the member with --ui-write to edit keys.");
+      return this.#refuse(
+        c,
+        403,
+        "These pages are read-only. Start the member with --ui-write to edit keys.",
+      );
     const form = await formOf(c);
     const [key, revision] = [form.get("key") ?? "", Number(form.get("revision"))];
     if (!Number.isSafeInteger(revision) || revision < 0)
@@ -265,7 +273,11 @@ function seeOther(location: string, cookie?: string): Response {
 
 async function formOf(c: UiContext): Promise<URLSearchParams> {
   const length = Number(c.req.header("content-length") ?? Number.POSITIVE_INFINITY);
-  if (length > FORM_BYTES_MAX) throw new KeysRefusal("failed", `The form is larger than ${FORM_BYTES_MAX} bytes. Use quorate ctl for large values.`);
+  if (length > FORM_BYTES_MAX)
+    throw new KeysRefusal(
+      "failed",
+      `The form is larger than ${FORM_BYTES_MAX} bytes. Use quorate ctl for large values.`,
+    );
   return new URLSearchParams(await c.req.text());
 }
 

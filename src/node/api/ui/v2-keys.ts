@@ -124,5 +124,8 @@ function callHandler(keys: KeysHandler, request: ApiRequest): Promise<{ status: 
 function unauthorized(request: ApiRequest): KeysRefusal {
   return request.header("authorization") === ""
     ? new KeysRefusal("signIn", "The v2 API has its own users. Reload this page and sign in as a v2 user.")
-    : new KeysRefusal("denied", "The password is wrong, or this user lacks permission. Reload this page to try again.");
+    : new KeysRefusal(
+        "denied",
+        "The password is wrong, or this user lacks permission. Reload this page to try again.",
+      );
 }

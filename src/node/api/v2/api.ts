@@ -215,7 +215,11 @@ export class V2Api {
       if (path.startsWith(UI_PREFIX)) this.#ui.handle(incoming, outgoing, v2, extra);
       else sendResponse(outgoing, redirect(request.method, UI_PREFIX, query), extra);
     } else if (this.#ui !== undefined && path === "/" && isFromBrowser(request)) {
-      sendResponse(outgoing, { status: 302, headers: ["Location", `.${UI_PREFIX}`, "Vary", "Accept"], body: "" }, extra);
+      sendResponse(
+        outgoing,
+        { status: 302, headers: ["Location", `.${UI_PREFIX}`, "Vary", "Accept"], body: "" },
+        extra,
+      );
     } else this.#route(this.#clientRouter, request, outgoing, extra);
   }
 

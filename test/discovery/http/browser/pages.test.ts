@@ -195,7 +195,8 @@ test("a banner appears when the registry cannot be written", async () => {
   const warning = /The registry cannot be written.*The disk is full\./;
   expect(await pageOf(await openHarness(), "/")).not.toContain('role="alert"');
   const harness = await openHarness();
-  harness.discovery.checkWritable = () => Promise.reject(new EnvironmentError("disk_full", "the disk is full"));
+  harness.discovery.checkWritable = () =>
+    Promise.reject(new EnvironmentError("disk_full", "the disk is full"));
   for (const path of ["/", await harness.newToken()]) expect(await pageOf(harness, path)).toMatch(warning);
 });
 
@@ -203,7 +204,9 @@ test("a refusal and the troubleshooting advice are shown until the member has re
   const harness = await openHarness();
   const path = await harness.newToken("?size=2");
   for (const name of ["a1", "a2", "a2"]) await harness.put(`${path}/${name}`, `${name}=http://10.0.0.1:2380`);
-  expect(await pageOf(harness, path)).toMatch(/Expires <time[^>]+>9 Jan 2026, 03:04 UTC.*1 registration refused.*<b>a2<.*Troubleshoot.*curl [^<]*\?status/s);
+  expect(await pageOf(harness, path)).toMatch(
+    /Expires <time[^>]+>9 Jan 2026, 03:04 UTC.*1 registration refused.*<b>a2<.*Troubleshoot.*curl [^<]*\?status/s,
+  );
   harness.clock.now += 1;
   await harness.put(`${path}/a2`, "a2=http://10.0.0.2:2380");
   expect(await pageOf(harness, path)).not.toMatch(/refused|Troubleshoot/);

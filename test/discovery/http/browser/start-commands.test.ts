@@ -89,3 +89,8 @@ test("only v3 discovery over https mentions --discovery-cacert", () => {
   const notes = startCommands(newCluster(3), { ...context, base: "https://d.test" }).map(({ note }) => note);
   expect(notes).toEqual([undefined, expect.stringContaining("--discovery-cacert FILE"), undefined]);
 });
+
+test("commands use the token's client port", () => {
+  const [offer] = startCommands(newCluster(3, { clientPort: 4001 }), context);
+  expect(offer?.commands[0]?.text).toContain("--listen-client-urls http://$IP:4001,http://127.0.0.1:4001");
+});

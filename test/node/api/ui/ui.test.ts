@@ -95,7 +95,9 @@ test("an open page hears of the member", async () => {
   const { url } = await serveUi();
   const { body } = await fetch(`${url}/ui/`, { headers: { Accept: "text/event-stream" } });
   const reader = (body ?? new ReadableStream()).getReader();
-  expect(new TextDecoder().decode((await reader.read()).value as Uint8Array)).toContain("<h1>Healthy: 1 of 1 member");
+  expect(new TextDecoder().decode((await reader.read()).value as Uint8Array)).toContain(
+    "<h1>Healthy: 1 of 1 member",
+  );
   await reader.cancel();
 });
 
