@@ -84,7 +84,7 @@ test("a local cluster behaves as its page shows, and Ctrl-C leaves no process", 
     expect(normal(printed)).toBe(normal(expected));
   }
   const [, killed = ""] = await up.says(/(infra\d) exited: killed by SIGKILL/, before);
-  const [, next] = await up.says(/(infra\d) leads in term/, up.output.indexOf(`${killed} has ended`));
+  const [, next] = await up.says(/(infra\d) leads in term/, up.output.indexOf(`${killed} exited`));
   expect(next).not.toBe(killed);
 
   expect(await shell.run(`bin/quorate up --start ${killed}`)).toBe(`${killed} starts`);
