@@ -62,7 +62,8 @@ groups:
           summary: "the discovery service on {{ $labels.instance }} is down: no new cluster can form"
 
       - alert: DiscoveryCannotStore
-        expr: rate(endpoint_token_requests_total{method="put",code=~"5.."}[5m]) > 0
+        # A failed registration gets status 403, like other rejections, so it cannot serve as the signal.
+        expr: rate(endpoint_health_requests_total{code="503"}[5m]) > 0 or rate(endpoint_new_requests_total{code="503"}[5m]) > 0
         for: 1m
         labels: { severity: page }
         annotations:

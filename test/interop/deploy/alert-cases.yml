@@ -114,7 +114,7 @@ tests:
         values: 0x10
       - series: up{job="quorate", instance="b"}
         values: 1x10
-      - series: endpoint_token_requests_total{job="quorate", instance="b", method="put", code="503"}
+      - series: endpoint_health_requests_total{job="quorate", instance="b", method="get", code="503"}
         values: 0+1x10
       - series: endpoint_token_requests_total{job="quorate", instance="b", method="get", code="503"}
         values: 0+1x10
@@ -128,7 +128,7 @@ tests:
       - eval_time: 8m
         alertname: DiscoveryCannotStore
         exp_alerts:
-          - exp_labels: { severity: page, job: quorate, instance: b, method: put, code: "503" }
+          - exp_labels: { severity: page, job: quorate, instance: b, method: get, code: "503" }
             exp_annotations:
               summary: "the discovery service on b cannot store registrations: see its /health for the reason"
 
