@@ -2,7 +2,6 @@ import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { withFlags } from "../../scripts/write-flags.ts";
-import { typedIn } from "../interop/support/typed.ts";
 import { ROOT, read, tracked } from "./support/files.ts";
 
 const documents = tracked.filter((file) => file.endsWith(".md"));
@@ -91,15 +90,6 @@ test("every command of the documents is typed by a test, or its block says why n
 test("docs/flags.md lists every flag of the service and its tools as --help does", () => {
   const document = read("docs/flags.md");
   expect(document).toBe(withFlags(document));
-});
-
-test("texts that docs/troubleshooting.md explains are printed: by its own commands, or by a program of ours", () => {
-  const page = read("docs/troubleshooting.md");
-  const explained = [...page.matchAll(/^(?:###|\|) `([^`]+)`/gm)].map(([, text = ""]) => text);
-  const sources = tracked.filter((file) => /^src\/.*\.ts$/.test(file)).map(read);
-  const printed = [...typedIn(page).map(({ expected }) => expected), ...sources].join("\n");
-  expect(explained.length).toBeGreaterThan(50);
-  expect(explained.filter((text) => !text.split(" … ").every((part) => printed.includes(part)))).toEqual([]);
 });
 
 test("every module of src has a README", () => {

@@ -1,0 +1,34 @@
+/** Checks the messages that docs/troubleshoot/errors.md lists, and the pages that doctor recommends. */
+import { expect, test } from "vitest";
+import { typedIn } from "../interop/support/typed.ts";
+import { read, tracked } from "./support/files.ts";
+
+const messages = read("docs/troubleshoot/errors.md").match(/(?<=^### `).+(?=`$)/gm) ?? [];
+const sources = tracked.filter((file) => /^src\/.*\.ts$/.test(file));
+const isDoctor = (file: string): boolean => file.startsWith("src/tools/doctor/");
+
+test("every listed message is in quorate's code or is reproduced by a test", () => {
+  // Doctor and comments only quote messages.
+  const lines = [
+    ...sources.filter((file) => !isDoctor(file)).map(read),
+    ...typedIn(read("test/interop/documents/error-messages.md")).map(({ expected }) => expected),
+  ]
+    .flatMap((text) => text.split("\n"))
+    .filter((line) => !/^\s*(?:\/[/*]|\*)/.test(line));
+  const unknown = messages
+    .map((message) => message.split(" … "))
+    .filter((parts) => !lines.some((line) => parts.every((part) => line.includes(part))));
+  expect(messages.length).toBeGreaterThan(50);
+  expect(unknown).toEqual([]);
+});
+
+test("the messages are in alphabetical order, ignoring case and punctuation", () => {
+  const keys = messages.map((message) => message.toLowerCase().replaceAll(/\W+/g, " ").trim());
+  expect(keys).toEqual(keys.toSorted());
+});
+
+test("the pages that doctor recommends exist", () => {
+  const pages = sources.filter(isDoctor).flatMap((file) => read(file).match(/docs\/[\w/-]+\.md/g) ?? []);
+  expect(pages).not.toEqual([]);
+  expect(pages.filter((page) => !tracked.includes(page))).toEqual([]);
+});
