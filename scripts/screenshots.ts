@@ -117,6 +117,7 @@ async function captureService(): Promise<void> {
     await page.goto(await create(`size=3&domain=example.com&${declared}`));
     await page.locator("#dns summary").click();
     await take("service-dns");
+    await take("service-docs", `${service.url}/docs/get-started/first-token`);
     await take("service-404", `${service.url}/no/such/page`);
 
     rmSync(join(service.dataDir, "registry.db"));

@@ -30,8 +30,9 @@ export function badge(tone: Tone, text: string): Markup {
   return html`<span class="badge ${tone}">${icon(tone)}${text}</span>`;
 }
 
-/** Capitalizes an error message and ends it with a full stop. A leading name or value keeps its case. */
-export function sentence(message: string): string {
+/** Capitalizes an error message, ends it with a full stop and marks its flags as code. */
+export function sentence(message: string): Markup {
   const text = message.replace(/^(?!etcd|quorate)[a-z](?=[a-z]* )/, (first) => first.toUpperCase());
-  return /[.?…]$/.test(text) ? text : `${text}.`;
+  const parts = (/[.?…]$/.test(text) ? text : `${text}.`).split(/(?<= )(--[a-z][a-z0-9-]{3,}(?: FILE)?)/);
+  return html`${parts.map((part, at) => (at % 2 === 0 ? part : html`<code>${part}</code>`))}`;
 }

@@ -98,7 +98,7 @@ function verdictOf(cluster: Cluster, registered: number): [tone: Tone, title: st
     return [
       "good",
       `Complete: ${size} of ${all} registered`,
-      "Discovery is done. A running cluster does not depend on this service.",
+      "Discovery is done. The members can now form their cluster.",
     ];
   if (isSealed(cluster)) {
     const detail =
@@ -146,9 +146,11 @@ function lateOf({ cluster, now }: ClusterView): Markup | undefined {
 <ol class="members">${shown.map((member) => rowOf(member, now, badge("neutral", "Not a member")))}</ol>${more(extras.length - shown.length)}`;
 }
 
-/** Shows the latest refusal of each member, newest first, unless a member of that name has registered since. */
+/** Shows each member's latest refusal, newest first, unless it has since registered or the cluster has completed. */
 function refusalsOf({ cluster, refusals, now }: ClusterView, isComplete: boolean): Markup | "" {
+  const completedAt = isComplete ? Math.max(...votersOf(cluster).map(({ registeredAt }) => registeredAt)) : 0;
   const open = refusals
+    .filter(({ time }) => time >= completedAt)
     .filter(
       (refusal) =>
         refusal ===
@@ -191,7 +193,7 @@ function startOf(offers: readonly StartCommand[], cluster: Cluster): Markup | un
     offers[0]?.commands[0]?.name === undefined
       ? "Run this on each machine. It uses the host name and first IP address."
       : "Run each member’s command on its own machine.",
-    ...(cluster.members.some(hasRegistered) ? [] : ["Use the same tab for all members."]),
+    ...(cluster.members.some(hasRegistered) ? [] : ["Use the same method for all members."]),
     ...(cluster.domain !== undefined && isSealed(cluster)
       ? ["Members that start through DNS do not register, so they stay “Declared”."]
       : []),
@@ -214,9 +216,7 @@ function commandsOf(id: string, { program, commands }: StartCommand, cluster: Cl
 }
 
 function noteOf({ note }: StartCommand): Markup | "" {
-  if (note === undefined) return "";
-  const parts = note.split("`").map((part, at) => (at % 2 === 0 ? part : html`<code>${part}</code>`));
-  return html`<p class="hint">${parts}</p>`;
+  return note === undefined ? "" : html`<p class="hint">${sentence(note)}</p>`;
 }
 
 function resultOf(cluster: Cluster): Markup | undefined {
@@ -268,6 +268,8 @@ function removalOf({ cluster, discoveryUrl }: ClusterView): Markup | undefined {
 function namesOf(records: readonly RRset[]): Markup | undefined {
   const services = records.flatMap((set) => (set.type === "SRV" ? [set] : []));
   if (services.length === 0) return undefined;
+  // Short names come first, which puts a cluster's own domain before the names that contain its token.
+  services.sort((a, b) => a.name.length - b.name.length);
   return html`<dl class="records" tabindex="0">${services.map(
     ({ name, data }) =>
       html`<dt>${name}</dt>${fitting(data, ({ target }) => target).map(({ target, port }) => html`<dd>${target}:${port}</dd>`)}`,

@@ -73,7 +73,7 @@ export function gonePage(tombstone: Tombstone | undefined, root: string, limits:
   return {
     title,
     main: html`${verdict("neutral", title, detail)}
-<p>A running cluster is not affected. If your cluster has not formed yet, create a new token and start every member with it.</p>
+<p>A running cluster is not affected, unless it uses this token’s DNS names. If your cluster has not formed yet, create a new token and start every member with it.</p>
 ${tokenForm(root, limits)}`,
   };
 }
@@ -83,7 +83,7 @@ function tokenForm(root: string, limits: TokenLimits, refused?: RefusedForm): Ma
   const field = fieldOf(refused);
   const isInline = field === "size" || (hasDns && field !== undefined);
   return html`<form method="post" action="${root}new" class="card">
-${refused === undefined || isInline ? "" : banner("bad", "Token not created", html`${sentence(refused.message)}`)}
+${refused === undefined || isInline ? "" : banner("bad", "Token not created", sentence(refused.message))}
 ${sizeField(limits, refused)}
 ${hasDns ? dnsFields(limits, refused) : ""}
 <button>Create token</button>

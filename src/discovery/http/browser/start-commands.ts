@@ -10,7 +10,6 @@ import { v3NameOf } from "../../v3-name.ts";
 export interface StartCommand {
   /** A label such as `etcd 3.6 and newer`. */
   readonly program: string;
-  /** Advice for this program, with flags in backticks. */
   readonly note?: string;
   /** One command per declared member, or a single unnamed command that works on any machine. */
   readonly commands: readonly { readonly name: string | undefined; readonly text: string }[];
@@ -66,7 +65,7 @@ export function startCommands(cluster: Cluster, context: CommandContext): readon
   const v3Name = v3NameOf(cluster.token);
   const byToken = `--discovery-token ${shellQuoted(v3Name ?? "")}${NEXT_LINE}--discovery-endpoints ${context.base}`;
   const tlsNote = context.base.startsWith("https:")
-    ? "If a private CA signed this service’s certificate, add `--discovery-cacert FILE`."
+    ? "If a private CA signed this service’s certificate, add --discovery-cacert FILE."
     : undefined;
   const v3Offer = offer("etcd 3.6 and newer", "etcd", byToken, missing, tlsNote);
   const { domain } = cluster;

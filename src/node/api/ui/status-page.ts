@@ -26,7 +26,8 @@ const ALARMS: Readonly<Record<string, { readonly title: string; readonly remedy:
   NOSPACE: {
     title: "Alarm: the database is full",
     remedy: html`<p>Delete the keys that you do not need. Then compact, defragment and disarm the alarm. See <a href="docs/cluster/space">how to free space</a>.</p>${copyable(
-      `REVISION=$(etcdctl endpoint status -w json | grep -o '"revision":[0-9]*' | head -1 | cut -d: -f2)
+      `REVISION=$(etcdctl endpoint status -w json |
+  grep -o '"revision":[0-9]*' | head -1 | cut -d: -f2)
 etcdctl compaction $REVISION
 etcdctl defrag --cluster
 etcdctl alarm disarm`,
@@ -134,20 +135,21 @@ function membersOf(node: NodePort): readonly Member[] {
 }
 
 function rowOf(member: Member, node: NodePort): Markup {
-  const { id, clientUrls, isLearner } = member;
+  const { id, clientUrls } = member;
   const [url] = clientUrls;
   const isOwn = id === node.memberId;
-  const notes = [...(isOwn ? ["this member"] : []), ...(isLearner ? ["learner"] : [])].join(", ");
+  const notes = isOwn ? "this member" : member.isLearner ? "does not vote" : "";
   const name = nameOf(node, id);
   return html`<li><b>${isOwn || url?.startsWith("http") !== true ? name : html`<a href="${url}/ui/">${name}</a>`}</b><span class="url">${clientUrls.join(" ")}</span><span class="when">${notes}</span>${badgeOf(member, node)}</li>`;
 }
 
-function badgeOf({ id, name }: Member, node: NodePort): Markup {
+function badgeOf({ id, name, isLearner }: Member, node: NodePort): Markup {
   if (!node.isConnected(id))
     return name === "" ? badge("pending", "Not started") : badge("bad", "Unreachable");
   if (node.leader === 0n) return badge("warning", "Reachable");
   const lag = lagOf(id, node) ?? 0;
   if (lag >= BEHIND_MIN) return badge("warning", `${lag} entries behind`);
+  if (isLearner) return badge("good", "Learner");
   return badge("good", id === node.leader ? "Leader" : "Follower");
 }
 

@@ -13,6 +13,7 @@ import { findDocument } from "../../../wire/web/documents.ts";
 import { errorPage, notFoundPage } from "../../../wire/web/error-page.ts";
 import { EventStreams, type View } from "../../../wire/web/event-stream.ts";
 import { type Link, type Markup, type Page, pageResponse, rootOf } from "../../../wire/web/page.ts";
+import { banner } from "../../../wire/web/status.ts";
 import { type Incoming, IncomingRequest } from "../http/request.ts";
 import type { Outgoing } from "../http/send.ts";
 import type { NodePort } from "../v2/node-port.ts";
@@ -195,11 +196,21 @@ export class Ui {
     const { key, folder = "", from = "" } = c.req.query();
     if ([key ?? "", folder, from].some(({ length }) => length > KEY_LENGTH_MAX))
       return this.#refuse(c, 414, KEY_TOO_LONG);
-    if (key === undefined) return this.#page(c, levelPage(folder, await keys.level(folder, from), mayWrite));
+    if (key === undefined)
+      return this.#page(
+        c,
+        this.#withLeaderBanner(levelPage(folder, await keys.level(folder, from), mayWrite)),
+      );
     const found = await keys.find(key);
     return found === undefined
-      ? this.#page(c, missingPage(key, mayWrite), { status: 404 })
-      : this.#page(c, keyPage(found, mayWrite));
+      ? this.#page(c, this.#withLeaderBanner(missingPage(key, mayWrite)), { status: 404 })
+      : this.#page(c, this.#withLeaderBanner(keyPage(found, mayWrite)));
+  }
+
+  #withLeaderBanner(content: Content): Content {
+    if (this.#node.leader !== 0n) return content;
+    const text = html`Writes are unavailable, and these keys may be out of date. See <a href="./">the status</a>.`;
+    return { ...content, main: html`${banner("bad", "No leader", text)}${content.main}` };
   }
 
   async #change(c: UiContext, keys: Keys): Promise<Response> {

@@ -89,6 +89,7 @@ test("status, and what it says first when something is wrong", async () => {
   node.leader = 0n;
   expect(await title()).toBe("No leader: writes are unavailable");
   expect((await get("/ui/"))[2]).toContain('class="verdict bad"');
+  expect((await get("/ui/keys"))[2]).toContain("<strong>No leader");
 });
 
 test("an open page hears of the member", async () => {
