@@ -3,6 +3,9 @@ import { describeFlags, type FlagGroups } from "../lib/flags/flags.ts";
 import { type ParsedFlags, parseFlags, refuseArguments } from "../lib/flags/parse.ts";
 
 export interface Command {
+  /** The text above the flags in `--help` and in docs/reference. `node` and `ctl` have their own layouts. */
+  readonly help?: string;
+  readonly subcommands?: readonly Command[];
   /** A `QUORATE_` variable that matches no command's flags causes a warning. */
   readonly flags: FlagGroups;
   /**
@@ -31,6 +34,7 @@ interface CommandDefinition<G extends FlagGroups> {
 export function defineCommand<G extends FlagGroups>(definition: CommandDefinition<G>): Command {
   const { flags, help, argumentsMax = 0, wrapsProgram, run } = definition;
   return {
+    help,
     flags,
     // oxlint-disable-next-line require-await -- an exception must reject the promise
     async run(argv, warnings) {

@@ -110,6 +110,8 @@ Run \`quorate help pki COMMAND\` for a command's flags.
 `;
 
 export const pki: Command = {
+  help: HELP,
+  subcommands: Object.values(TOOLS).map(({ command }) => command),
   flags: Object.fromEntries(
     Object.entries(TOOLS).map(([name, { command }]) => [name, flagsOf(command.flags)]),
   ),

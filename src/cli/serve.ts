@@ -45,7 +45,13 @@ export interface RunningService {
   close(): Promise<void>;
 }
 
+const HELP = `quorate serve: run the discovery service
+
+Usage: quorate serve [FLAGS]
+`;
+
 export const serve: Command = {
+  help: HELP,
   flags: SERVE_FLAGS,
   async run(argv, warnings) {
     const options = readServeOptions(argv, process.env);
@@ -220,8 +226,3 @@ async function openHttp(
 function reachable(url: string): string {
   return url.replace("//0.0.0.0:", "//127.0.0.1:").replace("//[::]:", "//127.0.0.1:");
 }
-
-const HELP = `quorate serve: run the discovery service
-
-Usage: quorate serve [FLAGS]
-`;

@@ -23,13 +23,13 @@ export interface StartCommandOptions {
 }
 
 export function startCommand({ name, summary, flags, start }: StartCommandOptions): Command {
-  const help = `quorate ${name}: ${summary}
+  const usage = `quorate ${name}: ${summary}
 
 Usage: quorate ${name} start [FLAGS]
-
-${describeFlags(flags)}
 `;
+  const help = `${usage}\n${describeFlags(flags)}\n`;
   return {
+    help: usage,
     flags,
     async run(argv, warnings) {
       const [first] = argv;

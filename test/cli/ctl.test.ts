@@ -6,7 +6,7 @@ import { QUORATE, quorate, ROOT, run } from "./support/command.ts";
 test("lists its commands and tools, also to whoever names none", async () => {
   const asked = await quorate(["ctl", "--help"]);
   expect(asked).toMatchObject({ code: 0, stderr: "" });
-  expect(asked.stdout).toMatch(/COMMANDS:[^]* get +print a key[^]* wal dump +print the log/);
+  expect(asked.stdout).toMatch(/COMMANDS:[^]* get +print a key[^]* wal dump +print the write-ahead log/);
   expect(await quorate(["ctl"])).toEqual(asked);
 });
 

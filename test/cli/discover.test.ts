@@ -167,9 +167,9 @@ describe("bad usage", () => {
     [{ "token-url": "http://d/new" }, "it creates a new token on each request"],
     [{ "peer-url": "http://a" }, "has no port"],
     [{ "peer-url": "ftp://a:1" }, 'has the scheme "ftp"'],
-    [{ name: "a b" }, '"a b" holds white space, "=" or ","'],
-    [{ name: "a=b" }, '"a=b" holds white space, "=" or ","'],
-    [{ name: "a,b" }, '"a,b" holds white space, "=" or ","'],
+    [{ name: "a b" }, '"a b" must not contain white space, "=" or ","'],
+    [{ name: "a=b" }, '"a=b" must not contain white space, "=" or ","'],
+    [{ name: "a,b" }, '"a,b" must not contain white space, "=" or ","'],
     [{ format: "toml" }, "expected env or export or flags or json"],
     [{ timeout: "1000h" }, "expected a duration from 0s to 500h"],
   ])("%j", async (changed, message) => {

@@ -1,7 +1,6 @@
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
-import { withFlags } from "../../scripts/write-flags.ts";
 import { ROOT, read, tracked } from "./support/files.ts";
 
 const documents = tracked.filter((file) => file.endsWith(".md"));
@@ -84,12 +83,6 @@ test("every command of the documents is typed by a test, or its block says why n
   expect(commands.length).toBeGreaterThan(100);
   const unexplained = commands.filter((block) => !isTyped(block) && !/^not typed: ./.test(block.remark));
   expect(unexplained.map(({ file, text }) => `${file}: ${text.split("\n", 1)[0]}`)).toEqual([]);
-});
-
-// Where this fails, run: node scripts/with-node.cjs scripts/write-flags.ts
-test("docs/flags.md lists every flag of the service and its tools as --help does", () => {
-  const document = read("docs/flags.md");
-  expect(document).toBe(withFlags(document));
 });
 
 test("every module of src has a README", () => {

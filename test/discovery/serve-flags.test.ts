@@ -163,7 +163,7 @@ test.each([
     ["--listen-http", "http://127.0.0.1:80", "--listen-http", "https://127.0.0.1:80"],
     "--listen-http lists 127.0.0.1:80 twice; remove one",
   ],
-  [["--listen-http", "http://Host:80,http://host:80"], "--listen-http has host:80 twice"],
+  [["--listen-http", "http://Host:80,http://host:80"], "--listen-http lists host:80 twice"],
   [["--listen-dns", "[::1]:53,[0:0::1]:53"], "--listen-dns lists [::1]:53 twice; remove one"],
   [["extra"], 'unexpected argument "extra"'],
   [["--listn-http", "x"], "unknown flag --listn-http; did you mean --listen-http?"],

@@ -1,6 +1,6 @@
 /**
  * Every flag of `quorate node`: those of etcd 3.5.16 and 3.4.23, and the v3 discovery flags of 3.6. A test compares
- * this table with docs/flags.md. Pure.
+ * this table with docs/reference/node.md. Pure.
  * Source: etcd `server/etcdmain/{config,help}.go`, `server/embed/config.go`.
  */
 

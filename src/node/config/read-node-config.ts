@@ -2,6 +2,7 @@
  * Builds a `NodeConfig` from the command line, the environment or a file, with etcd's defaults and checks.
  * Source: etcd `server/etcdmain/config.go`, `server/embed/config.go` (Validate).
  */
+
 import { readFileSync } from "node:fs";
 import { codeOf, messageOf, RefusedError } from "../../lib/errors.ts";
 import { describeFlags } from "../../lib/flags/flags.ts";
@@ -15,6 +16,7 @@ import { ETCD_PREFIX, type LogNote, readEtcdFlags, withEtcdVariables } from "./e
 import { checkNodeSettings } from "./node-checks.ts";
 import type { NodeConfig, TlsFlags } from "./node-config.ts";
 import { type FileOnly, NO_FILE, readNodeFile } from "./node-file.ts";
+import { withNotesInHelp } from "./node-flag.ts";
 import {
   DEFAULT_CLIENT_URL,
   DEFAULT_LOG_OUTPUT,
@@ -37,7 +39,7 @@ const RAFT_TIMEOUT_MIN_MS = 5000;
 
 /** The flags by group, for `--help`. */
 export function describeNodeFlags(): string {
-  return describeFlags(NODE_FLAG_GROUPS, ETCD_PREFIX, true);
+  return describeFlags(withNotesInHelp(NODE_FLAG_GROUPS), ETCD_PREFIX, true);
 }
 
 /**

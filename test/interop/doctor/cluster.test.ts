@@ -294,7 +294,7 @@ test("certificates of members", async (context) => {
   });
   serve(misnamed);
   expect(await examine(good)).toEqual({
-    certificate_name_missing: containing("is not for 127.0.0.1: its names are 10.9.9.9"),
+    certificate_name_missing: containing("is not valid for 127.0.0.1: its names are 10.9.9.9"),
     peer_refused: containing(""),
   });
   serve(expired);

@@ -40,7 +40,7 @@ const answering = (answer: string): Server =>
 test.for([
   ["HTTP/1.1 404 Not Found\r\n\r\n", undefined],
   ['HTTP/1.1 200 OK\r\n\r\n[{"id":1}]', "HERE is a peer port: use the client port (usually 2379)"],
-  ["-ERR unknown command\r\n", "HERE is no etcd"],
+  ["-ERR unknown command\r\n", "HERE is not an etcd server; check --endpoints"],
   ["\x15\x03\x01\0\x02\x02\x46", "HERE requires TLS: use --endpoints=https://HERE with --cacert=FILE"],
 ] as const)("somebody who answers %j", async ([answer, hint]) => {
   expect(await told("http", answering(answer))).toBe(hint);
@@ -56,8 +56,8 @@ test("a port where nobody listens", async () => {
   expect(await diagnose(`http://127.0.0.1:${port}`, asked)).toContain(`nothing listens on 127.0.0.1:${port}`);
 });
 
-test("somebody who takes connections and says nothing", async () => {
-  expect(await told("http", createServer())).toContain("HERE takes connections and says nothing");
+test("somebody who accepts connections but does not respond", async () => {
+  expect(await told("http", createServer())).toContain("HERE accepts connections but does not respond");
 });
 
 test("a proxy on the way is named", async () => {

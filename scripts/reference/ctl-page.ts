@@ -1,0 +1,44 @@
+/** Builds the reference pages of `quorate ctl`, as lists of Markdown blocks. */
+import type { Commands } from "../../src/tools/ctl/command.ts";
+import { V2_COMMAND_TABLE } from "../../src/tools/ctl/v2/command-table.ts";
+import { V3_COMMAND_TABLE } from "../../src/tools/ctl/v3/command-table.ts";
+import { code, flagTable, prose, sentence, unindent } from "./markdown.ts";
+
+const GLOBAL_FLAGS = `## Global flags
+
+Each global flag overrides an environment variable: \`--endpoints\` is \`ETCDCTL_ENDPOINTS\`.`;
+
+export async function ctlPage(): Promise<string[]> {
+  return [
+    "# quorate ctl",
+    "Commands for the v3 API. See also the [introduction](../develop/ctl.md) and the [v2 commands](ctl-v2.md).",
+    GLOBAL_FLAGS,
+    flagTable(V3_COMMAND_TABLE.flags),
+    ...(await commandBlocks(V3_COMMAND_TABLE.commands)),
+  ];
+}
+
+export async function ctlV2Page(): Promise<string[]> {
+  return [
+    "# quorate ctl (v2)",
+    "Set `ETCDCTL_API=2` to use these commands. The cluster must serve [the v2 API](../cluster/v2-api.md).",
+    GLOBAL_FLAGS,
+    flagTable(V2_COMMAND_TABLE.flags),
+    ...(await commandBlocks(V2_COMMAND_TABLE.commands)),
+  ];
+}
+
+async function commandBlocks<S>(commands: Commands<S>, group = ""): Promise<string[]> {
+  const blocks: string[] = [];
+  for (const [name, entry] of Object.entries(commands)) {
+    if (group === "") blocks.push(`## ${name}`);
+    if ("commands" in entry) {
+      blocks.push(...(await commandBlocks(entry.commands, `${group}${name} `)));
+      continue;
+    }
+    const { usage, more = "", flags } = await entry.load();
+    blocks.push(`**${code(group + usage)}**: ${sentence(entry.summary)}\n${prose(unindent(more))}`.trimEnd());
+    if (Object.keys(flags).length > 0) blocks.push(flagTable(flags));
+  }
+  return blocks;
+}

@@ -1,0 +1,41 @@
+/** Builds the reference page of `quorate node`, as a list of Markdown blocks. */
+import { FILE_KEYS } from "../../src/node/config/node-file.ts";
+import { withNotesInHelp } from "../../src/node/config/node-flag.ts";
+import { NODE_FLAG_GROUPS, NODE_FLAGS } from "../../src/node/config/node-flags.ts";
+import { code, flagTable, prose, table } from "./markdown.ts";
+
+const INTRODUCTION = `# quorate node
+
+Run an etcd-compatible cluster member or proxy. It accepts the flags of etcd 3.4 and 3.5, and the discovery flags of 3.6.
+
+- Each flag has an environment variable: --data-dir is ETCD_DATA_DIR. As in etcd, setting both is an error.
+- Turn a boolean flag off with an equals sign: --pre-vote=false. Write durations as '100ms', '5s' or '1h30m'.
+- Separate list items with commas. If you repeat a flag, only the last value is used.
+- A member that has data keeps its cluster and peer URLs, regardless of the bootstrap and discovery flags.
+- 'QUORATE_NAME_SERVER=ADDRESS[:PORT]' sends the SRV queries of --discovery-srv to that DNS server.`;
+
+const FILE = `## Configuration file
+
+With --config-file, the node reads a YAML or JSON file and ignores other flags and ETCD_ variables.
+Write durations in nanoseconds, and URL lists as one comma-separated string.
+Use arrays for 'log-outputs', 'cipher-suites' and allowed certificate names.
+
+A key has the name of its flag, except for these. A dot marks a nested key.`;
+
+export function nodePage(): string[] {
+  const isObsolete = new Map(
+    Object.entries(NODE_FLAGS).map(([name, { support }]) => [name, support === "obsolete"]),
+  );
+  const groups = Object.entries(withNotesInHelp(NODE_FLAG_GROUPS)).flatMap(([title, flags]) => {
+    const names = Object.keys(flags);
+    const list = names.map((name) => code(`--${name}`)).join(", ");
+    return [`## ${title}`, names.every((name) => isObsolete.get(name)) ? list : flagTable(flags)];
+  });
+  const keys = Object.keys(NODE_FLAGS)
+    .filter((name) => !isObsolete.get(name) && FILE_KEYS.get(name) !== name)
+    .map((name) => {
+      const key = FILE_KEYS.get(name);
+      return [code(`--${name}`), key === undefined ? "not available" : code(key.replaceAll(": ", "."))];
+    });
+  return [prose(INTRODUCTION), ...groups, prose(FILE), table(["Flag", "Key"], keys)];
+}
