@@ -69,6 +69,14 @@ test("status changes by itself, while somebody looks", async (context) => {
   expect(await chart.locator("polyline").getAttribute("points")).toMatch(/^[\d.]+,[\d.]+/);
 });
 
+test("the documentation is served under /ui/", async (context) => {
+  const { http } = await node(context);
+  const page = await visit(context, `${http}/ui/docs`, { javaScriptEnabled: false });
+  await page.locator(".chapters").getByRole("link", { name: "Raft" }).click();
+  await headline(page, "Raft");
+  expect(page.url()).toBe(`${http}/ui/docs/internals/raft`);
+});
+
 test("without JavaScript keys are made, changed and deleted", async (context) => {
   const { http } = await node(context);
   const page = await visit(context, `${http}/ui/keys`, { javaScriptEnabled: false });

@@ -107,6 +107,6 @@ test("a discovery service whose files are removed serves tokens, pages and docum
     "--listen-dns=127.0.0.1:0",
   ]);
   uninstall(installed);
-  for (const path of ["/", "/new?size=1", "/docs/protocol.md", "/metrics", "/health"])
+  for (const path of ["/", "/new?size=1", "/docs/reference/protocol", "/docs/all", "/metrics", "/health"])
     expect(await ask(`http://${address}${path}`)).toMatch(/^200 /);
 });

@@ -14,7 +14,7 @@ const RUNTIMES = ["22", "24"] as const;
 const RUNTIME = `node-${process.platform}-${process.arch}`;
 
 const PUBLISHED =
-  /^package\/(LICENSE|README\.md|package\.json|bin\/.+|deploy\/.+|dist\/[^/]+\.js|dist\/licenses\.txt|docs\/[^/]+\.md|migrations\/[^/]+\.sql|public\/.+)$/;
+  /^package\/(LICENSE|README\.md|package\.json|bin\/.+|deploy\/.+|dist\/[^/]+\.js|dist\/licenses\.txt|docs\/.+\.(?:md|png)|migrations\/[^/]+\.sql|public\/.+)$/;
 /** npm's errors for an unreachable registry. */
 const OFFLINE = /^npm error code (ECONN\w+|ENOTFOUND|EAI_AGAIN|ENETUNREACH|EHOSTUNREACH|ETIMEDOUT)$/m;
 
@@ -61,6 +61,7 @@ test("a package installs in an empty folder and serves under Node 22 and 24", as
     });
     await service.says(/ready to serve discovery requests/);
     expect(await lab.ok("curl", ["-s", `${url}/new?size=3`])).toMatch(new RegExp(`^${url}/[0-9a-f]{32}$`));
+    expect(await lab.ok("curl", ["-s", `${url}/docs/all`])).toContain('<img src="../docs/images/');
     await service.stop();
   }
 });

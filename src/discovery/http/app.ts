@@ -10,7 +10,7 @@ import { createHealthCheck } from "./health.ts";
 import { pathOf } from "./key-path.ts";
 import type { EndpointLabel } from "./metrics.ts";
 import { createNew } from "./new.ts";
-import { asset, document, health, home, metricsPage, robots, version } from "./pages.ts";
+import { asset, health, home, metricsPage, robots, version } from "./pages.ts";
 import type { HttpServices } from "./services.ts";
 import { createTokenRoutes } from "./token.ts";
 import { plainError } from "./v2-error.ts";
@@ -70,7 +70,7 @@ export function createApp({ services, accessLog }: AppOptions): App {
     ),
   );
   app.all("/assets/*", unobserved(page({ GET: asset })));
-  app.all("/docs/*", unobserved(page({ GET: document })));
+  app.all("/docs/*", unobserved(page({ GET: (c) => browser.documentation(c) })));
 
   // Every other path is a key, or needs an error that etcd can parse. A `*` route would also match the paths above and
   // send them through hono's slower middleware chain.

@@ -1,7 +1,6 @@
 /** The small endpoints: health, metrics, version, robots.txt, static files and the plain-text home page. */
 import { VERSION } from "../../lib/version.ts";
 import { findAsset } from "../../wire/web/assets.ts";
-import { findDocument } from "../../wire/web/documents.ts";
 import type { HttpContext, HttpHandler } from "./context.ts";
 import type { HealthCheck } from "./health.ts";
 import { pathOf } from "./key-path.ts";
@@ -63,13 +62,6 @@ export const asset: HttpHandler = (c) => {
   return found === undefined
     ? plainError(404, "no such file in this version; reload the page")
     : new Response(found.body, { headers: found.headers });
-};
-
-export const document: HttpHandler = (c) => {
-  const text = findDocument(fileNameOf(c));
-  return text === undefined
-    ? plainError(404, "no such document; /docs/README.md lists them")
-    : new Response(text, { headers: { "Content-Type": "text/plain; charset=utf-8" } });
 };
 
 function fileNameOf(c: HttpContext): string {

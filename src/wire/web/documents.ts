@@ -1,22 +1,37 @@
-/** The documentation of this version, for operators who have no other access to it. */
+/** The files that the documentation needs. They are read with this module, so that an upgrade cannot replace them. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { basename, join } from "node:path";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import type * as Marked from "marked";
 import { PACKAGE_FOLDER } from "../../lib/package-folder.ts";
 
-/** Read with this module, so that an upgrade cannot change them under a running process. */
-const DOCUMENTS: ReadonlyMap<string, Buffer> = readDocuments();
+const FOLDER = join(PACKAGE_FOLDER, "docs");
+const FILES = (existsSync(FOLDER) ? readdirSync(FOLDER, { recursive: true, encoding: "utf8" }) : []).map(
+  (file) => file.replaceAll("\\", "/"),
+);
+const MARKED_SOURCE = readFileSync(createRequire(import.meta.url).resolve("marked"));
 
-function readDocuments(): Map<string, Buffer> {
-  const docs = join(PACKAGE_FOLDER, "docs");
-  const files = (existsSync(docs) ? readdirSync(docs) : []).map((name) => join(docs, name));
-  return new Map(
-    [...files, join(PACKAGE_FOLDER, "README.md")]
-      .filter((file) => file.endsWith(".md") && existsSync(file))
-      .map((file) => [basename(file), readFileSync(file)]),
-  );
+/** Markdown sources by page name: `cluster/tls` for `cluster/tls.md`, and the empty string for the index. */
+export const DOCUMENTS: ReadonlyMap<string, Buffer> = new Map(
+  FILES.filter((file) => file.endsWith(".md")).map((file) => [pageNameOf(file), readFileSync(join(FOLDER, file))]),
+);
+
+/** The pictures that the documents show, by path. */
+export const PICTURES: ReadonlyMap<string, Buffer<ArrayBuffer>> = new Map(
+  [...DOCUMENTS.values()]
+    .flatMap((source) => source.toString("latin1").match(/images\/[\w-]+\.png/g) ?? [])
+    .filter((file) => FILES.includes(file))
+    .map((file) => [file, readFileSync(join(FOLDER, file))]),
+);
+
+export function pageNameOf(file: string): string {
+  return file.replace(/(?:^README)?\.md$/, "");
 }
 
-/** Returns the Markdown source of `README.md` or a file in `docs/`, if it exists. */
-export function findDocument(name: string): string | undefined {
-  return DOCUMENTS.get(name)?.toString();
+let marked: Promise<typeof Marked> | undefined;
+
+/** Evaluates the library from memory on first use, so that start-up does not pay for it. It has no imports. */
+export function loadMarked(): Promise<typeof Marked> {
+  marked ??= import(`data:text/javascript;base64,${MARKED_SOURCE.toString("base64")}`);
+  return marked;
 }

@@ -1,9 +1,8 @@
 import { expect, test } from "vitest";
-import { findDocument } from "../../../src/wire/web/documents.ts";
+import { DOCUMENTS } from "../../../src/wire/web/documents.ts";
 
-test("documents of this version are found by name, and nothing beside them", () => {
-  expect(findDocument("README.md")).toMatch(/^# quorate\n/);
-  expect(findDocument("protocol.md")).toMatch(/^# /);
-  for (const name of ["absent.md", "../package.json", "../CONTRIBUTING.md", "architecture", ""])
-    expect(findDocument(name)).toBeUndefined();
+test("pages are found by name, and no other files are", () => {
+  for (const name of ["", "reference/protocol"]) expect(String(DOCUMENTS.get(name))).toMatch(/^# /);
+  for (const name of ["absent", "../package.json", "../CONTRIBUTING", "architecture"])
+    expect(DOCUMENTS.has(name)).toBe(false);
 });

@@ -3,6 +3,7 @@ import { html } from "hono/html";
 import { RefusedError } from "../../../lib/errors.ts";
 import { wantedBy } from "../../../wire/web/accept.ts";
 import { errorPage, notFoundPage } from "../../../wire/web/error-page.ts";
+import { Documentation } from "../../../wire/web/documentation.ts";
 import { EventStreams, type View } from "../../../wire/web/event-stream.ts";
 import { type Link, type PageContent, pageResponse, rootOf } from "../../../wire/web/page.ts";
 import { banner, sentence } from "../../../wire/web/status.ts";
@@ -40,6 +41,7 @@ export interface KeyLookup {
 export class BrowserPages {
   readonly #services: HttpServices;
   readonly #streams: EventStreams;
+  readonly #documentation = new Documentation(LINKS, "/");
   readonly #health: HealthCheck;
 
   constructor(services: HttpServices, health: HealthCheck) {
@@ -59,6 +61,10 @@ export class BrowserPages {
     const root = rootOf(c.req.url);
     const content = withHealth(homePage(tokenLimits, urls.baseOf(c), root, refused), await this.#health());
     return pageResponse({ links: LINKS, ...content, root, status });
+  }
+
+  documentation(c: HttpContext): Promise<Response> {
+    return this.#documentation.respond(c.req.raw.url);
   }
 
   /** Wraps the handler of `/new`. A browser is redirected to the new cluster, or gets the form again with the error. */

@@ -9,7 +9,7 @@ import { Auth } from "../../../wire/proto/gen/rpc.ts";
 import { RpcError } from "../../../wire/proto/rpc-error.ts";
 import { wantedBy } from "../../../wire/web/accept.ts";
 import { findAsset } from "../../../wire/web/assets.ts";
-import { findDocument } from "../../../wire/web/documents.ts";
+import { Documentation } from "../../../wire/web/documentation.ts";
 import { errorPage, notFoundPage } from "../../../wire/web/error-page.ts";
 import { EventStreams, type View } from "../../../wire/web/event-stream.ts";
 import { type Link, type Markup, type Page, pageResponse, rootOf } from "../../../wire/web/page.ts";
@@ -116,12 +116,8 @@ export class Ui {
       const asset = findAsset(c.req.param("name"));
       return asset === undefined ? c.notFound() : new Response(asset.body, { headers: asset.headers });
     });
-    app.get("/ui/docs/:name", (c) => {
-      const text = findDocument(c.req.param("name"));
-      return text === undefined
-        ? c.notFound()
-        : new Response(text, { headers: { "Content-Type": "text/plain; charset=utf-8" } });
-    });
+    const documentation = new Documentation(this.#links, UI_PREFIX);
+    app.get("/ui/docs/*", (c) => documentation.respond(c.req.url));
     app.notFound((c) => this.#page(c, notFoundPage(rootOf(c.req.url, UI_PREFIX)), { status: 404 }));
     app.onError((error, c) => {
       if (error instanceof KeysRefusal) return this.#refuse(c, 400, error.message);

@@ -49,10 +49,10 @@ test("every path to a page leads to its files, also behind a proxy that has a fo
     expect([place, asset.status]).toEqual([place, 200]);
   }
   expect((await app.request("/assets/page.css")).status).toBe(404);
-  expect((await app.request("/docs/README.md")).headers.get("content-type")).toBe(
-    "text/plain; charset=utf-8",
+  expect((await app.request("/docs/")).headers.get("content-type")).toBe(
+    "text/html; charset=utf-8",
   );
-  expect((await app.request("/docs/absent.md")).status).toBe(404);
+  expect((await app.request("/docs/absent")).status).toBe(404);
 });
 
 test("the form makes a token and leads to its page, or says why not", async () => {

@@ -1,0 +1,35 @@
+import { expect, onTestFinished, test, vi } from "vitest";
+import { Documentation } from "../../../src/wire/web/documentation.ts";
+import { DOCUMENTS } from "../../../src/wire/web/documents.ts";
+
+const documentation = new Documentation([], "/ui/");
+
+test.for([
+  ["/ui/docs", "docs/"],
+  ["/ui/docs/README.md", "../docs/"],
+  ["/ui/docs/architecture.md", "../docs/"],
+  ["/ui/docs/internals/raft.md", "../../docs/internals/raft"],
+] as const)("%s redirects to %s", async ([path, location]) => {
+  const { status, headers } = await documentation.respond(`http://node${path}`);
+  expect([status, headers.get("location")]).toEqual([302, location]);
+});
+
+test.for([
+  ["absent", "../"],
+  ["a/..%2f..%2fpackage.json", "../../"],
+  ["a/".repeat(20), "/ui/"],
+])("the 404 page for %s finds its style under %s", async ([name, root]) => {
+  const response = await documentation.respond(`http://node/ui/docs/${name}`);
+  expect(response.status).toBe(404);
+  expect(response.headers.get("content-security-policy")).toContain("default-src 'none'");
+  expect(await response.text()).toContain(`href="${root}assets/docs.`);
+});
+
+test("a page is rendered once, and unknown paths share a page", async () => {
+  const textOf = async (name: string) => (await documentation.respond(`http://node/ui/docs/${name}`)).text();
+  const first = [await textOf("internals/raft"), await textOf("one")];
+  const reads = vi.spyOn(DOCUMENTS, "get");
+  onTestFinished(() => reads.mockRestore());
+  expect([await textOf("internals/raft"), await textOf("another")]).toEqual(first);
+  expect(reads).not.toHaveBeenCalled();
+});
