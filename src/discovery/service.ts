@@ -277,11 +277,7 @@ class DiscoveryService implements Discovery {
       const after = isCluster(before) ? markResponseLost(before, id, createdIndex) : undefined;
       if (after !== undefined) this.#stageSave(entry, after, this.#commits.nextIndex - 1);
     }).catch((error: unknown) => {
-      this.#logger.warn("could not record a lost registration response", {
-        token: tokenHash(token),
-        id,
-        error,
-      });
+      this.#logger.warn("could not record a lost response", { token: tokenHash(token), id, error });
     });
   }
 

@@ -41,7 +41,9 @@ const CRAWL = `(async () => {
   return { paths: [...pages.keys()], problems };
 })()`;
 
-const names = globSync("*/*.md", { cwd: join(import.meta.dirname, "../../docs") }).map((file) => file.replace(/\.md$/, ""));
+const names = globSync("*/*.md", { cwd: join(import.meta.dirname, "../../docs") }).map((file) =>
+  file.replace(/\.md$/, ""),
+);
 
 test("every page is reachable, and every link, anchor and picture exists", async (context) => {
   const page = await visit(context, service.url);

@@ -12,6 +12,8 @@ test("every listed message is in quorate's code or is reproduced by a test", () 
   const lines = [
     ...sources.filter((file) => !isDoctor(file)).map(read),
     ...typedIn(read("test/interop/documents/error-messages.md")).map(({ expected }) => expected),
+    // This test reproduces etcd's TLS alerts.
+    read("test/interop/node-tls.test.ts"),
   ]
     .flatMap((text) => text.split("\n"))
     .filter((line) => !/^\s*(?:\/[/*]|\*)/.test(line));

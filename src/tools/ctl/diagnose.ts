@@ -54,7 +54,7 @@ export async function diagnose(
     case "noTls":
       return (
         `${target} does not use TLS: use --endpoints=http://${target}, without ${flags.authority} and ` +
-        `${flags.certificate}`
+        flags.certificate
       );
     case "tls":
       return `${target} requires TLS: use --endpoints=https://${target} with ${flags.authority}`;

@@ -53,7 +53,9 @@ export function certificateFaults(
       code: "name_missing",
       what:
         `is not valid for ${host}: ` +
-        `${names.length === 0 ? "it has no subject alternative names, and the common name is ignored" : `its names are ${names.join(", ")}`}`,
+        (names.length === 0
+          ? "it has no subject alternative names, and the common name is ignored"
+          : `its names are ${names.join(", ")}`),
       fix: `create a certificate with ${host} in --hosts, or use a URL that matches the certificate`,
     });
   }

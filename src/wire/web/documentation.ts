@@ -74,7 +74,10 @@ export class Documentation {
       style: "docs.css",
       main: html`<div class="docs">${main}${navigation(name, folder)}</div>`,
     });
-    return { headers: Object.fromEntries(response.headers), body: new Uint8Array(await response.arrayBuffer()) };
+    return {
+      headers: Object.fromEntries(response.headers),
+      body: new Uint8Array(await response.arrayBuffer()),
+    };
   }
 }
 
@@ -87,7 +90,10 @@ function readChapters(): Chapter[] {
   const [, ...sections] = (DOCUMENTS.get(INDEX)?.toString() ?? "").split(/^## /m);
   return sections.map((section) => ({
     title: section.slice(0, section.indexOf("\n")),
-    pages: [...section.matchAll(/^- \[(.+?)\]\((.+?)\)/gm)].map(([, text = "", file = ""]) => [text, pageNameOf(file)]),
+    pages: [...section.matchAll(/^- \[(.+?)\]\((.+?)\)/gm)].map(([, text = "", file = ""]) => [
+      text,
+      pageNameOf(file),
+    ]),
   }));
 }
 
@@ -113,8 +119,12 @@ async function contentOf(name: string, folder: string): Promise<PageContent> {
 }
 
 function tableOfContents(headings: readonly Heading[]): Markup {
-  const links = headings.filter(({ depth }) => depth === 2).map(({ id, text }) => html`<a href="#${id}">${text}</a>`);
-  return links.length < SECTIONS_MIN ? html`` : html`<details><summary>On this page</summary>${links}</details>`;
+  const links = headings
+    .filter(({ depth }) => depth === 2)
+    .map(({ id, text }) => html`<a href="#${id}">${text}</a>`);
+  return links.length < SECTIONS_MIN
+    ? html``
+    : html`<details><summary>On this page</summary>${links}</details>`;
 }
 
 async function allInOnePage(folder: string): Promise<PageContent> {
@@ -142,5 +152,8 @@ function renderDocument(name: string, folder: string, isAllInOne: boolean): Prom
     if (isAllInOne && page !== INDEX) return anchor === undefined ? `#${page}` : `#${page}/${anchor}`;
     return folder + page + (anchor === undefined ? "" : `#${anchor}`);
   };
-  return renderMarkdown(DOCUMENTS.get(name)?.toString() ?? "", { idPrefix: isAllInOne ? `${name}/` : "", urlOf });
+  return renderMarkdown(DOCUMENTS.get(name)?.toString() ?? "", {
+    idPrefix: isAllInOne ? `${name}/` : "",
+    urlOf,
+  });
 }

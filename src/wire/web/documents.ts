@@ -13,7 +13,10 @@ const MARKED_SOURCE = readFileSync(createRequire(import.meta.url).resolve("marke
 
 /** Markdown sources by page name: `cluster/tls` for `cluster/tls.md`, and the empty string for the index. */
 export const DOCUMENTS: ReadonlyMap<string, Buffer> = new Map(
-  FILES.filter((file) => file.endsWith(".md")).map((file) => [pageNameOf(file), readFileSync(join(FOLDER, file))]),
+  FILES.filter((file) => file.endsWith(".md")).map((file) => [
+    pageNameOf(file),
+    readFileSync(join(FOLDER, file)),
+  ]),
 );
 
 /** The pictures that the documents show, by path. */

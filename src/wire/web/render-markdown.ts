@@ -22,7 +22,10 @@ export interface MarkdownOptions {
   readonly urlOf: (target: string) => string | undefined;
 }
 
-export async function renderMarkdown(source: string, { idPrefix, urlOf }: MarkdownOptions): Promise<RenderedMarkdown> {
+export async function renderMarkdown(
+  source: string,
+  { idPrefix, urlOf }: MarkdownOptions,
+): Promise<RenderedMarkdown> {
   const { Marked, Renderer } = await loadMarked();
   const headings: Heading[] = [];
   const marked = new Marked({
@@ -58,7 +61,10 @@ export async function renderMarkdown(source: string, { idPrefix, urlOf }: Markdo
 
 /** Follows GitHub: lower case, dashes for spaces and no punctuation. */
 function anchorOf(heading: string): string {
-  return heading.toLowerCase().replaceAll(/[^\p{L}\p{N} _-]/gu, "").replaceAll(" ", "-");
+  return heading
+    .toLowerCase()
+    .replaceAll(/[^\p{L}\p{N} _-]/gu, "")
+    .replaceAll(" ", "-");
 }
 
 function plainText(tokens: readonly Token[]): string {

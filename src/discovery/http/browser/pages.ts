@@ -2,8 +2,8 @@
 import { html } from "hono/html";
 import { RefusedError } from "../../../lib/errors.ts";
 import { wantedBy } from "../../../wire/web/accept.ts";
-import { errorPage, notFoundPage } from "../../../wire/web/error-page.ts";
 import { Documentation } from "../../../wire/web/documentation.ts";
+import { errorPage, notFoundPage } from "../../../wire/web/error-page.ts";
 import { EventStreams, type View } from "../../../wire/web/event-stream.ts";
 import { type Link, type PageContent, pageResponse, rootOf } from "../../../wire/web/page.ts";
 import { banner, sentence } from "../../../wire/web/status.ts";

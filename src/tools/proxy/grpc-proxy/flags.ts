@@ -234,7 +234,7 @@ function metricsOf(given: string): NonNullable<GrpcProxyOptions["metrics"]> {
   const [, scheme = "", rest = ""] = /^(https?):\/\/(.+)$/.exec(given) ?? [];
   const address = parseHostPort(
     rest.replace(/\/$/, ""),
-    `bad value ${JSON.stringify(given)} for --metrics-addr: http://HOST:PORT or https://HOST:PORT`,
+    `bad value ${JSON.stringify(given)} for --metrics-addr: expected http://HOST:PORT or https://HOST:PORT`,
   );
   return { address, isSecure: scheme === "https", text: given };
 }

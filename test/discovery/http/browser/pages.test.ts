@@ -49,9 +49,7 @@ test("every path to a page leads to its files, also behind a proxy that has a fo
     expect([place, asset.status]).toEqual([place, 200]);
   }
   expect((await app.request("/assets/page.css")).status).toBe(404);
-  expect((await app.request("/docs/")).headers.get("content-type")).toBe(
-    "text/html; charset=utf-8",
-  );
+  expect((await app.request("/docs/")).headers.get("content-type")).toBe("text/html; charset=utf-8");
   expect((await app.request("/docs/absent")).status).toBe(404);
 });
 
