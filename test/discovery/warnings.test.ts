@@ -55,7 +55,7 @@ describe("members", () => {
   test.each<[readonly string[], string]>([
     [["a=http://127.0.0.1:1"], '"a" advertises loopback'],
     [["a=http://127.0.0.1:1", "b=http://127.0.0.1:2"], '"a", "b" advertise loopback'],
-    [["a=https://10.0.0.1:1"], '"a" advertises plain IP addresses'],
+    [["a=https://10.0.0.1:1"], '"a" advertises IP addresses with https'],
     [["a=http://8.8.8.8:1"], '"a" advertises public addresses'],
     [["a=http://169.254.1.1:1", "b=http://169.254.1.2:1"], '"a", "b" advertise link-local'],
   ])("%j: one advertises, several advertise", (values, sentence) => {
@@ -65,7 +65,7 @@ describe("members", () => {
   test("ids that do not come from the discovery URL of the others", () => {
     const one = registered(newCluster(3), request(1), request(2, { id: "beef" as MemberId }));
     expect(warningsOf(one)).toEqual([
-      expect.stringMatching(/^the id of "m2" does not come from .* unless it was .*, that node was started/),
+      expect.stringMatching(/^the id of "m2" does not match .* unless it was .*, that member was started/),
     ]);
     const two = registered(one, request(3, { id: "beef2" as MemberId }));
     expect(warningsOf(two)).toEqual([

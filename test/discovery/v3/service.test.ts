@@ -179,7 +179,7 @@ describe("a registration", () => {
     await face.join(1);
     const refusal = (key: string, value: string, fields = {}): Promise<string> =>
       client.refusal(client.put(key, value, fields));
-    expect(await refusal(face.keyOf(1), `other=${urlOf(1)}`)).toMatch(/^6 the id .* is held by member "m1"/);
+    expect(await refusal(face.keyOf(1), `other=${urlOf(1)}`)).toMatch(/^6 the id .* belongs to member "m1"/);
     expect(await refusal(face.keyOf(2), `m1=${urlOf(2)}`)).toMatch(/^9 .*give each member a unique --name/);
     expect(await refusal(face.keyOf(2), "m2")).toMatch(/^3 .*expected NAME=URL/);
     expect(await refusal("/_etcd/registry/nobody/members/1", "a=http://h:1")).toMatch(
@@ -257,7 +257,7 @@ describe("one token, two protocols", () => {
     });
     const v2 = `http://quorate.test/${token}`;
     const refused = await face.put(`${v2}/${memberIdOf([urlOf(2)], v2)}`, `m2=${urlOf(2)}`);
-    expect(await refused.text()).toContain("uses v3 discovery");
+    expect(await refused.text()).toContain("used --discovery-token (v3)");
     await put(2);
   });
 
@@ -469,7 +469,7 @@ describe("an id that a v2 member holds", () => {
     const { client, folder, token, put } = await openFace(1);
     await put(`/${token}/abc`, `a=${urlOf(1)}`);
     expect(await client.refusal(client.put(`${folder}/members/abc`, `b=${urlOf(2)}`))).toMatch(
-      /^6 the id abc is held by member "a"/,
+      /^6 the id abc belongs to member "a"/,
     );
   });
 
@@ -479,7 +479,7 @@ describe("an id that a v2 member holds", () => {
     const id = memberIdOf([urlOf(1)], path.slice(1));
     await put(`${path}/${id}`, `b=${urlOf(2)}`);
     expect(await client.refusal(client.put(`/_etcd/registry${path}/members/${id}`, `a=${urlOf(1)}`))).toMatch(
-      /^6 the id \w+ is held by member "b"/,
+      /^6 the id \w+ belongs to member "b"/,
     );
   });
 });

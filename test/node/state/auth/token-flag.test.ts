@@ -25,7 +25,7 @@ test.each([
   ["jwt,sign-method=RS256,ttl=soon", 'time: invalid duration "soon"'],
   ["jwt,sign-method", '"sign-method" is not NAME=VALUE'],
   ["jwt,sign-method=RS256=ES256", "is not NAME=VALUE"],
-  ["jwt,ttl=1m,ttl=2m", '"ttl" comes twice'],
+  ["jwt,ttl=1m,ttl=2m", '"ttl" is given twice'],
   ["simple,", '"" is not NAME=VALUE'],
   ["Simple", '"Simple" is not simple or jwt'],
 ])("%s is refused in etcd's words, and in some more", (flag, why) => {
