@@ -34,7 +34,7 @@ const FLAGS = {
     failures: integer("Stop after this many failures", 5, 1, 1_000_000),
   },
   "One seed": {
-    seed: integer("Run this one only; -1 for none", -1, -1, Number.MAX_SAFE_INTEGER),
+    seed: integer("Run only this seed; -1 runs all seeds", -1, -1, Number.MAX_SAFE_INTEGER),
     trace: boolean("Print everything that happens in it"),
     lines: integer("How many of the last events a failure shows", 60, 1, 1_000_000),
   },

@@ -81,7 +81,7 @@ spec:
               const look = async () => {
                 if (existsSync("/var/lib/quorate/node/member")) return;
                 const found = await resolveSrv("$(RECORDS).$(DOMAIN)").catch(() => []);
-                console.log(`${found.length} of $(SIZE) are here`);
+                console.log(`${found.length} of $(SIZE) members found in DNS`);
                 if (found.length < $(SIZE)) setTimeout(look, 1000);
               };
               look();

@@ -124,7 +124,7 @@ export class Notifier {
       const rcode = flags & 15;
       if (rcode !== 0 && rcode !== this.#lastRcode) {
         const cure = "check that the secondary has the zone, with this server as its primary";
-        this.#options.logger.warn("a secondary refuses NOTIFY", {
+        this.#options.logger.warn("a secondary refused NOTIFY", {
           secondary: this.#name,
           zone,
           rcode,

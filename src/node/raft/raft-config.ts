@@ -57,7 +57,7 @@ export function checkConfig(config: RaftConfig): void {
     electionTicks > heartbeatTicks,
     () => `election ticks (${electionTicks}) must be more than heartbeat ticks (${heartbeatTicks})`,
   );
-  assert(config.applyingBytesMax > 0, () => "the bound on entries being applied must be more than 0");
+  assert(config.applyingBytesMax > 0, () => "the size limit for applying entries must be more than 0");
   assert(
     inflightBytesMax === 0 || inflightBytesMax >= messageBytesMax,
     () => `bytes in flight (${inflightBytesMax}) must allow a whole message (${messageBytesMax})`,

@@ -212,7 +212,7 @@ test("a refusal is logged once, and not repeated", async () => {
   vi.advanceTimersByTime(500);
   await secondary.flush();
   expect(secondary.notified).toHaveLength(2);
-  expect(log).toMatchObject([{ msg: "a secondary refuses NOTIFY", rcode: 9 }]);
+  expect(log).toMatchObject([{ msg: "a secondary refused NOTIFY", rcode: 9 }]);
 });
 
 test("nothing is sent after the end", async () => {

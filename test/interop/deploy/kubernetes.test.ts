@@ -150,7 +150,7 @@ test("the pods wait for each other's names, and form a cluster by them", async (
   });
 
   const before = pods.map(({ start }) => start(waiting));
-  await Promise.all(before.map(async (program) => program.says(/^0 of 3 are here$/m)));
+  await Promise.all(before.map(async (program) => program.says(/^0 of 3 members found in DNS$/m)));
   const declared = pods.map(({ name, address }) => `member=${name}=http://${address}:2380`).join("&");
   await dns.newToken(`size=3&domain=etcd.default.svc.cluster.local&${declared}`);
   for (const program of before) expect(await program.ends()).toEqual({ code: 0, signal: null });

@@ -105,7 +105,7 @@ describe("a configuration that cannot work is refused", () => {
     { change: { id: 0xffff_ffff_ffff_ffffn }, failure: "18446744073709551615 cannot be the id of a member" },
     { change: { heartbeatTicks: 0 }, failure: "heartbeat ticks must be more than 0, not 0" },
     { change: { electionTicks: 1 }, failure: "election ticks (1) must be more than heartbeat ticks (1)" },
-    { change: { applyingBytesMax: 0 }, failure: "the bound on entries being applied must be more than 0" },
+    { change: { applyingBytesMax: 0 }, failure: "the size limit for applying entries must be more than 0" },
     {
       change: { messageBytesMax: 9, inflightBytesMax: 8 },
       failure: "bytes in flight (8) must allow a whole message (9)",

@@ -423,8 +423,8 @@ describe.skipIf(!HAS_OPENSSL)("TLS (needs openssl)", () => {
     half.socket.write("\x16\x03\x01\x02\x00\x01", "latin1");
     await Promise.all([half.closed, silent.closed]);
     expect(listener.rejected.map(({ error }) => error)).toEqual([
-      "tls: handshake was not finished in time",
-      "tls: handshake was not finished in time",
+      "tls: handshake timed out",
+      "tls: handshake timed out",
     ]);
   });
 

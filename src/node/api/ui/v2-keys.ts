@@ -114,7 +114,7 @@ function callHandler(keys: KeysHandler, request: ApiRequest): Promise<{ status: 
       request,
       (response) => {
         if ("body" in response) resolve(response);
-        else reject(new Error("a change was answered by a listing"));
+        else reject(new Error("a v2 write returned a directory listing"));
       },
       reject,
     );

@@ -12,7 +12,7 @@ export function splitWords(line: string): readonly string[] {
     const text = unquoted(word);
     if (text !== undefined) return text;
     throw new Failure(ExitCode.invalidInput, `bad quoted text ${word}`, {
-      hint: 'escapes are those of Go: \\n, \\", \\x00',
+      hint: 'use Go escape sequences: \\n, \\", \\x00',
     });
   });
 }
