@@ -98,14 +98,16 @@ Usage: quorate pki COMMAND [FLAGS]
 Commands:
 
 ${LIST}
-Create one CA, a server and a peer certificate for each member, and a certificate for each client:
+Create separate CAs for clients and peers, so that a client cannot act as a member.
+Then create two certificates for each member, and one for each client:
 
   quorate pki init
+  quorate pki init --dir peers
   quorate pki server --name infra1 --hosts infra1.example.com,10.0.1.11
-  quorate pki peer --name infra1 --hosts infra1.example.com,10.0.1.11
+  quorate pki peer --dir peers --name infra1 --hosts infra1.example.com,10.0.1.11
   quorate pki client --name root
 
-Copy ca.pem and each member's own files to that member. Do not copy ca.key.
+Copy both ca.pem files and each member's own files to that member. Do not copy ca.key.
 Run \`quorate help pki COMMAND\` for a command's flags.
 `;
 
