@@ -119,6 +119,7 @@ export function createCustomCluster(
     createdAt: moment.now,
     expiresAt: moment.now + rules.tokenTtlMs,
     domain: undefined,
+    clientPort: undefined,
     members: [],
     removed: [],
     sealedIndex: undefined,
