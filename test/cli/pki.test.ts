@@ -55,8 +55,8 @@ test.each([
   [["server", "--hosts", "*.example.com"], "--name is required"],
   [["client"], "--name is missing"],
   [["client", "--name", "../root"], "expected up to 64 letters"],
-  [["revoke"], "which ones?"],
-  [["sign"], 'unknown tool "sign"'],
+  [["revoke"], "missing FILE"],
+  [["sign"], 'unknown command "sign"'],
 ])("%j is bad usage", async (args, message) => {
   const { code, stderr } = await folder().pki(...args);
   expect(code).toBe(2);

@@ -87,9 +87,9 @@ test("a local cluster behaves as its page shows, and Ctrl-C leaves no process", 
   const [, next] = await up.says(/(infra\d) leads in term/, up.output.indexOf(`${killed} exited`));
   expect(next).not.toBe(killed);
 
-  expect(await shell.run(`bin/quorate up --start ${killed}`)).toBe(`${killed} starts`);
+  expect(await shell.run(`bin/quorate up --start ${killed}`)).toBe(`${killed} started`);
   expect(await shell.run(`bin/quorate up --pause ${next}; bin/quorate up --pause ${next}`)).toBe(
-    `${next} is paused\nquorate: ${next} is paused: nothing to pause`,
+    `${next} paused\nquorate: ${next} is paused: nothing to pause`,
   );
   expect(await shell.run("bin/quorate up")).toBe(
     "quorate: another `quorate up` is running in quorate-up; stop it, or choose another --data-dir",

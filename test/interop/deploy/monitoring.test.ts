@@ -57,6 +57,8 @@ test("every panel of the dashboard shows something, and every alert can be judge
   const storage = `--storage.tsdb.path=${join(lab.dir, "prometheus")}`;
   lab.start("prometheus", prometheus, [`--config.file=${config}`, listen, storage], { place });
   const service = await Quorate.start(lab, { place, host, port: 8087, dns: `${host}:53` });
+  // An alert counts the responses to an uptime check.
+  await service.curl("/health");
   await startMembers(lab, node, place, [...STEADY, "--discovery", await service.newToken()]);
 
   const curl = (...args: readonly string[]): Promise<string> => lab.ok("curl", ["-sS", ...args], { place });

@@ -46,7 +46,7 @@ test("a folder goes on with its cluster, and with no other", async () => {
   const [first] = plan.members;
   await occupy(first?.peerPort ?? 0);
   await expect(openPlan(folder, OPTIONS, new Set())).rejects.toThrow(
-    `port ${first?.peerPort}, for infra1, is taken`,
+    `port ${first?.peerPort}, needed for infra1, is in use`,
   );
 });
 

@@ -82,10 +82,10 @@ test("nothing takes the place of another", () => {
   const authority = authorityIn(folder);
   const { certFile, keyFile } = issue(authority, folder, "infra1");
   const before = [certFile, keyFile, authority.caFile].map((file) => readFileSync(file, "utf8"));
-  expect(() => issue(authority, folder, "infra1")).toThrow(/infra1\.pem is there already/);
+  expect(() => issue(authority, folder, "infra1")).toThrow(/infra1\.pem already exists/);
   expect(() => authorityIn(folder)).toThrow(/ca\.pem already exists; keep using this CA/);
   rmSync(certFile);
-  expect(() => issue(authority, folder, "infra1")).toThrow(/infra1\.key is there already/);
+  expect(() => issue(authority, folder, "infra1")).toThrow(/infra1\.key already exists/);
   expect(existsSync(certFile)).toBe(false);
   expect([keyFile, authority.caFile].map((file) => readFileSync(file, "utf8"))).toEqual(before.slice(1));
   expect(() => authorityIn(keyFile)).toThrow(/cannot write \S+infra1\.key\/ca\.key: EEXIST/);

@@ -71,7 +71,7 @@ test("usages and hosts", () => {
   if (certificate === undefined) throw new Error("none was made");
   const faults = certificateFaults(certificate, { now: NOW, usages: [], hosts: ["10.0.0.1", "a.example"] });
   expect(faults).toMatchObject([
-    { code: "name_missing", what: "is not for a.example: its names are 10.0.0.1" },
+    { code: "name_missing", what: "is not valid for a.example: its names are 10.0.0.1" },
   ]);
 });
 
