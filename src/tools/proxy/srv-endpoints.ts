@@ -6,7 +6,7 @@
 import { type SrvRecord } from "node:dns";
 import { toError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
-import { type ClientService, clientServices } from "../../node/bootstrap/client-services.ts";
+import { type ClientService, clientServices } from "../../wire/net/client-services.ts";
 import { dial } from "../../wire/net/dial.ts";
 import type { DialTarget } from "../../wire/net/dial-target.ts";
 import { acceptingName, openClientTls } from "../../wire/pki/client-tls.ts";

@@ -52,7 +52,7 @@ const EXPIRED_TOKEN: readonly string[] = [
   RPC_ERRORS.invalidAuthToken.message,
   RPC_ERRORS.authOldRevision.message,
 ];
-const NEEDS_LOGIN: readonly string[] = [...EXPIRED_TOKEN, RPC_ERRORS.userEmpty.message];
+export const NEEDS_LOGIN: readonly string[] = [...EXPIRED_TOKEN, RPC_ERRORS.userEmpty.message];
 
 export class GrpcClient {
   readonly #options: GrpcClientOptions;

@@ -7,7 +7,7 @@ import { type SrvRecord } from "node:dns";
 import { resolveSrv } from "node:dns/promises";
 import { EnvironmentError } from "../../lib/errors.ts";
 import { joinHostPort } from "../../lib/host-port.ts";
-import { lookupFailure } from "../../wire/net/resolver.ts";
+import { lookupFailure } from "./resolver.ts";
 
 export interface ClientService {
   readonly host: string;

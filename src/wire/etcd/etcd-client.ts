@@ -1,0 +1,75 @@
+/** A client for programs that must keep working while members of an etcd cluster fail. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { ClientMethod } from "../net/grpc-client-stream.ts";
+import { type EtcdError, toEtcdError, unavailable } from "./etcd-error.ts";
+import { Failover, type FailoverOptions } from "./failover.ts";
+import type { MemberConnection } from "./member-connection.ts";
+
+const RETRY_MS = 50;
+/** How long a stream waits for a member. */
+const STREAM_OPEN_MS = 3000;
+
+export class EtcdClient {
+  readonly #failover: Failover;
+
+  /** Starts connecting. */
+  constructor(options: FailoverOptions) {
+    this.#failover = new Failover(options);
+  }
+
+  /** The URL of the member in use. */
+  get endpoint(): string | undefined {
+    return this.#failover.current?.endpoint;
+  }
+
+  /** Makes any unary call, and retries until the deadline while that is safe. @throws EtcdError */
+  call<Q, R>(method: ClientMethod<Q, R>, request: Q, options: { readonly timeoutMs: number }): Promise<R> {
+    const deadline = performance.now() + options.timeoutMs;
+    return this.#retry(deadline, (member) => member.call(method, request, deadline));
+  }
+
+  /** Sends one request and yields the responses until `signal` aborts. @throws EtcdError, also after a failover. */
+  async *stream<Q, R>(
+    method: ClientMethod<Q, R>,
+    request: Q,
+    signal: AbortSignal,
+  ): AsyncGenerator<R, void, void> {
+    let member: MemberConnection | undefined;
+    try {
+      // A stream cannot renew an expired token, but a probe does.
+      const probed = (each: MemberConnection): Promise<MemberConnection> =>
+        this.#failover.probe(each).then(() => each);
+      member = await this.#retry(performance.now() + STREAM_OPEN_MS, probed, signal);
+      const stream = await member.stream(method, signal);
+      stream.write(request);
+      yield* stream;
+    } catch (error) {
+      if (!signal.aborted) throw member?.explain(error, true) ?? error;
+    }
+  }
+
+  /** Fails all calls. */
+  close(): void {
+    this.#failover.close();
+  }
+
+  async #retry<T>(
+    deadline: number,
+    attempt: (member: MemberConnection) => Promise<T>,
+    signal?: AbortSignal,
+  ): Promise<T> {
+    const failover = this.#failover;
+    for (;;) {
+      let failure: EtcdError | undefined;
+      try {
+        if (failover.current !== undefined) return await attempt(failover.current);
+      } catch (error) {
+        failure = toEtcdError(error, false);
+        if (failure.outcome !== "unavailable") throw failure;
+      }
+      if (failover.isClosed || performance.now() + RETRY_MS >= deadline)
+        throw failure ?? unavailable(failover.failure);
+      await sleep(RETRY_MS, undefined, { signal });
+    }
+  }
+}

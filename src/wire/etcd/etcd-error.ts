@@ -1,0 +1,72 @@
+/** The failure of a call to an etcd cluster, and whether the call may have changed anything. */
+import { UnprocessedError } from "../net/grpc-client-stream.ts";
+import { Code, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";
+
+/**
+ * - `rejected`: not applied, and the same call would fail again, as with a missing permission.
+ * - `unavailable`: not applied, and a retry may succeed.
+ * - `unknown`: the write may have been applied, or may still be applied later.
+ */
+export type FailureOutcome = "rejected" | "unavailable" | "unknown";
+
+export class EtcdError extends RpcError {
+  readonly outcome: FailureOutcome;
+
+  constructor(outcome: FailureOutcome, { code, message }: Pick<RpcError, "code" | "message">) {
+    super(code, message);
+    this.name = "EtcdError";
+    this.outcome = outcome;
+  }
+
+  /** Whether this is one of etcd's own errors, such as `compacted`. */
+  is(name: keyof typeof RPC_ERRORS): boolean {
+    return this.message === RPC_ERRORS[name].message;
+  }
+}
+
+const REJECTING_CODES: ReadonlySet<Code> = new Set([
+  Code.invalidArgument,
+  Code.notFound,
+  Code.permissionDenied,
+  Code.resourceExhausted,
+  Code.failedPrecondition,
+  Code.outOfRange,
+  Code.unimplemented,
+  Code.unauthenticated,
+]);
+
+const {
+  noLeader,
+  tooManyRequests,
+  learnerUnsupported,
+  unhealthy,
+  notEnoughStarted,
+  noPasswordUser,
+  noSpace,
+} = RPC_ERRORS;
+
+/** The errors whose gRPC code is misleading. */
+const OUTCOMES: ReadonlyMap<string, FailureOutcome> = new Map([
+  [noLeader.message, "unavailable"],
+  [tooManyRequests.message, "unavailable"],
+  [learnerUnsupported.message, "unavailable"],
+  ["raft proposal dropped", "unavailable"],
+  [unhealthy.message, "rejected"],
+  [notEnoughStarted.message, "rejected"],
+  [noPasswordUser.message, "rejected"],
+  // etcd applies the write that exceeds the quota, and then reports this error (`quotaApplierV3`).
+  [noSpace.message, "unknown"],
+]);
+
+/** @param isRepeatable Whether it is harmless that the call was applied. @throws any error that is not an RpcError. */
+export function toEtcdError(error: unknown, isRepeatable: boolean): EtcdError {
+  if (error instanceof EtcdError) return error;
+  if (!(error instanceof RpcError)) throw error;
+  const unanswered = isRepeatable || error instanceof UnprocessedError ? "unavailable" : "unknown";
+  const outcome = OUTCOMES.get(error.message) ?? (REJECTING_CODES.has(error.code) ? "rejected" : unanswered);
+  return new EtcdError(outcome, error);
+}
+
+export function unavailable(message: string): EtcdError {
+  return new EtcdError("unavailable", { code: Code.unavailable, message });
+}

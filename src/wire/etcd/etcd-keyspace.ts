@@ -1,0 +1,134 @@
+/** Implements Keyspace with etcd's v3 API. */
+import { utf8Decode, utf8Encode } from "../../lib/utf8.ts";
+import { EventType, type KeyValue } from "../proto/gen/kv.ts";
+import * as rpc from "../proto/gen/rpc.ts";
+import { Code, RPC_ERRORS } from "../proto/rpc-error.ts";
+import { decoded, type Encoded } from "../proto/wire.ts";
+import type { EtcdClient } from "./etcd-client.ts";
+import { EtcdError, unavailable } from "./etcd-error.ts";
+import { holdLease } from "./hold-lease.ts";
+import type {
+  Condition,
+  HeldLock,
+  KeyEvent,
+  KeySpan,
+  Keyspace,
+  Operation,
+  Pair,
+  RangeQuery,
+  RangeResult,
+  Txn,
+  TxnResult,
+} from "./keyspace.ts";
+
+const READ_ONLY_TXN = { ...rpc.KV.Txn, isRepeatable: true };
+
+export class EtcdKeyspace implements Keyspace {
+  readonly #client: EtcdClient;
+
+  constructor(client: EtcdClient) {
+    this.#client = client;
+  }
+
+  async range(query: RangeQuery, timeoutMs: number): Promise<RangeResult> {
+    const response = await this.#client.call(rpc.KV.Range, rangeRequest(query), { timeoutMs });
+    return rangeResult(response, response.header?.revision ?? 0);
+  }
+
+  async txn({ compare, success, failure = [] }: Txn, timeoutMs: number): Promise<TxnResult> {
+    const method = [...success, ...failure].every(({ type }) => type === "range")
+      ? READ_ONLY_TXN
+      : rpc.KV.Txn;
+    const request = {
+      compare: compare.map(compareOf),
+      success: success.map(requestOp),
+      failure: failure.map(requestOp),
+    };
+    const { header, succeeded, responses } = await this.#client.call(method, request, { timeoutMs });
+    const revision = header?.revision ?? 0;
+    const ranges = responses.flatMap(({ responseRange }) =>
+      responseRange ? [rangeResult(responseRange, revision)] : [],
+    );
+    return { revision, succeeded, ranges };
+  }
+
+  async *watch(
+    span: KeySpan,
+    startRevision: number,
+    signal: AbortSignal,
+  ): AsyncGenerator<readonly KeyEvent[], void, void> {
+    const createRequest = rpc.newWatchCreateRequest({ ...encodeSpan(span), startRevision });
+    const responses = this.#client.stream(rpc.Watch.Watch, rpc.newWatchRequest({ createRequest }), signal);
+    for await (const { canceled, cancelReason, compactRevision, events } of responses) {
+      if (compactRevision > 0) throw new EtcdError("rejected", RPC_ERRORS.compacted);
+      if (canceled) throw new EtcdError("rejected", { code: Code.canceled, message: cancelReason });
+      yield events.map(({ type, kv }) => ({
+        type: type === EventType.delete ? "delete" : "put",
+        ...pairOf(kv),
+      }));
+    }
+    if (!signal.aborted) throw unavailable("the member ended the watch");
+  }
+
+  async tryLock(key: string, ttlSeconds: number, timeoutMs: number): Promise<HeldLock | undefined> {
+    const deadline = performance.now() + timeoutMs;
+    // This read saves the cluster three writes for each client that does not get the lock.
+    if ((await this.range({ key, countOnly: true }, timeoutMs)).count > 0) return undefined;
+    const { id, lost, release } = await holdLease(this.#client, ttlSeconds, deadline - performance.now());
+    let lock: HeldLock | undefined;
+    try {
+      const { succeeded, revision } = await this.txn(
+        { compare: [{ key, modRevision: 0 }], success: [{ type: "put", key, value: "", lease: id }] },
+        deadline - performance.now(),
+      );
+      if (succeeded) lock = { fence: { key, modRevision: revision }, lost, release };
+      return lock;
+    } finally {
+      // This also frees a lock that was taken by a transaction with an unknown outcome.
+      if (lock === undefined) void release();
+    }
+  }
+
+  close(): void {
+    this.#client.close();
+  }
+}
+
+function encodeSpan({ key, end = "" }: KeySpan): { key: Uint8Array; rangeEnd: Uint8Array } {
+  return { key: utf8Encode(key), rangeEnd: utf8Encode(end) };
+}
+
+function rangeRequest(query: RangeQuery): rpc.RangeRequest {
+  const { limit = 0, revision = 0, keysOnly = false, countOnly = false } = query;
+  return rpc.newRangeRequest({ ...encodeSpan(query), limit, revision, keysOnly, countOnly });
+}
+
+function compareOf(condition: Condition): rpc.Compare {
+  const { modRevision, is = "equal" } = condition;
+  return rpc.newCompare({
+    ...encodeSpan(condition),
+    target: rpc.CompareTarget.mod,
+    result: rpc.CompareResult[is],
+    modRevision,
+  });
+}
+
+function requestOp(operation: Operation): rpc.RequestOp {
+  if (operation.type === "range") return rpc.newRequestOp({ requestRange: rangeRequest(operation) });
+  if (operation.type === "delete")
+    return rpc.newRequestOp({ requestDeleteRange: rpc.newDeleteRangeRequest(encodeSpan(operation)) });
+  const { key, value, lease = 0n } = operation;
+  return rpc.newRequestOp({
+    requestPut: rpc.newPutRequest({ key: utf8Encode(key), value: utf8Encode(value), lease }),
+  });
+}
+
+function rangeResult({ kvs, count, more }: rpc.RangeResponse, revision: number): RangeResult {
+  return { revision, pairs: kvs.map(pairOf), count, more };
+}
+
+function pairOf(kv: KeyValue | Encoded | undefined): Pair {
+  const pair = decoded(kv);
+  if (pair === undefined) throw unavailable("the member sent an event without a key");
+  return { key: utf8Decode(pair.key), value: utf8Decode(pair.value), modRevision: pair.modRevision };
+}

@@ -1,0 +1,170 @@
+/**
+ * Chooses the member that gets a client's calls. A linearizable read probes the member, because it fails in every
+ * case that matters: the member is dead, paused, cut off from the client, or cut off from the quorum. HTTP/2 pings miss
+ * the last case, and etcd allows only one in 5 s. A slow member is left only for one that answers first.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { messageOf } from "../../lib/errors.ts";
+import { utf8Encode } from "../../lib/utf8.ts";
+import { KV, newRangeRequest, type ResponseHeader } from "../proto/gen/rpc.ts";
+import { toEtcdError, unavailable } from "./etcd-error.ts";
+import { type ConnectionOptions, MemberConnection } from "./member-connection.ts";
+
+export interface FailoverOptions extends ConnectionOptions {
+  /** URLs, or a function that looks them up. It is called again whenever the member in use fails. */
+  readonly endpoints: readonly string[] | (() => Promise<readonly string[]>);
+  /** A key that the user may read. It need not exist. */
+  readonly probeKey: string;
+}
+
+const PROBE_INTERVAL_MS = 300;
+/** After this time without a response from the member in use, the others are probed as well. */
+const HEAD_START_MS = 400;
+/** A member that does not answer a probe in this time loses its connection, calls and watches. */
+const PROBE_TIMEOUT_MS = 3000;
+const LOOKUP_INTERVAL_MS = 2000;
+
+export class Failover {
+  readonly #options: FailoverOptions;
+  readonly #closing = new AbortController();
+  /** The connections whose first probe is in progress, by endpoint. */
+  readonly #candidates = new Map<string, MemberConnection>();
+  readonly #failures = new Map<string, string>();
+  #endpoints: readonly string[] = [];
+  #lookupFailure = "the lookup of the endpoints has not finished";
+  #nextLookupAt = 0;
+  #current: MemberConnection | undefined;
+  /** When the unanswered probe of `#current` was sent. */
+  #silentSince: number | undefined;
+  #clusterId: bigint | undefined;
+  #term = 0;
+
+  constructor(options: FailoverOptions) {
+    this.#options = options;
+    void this.#run();
+  }
+
+  /** Undefined while no member has proved that it can serve calls. */
+  get current(): MemberConnection | undefined {
+    return this.#current;
+  }
+
+  get isClosed(): boolean {
+    return this.#closing.signal.aborted;
+  }
+
+  /** The reason why there is no current member. */
+  get failure(): string {
+    if (this.isClosed) return "the etcd client is closed";
+    const failures = this.#endpoints.map((url) => `${url}: ${this.#failures.get(url) ?? "no response"}`);
+    return failures.join("; ") || this.#lookupFailure;
+  }
+
+  close(): void {
+    this.#closing.abort();
+    this.#use(undefined);
+    this.#dropCandidates();
+  }
+
+  /** Also renews an expired token. @throws EtcdError if the member cannot serve calls. */
+  async probe(member: MemberConnection): Promise<void> {
+    const request = newRangeRequest({ key: utf8Encode(this.#options.probeKey), countOnly: true });
+    try {
+      const { header } = await member.call(KV.Range, request, performance.now() + PROBE_TIMEOUT_MS);
+      if (header !== undefined) this.#observe(header);
+    } catch (error) {
+      // Every member would reject the same credentials, and the calls report that better.
+      if (toEtcdError(error, true).outcome !== "rejected") throw error;
+    }
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#closing;
+    while (!signal.aborted) {
+      if (this.#current !== undefined && this.#silentSince === undefined) void this.#check(this.#current);
+      if (this.#needsOther) this.#search();
+      await sleep(PROBE_INTERVAL_MS, undefined, { signal, ref: false }).catch(() => undefined);
+    }
+  }
+
+  get #needsOther(): boolean {
+    const now = performance.now();
+    return (
+      !this.isClosed && (this.#current === undefined || now - (this.#silentSince ?? now) > HEAD_START_MS)
+    );
+  }
+
+  async #check(member: MemberConnection): Promise<void> {
+    this.#silentSince = performance.now();
+    try {
+      await this.probe(member);
+      if (member === this.#current) this.#use(member);
+    } catch (error) {
+      if (member !== this.#current) return;
+      this.#failures.set(member.endpoint, toEtcdError(error, true).message);
+      this.#use(undefined);
+      this.#search();
+    }
+  }
+
+  /** Probes all other endpoints, without waiting for DNS if some are known. */
+  #search(): void {
+    const { endpoints } = this.#options;
+    if (typeof endpoints !== "function") this.#endpoints = endpoints;
+    else if (performance.now() >= this.#nextLookupAt) void this.#lookUp(endpoints);
+    for (const endpoint of this.#endpoints)
+      if (endpoint !== this.#current?.endpoint && !this.#candidates.has(endpoint)) void this.#try(endpoint);
+  }
+
+  /** A failed lookup keeps the known endpoints. */
+  async #lookUp(lookup: () => Promise<readonly string[]>): Promise<void> {
+    this.#nextLookupAt = Number.POSITIVE_INFINITY;
+    try {
+      this.#endpoints = await lookup();
+    } catch (error) {
+      this.#lookupFailure = messageOf(error);
+    }
+    this.#nextLookupAt = performance.now() + LOOKUP_INTERVAL_MS;
+    if (this.#needsOther) this.#search();
+  }
+
+  async #try(endpoint: string): Promise<void> {
+    const member = new MemberConnection(endpoint, this.#options);
+    this.#candidates.set(endpoint, member);
+    const failure = await this.probe(member).then(
+      () => undefined,
+      (error: unknown) => toEtcdError(error, true),
+    );
+    if (this.#candidates.get(endpoint) !== member) return;
+    this.#candidates.delete(endpoint);
+    if (failure === undefined) return this.#use(member);
+    this.#failures.set(endpoint, failure.message);
+    member.close();
+  }
+
+  #use(member: MemberConnection | undefined): void {
+    if (member !== this.#current) this.#current?.close();
+    this.#current = member;
+    this.#silentSince = undefined;
+    if (member !== undefined) this.#dropCandidates();
+  }
+
+  #dropCandidates(): void {
+    for (const candidate of this.#candidates.values()) candidate.close();
+    this.#candidates.clear();
+    this.#failures.clear();
+  }
+
+  #observe({ clusterId, raftTerm }: ResponseHeader): void {
+    this.#clusterId ??= clusterId;
+    if (clusterId !== this.#clusterId) {
+      const ids = `cluster ${clusterId.toString(16)}, not ${this.#clusterId.toString(16)}`;
+      throw unavailable(
+        `the member belongs to ${ids}; correct the endpoints, or restart to use the new cluster`,
+      );
+    }
+    // A write that was forwarded to the old leader may be lost, and etcd would report that only after 7 s.
+    if (raftTerm !== this.#term) this.#current?.abandonCalls();
+    this.#term = raftTerm;
+  }
+}

@@ -1,0 +1,95 @@
+/** The keys of an etcd cluster, as UTF-8 text, behind an interface that a simulation can implement. */
+
+/** One key, or the keys from `key` up to but excluding `end`. */
+export interface KeySpan {
+  readonly key: string;
+  readonly end?: string;
+}
+
+export interface Pair {
+  readonly key: string;
+  readonly value: string;
+  readonly modRevision: number;
+}
+
+export interface RangeQuery extends KeySpan {
+  readonly limit?: number;
+  /** Reads a past revision, which fails after a compaction. */
+  readonly revision?: number;
+  readonly keysOnly?: boolean;
+  readonly countOnly?: boolean;
+}
+
+export interface RangeResult {
+  /** The cluster's current revision. */
+  readonly revision: number;
+  /** Sorted by key. */
+  readonly pairs: readonly Pair[];
+  /** The number of keys in the span, regardless of `limit`. */
+  readonly count: number;
+  readonly more: boolean;
+}
+
+/** Compares the last change of every key in the span with `modRevision`. A missing key has revision 0. */
+export interface Condition extends KeySpan {
+  readonly modRevision: number;
+  /** The default is `equal`. */
+  readonly is?: "equal" | "less" | "greater";
+}
+
+export type Operation =
+  | { readonly type: "put"; readonly key: string; readonly value: string; readonly lease?: bigint }
+  | ({ readonly type: "delete" } & KeySpan)
+  | ({ readonly type: "range" } & RangeQuery);
+
+/** By default, etcd accepts 128 items in each list, and 1.5 MiB in total. */
+export interface Txn {
+  readonly compare: readonly Condition[];
+  readonly success: readonly Operation[];
+  readonly failure?: readonly Operation[];
+}
+
+export interface TxnResult {
+  readonly revision: number;
+  readonly succeeded: boolean;
+  /** One result for each `range` operation of the branch that ran. */
+  readonly ranges: readonly RangeResult[];
+}
+
+export interface KeyEvent extends Pair {
+  readonly type: "put" | "delete";
+}
+
+/** Every method throws EtcdError. `timeoutMs` covers failover and retries. */
+export interface Keyspace {
+  /** A linearizable read. */
+  range(query: RangeQuery, timeoutMs: number): Promise<RangeResult>;
+  /** A transaction that writes is sent again only if it was certainly not applied. */
+  txn(txn: Txn, timeoutMs: number): Promise<TxnResult>;
+  /**
+   * Yields an empty batch when the watch is established, and then the events of whole revisions. Returns when `signal`
+   * aborts. Throws after a compaction or a failover, so that the caller knows when it is out of date.
+   */
+  watch(span: KeySpan, startRevision: number, signal: AbortSignal): AsyncIterable<readonly KeyEvent[]>;
+  /** @returns undefined if another client holds the lock. */
+  tryLock(key: string, ttlSeconds: number, timeoutMs: number): Promise<HeldLock | undefined>;
+  close(): void;
+}
+
+/** A key with a lease that is renewed in the background. */
+export interface HeldLock {
+  /** True while the lock is held. A paused process learns late of a loss, so its writes must check this condition. */
+  readonly fence: Condition;
+  /** Aborts when the lease may have expired, or was released. */
+  readonly lost: AbortSignal;
+  /** Never throws, because a lease that cannot be revoked expires. */
+  release(): Promise<void>;
+}
+
+/** All keys that start with `prefix`, whose last character must be ASCII. */
+export function prefixSpan(prefix: string): Required<KeySpan> {
+  return {
+    key: prefix,
+    end: prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1),
+  };
+}

@@ -1,0 +1,110 @@
+/** The connection and the authentication token for one member of an etcd cluster. */
+import { setMaxListeners } from "node:events";
+import { GrpcClient, type GrpcClientOptions, NEEDS_LOGIN } from "../net/grpc-client.ts";
+import {
+  CANCELED,
+  type ClientMethod,
+  DEADLINE_EXCEEDED,
+  type GrpcClientStream,
+} from "../net/grpc-client-stream.ts";
+import { Auth } from "../proto/gen/rpc.ts";
+import { Code, RpcError } from "../proto/rpc-error.ts";
+import { EtcdError, toEtcdError } from "./etcd-error.ts";
+
+export type ConnectionOptions = Pick<GrpcClientOptions, "tls" | "user">;
+
+const LOGIN_TIMEOUT_MS = 3000;
+/** A rejected password is not sent again for this long, because each attempt costs the member a bcrypt hash. */
+const LOGIN_BACKOFF_MS = 2000;
+/** A larger response fails its call. */
+const RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
+/** Makes a member without a leader reject calls and end streams, instead of letting them wait. */
+const REQUIRE_LEADER = { hasleader: "true" };
+
+export class MemberConnection {
+  readonly endpoint: string;
+  readonly #user: ConnectionOptions["user"];
+  readonly #grpc: GrpcClient;
+  #calls = newController();
+  /** Concurrent calls share one login. */
+  #token: Promise<string | undefined> | undefined;
+
+  constructor(endpoint: string, { tls, user }: ConnectionOptions) {
+    this.endpoint = endpoint;
+    this.#user = user;
+    this.#grpc = new GrpcClient({
+      endpoints: [endpoint],
+      isSecure: false,
+      tls,
+      attemptsMax: 1,
+      receiveBytesMax: RESPONSE_BYTES_MAX,
+    });
+  }
+
+  /** Makes one attempt, or two if the token has expired. @param deadline A time of `performance.now()`. @throws EtcdError */
+  async call<Q, R>(method: ClientMethod<Q, R>, request: Q, deadline: number): Promise<R> {
+    for (let mayRenew = this.#user !== undefined; ; mayRenew = false) {
+      const login = (this.#token ??= this.#logIn());
+      const metadata = { ...REQUIRE_LEADER, token: await byDeadline(login, deadline) };
+      try {
+        const timeoutMs = deadline - performance.now();
+        return await this.#grpc.call(method, request, { timeoutMs, metadata, signal: this.#calls.signal });
+      } catch (error) {
+        const failure = this.explain(error, method.isRepeatable);
+        if (!mayRenew || !NEEDS_LOGIN.includes(failure.message)) throw failure;
+        if (this.#token === login) this.#token = undefined;
+      }
+    }
+  }
+
+  /** Uses the token of the last call. @throws RpcError */
+  async stream<Q, R>(method: ClientMethod<Q, R>, signal: AbortSignal): Promise<GrpcClientStream<Q, R>> {
+    return this.#grpc.stream(method, { signal, metadata: { ...REQUIRE_LEADER, token: await this.#token } });
+  }
+
+  explain(error: unknown, isRepeatable: boolean): EtcdError {
+    const message = `no response from ${this.endpoint} before a failover or leader change`;
+    return toEtcdError(error === CANCELED ? new RpcError(Code.unavailable, message) : error, isRepeatable);
+  }
+
+  /** Fails the unary calls in progress. */
+  abandonCalls(): void {
+    this.#calls.abort();
+    this.#calls = newController();
+  }
+
+  close(): void {
+    this.#grpc.close();
+  }
+
+  async #logIn(): Promise<string | undefined> {
+    if (this.#user === undefined) return undefined;
+    try {
+      const options = { timeoutMs: LOGIN_TIMEOUT_MS, metadata: REQUIRE_LEADER, signal: this.#calls.signal };
+      return (await this.#grpc.call(Auth.Authenticate, this.#user, options)).token;
+    } catch (error) {
+      const failure = this.explain(error, true);
+      if (failure.is("authNotEnabled")) return undefined;
+      setTimeout(
+        () => (this.#token = undefined),
+        failure.outcome === "rejected" ? LOGIN_BACKOFF_MS : 0,
+      ).unref();
+      throw failure;
+    }
+  }
+}
+
+function newController(): AbortController {
+  const controller = new AbortController();
+  setMaxListeners(0, controller.signal);
+  return controller;
+}
+
+/** Waits for work that other calls share, and that continues after this call's deadline. */
+function byDeadline<T>(work: Promise<T>, deadline: number): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const giveUp = (): void => reject(new EtcdError("unavailable", DEADLINE_EXCEEDED));
+    const timer = setTimeout(giveUp, Math.max(1, Math.ceil(deadline - performance.now())));
+    void work.then(resolve, reject).finally(() => clearTimeout(timer));
+  });
+}
