@@ -22,6 +22,7 @@ import { LOG_LEVELS, type LogLevel } from "../lib/logger.ts";
 import { parseNetwork } from "../lib/networks.ts";
 import { ZonedUrl } from "../wire/net/zoned-url.ts";
 import { normalName } from "./domain-name.ts";
+import { type EtcdStoreOptions, readStoreOptions, STORE_FLAGS } from "./store-flags.ts";
 
 const HOUR_MS = 3_600_000;
 /** Ten years. A longer duration is assumed to be a mistake. */
@@ -92,13 +93,13 @@ const FLAGS = {
     ),
   },
   Registry: {
-    store: choice("storage backend for the registry", ["sqlite"], "sqlite"),
     "data-dir": formerly("data", text("directory for the registry", "./quorate-data", "DIR")),
     "max-size": integer("maximum cluster size", 100, 1, 1000),
     "token-ttl": duration("lifetime of a token, from its creation", "168h", 1000, LONGEST_MS),
     "gc-interval": duration("how often to delete expired tokens", "5m", 100, 24 * HOUR_MS),
     "allow-custom-tokens": boolean("let clients create tokens with custom names under /v2/keys", true),
   },
+  Store: STORE_FLAGS,
   DNS: {
     "listen-dns": list("addresses to serve DNS on, over UDP and TCP; an empty value disables DNS", {
       acceptsEmptyVariable: true,
@@ -167,6 +168,8 @@ export interface ServeOptions {
       }
     | undefined;
   readonly data: string;
+  /** Undefined for `--store sqlite`. */
+  readonly etcd: EtcdStoreOptions | undefined;
   readonly maxSize: number;
   readonly tokenTtlMs: number;
   readonly gcIntervalMs: number;
@@ -197,7 +200,7 @@ export function readServeOptions(
   argv: readonly string[],
   environment: Readonly<Record<string, string | undefined>>,
 ): ServeOptions | undefined {
-  const { values, rest, help } = parseFlags(FLAGS, argv, environment);
+  const { values, given, rest, help } = parseFlags(FLAGS, argv, environment);
   if (help) return undefined;
   check(values, rest);
   return {
@@ -218,6 +221,7 @@ export function readServeOptions(
             crlFile: values.clientCrlFile === "" ? undefined : values.clientCrlFile,
           },
     data: values.dataDir,
+    etcd: readStoreOptions(values, given),
     maxSize: values.maxSize,
     tokenTtlMs: values.tokenTtl,
     gcIntervalMs: values.gcInterval,
