@@ -13,10 +13,17 @@ export interface EtcdStoreOptions {
   readonly caFile: string | undefined;
   readonly keyPair: { readonly certFile: string; readonly keyFile: string } | undefined;
   /** Either `password` or `passwordFile` is empty. */
-  readonly user: { readonly name: string; readonly password: string; readonly passwordFile: string } | undefined;
+  readonly user:
+    | { readonly name: string; readonly password: string; readonly passwordFile: string }
+    | undefined;
 }
 
-type AccessFlags = Readonly<Record<`store-${"prefix" | "cacert" | "cert" | "key" | "user" | "password-file" | "password"}`, Flag<string>>>;
+type AccessFlags = Readonly<
+  Record<
+    `store-${"prefix" | "cacert" | "cert" | "key" | "user" | "password-file" | "password"}`,
+    Flag<string>
+  >
+>;
 
 type StoreFlags = AccessFlags & {
   readonly store: Flag<"sqlite" | "etcd">;
@@ -27,17 +34,28 @@ type StoreFlags = AccessFlags & {
 export type StoreAccess = FlagValues<AccessFlags>;
 
 export const STORE_ACCESS_FLAGS: AccessFlags = {
-  "store-prefix": { ...text("prefix of the registry's keys in etcd", "/quorate/", "PREFIX"), parse: parsePrefix },
+  "store-prefix": {
+    ...text("prefix of the registry's keys in etcd", "/quorate/", "PREFIX"),
+    parse: parsePrefix,
+  },
   "store-cacert": text("CA bundle to verify etcd with, instead of the system's (PEM)", "", "FILE"),
   "store-cert": text("client certificate for etcd (PEM); reloaded when it changes", "", "FILE"),
   "store-key": text("private key for --store-cert (PEM)", "", "FILE"),
   "store-user": text("etcd user with readwrite permission on the prefix", "", "NAME"),
   "store-password-file": text("file that contains the password of --store-user", "", "FILE"),
-  "store-password": text("password of --store-user; use the variable, because other users can see flags", "", "PASSWORD"),
+  "store-password": text(
+    "password of --store-user; use the variable, because other users can see flags",
+    "",
+    "PASSWORD",
+  ),
 };
 
 export const STORE_FLAGS: StoreFlags = {
-  store: choice("where the registry is kept: in --data-dir, or in an etcd cluster", ["sqlite", "etcd"], "sqlite"),
+  store: choice(
+    "where the registry is kept: in --data-dir, or in an etcd cluster",
+    ["sqlite", "etcd"],
+    "sqlite",
+  ),
   "store-endpoints": list("client URLs of the etcd cluster", { placeholder: "URL" }),
   "store-srv": text("domain whose _etcd-client SRV records replace --store-endpoints", "", "DOMAIN"),
   ...STORE_ACCESS_FLAGS,
@@ -47,7 +65,10 @@ export const STORE_FLAGS: StoreFlags = {
  * @param given The names of the flags that are set.
  * @returns undefined for SQLite. @throws UsageError
  */
-export function readStoreOptions(values: FlagValues<StoreFlags>, given: ReadonlySet<string>): EtcdStoreOptions | undefined {
+export function readStoreOptions(
+  values: FlagValues<StoreFlags>,
+  given: ReadonlySet<string>,
+): EtcdStoreOptions | undefined {
   const { store, storeEndpoints, storeSrv } = values;
   if (store === "sqlite") {
     // Otherwise each front end would silently keep a registry of its own.
@@ -64,7 +85,8 @@ export function readStoreOptions(values: FlagValues<StoreFlags>, given: Readonly
 export function etcdStoreOptions(cluster: readonly string[] | string, access: StoreAccess): EtcdStoreOptions {
   const { storePrefix, storeCacert, storeCert: certFile, storeKey: keyFile } = access;
   const endpoints = typeof cluster === "string" ? [] : cluster.map(parseEndpoint);
-  if ((certFile === "") !== (keyFile === "")) throw new UsageError("--store-cert and --store-key must be set together");
+  if ((certFile === "") !== (keyFile === ""))
+    throw new UsageError("--store-cert and --store-key must be set together");
   const plain = endpoints.find((endpoint) => !dialTarget(endpoint)?.secure);
   if (plain !== undefined && storeCacert + certFile !== "")
     throw new UsageError(`--store-cacert and --store-cert need https:// endpoints, but ${plain} has no TLS`);
@@ -88,17 +110,22 @@ function userOf(access: StoreAccess): EtcdStoreOptions["user"] {
   const sources = "--store-password-file or QUORATE_STORE_PASSWORD";
   if (name + password + passwordFile === "") return undefined;
   if (name === "") throw new UsageError(`${sources} needs --store-user`);
-  if (name.includes(":")) throw new UsageError(`--store-user takes only a name; put the password in ${sources}`);
-  if ((password === "") === (passwordFile === "")) throw new UsageError(`--store-user needs either ${sources}`);
+  if (name.includes(":"))
+    throw new UsageError(`--store-user takes only a name; put the password in ${sources}`);
+  if ((password === "") === (passwordFile === ""))
+    throw new UsageError(`--store-user needs either ${sources}`);
   return { name, password, passwordFile };
 }
 
 /** This is not the flag's own parser, whose error would repeat a password in the URL. */
 function parseEndpoint(given: string): string {
-  if (given.includes("@")) throw new UsageError("an etcd endpoint must not contain credentials; use --store-user");
+  if (given.includes("@"))
+    throw new UsageError("an etcd endpoint must not contain credentials; use --store-user");
   const endpoint = given.replace(/\/$/, "");
   if (dialTarget(endpoint) !== undefined) return endpoint;
-  throw new UsageError(`bad etcd endpoint ${JSON.stringify(given)}: expected http://HOST:PORT or https://HOST:PORT`);
+  throw new UsageError(
+    `bad etcd endpoint ${JSON.stringify(given)}: expected http://HOST:PORT or https://HOST:PORT`,
+  );
 }
 
 function parseSrvDomain(given: string): string {

@@ -28,7 +28,11 @@ const TLS_ADVICE: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** @throws StoreError store_denied or store_unreachable; EnvironmentError for an unusable file. */
-export async function connectStore(options: EtcdStoreOptions, logger: Logger, permission: Permission = "readwrite"): Promise<Keyspace> {
+export async function connectStore(
+  options: EtcdStoreOptions,
+  logger: Logger,
+  permission: Permission = "readwrite",
+): Promise<Keyspace> {
   const keyspace = new EtcdKeyspace(createClient(options, logger));
   const deadline = performance.now() + CONNECT_MS;
   for (let attempt = 1; ; attempt++) {
@@ -70,7 +74,11 @@ function readPassword(file: string): string {
   try {
     return readFileSync(file, "utf8").replace(/\r?\n$/, "");
   } catch (cause) {
-    throw new EnvironmentError("file_unreadable", `cannot read --store-password-file ${file}: ${messageOf(cause)}`, { cause });
+    throw new EnvironmentError(
+      "file_unreadable",
+      `cannot read --store-password-file ${file}: ${messageOf(cause)}`,
+      { cause },
+    );
   }
 }
 
@@ -93,15 +101,24 @@ function tlsAdvice(message: string): string | undefined {
 
 function explain(cause: EtcdError, options: EtcdStoreOptions, permission: Permission): StoreError {
   const code = cause.outcome === "rejected" ? "store_denied" : "store_unreachable";
-  return new StoreError(code, storeLocation(options), `${cause.message}; ${adviceFor(cause, options, permission)}`, { cause });
+  return new StoreError(
+    code,
+    storeLocation(options),
+    `${cause.message}; ${adviceFor(cause, options, permission)}`,
+    { cause },
+  );
 }
 
 function adviceFor(error: EtcdError, { user, prefix }: EtcdStoreOptions, permission: Permission): string {
-  if (error.is("authFailed") || error.is("noPasswordUser")) return `check --store-user ${user?.name} and its password`;
+  if (error.is("authFailed") || error.is("noPasswordUser"))
+    return `check --store-user ${user?.name} and its password`;
   if (error.is("userEmpty")) return "set --store-user and --store-password-file";
   if (error.is("permissionDenied")) {
     const who = user?.name ?? "the certificate's user";
     return `run \`etcdctl role grant-permission ROLE --prefix ${permission} ${prefix}\` for a role of ${who}`;
   }
-  return tlsAdvice(error.message) ?? "check that etcd runs and has a leader, and that the scheme, port and TLS flags match its client URLs";
+  return (
+    tlsAdvice(error.message) ??
+    "check that etcd runs and has a leader, and that the scheme, port and TLS flags match its client URLs"
+  );
 }

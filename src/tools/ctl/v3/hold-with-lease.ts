@@ -1,8 +1,10 @@
 /** Holds a lock or a leadership with a lease, and releases it at the end. */
+
+import { once } from "node:events";
+import { holdLease } from "../../../wire/etcd/hold-lease.ts";
 import { KV, newRangeRequest } from "../../../wire/proto/gen/rpc.ts";
 import { ExitCode, Failure } from "../exit.ts";
 import { onInterrupt } from "../interruption.ts";
-import { holdLease } from "./keep-alive.ts";
 import { type Connected, NO_TIMEOUT } from "./session.ts";
 
 export interface LeaseHold {
@@ -20,11 +22,11 @@ export async function holdWithLease(
   run: (hold: LeaseHold) => Promise<void>,
 ): Promise<void> {
   const { signal, received } = onInterrupt();
-  const { id, lost, release } = await holdLease(client, ttl);
+  const { id, lost, release } = await holdLease(client, ttl, Number.POSITIVE_INFINITY);
   const keep: LeaseHold["keep"] = async (key, expired) => {
     show("get", { response: await client.call(KV.Range, newRangeRequest({ key }), NO_TIMEOUT) });
-    const isLost = await Promise.race([lost.then(() => true), received.then(() => false)]);
-    if (isLost) throw new Failure(ExitCode.error, expired);
+    if (!lost.aborted) await Promise.race([once(lost, "abort"), received]);
+    if (lost.aborted) throw new Failure(ExitCode.error, expired);
   };
   try {
     await run({ lease: id, signal, keep });

@@ -3,7 +3,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { canReopen, type GrpcClient } from "../../../wire/net/grpc-client.ts";
 import { Lease, type LeaseKeepAliveResponse } from "../../../wire/proto/gen/rpc.ts";
-import { NO_TIMEOUT } from "./session.ts";
 
 const RETRY_MS = 500;
 
@@ -35,35 +34,3 @@ export async function* keepAlive(
     await sleep(RETRY_MS);
   }
 }
-
-export interface HeldLease {
-  readonly id: bigint;
-  /** Resolves when the lease has expired or was released. */
-  readonly lost: Promise<void>;
-  /** Revokes the lease, which deletes its keys. */
-  readonly release: () => Promise<void>;
-}
-
-/** Grants a lease and renews it in the background. @param ttl Seconds. */
-export async function holdLease(client: GrpcClient, ttl: number): Promise<HeldLease> {
-  const { id } = await client.call(Lease.LeaseGrant, { ttl, id: 0n }, NO_TIMEOUT);
-  const ending = new AbortController();
-  const renewals = keepAlive(client, id, ending.signal);
-  const lost = (async (): Promise<void> => {
-    for await (const _renewed of renewals);
-  })();
-  // The caller may never await this promise.
-  lost.catch(() => undefined);
-  return {
-    id,
-    lost,
-    release: async () => {
-      // The timer of the next renewal would keep the process running.
-      ending.abort();
-      await client.call(Lease.LeaseRevoke, { id }, { timeoutMs: RELEASE_MS }).catch(() => undefined);
-    },
-  };
-}
-
-/** A lease that cannot be revoked within this time is left to expire. */
-const RELEASE_MS = 2000;

@@ -3,10 +3,12 @@
  * `server/proxy/grpcproxy/register.go`, `cluster.go`, `client/v3/naming/endpoints/internal/update.go`.
  */
 
+import { once } from "node:events";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "../../../lib/logger.ts";
 import { utf8Decode, utf8Encode } from "../../../lib/utf8.ts";
+import { holdLease } from "../../../wire/etcd/hold-lease.ts";
 import type { GrpcClient } from "../../../wire/net/grpc-client.ts";
 import * as rpc from "../../../wire/proto/gen/rpc.ts";
 import { prefixEnd } from "../../../wire/proto/prefix-end.ts";
@@ -22,11 +24,7 @@ interface Registered {
 }
 
 const CALL = { timeoutMs: 5000 };
-/** A shutdown waits at most this long for the lease to be revoked. */
-const REVOKE_MS = 2000;
 const REGISTER_RETRY_MS = 1000;
-const RENEW_RETRY_MS = 500;
-const RENEWALS_PER_TTL = 3;
 
 /** Registers the proxy, and registers it again whenever the lease is lost. */
 export class ProxyRegistration {
@@ -72,50 +70,15 @@ export class ProxyRegistration {
     const registered: Registered = { Op: 0, Addr: address, Metadata: JSON.stringify({ name: hostname() }) };
     const key = utf8Encode(`${resolverPrefix}/${address}`);
     const value = utf8Encode(JSON.stringify(registered));
-    const sentAt = performance.now();
-    const { id, ttl } = await upstream.call(rpc.Lease.LeaseGrant, { id: 0n, ttl: resolverTtlSeconds }, CALL);
+    const { id, lost, release } = await holdLease(upstream, resolverTtlSeconds, CALL.timeoutMs);
     try {
       await upstream.call(rpc.KV.Put, rpc.newPutRequest({ key, value, lease: id }), CALL);
       this.#logger.info("registered session with lease", { addr: address, "lease-ttl": resolverTtlSeconds });
-      await this.#keepAlive(id, sentAt + ttl * 1000);
+      const { signal } = this.#stopping;
+      if (!lost.aborted) await once(lost, "abort", { signal }).catch(() => undefined);
     } finally {
-      // A lease that cannot be revoked expires.
-      await upstream.call(rpc.Lease.LeaseRevoke, { id }, { timeoutMs: REVOKE_MS }).catch(() => undefined);
+      await release();
     }
-  }
-
-  /** @param grantedUntil The earliest expiry of the lease, on the clock of `performance.now()`. */
-  async #keepAlive(id: bigint, grantedUntil: number): Promise<void> {
-    const { signal } = this.#stopping;
-    let expiresAt = grantedUntil;
-    let hasFailed = false;
-    for (let now = performance.now(); now < expiresAt && !signal.aborted; now = performance.now()) {
-      const waitMs = hasFailed ? RENEW_RETRY_MS : (expiresAt - now) / RENEWALS_PER_TTL;
-      await sleep(waitMs, undefined, { signal }).catch(() => undefined);
-      const sentAt = performance.now();
-      const ttl = await this.#renew(id, signal);
-      hasFailed = ttl === undefined;
-      if (ttl !== undefined) expiresAt = sentAt + ttl * 1000;
-    }
-  }
-
-  /**
-   * Each renewal has its own stream, so that a member that hangs delays only one of them.
-   * @returns the new TTL in seconds, 0 or less if the lease is gone, or undefined if the call failed.
-   */
-  async #renew(id: bigint, signal: AbortSignal): Promise<number | undefined> {
-    let ttl: number | undefined;
-    try {
-      const stream = await this.#upstream.stream(rpc.Lease.LeaseKeepAlive, { ...CALL, signal });
-      stream.write({ id });
-      for await (const response of stream) {
-        ttl = response.ttl;
-        stream.end();
-      }
-    } catch (error) {
-      if (!(error instanceof RpcError)) throw error;
-    }
-    return ttl;
   }
 }
 
